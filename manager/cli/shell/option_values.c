@@ -11,6 +11,7 @@
 #define DIP_POLICY (OPTION_TENANT | OPTION_GROUPS)
 #define CLEARABLE_LISTS \
 	(OPTION_GROUPS | OPTION_PREFIXES | OPTION_VIP_PREFIXES | OPTION_TENANTS | OPTION_OUTSIDE | OPTION_DNS)
+#define RESTRICTIONS (OPTION_PREFIXES | OPTION_TENANTS) // of a placer, and of `kubernetes add`
 #define SWEEPING_OPTIONS (OPTION_PRUNE | OPTION_TAKE_OVER | OPTION_YES)
 
 // A rule applies if the command's name and first operand begin with its words.
@@ -129,17 +130,28 @@ static void warn_of_none_as_name(const struct options *o, option_set bit)
 			             option_name(option_usage(bit), name));
 }
 
+// Where an empty list may allow everything, "none" must not ask for that. Among tenants it stays a name.
+static enum status keep_restriction(option_set bit)
+{
+	if (bit == OPTION_TENANTS)
+		return STATUS_DONE;
+	cli_complain("--prefixes: an empty list may allow any address here; write '[]' if you mean that");
+	return STATUS_USAGE;
+}
+
 enum status option_values_clear_lists(struct cli *cli, const struct command *c, int n_words, struct options *o)
 {
-	// Where an empty list allows everything, only this word can ask for it.
-	const option_set clearing =
-		find_options(clearing_options, c, o->operands[n_words]) | OPTION_PREFIXES | OPTION_TENANTS;
+	const option_set clearing = find_options(clearing_options, c, o->operands[n_words]);
 	enum status status = STATUS_DONE;
 	for (uint32_t index = 0; status == STATUS_DONE && index < OPTION_BITS; index++) {
 		const option_set bit = OPTION_BIT(index);
-		if ((clearing & bit) == 0 || !option_values_is_list(c, bit) || !list_is_none(o->values[index]))
+		if (((clearing | RESTRICTIONS) & bit) == 0 || !option_values_is_list(c, bit) || !list_is_none(o->values[index]))
 			continue;
 		const bool may_be_name = text_is_name(o->values[index]);
+		if (may_be_name && (clearing & bit) == 0) {
+			status = keep_restriction(bit);
+			continue;
+		}
 		bool is_name = may_be_name && bit == OPTION_GROUPS; // node_call finds out whether the group exists
 		if (may_be_name && bit == OPTION_TENANTS)
 			status = find_tenant_none(cli, &is_name);

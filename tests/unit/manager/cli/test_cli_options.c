@@ -186,8 +186,8 @@ START_TEST(an_empty_list_does_not_lift_a_restriction)
 	RUN("ctl grant set placer/nova --prefixes ''", 2, "--prefixes is empty");
 	RUN("ctl grant set placer/nova --tenants ''", 2, "--tenants is empty");
 	RUN("ctl grant set placer/nova --tenants none --tenants a && ! ctl grant list | grep none", 0, "more than once");
-	RUN("ctl grant set placer/nova --tenants b --tenants none", 0, "more than once", "any tenant");
-	RUN("ctl grant set placer/nova --prefixes none", 0, "any address");
+	RUN("ctl grant set placer/nova --tenants b --tenants '[]'", 0, "more than once", "any tenant");
+	RUN("ctl grant set placer/nova --prefixes '[]'", 0, "any address");
 	RUN("ctl kubernetes add k8s --prefixes ''", 2, "--prefixes is empty");
 	RUN("ctl grant set tenant/shop --prefixes '' && ctl grant set agent/host1 --prefixes '' --tenants ''", 0, "set");
 	cluster_end(&cluster);

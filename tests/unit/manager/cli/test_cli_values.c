@@ -85,7 +85,6 @@ START_TEST(none_never_lifts_the_restrictions_of_a_placer)
 	begin();
 	CHECK_RUN("ctl grant set placer/nova --prefixes 10.1.0.0/16 --tenants none", 0, "set");
 	CHECK_RUN("ctl grant set placer/nova --prefixes none", 2, "--prefixes: ");
-	CHECK_RUN("ctl grant set placer/nova --tenants '[]'", 2, "--tenants: ");
 	CHECK_RUN("ctl grant list -o json | jq -c '.[0] | [.prefixes, .tenants]'", 0, "[[\"10.1.0.0/16\"],[\"none\"]]");
 	cluster_end(&cluster);
 }
