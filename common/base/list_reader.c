@@ -6,6 +6,7 @@
 
 #define SPACES " \t\r\n"
 #define SEPARATORS "," SPACES
+#define RANGE_HYPHEN " - "
 #define QUOTES "\"'"
 
 // The length of "[2001:db8::1]", or of "[10.0.0.1]" before a port. 0 if the text begins otherwise.
@@ -30,6 +31,15 @@ static void trim_word(const char **first, const char **end)
 		--*end;
 }
 
+// The spaces in the range "A - B" separate nothing.
+static size_t measure_word(const char *text)
+{
+	const size_t n = strcspn(text, SEPARATORS);
+	if (strncmp(text + n, RANGE_HYPHEN, strlen(RANGE_HYPHEN)) != 0)
+		return n;
+	return n + strlen(RANGE_HYPHEN) + strcspn(text + n + strlen(RANGE_HYPHEN), SEPARATORS);
+}
+
 bool list_next(struct list_reader *l)
 {
 	const char *start = l->rest + strspn(l->rest, SEPARATORS);
@@ -39,7 +49,7 @@ bool list_next(struct list_reader *l)
 		l->is_enclosed = strspn(start, "[" QUOTES) > 0;
 	for (l->rest = start; first == end && *l->rest != '\0'; l->rest += strspn(l->rest, SEPARATORS)) {
 		first = l->rest;
-		end = l->rest += strcspn(l->rest, SEPARATORS);
+		end = l->rest += measure_word(l->rest);
 		if (l->is_enclosed)
 			trim_word(&first, &end);
 	}

@@ -38,7 +38,7 @@ async function keepTheEditAcrossSessions(page) {
   await page.getByLabel("Link or access token").fill(lab.link);
   await button(page, "Sign in").click();
   await page.getByRole("alert").waitFor(); // A link works once.
-  await signIn(page, lab.secondLink);
+  await signIn(page, `${lab.secondLink.slice(0, -8)} ${lab.secondLink.slice(-8)}`); // A terminal has wrapped it.
   assert.match(await editor(page).inputValue(), /80800/);
 }
 

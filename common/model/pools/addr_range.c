@@ -92,8 +92,9 @@ static int parse_prefix(const char *text, struct addr_range *r, struct error *er
 static int parse_ends(const char *text, const char *dash, struct addr_range *r, struct error *err)
 {
 	char first[ADDR_RANGE_TEXT_BYTES];
-	(void)text_format(first, sizeof first, "%.*s", (int)(dash - text), text);
-	if (typed_addr_parse(first, &r->first, NULL) == 0 && typed_addr_parse(dash + 1, &r->last, NULL) == 0)
+	const int n_spaces = dash > text && dash[-1] == ' ' && dash[1] == ' ' ? 1 : 0; // on each side, as MetalLB allows
+	(void)text_format(first, sizeof first, "%.*s", (int)(dash - text) - n_spaces, text);
+	if (typed_addr_parse(first, &r->first, NULL) == 0 && typed_addr_parse(dash + 1 + n_spaces, &r->last, NULL) == 0)
 		return 0;
 	return error_set(err, ERR_INVALID, "\"%.100s\" is not a range; write both ends in full, like 192.0.2.10-192.0.2.19",
 	                 text);

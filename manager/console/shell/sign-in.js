@@ -48,8 +48,9 @@ async function resume() {
   redraw();
 }
 
-/** @param {string} secret a token, or a link with a code */
-function signIn(secret) {
+/** @param {string} typed a token, or a link with a code. A terminal may have wrapped it */
+function signIn(typed) {
+  const secret = typed.replace(/\s+/g, "");
   const code = /#code=(\S*)/.exec(secret)?.[1];
   farewell = "";
   return signingIn.run(async () => {

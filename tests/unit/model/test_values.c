@@ -185,6 +185,11 @@ START_TEST(roles_and_pools_use_the_common_parsers)
 	                 0);
 	ck_assert_uint_eq(pool.n_ranges, 3);
 	ck_assert_uint_eq(addr_range_size(&pool.ranges[1]), 5);
+	ck_assert_int_eq(pool_parse_ranges(&pool, "192.0.2.10 - 192.0.2.19 192.0.2.30", NULL), 0);
+	ck_assert_uint_eq(pool.n_ranges, 5);
+	ck_assert_uint_eq(addr_range_size(&pool.ranges[3]), 10);
+	ck_assert_int_eq(pool_parse_ranges(&pool, "192.0.2.40 -192.0.2.49", NULL), ERR_INVALID);
+	ck_assert_int_eq(pool_parse_ranges(&pool, "192.0.2.40, - 192.0.2.49", NULL), ERR_INVALID);
 	struct error err;
 	ck_assert_int_eq(pool_parse_ranges(&pool, "192.0.2.0/255.255.255.0", &err), ERR_INVALID);
 	ck_assert_ptr_nonnull(strstr(err.text, "netmask"));

@@ -143,7 +143,7 @@ START_TEST(a_vm_is_attached_and_detached)
 		"ctl dip list", 0,
 		"10.1.1.11  host1  vm1  if1        02:00:00:00:00:01  host-unreachable      -  203.0.113.10  -        -\n");
 	CHECK_RUN("ctl dip list -o json", 0, "\"state\": \"host-unreachable\"", "\"vips\": [\n      \"203.0.113.10\"");
-	CHECK_RUN("ctl host list", 0, "host1  10.0.0.21  unreachable        -     1      -        -      -  -\n");
+	CHECK_RUN("ctl host list", 0, "host1  10.0.0.21  unreachable        -    1      -        -      -  -\n");
 	CHECK_RUN("ctl vip show 203.0.113.10", 0, "host1  vm1  -        -\n");
 	CHECK_RUN("ctl host remove host1", 1, "host: \"host1\" has DIP 10.1.1.11 attached");
 	CHECK_RUN("ctl host detach host2 --dip 10.1.1.11", 1,
