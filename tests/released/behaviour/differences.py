@@ -84,6 +84,8 @@ class Comparison:
     def of_lists(self, was, now, path):
         if path == "json.status.fields":  # of the settings, where a new one is no difference either
             now = [item for item in now if item["field"] in {known["field"] for known in was}]
+        if path.endswith("warnings") and not self.has_sentences:  # a further warning breaks no script
+            now = now[:len(was)]
         if len(was) != len(now):
             yield f"{self.operation}: {path}: was {short(was)}, is {short(now)}"
             return

@@ -141,9 +141,11 @@ class Values:
             self.chosen = {"vm": item["vm"], "host": item["host"], **self.chosen}
         if kind == "vip" and item["name"]:
             self.chosen["vip name"] = item["name"]
-        if kind == "vip" and not self.happens(P_OTHER):
+        if kind == "vip":
             document = self.episode.look_up(self.path_of("vip")).json
-            self.kept = {name: document[name] for name in ("owner", "pool") if name in document}
+            # 0.3.0 takes a VIP out of its pool if a document omits that, and the clusters would differ from then on.
+            names = ("pool",) if self.happens(P_OTHER) else ("owner", "pool")
+            self.kept = {name: document[name] for name in names if name in document}
 
     def choose_other_host(self):
         """For a move."""
