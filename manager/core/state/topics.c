@@ -156,7 +156,7 @@ static void drop_oldest(struct topics *x)
 void topics_expire(struct topics *x, uint64_t now_ms)
 {
 	x->now_s = (uint32_t)(now_ms / 1000);
-	while (x->n_entries > 0 && x->now_s - topics_entry(x, first_seq(x))->time_s >= TOPICS_LOG_AGE_S)
+	while (x->n_entries > 0 && topics_entry(x, first_seq(x))->time_s + TOPICS_LOG_AGE_S <= x->now_s)
 		drop_oldest(x);
 	// Without memory for a smaller table, the larger one stays.
 	if (x->capacity > MIN_ENTRIES && x->n_entries < x->capacity / 4)

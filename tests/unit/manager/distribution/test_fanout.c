@@ -189,6 +189,26 @@ START_TEST(an_hour_later_the_ring_is_empty_and_only_agents_that_missed_something
 }
 END_TEST
 
+START_TEST(neither_expiry_nor_a_clock_that_goes_back_gives_a_connected_agent_a_snapshot)
+{
+	begin(40, 4);
+	(void)subscribe_all(0);
+	struct topics *topics = &state.audiences.topics;
+	for (enum cloud_event event = CLOUD_ATTACH; event <= CLOUD_DETACH; event++) {
+		topics_expire(topics, (topics->now_s + TOPICS_LOG_AGE_S) * 1000ULL);
+		ck_assert_uint_eq(topics->n_entries, 0);
+		ck_assert_uint_eq(serve_all().n_updates, 0);
+		vm_event(0, 3, event);
+		topics_expire(topics, (topics->now_s - 10) * 1000ULL);
+		topics->now_s += 10;
+		const struct sent sent = serve_all();
+		ck_assert_uint_eq(sent.n_updates, 5);
+		ck_assert_uint_eq(sent.n_snapshots, 0);
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(an_ipv6_address_reaches_all_hosts_once_and_not_with_each_start)
 {
 	for (int has_vias = 0; has_vias < 2; has_vias++) {
@@ -268,7 +288,8 @@ START_TEST(changes_of_a_wide_tenant_are_gathered_and_those_of_its_vip_are_not)
 }
 END_TEST
 
-SUITE_MAIN("fanout", an_ipv6_address_reaches_all_hosts_once_and_not_with_each_start,
+SUITE_MAIN("fanout", neither_expiry_nor_a_clock_that_goes_back_gives_a_connected_agent_a_snapshot,
+           an_ipv6_address_reaches_all_hosts_once_and_not_with_each_start,
            an_hour_later_the_ring_is_empty_and_only_agents_that_missed_something_get_a_snapshot,
            a_tenant_comes_to_a_host_and_leaves_it_by_deltas_to_its_own_hosts,
            a_host_within_the_prefixes_is_news_only_to_agents_of_earlier_versions,
