@@ -98,8 +98,10 @@ static void fill(bool watches_hosts)
 
 static struct players *connect_all(enum node_role role, uint32_t n)
 {
-	const double began = now_ms();
 	struct players *p = players_begin(&world.cluster, &world.cloud, role, n);
+	while (p->n_issued < n)
+		clock_sleep(CLUSTER_POLL_MS);
+	const double began = now_ms();
 	while (p->n_up < n) {
 		CHECK(now_ms() - began < GIVE_UP_MS);
 		clock_sleep(CLUSTER_POLL_MS);

@@ -4,6 +4,7 @@
 // All programs, also muxes and agents, run on this machine and share its processors; so the figures are lower bounds.
 #include <stdio.h>
 
+#include "common/tls/algorithms.h"
 #include "tests/bench/manager/configure.h"
 #include "tests/bench/manager/failover.h"
 #include "tests/bench/manager/live_cloud.h"
@@ -104,6 +105,7 @@ static void run_fairness(const struct bench_options *options)
 int main(int argc, char **argv)
 {
 	struct bench_options options = bench_options_read(argc, argv);
+	algorithms_begin(); // the played nodes ignore OpenSSL's configuration, as the real ones do
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (options.n_failover > 0)
 		failover_run(&options);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/text.h"
+#include "tests/unit/manager/cluster.h"
 
 #define AGENTS_MAX 9980 // with the hosts that ask for ports, the cluster is then full
 
@@ -28,6 +29,7 @@ static const char help[] =
 	"  --ip6            with --cloud: both families, so twice the DIPs and VIPs\n"
 	"  --no-prefixes    with --cloud: leave hosts.prefixes and snat.never empty\n"
 	"  --run COMMAND    with --cloud: run this before the churn, with anantactl's environment\n"
+	"  --election-ms N  the managers' election_ms; raise it if they lack cores of their own (400)\n"
 	"  --seconds N      how long in all (10)\n"
 	"  --dir DIR        where the managers' data lie while it runs (/var/tmp)\n"
 	"  --agents N       (16)\n"
@@ -67,6 +69,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		{ "ip6", no_argument, NULL, '6' },
 		{ "no-prefixes", no_argument, NULL, 'P' },
 		{ "run", required_argument, NULL, 'R' },
+		{ "election-ms", required_argument, NULL, 'e' },
 		{ "seconds", required_argument, NULL, 's' },
 		{ "dir", required_argument, NULL, 'd' },
 		{ "agents", required_argument, NULL, 'a' },
@@ -93,6 +96,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case '6': o.has_ip6 = true; break;
 		case 'P': o.has_no_prefixes = true; break;
 		case 'R': o.command = optarg; break;
+		case 'e': cluster_election_ms = number("election-ms", optarg, 10000); break;
 		case 's': o.seconds = number("seconds", optarg, 600); break;
 		case 'd': o.dir = optarg; break;
 		case 'a': o.n_agents = number("agents", optarg, 200); break;

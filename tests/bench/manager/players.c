@@ -31,19 +31,30 @@ static void on_state(bool is_up, const struct error *err, void *user)
 	p->n_downs += !is_up;
 }
 
-static void connect_node(uv_loop_t *loop, const struct cluster *cluster, const struct change *node, struct players *p)
+static struct change node_at(const struct cloud *cloud, enum node_role role, uint32_t i)
+{
+	return role == ROLE_MUX ? cloud_put_mux(cloud, i) : cloud_put_host(cloud, i);
+}
+
+static struct credentials *issue_credentials(struct change node)
+{
+	char who[IDENTITY_TEXT_BYTES];
+	(void)text_format(who, sizeof who, "%s/%s", node.key.kind == OBJECT_MUX ? "mux" : "agent", node.key.name);
+	return test_credentials(who);
+}
+
+static void connect_node(uv_loop_t *loop, const struct cluster *cluster, const struct change *node,
+                         struct credentials *credentials, struct players *p)
 {
 	const bool is_mux = node->key.kind == OBJECT_MUX;
 	const char *managers[CLUSTER_MAX];
-	char who[IDENTITY_TEXT_BYTES];
 	struct manager_link *link;
 	for (uint32_t i = 0; i < cluster->n; i++)
 		managers[i] = cluster->managers[i].api;
-	(void)text_format(who, sizeof who, "%s/%s", is_mux ? "mux" : "agent", node->key.name);
 	const struct manager_link_config config = {
 		.managers = managers,
 		.n_managers = cluster->n,
-		.credentials = test_credentials(who),
+		.credentials = credentials,
 		.subscribes = true,
 		.subscribe = { .role = is_mux ? ROLE_MUX : ROLE_AGENT, .node = node->node, .program_version = ANANTA_VERSION },
 		.handler = { .on_update = on_update, .on_status_request = on_status_request, .on_state = on_state },
@@ -57,21 +68,25 @@ static void on_wake(uv_timer_t *timer)
 {
 }
 
-// Until the process is killed.
+// Until the process is killed. All certificates are made before the first node connects, so that they delay no pings.
 static void play(struct players *p, const struct cluster *cluster, const struct cloud *cloud, enum node_role role,
                  uint32_t first)
 {
+	const uint32_t n = p->n_nodes - first < PLAYER_NODES ? p->n_nodes - first : PLAYER_NODES;
+	struct credentials *credentials[PLAYER_NODES];
 	uv_loop_t loop;
 	uv_timer_t wake;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	uv_loop_init(&loop);
 	uv_timer_init(&loop, &wake);
 	uv_timer_start(&wake, on_wake, CLUSTER_POLL_MS, CLUSTER_POLL_MS);
-	for (uint32_t i = first; i < p->n_nodes && i < first + PLAYER_NODES; i++) {
-		const struct change node = role == ROLE_MUX ? cloud_put_mux(cloud, i) : cloud_put_host(cloud, i);
-		while (p->n_up + CONNECTING_MAX < i)
+	for (uint32_t i = 0; i < n; i++, p->n_issued++)
+		credentials[i] = issue_credentials(node_at(cloud, role, first + i));
+	for (uint32_t i = 0; i < n; i++) {
+		const struct change node = node_at(cloud, role, first + i);
+		while (p->n_issued < p->n_nodes || p->n_up + CONNECTING_MAX < first + i)
 			uv_run(&loop, UV_RUN_ONCE);
-		connect_node(&loop, cluster, &node, p);
+		connect_node(&loop, cluster, &node, credentials[i], p);
 	}
 	uv_timer_stop(&wake);
 	uv_run(&loop, UV_RUN_DEFAULT);

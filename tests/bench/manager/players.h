@@ -12,6 +12,7 @@
 // In memory that the processes share.
 struct players {
 	uint32_t n_nodes;
+	atomic_uint n_issued; // certificates
 	atomic_uint n_up;
 	atomic_uint n_downs;
 	atomic_uint n_updates;

@@ -29,6 +29,8 @@ struct cluster {
 	struct client *client; // knows all managers
 };
 
+extern uint32_t cluster_election_ms; // of the clusters that begin from now on
+
 void cluster_begin(struct cluster *c, uint32_t n); // and starts all
 void cluster_begin_with_faults(struct cluster *c, uint32_t n); // disks can be made to fail (tests/chaos/faults.c)
 void cluster_disturb(struct cluster *c, uint32_t i, const char *faults); // "": none any more
