@@ -123,6 +123,7 @@ ananta_test(manager-cluster-pools VIRTUAL SOURCES pools/test_cluster_pools.c DEP
 ananta_test(manager-cluster-reasons VIRTUAL SOURCES cluster/test_reasons.c DEPENDS test_cluster test_ctl kube_identity)
 ananta_test(manager-cluster VIRTUAL SOURCES cluster/test_cluster.c DEPENDS test_cluster)
 ananta_test(manager-cluster-members VIRTUAL SOURCES cluster/test_cluster_members.c DEPENDS test_cluster test_ctl test_played)
+ananta_test(manager-silent-leader VIRTUAL SOURCES cluster/test_silent_leader.c DEPENDS test_cluster)
 ananta_test(manager-cluster-backup VIRTUAL SOURCES cluster/test_cluster_backup.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-disks VIRTUAL SOURCES cluster/test_cluster_disks.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-report REAL SOURCES cli/test_report.c DEPENDS manager_cli)
