@@ -137,6 +137,8 @@ void conn_on_ping(struct conn *c, const struct message *ping)
 void conn_on_other_message(struct conn *c)
 {
 	const uint64_t latest_ms = uv_now(c->timer.loop) + c->dead_ms;
+	if (c->listener != NULL)
+		c->listener->message_ms = uv_now(c->timer.loop);
 	if (c->ping_pause_ms == 0 && c->excused_until_ms <= latest_ms)
 		return;
 	c->ping_pause_ms = 0;

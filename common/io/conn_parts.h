@@ -103,6 +103,7 @@ struct conn_listener {
 	struct workers *workers; // that do the arithmetic of handshakes; NULL: the loop does
 	uint64_t reads_began_ns; // in this turn of the loop; 0: none yet
 	uint64_t pings_began_ns; // likewise
+	uint64_t message_ms; // when the last one other than a ping came or went
 	struct conn_list deferred; // open ones, read again in the next turn
 	struct conn_list arriving; // their first word has not come
 	struct conn_list waiting[CONN_RANKS];

@@ -372,6 +372,9 @@ bool tls_session_is_ready(const struct tls_session *s)
 
 int tls_session_read(struct tls_session *s, uint8_t *buf, size_t size, size_t *ret_n, struct error *err)
 {
+	*ret_n = 0;
+	if (s->in_n == 0 && !SSL_has_pending(s->ssl)) // OpenSSL would allocate a buffer to find that out
+		return 0;
 	ERR_clear_error();
 	int n = SSL_read(s->ssl, buf, size < INT32_MAX ? (int)size : INT32_MAX);
 	*ret_n = n > 0 ? (size_t)n : 0;
