@@ -64,7 +64,9 @@ static int check_verbs(const struct grant *g, const struct message *m, struct er
 {
 	char text[IDENTITY_TEXT_BYTES];
 	const uint32_t needed = message_rules_of(m->type)->verbs;
-	if (needed == 0 || (g->verbs & (m->is_for_reading ? GRANT_READ : needed)) != 0)
+	const bool asks_own_grant = m->type == MESSAGE_STATE_REQUEST && m->state_request.query.kind == OBJECT_GRANT;
+	const bool needs_read = m->is_for_reading && !asks_own_grant;
+	if (needed == 0 || (g->verbs & (needs_read ? GRANT_READ : needed)) != 0)
 		return 0;
 	return error_set(err, ERR_DENIED, "the grant of %s does not have the verb \"read\"",
 	                 identity_format(&g->who, text));

@@ -27,7 +27,7 @@ ALWAYS = {
 KINDS = {
     "--tenant": "tenant", "--tenants": ["tenant"], "--dip": "dip", "--vip": "vip", "--name": "vm", "--interface": "interface", "--mac": "mac", "--via": "via",
     "--vhost-user": "socket", "--groups": ["group"], "--egress-pps": "rate", "--egress-bps": "rate", "--dns": ["client"], "--gateway": "router",
-    "--prefixes": ["prefix"], "--vip-prefixes": ["vip prefix"], "--verbs": ["verb"], "--outside": "outside", "--outside-ports": "power of two",
+    "--prefixes": ["prefix"], "--vip-prefixes": ["vip prefix"], "--outside": "outside", "--outside-ports": "power of two",
     "--max-dips": "quota", "--max-vips": "quota", "--max-endpoints": "quota", "--max-ports": "quota", "--max-groups": "quota", "--max-mb": "quota",
     "--owner": "owner", "--selector": "selector", "--labels": "label", "--pool": "pool", "--announce": "announce", "--probe": "probe",
     "--when-all-down": "when_all_down", "--on-overload": "on_overload", "--port": "service ports", "--protocol": "protocol", "--address": "vip",
@@ -127,6 +127,8 @@ def value_of(command, key, values):
         return values.alias("TOKEN", "TOKEN_ID")
     if command == "token revoke":
         return values.alias("JOIN", "JOIN_ID")
+    if key == "--verbs":  # 0.3.0 lets a grant without "read" read. tests/api/test_verbs.py covers such grants
+        return ",".join(["read", *values.some(lambda: values.fresh("verb"))])
     kind = KINDS.get(f"{command} {key}") or KINDS.get(f"{noun} {key}") or KINDS.get(key)
     assert kind, f"anantactl {command} {key}: KINDS has no entry for it"
     return ",".join(values.some(lambda: values.fresh(kind[0]))) if isinstance(kind, list) else str(values.of(kind))

@@ -48,7 +48,7 @@ POOLS = {
     "protocol": (["tcp", "udp"], ["icmp", "47", "quic"]),
     "service ports": (["80", "80,443", "53/udp", "5000-5099"], ["0", "80,80", "80/sctp"]),
     "probe": (["tcp", "none", "http/healthz", "http:10256/healthz"], ["ping", "tcp/healthz"]),
-    "label": (["env=prod", "env=test,app=web"], ["env", "=", "a b=c"]),
+    "label": (["env=prod", "env=test,app=web"], ["env", "=", "a!b=c"]),
     "selector": (["env=prod", "env!=prod", "app", "!app"], ["=", "a b"]),
     "role": (["operator", "viewer", "placer", "tenant"], ["agent", "root"]),
     "roles": (["agent", "mux,agent", "tenant"], ["manager", "root"]),

@@ -126,6 +126,9 @@ START_TEST(a_watch_of_events_follows_its_grant)
 	cluster_must(&cluster, "vip 203.0.113.40 bank web tcp 80 10.1.2.11:80");
 	wait_for("grep 203.0.113.40 $DIR/watch");
 	CHECK_RUN("kill $(cat $DIR/pid) && ! grep vip-deleted $DIR/watch", 0, "");
+	// Without the verb "read" it can still find out what it may do.
+	CHECK_RUN("ctl grant set tenant/shop-ci --verbs groups && " AS("shop") "grant list", 0, "groups");
+	CHECK_RUN(AS("shop") "vip list", 1, "\"read\"");
 	cluster_end(&cluster);
 }
 END_TEST
