@@ -169,7 +169,8 @@ static void append(struct topics *x, struct topic_entry e)
 {
 	if (x->version == x->first_version)
 		return;
-	if (x->n_entries == x->capacity && x->capacity < TOPICS_LOG_CAPACITY && !resize_ring(x)) {
+	const bool must_grow = x->n_entries == x->capacity && x->capacity < TOPICS_LOG_CAPACITY;
+	if ((x->entries == NULL || must_grow) && !resize_ring(x)) {
 		x->code = ERR_NO_MEMORY;
 		return;
 	}

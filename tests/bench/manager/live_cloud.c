@@ -79,14 +79,14 @@ static bool submit(struct change_list *changes)
 	return code == 0;
 }
 
-// Hosts that are not played would otherwise be marked as gone.
-static void fill(bool watches_hosts)
+// No host is marked as gone yet, since the played ones take minutes to connect, and the others never do.
+static void fill(void)
 {
 	const double began = now_ms();
 	struct change_list changes = { 0 };
 	for (uint32_t cursor = 0, n = 0; cloud_next(&world.cloud, &cursor, FILL_CHANGES, &changes);) {
 		for (uint32_t i = 0; i < changes.n; i++)
-			if (changes.items[i].key.kind == OBJECT_SETTINGS && !watches_hosts)
+			if (changes.items[i].key.kind == OBJECT_SETTINGS)
 				changes.items[i].settings.host_gone_ms = 0;
 		n += changes.n;
 		CHECK(submit(&changes));
@@ -94,6 +94,13 @@ static void fill(bool watches_hosts)
 			fprintf(stderr, "%u objects\r", n);
 	}
 	printf("configured in %.1f s\n", (now_ms() - began) / 1000);
+}
+
+static void watch_hosts(void)
+{
+	struct change_list changes = { 0 };
+	struct change settings = cloud_put_settings(&world.cloud);
+	CHECK(change_list_append(&changes, &settings) == 0 && submit(&changes));
 }
 
 static struct players *connect_all(enum node_role role, uint32_t n)
@@ -282,10 +289,12 @@ void live_cloud_run(const struct bench_options *options)
 	static struct cluster_reply reply;
 	CHECK(cluster_ask(&world.cluster, cluster_leader(&world.cluster), &reply));
 	world.first_term = reply.term;
-	fill(n_live == c->n_hosts);
+	fill();
 	print_managers();
 	world.mux = connect_all(ROLE_MUX, 1);
 	world.agents = connect_all(ROLE_AGENT, n_live);
+	if (n_live == c->n_hosts)
+		watch_hosts();
 	measure_idle();
 	const struct ip_addr vip = cloud_vip(0, false);
 	const struct ip_addr dip = cloud_dip(0, false);
