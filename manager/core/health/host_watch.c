@@ -222,6 +222,16 @@ static void begin_paths(struct host_watch *w, struct watched_host *h)
 	set_to_ask(w, h, true);
 }
 
+static void count_arrival(struct host_watch *w, struct mono_time now)
+{
+	if (mono_elapsed_us(w->arrivals_began, now) >= 1000000) {
+		w->arrivals_began = now;
+		w->n_arrivals = 0;
+	}
+	if (++w->n_arrivals >= HOST_WATCH_CROWD)
+		w->crowded_until = mono_add_us(now, HOST_WATCH_CROWD_MS * 1000ULL);
+}
+
 int host_watch_on_connect(struct host_watch *w, const char *host, struct mono_time now)
 {
 	struct watched_host *h = lookup(w, host);
@@ -231,6 +241,9 @@ int host_watch_on_connect(struct host_watch *w, const char *host, struct mono_ti
 		set_to_ask(w, h, false);
 	else
 		begin_paths(w, h);
+	if (!h->has_connected)
+		count_arrival(w, now);
+	h->has_connected = true;
 	h->heard = h->reached = now;
 	h->has_ended = false;
 	set_dormant(w, h, false);
@@ -445,6 +458,12 @@ static bool may_others_be_gone(struct host_watch *w, const struct watched_host *
 	struct mono_time due = h->state == HOST_DEFERRED ? h->due : now;
 	return mono_is_before(now, mono_add_us(due, DEFER_US)) &&
 	       are_too_many(w, settings, host_watch_n_away(w) + count_silent(w, due));
+}
+
+static bool may_wait_to_connect(const struct host_watch *w, const struct watched_host *h, struct mono_time now)
+{
+	const bool muxes_have_lost_it = h->paths.sum.n_reaching == 0 && h->paths.sum.n_failing > 0;
+	return mono_is_before(now, w->crowded_until) && !muxes_have_lost_it;
 }
 
 static bool has_to_look(const struct host_watch *w, const struct cluster_settings *settings)
@@ -674,7 +693,7 @@ static int look_at(struct host_watch *w, struct watched_host *h, const struct st
 	bool is_worse = mark == NULL || silence > mark->info.silence || mark->info.family != 0;
 	if (is_worse && are_too_many(w, settings, host_watch_n_away(w)))
 		return begin_fail_static(w, settings, s->events);
-	if (mark == NULL && may_others_be_gone(w, h, settings, s->now)) {
+	if (mark == NULL && (may_wait_to_connect(w, h, s->now) || may_others_be_gone(w, h, settings, s->now))) {
 		defer_mark(w, h, s->now);
 		return 0;
 	}

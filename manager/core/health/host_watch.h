@@ -39,6 +39,9 @@
 // host_gone_ms - HOST_WATCH_PING_MS of each other are therefore seen together: 1.5 s by default. Their last words are up to a
 // ping apart when they fail at the same moment, which leaves 1 s between failures.
 //
+// A new leader needs about a minute to accept 10,000 agents. While they keep arriving, it marks only the hosts that
+// muxes have lost. Each host counts once, so agents that reconnect cannot prolong that time.
+//
 // A tenant's agent runs in a pod, whose replacement may wait for an image. If such an agent has closed its connection, its host is not dead
 // before HOST_WATCH_PATIENCE_S. After that time an unused one becomes dormant (dormant.h). A new leader reads both from the mark's cause.
 //
@@ -63,6 +66,8 @@
 #define HOST_WATCH_RESTART_MS \
 	3000 // beyond host_gone_ms: an agent that ended may take so long to come back to its flows
 #define HOST_WATCH_DEFER_MS 3000 // at most: by then the connection of a dead host has ended
+#define HOST_WATCH_CROWD 20 // first connections within a second, which show that more agents are waiting
+#define HOST_WATCH_CROWD_MS 2000 // for which they defer marks
 #define HOST_WATCH_PATIENCE_S 300
 
 struct cluster_state;
@@ -87,6 +92,7 @@ struct watched_host {
 	struct mono_time reached; // not connected: when its agent, or a mux that reached it, was last heard of
 	struct host_paths paths; // what muxes say of it
 	bool has_ended; // not connected: its agent ended, and did not fall silent
+	bool has_connected; // to this leader
 	bool is_dormant;
 	bool is_to_ask; // muxes are to be asked about it
 	struct watched_host *previous_to_ask;
@@ -117,6 +123,9 @@ struct host_watch {
 	struct mono_time next_review; // of who is dormant
 	uint32_t n_marked;
 	struct mono_time look; // at these two kinds
+	uint32_t n_arrivals; // first connections since arrivals_began
+	struct mono_time arrivals_began;
+	struct mono_time crowded_until;
 	bool has_silent; // within a step: count_silent has counted
 	struct mono_time silent_at;
 	uint32_t n_silent;

@@ -923,7 +923,40 @@ START_TEST(hosts_that_fail_together_are_judged_together)
 }
 END_TEST
 
-SUITE_MAIN("host_watch", a_host_is_marked_when_its_agent_was_not_connected_for_so_long,
+// 25 agents arrive each second, so 75 live ones are still waiting when the first marks are due.
+START_TEST(a_new_leader_marks_no_host_that_waits_to_connect)
+{
+	enum { N = 200, N_LIVE = N - 2, ARRIVAL_MS = 40 };
+	uint64_t marked_ms[N] = { 0 };
+	begin(N, "host h0 10.0.0.1");
+	report("m1:h199=silent", at_ms(0));
+	for (uint64_t ms = 0; ms < 12000; ms += ARRIVAL_MS) {
+		struct change_list changes = { 0 };
+		struct event_list events = { 0 };
+		if (ms / ARRIVAL_MS < N_LIVE)
+			ck_assert_int_eq(host_watch_on_connect(&watch, host_name((unsigned)(ms / ARRIVAL_MS)), at_ms(ms)), 0);
+		for (unsigned i = 0; i < N; i++)
+			host_watch_on_word(&watch, host_name(i), at_ms(ms));
+		ck_assert_int_eq(host_watch_step(&watch, &state.store, at_ms(ms), N, &changes, &events), 0);
+		for (uint32_t i = 0; i < changes.n; i++) {
+			uint64_t *first_ms = &marked_ms[strtoul(changes.items[i].key.name + 1, NULL, 10)];
+			*first_ms = *first_ms != 0 ? *first_ms : ms;
+		}
+		change_list_fini(&changes);
+		event_list_fini(&events);
+	}
+	for (unsigned i = 0; i < N_LIVE; i++)
+		ck_assert_msg(marked_ms[i] == 0, "h%u is marked", i);
+	ck_assert_uint_eq(marked_ms[199], 5000); // a mux has lost it
+	ck_assert_uint_gt(marked_ms[198], (uint64_t)(N_LIVE - 1) * ARRIVAL_MS);
+	ck_assert_uint_le(marked_ms[198], (uint64_t)N_LIVE * ARRIVAL_MS + HOST_WATCH_CROWD_MS + 100);
+	event_list_fini(&path_events);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("host_watch", a_new_leader_marks_no_host_that_waits_to_connect,
+           a_host_is_marked_when_its_agent_was_not_connected_for_so_long,
            a_host_that_nobody_reaches_is_silent_and_then_dead, the_flows_of_an_agent_that_ended_wait_for_it_for_a_while,
            a_host_that_only_managers_have_lost_is_neither_silent_nor_dead,
            muxes_whose_packets_do_not_arrive_are_news_once,
