@@ -69,6 +69,7 @@ set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_DEPENDS "anantactl (>= ${PROJECT_VERSION
 install(FILES completion/anantactl.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME anantactl COMPONENT anantactl)
 install(FILES completion/_anantactl DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT anantactl)
 install(DIRECTORY examples grafana prometheus DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/anantactl COMPONENT anantactl)
+install(FILES kubernetes/example.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/anantactl/kubernetes COMPONENT anantactl)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/anantactl COMPONENT anantactl PATTERN man EXCLUDE)
 # There the examples are beside the folders of the pages.
 install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/doc/anantactl/*/*.md\")
