@@ -31,11 +31,10 @@ static void trim_word(const char **first, const char **end)
 		--*end;
 }
 
-// The spaces in the range "A - B" separate nothing.
-static size_t measure_word(const char *text)
+static size_t measure_word(const char *text, bool has_ranges)
 {
 	const size_t n = strcspn(text, SEPARATORS);
-	if (strncmp(text + n, RANGE_HYPHEN, strlen(RANGE_HYPHEN)) != 0)
+	if (!has_ranges || strncmp(text + n, RANGE_HYPHEN, strlen(RANGE_HYPHEN)) != 0)
 		return n;
 	return n + strlen(RANGE_HYPHEN) + strcspn(text + n + strlen(RANGE_HYPHEN), SEPARATORS);
 }
@@ -49,7 +48,7 @@ bool list_next(struct list_reader *l)
 		l->is_enclosed = strspn(start, "[" QUOTES) > 0;
 	for (l->rest = start; first == end && *l->rest != '\0'; l->rest += strspn(l->rest, SEPARATORS)) {
 		first = l->rest;
-		end = l->rest += measure_word(l->rest);
+		end = l->rest += measure_word(l->rest, l->has_ranges);
 		if (l->is_enclosed)
 			trim_word(&first, &end);
 	}

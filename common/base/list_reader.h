@@ -15,6 +15,7 @@
 
 struct list_reader {
 	const char *rest;
+	bool has_ranges; // set by the caller: "A - B" is one item
 	size_t n_items; // so far
 	bool is_enclosed; // it begins with a bracket or a quote
 	char item[LIST_ITEM_BYTES];

@@ -55,7 +55,7 @@ int pool_parse_ranges(struct pool *pool, const char *text, struct error *err)
 {
 	if (list_check_complete(text, err) != 0)
 		return ERR_INVALID;
-	for (struct list_reader l = { .rest = text }; list_next(&l);) {
+	for (struct list_reader l = { .rest = text, .has_ranges = true }; list_next(&l);) {
 		if (pool->n_ranges == LIMIT_POOL_RANGES)
 			return refuse_range_count(err);
 		struct addr_range *ranges = memory_resize(pool->ranges, pool->n_ranges + 1, sizeof *ranges);
