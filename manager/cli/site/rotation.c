@@ -227,6 +227,7 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 
 static int revoke_join_tokens(struct cli *cli, struct rotation *r, struct error *err)
 {
+	store_fini(&cli->state);
 	int code = client_query(cli->client, query_all(OBJECT_TOKEN, 0), &cli->state, err);
 	for (uint32_t i = 0; code == 0 && i < cli->state.tokens.n; i++) {
 		struct token token = *(const struct token *)store_at(&cli->state.tokens, i);
