@@ -39,7 +39,7 @@
 // host_gone_ms - HOST_WATCH_PING_MS of each other are therefore seen together: 1.5 s by default. Their last words are up to a
 // ping apart when they fail at the same moment, which leaves 1 s between failures.
 //
-// A new leader needs about a minute to accept 10,000 agents. While they keep arriving, it marks only the hosts that
+// A new leader needs half a minute to accept 10,000 agents. While they keep arriving, it marks only the hosts that
 // muxes have lost. Each host counts once, so agents that reconnect cannot prolong that time.
 //
 // A tenant's agent runs in a pod, whose replacement may wait for an image. If such an agent has closed its connection, its host is not dead
