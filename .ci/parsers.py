@@ -38,7 +38,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
         "common/dpdk/card/card_numa.c": KERNEL,
         **dict.fromkeys(("common/dpdk/failover_watch.c", "common/dpdk/port.c", "common/io/node_config.c"), "DPDK's device arguments"),
         **dict.fromkeys(("common/io/json_text.c", "manager/documents/yaml_source.c", "manager/gateway/request/arguments.c", "manager/http/syntax.c",
-                         "manager/kubernetes/core/watch/splitter.c"), "the syntax of JSON, YAML or HTTP"),
+                         "manager/gateway/request/proxies.c", "manager/kubernetes/core/watch/splitter.c"), "the syntax of JSON, YAML or HTTP"),
         **dict.fromkeys(("manager/api/vips/vip_list.c", "manager/cli/bundle/secrets.c", "manager/cli/shell/option_values.c", "manager/cli/views/dip_view.c",
                          "manager/core/health/refused_peers.c"), OURS),
     },

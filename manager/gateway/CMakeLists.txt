@@ -1,6 +1,6 @@
 ananta_library(gateway_config SOURCES config.c DEPENDS http)
 
-ananta_library(gateway_request SOURCES request/arguments.c request/reply.c request/route.c request/sender.c DEPENDS http manager_api PkgConfig::ZLIB)
+ananta_library(gateway_request SOURCES request/arguments.c request/proxies.c request/reply.c request/route.c request/sender.c DEPENDS http manager_api PkgConfig::ZLIB)
 
 ananta_library(gateway SOURCES
   answer.c

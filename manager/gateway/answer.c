@@ -52,26 +52,41 @@ void answer_file(struct gateway *g, struct http_request *r, const struct reply *
 {
 	struct http_answer extra = { 0 };
 	struct reply reply = *file;
-	char tag[REPLY_ETAG_BYTES];
+	char tags[HTTP_HEAD_MAX_BYTES];
 	http_answer_add(&extra, "Cache-Control", "no-cache");
 	http_answer_add(&extra, "Content-Security-Policy", POLICY_OF_CONSOLE);
 	http_answer_add(&extra, "Cross-Origin-Opener-Policy", "same-origin");
 	http_answer_add(&extra, "Referrer-Policy", "same-origin");
-	if (span_copy(span_unquote(span_of(strchr(file->etag, '"'))), tag, sizeof tag) &&
-	    http_etag_matches(http_request_field(r, "If-None-Match"), tag, true))
+	if (http_etag_matches(http_request_list(r, "If-None-Match", tags), file->etag))
 		reply.status = 304; // the library leaves the body out
 	answer_send(g, r, &reply, &extra);
+}
+
+// The preconditions of a read (RFC 9110, section 13.2.2). It may set the status 304.
+static bool check_conditions(const struct exchange *x, struct reply *reply, struct problem *p)
+{
+	char tags[HTTP_HEAD_MAX_BYTES];
+	if (reply->status != 200 || reply->etag[0] == '\0')
+		return true;
+	if (http_request_list(x->request, "If-Match", tags) != NULL && tags[0] != '\0' &&
+	    !http_etag_matches(tags, reply->etag))
+		return problem_set_field(p, 412, "If-Match", "the object has another ETag");
+	if (x->op->etag_covers_result &&
+	    http_etag_matches(http_request_list(x->request, "If-None-Match", tags), reply->etag))
+		reply->status = 304;
+	return true;
 }
 
 void answer_exchange(struct exchange *x, const struct reply *reply, const struct http_answer *extra)
 {
 	struct problem p;
-	if (http_request_is_read(x->request) && !exchange_check_room(x, &p)) {
+	struct reply sent = *reply;
+	if (http_request_is_read(x->request) && !(exchange_check_room(x, &p) && check_conditions(x, &sent, &p))) {
 		answer_problem(x->gateway, x->request, &p, NULL);
 		return;
 	}
 	exchange_hold_bytes(x, http_body_size(reply->body));
-	answer_send(x->gateway, x->request, reply, extra);
+	answer_send(x->gateway, x->request, &sent, extra);
 }
 
 void answer_no_memory(struct exchange *x)
@@ -81,8 +96,10 @@ void answer_no_memory(struct exchange *x)
 
 void answer_begin_stream(struct exchange *x)
 {
-	// Without this field nginx would hold the events back.
-	const struct http_answer head =
-		begin(x->gateway, 200, "text/event-stream", ANSWER_FIELD("X-Accel-Buffering", "no"));
+	// Without these fields, a proxy that buffers or compresses would hold the events back.
+	struct http_answer extra = { 0 };
+	http_answer_add(&extra, "X-Accel-Buffering", "no");
+	http_answer_add(&extra, "Cache-Control", "no-store, no-transform");
+	const struct http_answer head = begin(x->gateway, 200, "text/event-stream", &extra);
 	http_stream_begin(x->request, &head);
 }

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "manager/api/base/acks.h"
+#include "manager/api/facts/vip_find.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/metrics_page.h"
 #include "manager/gateway/request/arguments.h"
@@ -48,7 +49,7 @@ static bool bind_to_current_etag(struct call *c, struct problem *p)
 	if (!is_known)
 		return false;
 	(void)text_format(tag, sizeof tag, "%" PRIu64, look.etag);
-	if (look.err.code != 0 || !http_etag_matches(c->if_match, tag, false))
+	if (look.err.code != 0 || !http_etag_matches(c->if_match, tag))
 		return problem_set_field(p, 412, "If-Match", "the object does not exist, or has another ETag");
 	return arguments_read_conditions(c->op, tag, NULL, c->args, &(bool){ false }, p);
 }
@@ -63,9 +64,26 @@ static bool look_at_acks(struct call *c, uint32_t look_ms)
 	return code == 0 || wait != NULL;
 }
 
+static bool check_one_meaning(struct call *c, struct problem *p)
+{
+	char name[VIP_NAME_BYTES] = "";
+	bool exists = false;
+	while (!exists && route_next_vip_name(api_areas, c->op->method, c->path, name))
+		if (vip_find_name(&c->api, name, "", &exists) != 0)
+			return fail(&c->api, p);
+	if (!exists)
+		return true;
+	problem_set(p, 409,
+	            "vip: this path may mean the VIP \"%s\" or the VIP \"%s\", because proxies decode %%2F; use "
+	            "an address or NAME@TENANT, or write the slashes of a name as ~",
+	            name, json_get_text(c->args, "vip"));
+	(void)text_copy(p->err.field, sizeof p->err.field, "vip");
+	return false;
+}
+
 static bool operate(struct call *c, struct problem *p)
 {
-	if (!arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
+	if (!check_one_meaning(c, p) || !arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
 		return false;
 	http_body_clear(&c->body);
 	if (operation_check(c->op, c->args, &c->api.err) != 0) {
@@ -168,7 +186,7 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 	c->gateway = x->gateway;
 	c->caller = caller_ref(x->caller);
 	memcpy(c->token, x->token, sizeof c->token);
-	c->peer = x->request->peer;
+	c->peer = x->client;
 	c->op = op;
 	c->args = args;
 	c->on_done = on_done;
@@ -193,6 +211,7 @@ void call_destroy(struct call *c)
 	json_decref(c->result);
 	http_body_unref(c->body);
 	reply_fini(&c->reply);
+	memory_free(c->if_match);
 	memory_free(c->gauges);
 	explicit_bzero(c->token, sizeof c->token);
 	memory_free(c);

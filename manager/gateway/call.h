@@ -19,8 +19,8 @@ struct call {
 	// Optional:
 	struct http_body *body;
 	bool is_yaml;
-	const char *if_match; // borrowed, as is `path`. It is held against the ETag that GET gives there
-	struct span path;
+	char *if_match; // owned. It is held against the ETag that GET gives at `path`
+	struct span path; // borrowed
 	bool must_create; // If-None-Match: *
 	bool wants_reply; // also after a success
 	bool wants_gzip;

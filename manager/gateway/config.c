@@ -3,6 +3,7 @@
 #include "common/io/json_text.h"
 #include "common/io/node_config.h"
 #include "common/model/limits.h"
+#include "common/model/typed_addr.h"
 
 static uint32_t read_number(struct json_reader *r, const char *field, uint32_t least, uint32_t most, uint64_t value)
 {
@@ -69,6 +70,23 @@ static void read_addresses(struct json_reader *r, struct gateway_config *c)
 		                 c->url);
 }
 
+static void read_proxies(struct json_reader *r, struct proxies *trusted)
+{
+	const char *field = "trusted_proxies";
+	const json_t *list = json_reader_array(r, field, false);
+	struct error why = { 0 };
+	if (json_array_size(list) > PROXIES_MAX)
+		json_reader_fail(r, field, "must have at most %d entries; use prefixes", PROXIES_MAX);
+	for (; trusted->n < json_array_size(list) && r->err->code == 0; trusted->n++) {
+		const char *text = json_reader_element(r, field, list, trusted->n);
+		struct ip_prefix *prefix = &trusted->items[trusted->n];
+		if (text != NULL && typed_prefix_parse(text, prefix, &why) != 0)
+			json_reader_fail(r, field, "%s", why.text);
+		else if (prefix->bits == 0)
+			json_reader_fail(r, field, "%s would let every caller choose its address; list only the proxies", text);
+	}
+}
+
 int gateway_config_read(json_t *root, struct gateway_config *ret_config, struct error *err)
 {
 	struct json_reader r;
@@ -79,6 +97,7 @@ int gateway_config_read(json_t *root, struct gateway_config *ret_config, struct 
 	(void)read_text(&r, "tls", c.tls_dir, sizeof c.tls_dir);
 	json_reader_bool_or(&r, "plain", &c.is_plain);
 	read_addresses(&r, &c);
+	read_proxies(&r, &c.trusted_proxies);
 	read_certificate(&r, &c);
 	(void)read_text(&r, "console", c.console, sizeof c.console);
 	c.n_workers = read_number(&r, "workers", 4, 128, 16);

@@ -3,6 +3,7 @@
 
 #include "common/io/json_reader.h"
 #include "common/tls/credentials.h"
+#include "manager/gateway/request/proxies.h"
 #include "manager/gateway/upkeep/upkeep.h"
 #include "manager/http/listener.h"
 
@@ -23,6 +24,7 @@ struct gateway_config {
 	char tls_dir[CREDENTIALS_DIR_BYTES];
 	struct http_listen listen;
 	char url[GATEWAY_PATH_BYTES]; // as browsers reach the gateway; may be ""
+	struct proxies trusted_proxies;
 	bool is_plain;
 	char certificate[GATEWAY_PATH_BYTES];
 	char key[GATEWAY_PATH_BYTES];

@@ -8,6 +8,7 @@
 #include "manager/gateway/work/answer_cache.h"
 #include "manager/gateway/work/leader_watch.h"
 #include "manager/http/server.h"
+#include "manager/http/syntax.h"
 
 #define GATEWAY_STATUS_END 600
 
@@ -51,6 +52,8 @@ struct gateway {
 struct exchange {
 	struct gateway *gateway;
 	struct http_request *request;
+	struct ip_addr client; // the peer, or the caller that a trusted proxy names
+	struct span path; // without the prefix of `url`
 	const struct operation *op;
 	json_t *args;
 	char token[SENDER_TOKEN_BYTES];

@@ -14,17 +14,18 @@
 
 enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600 };
 
-static struct sender read_sender(const struct exchange *x)
+static struct sender read_sender(const struct exchange *x, char cookies[HTTP_HEAD_MAX_BYTES])
 {
 	const struct http_request *r = x->request;
 	return (struct sender){ .url = x->gateway->config->url,
 		                    .has_tls = x->gateway->tls != NULL,
 		                    .is_read = http_request_is_read(r),
 		                    .authorization = http_request_field(r, "Authorization"),
-		                    .cookie = http_request_field(r, "Cookie"),
+		                    .cookie = http_request_list(r, "Cookie", cookies),
 		                    .host = http_request_field(r, "Host"),
 		                    .origin = http_request_field(r, "Origin"),
-		                    .fetch_site = http_request_field(r, "Sec-Fetch-Site") };
+		                    .fetch_site = http_request_field(r, "Sec-Fetch-Site"),
+		                    .has_prefix = x->path.n < http_target_path(r->target).n };
 }
 
 // ---- answering ----
@@ -32,7 +33,8 @@ static struct sender read_sender(const struct exchange *x)
 // A session's token goes into a cookie that scripts cannot read, and stays out of the body. NULL: the cookie does not change.
 static const char *make_cookie(const struct exchange *x, struct call *c, char buf[SENDER_COOKIE_BYTES])
 {
-	const struct sender sender = read_sender(x);
+	char cookies[HTTP_HEAD_MAX_BYTES];
+	const struct sender sender = read_sender(x, cookies);
 	if (strcmp(x->op->name, "session.end") == 0)
 		return sender_format_cookie(&sender, "", 0, buf);
 	if (strcmp(x->op->name, "session.create") != 0)
@@ -48,8 +50,9 @@ static const char *make_cookie(const struct exchange *x, struct call *c, char bu
 
 static const char *locate(const struct exchange *x, const struct call *c, char *buf, size_t size)
 {
-	const bool is_known = strcmp(x->op->method, "POST") == 0 ? route_locate(api_areas, x->op, c->result, buf, size)
-	                                                         : span_copy(c->path, buf, size);
+	const struct span prefix = route_prefix(x->gateway->config->url);
+	const bool is_known = span_copy(prefix, buf, size) &&
+	                      route_locate(api_areas, x->op, x->path, c->result, buf + prefix.n, size - prefix.n);
 	return is_known ? buf : NULL;
 }
 
@@ -104,16 +107,19 @@ void exchanges_on_tick(struct gateway *g)
 static void run(struct exchange *x)
 {
 	struct call *c = call_create(x, x->op, x->args, on_run, x);
+	char tags[HTTP_HEAD_MAX_BYTES];
 	x->args = NULL;
-	if (c == NULL) {
+	if (c != NULL && x->needs_etag && http_request_list(x->request, "If-Match", tags) != NULL)
+		c->if_match = memory_copy(tags, strlen(tags) + 1);
+	if (c == NULL || (x->needs_etag && c->if_match == NULL)) {
+		call_destroy(c);
 		answer_no_memory(x);
 		return;
 	}
 	c->body = x->body;
 	x->body = NULL;
 	c->is_yaml = x->is_yaml;
-	c->if_match = x->needs_etag ? http_request_field(x->request, "If-Match") : NULL;
-	c->path = http_target_path(x->request->target);
+	c->path = x->path;
 	c->must_create = !http_request_is_read(x->request) && http_request_field(x->request, "If-None-Match") != NULL;
 	c->wants_reply = true;
 	c->wants_gzip = http_accepts(http_request_field(x->request, "Accept-Encoding"), "gzip");
@@ -153,8 +159,7 @@ static bool check_share(const struct exchange *x, struct problem *p)
 static bool refuse_guessing(const struct exchange *x)
 {
 	struct gateway *g = x->gateway;
-	const uint32_t penalty_s =
-		x->caller == NULL ? callers_penalty_s(&g->callers, &x->request->peer, gateway_now_ms(g)) : 0;
+	const uint32_t penalty_s = x->caller == NULL ? callers_penalty_s(&g->callers, &x->client, gateway_now_ms(g)) : 0;
 	struct problem p;
 	char seconds[16];
 	if (penalty_s == 0)
@@ -244,30 +249,39 @@ static uint64_t read_max_age_ms(const struct http_request *r)
 static bool read_head(struct exchange *x, struct problem *p)
 {
 	const struct http_request *r = x->request;
+	char if_match[HTTP_HEAD_MAX_BYTES];
+	char name[VIP_NAME_BYTES] = "";
+	const char *range = strcmp(r->method, "PUT") == 0 ? http_request_field(r, "Content-Range") : NULL;
+	// Only a run of its own checks which VIP such a path means.
+	const bool may_share = x->op->is_shared && !route_next_vip_name(api_areas, r->method, x->path, name);
 	x->is_stream = x->op->is_stream && strcmp(r->method, "GET") == 0 &&
 	               http_accepts(http_request_field(r, "Accept"), "text/event-stream");
-	x->max_age_ms = x->op->is_shared ? read_max_age_ms(r) : 0;
+	x->max_age_ms = may_share ? read_max_age_ms(r) : 0;
 	x->args = json_object();
-	return check_size(x, r->declared_bytes, p) && arguments_read_path(x->op, http_target_path(r->target), x->args, p) &&
+	return check_size(x, r->declared_bytes, p) && arguments_check_range(range, r->declared_bytes, p) &&
+	       arguments_read_path(x->op, x->path, x->args, p) &&
 	       arguments_read_query(x->op, http_target_query(r->target), x->args, p) &&
-	       arguments_read_conditions(x->op, http_request_field(r, "If-Match"), http_request_field(r, "If-None-Match"),
-	                                 x->args, &x->needs_etag, p) &&
+	       arguments_read_conditions(x->op, http_request_list(r, "If-Match", if_match),
+	                                 http_request_field(r, "If-None-Match"), x->args, &x->needs_etag, p) &&
 	       (!r->has_body || arguments_read_format(http_request_field(r, "Content-Type"),
 	                                              http_request_field(r, "Content-Encoding"), &x->is_yaml, p));
 }
 
-void exchange_begin(struct gateway *g, struct http_request *r, const struct operation *op)
+void exchange_begin(struct gateway *g, struct http_request *r, struct span path, const struct operation *op)
 {
+	char list[HTTP_HEAD_MAX_BYTES];
 	struct problem p;
 	struct exchange *x = memory_array(1, sizeof *x);
 	if (x == NULL) {
 		answer_send(g, r, &(struct reply){ .status = 503 }, NULL);
 		return;
 	}
-	*x = (struct exchange){ .gateway = g, .request = r, .op = op };
+	*x = (struct exchange){ .gateway = g, .request = r, .path = path, .op = op };
+	x->client =
+		proxies_find_client(&g->config->trusted_proxies, &r->peer, http_request_list(r, "X-Forwarded-For", list));
 	r->user = x;
 	g->n_exchanges++;
-	const struct sender sender = read_sender(x);
+	const struct sender sender = read_sender(x, list);
 	const bool may_ask =
 		op->needs_no_token ? sender_check_origin(&sender, &p) : sender_read_token(&sender, x->token, &p);
 	move_to_account(x, callers_lookup(&g->callers, x->token));

@@ -11,7 +11,7 @@
 
 #define EXCHANGE_SIGN_IN_BYTES 1024 // the largest body without a token
 
-void exchange_begin(struct gateway *g, struct http_request *r, const struct operation *op);
+void exchange_begin(struct gateway *g, struct http_request *r, struct span path, const struct operation *op);
 void exchange_on_body(struct http_request *r, const char *bytes, size_t n);
 void exchange_on_end(struct http_request *r);
 

@@ -42,21 +42,55 @@ static void refuse_path(struct gateway *g, struct http_request *r, struct span p
 	answer_problem(g, r, &p, allow[0] != '\0' ? ANSWER_FIELD("Allow", allow) : NULL);
 }
 
-static void serve_page(struct gateway *g, struct http_request *r, struct span path)
+// False: there is no such page, and nothing was answered.
+static bool serve_page(struct gateway *g, struct http_request *r, struct span path)
 {
-	char allow[ROUTE_ALLOW_BYTES];
 	const struct reply *file = span_equals(path, "/v1/openapi.json") ? &g->description : files_lookup(&g->files, path);
 	const bool is_check = span_equals(path, "/healthz") || span_equals(path, "/readyz");
 	if (file == NULL && !is_check && !span_equals(path, metrics_page_row.path))
-		refuse_path(g, r, path, route_allow(api_areas, path, allow));
-	else if (!http_request_is_read(r))
+		return false;
+	if (!http_request_is_read(r))
 		refuse_path(g, r, path, "GET, HEAD");
 	else if (file != NULL)
 		answer_file(g, r, file);
 	else if (is_check)
 		answer_check(g, r, g->leader.has_leader || span_equals(path, "/healthz"));
 	else
-		exchange_begin(g, r, &metrics_page_row);
+		exchange_begin(g, r, path, &metrics_page_row);
+	return true;
+}
+
+// Likewise.
+static bool serve_path(struct gateway *g, struct http_request *r, struct span path)
+{
+	const struct operation *op = route_lookup(api_areas, r->method, path);
+	if (op == NULL)
+		return serve_page(g, r, path);
+	exchange_begin(g, r, path, op);
+	return true;
+}
+
+// The console's relative URLs need the slash.
+static void redirect_to_console(struct gateway *g, struct http_request *r, struct span prefix)
+{
+	char location[GATEWAY_PATH_BYTES];
+	(void)text_format(location, sizeof location, "%.*s/", (int)prefix.n, prefix.at);
+	answer_send(g, r, &(struct reply){ .status = 308 }, ANSWER_FIELD("Location", location));
+}
+
+// A proxy may remove the prefix of `url`, or leave it in the path.
+static void dispatch(struct gateway *g, struct http_request *r)
+{
+	char allow[ROUTE_ALLOW_BYTES];
+	const struct span prefix = route_prefix(g->config->url);
+	struct span path = http_target_path(r->target);
+	if (serve_path(g, r, path))
+		return;
+	const bool has_prefix = route_skip_prefix(prefix, &path);
+	if (has_prefix && path.n == 0)
+		redirect_to_console(g, r, prefix);
+	else if (!has_prefix || !serve_path(g, r, path))
+		refuse_path(g, r, path, route_allow(api_areas, path, allow));
 }
 
 static void on_refusal(struct http_request *r, unsigned status, const char *why, void *user)
@@ -69,14 +103,10 @@ static void on_refusal(struct http_request *r, unsigned status, const char *why,
 static void on_request(struct http_request *r, void *user)
 {
 	struct gateway *g = user;
-	const struct span path = http_target_path(r->target);
-	const struct operation *op = route_lookup(api_areas, r->method, path);
 	if (g->stop_by_ms != 0)
 		on_refusal(r, 503, "the gateway is stopping", g);
-	else if (op != NULL)
-		exchange_begin(g, r, op);
 	else
-		serve_page(g, r, path);
+		dispatch(g, r);
 }
 
 // ---- upkeep ----
@@ -175,6 +205,9 @@ static int load_pages(struct gateway *g, struct error *err)
 	json_t *description;
 	if (openapi_make(&description, err) != 0)
 		return err->code;
+	const struct span prefix = route_prefix(g->config->url);
+	if (prefix.n > 0)
+		json_object_set_new(description, "servers", json_pack("[{s:s%}]", "url", prefix.at, prefix.n));
 	g->description = reply_from_json(200, description);
 	json_decref(description);
 	files_prepare(&g->description);

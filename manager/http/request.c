@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/text.h"
 #include "manager/http/connection.h"
 #include "manager/http/syntax.h"
 
@@ -13,6 +14,36 @@ const char *http_request_field(const struct http_request *r, const char *name)
 {
 	const struct http_connection *c = (const struct http_connection *)r;
 	return r->method != NULL ? MHD_lookup_connection_value(c->library, MHD_HEADER_KIND, name) : NULL;
+}
+
+struct joined_lines {
+	const char *name;
+	char *text;
+	bool is_found;
+};
+
+// The text fits, because a longer head is refused.
+static enum MHD_Result join_line(void *user, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+	struct joined_lines *joined = user;
+	if (strcasecmp(name, joined->name) != 0 || value == NULL)
+		return MHD_YES;
+	const size_t n = strlen(joined->text);
+	const char *separator = strcasecmp(name, "Cookie") == 0 ? "; " : ", ";
+	joined->is_found = true;
+	if (value[0] != '\0' && strcmp(value, joined->text) != 0)
+		(void)text_format(joined->text + n, HTTP_HEAD_MAX_BYTES - n, "%s%s", n > 0 ? separator : "", value);
+	return MHD_YES;
+}
+
+const char *http_request_list(const struct http_request *r, const char *name, char buf[HTTP_HEAD_MAX_BYTES])
+{
+	const struct http_connection *c = (const struct http_connection *)r;
+	struct joined_lines joined = { .name = name, .text = buf };
+	buf[0] = '\0';
+	if (r->method != NULL)
+		(void)MHD_get_connection_values(c->library, MHD_HEADER_KIND, join_line, &joined);
+	return joined.is_found ? buf : NULL;
 }
 
 bool http_request_is_read(const struct http_request *r)
@@ -49,6 +80,8 @@ void *http_on_target(void *user, const char *target, struct MHD_Connection *libr
 		return NULL;
 	if (c->stage == HTTP_IDLE)
 		http_connection_enter(c, HTTP_HEAD);
+	// The library copies and splits the first Cookie field, and large cookies exhaust its buffer. It gets an empty one.
+	(void)MHD_set_connection_value(library, MHD_HEADER_KIND, "Cookie", "");
 	memory_free(c->request.target);
 	c->request.target = memory_copy(target, strlen(target) + 1);
 	if (c->stage == HTTP_HEAD && is_too_long(target))

@@ -77,6 +77,8 @@ void http_server_destroy(struct http_server *s);
 struct http_server_counters http_server_counters(const struct http_server *s);
 
 const char *http_request_field(const struct http_request *r, const char *name); // NULL: it has none
+// For a field that is a list, and so may have several lines (RFC 9110, section 5.3). Returns buf, or NULL.
+const char *http_request_list(const struct http_request *r, const char *name, char buf[HTTP_HEAD_MAX_BYTES]);
 bool http_request_is_read(const struct http_request *r); // GET or HEAD
 const char *http_status_text(unsigned status);
 

@@ -119,13 +119,29 @@ bool http_accepts(const char *value, const char *choice)
 	return false;
 }
 
-bool http_etag_matches(const char *value, const char *tag, bool is_weak)
+struct span http_etag_content(struct span etag)
 {
+	if (etag.n > 2 && memcmp(etag.at, "W/", 2) == 0)
+		etag = skip(etag, 2);
+	etag = span_unquote(etag);
+	size_t n_content = etag.n;
+	for (size_t i = etag.n; i > 0; i--) {
+		const char c = etag.at[i - 1];
+		if (c == '-' || c == ';')
+			n_content = i - 1;
+		else if (!isalpha((unsigned char)c))
+			break;
+	}
+	return (struct span){ etag.at, n_content };
+}
+
+bool http_etag_matches(const char *value, const char *etag)
+{
+	const struct span wanted = http_etag_content(span_of(etag));
 	for (struct span list = span_of(value); list.n > 0;) {
-		struct span item = span_cut(&list, ',');
-		if (is_weak && item.n > 2 && memcmp(item.at, "W/", 2) == 0)
-			item = skip(item, 2);
-		if (span_equals(item, "*") || span_equals(span_unquote(item), tag))
+		const struct span item = span_cut(&list, ',');
+		const struct span content = http_etag_content(item);
+		if (span_equals(item, "*") || (content.n == wanted.n && memcmp(content.at, wanted.at, wanted.n) == 0))
 			return true;
 	}
 	return false;

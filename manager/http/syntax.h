@@ -36,5 +36,9 @@ bool http_find_pair(struct span list, char separator, const char *name, struct s
 // Does Accept or Accept-Encoding name this choice, with a weight above 0?
 bool http_accepts(const char *value, const char *choice);
 
-// Is the value `*`, or does it list this tag? The tag comes without quotes. If-Match compares strongly, If-None-Match weakly.
-bool http_etag_matches(const char *value, const char *tag, bool is_weak);
+// The content of an ETag, without quotes and without the marks that a compressing proxy adds: W/"7", "7-gzip".
+// Our tags name versions instead of bytes, so these marks make no difference even for If-Match.
+struct span http_etag_content(struct span etag);
+
+// Is the value `*`, or does it list this ETag?
+bool http_etag_matches(const char *value, const char *etag);

@@ -106,6 +106,7 @@ struct operation {
 	const char *result; // a shape
 	bool may_create; // sets is_created
 	bool has_etag;
+	bool etag_covers_result; // the result has no live state beside the tagged configuration, so a read may get 304
 	// The result depends only on the arguments and on what the caller may see, so callers who accept a stale answer may share one.
 	bool is_shared;
 	bool follows_change; // it shows the progress of a change, which needs that change's verb instead of "read"

@@ -22,6 +22,17 @@ int vip_reference_parse(const char *text, struct vip_reference *ret_reference, s
 	return 0;
 }
 
+bool vip_name_is_safe_in_urls(const char *name)
+{
+	char text[VIP_NAME_BYTES + 1];
+	struct ip_addr addr;
+	(void)text_format(text, sizeof text, "%s/", name);
+	if (strstr(text, "//") != NULL || strstr(text, "/./") != NULL || strstr(text, "/../") != NULL)
+		return false;
+	text[strcspn(text, "/")] = '\0';
+	return typed_addr_parse(text, &addr, &(struct error){ 0 }) != 0;
+}
+
 struct matches {
 	struct vip_reference *wanted; // gets the address of the last one
 	uint32_t n;
@@ -83,6 +94,18 @@ int vip_find_addr(struct api_call *call, const char *text, struct ip_addr *ret_a
 	if (code == 0)
 		*ret_addr = r.addr;
 	return code;
+}
+
+int vip_find_name(struct api_call *call, const char *name, const char *tenant, bool *ret_exists)
+{
+	struct api_call look = { .client = call->client, .managers = call->managers };
+	struct vip_reference r = { 0 };
+	(void)text_copy(r.name, sizeof r.name, name);
+	(void)text_copy(r.tenant, sizeof r.tenant, tenant);
+	const int code = find_name(&look, &r, 0);
+	api_call_clear(&look);
+	*ret_exists = code == 0 || code == ERR_CONFLICT;
+	return *ret_exists || code == ERR_NOT_FOUND ? 0 : error_copy(&call->err, &look.err);
 }
 
 int vip_find(struct api_call *call, const char *text, uint32_t with, struct found_vip *ret_found)

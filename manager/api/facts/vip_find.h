@@ -5,7 +5,8 @@
 
 #include "manager/api/base/operation.h"
 
-#define ARG_VIP ARG("vip", ARG_TEXT, IN_PATH, "The VIP's address, its name, or NAME@TENANT.")
+#define ARG_VIP \
+	ARG("vip", ARG_TEXT, IN_PATH, "The VIP's address, its name, or NAME@TENANT. Write a name's slashes as ~.")
 
 struct vip_reference {
 	struct ip_addr addr; // if there is no name
@@ -27,3 +28,10 @@ struct found_vip {
 
 // Replaces call->state by a configured VIP and what `with` names (query.h), in one request.
 NODISCARD int vip_find(struct api_call *call, const char *text, uint32_t with, struct found_vip *ret_found);
+
+// Does a VIP or a resting address have this name? The tenant may be "". It leaves call->state alone.
+NODISCARD int vip_find_name(struct api_call *call, const char *name, const char *tenant, bool *ret_exists);
+
+// False for names such as "a/../b", "a//b" and "203.0.113.1/vm". A proxy that decodes and normalises paths turns them
+// into the path of another object, and nothing in the request shows that.
+bool vip_name_is_safe_in_urls(const char *name);

@@ -1,5 +1,6 @@
 #include "manager/api/plan/submit.h"
 
+#include "manager/api/facts/vip_find.h"
 #include "manager/client/transaction.h"
 
 static bool may_raise(const struct client_config *managers, const struct submission *s)
@@ -43,10 +44,32 @@ static int send_raising(struct api_call *call, struct submission *s)
 	return call->err.code;
 }
 
+// Callers of the HTTP API put names into URLs. A VIP that has such a name already keeps it.
+static int check_new_names(struct api_call *call, const struct change_list *changes)
+{
+	const bool is_http = client_config_of(call->client)->bearer.secret[0] != '\0';
+	for (uint32_t i = 0; is_http && i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		bool exists = false;
+		if (c->key.kind != OBJECT_VIP || c->is_delete || vip_name_is_safe_in_urls(c->vip->name))
+			continue;
+		if (vip_find_name(call, c->vip->name, c->vip->tenant, &exists) != 0)
+			return call->err.code;
+		if (!exists)
+			return error_set(&call->err, ERR_INVALID,
+			                 "name: behind a proxy, the URL of \"%s\" could lead to another object; the parts between "
+			                 "slashes must not be empty, \".\" or \"..\", and the first must not be an address",
+			                 c->vip->name);
+	}
+	return 0;
+}
+
 // The leader is asked first: the cluster nearly always has the schema, so the other managers need not answer.
 int api_submit(struct api_call *call, const json_t *args, struct submission *s)
 {
 	s->terms.is_dry_run = s->terms.is_dry_run || json_get_flag(args, "dry_run");
+	if (check_new_names(call, &s->changes) != 0)
+		return call->err.code;
 	int code = send_once(call, s);
 	if (code == ERR_VERSION && s->schema.from == 0)
 		code = send_raising(call, s);

@@ -126,6 +126,8 @@ static void add_arguments(const struct writer *w, const struct operation *op, js
 		set_body(described, NULL, json_object_get(body, "required") != NULL, json_incref(body));
 	if (op->is_shared)
 		add_header(described, "Cache-Control", "With `max-stale=N`, accept an answer that is up to N seconds old.");
+	if (op->etag_covers_result)
+		add_header(described, "If-None-Match", "Get 304 and no body if the object still has this ETag.");
 	if (op->is_stream)
 		add_header(described, "Last-Event-ID", "Resume a stream after this event.");
 	json_decref(body);
@@ -149,6 +151,8 @@ static json_t *make_responses(const struct writer *w, const struct operation *op
 	json_t *responses = json_pack("{s:o}", "200", make_success(w, op, "Success."));
 	if (op->may_create)
 		json_object_set_new(responses, "201", make_success(w, op, "Created."));
+	if (op->etag_covers_result)
+		json_object_set_new(responses, "304", json_pack("{s:s}", "description", "The object has not changed."));
 	for (size_t i = 0; i < sizeof problems / sizeof *problems; i++)
 		if (!problems[i].needs_change || strcmp(op->method, "GET") != 0)
 			json_object_set_new(responses, problems[i].status,

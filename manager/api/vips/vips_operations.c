@@ -56,6 +56,7 @@ static const struct operation operations[] = {
 	  .arguments = ARGUMENTS(ARG_VIP),
 	  .result = "VipDocument",
 	  .has_etag = true,
+	  .etag_covers_result = true,
 	  .is_shared = true,
 	  .run = show },
 	{ .name = "vip.status",

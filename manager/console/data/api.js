@@ -45,7 +45,8 @@ export function urlOf(path, args) {
   const filled = path.replace(/\{(\w+)\}/g, (_, name) => {
     const value = String(rest[name]);
     delete rest[name];
-    return encodeURIComponent(value);
+    // Proxies decode %2F and resolve dot segments, so the gateway takes "~" for a slash. No name consists of dots.
+    return encodeURIComponent(value.replace(/\/|^(?=\.*$)/g, "~"));
   });
   return `.${filled}${queryString(rest)}`;
 }
@@ -74,6 +75,5 @@ export async function request(method, path, args, { body, headers } = {}) {
   }
   if (response.status === 401 && !(method === "post" && path === "/v1/session")) gateway.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw new Problem(response.status, data?.detail ?? `The gateway answered with status ${response.status}.`, data?.field);
-  // A proxy that compresses the answer weakens its ETag, and If-Match needs the strong one.
-  return { data, etag: response.headers.get("ETag")?.replace(/^W\//, "") ?? "", ageMs: 1000 * Number(response.headers.get("Age")) };
+  return { data, etag: response.headers.get("ETag") ?? "", ageMs: 1000 * Number(response.headers.get("Age")) };
 }

@@ -1,5 +1,7 @@
 #include "manager/gateway/request/arguments.h"
 
+#include <inttypes.h>
+
 #include "manager/documents/yaml_tree.h"
 #include "manager/gateway/request/route.h"
 #include "manager/http/server.h"
@@ -36,7 +38,9 @@ static bool put_encoded(const struct argument *a, struct span encoded, json_t *a
 	char text[HTTP_HEAD_MAX_BYTES];
 	if (json_object_get(args, a->name) != NULL)
 		return problem_set_field(p, 400, a->name, "is given twice");
-	json_t *value = http_decode(encoded, a->place == IN_QUERY, text, sizeof text) ? make_value(a, text) : NULL;
+	const bool is_decoded =
+		a->place == IN_PATH ? route_decode(encoded, text, sizeof text) : http_decode(encoded, true, text, sizeof text);
+	json_t *value = is_decoded ? make_value(a, text) : NULL;
 	if (value == NULL)
 		return problem_set_field(p, 400, a->name, "must be percent-encoded UTF-8 without a zero byte");
 	return put(args, a->name, value, p);
@@ -126,9 +130,17 @@ bool arguments_read_conditions(const struct operation *op, const char *if_match,
 	*ret_needs_etag = if_match != NULL && (span_equals(first, "*") || tags.n > 0);
 	if (*ret_needs_etag)
 		return true;
-	if (if_match != NULL && !span_parse_number(span_unquote(first), &version))
+	if (if_match != NULL && !span_parse_number(http_etag_content(first), &version))
 		return problem_set_field(p, 412, "If-Match", "matches no version: send the ETag as it came, like \"7\"");
 	return put(args, a->name, json_integer((json_int_t)version), p);
+}
+
+bool arguments_check_range(const char *content_range, uint64_t n_body_bytes, struct problem *p)
+{
+	char whole[64];
+	(void)text_format(whole, sizeof whole, "bytes 0-%" PRIu64 "/%" PRIu64, n_body_bytes - 1, n_body_bytes);
+	return content_range == NULL || strcasecmp(content_range, whole) == 0 ||
+	       problem_set_field(p, 400, "Content-Range", "a PUT replaces the whole object, so send all of it");
 }
 
 bool arguments_read_format(const char *content_type, const char *content_encoding, bool *ret_is_yaml, struct problem *p)

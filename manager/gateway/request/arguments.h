@@ -14,6 +14,9 @@ bool arguments_read_query(const struct operation *op, struct span query, json_t 
 bool arguments_read_conditions(const struct operation *op, const char *if_match, const char *if_none_match,
                                json_t *args, bool *ret_needs_etag, struct problem *p);
 
+// A part of an object must not be taken for the whole (RFC 9110, section 14.5).
+bool arguments_check_range(const char *content_range, uint64_t n_body_bytes, struct problem *p);
+
 // A body without Content-Type counts as JSON.
 bool arguments_read_format(const char *content_type, const char *content_encoding, bool *ret_is_yaml,
                            struct problem *p);

@@ -1,5 +1,7 @@
 #include "manager/gateway/request/route.h"
 
+#include "manager/api/facts/vip_find.h"
+
 static bool fits(const char *pattern, struct span path)
 {
 	size_t i = 0;
@@ -45,14 +47,77 @@ bool route_parse_placeholder(struct span segment, char ret_name[NAME_BYTES])
 	       span_copy((struct span){ segment.at + 1, segment.n - 2 }, ret_name, NAME_BYTES);
 }
 
-bool route_locate(const struct api_area *const *areas, const struct operation *op, const json_t *result, char *buf,
-                  size_t size)
+static void replace_escaped_slashes(char *path)
+{
+	for (char *at = strcasestr(path, "%2F"); at != NULL; at = strcasestr(at, "%2F")) {
+		*at = '~';
+		memmove(at + 1, at + 3, strlen(at + 3) + 1);
+	}
+}
+
+bool route_locate(const struct api_area *const *areas, const struct operation *op, struct span path,
+                  const json_t *result, char *buf, size_t size)
 {
 	char name[NAME_BYTES];
+	if (strcmp(op->method, "POST") != 0) {
+		if (!span_copy(path, buf, size))
+			return false;
+		replace_escaped_slashes(buf);
+		return true;
+	}
 	(void)text_format(buf, size, "%s/-", op->path);
 	const struct operation *item = route_lookup(areas, "DELETE", span_of(buf));
 	if (item == NULL || !route_parse_placeholder(span_of(item->path + strlen(op->path) + 1), name))
 		return false;
 	const char *key = json_get_text(result, name);
 	return key[0] != '\0' && text_format(buf, size, "%s/%s", op->path, key);
+}
+
+bool route_decode(struct span segment, char *buf, size_t size)
+{
+	if (!http_decode(segment, false, buf, size))
+		return false;
+	for (char *at = strchr(buf, '~'); at != NULL; at = strchr(at, '~'))
+		*at = '/';
+	return true;
+}
+
+bool route_next_vip_name(const struct api_area *const *areas, const char *method, struct span path,
+                         char ret_name[VIP_NAME_BYTES])
+{
+	char other_path[ARG_TEXT_MAX];
+	if (!route_skip_prefix(span_of("/v1/vips"), &path) || path.n == 0)
+		return false;
+	const char *name = path.at + 1;
+	const size_t n_all = path.n - 1;
+	for (size_t n = strlen(ret_name) + 1; n <= n_all; n++) {
+		if (n < n_all && name[n] != '/')
+			continue;
+		// An address, a tenant, an escape or a `~` shows what the caller means.
+		if (!span_copy((struct span){ name, n }, ret_name, VIP_NAME_BYTES) || !label_is_word(ret_name) ||
+		    !vip_name_is_safe_in_urls(ret_name))
+			return false;
+		if (strchr(ret_name, '/') != NULL && vip_name_is_valid(ret_name) &&
+		    text_format(other_path, sizeof other_path, "/v1/vips/-%.*s", (int)(n_all - n), name + n) &&
+		    route_lookup(areas, method, span_of(other_path)) != NULL)
+			return true;
+	}
+	return false;
+}
+
+struct span route_prefix(const char *url)
+{
+	struct span prefix = http_target_path(url);
+	while (prefix.n > 0 && prefix.at[prefix.n - 1] == '/')
+		prefix.n--;
+	return prefix;
+}
+
+bool route_skip_prefix(struct span prefix, struct span *path)
+{
+	if (prefix.n == 0 || path->n < prefix.n || memcmp(path->at, prefix.at, prefix.n) != 0 ||
+	    (path->n > prefix.n && path->at[prefix.n] != '/'))
+		return false;
+	*path = (struct span){ path->at + prefix.n, path->n - prefix.n };
+	return true;
 }

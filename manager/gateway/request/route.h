@@ -12,8 +12,23 @@ const struct operation *route_lookup(const struct api_area *const *areas, const 
 // The value of Allow for a path, which is "" if no row has the path. Returns buf.
 const char *route_allow(const struct api_area *const *areas, struct span path, char buf[ROUTE_ALLOW_BYTES]);
 
-// The path of the object that a POST to a list has made: the result has a field for the placeholder of the list's items. False: unknown.
-bool route_locate(const struct api_area *const *areas, const struct operation *op, const json_t *result, char *buf,
-                  size_t size);
+// The path of the object that a request has made. After a POST to a list, the result has a field for the placeholder
+// of the list's items. False: unknown.
+bool route_locate(const struct api_area *const *areas, const struct operation *op, struct span path,
+                  const json_t *result, char *buf, size_t size);
+
+// Decodes the value of a placeholder. `~` stands for a slash, because many proxies decode %2F.
+bool route_decode(struct span segment, char *buf, size_t size);
+
+// Behind such a proxy, /v1/vips/db/vm may be meant for the VIP "db/vm" instead of the VM of "db". This finds the next
+// longer name of a VIP that the request could be meant for. ret_name begins as "". False: there is none.
+bool route_next_vip_name(const struct api_area *const *areas, const char *method, struct span path,
+                         char ret_name[VIP_NAME_BYTES]);
+
+// The path of a URL, without slashes at its end. It is empty unless a proxy serves the gateway under a prefix.
+struct span route_prefix(const char *url);
+
+// False: the path does not begin with the segments of this prefix.
+bool route_skip_prefix(struct span prefix, struct span *path);
 
 bool route_parse_placeholder(struct span segment, char ret_name[NAME_BYTES]); // "{vip}"

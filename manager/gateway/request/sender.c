@@ -2,21 +2,48 @@
 
 #include <inttypes.h>
 
-#include "manager/http/syntax.h"
+#include "common/model/typed_port.h"
+#include "manager/gateway/request/route.h"
+
+enum { HOST_URL_BYTES = 512 };
 
 static bool is_secure(const struct sender *s)
 {
 	return s->has_tls || strncmp(s->url, "https:", 6) == 0;
 }
 
-// Browsers share cookies between the ports of a host, so the name has the port. "__Host-" keeps sister domains from setting it.
-static const char *name_cookie(const struct sender *s, char buf[NAME_BYTES])
+// Origins are equal if their scheme, host and port are (RFC 6454, section 5), however they are spelled.
+static bool is_same_origin(const char *origin, const char *url)
+{
+	struct typed_host a;
+	struct typed_host b;
+	struct error err = { 0 };
+	if (typed_host_parse(origin, &a, &err) != 0 || a.scheme[0] == '\0' || a.path[0] != '\0' ||
+	    typed_host_parse(url, &b, &err) != 0)
+		return false;
+	return strcmp(a.scheme, b.scheme) == 0 && strcasecmp(a.name, b.name) == 0 && a.has_addr == b.has_addr &&
+	       ip_addr_equal(&a.addr, &b.addr) && typed_host_port(&a) == typed_host_port(&b);
+}
+
+static bool is_own_origin(const struct sender *s)
+{
+	char url[HOST_URL_BYTES];
+	if (is_same_origin(s->origin, s->url))
+		return true;
+	return s->host != NULL && text_format(url, sizeof url, "%s://%s", is_secure(s) ? "https" : "http", s->host) &&
+	       is_same_origin(s->origin, url);
+}
+
+// Browsers share cookies between the ports of a host, so the name has the port. "__Host-" keeps sister domains from
+// setting it, but browsers allow that only with the path "/".
+static const char *name_cookie(const struct sender *s, bool has_path, char buf[NAME_BYTES])
 {
 	const char *colon = s->host != NULL ? strrchr(s->host, ':') : NULL;
+	const char *secure_mark = has_path ? "__Secure-" : "__Host-";
 	uint64_t port = is_secure(s) ? 443 : 80;
 	if (colon != NULL)
 		(void)text_parse_u64(colon + 1, 1, UINT16_MAX, &port);
-	(void)text_format(buf, NAME_BYTES, "%sananta-%" PRIu64, is_secure(s) ? "__Host-" : "", port);
+	(void)text_format(buf, NAME_BYTES, "%sananta-%" PRIu64, is_secure(s) ? secure_mark : "", port);
 	return buf;
 }
 
@@ -24,19 +51,22 @@ const char *sender_format_cookie(const struct sender *s, const char *token, uint
                                  char buf[SENDER_COOKIE_BYTES])
 {
 	char name[NAME_BYTES];
-	(void)text_format(buf, SENDER_COOKIE_BYTES, "%s=%s; Max-Age=%" PRIu64 "; Path=/; HttpOnly; SameSite=Strict%s",
-	                  name_cookie(s, name), token, max_age_s, is_secure(s) ? "; Secure" : "");
+	const struct span prefix = route_prefix(s->url);
+	const bool bypasses_proxy = !s->has_prefix && s->origin != NULL && !is_same_origin(s->origin, s->url);
+	const bool has_path = prefix.n > 0 && !bypasses_proxy;
+	const struct span path = has_path ? prefix : span_of("/");
+	(void)text_format(buf, SENDER_COOKIE_BYTES, "%s=%s; Max-Age=%" PRIu64 "; Path=%.*s; HttpOnly; SameSite=Strict%s",
+	                  name_cookie(s, has_path, name), token, max_age_s, (int)path.n, path.at,
+	                  is_secure(s) ? "; Secure" : "");
 	return buf;
 }
 
-static bool is_own_origin(const struct sender *s)
+static bool find_cookie(const struct sender *s, struct span *ret_token)
 {
-	const char *scheme = is_secure(s) ? "https://" : "http://";
-	const size_t n = strlen(s->origin);
-	if (strncmp(s->origin, scheme, strlen(scheme)) != 0)
-		return false;
-	return (s->host != NULL && strcasecmp(s->origin + strlen(scheme), s->host) == 0) ||
-	       (strncasecmp(s->url, s->origin, n) == 0 && (s->url[n] == '\0' || s->url[n] == '/'));
+	char name[NAME_BYTES];
+	if (route_prefix(s->url).n > 0 && http_find_pair(span_of(s->cookie), ';', name_cookie(s, true, name), ret_token))
+		return true;
+	return http_find_pair(span_of(s->cookie), ';', name_cookie(s, false, name), ret_token);
 }
 
 bool sender_check_origin(const struct sender *s, struct problem *p)
@@ -52,20 +82,33 @@ bool sender_check_origin(const struct sender *s, struct problem *p)
 	return true;
 }
 
-bool sender_read_token(const struct sender *s, char ret_token[SENDER_TOKEN_BYTES], struct problem *p)
+// A browser adds cookies also to requests that other sites cause.
+static bool check_browser(const struct sender *s, struct problem *p)
 {
-	char name[NAME_BYTES];
-	struct span token = span_of(s->authorization);
-	// A proxy in front may use Authorization for a scheme of its own.
-	if (span_equals_any_case(span_cut(&token, ' '), "Bearer"))
-		token = span_cut(&token, '\0');
-	else if (!http_find_pair(span_of(s->cookie), ';', name_cookie(s, name), &token))
-		return problem_set(p, 401,
-		                   "send a token as `Authorization: Bearer TOKEN`; `anantactl access create` makes one");
-	else if (!sender_check_origin(s, p))
+	if (!sender_check_origin(s, p))
 		return false;
-	else if (!s->is_read && s->origin == NULL && s->fetch_site == NULL)
-		return problem_set(p, 403, "a change with a session's cookie needs the header field Origin");
+	return s->is_read || s->origin != NULL || s->fetch_site != NULL ||
+	       problem_set(p, 403, "a change with a session's cookie needs the header field Origin");
+}
+
+static bool copy_token(struct span token, char ret_token[SENDER_TOKEN_BYTES], struct problem *p)
+{
 	return (token.n > 0 && span_copy(token, ret_token, SENDER_TOKEN_BYTES)) ||
 	       problem_set(p, 401, "the token is malformed");
+}
+
+bool sender_read_token(const struct sender *s, char ret_token[SENDER_TOKEN_BYTES], struct problem *p)
+{
+	struct span rest = span_of(s->authorization);
+	const bool has_bearer = span_equals_any_case(span_cut(&rest, ' '), "Bearer");
+	const struct span bearer = span_cut(&rest, '\0');
+	struct span cookie;
+	// A proxy in front may use Authorization for a scheme or a token of its own.
+	if (has_bearer && strncmp(bearer.at, ACCESS_SECRET_PREFIX, strlen(ACCESS_SECRET_PREFIX)) == 0)
+		return copy_token(bearer, ret_token, p);
+	if (find_cookie(s, &cookie))
+		return check_browser(s, p) && copy_token(cookie, ret_token, p);
+	if (has_bearer)
+		return copy_token(bearer, ret_token, p);
+	return problem_set(p, 401, "send a token as `Authorization: Bearer TOKEN`; `anantactl access create` makes one");
 }

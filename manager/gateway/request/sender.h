@@ -7,7 +7,7 @@
 #include "manager/gateway/request/reply.h"
 
 #define SENDER_TOKEN_BYTES 256
-#define SENDER_COOKIE_BYTES 512
+#define SENDER_COOKIE_BYTES 1536 // with the path of `url`
 
 struct sender {
 	const char *url; // of the configuration; may be ""
@@ -19,6 +19,7 @@ struct sender {
 	const char *host;
 	const char *origin;
 	const char *fetch_site;
+	bool has_prefix; // the path began with that of `url`
 };
 
 // False: 401 or 403.

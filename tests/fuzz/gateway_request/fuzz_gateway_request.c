@@ -3,10 +3,11 @@
 #include "common/base/memory.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/request/arguments.h"
+#include "manager/gateway/request/proxies.h"
 #include "manager/gateway/request/route.h"
 #include "manager/gateway/request/sender.h"
 
-enum { METHOD, TARGET, IF_MATCH, IF_NONE_MATCH, TYPE, AUTHORIZATION, COOKIE, HOST, ORIGIN, SITE, PARTS };
+enum { METHOD, TARGET, IF_MATCH, IF_NONE_MATCH, TYPE, AUTHORIZATION, COOKIE, HOST, ORIGIN, SITE, FORWARDED_FOR, PARTS };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -19,14 +20,28 @@ static void check_problem(const struct problem *p)
 
 static void read_sender(char *const *parts)
 {
-	const struct sender s = { "https://lb",  true,        false,         parts[AUTHORIZATION],
-		                      parts[COOKIE], parts[HOST], parts[ORIGIN], parts[SITE] };
+	const struct sender s = { .url = "https://lb/ananta",
+		                      .has_tls = true,
+		                      .authorization = parts[AUTHORIZATION],
+		                      .cookie = parts[COOKIE],
+		                      .host = parts[HOST],
+		                      .origin = parts[ORIGIN],
+		                      .fetch_site = parts[SITE] };
 	char token[SENDER_TOKEN_BYTES];
 	struct problem p;
 	if (sender_read_token(&s, token, &p))
 		CHECK(token[0] != '\0' && (s.authorization != NULL || s.origin != NULL || s.fetch_site != NULL));
 	else
 		check_problem(&p);
+}
+
+static void read_client(const char *forwarded_for)
+{
+	const struct ip_addr peer = ip_addr_from_v4(htonl(0x0a000001));
+	const struct proxies trusted = { 1, { { ip_addr_from_v4(htonl(0x0a000000)), 8 } } };
+	const struct ip_addr client = proxies_find_client(&(struct proxies){ 0 }, &peer, forwarded_for);
+	CHECK(ip_addr_equal(&client, &peer));
+	(void)proxies_find_client(&trusted, &peer, forwarded_for);
 }
 
 static void read_arguments(char *const *parts, struct span rest)
@@ -40,6 +55,8 @@ static void read_arguments(char *const *parts, struct span rest)
 	bool is_yaml;
 	if (op == NULL)
 		return;
+	for (char name[VIP_NAME_BYTES] = ""; route_next_vip_name(api_areas, op->method, path, name);)
+		CHECK(vip_name_is_valid(name) && strchr(name, '/') != NULL);
 	json_t *args = json_object();
 	CHECK(http_body_append(&body, rest.at, rest.n));
 	if (arguments_read_path(op, path, args, &p) &&
@@ -63,7 +80,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		parts[i] = line.n > 0 ? strndup(line.at, line.n) : NULL;
 	}
 	(void)http_accepts(parts[TYPE], "gzip");
-	CHECK(http_etag_matches(parts[IF_NONE_MATCH], "1", true) || !http_etag_matches(parts[IF_NONE_MATCH], "1", false));
+	(void)http_etag_matches(parts[IF_NONE_MATCH], "1");
+	read_client(parts[FORWARDED_FOR]);
 	read_sender(parts);
 	if (parts[METHOD] != NULL && parts[TARGET] != NULL)
 		read_arguments(parts, rest);

@@ -1,6 +1,7 @@
 // From the parts of a request to an operation's arguments, from its failure to a problem, and the gateway's configuration.
 #include "tests/support/suite.h"
 
+#include "manager/api/facts/vip_find.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/config.h"
 #include "manager/gateway/request/arguments.h"
@@ -51,7 +52,11 @@ START_TEST(a_request_gives_its_arguments_or_names_its_fault)
 		{ "400 q: must be percent", "/a/b?q=%ff", "" },
 		{ "400 the body cannot be read: line 1", "/a/b", "{\"size\": 1, \"size\": 2}" },
 		{ "400 the body must be an object", "/a/b", "[]" },
-		{ "412 If-Match", "/a/b", "", "W/\"7\"" },
+		{ "\"if_version\":7}", "/a/b", "", "W/\"7\"" },
+		{ "\"if_version\":7}", "/a/b", "", "\"7-gzip\"" },
+		{ "\"if_version\":7}", "/a/b", "", "W/\"7--br\"" },
+		{ "412 If-Match", "/a/b", "", "\"7-8\"" },
+		{ "{\"name\":\"b/../c/\",\"q\":\"~\"}", "/a/b~..%7Ec~?q=~", "" },
 		{ "412 If-Match", "/a/b", "", "" },
 		{ "400 If-None-Match", "/a/b", "", NULL, "\"7\"" },
 	};
@@ -92,6 +97,10 @@ START_TEST(a_cookie_counts_only_from_the_own_origin)
 		{ "http://inner:8443", NULL, false, false },
 		{ "https://lb.example.co", NULL, false, false },
 		{ "null", NULL, false, false },
+		{ "HTTPS://LB.example.com:443", NULL, true, true },
+		{ "https://lb.example.com:80", NULL, false, false },
+		{ "https://lb.example.com/", NULL, false, false },
+		{ "lb.example.com:443", NULL, false, false },
 	};
 	char text[SENDER_COOKIE_BYTES];
 	struct problem p;
@@ -108,11 +117,135 @@ START_TEST(a_cookie_counts_only_from_the_own_origin)
 		ck_assert_msg(sender_read_token(&s, text, &p) == rows[i].may_change, "row %zu", i);
 	}
 	ck_assert_str_eq(text, "mine");
-	s.authorization = "bearer  sent ";
+	s.authorization = "bearer  ananta_sent ";
 	ck_assert(sender_read_token(&s, text, &p));
-	ck_assert_str_eq(text, "sent");
+	ck_assert_str_eq(text, "ananta_sent");
 	ck_assert_str_eq(sender_format_cookie(&s, "t", 9, text),
 	                 "__Host-ananta-8443=t; Max-Age=9; Path=/; HttpOnly; SameSite=Strict; Secure");
+}
+END_TEST
+
+START_TEST(the_own_origin_is_recognised_in_any_spelling)
+{
+	static const char *const rows[][3] = {
+		// url, Host, Origin
+		{ "https://lb:443/ananta", "inner", "https://lb" },
+		{ "", "LB:443", "https://lb" },
+		{ "https://[2001:DB8:0::1]", "inner", "https://[2001:db8::1]" },
+	};
+	EACH(i, rows)
+	{
+		const struct sender s = { .url = rows[i][0], .has_tls = true, .host = rows[i][1], .origin = rows[i][2] };
+		ck_assert_msg(sender_check_origin(&s, &(struct problem){ 0 }), "row %zu", i);
+	}
+}
+END_TEST
+
+START_TEST(a_cookie_has_the_prefix_and_outranks_the_token_of_a_proxy)
+{
+	char text[SENDER_COOKIE_BYTES];
+	struct sender s = { .url = "https://lb/a/b/", .host = "lb", .origin = "https://lb" };
+	ck_assert_str_eq(sender_format_cookie(&s, "t", 9, text),
+	                 "__Secure-ananta-443=t; Max-Age=9; Path=/a/b; HttpOnly; SameSite=Strict; Secure");
+	s.host = "inner";
+	s.origin = "https://inner";
+	ck_assert_ptr_nonnull(strstr(sender_format_cookie(&s, "t", 9, text), "__Host-ananta-443=t; Max-Age=9; Path=/;"));
+	static const char *const rows[][3] = {
+		// want, Authorization, Cookie
+		{ "new", "Bearer eyJ.e30.x", "__Host-ananta-443=old; __Secure-ananta-443=new" },
+		{ "old", "Basic eDp5", "__Host-ananta-443=old" },
+		{ "ananta_1", "Bearer ananta_1", "__Secure-ananta-443=new" },
+		{ "mistyped", "Bearer mistyped", "other=1" },
+	};
+	EACH(i, rows)
+	{
+		s.authorization = rows[i][1];
+		s.cookie = rows[i][2];
+		ck_assert(sender_read_token(&s, text, &(struct problem){ 0 }));
+		ck_assert_str_eq(text, rows[i][0]);
+	}
+}
+END_TEST
+
+START_TEST(only_trusted_proxies_can_name_the_caller)
+{
+	static const char *const rows[][3] = {
+		// want, peer, X-Forwarded-For
+		{ "192.0.2.1", "192.0.2.1", "198.51.100.1" },
+		{ "10.0.0.1", "10.0.0.1", NULL },
+		{ "192.0.2.1", "10.0.0.1", "198.51.100.1, 192.0.2.1" },
+		{ "192.0.2.1", "::ffff:10.0.0.1", "10.0.0.9,192.0.2.1:4711 , ::ffff:10.0.0.2" },
+		{ "2001:db8::1", "fd00::1", "[2001:db8::1]:4711, fd00::2" },
+		{ "10.0.0.3", "10.0.0.1", "10.0.0.3, 10.0.0.2" },
+		{ "10.0.0.2", "10.0.0.1", "192.0.2.1, unknown, 10.0.0.2" },
+		{ "10.0.0.1", "10.0.0.1", "192.0.2.1," },
+	};
+	struct proxies trusted = { .n = 2 };
+	ck_assert_int_eq(ip_prefix_parse("10.0.0.0/24", &trusted.items[0], NULL), 0);
+	ck_assert_int_eq(ip_prefix_parse("fd00::/64", &trusted.items[1], NULL), 0);
+	EACH(i, rows)
+	{
+		char text[IP_ADDR_TEXT_BYTES];
+		struct ip_addr peer;
+		ck_assert_int_eq(ip_addr_parse(rows[i][1], &peer, NULL), 0);
+		const struct ip_addr client = proxies_find_client(&trusted, &peer, rows[i][2]);
+		ck_assert_str_eq(ip_addr_format(&client, text), rows[i][0]);
+	}
+}
+END_TEST
+
+// Decodes nothing, since the path has its slashes already. It merges those, and resolves dot segments.
+static void normalise(const char *path, char *buf, size_t size)
+{
+	buf[0] = '\0';
+	for (struct span rest = span_of(path); rest.n > 0;) {
+		const struct span segment = span_cut(&rest, '/');
+		char *last = strrchr(buf, '/');
+		if (span_equals(segment, "..") && last != NULL)
+			*last = '\0';
+		else if (segment.n > 0 && !span_equals(segment, ".") && !span_equals(segment, ".."))
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "/%.*s", (int)segment.n, segment.at);
+	}
+}
+
+// Returns whether the request reaches an operation.
+static bool check_decoded_request(const struct operation *op, const char *name)
+{
+	char sent[256];
+	char path[256];
+	char found[VIP_NAME_BYTES] = "";
+	(void)text_format(sent, sizeof sent, "/v1/vips/%s%s", name, op->path + strlen("/v1/vips/{vip}"));
+	normalise(sent, path, sizeof path);
+	if (route_lookup(api_areas, op->method, span_of(path)) == NULL)
+		return false;
+	while (strcmp(found, name) != 0)
+		ck_assert_msg(route_next_vip_name(api_areas, op->method, span_of(path), found), "%s %s", op->method, sent);
+	return true;
+}
+
+START_TEST(a_name_that_a_proxy_decodes_is_looked_up_unless_it_is_unsafe)
+{
+	static const char *const parts[] = { "db", "vm", "status", "versions", "3", ".", "..", "", "203.0.113.1", "hosts" };
+	const size_t n = sizeof parts / sizeof *parts;
+	uint32_t n_reached = 0;
+	for (size_t i = 0; i < n * n * (n + 1); i++) {
+		char name[VIP_NAME_BYTES];
+		const bool has_third = i / n / n < n;
+		(void)text_format(name, sizeof name, "%s/%s%s%s", parts[i % n], parts[i / n % n], has_third ? "/" : "",
+		                  has_third ? parts[i / n / n] : "");
+		if (!vip_name_is_valid(name) || !vip_name_is_safe_in_urls(name))
+			continue;
+		for (const struct api_area *const *area = api_areas; *area != NULL; area++)
+			for (const struct operation *op = (*area)->operations; op->name != NULL; op++)
+				if (strncmp(op->path, "/v1/vips/{vip}", 14) == 0 && strchr(op->path + 14, '{') == NULL)
+					n_reached += check_decoded_request(op, name);
+	}
+	ck_assert_uint_gt(n_reached, 10);
+	static const char *const clear[] = { "/v1/vips/db~vm", "/v1/vips/db%2Fvm", "/v1/vips/db@shop/vm",
+		                                 "/v1/vips/203.0.113.1/vm", "/v1/hosts/db/drain" };
+	EACH(i, clear)
+	ck_assert_msg(!route_next_vip_name(api_areas, "DELETE", span_of(clear[i]), (char[VIP_NAME_BYTES]){ "" }), "%s",
+	              clear[i]);
 }
 END_TEST
 
@@ -154,6 +287,8 @@ START_TEST(a_configuration_is_refused_by_field_and_plain_http_stays_on_loopback)
 		{ "\"listen\": \"8443\"", "listen: " },
 		{ "\"workers\": 3", "workers: " },
 		{ "\"limits\": {\"body\": 1}", "limits.body: " },
+		{ "\"trusted_proxies\": [\"proxy\"]", "trusted_proxies: " },
+		{ "\"trusted_proxies\": [\"0.0.0.0/0\"]", "trusted_proxies: " },
 		{ "\"plain\": true", "" },
 	};
 	struct gateway_config config = { 0 };
@@ -173,5 +308,7 @@ END_TEST
 
 SUITE_MAIN("requests to the gateway", each_row_is_found_by_its_path_and_has_its_placeholders_as_arguments,
            a_request_gives_its_arguments_or_names_its_fault, a_cookie_counts_only_from_the_own_origin,
+           the_own_origin_is_recognised_in_any_spelling, a_cookie_has_the_prefix_and_outranks_the_token_of_a_proxy,
+           only_trusted_proxies_can_name_the_caller, a_name_that_a_proxy_decodes_is_looked_up_unless_it_is_unsafe,
            a_failure_has_its_status_type_and_field,
            a_configuration_is_refused_by_field_and_plain_http_stays_on_loopback)
