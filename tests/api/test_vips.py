@@ -4,7 +4,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from api.case import ApiTest
-from harness import TOOLS, dip, document, endpoint, eventually
+from harness import TOOLS, dip, dip6, document, endpoint, eventually
 
 BOUND_S = 60  # of the traffic, should the test hang
 CONNECTIONS = 40  # so many that each of two DIPs gets some
@@ -67,6 +67,8 @@ class Vips(ApiTest):
         self.assertEqual(self.viewer.get(f"/v1/vips/{down}/status", document=True, traffic=False)["document"], self.lab.ask("vip", "show", down))
         self.assertEqual([(row["tenant"], row["failed"] > 0) for row in self.viewer.pages("/v1/traffic/tenants", limit=1)], [("bank", False), ("test", True)])
         self.tenant().get("/v1/traffic/tenants", tenant="bank", expect=404)
+        self.assert_dips_sum_their_vips(self.viewer)
+        self.assert_dips_sum_their_vips(self.tenant())
 
         self.lab.anantactl("vip", "blackhole", sound)
         self.assertEqual(self.viewer.get(f"/v1/vips/{sound}/status")["state"], "away")
@@ -74,6 +76,11 @@ class Vips(ApiTest):
         changed = self.tenant().put(f"/v1/vips/{sound}", {**shown.json, "drain_s": 9}, if_match=shown.etag)
         self.assertEqual(self.viewer.get(f"/v1/vips/{sound}").etag, changed.etag)
         self.tenant().put(f"/v1/vips/{sound}", shown.json, if_match=shown.etag, expect=412)
+
+    def assert_dips_sum_their_vips(self, caller):
+        rows = {row["dip"]: row["traffic"] for row in caller.pages("/v1/addresses", traffic=True, limit=2)}
+        self.assertEqual((rows[dip("vm1-1")]["begun"] + rows[dip("vm2-1")]["begun"], rows[dip("vm3-1")]["begun"]), (CONNECTIONS, 0))
+        self.assertEqual((rows[dip("vm1-1")]["failed"], rows[dip6("vm1-1")]["failed"] > 0), (0, True))
 
     def test_leases_are_listed_looked_up_and_revoked(self):
         self.publish({"vip": self.vip, "tenant": "test", "snat": {"dips": [dip("vm1-1"), dip("vm2-1")], "prealloc_ports": 16}})

@@ -1,10 +1,15 @@
 // Lists and shows addresses.
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/model/node_state.h"
 #include "manager/api/addresses/address_json.h"
 #include "manager/api/addresses/addresses.h"
 #include "manager/api/base/page.h"
+#include "manager/api/facts/vip_traffic.h"
+#include "manager/client/traffic_fetch.h"
 #include "manager/core/query/query_filter.h"
 #include "manager/core/state/addr_list.h"
 
@@ -71,12 +76,54 @@ static int fetch_view(struct api_call *call, struct ip_addr *dips, uint32_t n, s
 	return code != 0 ? code : address_view_index(ret_view, &call->err);
 }
 
+// The traffic of a set of DIPs.
+struct dip_sums {
+	const struct addr_list *dips;
+	uint64_t sampled_ms;
+	struct dip_sum {
+		uint64_t n_failed;
+		struct traffic_counts counts;
+	} * items; // in the order of `dips`
+};
+
+static void add_traffic_row(const struct traffic_row *row, const char *host, void *user)
+{
+	const struct dip_sums *sums = user;
+	const struct ip_addr *dip = bsearch(&row->key.dip, sums->dips->items, sums->dips->n, sizeof *dip, ip_addr_compare_items);
+	if (dip == NULL)
+		return;
+	struct dip_sum *sum = &sums->items[dip - sums->dips->items];
+	traffic_counts_add(&sum->counts, &row->counts);
+	sum->n_failed += traffic_row_failed(row);
+}
+
+static int fetch_traffic(struct api_call *call, struct dip_sums *sums)
+{
+	struct traffic_reader reader = { .on_row = add_traffic_row, .user = sums };
+	sums->sampled_ms = clock_ms(CLOCK_REALTIME);
+	sums->items = memory_array(sums->dips->n, sizeof *sums->items);
+	if (sums->items == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	return traffic_fetch_rows(call->client, &call->state, &reader, &call->err);
+}
+
+// A host leaves out DIPs without traffic, so their counters are zero only if it has reported their flows.
+static json_t *make_traffic(const json_t *item, const struct dip_sum *sum, uint64_t sampled_ms)
+{
+	if (json_given(item, "flows") == NULL)
+		return json_null();
+	json_t *traffic =
+		json_pack("{s:I, s:I}", "failed", (json_int_t)sum->n_failed, "sampled_ms", (json_int_t)sampled_ms);
+	return vip_traffic_put_volume(traffic, &sum->counts);
+}
+
 // Adds the addresses of call->state, in order. If the page becomes full, `next` is the first one that it leaves out.
 static int add_items(struct api_call *call, const json_t *args, json_t *items, char next[NAME_BYTES])
 {
 	const size_t limit = json_get_number(args, "limit");
 	struct address_view view = { 0 };
 	struct addr_list dips = { 0 };
+	struct dip_sums sums = { .dips = &dips };
 	int code = client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err);
 	for (uint32_t i = 0; code == 0 && i < store_n_addresses(&call->state); i++)
 		if (addr_list_append(&dips, &store_address(&call->state, i)->dip) != 0)
@@ -84,17 +131,22 @@ static int add_items(struct api_call *call, const json_t *args, json_t *items, c
 	addr_list_make_set(&dips);
 	if (code == 0)
 		code = fetch_view(call, dips.items, dips.n, &view);
+	if (code == 0 && dips.n > 0 && json_get_flag(args, "traffic") && client_totals(call->client).judges_traffic)
+		code = fetch_traffic(call, &sums);
 	for (uint32_t i = 0; code == 0 && i < dips.n; i++) {
 		if (limit != 0 && json_array_size(items) == limit) {
 			ip_addr_format(&dips.items[i], next);
 			break;
 		}
 		json_t *item = address_json_make(&view, store_lookup_address(&call->state, &dips.items[i]));
+		if (sums.items != NULL)
+			json_object_set_new(item, "traffic", make_traffic(item, &sums.items[i], sums.sampled_ms));
 		if (passes(args, item))
 			json_array_append(items, item);
 		json_decref(item);
 	}
 	addr_index_fini(&view.holders);
+	memory_free(sums.items);
 	addr_list_fini(&dips);
 	node_list_fini(&call->nodes);
 	return code;

@@ -8,6 +8,8 @@ static const struct shape shapes[] = {
 	  "{to: string|null (Where it is expected), from: string|null (Where it ran before), "
 	  "by: string|null (Where the network may still send its packets)}",
 	  "The other hosts that have a part in a DIP." },
+	{ "AddressTraffic", "{...VipVolume, failed: integer, sampled_ms: integer (When its host was asked, since 1970)}",
+	  "A DIP's counters, summed over the VIPs that the caller may see. They fall when it leaves a VIP." },
 	{ "Address",
 	  "{dip: address, host: string, vm: string, interface: string, mac: string|null, via: address|null, "
 	  "state: string (attached, draining, pending, stopped, host-unreachable, or what is wrong with its port), "
@@ -16,7 +18,8 @@ static const struct shape shapes[] = {
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|null, health_text: string, "
 	  "unhealthy: [AddressFailure], host_gone: HostGone|null, route_gone?: HostGone, "
 	  "server?: boolean (It is the host's own address), dns?: [address], gateway?: string, move?: AddressMove, "
-	  "tenant: string|null, groups: [string] (Those that the caller may see)}",
+	  "tenant: string|null, groups: [string] (Those that the caller may see), traffic?: AddressTraffic|null (Null: its "
+	  "host does not answer)}",
 	  "The address of a VM: a DIP." },
 	{ "AddressRefusal",
 	  "{age_s: integer, direction: string, remote: address, protocol: string, port: integer|null, packets: integer, "
@@ -89,7 +92,7 @@ static const struct operation operations[] = {
 	            ARG_FILTER("state", "Only DIPs in this state."),
 	            ARG("health", ARG_WORD, IN_QUERY, "Only DIPs with this health.",
 	                .shape = "'healthy'|'unhealthy'|'host-gone'|'port-closed'"),
-	            ARGS_PAGE),
+	            ARG("traffic", ARG_FLAG, IN_QUERY, "Ask the hosts, and add each DIP's `traffic`."), ARGS_PAGE),
 	  "Page<Address>", .is_shared = true, .run = addresses_list },
 	{ "address.show", "GET", "/v1/addresses/{dip}", "Show a DIP",
 	  "The ETag covers its attachment, move, tenant, groups and limits, not its status.", ARGUMENTS(ARG_DIP),
