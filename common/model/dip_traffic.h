@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/text.h"
 #include "common/model/ip_addr.h"
 
 #define TRAFFIC_METERS_MAX 8191u // of a host
@@ -62,6 +63,9 @@ struct traffic_counts {
 struct traffic_row {
 	struct traffic_key key;
 	struct traffic_counts counts;
+	// Of the VIP. The leader adds them for a gateway, which cannot read the configuration.
+	char tenant[NAME_BYTES];
+	uint32_t n_leased_ports;
 };
 
 // Real clients fail at a DIP of an endpoint: all since its last success, or a high share of many. Scans and floods are left out.

@@ -69,6 +69,7 @@ enum feature_gate {
 	X(SHARED_UPLINK, SCHEMA_SITES, 0, WAITS, "shared uplinks", "uplink.shared: all managers must support it") \
 	X(MANAGERS6, SCHEMA_SITES, 0, WAITS, "managers with IPv6 addresses", NULL) \
 	X(CLUSTER_ADDRESSES, SCHEMA_STAYS, 0, WAITS, "reuse of resting addresses within a Kubernetes cluster", NULL) \
+	X(READ_SETS, SCHEMA_STAYS, 0, WAITS, "pruning beside changes of other VIPs", NULL) \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \
 	  "access tokens and gateways: all managers must support them")
 

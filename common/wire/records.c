@@ -330,6 +330,24 @@ RECORD_OF(expect, "an expected version");
 ROWS(stage) = { { NUMBER(stage_ref, id) }, { NUMBER(stage_ref, part) }, { FLAG(stage_ref, is_commit) } };
 RECORD_OF(stage, "a stage of a transaction");
 
+ROWS(selector_term) = {
+	{ .type = FIELD_TEXT, AS("key", selector_term, label.key) },
+	{ .type = FIELD_TEXT, AS("value", selector_term, label.value) },
+	{ FLAG(selector_term, has_value) },
+	{ FLAG(selector_term, is_negated) },
+};
+RECORD_OF(selector_term, "a term of a selector");
+
+ROWS(read_set) = {
+	{ NUMBER(read_set, extent), 0, READ_VISIBLE, READ_EVERYTHING },
+	{ TEXT(read_set, tenant) },
+	{ TEXT(read_set, owner) },
+	{ LIST(FIELD_LIST, read_set, selector), .most = LIMIT_LABELS, .record = &selector_term_record },
+	{ LIST(FIELD_ADDRS, read_set, ids), .most = READ_SET_IDS_MAX, .is_closed = true },
+	{ LIST(FIELD_ADDRS, read_set, free_names), .most = READ_SET_IDS_MAX, .is_closed = true },
+};
+RECORD_OF(read_set, "what a command has read");
+
 ROWS(state_part) = {
 	{ NUMBER(state_part, id) },
 	{ NUMBER(state_part, part) },
@@ -354,6 +372,7 @@ ROWS(command) = {
 	{ BLOCK(caller, state_command, caller) },
 	{ LIST_AT("reserved_addrs", FIELD_ADDRS, state_command, terms.n_reserved, terms.reserved),
 	  .most = COMMAND_RESERVED_MAX, .is_closed = true },
+	{ .type = FIELD_BLOCK, AS("reads", state_command, terms.reads), .record = &read_set_record },
 };
 const struct record command_record = { "a command", RECORD(command_fields) };
 
@@ -587,6 +606,8 @@ ROWS(traffic_row) = {
 	{ COUNT(bytes_out) },
 	{ OWN(counts, "handshakes", traffic_row, counts.handshakes) },
 	{ COUNT(handshake_us) },
+	{ TEXT(traffic_row, tenant) },
+	{ .type = FIELD_NUMBER, AS("leased_ports", traffic_row, n_leased_ports) },
 };
 RECORD_OF(traffic_row, "the traffic of a DIP");
 
@@ -725,6 +746,7 @@ ROWS(command_request) = {
 	{ .type = FIELD_FLAG, AS("takes_over", message, terms.takes_over) },
 	{ LIST_AT("reserved_addrs", FIELD_ADDRS, message, terms.n_reserved, terms.reserved), .most = COMMAND_RESERVED_MAX,
 	  .is_closed = true },
+	{ .type = FIELD_BLOCK, AS("reads", message, terms.reads), .record = &read_set_record },
 };
 RECORD_OF(command_request, "a command request");
 

@@ -8,13 +8,16 @@
 
 #define PART_BYTES (MESSAGE_MAX_BYTES - 4096) // what is left for changes beside the envelope and the terms
 #define EXPECT_BYTES 32
+#define ID_BYTES 18
 #define MS_PER_CHANGE 1 // that a busy manager may need, and in which it sends no ping
 
 // How many of the changes from i on fit into a part: at least one.
 static uint32_t count_part(const struct change_list *changes, uint32_t i, const struct command_terms *terms)
 {
 	uint32_t n = 0;
-	size_t n_bytes = (size_t)terms->expects.n * EXPECT_BYTES;
+	size_t n_bytes = (size_t)terms->expects.n * EXPECT_BYTES +
+	                 (size_t)(terms->reads.n_ids + terms->reads.n_free_names) * ID_BYTES +
+	                 terms->reads.n_selector * sizeof *terms->reads.selector;
 	for (; i + n < changes->n; n++) {
 		n_bytes += change_encoded_bytes(&changes->items[i + n]);
 		if (n > 0 && n_bytes > PART_BYTES)
@@ -51,6 +54,7 @@ int transaction_submit(struct client *c, const struct change_list *changes, cons
 	uint32_t n = count_part(changes, 0, whole);
 	if (n < changes->n) {
 		terms.since_version = 0; // that is the commit's
+		terms.reads = (struct read_set){ 0 };
 		while (terms.stage.id == 0)
 			CHECK(uv_random(NULL, NULL, &terms.stage.id, sizeof terms.stage.id, 0, NULL) == 0);
 	}
@@ -63,6 +67,7 @@ int transaction_submit(struct client *c, const struct change_list *changes, cons
 		n = count_part(changes, i, whole);
 	}
 	terms.since_version = whole->since_version;
+	terms.reads = whole->reads;
 	terms.stage.is_commit = terms.stage.id != 0;
 	return submit_part(c, changes, i, n, &terms, ret_version, ret_is_unchanged, err);
 }

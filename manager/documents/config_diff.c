@@ -2,12 +2,15 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "common/base/sorted.h"
+#include "common/model/objects/vip_version.h"
 
 void config_diff_fini(struct config_diff *d)
 {
 	change_list_fini(&d->changes);
+	addr_list_fini(&d->unchanged);
 	*d = (struct config_diff){ 0 };
 }
 
@@ -85,7 +88,7 @@ static int append_put(const struct store *state, const struct vip_config *vip, s
 	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
 	if (old != NULL && vip_config_equal(old, vip)) {
 		d->n_unchanged++;
-		return 0;
+		return addr_list_append(&d->unchanged, &vip->vip);
 	}
 	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .vip = vip_config_clone(vip) };
 	return put.vip == NULL ? ERR_NO_MEMORY : change_list_append(&d->changes, &put);
@@ -96,12 +99,16 @@ static bool is_in_scope(const struct security_group *g, const struct config_scop
 	return scope->tenant == NULL || strcmp(g->tenant, scope->tenant) == 0;
 }
 
+static bool prunes_groups(const struct config_set *set, const struct config_scope *scope)
+{
+	return scope->prunes && scope->owner == NULL && scope->selector.n == 0 && set->has_groups;
+}
+
 static int append_groups(const struct store *state, const struct config_set *set, const struct config_scope *scope,
                          struct config_diff *d)
 {
 	int code = 0;
-	const bool prunes = scope->prunes && scope->owner == NULL && scope->selector.n == 0;
-	for (uint32_t i = 0; code == 0 && prunes && set->has_groups && i < state->groups.n; i++) {
+	for (uint32_t i = 0; code == 0 && prunes_groups(set, scope) && i < state->groups.n; i++) {
 		const struct security_group *g = store_group(state, i);
 		struct change delete = { .key = object_key_of_addr(OBJECT_GROUP, &g->id), .is_delete = true };
 		if (is_in_scope(g, scope) && !has(&scope->deleted_groups, &g->id) &&
@@ -112,6 +119,7 @@ static int append_groups(const struct store *state, const struct config_set *set
 		const struct security_group *g = store_group(&set->groups, i);
 		if (security_group_equal(g, store_lookup_group(state, &g->id))) {
 			d->n_unchanged++;
+			code = addr_list_append(&d->unchanged, &g->id);
 			continue;
 		}
 		struct change put = { .key = object_key_of_addr(OBJECT_GROUP, &g->id), .group = security_group_clone(g) };
@@ -120,12 +128,14 @@ static int append_groups(const struct store *state, const struct config_set *set
 	return code;
 }
 
-static int append_settings(const struct store *state, const struct config_set *set, struct change_list *changes)
+static int append_settings(const struct store *state, const struct config_set *set, struct config_diff *d)
 {
 	struct change put = { .key = { .kind = OBJECT_SETTINGS }, .settings = set->settings };
-	if (!set->has_settings || cluster_settings_equal(&state->settings, &set->settings))
+	if (!set->has_settings)
 		return 0;
-	return change_list_append(changes, &put);
+	if (cluster_settings_equal(&state->settings, &set->settings))
+		return addr_list_append(&d->unchanged, &vip_version_settings_id);
+	return change_list_append(&d->changes, &put);
 }
 
 static int check_named_deletes(const struct store *state, const struct config_set *set,
@@ -191,11 +201,32 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	if (code == 0)
 		code = append_groups(state, set, scope, &d);
 	if (code == 0)
-		code = append_settings(state, set, &d.changes);
+		code = append_settings(state, set, &d);
 	if (code != 0) {
 		config_diff_fini(&d);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
 	*ret_diff = d;
+	return 0;
+}
+
+int config_diff_list_reads(const struct config_diff *d, const struct config_set *set, const struct config_scope *scope,
+                           struct read_set *ret_reads)
+{
+	struct read_set *r = ret_reads;
+	*r = (struct read_set){ .extent = READ_VISIBLE };
+	if (d->unchanged.n > READ_SET_IDS_MAX)
+		return 0;
+	r->extent = READ_LISTED;
+	if (scope->prunes)
+		r->extent = prunes_groups(set, scope) ? READ_VIPS_AND_GROUPS : READ_VIPS;
+	(void)text_copy(r->tenant, sizeof r->tenant, scope->tenant != NULL ? scope->tenant : "");
+	(void)text_copy(r->owner, sizeof r->owner, scope->owner != NULL ? scope->owner : "");
+	r->selector = memory_copy(scope->selector.terms, scope->selector.n * sizeof *r->selector);
+	r->ids = memory_copy(d->unchanged.items, d->unchanged.n * sizeof *r->ids);
+	if (r->selector == NULL || r->ids == NULL)
+		return ERR_NO_MEMORY;
+	r->n_selector = scope->selector.n;
+	r->n_ids = d->unchanged.n;
 	return 0;
 }

@@ -1,6 +1,7 @@
 // What documents ask for that the cluster does not have yet.
 #pragma once
 
+#include "common/model/objects/transaction.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/documents/config_files.h"
 
@@ -18,6 +19,7 @@ struct config_scope {
 struct config_diff {
 	struct change_list changes; // of VIPs: deletions, puts, unplaced ones; then of groups and of settings
 	uint32_t n_unchanged;
+	struct addr_list unchanged; // their ids, and that of settings that stay as they are
 };
 
 // Checks tenant and owner, and reads the selector, which may be NULL. ERR_INVALID begins with one of these three words.
@@ -31,3 +33,7 @@ bool config_scope_has(const struct config_scope *scope, const struct vip_config 
 NODISCARD int config_diff_make(const struct store *state, const struct config_set *set,
                                const struct config_scope *scope, struct config_diff *ret_diff, struct error *err);
 void config_diff_fini(struct config_diff *d);
+
+// What the comparison has read, for the terms of its changes. It is theirs to free. ERR_NO_MEMORY.
+NODISCARD int config_diff_list_reads(const struct config_diff *d, const struct config_set *set,
+                                     const struct config_scope *scope, struct read_set *ret_reads);

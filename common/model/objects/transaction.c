@@ -8,6 +8,9 @@ void command_terms_fini(struct command_terms *t)
 {
 	memory_free(t->expects.items);
 	memory_free(t->reserved);
+	memory_free(t->reads.selector);
+	memory_free(t->reads.ids);
+	memory_free(t->reads.free_names);
 	*t = (struct command_terms){ 0 };
 }
 

@@ -1,6 +1,6 @@
 // What a change of the configuration may be bound to, and how one that is larger than a command is made: in parts.
 //
-//   terms    "only if the VIP is at this version", "only if nothing was configured since that version"
+//   terms    "only if the VIP is at this version", "only if nothing that I have read was changed since that version"
 //   stage    parts of one transaction carry its number; they wait in the replicated state, and take effect together, with the
 //            command that commits. What is never committed goes by itself.
 #pragma once
@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/model/labels/labels.h"
 #include "common/model/objects/object.h"
 
 // The VIP must be at this version; 0: there must be none. With vip_version_settings_id: the settings must not have changed after it.
@@ -30,11 +31,35 @@ struct stage_ref {
 };
 
 #define COMMAND_RESERVED_MAX 8192
+#define READ_SET_IDS_MAX 16384
+
+// The numbers are on the wire.
+enum read_extent {
+	READ_EVERYTHING, // all VIPs, groups and settings. Before FEATURE_READ_SETS every extent means this
+	READ_LISTED, // those that the command changes, and `ids`
+	READ_VIPS, // also the VIPs of the tenant, owner and selector
+	READ_VIPS_AND_GROUPS, // also the groups of the tenant
+	READ_VISIBLE, // everything that the author may see
+};
+
+// The documents from which a command was made. Those that its author may not see never count.
+struct read_set {
+	enum read_extent extent;
+	char tenant[NAME_BYTES]; // "": any
+	char owner[NAME_BYTES]; // "": none
+	uint32_t n_selector;
+	struct selector_term *selector;
+	uint32_t n_ids;
+	struct ip_addr *ids; // of VIPs and groups that must still exist, and of the settings
+	uint32_t n_free_names;
+	struct ip_addr *free_names; // vip_name_id of names that no VIP may have got
+};
 
 // They are looked at when a command would change something: one whose wishes are all true already is accepted anyway.
 struct command_terms {
 	uint32_t schema; // the command raises the cluster to it (schema.h), of a transaction the commit; 0: it does not
-	uint64_t since_version; // no VIP and no setting was changed after this version; 0: whatever was
+	uint64_t since_version; // nothing of `reads` was changed after this version; 0: whatever was
+	struct read_set reads;
 	struct vip_expect_list expects;
 	struct stage_ref stage;
 	uint32_t n_reserved;

@@ -1,5 +1,7 @@
 #include "manager/api/changes/apply.h"
 
+#include <sys/param.h>
+
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "manager/api/changes/vip_change.h"
@@ -205,9 +207,11 @@ static int make_terms(struct apply *a)
 	struct command_terms *terms = &a->submission.terms;
 	const uint32_t n = r->expects.n + a->choice.expects.n;
 	const uint64_t compared = r->is_dry_run || a->choice.expects.n > 0 ? UINT64_MAX : a->call->state.version;
+	uint64_t since = r->if_version != 0 ? MIN(r->if_version, compared) : compared;
+	if (r->free_version != 0)
+		since = MIN(r->free_version, since);
 	command_terms_fini(terms);
-	*terms = (struct command_terms){ .since_version =
-		                                 r->if_version != 0 && r->if_version < compared ? r->if_version : compared,
+	*terms = (struct command_terms){ .since_version = since,
 		                             .expects = { n, n, memory_array(n, sizeof *terms->expects.items) },
 		                             .takes_over = r->takes_over,
 		                             .is_dry_run = r->is_dry_run };
@@ -218,6 +222,27 @@ static int make_terms(struct apply *a)
 	return 0;
 }
 
+// Other changes than those of the compared documents leave the terms alone, unless the caller has named a version.
+static int confine_to_reads(struct apply *a)
+{
+	const struct apply_request *r = a->request;
+	struct command_terms *terms = &a->submission.terms;
+	const bool was_one_part = !transaction_needs_parts(&a->diff.changes, terms);
+	terms->reads.extent = READ_VISIBLE;
+	if (r->if_version != 0 || terms->since_version == UINT64_MAX)
+		return 0;
+	const int code = config_diff_list_reads(&a->diff, r->set, &r->scope, &terms->reads);
+	terms->reads.free_names = memory_copy(r->free_names.items, r->free_names.n * sizeof *r->free_names.items);
+	if (code != 0 || terms->reads.free_names == NULL)
+		return error_set(&a->call->err, ERR_NO_MEMORY, "out of memory");
+	terms->reads.n_free_names = r->free_names.n;
+	if (was_one_part && transaction_needs_parts(&a->diff.changes, terms)) { // only operators may send parts
+		terms->reads.extent = READ_VISIBLE;
+		terms->reads.n_ids = terms->reads.n_free_names = terms->reads.n_selector = 0;
+	}
+	return 0;
+}
+
 static int refuse(const struct apply *a, const struct change_list *changes)
 {
 	if (a->request->on_refusal != NULL)
@@ -225,7 +250,8 @@ static int refuse(const struct apply *a, const struct change_list *changes)
 	return a->call->err.code;
 }
 
-// In a busy cluster somebody always changes a VIP meanwhile. All documents together, changed or not, are right at any version.
+// Managers before FEATURE_READ_SETS refuse whenever anybody has changed a VIP meanwhile.
+// All documents together, changed or not, are right at any version.
 static int submit_documents(struct apply *a)
 {
 	struct store empty;
@@ -233,6 +259,7 @@ static int submit_documents(struct apply *a)
 	store_init(&empty);
 	int code = config_diff_make(&empty, a->request->set, &a->request->scope, &all, &a->call->err);
 	a->submission.changes = all.changes;
+	a->submission.terms.reads.n_ids = 0;
 	a->submission.terms.since_version = all.changes.n > 0 ? 0 : UINT64_MAX; // an empty command needs a term
 	if (code == 0 && api_submit(a->call, NULL, &a->submission) != 0)
 		code = refuse(a, &all.changes);
@@ -247,14 +274,13 @@ static bool has_changed_meanwhile(struct apply *a)
 	const uint64_t version = a->call->state.version;
 	struct error err = { 0 };
 	const bool may_be_late = a->call->err.code == ERR_CONFLICT || a->call->err.code == ERR_NOT_FOUND;
-	return may_be_late && a->request->if_version == 0 && fetch_documents(a, &err) == 0 &&
-	       a->call->state.version != version;
+	const bool may_compare_again = a->request->if_version == 0 && a->request->free_version == 0;
+	return may_be_late && may_compare_again && fetch_documents(a, &err) == 0 && a->call->state.version != version;
 }
 
 static void find_warnings(void *user)
 {
 	struct apply *a = user;
-	json_decref(a->warnings);
 	a->warnings = plan_warnings(&a->call->state, &a->diff.changes, a->submission.schema.to, dry_run_clock_ms());
 }
 
@@ -265,12 +291,8 @@ static int attempt_apply(struct api_call *call, void *user, bool is_last)
 	const bool has_last_resort =
 		!r->is_dry_run && a->choice.expects.n == 0 && !r->scope.prunes && !r->set->has_settings;
 	do {
-		if (make_terms(a) != 0 || compare(a) != 0)
+		if (make_terms(a) != 0 || compare(a) != 0 || confine_to_reads(a) != 0)
 			return call->err.code;
-		if (!r->is_dry_run) {
-			schema_step_ask_nodes(call->client, &call->state);
-			client_work(call->client, find_warnings, a);
-		}
 		if (is_last && has_last_resort)
 			return submit_documents(a);
 		if (!a->asks_leader || api_submit(call, NULL, &a->submission) == 0)
@@ -296,7 +318,9 @@ static int run(struct apply *a, json_t **ret_result)
 	if (vip_choice_begin(&a->choice, call, r->set, r->scope.prunes) != 0 || fetch_documents(a, &call->err) != 0 ||
 	    submit(a) != 0)
 		return call->err.code;
-	if (!r->is_dry_run) {
+	if (!r->is_dry_run) { // only now, because a caller without the right must not cause this work
+		schema_step_ask_nodes(call->client, &call->state);
+		client_work(call->client, find_warnings, a);
 		unannounced_warn(call->client, &call->state, &a->diff.changes, a->warnings);
 		if (named_vips_resolve(call->client, r->set, &a->diff.changes, &call->err) != 0)
 			return vip_change_fail_lookup(call);

@@ -10,6 +10,8 @@ struct apply_request {
 	struct config_scope scope;
 	uint64_t if_version; // of the cluster; 0: any
 	struct vip_expect_list expects;
+	struct addr_list free_names; // vip_name_id of names that must stay free
+	uint64_t free_version; // of the cluster when they were; 0: there are none
 	bool takes_over;
 	bool is_dry_run;
 	bool is_preview; // a dry run that the leader does not decide

@@ -71,7 +71,8 @@ static const struct operation operations[] = {
 	            ARG("selector", ARG_TEXT, IN_BODY, "Confine them to VIPs with these labels."),
 	            ARG("take_over", ARG_FLAG, IN_BODY, TAKE_OVER_TEXT),
 	            ARG("if_version", ARG_NUMBER, IN_IF_MATCH,
-	                "Make the changes only if no VIP, group or setting has changed after this version of the cluster.",
+	                "Make the changes only if no VIP, group or setting that the caller may see has changed "
+	                "after this version of the cluster.",
 	                .least = 1),
 	            ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
 	  "Transaction", .run = transactions_apply },

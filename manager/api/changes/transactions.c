@@ -64,6 +64,20 @@ static int read_deletions(struct transaction *t)
 	return json_reader_finish(&r);
 }
 
+static int expect_free_name(struct transaction *t, const char *text)
+{
+	struct api_call *call = t->call;
+	struct vip_reference reference;
+	call->err = (struct error){ 0 };
+	if (vip_reference_parse(text, &reference, &call->err) != 0)
+		return call->err.code;
+	const struct ip_addr id = vip_name_id(reference.tenant, reference.name);
+	if (t->request.free_version == 0)
+		t->request.free_version = call->state.version;
+	return addr_list_append(&t->request.free_names, &id) == 0 ? 0
+	                                                          : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+}
+
 static int read_expect(struct transaction *t, bool is_group, json_t *versions, const char *name)
 {
 	char path[JSON_PATH_BYTES];
@@ -79,10 +93,7 @@ static int read_expect(struct transaction *t, bool is_group, json_t *versions, c
 		call->err.code = ERR_CONFLICT;
 		call->err.reason = REASON_PRECONDITION;
 	} else if (call->err.code == ERR_NOT_FOUND) {
-		// No term can say that a name is free, so the transaction holds only for the configuration that lacked it.
-		if (t->request.if_version == 0 || t->request.if_version > call->state.version)
-			t->request.if_version = call->state.version;
-		call->err = (struct error){ 0 };
+		return expect_free_name(t, name);
 	}
 	return call->err.code;
 }
@@ -222,12 +233,13 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 	memory_free(t.request.expects.items);
 	addr_list_fini(&t.request.scope.deleted_vips);
 	addr_list_fini(&t.request.scope.deleted_groups);
+	addr_list_fini(&t.request.free_names);
 	addr_list_fini(&t.deleted[0]);
 	addr_list_fini(&t.deleted[1]);
 	return code;
 }
 
-// A name that must be free is looked up anew when somebody has changed anything meanwhile.
+// A name that must be free is looked up anew when the transaction was overtaken.
 int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const uint32_t n_attempts = json_given(args, "if_versions") != NULL ? ATTEMPTS_MAX : 1;

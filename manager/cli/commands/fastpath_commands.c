@@ -20,7 +20,7 @@ static int make_change(const struct store *state, const struct ip_addr *vip, boo
 	return 0;
 }
 
-// Nothing else is changed: the command holds only for the configuration that was looked at.
+// Nothing else is changed: the command holds only for the document that was looked at.
 static int submit(struct cli *cli, const struct store *state, const struct ip_addr *vip, bool is_on,
                   uint64_t *ret_version, struct error *err)
 {
@@ -32,7 +32,7 @@ static int submit(struct cli *cli, const struct store *state, const struct ip_ad
 	if (make_change(state, vip, is_on, &put) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct change_list changes = { .n = 1, .capacity = 1, .items = &put };
-	struct command_terms terms = { .since_version = state->version };
+	struct command_terms terms = { .since_version = state->version, .reads.extent = READ_LISTED };
 	int code = client_submit(cli->client, &changes, &terms, ret_version, &is_unchanged, err);
 	change_fini(&put);
 	return code;

@@ -12,6 +12,7 @@
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/move_rules.h"
+#include "manager/core/state/read_set.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/vip_doubts.h"
 #include "manager/core/tags/object_tag.h"
@@ -161,7 +162,8 @@ int cluster_state_put(struct cluster_state *s, struct change *c, struct progress
 {
 	if (is_noop(s, c))
 		return 0;
-	if (object_tag_check(&s->store, p->terms, &p->undo, c, err) != 0)
+	if (object_tag_check(&s->store, p->terms, &p->undo, c, err) != 0 ||
+	    cluster_state_check_since(s, p, &c->key, err) != 0)
 		return ERR_CONFLICT;
 	const int code = cluster_state_check_terms(s, p->terms, &c->key, err);
 	if (code != 0)
@@ -385,7 +387,8 @@ static int take_author(const struct cluster_state *s, const char *author, struct
 // Everything that may refuse a command's changes. After a success the store holds them.
 static int decide(struct cluster_state *s, struct state_command *command, struct progress *p, struct error *err)
 {
-	if (command->changes.n == 0 && cluster_state_check_since(s, &command->terms, err) != 0)
+	p->read_version = read_set_last_change(s, p->terms, &p->author);
+	if (command->changes.n == 0 && cluster_state_check_since(s, p, NULL, err) != 0)
 		return ERR_CONFLICT;
 	raise_schema(s, &command->terms, p);
 	cluster_state_sort_terms(&command->terms);
@@ -408,8 +411,10 @@ int cluster_state_try(struct cluster_state *s, struct state_command *command, bo
 	struct progress p = { .now_ms = snat_state_clock(&s->snat, command->time_ms), .terms = &command->terms };
 	const bool is_staged = command->terms.stage.id != 0;
 	int code = take_author(s, command->author, &p, err);
+	if (is_staged)
+		p.read_version = read_set_last_change(s, p.terms, &p.author);
 	if (code == 0)
-		code = is_staged ? cluster_state_check_since(s, &command->terms, err) : decide(s, command, &p, err);
+		code = is_staged ? cluster_state_check_since(s, &p, NULL, err) : decide(s, command, &p, err);
 	if (code == 0 && is_staged)
 		code = cluster_state_check_untouched(s, &command->changes, &p, err);
 	if (code == 0 && roll_back(s, &p.undo) != 0)

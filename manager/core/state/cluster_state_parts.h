@@ -8,6 +8,7 @@
 struct progress {
 	uint64_t now_ms; // the state's time
 	const struct command_terms *terms; // that the command is bound to
+	uint64_t read_version; // at which something that it has read was changed last
 	struct identity author; // IDENTITY_NONE: no rights are checked
 	uint32_t schema; // of the state, after the command
 	bool raises_schema;
@@ -68,8 +69,10 @@ void cluster_state_sort_terms(struct command_terms *terms); // as the next funct
 // Do the terms of a command allow it to change this object now? ERR_CONFLICT. The state holds none of its changes to it.
 NODISCARD int cluster_state_check_terms(const struct cluster_state *s, const struct command_terms *terms,
                                         const struct object_key *key, struct error *err);
-NODISCARD int cluster_state_check_since(const struct cluster_state *s, const struct command_terms *terms,
-                                        struct error *err);
+
+// ERR_CONFLICT: what the command has read, or this object, has changed after its since_version. `key` may be NULL.
+NODISCARD int cluster_state_check_since(const struct cluster_state *s, const struct progress *p,
+                                        const struct object_key *key, struct error *err);
 
 // ERR_CONFLICT: a command changes documents, and its terms expect another version of one that it has not changed.
 NODISCARD int cluster_state_check_untouched(const struct cluster_state *s, const struct change_list *changes,

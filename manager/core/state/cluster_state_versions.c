@@ -6,6 +6,7 @@
 #include "common/base/reason.h"
 #include "common/base/sorted.h"
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/read_set.h"
 #include "manager/core/trust/rights.h"
 
 // ---- terms ----
@@ -28,15 +29,21 @@ static int refuse_version(const struct cluster_state *s, const struct ip_addr *v
 	                     (unsigned long long)expected, text);
 }
 
-int cluster_state_check_since(const struct cluster_state *s, const struct command_terms *terms, struct error *err)
+static int check_since(const struct command_terms *terms, uint64_t changed_version, struct error *err)
 {
-	uint64_t config_version = s->versions.config_version;
-	if (terms->since_version == 0 || config_version <= terms->since_version)
+	if (terms->since_version == 0 || changed_version <= terms->since_version)
 		return 0;
 	return error_because(
 		err, REASON_CONFIG_CHANGED,
 		"the configuration was changed at version %llu, after version %llu; redo your change on the current version",
-		(unsigned long long)config_version, (unsigned long long)terms->since_version);
+		(unsigned long long)changed_version, (unsigned long long)terms->since_version);
+}
+
+int cluster_state_check_since(const struct cluster_state *s, const struct progress *p, const struct object_key *key,
+                              struct error *err)
+{
+	const int code = check_since(p->terms, p->read_version, err);
+	return code == 0 && key != NULL ? check_since(p->terms, read_set_last_change_of(s, p->terms, key), err) : code;
 }
 
 static int check_settings_since(const struct cluster_state *s, const struct vip_expect_list *expects, struct error *err)
@@ -75,9 +82,7 @@ int cluster_state_check_terms(const struct cluster_state *s, const struct comman
 {
 	const bool has_version =
 		key->kind == OBJECT_VIP || (key->kind == OBJECT_GROUP && s->store.schema >= SCHEMA_CALLERS);
-	int code = cluster_state_check_since(s, terms, err);
-	if (code == 0 && key->kind == OBJECT_SETTINGS)
-		code = check_settings_since(s, &terms->expects, err);
+	int code = key->kind == OBJECT_SETTINGS ? check_settings_since(s, &terms->expects, err) : 0;
 	if (!has_version)
 		return code;
 	const struct vip_expect_list *all = &terms->expects;

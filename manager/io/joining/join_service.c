@@ -92,7 +92,7 @@ static int append_moved_dips(const struct store *store, const struct join *j, st
 	const struct ip_addr new[2] = { j->machine.addr, j->machine.addr6 };
 	const int code = lost_server_move_dips(store, old, new, &command->changes);
 	if (command->changes.n > 1)
-		command->terms.since_version = store->version;
+		command->terms = (struct command_terms){ .since_version = store->version, .reads.extent = READ_LISTED };
 	return code;
 }
 

@@ -80,6 +80,7 @@ static void send_command(struct requester *r)
 	m.terms.reserved = r->request->reserved;
 	m.terms.expects = r->expects;
 	m.terms.since_version = r->expects.n < r->n_guarded ? r->query.version : 0;
+	m.terms.reads.extent = READ_LISTED;
 	kube_context_ask(r->context, &m, on_commanded, r);
 }
 

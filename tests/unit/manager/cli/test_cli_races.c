@@ -97,7 +97,7 @@ START_TEST(apply_compares_again_with_what_others_have_changed_meanwhile)
 }
 END_TEST
 
-START_TEST(apply_gets_through_a_busy_cluster_unless_it_prunes)
+START_TEST(apply_gets_through_a_busy_cluster_of_old_managers_unless_it_prunes)
 {
 	is_busy = true;
 	played_begin(on_message);
@@ -203,7 +203,7 @@ START_TEST(what_managers_without_a_leader_say_is_shown_as_a_failure)
 END_TEST
 
 SUITE_MAIN("cli_races", apply_compares_again_with_what_others_have_changed_meanwhile,
-           apply_gets_through_a_busy_cluster_unless_it_prunes, apply_with_a_version_does_not_try_again,
+           apply_gets_through_a_busy_cluster_of_old_managers_unless_it_prunes, apply_with_a_version_does_not_try_again,
            so_does_one_that_is_larger_than_a_message, a_policy_is_not_put_over_another_change_of_the_vip,
            of_two_that_say_they_lead_the_one_of_the_later_term_counts,
            what_managers_without_a_leader_say_is_shown_as_a_failure)

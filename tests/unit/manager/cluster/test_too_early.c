@@ -205,13 +205,20 @@ static void disconnect_mux(void)
 
 // ---- the tests ----
 
-// Returns whether the cluster accepts it. Two features have no command that ends by itself.
+// Returns whether the cluster accepts it. Three features have no command that ends by itself.
 static bool use(enum feature f)
 {
 	if (f == FEATURE_SHARED_UPLINK) {
 		const bool is_admitted = connect_mux(SCHEMA_KNOWN, true);
 		disconnect_mux();
 		return is_admitted;
+	}
+	if (f == FEATURE_READ_SETS) {
+		const struct command_terms terms = { .since_version = 1, .reads.extent = READ_LISTED };
+		struct error err = { 0 };
+		uint64_t version;
+		cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80");
+		return client_submit(cluster.client, &(struct change_list){ 0 }, &terms, &version, &(bool){ false }, &err) == 0;
 	}
 	if (f == FEATURE_MANAGERS6) {
 		char command[96];
