@@ -15,6 +15,7 @@ ananta_library(gateway SOURCES
   upkeep/upkeep.c
   work/answer_cache.c
   work/leader_watch.c
+  work/sampler.c
   work/scheduler.c
   work/workers.c
   DEPENDS gateway_config gateway_request https)

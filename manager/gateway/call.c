@@ -183,6 +183,7 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 		return NULL;
 	}
 	c->job = (struct job){ .ticket.lane = &x->account->lane, .kind = op, .run = run, .on_done = on_job_done };
+	c->api.figures = x->gateway->sampler.history;
 	c->gateway = x->gateway;
 	c->caller = caller_ref(x->caller);
 	memcpy(c->token, x->token, sizeof c->token);

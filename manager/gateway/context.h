@@ -7,6 +7,7 @@
 #include "manager/gateway/request/sender.h"
 #include "manager/gateway/work/answer_cache.h"
 #include "manager/gateway/work/leader_watch.h"
+#include "manager/gateway/work/sampler.h"
 #include "manager/http/server.h"
 #include "manager/http/syntax.h"
 
@@ -35,6 +36,7 @@ struct gateway {
 	bool is_watch_outdated; // the link has changed since `leader` began
 	struct workers *workers;
 	struct leader_watch leader;
+	struct sampler sampler;
 	struct files files;
 	struct reply description; // OpenAPI
 	const struct operation *session_show;

@@ -167,6 +167,7 @@ static void destroy(struct gateway *g)
 	leader_watch_stop(&g->leader);
 	answer_cache_trim(&g->answers, UINT64_MAX);
 	callers_fini(&g->callers);
+	figure_history_destroy(g->sampler.history);
 	files_fini(&g->files);
 	reply_fini(&g->description);
 	uv_close((uv_handle_t *)&g->tick, on_closed);
@@ -187,6 +188,8 @@ static void on_tick(uv_timer_t *timer)
 	}
 	watch_leader(g);
 	adjust_timeout(g);
+	if (g->leader.has_leader)
+		sampler_on_tick(&g->sampler, g->workers);
 	answer_cache_trim(&g->answers, now_ms);
 	answer_cache_weigh_demand(&g->answers, now_ms);
 	if (++g->n_ticks % TICKS_A_RELOAD == 0)
@@ -238,6 +241,9 @@ static int start(struct gateway *g, uv_loop_t *loop, struct error *err)
 	const struct upkeep_config upkeep = {
 		.tls_dir = g->link.tls_dir, .managers = g->link.managers, .on_change = on_link_changed, .user = g
 	};
+	g->sampler.history = figure_history_create();
+	if (g->sampler.history == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (getentropy(g->callers.secrets, sizeof g->callers.secrets) != 0)
 		return error_set(err, ERR_IO, "the kernel gives no random bytes: %s", strerror(errno));
 	if (leader_watch_start(&g->leader, loop, &g->link, err) != 0 || load_pages(g, err) != 0 ||

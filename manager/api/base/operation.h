@@ -79,10 +79,11 @@ struct argument {
 	    "Wait up to so many seconds until all connected muxes and hosts have the change.", .least = 1, \
 	    .most = WAIT_SECONDS_MAX)
 
-// One run of an operation. Its caller sets the first two members, and zeroes the rest.
+// One run of an operation. Its caller sets the first three members, and zeroes the rest.
 struct api_call {
 	struct client *client;
 	const struct client_config *managers; // to ask each manager itself
+	struct figure_history *figures; // only a gateway has one
 	// Room for the managers' answers, which operation_run frees:
 	struct store state;
 	struct store troubled;

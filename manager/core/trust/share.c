@@ -14,7 +14,7 @@ const struct share_limits *share_limits_of(enum identity_role role)
 		[IDENTITY_PLACER] = { 1000, 250, 250, 1, { 200, 64, 4, 64 }, { 0, 128, 8, 64 } },
 		[IDENTITY_AGENT] = { 2000, 250, 1000, 2, { 200, 32 }, { 0, 384 } },
 		[IDENTITY_MUX] = { 2000, 250, 1000, 2, { 200, 16, 0, 4 }, { 0, 64, 0, 32 } },
-		[IDENTITY_GATEWAY] = { 1000, 0, 250, 2, { 256, 4 }, { 1024, 8 } },
+		[IDENTITY_GATEWAY] = { 1000, 0, 250, 2, { 256, 4, 1 }, { 1024, 8, 2 } },
 		[IDENTITY_OPERATOR] = { .request_us = 50, .slots[SLOT_REQUEST] = 512 },
 		[IDENTITY_MANAGER] = { .request_us = 50, .slots[SLOT_REQUEST] = 512 },
 	};

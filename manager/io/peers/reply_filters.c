@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/io/manager_link.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 #include "manager/core/trust/rights.h"
@@ -52,9 +53,40 @@ static void keep_only_dips(struct node_status *seen, struct node_status *rest)
 	node_status_fini(rest);
 }
 
+static bool is_charted(const struct counter *c)
+{
+	static const char *const names[] = { LINK_CLOCK_COUNTER,  "rx_packets",     "drops", "flows",
+		                                 "forwarded_packets", "forwarded_bytes" };
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strcmp(c->name, names[i]) == 0)
+			return true;
+	return false;
+}
+
+// With its own certificate, a gateway gets only the counters whose past it keeps (manager/api/figures).
+static void keep_only_figures(const struct cluster_state *state, struct node_status *status)
+{
+	struct node_status seen = {
+		.role = status->role, .traffic = { .is_known = status->traffic.is_known, .has_more = status->traffic.has_more }
+	};
+	memcpy(seen.name, status->name, sizeof seen.name);
+	MOVE_SEEN(&seen, status, counters, is_charted(item));
+	MOVE_SEEN(&seen.traffic, &status->traffic, rows, store_lookup_vip(&state->store, &item->key.vip) != NULL);
+	for (uint32_t i = 0; i < seen.traffic.n_rows; i++) {
+		struct traffic_row *row = &seen.traffic.rows[i];
+		const struct snat_pool *pool = snat_state_lookup_pool(&state->snat, &row->key.vip);
+		memcpy(row->tenant, store_lookup_vip(&state->store, &row->key.vip)->tenant, sizeof row->tenant);
+		row->n_leased_ports = pool != NULL ? pool->n_held * pool->range_size : 0;
+	}
+	node_status_fini(status);
+	*status = seen;
+}
+
 bool reply_filters_status(const struct sight *sight, struct node_status *status)
 {
-	if (sight_is_whole(sight))
+	if (sight->role == IDENTITY_GATEWAY)
+		keep_only_figures(sight->state, status);
+	if (sight_is_whole(sight) || sight->role == IDENTITY_GATEWAY)
 		return true;
 	const bool is_placer = sight->role == IDENTITY_PLACER;
 	struct node_status seen = { .role = status->role,

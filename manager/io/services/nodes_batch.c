@@ -244,7 +244,7 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 		refusals_add_to_status(l->server, info, item);
 	if (role == ROLE_AGENT)
 		item->reach = host_watch_sum_paths(&l->server->health->hosts, info->name);
-	if (role == ROLE_AGENT && l->detail != DETAIL_BRIEF)
+	if (role == ROLE_AGENT && l->detail != DETAIL_BRIEF && l->sight->role != IDENTITY_GATEWAY)
 		item->census = take_census(l, info);
 	item->census.drain = info->drain;
 	l->work += node != NULL && report == NULL ? work_of_asking(l, node) : ROW_WORK;

@@ -174,7 +174,8 @@ static void ask_nodes(struct nodes_query *q)
 		q->is_awaited[i] = node_send(node, &m) == 0;
 		q->n_unanswered += q->is_awaited[i];
 	}
-	s->queries->n_asked += q->n_unanswered;
+	if (q->asker->who.role != IDENTITY_GATEWAY) // it samples for itself
+		s->queries->n_asked += q->n_unanswered;
 }
 
 static void begin_batch(struct nodes_query *q)
