@@ -25,8 +25,18 @@ if(ANANTA_MOLD)
   add_link_options(-fuse-ld=mold)
 endif()
 
+# Every file but those of ananta_compile_for and ananta_compile_twice runs on these CPUs.
+string(COMPARE EQUAL ${CMAKE_SYSTEM_PROCESSOR} x86_64 ANANTA_X86)
+if(ANANTA_X86)
+  add_compile_options(-march=x86-64-v2)
+elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+  add_compile_options(-march=armv8-a+crc -fsigned-char) # char as on x86-64, so that texts sort and hash alike
+else()
+  message(FATAL_ERROR "Ananta builds for x86-64 and arm64, not for ${CMAKE_SYSTEM_PROCESSOR}")
+endif()
+
 add_compile_options(-Wall -Wextra -Wshadow -Wswitch-enum -Wmissing-prototypes -Wstrict-prototypes -Wvla -Wpointer-arith
-                    -Wno-unused-parameter -Werror=implicit-function-declaration -march=x86-64-v3 -fno-strict-aliasing
+                    -Wno-unused-parameter -Werror=implicit-function-declaration -fno-strict-aliasing
                     -fno-omit-frame-pointer -ffunction-sections)
 add_compile_definitions(_GNU_SOURCE ANANTA_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
@@ -114,7 +124,7 @@ set(dpdk_cflags ${DPDK_CFLAGS})
 list(FILTER dpdk_cflags EXCLUDE REGEX "^-march=")
 add_library(dpdk INTERFACE)
 target_compile_options(dpdk INTERFACE ${dpdk_cflags} -Wno-pedantic)
-if(DPDK_VERSION VERSION_LESS 23)
+if(ANANTA_X86 AND DPDK_VERSION VERSION_LESS 23)
   target_include_directories(dpdk SYSTEM INTERFACE ${CMAKE_CURRENT_LIST_DIR}/intrinsics) # quicker to compile
 endif()
 if(ANANTA_SANITIZE STREQUAL "tsan")
@@ -128,6 +138,32 @@ function(ananta_optimise_under_asan target)
   if(ANANTA_SANITIZE STREQUAL "asan")
     target_compile_options(${target} PRIVATE -O1)
   endif()
+endfunction()
+
+# Compiles these files for a newer level of x86-64. Their callers must ask common/base/cpu.h first.
+function(ananta_compile_for level)
+  set_property(SOURCE ${ARGN} APPEND PROPERTY COMPILE_OPTIONS -march=x86-64-${level})
+endfunction()
+
+# Adds a twin of each file to the library. The twins are compiled for x86-64-v3, and their FUNCTIONS end in _avx2. They call each other.
+# The originals see CPU_HAS_TWINS, and their entry points call the twins if the CPU can run them.
+# Builds with sanitizers have no twins, so their tests run the code that older CPUs get.
+function(ananta_compile_twice library)
+  cmake_parse_arguments(arg "" "" "SOURCES;FUNCTIONS" ${ARGN})
+  if(NOT ANANTA_X86 OR ANANTA_SANITIZE)
+    return()
+  endif()
+  list(TRANSFORM arg_FUNCTIONS REPLACE "^.+$" "\\0=\\0_avx2" OUTPUT_VARIABLE renames)
+  foreach(source IN LISTS arg_SOURCES)
+    file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
+    set(twin ${CMAKE_CURRENT_BINARY_DIR}/avx2/${source})
+    file(CONFIGURE OUTPUT ${twin} CONTENT "#include \"${path}\"\n")
+    get_property(options SOURCE ${source} PROPERTY COMPILE_OPTIONS)
+    set_source_files_properties(${twin} PROPERTIES COMPILE_OPTIONS "${options}" COMPILE_DEFINITIONS "${renames}")
+    ananta_compile_for(v3 ${twin})
+    set_property(SOURCE ${source} APPEND PROPERTY COMPILE_DEFINITIONS CPU_HAS_TWINS)
+    target_sources(${library} PRIVATE ${twin})
+  endforeach()
 endfunction()
 
 # A library of the pure layers: C and other pure libraries only. .ci/check-layers holds the includes to the same rule.

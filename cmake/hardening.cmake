@@ -1,6 +1,12 @@
 # Debian's hardening flags (dpkg-buildflags of Debian 13, hardening=+all) for every target.
 
-add_compile_options(-fstack-protector-strong -fstack-clash-protection -fcf-protection -Wformat -Werror=format-security)
+if(ANANTA_X86)
+  set(ANANTA_PROTECT_BRANCHES -fcf-protection)
+  set(ANANTA_PROTECT_RETURNS -fcf-protection=return)
+else()
+  set(ANANTA_PROTECT_BRANCHES -mbranch-protection=standard)
+endif()
+add_compile_options(-fstack-protector-strong -fstack-clash-protection ${ANANTA_PROTECT_BRANCHES} -Wformat -Werror=format-security)
 add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
 add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,-static-pie,-pie>>)
 
@@ -29,7 +35,7 @@ function(ananta_spare_packet_loop)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
     if(path MATCHES "^(${pattern})$")
       set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS
-                   -fno-stack-protector -fno-stack-clash-protection -fcf-protection=return -U_FORTIFY_SOURCE)
+                   -fno-stack-protector -fno-stack-clash-protection ${ANANTA_PROTECT_RETURNS} -U_FORTIFY_SOURCE)
     endif()
   endforeach()
 endfunction()

@@ -1,4 +1,11 @@
+# The stages of the burst path need AVX2. Other CPUs take the scalar path.
+if(ANANTA_X86)
+  set(stages admit.c classify.c lanes_avx2.c lanes_avx512.c lanes_check.c lists.c resolve.c send.c short.c stages.c)
+  list(TRANSFORM stages PREPEND core/path/burst/)
+  ananta_compile_for(v3 ${stages})
+endif()
 ananta_pure_library(mux_core SOURCES
+  ${stages}
   core/counters.c
   core/hosts/avoidance.c
   core/hosts/path_loss.c
@@ -9,15 +16,7 @@ ananta_pure_library(mux_core SOURCES
   core/overload/overload.c
   core/overload/talkers.c
   core/path/answer.c
-  core/path/burst/admit.c
   core/path/burst/burst_path.c
-  core/path/burst/classify.c
-  core/path/burst/lanes_avx2.c
-  core/path/burst/lanes_avx512.c
-  core/path/burst/lists.c
-  core/path/burst/resolve.c
-  core/path/burst/send.c
-  core/path/burst/short.c
   core/path/burst/vectors.c
   core/path/encap_sources.c
   core/path/encapsulate.c

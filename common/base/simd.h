@@ -1,9 +1,13 @@
-// The intrinsics of SSE 4.2 and AVX2, which are all that this code uses.
+// The intrinsics that this code uses: SSE 4.2 and AVX2 on x86-64, NEON and CRC32 on arm64.
 //
 // <immintrin.h> also declares those of AVX-512, which costs 0.7 s in each of some 300 files. Compilers that are known to allow it get the
 // parts alone; the whole may still be included later, as DPDK does.
 #pragma once
 
+#ifdef __aarch64__
+#include <arm_acle.h>
+#include <arm_neon.h>
+#else
 #include <nmmintrin.h>
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the guards that the parts check
@@ -19,3 +23,4 @@
 #undef __IMMINTRIN_H
 #endif
 // NOLINTEND(bugprone-reserved-identifier)
+#endif

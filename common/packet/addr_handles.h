@@ -15,7 +15,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/hash.h"
-#include "common/base/simd.h"
+#include "common/base/wide_compare.h"
 #include "common/packet/addr_ref.h"
 
 #define IP6_ADDR_BYTES 16
@@ -121,10 +121,9 @@ static inline struct addr_ref addr_handles_lookup_remote(const struct addr_handl
 	return addr_handles_lookup(n, addr);
 }
 
-static inline bool addr_handle_slot_is_of(const struct addr_handle_slot *slot, __m128i addr)
+static inline bool addr_handle_slot_is_of(const struct addr_handle_slot *slot, u64x2 addr)
 {
-	const __m128i is_other = _mm_xor_si128(_mm_loadu_si128((const __m128i *)slot->words), addr);
-	return _mm_testz_si128(is_other, is_other) != 0;
+	return wide_is_zero(wide_load(slot->words, 0) ^ addr);
 }
 
 // The same from where addr_handles_start said a while ago, without a branch between the first two slots: which of them it is cannot be
@@ -133,7 +132,7 @@ static inline struct addr_ref addr_handles_lookup_from(const struct addr_handles
                                                        const struct addr_handle_slot *start,
                                                        const uint8_t addr[IP6_ADDR_BYTES])
 {
-	const __m128i words = _mm_loadu_si128((const __m128i *)addr);
+	const u64x2 words = wide_load(addr, 0);
 	const struct addr_handle_slot *slot = start + addr_handle_slot_is_of(start + 1, words);
 	const uint32_t handle = atomic_load_explicit(&slot->handle, memory_order_acquire);
 	if (__builtin_expect(addr_handle_slot_is_of(slot, words) && handle != 0, 1))

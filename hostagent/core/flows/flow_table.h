@@ -45,7 +45,7 @@
 #include "common/base/bytes.h"
 #include "common/base/compiler.h"
 #include "common/base/hash.h"
-#include "common/base/simd.h"
+#include "common/base/wide_compare.h"
 #include "common/packet/addr_handles.h"
 #include "hostagent/core/flows/flow_state.h"
 
@@ -381,7 +381,11 @@ static inline struct flow_tuple flow_entry_tuple(const struct flow_table *t, con
 // Not __builtin_prefetch: GCC 12 takes a function that only prefetches for one without effect, and drops its calls.
 static inline void cache_prefetch(const void *p)
 {
+#ifdef __x86_64__
 	__asm__ volatile("prefetcht0 %0" : : "m"(*(const char *)p));
+#else
+	__asm__ volatile("prfm pldl1keep, [%0]" : : "r"(p));
+#endif
 }
 
 // Multiplies and folds: every bit of both words reaches every bit of the result (Wang Yi's wyhash).
@@ -422,9 +426,7 @@ static inline void flow_table_prefetch(const struct flow_table *t, uint64_t hash
 // Which slots hold the signature: two bits per slot, as the byte mask of the comparison gives them.
 static inline uint32_t flow_bucket_match(const struct flow_bucket *b, uint16_t signature)
 {
-	__m256i line = _mm256_load_si256((const __m256i *)(const void *)b);
-	__m256i equal = _mm256_cmpeq_epi16(line, _mm256_set1_epi16((short)signature));
-	return (uint32_t)_mm256_movemask_epi8(equal) & ((1u << (2 * FLOW_BUCKET_SLOTS)) - 1);
+	return wide_find16(b, signature) & ((1u << (2 * FLOW_BUCKET_SLOTS)) - 1);
 }
 
 static inline uint32_t flow_match_slot(uint32_t match)

@@ -80,6 +80,10 @@ void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n);
 // Frames from VM ports (packets[i].port).
 void agent_outbound(struct agent *a, struct agent_packet *packets, uint32_t n);
 
+// The two above call these twins if the CPU has AVX2. CMake compiles them from the same files (ananta_compile_twice).
+void agent_inbound_avx2(struct agent *a, struct agent_packet *packets, uint32_t n);
+void agent_outbound_avx2(struct agent *a, struct agent_packet *packets, uint32_t n);
+
 // The same without the burst path (burst/burst.h): what tests compare it with.
 void agent_inbound_scalar(struct agent *a, struct agent_packet *packets, uint32_t n);
 void agent_outbound_scalar(struct agent *a, struct agent_packet *packets, uint32_t n);

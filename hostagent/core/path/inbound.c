@@ -1,4 +1,5 @@
 // A burst from the uplink, in rounds (burst/rounds.h): read each frame, prefetch its flow, and deliver it.
+#include "common/base/cpu.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/burst/as_is.h"
 #include "hostagent/core/path/burst/known.h"
@@ -209,10 +210,11 @@ static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, str
 {
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
-	const __m256i usual = inbound_burst_usual(a);
+	struct usual_start usual;
+	inbound_burst_usual(a, &usual);
 	for (struct agent_packet *p = first; p != end; p++) {
-		if (!(__builtin_expect(inbound_burst_is_usual(p, usual), 1) ? enter_tunnelled(a, wholes, p, false, false)
-		                                                            : enter_other(a, wholes, p)))
+		if (!(__builtin_expect(inbound_burst_is_usual(p, &usual), 1) ? enter_tunnelled(a, wholes, p, false, false)
+		                                                             : enter_other(a, wholes, p)))
 			enter_scalar(a, p);
 		if (p->wait != WAIT_NOTHING)
 			round_lines_add_bucket(&lines, a, p->in.hash);
@@ -239,6 +241,12 @@ APART static bool enter_group_with_wholes(struct agent *a, void *state, struct a
 
 void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
+#ifdef CPU_HAS_TWINS
+	if (cpu_has_avx2()) {
+		agent_inbound_avx2(a, packets, n);
+		return;
+	}
+#endif
 	struct inbound_burst burst;
 	burst.n_syns = burst.n_followed = 0;
 	if (a->config == NULL)

@@ -1,4 +1,5 @@
 // A burst from VMs, in rounds (burst/rounds.h): read each frame, prefetch its flow, and send it on its way.
+#include "common/base/cpu.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/burst/as_is.h"
 #include "hostagent/core/path/burst/known.h"
@@ -251,6 +252,12 @@ APART static void forward_limited(struct agent *a, struct agent_packet *packets,
 
 void agent_outbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
+#ifdef CPU_HAS_TWINS
+	if (cpu_has_avx2()) {
+		agent_outbound_avx2(a, packets, n);
+		return;
+	}
+#endif
 	if (a->config == NULL)
 		forward_each(a, packets, n);
 	else if (a->config->has_egress_limits && egress_is_limited(a, packets, n))

@@ -8,7 +8,7 @@
 // Threads: made, shared and freed by the control thread, read by any.
 #pragma once
 
-#include "common/base/simd.h"
+#include "common/base/wide_compare.h"
 #include "common/model/traffic.h"
 #include "hostagent/core/walls/range_trie.h"
 
@@ -70,7 +70,7 @@ static inline const uint64_t *ruleset_find_service(const struct ruleset *s, uint
 static inline bool ruleset_rows_meet(const uint64_t *a, const uint64_t *b, size_t n_words)
 {
 	for (size_t i = 0; i < n_words; i += RANGE_ROW_WORDS)
-		if (!_mm256_testz_si256(_mm256_loadu_si256((const void *)(a + i)), _mm256_loadu_si256((const void *)(b + i))))
+		if (wide_intersect(a + i, b + i))
 			return true;
 	return false;
 }

@@ -7,16 +7,18 @@
 #include "manager/cli/shell/completion.h"
 #include "manager/cli/shell/dispatch.h"
 
-// The program is built for x86-64-v3, and many VMs are set up with less. This runs before any instruction that they lack.
+#ifdef __x86_64__
+// QEMU's default CPU lacks x86-64-v2, for which the program is built. This runs before any such instruction.
 __attribute__((constructor, target("arch=x86-64"))) static void check_cpu(void)
 {
 	__builtin_cpu_init();
-	if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi2") && __builtin_cpu_supports("fma"))
+	if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("ssse3") && __builtin_cpu_supports("popcnt"))
 		return;
-	fputs("anantactl: Ananta needs an x86-64-v3 CPU (AVX2, BMI2, FMA). In a VM, set the CPU type to \"host\"\n",
+	fputs("anantactl: Ananta needs an x86-64-v2 CPU (SSE 4.2, POPCNT). In a VM, set the CPU type to \"host\"\n",
 	      stderr);
 	_exit(STATUS_USAGE);
 }
+#endif
 
 int main(int argc, char **argv)
 {

@@ -7,7 +7,7 @@
 // Cost: nothing but a question a burst while there are no such sources. Threads: the worker.
 #pragma once
 
-#include "common/base/simd.h"
+#include "common/base/crc32c.h"
 #include "common/model/encap_sources.h"
 #include "mux/core/path/pipeline.h"
 
@@ -19,20 +19,20 @@ void encap_sources_spread(const struct encap_sources *s, const struct mux_frame 
 // A CRC of the inner packet's addresses, and of its ports where it has any, chooses the source.
 static inline uint32_t encap_sources_hash_addrs4(be32 src, be32 dst)
 {
-	return (uint32_t)_mm_crc32_u64(0, src | (uint64_t)dst << 32);
+	return crc32c_add64(0, src | (uint64_t)dst << 32);
 }
 
 static inline uint32_t encap_sources_hash6(const uint8_t *inner)
 {
-	uint64_t hash = 0;
+	uint32_t hash = 0;
 	for (uint32_t i = 8; i < IP6_BYTES; i += 8)
-		hash = _mm_crc32_u64(hash, load64(inner + i));
-	return (uint32_t)hash;
+		hash = crc32c_add64(hash, load64(inner + i));
+	return hash;
 }
 
 static inline uint32_t encap_sources_hash_ports(uint32_t hash, uint32_t ports)
 {
-	return (uint32_t)_mm_crc32_u64(hash, ports);
+	return crc32c_add64(hash, ports);
 }
 
 // Is it an ICMP error to one of these addresses? Then a router or host did not take what the mux has encapsulated: it is counted.

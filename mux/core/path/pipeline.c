@@ -1,5 +1,6 @@
 #include "mux/core/path/pipeline.h"
 
+#include "common/base/cpu.h"
 #include "common/packet/nd.h"
 #include "common/packet/signed/fastpath.h"
 #include "mux/core/path/encap_sources.h"
@@ -19,6 +20,8 @@ void mux_worker_init(struct mux_worker *w, const struct mux_settings *settings, 
 {
 	memset(w, 0, sizeof *w);
 	w->settings = *settings;
+	if (!cpu_has_avx2())
+		w->settings.vectors = MUX_VECTORS_OFF;
 	w->mac48 = mac48(settings->mac.bytes);
 	w->vips = vips;
 	w->now = now;

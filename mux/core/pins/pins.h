@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "common/base/bytes.h"
-#include "common/base/simd.h"
+#include "common/base/wide_compare.h"
 #include "mux/core/tables/pin_senders.h"
 
 #define PIN_WAYS 6
@@ -53,10 +53,8 @@ static inline struct pin_set *pins_set_of(const struct pins *p, uint64_t hash)
 // The way of a flow in its set; PIN_WAYS when it has none. A free way may be found, too, whose dip is 0.
 static inline uint32_t pin_set_lookup(const struct pin_set *s, uint64_t hash)
 {
-	__m256i tags = _mm256_load_si256((const __m256i *)s); // and two of the dips, which do not count
-	__m256i is_equal = _mm256_cmpeq_epi32(tags, _mm256_set1_epi32((int)(hash >> 32)));
-	unsigned mask = (unsigned)_mm256_movemask_ps(_mm256_castsi256_ps(is_equal)) | 1u << PIN_WAYS;
-	return (uint32_t)__builtin_ctz(mask);
+	const uint32_t found = wide_find32(s, (uint32_t)(hash >> 32)); // and in two of the dips, which do not count
+	return (uint32_t)__builtin_ctz(found | 1u << PIN_WAYS);
 }
 
 // Notes that a way was used.

@@ -5,7 +5,9 @@ ananta_test(mux-pipeline PURE SOURCES path/test_pipeline.c DEPENDS mux_fixture)
 ananta_test(mux-pipeline6 PURE SOURCES path/test_pipeline6.c DEPENDS mux_fixture)
 ananta_test(mux-encap-sources PURE SOURCES path/test_encap_sources.c DEPENDS mux_fixture)
 ananta_test(mux-burst PURE SOURCES path/test_burst.c random_frames.c DEPENDS mux_fixture)
-ananta_test(mux-burst-path PURE SOURCES path/test_burst_path.c random_frames.c DEPENDS mux_fixture)
+if(ANANTA_X86) # only there has the mux vector stages
+  ananta_test(mux-burst-path PURE SOURCES path/test_burst_path.c random_frames.c DEPENDS mux_fixture)
+endif()
 if(NOT ANANTA_SANITIZE) # sanitizers replace the heap
   ananta_test(mux-heap PURE SOURCES io/test_heap.c DEPENDS mux_heap)
 endif()

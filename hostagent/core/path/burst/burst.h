@@ -8,7 +8,6 @@
 // What is counted is summed up in the burst's own struct.
 #pragma once
 
-#include "common/base/simd.h"
 #include "common/packet/martian.h"
 #include "hostagent/core/flows/rewrite.h"
 #include "hostagent/core/path/conntrack/metering.h"
@@ -118,8 +117,12 @@ static HOT_PATH void burst_parse(struct packet *p, uint32_t l3_off)
 // As checksum_apply, for which GCC needs three times as many instructions.
 static HOT_PATH be16 burst_checksum_apply(be16 checksum, uint16_t delta)
 {
+#ifdef __x86_64__
 	__asm__("sub %1, %0\n\tsbb $0, %0" : "+r"(checksum) : "r"(delta) : "cc");
 	return checksum;
+#else
+	return checksum_apply(checksum, delta);
+#endif
 }
 
 // As rewrite_l4, without a branch on the protocol: ports are the caller's to write.

@@ -1,25 +1,29 @@
 // The burst path from the uplink to a VM (burst.h).
 #pragma once
 
+#include "common/base/wide_compare.h"
 #include "hostagent/core/chain/chain.h"
 #include "hostagent/core/path/burst/burst.h"
 #include "hostagent/core/path/burst/ip6.h"
 
 // The first 32 bytes of a frame with IPv4 in IPv4, as far as they are known.
-static inline __m256i inbound_burst_usual(const struct agent *a)
+struct usual_start {
+	uint64_t words __attribute__((vector_size(32)));
+};
+
+static inline void inbound_burst_usual(const struct agent *a, struct usual_start *ret_usual)
 {
 	const uint64_t type_and_version = (uint64_t)be16_from(ETHER_IP4) << 32 | 0x45ull << 48;
-	return _mm256_set_epi64x(0, (long long)IP_PROTO_IPIP << 56, (long long)type_and_version,
-	                         (long long)mac48(&a->settings.uplink_mac));
+	*ret_usual =
+		(struct usual_start){ { mac48(&a->settings.uplink_mac), type_and_version, (uint64_t)IP_PROTO_IPIP << 56 } };
 }
 
-static HOT_PATH bool inbound_burst_is_usual(const struct agent_packet *p, __m256i usual)
+static HOT_PATH bool inbound_burst_is_usual(const struct agent_packet *p, const struct usual_start *usual)
 {
 	// destination MAC; Ethernet type, version and header length; more fragments, offset and protocol
-	const __m256i mask = _mm256_set_epi64x(0, (long long)0xff00ff3f00000000ull, 0xffffffll << 32, 0xffffffffffffll);
+	static const struct usual_start mask = { { 0xffffffffffffull, 0xffffffull << 32, 0xff00ff3f00000000ull } };
 	return p->len - (ETH_BYTES + ENCAP_BYTES + BURST_PACKET_BYTES_MIN) <= BURST_BEYOND_MAX &&
-	       _mm256_testz_si256(_mm256_xor_si256(_mm256_loadu_si256((const __m256i *)(const void *)p->frame), usual),
-	                          mask);
+	       wide_match(p->frame, usual, &mask);
 }
 
 // Is the outer header a plain one, from a source that may encapsulate, around a packet of `total` bytes?

@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "common/base/simd.h"
+#include "common/base/crc32c.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 
@@ -33,7 +33,7 @@ static uint32_t signature_of(const struct flow_entry *e)
 	_Static_assert(offsetof(struct flow_entry, seen_s) == offsetof(struct flow_entry, remote) + 16, "two words");
 	const uint8_t *key = (const uint8_t *)e + offsetof(struct flow_entry, remote);
 	const uint64_t rest = e->seen_s / FLOW_COPY_SEEN_S | (uint64_t)isn_of(e) << 32;
-	return (uint32_t)_mm_crc32_u64(_mm_crc32_u64(_mm_crc32_u64(0, load64(key)), load64(key + 8)), rest) | 1;
+	return crc32c_add64(crc32c_add64(crc32c_add64(0, load64(key)), load64(key + 8)), rest) | 1;
 }
 
 static struct flow_record record_of(const struct flow_table *t, const struct flow_entry *e)

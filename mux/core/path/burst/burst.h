@@ -9,13 +9,8 @@
 
 #include "common/base/simd.h"
 #include "mux/core/counters.h"
+#include "mux/core/path/burst/burst_path.h"
 #include "mux/core/tables/tables.h"
-
-#define BURST_FRAMES 32
-
-// So few stay in the caches of a core, and prefetching them would only cost time.
-#define BURST_CACHED_ENTRIES 256
-#define BURST_CACHED_BUCKETS (1U << 19)
 
 // NOLINTBEGIN(bugprone-macro-parentheses): they declare i
 // Visits the members of a set in ascending order. It reads the set once.

@@ -11,20 +11,49 @@
 #include "mux/core/path/gate.h"
 #include "mux/core/path/pipeline.h"
 
+#define BURST_FRAMES 32 // the stages take so many at once
+
+// So few stay in the caches of a core, and prefetching them would only cost time.
+#define BURST_CACHED_ENTRIES 256
+#define BURST_CACHED_BUCKETS (1U << 19)
+
 #define BURST_STAGES_MIN 4 // fewer frames are faster on the scalar path
 #define BURST_LONG_MIN 8 // so many frames fill a vector
 
-// Gives each frame its verdict, and returns how many the gate refused. `g` may be NULL, and must be if `t` is.
-uint32_t burst_path_take(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
-                         uint32_t n);
+// burst_path_take, burst_path_take_short and gate_ask_burst, for a worker that has vectors.
+// Only x86-64 has them, and `t` is not NULL.
+uint32_t burst_vectors_take(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                            uint32_t n);
+uint32_t burst_vectors_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                  struct mux_frame *frames, uint32_t n);
+uint64_t burst_vectors_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
+                           uint32_t n);
 
-// The same for fewer than BURST_LONG_MIN frames, where it is faster.
-uint32_t burst_path_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                               struct mux_frame *frames, uint32_t n);
-
-// The scalar twin of both.
+// The scalar twin of the next two.
 uint32_t burst_path_take_scalar(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
                                 struct mux_frame *frames, uint32_t n);
+
+// Gives each frame its verdict, and returns how many the gate refused. `g` may be NULL, and must be if `t` is.
+static inline uint32_t burst_path_take(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                       struct mux_frame *frames, uint32_t n)
+{
+#ifdef __x86_64__
+	if (t != NULL && w->settings.vectors != MUX_VECTORS_OFF)
+		return burst_vectors_take(g, w, t, frames, n);
+#endif
+	return burst_path_take_scalar(g, w, t, frames, n);
+}
+
+// The same for fewer than BURST_LONG_MIN frames, where it is faster.
+static inline uint32_t burst_path_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                             struct mux_frame *frames, uint32_t n)
+{
+#ifdef __x86_64__
+	if (t != NULL && w->settings.vectors != MUX_VECTORS_OFF)
+		return burst_vectors_take_short(g, w, t, frames, n);
+#endif
+	return burst_path_take_scalar(g, w, t, frames, n);
+}
 
 // The gate alone. Returns a bit for each frame that may enter.
 uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,

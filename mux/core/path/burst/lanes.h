@@ -27,6 +27,9 @@ struct lanes {
 extern const struct lanes lanes_avx2;
 extern const struct lanes lanes_avx512;
 
+// Compares each stage with the scalar functions on some thousand frames. ERR_INVALID: they differ. ERR_NO_MEMORY.
+NODISCARD int lanes_check(const struct lanes *lanes);
+
 static inline const struct lanes *lanes_of(enum mux_vectors vectors)
 {
 	return vectors == MUX_VECTORS_AVX512 ? &lanes_avx512 : &lanes_avx2;

@@ -2,7 +2,6 @@
 //
 // A frame for an endpoint that needs no gate, pin or via is forwarded without vectors. The first frame that needs more
 // ends this, and takes the rest of the burst with it, so the order is kept. Nothing is written before that is known.
-#include "mux/core/path/burst/burst.h"
 #include "mux/core/path/burst/burst_path.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/encapsulate.h"
@@ -97,13 +96,13 @@ static uint32_t forward_first(struct mux_worker *w, const struct mux_tables *t, 
 // With large tables, the stages pay earlier, because they let the frames' cache misses overlap.
 static bool may_forward(const struct gate *g, const struct mux_worker *w, const struct mux_tables *t, uint32_t n)
 {
-	if (t == NULL || w->settings.vectors == MUX_VECTORS_OFF || (g != NULL && g->overload.state != OVERLOAD_NONE))
+	if (g != NULL && g->overload.state != OVERLOAD_NONE)
 		return false;
 	return n < BURST_STAGES_MIN || t->n_entries <= BURST_CACHED_ENTRIES;
 }
 
-uint32_t burst_path_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
-                               struct mux_frame *frames, uint32_t n)
+uint32_t burst_vectors_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
+                                  struct mux_frame *frames, uint32_t n)
 {
 	const uint32_t n_done = may_forward(g, w, t, n) ? forward_first(w, t, frames, n) : 0;
 	w->tables = t;
@@ -111,5 +110,5 @@ uint32_t burst_path_take_short(struct gate *g, struct mux_worker *w, const struc
 		return 0;
 	if (n - n_done < BURST_STAGES_MIN)
 		return burst_path_take_scalar(g, w, t, frames + n_done, n - n_done);
-	return burst_path_take(g, w, t, frames + n_done, n - n_done);
+	return burst_vectors_take(g, w, t, frames + n_done, n - n_done);
 }

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/base/error.h"
-#include "mux/core/path/burst/lanes.h"
+#include "mux/core/path/burst/burst_path.h"
 
 // "avx2", "avx512" or "off".
 const char *vectors_name(enum mux_vectors vectors);
@@ -13,8 +13,11 @@ bool vectors_parse(const char *name, enum mux_vectors *ret_vectors);
 bool vectors_can_run(enum mux_vectors vectors);
 enum mux_vectors vectors_best(void);
 
-// Compares each stage with the scalar functions on some thousand frames. ERR_INVALID: they differ. ERR_NO_MEMORY.
-NODISCARD int vectors_check(const struct lanes *lanes);
+// `wanted` if this CPU can run it, or else the next slower choice that it can.
+enum mux_vectors vectors_at_most(enum mux_vectors wanted);
 
-// `wanted` if this CPU can run it and it passes vectors_check, or else the next slower choice that does.
+// The same, but the choice must also pass its self-test.
 enum mux_vectors vectors_choose(enum mux_vectors wanted);
+
+// lanes_check of a variant that this CPU can run. Only x86-64 has it.
+NODISCARD int lanes_check_variant(enum mux_vectors vectors);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/model/flow_hash.h"
-#include "mux/core/path/burst/burst.h"
+#include "mux/core/path/burst/vectors.h"
 #include "tests/support/suite.h"
 #include "tests/unit/mux/fixture.h"
 
@@ -511,7 +511,7 @@ START_TEST(the_burst_path_chooses_and_marks_as_the_scalar_path_does)
 		ck_assert_uint_eq(w.mux->tables->n_unsettled, 1);
 		const unsigned of_round = (unsigned)rand_r(&seed);
 		send_burst(of_round, MUX_VECTORS_OFF, scalar);
-		send_burst(of_round, MUX_VECTORS_AVX2, vector);
+		send_burst(of_round, vectors_best(), vector);
 		for (uint32_t i = 0; i < BURST_FRAMES; i++) {
 			ck_assert_int_eq(vector[i].to, scalar[i].to);
 			ck_assert_uint_eq(vector[i].mark, scalar[i].mark);
@@ -519,7 +519,7 @@ START_TEST(the_burst_path_chooses_and_marks_as_the_scalar_path_does)
 		n_in_bursts += w.mux->worker.counters.burst_packets;
 		end();
 	}
-	ck_assert_uint_gt(n_in_bursts, 40 * BURST_FRAMES / 2);
+	ck_assert(n_in_bursts > 40 * BURST_FRAMES / 2 || vectors_best() == MUX_VECTORS_OFF);
 }
 
 SUITE_MAIN("avoidance", a_lost_host_gets_no_new_connections_after_one_and_a_half_seconds_whenever_it_fails,

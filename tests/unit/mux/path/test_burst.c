@@ -161,7 +161,7 @@ static void run_burst(struct fixture *staged, struct fixture *scalar, unsigned *
 	staged->worker.settings.oversized = scalar->worker.settings.oversized =
 		pick(seed, 2) == 0 ? MUX_OVERSIZED_CUT : MUX_OVERSIZED_DROP;
 	staged->worker.spreads_sources = scalar->worker.spreads_sources = pick(seed, 2) == 0;
-	staged->worker.settings.vectors = pick(seed, 2) == 0 ? MUX_VECTORS_AVX2 : vectors_best();
+	staged->worker.settings.vectors = pick(seed, 2) == 0 ? vectors_at_most(MUX_VECTORS_AVX2) : vectors_best();
 	mux_pipeline_burst(&staged->worker, staged->tables, frames, n);
 	scalar->worker.counters.burst_packets = staged->worker.counters.burst_packets; // only this one may differ
 	for (uint32_t i = 0; i < n; i++) {

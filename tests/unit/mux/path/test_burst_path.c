@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/model/fields.h"
+#include "mux/core/path/burst/lanes.h"
 #include "mux/core/path/burst/vectors.h"
 #include "mux/core/path/encap_sources.h"
 #include "tests/unit/mux/fixture.h"
@@ -136,6 +137,14 @@ static struct twin create_twin(void)
 		fixture_resolve(t.f, addr(true, "10.0.0", i).text, &(struct mac){ { 2, 6, 0, 0, 0, i } });
 	}
 	return t;
+}
+
+__attribute__((constructor)) static void skip_without_vectors(void)
+{
+	if (vectors_best() != MUX_VECTORS_OFF)
+		return;
+	puts("this CPU lacks AVX2, so the mux takes the scalar path");
+	exit(SKIPPED_EXIT);
 }
 
 static void with_each_variant(void (*test)(void))
@@ -403,8 +412,8 @@ START_TEST(the_check_at_the_start_passes_each_variant_and_finds_a_wrong_one)
 	struct lanes wrong[] = { lanes_avx2, lanes_avx2 };
 	wrong[0].hash = wrong_hash;
 	wrong[1].wrap4 = wrong_wrap4;
-	ck_assert_int_eq(vectors_check(&wrong[0]), ERR_INVALID);
-	ck_assert_int_eq(vectors_check(&wrong[1]), ERR_INVALID);
+	ck_assert_int_eq(lanes_check(&wrong[0]), ERR_INVALID);
+	ck_assert_int_eq(lanes_check(&wrong[1]), ERR_INVALID);
 	ck_assert_int_eq(vectors_choose(MUX_VECTORS_AVX512), vectors_best());
 	ck_assert_int_eq(vectors_choose(MUX_VECTORS_AVX2), MUX_VECTORS_AVX2);
 	ck_assert_int_eq(vectors_choose(MUX_VECTORS_OFF), MUX_VECTORS_OFF);

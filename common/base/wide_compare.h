@@ -1,0 +1,97 @@
+// Comparisons of 16 or 32 bytes at once, by SSE 4.2, AVX2 or NEON: whichever the including file is compiled for.
+// All of them give the same results. No argument needs to be aligned.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/simd.h"
+
+typedef uint16_t u16x8 __attribute__((vector_size(16), aligned(1)));
+typedef uint32_t u32x4 __attribute__((vector_size(16), aligned(1)));
+typedef uint64_t u64x2 __attribute__((vector_size(16), aligned(1)));
+
+static inline u64x2 wide_load(const void *at, size_t half)
+{
+	return ((const u64x2 *)at)[half];
+}
+
+// wide_set16 and wide_set32 take the result of a comparison. They return two bits for each lane of 16 bits, or one
+// bit for each lane of 32 bits.
+#ifdef __x86_64__
+
+static inline bool wide_is_zero(u64x2 x)
+{
+	return _mm_testz_si128((__m128i)x, (__m128i)x) != 0;
+}
+
+static inline uint32_t wide_set16(u16x8 holds)
+{
+	return (uint32_t)_mm_movemask_epi8((__m128i)holds);
+}
+
+static inline uint32_t wide_set32(u32x4 holds)
+{
+	return (uint32_t)_mm_movemask_ps((__m128)holds);
+}
+
+#else
+
+static inline bool wide_is_zero(u64x2 x)
+{
+	return vmaxvq_u32((uint32x4_t)x) == 0;
+}
+
+static inline uint32_t wide_set16(u16x8 holds)
+{
+	return vaddvq_u16((uint16x8_t)(holds & (u16x8){ 0x3, 0xc, 0x30, 0xc0, 0x300, 0xc00, 0x3000, 0xc000 }));
+}
+
+static inline uint32_t wide_set32(u32x4 holds)
+{
+	return vaddvq_u32((uint32x4_t)(holds & (u32x4){ 1, 2, 4, 8 }));
+}
+
+#endif
+
+// Returns two bits for each of the 16 numbers at `at` that equals x.
+static inline uint32_t wide_find16(const void *at, uint16_t x)
+{
+#ifdef __AVX2__
+	return (uint32_t)_mm256_movemask_epi8(_mm256_cmpeq_epi16(_mm256_loadu_si256(at), _mm256_set1_epi16((short)x)));
+#else
+	return wide_set16((u16x8)((u16x8)wide_load(at, 0) == x)) | wide_set16((u16x8)((u16x8)wide_load(at, 1) == x)) << 16;
+#endif
+}
+
+// Returns a bit for each of the 8 numbers at `at` that equals x.
+static inline uint32_t wide_find32(const void *at, uint32_t x)
+{
+#ifdef __AVX2__
+	return (uint32_t)_mm256_movemask_ps((__m256)_mm256_cmpeq_epi32(_mm256_loadu_si256(at), _mm256_set1_epi32((int)x)));
+#else
+	return wide_set32((u32x4)((u32x4)wide_load(at, 0) == x)) | wide_set32((u32x4)((u32x4)wide_load(at, 1) == x)) << 4;
+#endif
+}
+
+// Do these two runs of 32 bytes have a bit in common?
+static inline bool wide_intersect(const void *a, const void *b)
+{
+#ifdef __AVX2__
+	return _mm256_testz_si256(_mm256_loadu_si256(a), _mm256_loadu_si256(b)) == 0;
+#else
+	return !wide_is_zero((wide_load(a, 0) & wide_load(b, 0)) | (wide_load(a, 1) & wide_load(b, 1)));
+#endif
+}
+
+// Do these two runs of 32 bytes agree in all bits of the mask?
+static inline bool wide_match(const void *a, const void *b, const void *mask)
+{
+#ifdef __AVX2__
+	return _mm256_testz_si256(_mm256_loadu_si256(a) ^ _mm256_loadu_si256(b), _mm256_loadu_si256(mask)) != 0;
+#else
+	return wide_is_zero(((wide_load(a, 0) ^ wide_load(b, 0)) & wide_load(mask, 0)) |
+	                    ((wide_load(a, 1) ^ wide_load(b, 1)) & wide_load(mask, 1)));
+#endif
+}
