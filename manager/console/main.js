@@ -2,26 +2,29 @@
 
 import { drawAndFind, mount, redraw } from "./base/dom.js";
 import { route } from "./base/route.js";
+import { forgetSite, watchSite } from "./data/alarm.js";
 import { gateway } from "./data/api.js";
 import { closeStream } from "./data/events.js";
 import { Poll, refreshPolls, stopPolls } from "./data/poll.js";
 import { forgetBefore, KEPT_MS } from "./data/series.js";
 import { session } from "./data/session.js";
 import { frame } from "./shell/frame.js";
-import { openView } from "./shell/sections.js";
+import { openView, titleOf } from "./shell/sections.js";
 import { enter, onSessionChange, sessionEnded, setCaller, signInPage } from "./shell/sign-in.js";
 import { closeDialog } from "./widgets/overlay.js";
 
 const SESSION_POLL_MS = 10_000;
 
-/** @type {{key: string, describe: () => import("./base/dom.js").Child} | undefined} */
+/** @type {{key: string, title: string, describe: () => import("./base/dom.js").Child} | undefined} */
 let view;
 
 function reopen() {
   closeDialog();
   stopPolls();
   closeStream();
-  view = session.caller && { key: route().path.join("/"), describe: openView(route().path) };
+  if (session.caller) watchSite();
+  const { path } = route();
+  view = session.caller && { key: path.join("/"), title: titleOf(path), describe: openView(path) };
   // This poll notices a lost gateway or a revoked token in views that poll nothing else.
   if (view) new Poll("/v1/session", () => ({}), { everyMs: SESSION_POLL_MS, onData: setCaller });
   else document.title = "Sign in · Ananta";
@@ -43,6 +46,7 @@ function onRoute() {
 
 onSessionChange(() => {
   forgetBefore(Infinity);
+  forgetSite();
   reopen();
 });
 gateway.addEventListener("unauthorized", sessionEnded);
@@ -51,5 +55,6 @@ setInterval(() => {
   forgetBefore(Date.now() - KEPT_MS);
   if (!document.hidden) redraw();
 }, 1000);
-mount(/** @type {Element} */ (document.getElementById("app")), () => (view ? frame(view.key, view.describe()) : signInPage()));
+mount(/** @type {Element} */ (document.getElementById("app")), () =>
+  (view ? frame(view, view.describe()) : signInPage()));
 enter();

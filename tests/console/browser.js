@@ -30,6 +30,9 @@ export const link = (scope, name) => scope.getByRole("link", { name, exact: true
 export const see = (scope, text) => scope.getByText(text).first().waitFor();
 export const dialog = (page) => page.getByRole("dialog");
 export const editor = (page) => page.getByLabel("VIP document");
+export const input = (scope, name) => scope.getByLabel(name, { exact: true });
+export const backend = (scope, name) => scope.getByRole("checkbox", { name });
+export const hasFocus = (locator) => locator.evaluate((element) => element === document.activeElement);
 export const edit = async (page, from, to) => editor(page).fill((await editor(page).inputValue()).replaceAll(from, to));
 
 /** Opens a route, and waits for its data. */

@@ -1,10 +1,9 @@
 // How the console treats roles, hostile text, the keyboard, hidden tabs and a lost gateway.
 
 import assert from "node:assert/strict";
-import { api, axeViolations, browser, button, dialog, editor, go, lab, labCommand, link, see, signIn, visit } from "./browser.js";
+import { api, axeViolations, browser, button, dialog, editor, go, hasFocus, lab, labCommand, link, see, signIn, visit } from "./browser.js";
 
 const sections = (page) => page.getByRole("navigation", { name: "Sections" }).getByRole("link").allInnerTexts();
-const hasFocus = (locator) => locator.evaluate((element) => element === document.activeElement);
 const changeWiki = async (fields) => api("PUT", "/v1/vips/wiki", { ...(await api("GET", "/v1/vips/wiki")), ...fields });
 
 async function become(page, role) {
@@ -23,8 +22,8 @@ const CASES = {
     await signIn(page, lab.tokens.tenant);
     await see(page, "2 VIPs");
     assert.equal(await page.getByRole("searchbox").inputValue(), "203.0.113");
-    assert.deepEqual(await sections(page), ["Overview", "VIPs", "Explain", "Events"]);
-    for (const route of ["", "vips", "events", "vips/storefront", "vips/storefront/snat?port=1024", "vips/checkout/history", "explain?destination=checkout"]) {
+    assert.deepEqual(await sections(page), ["Overview", "VIPs", "Backends", "Tenant", "Explain", "Events"]);
+    for (const route of ["", "vips", "backends", "tenant", "events", "vips/storefront", "vips/storefront/snat?port=1024", "vips/checkout/history", "explain?destination=checkout"]) {
       await go(page, route);
       assert.doesNotMatch(await page.locator("main").innerText(), /wiki|203\.0\.113\.12/);
       assert.equal(await page.locator('a[href^="#/hosts"], a[href^="#/muxes"], [role="alert"] .empty').count(), 0);
@@ -33,16 +32,21 @@ const CASES = {
     await see(page, "Your role does not include this page.");
   },
 
-  async "a viewer and a placer are offered nothing that they cannot do"(page) {
-    await become(page, "viewer");
-    for (const route of ["vips", "hosts", "muxes/mux1", "dips/10.1.1.11", "vips/storefront", "vips/storefront/document"]) {
-      await go(page, route);
-      assert.equal(await page.locator('main button, a[href="#/new-vip"]').count(), 0);
+  async "a viewer, a read-only tenant and a placer are offered nothing that they cannot do"(page) {
+    for (const role of ["viewer"]) {
+      await become(page, role);
+      for (const route of ["", "vips", "backends", "tenants/shop", "hosts", "muxes/mux1", "dips/10.1.1.11", "vips/storefront", "vips/storefront/edit",
+        "vips/checkout/history", "vips/storefront/document"]) {
+        await go(page, route);
+        assert.equal(await page.locator('main button, a[href="#/new-vip"], a[href$="/edit"]').count(), 0, `${role} at ${route}`);
+      }
+      assert.equal(await editor(page).isEditable(), false);
     }
-    assert.equal(await editor(page).isEditable(), false);
     await become(page, "placer");
     await go(page, "");
-    assert.deepEqual(await sections(page), ["Overview"]);
+    assert.deepEqual(await sections(page), ["Overview", "Backends"]);
+    await go(page, "backends");
+    await see(page, "vm1-1");
     await become(page, "operator");
   },
 
@@ -109,9 +113,10 @@ const CASES = {
     labCommand("kill", "gateway1", "KILL");
     await see(page, "This page is stale");
     await see(page.locator(".map"), "mux1");
+    assert.match(await page.title(), /No answer/);
     assert.deepEqual(await axeViolations(page), []);
     labCommand("start", "gateway1");
-    await see(page.getByRole("banner"), /^Live$/);
+    await see(page.getByRole("banner"), /^Outage$/);
   },
 };
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { browser, go, visit } from "./browser.js";
 
 const ROUTES = ["vips", "", "vips?q=site49999", "vips/site7", "vips?show=trouble", "vips/site7/history", "vips/site7/document",
+  "vips/site7/edit", "new-vip", "backends", "tenants/shop",
   "explain?destination=site7", "hosts", "hosts/host1", "dips/10.1.1.11", "muxes", "muxes/mux1", "events"];
 
 const measure = (hash) => new Promise((resolve) => {

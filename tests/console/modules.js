@@ -9,7 +9,10 @@ const load = (path) => import(`data:text/javascript;base64,${readFileSync(new UR
 const { diffLines } = await load("base/diff.js");
 const { findField, formatJson, scanJson } = await load("base/json.js");
 const { bitRate, label, percent, withPort } = await load("base/format.js");
-const { GAP_MS, KEPT_MS, pointsOf, record, recordRates } = await load("data/series.js");
+const { merge } = await load("base/merge.js");
+const form = await load("views/vips/document.js");
+const { conditionOf, sortRows, withRates } = await load("views/backends/rows.js");
+const { GAP_MS, KEPT_MS, latest, pointsOf, record, recordRates, setPast } = await load("data/series.js");
 
 let seed = 1;
 const random = (n) => (seed = (seed * 48271) % 2147483647) % n;
@@ -74,4 +77,110 @@ test("figures round at the edges of their units, and unknown ones are not zero",
   assert.deepEqual([0, 999.4, 999.6, 12.34e9, null].map(bitRate), ["0 bit/s", "999 bit/s", "1 kbit/s", "12.3 Gbit/s", "–"]);
   assert.deepEqual([0, 0.001, 1, NaN].map(percent), ["0%", "<1%", "100%", "–"]);
   assert.deepEqual([label("dips-down"), withPort("::1", 80)], ["DIPs down", "[::1]:80"]);
+});
+
+test("the gateway's past fills only the times that have no samples, and keeps its gaps", () => {
+  for (const time of [19_000, 21_000, 49_000, 51_000]) record("vip in", time, 7);
+  setPast("vip in", [1, null, 3, 4, 5, 6], 50_000, 10_000);
+  assert.deepEqual(pointsOf("vip in").map(({ time, value }) => [time / 1000, value]), [[0, 1], [19, 7], [21, 7], [30, 4], [40, 5], [49, 7], [51, 7]]);
+  setPast("gone in", [1], Date.now(), 10_000);
+  assert.equal(latest("gone in"), undefined);
+});
+
+const frozen = (value) => (typeof value === "object" ? Object.freeze(Object.values(value).map(frozen) && value) : value);
+const WEB = frozen({
+  name: "web", protocol: "tcp", port: 80, future: [1], probe: { type: "http", path: "/up", interval_ms: 500, future: 2 },
+  dips: [{ dip: "10.0.0.1", port: 8080, weight: 3, future: 3 }, { dip: "10.0.0.2", port: 8080 }],
+});
+const VIP = frozen({ vip: "203.0.113.1", tenant: "shop", future: { a: 4 }, endpoints: [WEB, { name: "dns", protocol: "udp", port: 53, dips: [] }] });
+
+test("no sequence of the form's edits loses a field that it does not know", () => {
+  const oneOf = (...values) => values[random(values.length)];
+  const edits = [
+    (endpoint) => form.withPorts(endpoint, oneOf("", "443", "44x", "5000-5999", "all")),
+    (endpoint) => form.withProtocol(endpoint, oneOf("tcp", "udp", "any")),
+    (endpoint) => form.withProbeType(endpoint, oneOf("", ...Object.keys(form.PROBE_FIELDS)), WEB),
+    (endpoint) => form.withBackendPort(endpoint, oneOf("", 81)),
+    (endpoint) => form.withBackend(endpoint, random(2), { weight: oneOf("", 2) }),
+    (endpoint) => form.toggleBackend(endpoint, `10.0.0.${1 + random(3)}`, WEB, ""),
+  ];
+  let vip = VIP;
+  for (let i = 0; i < 5000; i++) {
+    vip = frozen(form.parseVip(formatJson(form.withEndpoint(vip, 0, oneOf(...edits)(vip.endpoints[0])))));
+    const [{ future, probe, dips, port, ports }, other] = vip.endpoints;
+    assert.deepEqual([{ ...vip, endpoints: [] }, other, future], [{ ...VIP, endpoints: [] }, VIP.endpoints[1], [1]]);
+    assert.ok(!probe || (probe.future === 2 && probe.interval_ms === 500 && (probe.path === "/up") === probe.type.startsWith("http")));
+    assert.ok(dips.every((backend) => (backend.future === 3) === (backend.dip === "10.0.0.1")));
+    assert.ok(port === undefined || ports === undefined);
+  }
+});
+
+test("ports, ranges and protocols leave a document that the gateway accepts", () => {
+  const ports = ({ port, ports, dips }) => [port, ports, dips[0].port];
+  assert.deepEqual(ports(form.withPorts(form.withPorts(WEB, ""), "443")), [443, undefined, 8080]);
+  assert.deepEqual(ports(form.withPorts(WEB, "5000-5999")), [undefined, "5000-5999", undefined]);
+  assert.deepEqual(ports(form.withProtocol(WEB, "any")), [undefined, undefined, undefined]);
+  assert.deepEqual(["080", "1e3", "0x50", "80.0", "80"].map(form.numberOf), ["080", "1e3", "0x50", "80.0", 80]);
+  assert.equal(form.withProtocol(form.newVip("shop", "public").endpoints[0], "udp").probe, undefined);
+});
+
+test("a picked backend gets the port of the others, or else the typed one, or else the VIP's", () => {
+  const portOf = (endpoint, typed, dip = "10.0.0.9", stored = WEB) => form.toggleBackend(endpoint, dip, stored, typed).dips.at(-1).port;
+  const bare = { ...WEB, dips: [] };
+  assert.deepEqual([portOf(WEB, 81), portOf(bare, 81), portOf(bare, ""), portOf({ ...bare, as_is: true }, 81)], [8080, 81, 80, undefined]);
+  const mixed = form.withBackend(WEB, 0, { port: 9 });
+  assert.equal(portOf(form.toggleBackend(mixed, "10.0.0.1", mixed, ""), "", "10.0.0.1", mixed), 9);
+});
+
+test("a new VIP takes a pool that has addresses, and new endpoints have ports and names of their own", () => {
+  const pool = (pool, free) => ({ pool, usage: [{ free }] });
+  assert.deepEqual([[pool("a", 1), pool("default", 1)], [pool("default", 0), pool("b", 1)], []].map(form.preferredPool), ["default", "b", undefined]);
+  const { endpoints } = [1, 2, 3].reduce(form.addEndpoint, form.newVip("shop", "public"));
+  assert.deepEqual(endpoints.map(({ name, port }) => `${name} ${port}`), ["http 80", "https 443", "port8080 8080", "port8081 8081"]);
+});
+
+test("the form refuses documents whose shape it cannot show", () => {
+  for (const text of ["", "null", "[]", '{"endpoints": 1}', '{"endpoints": [null]}', '{"endpoints": [{"protocol": "tcp", "dips": ["10.0.0.1"]}]}']) {
+    assert.equal(form.parseVip(text), undefined, text);
+  }
+});
+
+test("a merge keeps the changes of both, whatever has moved in the lists", () => {
+  const mine = form.withEndpoint(VIP, 0, { ...form.toggleBackend(form.withBackend(WEB, 1, { weight: 2 }), "10.0.0.3", WEB, ""), deny: ["a"] });
+  const theirs = { ...VIP, drain_s: 7, endpoints: [VIP.endpoints[1], { ...WEB, dips: [{ ...WEB.dips[1], port: 9 }], deny: ["b"] }] };
+  const dips = [{ dip: "10.0.0.2", port: 9, weight: 2 }, { dip: "10.0.0.3", port: 8080 }];
+  assert.deepEqual(merge(VIP, mine, theirs), {
+    merged: { ...VIP, drain_s: 7, endpoints: [{ ...WEB, dips, deny: ["a", "b"] }, VIP.endpoints[1]] }, conflicts: [],
+  });
+});
+
+test("a merge names what both have changed, and gives it the first one's value", () => {
+  const [changed, other, removed] = [{ ...WEB, port: 81 }, { ...WEB, port: 82 }, undefined].map((endpoint) => form.withEndpoint(VIP, 0, endpoint));
+  assert.deepEqual(merge(VIP, changed, other), { merged: changed, conflicts: ["endpoints[web].port"] });
+  assert.deepEqual(merge(VIP, removed, changed), { merged: removed, conflicts: ["endpoints[web]"] });
+  assert.deepEqual(merge(VIP, changed, changed), { merged: changed, conflicts: [] });
+  assert.deepEqual(merge(VIP, { ...VIP, endpoints: [WEB, WEB] }, changed).conflicts, ["endpoints"]);
+});
+
+const address = (fields) => ({ dip: "10.0.0.1", vm: "vm", state: "attached", health: "healthy", drains: [], vips: ["a", "b"], ...fields });
+
+test("a backend is green only if it is attached, probed, healthy and not drained", () => {
+  const others = [{ state: "host-unreachable" }, { state: "pending" }, { state: "stopped" }, { state: "missing-interface" }, { health: null },
+    { health: "host-gone" }, { drains: [{ vip: "a" }] }, { state: "draining", drains: [{ vip: null }] }];
+  assert.deepEqual([{}, ...others].map((fields) => conditionOf(address(fields)).tone), ["ok", "warn", "warn", "warn", "fail", "idle", "fail", "idle", "idle"]);
+});
+
+test("a backend's rates hold while an answer repeats, and a restarted counter has none", () => {
+  let rows = [];
+  const rates = [[1000, 10], [3000, 30], [3000, 30], [4000, 5], [5000, 6]].map(([ms, n]) => {
+    rows = withRates(rows, [address({ traffic: { sampled_ms: ms, bytes_in: n, bytes_out: n, begun: n, failed: 0 } })]);
+    return rows[0].rates?.bits;
+  });
+  assert.deepEqual(rates, [undefined, 160, 160, undefined, 16]);
+});
+
+test("backends sort by numbers within names, with unknown figures last in both directions", () => {
+  const rows = [address({ vm: "vm10", rates: { bits: 1 } }), address({ vm: "vm9", health: "unhealthy" }), address({ vm: "vm2", rates: { bits: 5 } })];
+  const order = (column, isReversed) => sortRows(rows, column, isReversed).map(({ vm }) => vm).join(" ");
+  assert.deepEqual([order("name"), order("bits"), order("bits", true), order("constructor")], ["vm2 vm9 vm10", "vm2 vm10 vm9", "vm10 vm2 vm9", "vm9 vm10 vm2"]);
 });

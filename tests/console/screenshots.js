@@ -10,7 +10,10 @@ const samples = (page, n) => page.locator(".plot").first().evaluate(async (plot,
   while ((plot.querySelector(".line")?.getAttribute("d").split("L").length ?? 0) < n) await new Promise((resolve) => setTimeout(resolve, 200));
 }, n);
 
-const shoot = (page, name) => page.screenshot({ path: `${target}/${name}.png`, fullPage: true, caret: "initial" });
+async function shoot(page, name) {
+  await page.evaluate(() => scrollTo(0, 0)); // The bar follows the scrolling.
+  await page.screenshot({ path: `${target}/${name}.png`, fullPage: true, caret: "initial" });
+}
 
 async function forReadme(page) {
   await page.setViewportSize({ width: 1280, height: 845 });
@@ -32,11 +35,12 @@ async function everything(page) {
   await api("PUT", "/v1/muxes/mux2/drain");
   await api("PUT", "/v1/hosts/host2/drain");
   labCommand("kill", "host3", "KILL");
+  labCommand("kill", "mux1", "KILL");
   await visit("tenant", async (tenant) => {
     await samples(tenant, 2);
-    await shoot(tenant, "tenant");
+    await shoot(tenant, "tenant-overview");
   });
-  for (const route of ["hosts/host2", "hosts/host3", "hosts", ""]) {
+  for (const route of ["hosts/host2", "hosts/host3", "hosts", "backends", "muxes", "muxes/mux1", "vips/storefront", ""]) {
     await go(page, route);
     await shoot(page, `faults-${route.replace("/", "-") || "overview"}`);
   }

@@ -9,8 +9,11 @@ const selection = (page) => editor(page).evaluate((area) => area.value.slice(are
 
 async function findAndExplain(page) {
   await page.goto(lab.link);
+  await page.locator(".verdict.fail").waitFor();
+  assert.match(await page.title(), /Outage/);
   await page.locator(".verdict.fail").getByRole("link", { name: "203.0.113.11" }).first().click();
-  await see(page, "Endpoint web has no working DIP.");
+  await see(page.getByRole("alert").filter({ hasText: "Endpoint web has no working DIP." }), /refused.*vm1-1:8081/);
+  assert.match(await page.title(), /Outage · 203\.0\.113\.11/);
   await see(page.getByRole("row", { name: "10.1.1.11:8081" }), "Unhealthy");
   await link(page.getByRole("main"), "Explain").click();
   await see(page.locator('.fail[aria-current="step"]'), /mux\d/);
@@ -19,7 +22,7 @@ async function findAndExplain(page) {
 }
 
 async function mistype(page) {
-  await link(page, "Configuration").click();
+  await link(page, "Document").click();
   await edit(page, "8081", "80x");
   await button(page, "Show plan").click();
   await see(page, /Line \d+: Expected a value/);
@@ -50,11 +53,10 @@ async function repairAgainstAnotherOperator(page) {
   await button(page, "Apply").click();
   await see(page.locator("ins"), '"drain_s": 77');
   assert.equal(await storedPort(), 8081);
-  await button(page, "Continue with my text").click();
-  await button(page, "Show plan").click();
+  await button(page, "Combine both changes").click();
   await button(page, "Apply").click();
   await see(page, "2 of 2 serving");
-  assert.equal(await storedPort(), 8080);
+  assert.deepEqual([await storedPort(), (await api("GET", VIP)).drain_s], [8080, 77]);
   await see(page.getByRole("figure", { name: "Share of traffic" }).locator(".legend"), /^[1-9]\d*%$/);
   const chart = page.getByRole("figure", { name: "Bandwidth" });
   await chart.getByRole("img").press("ArrowLeft");
@@ -77,9 +79,9 @@ async function rollBack(page) {
 }
 
 async function createAndDelete(page) {
-  await go(page, "new-vip");
+  await go(page, "new-vip/document");
   await edit(page, '"vip": ""', '"vip": "203.0.113.20"');
-  await edit(page, '"dip": ""', '"dip": "10.1.3.12"');
+  await edit(page, '"dips": []', '"dips": [{"dip": "10.1.3.12", "port": 8080}]');
   await button(page, "Show plan").click();
   await button(page, "Apply").click();
   await button(page, "Delete").click();

@@ -3,12 +3,32 @@ import unittest
 from api.case import ApiTest
 from classes import long_tier
 from console import scene
-from harness import Labs, endpoint
+from harness import Labs, dip, endpoint
 
 
 class Modules(unittest.TestCase):
     def test_diffs_rates_and_json_agree_with_their_models(self):
         scene.run_script("modules.js")
+
+
+class NewTenant(ApiTest):
+    def admit_tenant(self):
+        """Sets up the tenant `blog` as the guide on tenants does, and returns its token."""
+        self.lab.anantactl("grant", "set", "tenant/blog")
+        self.lab.anantactl("pool", "create", "public", "203.0.113.64/28", "--tenants", "blog", "--rest", "0")
+        self.addCleanup(self.lab.anantactl, "pool", "delete", "public")
+        self.addCleanup(self.lab.forget)
+        self.lab.anantactl("tenant", "set", "blog", "--max-vips", "2")
+        for vm in ("vm1-2", "vm2-2", "vm3-2"):
+            self.lab.anantactl("dip", "set", dip(vm), "--tenant", "blog")
+            self.addCleanup(self.lab.anantactl, "dip", "set", dip(vm), "--tenant", "")
+        return self.lab.ask("access", "create", "blog", "--role", "tenant", "--tenant", "blog")["token"]
+
+    def test_it_publishes_two_vms_in_ten_clicks_and_looks_after_them(self):
+        print(scene.run_script("building.js", self.admit_tenant(), lab=self.lab), end="")
+        vip = self.operator.get("/v1/vips/www@blog")["vip"]
+        self.lab.wait_announced(vip)
+        self.assertLessEqual(set(self.lab.http(vip, 4)["answers"]), {"vm1-2", "vm3-2"})
 
 
 class Browser(ApiTest):

@@ -1,6 +1,6 @@
 // Every view and dialog of an operator, in an order that works: its name, its route, and the steps that complete it.
 
-import { button, dialog, edit, go, see } from "./browser.js";
+import { backend, button, dialog, edit, go, input, see } from "./browser.js";
 
 const offered = (page) => dialog(page).locator('[aria-disabled="false"]').waitFor();
 
@@ -22,10 +22,20 @@ const VIEWS = [
     await button(page, "Show plan").click();
     await button(page, "Apply").waitFor();
   }],
-  ["new-vip", "new-vip", async (page) => {
+  ["edit", "vips/storefront/edit", async (page) => {
+    await input(page, "Probe").selectOption("http");
+    await input(page, "Weight of vm2-1").fill("5000");
     await button(page, "Show plan").click();
     await page.locator("#problem").waitFor();
   }],
+  ["new-vip", "new-vip", async (page) => {
+    await backend(page, "10.1.1.12").check();
+    await input(page, "Address").fill("203.0.113.20");
+    await button(page, "Show plan").click();
+    await button(page, "Apply").waitFor();
+  }],
+  ["backends", "backends"],
+  ["tenant", "tenants/shop"],
   ["explain", "explain?destination=wiki6", (page) => see(page, "Delivered here")],
   ["explain-outbound", "explain?source=10.1.1.11&destination=198.51.100.11:80"],
   ["explain-down", "explain?destination=checkout"],

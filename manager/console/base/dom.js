@@ -44,7 +44,7 @@ function update(element, tag) {
   for (const name of Object.keys({ ...before, ...tag.props })) {
     const value = tag.props[name];
     if (name === "key" || value === before[name]) continue;
-    if (name.startsWith("on") || name === "value") Reflect.set(element, name, value ?? null);
+    if (name.startsWith("on") || name === "value" || name === "checked") Reflect.set(element, name, value ?? null);
     else if (value === false || value === null || value === undefined) element.removeAttribute(name);
     else element.setAttribute(name, value === true ? "" : String(value));
   }

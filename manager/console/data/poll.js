@@ -1,4 +1,4 @@
-// Keeps the open view's data up to date. A hidden tab makes no requests.
+// Keeps the open view's data up to date. In a hidden tab, only polls with `hiddenMs` make requests.
 
 import { redraw } from "../base/dom.js";
 import { asProblem, gateway, request, urlOf } from "./api.js";
@@ -11,7 +11,20 @@ const LATE_MS = 5000;
 const SHARED_S = 60;
 const FRESH_AFTER_CHANGE_MS = 5000;
 
-/** @type {Set<{refresh(force: boolean): void, isStale: boolean, answeredAt: number, ageMs: number, problem?: Problem}>} */
+/**
+ * @template D
+ * @typedef {object} Options
+ * @property {number} [everyMs]
+ * @property {number} [hiddenMs] the interval in a hidden tab
+ * @property {boolean} [once]
+ * @property {boolean} [keep] shows the old data while those of new arguments load
+ * @property {boolean} [isExtra] the view is complete without these data, so their failure does not make it stale
+ * @property {number} [itemsMax] joins the pages of a list until it has so many items. Each page adds an interval to the
+ * pause
+ * @property {(data: D, time: number) => void} [onData]
+ */
+
+/** @type {Set<Poll<any>>} */
 const active = new Set();
 let changedAt = -Infinity;
 
@@ -26,18 +39,18 @@ export class Poll {
   problem;
   etag = "";
   answeredAt = 0;
-  ageMs = 0;
+  #sharedMs = 0;
+  #dueAt = Infinity;
   #url = "";
   #dataUrl = "";
   #timer = 0;
-  /** @type {{since: number} | undefined} */
+  /** @type {{since: number, pages: number} | undefined} */
   #pending;
 
   /**
    * @param {P} path
    * @param {() => Arguments<P> | null} args is called again when the route or another poll's data change. Null pauses the poll
-   * @param {{everyMs?: number, once?: boolean, keep?: boolean, onData?: (data: Result<P>, time: number) => void}} options `keep` shows the old
-   *   data while those of new arguments load
+   * @param {Options<Result<P>>} options
    */
   constructor(path, args, options = {}) {
     this.path = path;
@@ -52,9 +65,18 @@ export class Poll {
     return Boolean(this.data && (this.problem || isLate));
   }
 
+  /** How far the data lag behind: the gateway may have shared an old answer, and a hidden tab misses updates. */
+  get ageMs() {
+    return this.#sharedMs + Math.max(0, Date.now() - this.#dueAt);
+  }
+
+  stop() {
+    active.delete(this);
+  }
+
   /** Asks if the arguments have changed, or if it is forced to. @param {boolean} force */
   async refresh(force) {
-    if (!active.has(this) || document.hidden) return;
+    if (!active.has(this) || (document.hidden && !this.options.hiddenMs)) return;
     const args = this.args();
     const url = args === null ? "" : urlOf(this.path, args);
     if (url === this.#url && !force) return;
@@ -62,16 +84,39 @@ export class Poll {
     this.#url = url;
     this.#pending = undefined;
     clearTimeout(this.#timer);
-    if (args === null) return;
+    if (args === null) {
+      this.#dueAt = Infinity;
+      return;
+    }
 
-    const pending = (this.#pending = { since: performance.now() });
-    const answer = await request("get", this.path, args, { headers: this.options.once ? {} : sharing() }).catch(asProblem);
+    const began = performance.now();
+    const pending = (this.#pending = { since: began, pages: 1 });
+    const answer = await this.#load(args, pending).catch(asProblem);
     if (pending !== this.#pending || !active.has(this)) return;
     this.#pending = undefined;
     this.#take(answer);
-    if (!this.options.once || this.problem?.isTransient) this.#timer = setTimeout(() => this.refresh(true), this.options.everyMs ?? EVERY_MS);
+    const { once, hiddenMs, everyMs = EVERY_MS } = this.options;
+    const pauseMs = (document.hidden && hiddenMs) || everyMs * pending.pages;
+    this.#dueAt = once ? Infinity : Date.now() + pauseMs + performance.now() - began;
+    if (!once || this.problem?.isTransient) this.#timer = setTimeout(() => this.refresh(true), pauseMs);
     refreshPolls();
     redraw();
+  }
+
+  /** @param {Arguments<P>} args @param {{since: number, pages: number}} pending */
+  async #load(args, pending) {
+    const headers = this.options.once ? {} : sharing();
+    const answer = await request("get", this.path, args, { headers });
+    const list = Object(answer.data);
+    const isWanted = () => pending === this.#pending && active.has(this);
+    while (list.next && list.items.length < (this.options.itemsMax ?? 0) && isWanted()) {
+      pending.since = performance.now();
+      pending.pages++;
+      const page = await request("get", this.path, { ...Object(args), cursor: list.next }, { headers });
+      const { items, next } = Object(page.data);
+      Object.assign(list, { items: [...list.items, ...items], next });
+    }
+    return answer;
   }
 
   /** @param {Problem | {data: Result<P>, etag: string, ageMs: number}} answer */
@@ -81,7 +126,7 @@ export class Poll {
       this.etag = answer.etag;
       this.#dataUrl = this.#url;
       this.problem = undefined;
-      this.ageMs = answer.ageMs;
+      this.#sharedMs = answer.ageMs;
       this.answeredAt = Date.now() - answer.ageMs;
       this.options.onData?.(answer.data, Date.now());
     } else {
@@ -95,11 +140,16 @@ export const stopPolls = () => active.clear();
 
 export const refreshPolls = (force = false) => active.forEach((poll) => poll.refresh(force));
 
-/** The age of the oldest shared answer. */
-export const delayMs = () => Math.max(0, ...[...active].map((poll) => poll.ageMs));
+const essential = () => [...active].filter((poll) => !poll.options.isExtra);
+
+/** The age of the oldest data. */
+export const delayMs = () => Math.max(0, ...essential().map((poll) => poll.ageMs));
 
 /** The first poll whose data cannot be renewed. */
-export const stalePoll = () => [...active].find((poll) => poll.isStale);
+export const stalePoll = () => essential().find((poll) => poll.isStale);
+
+/** Whether the view lacks data because the gateway or the leader does not answer. */
+export const isUnanswered = () => essential().some((poll) => poll.problem?.isTransient);
 
 document.addEventListener("visibilitychange", () => refreshPolls(true));
 gateway.addEventListener("changed", () => {

@@ -1,39 +1,66 @@
-// The history behind the charts. The cluster stores none, so it begins when a view opens, and lives in this tab's memory.
+// The history behind the charts: this tab's own samples, and the gateway's coarser ones for the times that those do not
+// cover.
 
 /** @typedef {{time: number, value: number}} Point */
 
 export const KEPT_MS = 600_000;
 /** Samples that are further apart have no line between them. */
-export const GAP_MS = 10_000;
+export const GAP_MS = 15_000;
 /** Over a shorter time, as between two views, a few packets would look like a spike. */
 const INTERVAL_MIN_MS = 1000;
 
 /** @type {Map<string, Point[]>} */
 const series = new Map();
+/** @type {Map<string, {points: Point[], loadedAt: number}>} */
+const pasts = new Map();
 /** @type {Map<string, {time: number, sampledMs: number, counters: Record<string, number>, source: string}>} */
 const baselines = new Map();
 
 /** @param {string} key */
-export const pointsOf = (key) => series.get(key) ?? [];
+const samplesOf = (key) => series.get(key) ?? [];
+
+/**
+ * @param {string} key
+ * @param {(number | null)[]} values oldest first
+ * @param {number} end the time of the last one
+ * @param {number} stepMs
+ */
+export function setPast(key, values, end, stepMs) {
+  const points = values.flatMap((value, i) =>
+    (value === null ? [] : { time: end - (values.length - 1 - i) * stepMs, value }));
+  pasts.set(key, { points, loadedAt: end });
+}
+
+/** @param {string} key */
+export function pointsOf(key) {
+  const own = samplesOf(key);
+  let next = 0;
+  const past = (pasts.get(key)?.points ?? []).filter(({ time }) => {
+    while (next < own.length && own[next].time < time) next++;
+    const isCovered = next > 0 && next < own.length && own[next].time - own[next - 1].time <= GAP_MS;
+    return !isCovered && own[next]?.time !== time;
+  });
+  return [...past, ...own].sort((a, b) => a.time - b.time);
+}
 
 /** @param {Point[]} points @param {number} time */
 export const valueAt = (points, time) => points.filter((point) => point.time <= time && point.time > time - GAP_MS).at(-1)?.value;
 
 /** @param {string} key */
 export function latest(key) {
-  const last = pointsOf(key).at(-1);
+  const last = samplesOf(key).at(-1);
   return last && last.time > Date.now() - GAP_MS ? last.value : undefined;
 }
 
 /** @param {string} key @param {number} time @param {number | null | undefined} value */
 export function record(key, time, value) {
   if (typeof value !== "number" || !Number.isFinite(value)) return;
-  series.set(key, [...pointsOf(key).filter((point) => point.time > time - KEPT_MS), { time, value }]);
+  series.set(key, [...samplesOf(key).filter((point) => point.time > time - KEPT_MS), { time, value }]);
 }
 
 /** The gateway repeats a costly answer, and its rate holds meanwhile. @param {string} key @param {number} since @param {number} time */
 function hold(key, since, time) {
-  const last = pointsOf(key).at(-1);
+  const last = samplesOf(key).at(-1);
   if (last?.time === since) record(key, time, last.value);
 }
 
@@ -58,5 +85,6 @@ export function recordRates(key, { time, sampledMs, source = "" }, counters) {
 /** Forgets the series that have had no sample since a time. @param {number} time */
 export function forgetBefore(time) {
   for (const [key, points] of series) if (points[points.length - 1].time < time) series.delete(key);
+  for (const [key, past] of pasts) if (past.loadedAt < time) pasts.delete(key);
   for (const [key, baseline] of baselines) if (baseline.time < time) baselines.delete(key);
 }

@@ -3,9 +3,11 @@
 /** @type {{caller?: import("./api.js").Result<"/v1/session">}} */
 export const session = {};
 
-export const isOperator = () => session.caller?.role === "operator";
+export const isOperator = () => session.caller?.role === "operator" && session.caller.may_change;
 
-export const seesNodes = () => isOperator() || session.caller?.role === "viewer";
+export const isTenant = () => session.caller?.role === "tenant";
+
+export const seesNodes = () => session.caller?.role === "operator" || session.caller?.role === "viewer";
 
 export const seesVips = () => session.caller?.role !== "placer";
 

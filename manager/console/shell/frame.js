@@ -1,10 +1,11 @@
-// The bar above every view, with the warning about stale data.
+// The bar above every view, with the warnings about an outage and about stale data. The tab's title repeats them.
 
 import { h, redraw } from "../base/dom.js";
 import { capital, clock, duration } from "../base/format.js";
 import { route } from "../base/route.js";
 import { recall, remember } from "../base/storage.js";
-import { delayMs, stalePoll } from "../data/poll.js";
+import { alarm, isSiteWell } from "../data/alarm.js";
+import { delayMs, isUnanswered, stalePoll } from "../data/poll.js";
 import { session } from "../data/session.js";
 import { icon } from "../widgets/icons.js";
 import { overlays } from "../widgets/overlay.js";
@@ -30,16 +31,27 @@ function switchTheme() {
 /** @param {import("../widgets/icons.js").Icon} symbol @param {string} title @param {() => unknown} onclick */
 const iconButton = (symbol, title, onclick) => h("button.quiet", { title, "aria-label": title, onclick }, icon(symbol));
 
-const freshness = () => (delayMs() > LIVE_MS ? state("info", `${duration(delayMs())} old`) : state("ok", "Live"));
+/** It is green only while the data are new and nothing is wrong. */
+function siteState() {
+  if (stalePoll()) return state("warn", "Stale");
+  if (isUnanswered()) return state("fail", "No answer");
+  if (delayMs() > LIVE_MS) return state("info", `${duration(delayMs())} old`);
+  const raised = alarm();
+  if (raised) return h("a", { href: "#/" }, state(raised.tone, raised.text));
+  return state(isSiteWell() ? "ok" : "idle", "Live");
+}
 
 const navigation = () =>
   h("nav", { "aria-label": "Sections" }, [...SECTIONS].map(([path, section]) => section.icon && section.isAllowed() &&
     h("a", { href: `#/${path}`, "aria-current": path === (route().path[0] ?? "") && "page" }, icon(section.icon), section.title)));
 
-/** @param {string} key identifies the view @param {import("../base/dom.js").Child} content */
-export function frame(key, content) {
+/** @param {{key: string, title: string}} view @param {import("../base/dom.js").Child} content */
+export function frame({ key, title }, content) {
   const stale = stalePoll();
   const { caller } = session;
+  const raised = alarm();
+  const tabTitle = raised ? `${raised.tone === "fail" ? "✖" : "⚠"} ${raised.text} · ${title}` : title;
+  if (document.title !== tabTitle) document.title = tabTitle;
   return [
     h("header.top", {},
       h("button.skip", { onclick: () => document.getElementById("main")?.focus() }, "Skip to content"),
@@ -48,7 +60,7 @@ export function frame(key, content) {
         navigation(),
         h("button.find.push", { "aria-label": "Search", "aria-keyshortcuts": "/ Control+K", onclick: openSearch },
           icon("search"), h("span", {}, "Search"), h("kbd.push", {}, "/")),
-        stale ? state("warn", "Stale") : freshness(),
+        siteState(),
         caller && h("div.who", { title: caller.who }, h("span", {}, caller.tenant ?? caller.name), h("small", {}, capital(caller.role))),
         iconButton("theme", `Switch to the ${otherTheme()} theme`, switchTheme),
         iconButton("leave", "Sign out", signOut)),

@@ -1,13 +1,15 @@
 // The console's routes. A view is a function that starts its polls, and returns the function that describes it.
 
 import { h } from "../base/dom.js";
-import { may, seesNodes, seesVips } from "../data/session.js";
+import { isTenant, may, seesNodes, seesVips } from "../data/session.js";
+import { backendList } from "../views/backends/list.js";
 import { eventsView } from "../views/events.js";
 import { explainView } from "../views/explain.js";
 import { dipView } from "../views/nodes/dips.js";
 import { hostList, hostView } from "../views/nodes/hosts.js";
 import { muxList, muxView } from "../views/nodes/muxes.js";
 import { overview } from "../views/overview/overview.js";
+import { tenantView } from "../views/tenant.js";
 import { vipList } from "../views/vips/list.js";
 import { newVipView, vipView } from "../views/vips/vip.js";
 import { empty, heading } from "../widgets/parts.js";
@@ -25,12 +27,15 @@ import { empty, heading } from "../widgets/parts.js";
 export const SECTIONS = new Map([
   ["", { title: "Overview", icon: "overview", isAllowed: () => true, index: overview }],
   ["vips", { title: "VIPs", icon: "vip", isAllowed: seesVips, index: vipList, item: vipView }],
+  ["backends", { title: "Backends", icon: "vm", isAllowed: () => true, index: backendList }],
+  ["tenant", { title: "Tenant", icon: "client", isAllowed: isTenant, index: tenantView }],
   ["hosts", { title: "Hosts", icon: "host", isAllowed: seesNodes, index: hostList, item: hostView }],
   ["muxes", { title: "Muxes", icon: "mux", isAllowed: seesNodes, index: muxList, item: muxView }],
   ["explain", { title: "Explain", icon: "explain", isAllowed: seesVips, index: explainView }],
   ["events", { title: "Events", icon: "events", isAllowed: seesVips, index: eventsView }],
+  ["tenants", { title: "Tenants", isAllowed: seesVips, item: tenantView }],
   ["dips", { title: "DIPs", isAllowed: () => true, item: dipView }],
-  ["new-vip", { title: "New VIP", isAllowed: () => may("apply"), index: newVipView }],
+  ["new-vip", { title: "New VIP", isAllowed: () => may("apply"), index: newVipView, item: newVipView }],
 ]);
 
 /** @param {string} title @param {string} text */
@@ -38,10 +43,12 @@ const deadEnd = (title, text) => () =>
   [heading(title), h("div.card", {}, empty("search", text, null, h("a.button", { href: "#/" }, "Go to the overview")))];
 
 /** @param {string[]} path */
+export const titleOf = ([first = "", name]) => [name, SECTIONS.get(first)?.title, "Ananta"].filter(Boolean).join(" · ");
+
+/** @param {string[]} path */
 export function openView([first = "", ...rest]) {
   const section = SECTIONS.get(first);
   const open = rest.length ? section?.item : section?.index;
-  document.title = [rest[0], section?.title, "Ananta"].filter(Boolean).join(" · ");
   // The browser would resolve "." and ".." in the path of a request.
   if (!section || !open || /^\.\.?$/.test(rest[0])) return deadEnd("Not found", "The console has no such page.");
   return section.isAllowed() ? open(...rest) : deadEnd("Not allowed", "Your role does not include this page.");

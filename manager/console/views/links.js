@@ -9,7 +9,8 @@ import { seesNodes, seesVips } from "../data/session.js";
 export function hrefOf(kind, name) {
   if (kind === "dip" || kind === "vm") return href(["dips", name]);
   if (kind === "vip" && seesVips()) return href(["vips", name]);
-  if ((kind === "tenant" || kind === "pool") && seesVips()) return href(["vips"], { [kind]: name });
+  if (kind === "tenant" && seesVips()) return href(["tenants", name]);
+  if (kind === "pool" && seesVips()) return href(["vips"], { pool: name });
   if (kind === "host" && seesNodes()) return href(["hosts", name]);
   if (kind === "mux" && seesNodes()) return href(["muxes", name]);
   return undefined;

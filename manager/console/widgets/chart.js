@@ -2,14 +2,17 @@
 
 import { h, redraw } from "../base/dom.js";
 import { clock, percent } from "../base/format.js";
-import { GAP_MS, KEPT_MS, valueAt } from "../data/series.js";
+import { hrefWith, route } from "../base/route.js";
+import { GAP_MS, valueAt } from "../data/series.js";
 
 /** @import {Point} from "../data/series.js" */
 /** @typedef {{name: string, points: Point[], style?: string}} Line */
 /** @typedef {{x: (time: number) => number, y: (value: number) => number}} Scale */
 
 export const LINES_MAX = 6;
-const SPANS_MS = [30_000, 60_000, 120_000, 300_000, KEPT_MS];
+const RECENT_MS = 300_000;
+const HOUR_MS = 3_600_000;
+const SPANS_MS = [30_000, 60_000, 120_000, RECENT_MS, 600_000, 1_200_000, 1_800_000];
 
 /** The time that the user points at. All charts show their values at it. @type {number | undefined} */
 let pointed;
@@ -58,12 +61,15 @@ function pointing(times, scale) {
   };
 }
 
-/** @param {string} title @param {Line[]} lines @param {(value: number | undefined) => string} format */
-export function chart(title, lines, format, lowestTop = 1) {
+/** @param {string} title @param {Line[]} whole @param {(value: number | undefined) => string} format */
+export function chart(title, whole, format, lowestTop = 1) {
+  const allTimes = [...new Set(whole.flatMap((line) => line.points.map(({ time }) => time)))].sort((a, b) => a - b);
+  const end = allTimes.at(-1) ?? Date.now();
+  const longest = SPANS_MS.find((ms) => ms >= end - (allTimes[0] ?? end)) ?? HOUR_MS;
+  const span = route().query.recent ? Math.min(longest, RECENT_MS) : longest;
+  const times = allTimes.filter((time) => time >= end - span);
+  const lines = whole.map((line) => ({ ...line, points: line.points.filter(({ time }) => time >= end - span) }));
   const samples = lines.flatMap((line) => line.points);
-  const times = [...new Set(samples.map(({ time }) => time))].sort((a, b) => a - b);
-  const end = times.at(-1) ?? Date.now();
-  const span = SPANS_MS.find((ms) => ms >= end - (times[0] ?? end)) ?? KEPT_MS;
   const top = roundUp(Math.max(lowestTop, ...samples.map(({ value }) => value)));
   /** @type {Scale} */
   const scale = { x: (time) => 100 - ((end - time) / span) * 100, y: (value) => 100 - (value / top) * 100 };
@@ -72,7 +78,9 @@ export function chart(title, lines, format, lowestTop = 1) {
   const shown = lines.map((line, i) => ({ ...line, style: line.style ?? `series${i}`, value: valueAt(line.points, at ?? Date.now()) }));
 
   return h("figure.chart", { key: title },
-    h("figcaption.row", {}, h("strong", {}, title), h("small.push", {}, at && clock(at))),
+    h("figcaption.row", {}, h("strong", {}, title), h("small.push", {}, at && clock(at)),
+      longest > RECENT_MS && h("small", {},
+        h("a", { href: hrefWith({ recent: span === longest }) }, span === longest ? "Last 5 min" : "Last hour"))),
     h("svg.plot", { role: "img", "aria-label": `${title} over time. The arrow keys show earlier values.`, ...pointing(times, scale) },
       [0, top / 2, top].map((value) => [
         h("line.grid", { x2: "100%", y1: `${scale.y(value)}%`, y2: `${scale.y(value)}%` }),
@@ -94,3 +102,6 @@ export const meter = (share, tone = "info") =>
   h("span.meter", { class: tone },
     h("svg", { "aria-hidden": "true" }, h("rect", { width: `${Math.min(1, share || 0) * 100}%`, height: "100%" })),
     h("span", {}, percent(share)));
+
+/** How much of a limit is used. @param {number} used @param {number} limit */
+export const fullness = (used, limit) => meter(limit ? used / limit : 1, used >= 0.8 * limit ? "warn" : "info");

@@ -8,22 +8,23 @@ import { notice, problemNotice } from "./parts.js";
 
 const TOAST_MS = 6000;
 
-/** @type {{title: string, content: () => Child} | undefined} */
+/** @type {{title: string, content: () => Child, onClose?: () => void} | undefined} */
 let dialog;
 /** @type {Child} */
 let message;
 let timer = 0;
 
-/** @param {string} title @param {() => Child} content */
-export function openDialog(title, content) {
+/** @param {string} title @param {() => Child} content @param {() => void} [onClose] */
+export function openDialog(title, content, onClose) {
   closeDialog();
-  dialog = { title, content };
+  dialog = { title, content, onClose };
   /** @type {HTMLDialogElement} */ (drawAndFind("dialog")).showModal();
 }
 
 export function closeDialog() {
   if (!dialog) return;
   document.querySelector("dialog")?.close();
+  dialog.onClose?.();
   dialog = undefined;
   drawAndFind("dialog");
 }

@@ -5,9 +5,10 @@ import { href, hrefWith, route, setQuery } from "../base/route.js";
 
 /** @import {Child} from "../base/dom.js" */
 /**
- * The title, the cell, and its classes: "number" aligns it right, and "minor" hides it on narrow screens.
+ * The title, the cell, its classes, and the name under which it is sorted. "number" aligns it right, and "minor" hides
+ * it on narrow screens.
  * @template T
- * @typedef {[string, (row: T) => Child, string?]} Column
+ * @typedef {[string, (row: T) => Child, string?, string?]} Column
  */
 
 export const PAGE_ROWS = 50;
@@ -15,17 +16,32 @@ const TYPING_MS = 150;
 let typing = 0;
 
 /**
+ * Figures are sorted from the largest, and texts from A.
+ * @template T
+ * @param {Column<T>} column
+ * @param {string} sorted
+ */
+function header([title, , style, sort], sorted) {
+  if (!sort) return h("th", { scope: "col", class: style }, title);
+  const isReversed = Boolean(route().query.reverse);
+  const order = isReversed === Boolean(style?.includes("number")) ? "ascending" : "descending";
+  return h("th", { scope: "col", class: style, "aria-sort": sort === sorted && order },
+    h("a", { href: hrefWith({ sort, reverse: sort === sorted && !isReversed, cursor: null }) }, title));
+}
+
+/**
  * @template T
  * @param {string} name
  * @param {T[]} rows
  * @param {(row: T) => string | number} keyOf
  * @param {(Column<T> | false)[]} offered
+ * @param {string} usualSort applies unless the route names a column
  */
-export function table(name, rows, keyOf, offered) {
+export function table(name, rows, keyOf, offered, usualSort = "") {
   const columns = offered.filter((column) => column !== false);
   return h("div.scroller", { tabindex: 0, role: "group", "aria-label": name },
     h("table", {},
-      h("thead", {}, h("tr", {}, columns.map(([title, , style]) => h("th", { scope: "col", class: style }, title)))),
+      h("thead", {}, h("tr", {}, columns.map((column) => header(column, route().query.sort ?? usualSort)))),
       h("tbody", {}, rows.map((row) => h("tr", { key: keyOf(row) }, columns.map(([, cell, style]) => h("td", { class: style }, cell(row))))))));
 }
 

@@ -22,9 +22,13 @@ export function nodeState(node) {
   return tone === "ok" && node.troubles.length ? state("warn", label(node.troubles[0].what)) : state(tone, label(name));
 }
 
-/** @param {Kind} kind @param {Node} node @param {number} time */
-export function sampleNode(kind, { name, packets, drops, sampled_ms: sampledMs }, time) {
-  if (packets !== null && drops !== null) recordRates(`${kind} ${name}`, { time, sampledMs }, { packets, drops });
+/**
+ * @param {Kind} kind @param {Node} node @param {number} time @param {Record<string, number>} [more] further counters
+ */
+export function sampleNode(kind, { name, packets, drops, sampled_ms: sampledMs }, time, more) {
+  if (packets !== null && drops !== null) {
+    recordRates(`${kind} ${name}`, { time, sampledMs }, { packets, drops, ...more });
+  }
 }
 
 export function listArguments() {

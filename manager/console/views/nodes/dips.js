@@ -7,21 +7,38 @@ import { Poll } from "../../data/poll.js";
 import { may } from "../../data/session.js";
 import { card, empty, facts, heading, loaded, state } from "../../widgets/parts.js";
 import { PAGE_ROWS, pager, table } from "../../widgets/table.js";
+import { conditionOf } from "../backends/rows.js";
 import { link } from "../links.js";
 import { dipDrainButton } from "./drains.js";
 
 /** @import {Shapes} from "../../data/api.js" */
 
+/** The part of a health text that follows its state and time. @param {{health_text: string}} dip */
+export const causeOf = ({ health_text: text }) => /: (.*)/.exec(text)?.[1];
+
 /** @param {{health: string | null, health_text: string}} dip @param {boolean} isDrained */
-export function dipHealth({ health, health_text: text }, isDrained) {
-  const cause = /: (.*)/.exec(text)?.[1];
-  if (health && health !== "healthy") return [state("fail", label(health) + (isDrained ? ", drained" : "")), h("small", { title: text }, cause)];
+export function dipHealth(dip, isDrained) {
+  const { health } = dip;
+  if (health && health !== "healthy") {
+    return [state("fail", label(health) + (isDrained ? ", drained" : "")),
+      h("small", { title: dip.health_text }, causeOf(dip))];
+  }
   if (isDrained) return state("idle", "Drained");
   return health ? state("ok", "Healthy") : h("span.muted", {}, "Not probed");
 }
 
 /** @param {Shapes["Address"]} address */
-const vipsOf = ({ dip, vips }) => (vips.length > 1 ? h("a", { href: href(["vips"], { dip }) }, counted(vips.length, "VIP")) : link("vip", vips[0]));
+export function addressHealth(address) {
+  const { tone, name } = conditionOf(address);
+  return [
+    state(tone, label(name) + (tone !== "idle" && address.drains.length ? ", drained" : "")),
+    tone === "fail" && h("small", { title: address.health_text }, causeOf(address)),
+  ];
+}
+
+/** @param {Shapes["Address"]} address */
+export const vipsOf = ({ dip, vips }) =>
+  (vips.length > 1 ? h("a", { href: href(["vips"], { dip }) }, counted(vips.length, "VIP")) : link("vip", vips[0]));
 
 /** @param {string} host */
 export function dipsOfHost(host) {
@@ -30,8 +47,7 @@ export function dipsOfHost(host) {
     table("DIPs", items, (row) => row.dip, [
       ["DIP", (row) => link("dip", row.dip)],
       ["Name", (row) => row.vm, "minor unbroken"],
-      ["State", (row) => label(row.state), "minor"],
-      ["Health", (row) => dipHealth(row, false)],
+      ["Health", addressHealth],
       ["Serves", vipsOf, "minor"],
       ["Connections", (row) => count(row.flows), "number minor"],
     ]),
@@ -64,7 +80,7 @@ const refusals = ({ refused }) =>
 const details = (address) =>
   card("Details", null, facts([
     ["State", label(address.state)],
-    ["Health", h("div.row", {}, dipHealth(address, false))],
+    ["Health", h("div.row", {}, addressHealth(address))],
     ["Connections", count(address.flows)],
     ["Tenant", link("tenant", address.tenant)],
     ["Interface", address.interface],

@@ -57,5 +57,5 @@ export const hostDrainButton = ({ name, drain }) =>
 export const dipDrainButton = (dip, isDrained, vip) =>
   drainButton(dip, isDrained, {
     Drain: `It gets no new connections from ${vip ?? "any VIP"}. Open ones continue until they close, or the drain time ends.`,
-    Undrain: `It gets new connections from ${vip ?? "its VIPs"} again.`,
+    Undrain: `It gets new connections from ${vip ?? "all its VIPs"} again.`,
   }, (method, dry_run) => request(method, "/v1/addresses/{dip}/drain", { dip, vip, dry_run }));

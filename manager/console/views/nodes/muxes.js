@@ -2,7 +2,7 @@ import { h } from "../../base/dom.js";
 import { bitRate, count, counted, label, packetRate, UNKNOWN } from "../../base/format.js";
 import { href } from "../../base/route.js";
 import { Poll } from "../../data/poll.js";
-import { latest, pointsOf, recordRates } from "../../data/series.js";
+import { latest, pointsOf } from "../../data/series.js";
 import { isOperator } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
 import { ago, card, facts, heading, loaded, state, verdict } from "../../widgets/parts.js";
@@ -16,9 +16,9 @@ import { muxDrainButton } from "./drains.js";
 
 /** @param {Mux} mux @param {number} time */
 function sample(mux, time) {
-  sampleNode("mux", mux, time);
-  const { counters, sampled_ms: sampledMs } = mux;
-  if (counters) recordRates(`mux ${mux.name} forwarded`, { time, sampledMs }, { bits: counters.forwarded_bytes * 8, packets: counters.forwarded_packets });
+  const { counters } = mux;
+  const forwarded = counters && { bits: counters.forwarded_bytes * 8, forwarded: counters.forwarded_packets };
+  sampleNode("mux", mux, time, forwarded);
 }
 
 export function muxList() {
@@ -32,7 +32,7 @@ export function muxList() {
 /** @param {Mux} mux */
 function progress({ name, state, packets }) {
   if (state === "drained") return verdict("ok", "The drain is complete", "The mux has withdrawn its routes, and you can stop it.");
-  const rate = latest(`mux ${name} forwarded packets`);
+  const rate = latest(`mux ${name} forwarded`);
   return packets !== null && verdict("info", "Draining",
     [rate ? `It still forwards ${packetRate(rate)}. ` : "", "It withdraws its routes once the routers send it no more traffic."]);
 }
@@ -81,7 +81,7 @@ export function muxView(name) {
         h("div.stack", {},
           h("div.card.charts", {},
             packetChart("mux", name),
-            chart("Bandwidth", [{ name: "Forwarded", points: pointsOf(`mux ${name} forwarded bits`) }], bitRate)),
+            chart("Bandwidth", [{ name: "Forwarded", points: pointsOf(`mux ${name} bits`) }], bitRate)),
           sessions(data),
           badPaths(data),
           dropCard(data)),

@@ -3,7 +3,7 @@
 import { h } from "../../base/dom.js";
 import { bitRate, capital, count, counted, label, packetRate } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
-import { Poll } from "../../data/poll.js";
+import { watchSite } from "../../data/alarm.js";
 import { latest, pointsOf, record, recordRates } from "../../data/series.js";
 import { may, seesNodes, seesVips } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
@@ -40,16 +40,22 @@ function headline({ findings, more_findings: more }) {
   return n ? `${more ? "At least " : ""}${counted(n, "problem needs", "problems need")} attention` : "All is well";
 }
 
-/** @param {Overview} overview */
-function summary(overview) {
+/** @param {Overview["findings"][number]} finding */
+const subjectOf = ({ link: target, object }) => link(target?.kind ?? "", target?.name, object.replace(/^(vip|host|mux) /, ""));
+
+/** @param {Overview} overview @param {boolean} isStale */
+function summary(overview, isStale) {
   const { findings } = overview;
+  if (!findings.length && isStale) {
+    return verdict("idle", "The site's state is unknown", "All was well at the last update.");
+  }
   if (!findings.length) return verdict(overview.verdict, headline(overview), "Nothing needs your attention.");
   const showsAll = Boolean(route().query.findings);
   return verdict(overview.verdict, headline(overview), findings.length > 1 && "The most serious comes first.",
     feed(findings.slice(0, showsAll ? undefined : FIRST_FINDINGS).map((finding) => ({
       key: `${finding.what} ${finding.object}`,
       tone: finding.severity,
-      title: [h("strong", {}, label(finding.what)), link(finding.link?.kind ?? "", finding.link?.name, finding.object.replace(/^(vip|host|mux) /, ""))],
+      title: [h("strong", {}, label(finding.what)), subjectOf(finding)],
       text: [h("p", {}, prose(capital(finding.text))), seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
       time: finding.since,
     }))),
@@ -89,12 +95,12 @@ function busiest({ busiest: rows, vips }) {
 }
 
 export function overview() {
-  const poll = new Poll("/v1/overview", () => ({}), { onData: sample });
+  const poll = watchSite(sample);
   const events = seesVips() ? recentEvents(8) : () => null;
   return () => [
     h("h1.unseen", {}, "Overview"),
     loaded(poll, (data) => [
-      summary(data),
+      summary(data, poll.isStale),
       counts(data),
       // Without a leader, nothing is known about nodes and traffic.
       data.muxes && h("div.split", {},

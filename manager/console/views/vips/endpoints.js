@@ -59,7 +59,8 @@ function dipTable(status, endpoint) {
     ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
     ["New", (row) => perSecond(now(row, "begun")), "number minor"],
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
-    may("drain") && ["Action", (row) => dipDrainButton(row.dip, Boolean(row.drained_since), vip), "number"],
+    may("drain") && ["Action", (row) => h("div.actions", {},
+      may("drain") && dipDrainButton(row.dip, Boolean(row.drained_since), vip)), "number"],
   ]);
 }
 
@@ -72,8 +73,8 @@ function endpointCard(status, endpoint) {
       (total > LINES_MAX || dips.length < total || route().query.q) && textFilter("q", "Filter DIPs")],
     dips.length
       ? [
-        h("div.charts", {}, dipChart("Share of traffic", key, endpoint, "share"), dipChart("Failed connections", key, endpoint, "failed")),
         dipTable(status, endpoint),
+        h("div.charts", {}, dipChart("Share of traffic", key, endpoint, "share"), dipChart("Failed connections", key, endpoint, "failed")),
       ]
       : empty("vm", total ? "No DIP to show" : "This endpoint has no DIPs"),
     dips.length < total && h("footer.muted", {}, `Showing ${count(dips.length)} of ${counted(total, "DIP")}. Use the filter to find others.`));

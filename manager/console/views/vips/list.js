@@ -1,6 +1,7 @@
 import { h } from "../../base/dom.js";
 import { count, counted, label, UNKNOWN } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
+import { siteOutages } from "../../data/alarm.js";
 import { Poll } from "../../data/poll.js";
 import { may } from "../../data/session.js";
 import { icon } from "../../widgets/icons.js";
@@ -13,7 +14,10 @@ import { link } from "../links.js";
 const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", away: "warn", failing: "fail", down: "fail" });
 
 /** @param {{state?: Shapes["VipState"], health?: Shapes["VipHealth"]}} vip */
-export const vipState = (vip) => vip.state && state(TONES[vip.state], label((vip.state === "away" && vip.health?.away) || vip.state));
+export function vipState(vip) {
+  if (vip.state === "healthy" && siteOutages().length) return state("fail", "No mux");
+  return vip.state && state(TONES[vip.state], label((vip.state === "away" && vip.health?.away) || vip.state));
+}
 
 /** @param {Result<"/v1/vips">} page */
 function vipTable({ items, next }) {

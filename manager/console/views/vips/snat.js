@@ -5,15 +5,12 @@ import { capital, count, counted, dateTime, perSecond, scaled, UNKNOWN, withPort
 import { route, setQuery } from "../../base/route.js";
 import { Poll } from "../../data/poll.js";
 import { pointsOf, record } from "../../data/series.js";
-import { chart, meter } from "../../widgets/chart.js";
+import { chart, fullness } from "../../widgets/chart.js";
 import { card, empty, field, loaded, notice, prose, state, submitted, tiles } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
 import { link } from "../links.js";
 
 /** @import {Shapes} from "../../data/api.js" */
-
-/** @param {number} used @param {number} limit */
-const fullness = (used, limit) => meter(used / limit, used >= 0.8 * limit ? "warn" : "info");
 
 /** @param {Shapes["SnatUsage"]} usage */
 const usageView = ({ vip, ports, leased, quarantined, free, dips, n_dips: total, note }) => [

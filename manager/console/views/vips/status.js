@@ -1,7 +1,8 @@
 // A VIP's first tab: what is wrong, its traffic, and its endpoints.
 
 import { h } from "../../base/dom.js";
-import { bitRate, capital, count, counted, dateTime, perSecond, scaled, UNKNOWN } from "../../base/format.js";
+import { bitRate, capital, count, counted, dateTime, label, perSecond, scaled, UNKNOWN } from "../../base/format.js";
+import { siteOutages } from "../../data/alarm.js";
 import { request } from "../../data/api.js";
 import { latest, pointsOf } from "../../data/series.js";
 import { isOperator } from "../../data/session.js";
@@ -10,10 +11,13 @@ import { confirmChange } from "../../widgets/overlay.js";
 import { card, facts, loaded, notice, prose, state, tiles } from "../../widgets/parts.js";
 import { recentEvents } from "../events.js";
 import { link } from "../links.js";
+import { causeOf } from "../nodes/dips.js";
 import { endpoints } from "./endpoints.js";
 
 /** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
 
+const CAUSES_SHOWN = 3;
+const NAMES_SHOWN = 3;
 const NEW_CONNECTIONS = {
   "sent to all": "still go to all of them",
   "refused": "are refused at the muxes, so the figures below do not count them",
@@ -30,15 +34,45 @@ const confirmRestore = (vip) =>
     apply: () => request("post", "/v1/vips/{vip}/restore", { vip }).then(() => `Restored ${vip}.`),
   });
 
+/**
+ * Says why an endpoint's DIPs do not serve, with one line for all that have the same cause.
+ * @param {Status["endpoints"][number]} endpoint
+ */
+function causes({ dips }) {
+  /** @type {Map<string, string[]>} */
+  const groups = new Map();
+  for (const row of dips) {
+    const isFaulty = row.health && row.health !== "healthy";
+    if (!isFaulty && !row.drained_since) continue;
+    const cause = isFaulty ? [label(row.health ?? ""), causeOf(row)].filter(Boolean).join(": ") : "Drained";
+    groups.set(cause, [...(groups.get(cause) ?? []), `${row.vm ?? row.dip}${row.port ? `:${row.port}` : ""}`]);
+  }
+  return [...groups].slice(0, CAUSES_SHOWN).map(([cause, names]) =>
+    h("p", {}, `${cause} (${names.slice(0, NAMES_SHOWN).join(", ")}`, names.length > NAMES_SHOWN && ", …", ")"));
+}
+
+/** @param {Status["endpoints"][number]} endpoint */
+function endpointNotice(endpoint) {
+  const { name, verdict, n_dips: total } = endpoint;
+  if (verdict?.new_connections) {
+    const effect = ` New connections ${NEW_CONNECTIONS[verdict.new_connections]}.`;
+    return notice("fail", h("p", {}, h("strong", {}, `Endpoint ${name} has no working DIP.`), effect), causes(endpoint));
+  }
+  if (!verdict || verdict.fit + verdict.drained >= total) return null;
+  const title = `Endpoint ${name} has only ${count(verdict.fit)} of ${counted(total, "DIP")} in service.`;
+  return notice("warn", h("p", {}, h("strong", {}, title)), causes(endpoint));
+}
+
 /** @param {Status} status */
-function notices({ vip, away, endpoints, traffic, advice, health }) {
+function notices({ vip, away, endpoints, traffic, advice, health, vm }) {
   const all = [
+    ...siteOutages().map(({ text }) => notice("fail", prose(capital(text)))),
+    vm?.trouble && notice("fail", h("strong", {}, "The VM with this address is down. "), capital(vm.trouble)),
     ...away.map(({ what, until, cause, only_at: mux }) => notice("warn", h("div.row", {},
       h("strong", {}, `This VIP is ${what}${mux ? ` at ${mux}` : ""}${until ? ` until ${dateTime(until)}` : ""}.`), capital(cause),
       isOperator() && h("button", { onclick: () => confirmRestore(vip) }, "Restore")))),
     health?.withdrawn && notice("fail", "No mux announces this VIP while all its endpoints are down."),
-    ...endpoints.map(({ name, verdict }) => verdict?.new_connections &&
-      notice("fail", h("strong", {}, `Endpoint ${name} has no working DIP.`), ` New connections ${NEW_CONNECTIONS[verdict.new_connections]}.`)),
+    ...endpoints.map(endpointNotice),
     ...(traffic?.failing ?? []).map(({ text }) => notice("fail", h("strong", {}, "Clients are failing. "), prose(text))),
     ...(traffic?.notes ?? []).map(({ text }) => notice("info", prose(text))),
     traffic?.hosts_missing && notice("warn", `The figures lack ${counted(traffic.hosts_missing, "host")} that did not answer.`),

@@ -27,8 +27,14 @@ const TABS = [
   { path: "", title: "Status", open: statusTab },
   { path: "snat", title: "SNAT", open: snatTab },
   { path: "history", title: "History", open: historyTab },
-  { path: "document", title: "Configuration", open: editor },
+  { path: "edit", title: "Edit", open: (/** @type {string} */ vip) => editor(vip, true) },
+  { path: "document", title: "Document", open: (/** @type {string} */ vip) => editor(vip, false) },
 ];
+
+/** @param {string[]} parent @param {{path: string, title: string}[]} all @param {string} current */
+const tabLinks = (parent, all, current) =>
+  h("nav.tabs", { "aria-label": "VIP" }, all.map(({ path, title }) =>
+    h("a", { href: href([...parent, path].filter(Boolean)), "aria-current": path === current && "page" }, title)));
 
 /** @param {Status} status */
 function confirmDeletion({ vip, name, version }) {
@@ -67,22 +73,24 @@ const vipHeading = (status) =>
 
 /** @param {string} vip an address or a name */
 export function vipView(vip, path = "") {
-  const tab = TABS.find((other) => other.path === path) ?? TABS[0];
+  const tabs = TABS.filter((other) => other.path !== "edit" || may("apply"));
+  const tab = tabs.find((other) => other.path === path) ?? tabs[0];
   // All tabs sample the traffic, so the charts show what an edit has changed.
   const status = new Poll("/v1/vips/{vip}/status", () => ({ vip, max_dips: DIPS_LISTED, q: route().query.q?.trim() }), { keep: true, onData: sampleVip });
   const content = tab.open(vip, status);
   return () => [
     status.data ? vipHeading(status.data) : heading(vip, { parent: PARENT, text: !status.problem && "Loading…" }),
-    h("nav.tabs", { "aria-label": "VIP" }, TABS.map((other) =>
-      h("a", { href: href(["vips", vip, other.path].filter(Boolean)), "aria-current": other === tab && "page" }, other.title))),
+    tabLinks(["vips", vip], tabs, tab.path),
     content(),
   ];
 }
 
-export function newVipView() {
-  const content = editor("");
+export function newVipView(path = "") {
+  const content = editor("", path !== "document");
   return () => [
-    heading("New VIP", { parent: PARENT, text: "Set “vip” to an address, or remove that line to get one from the default pool." }),
+    heading("New VIP", { parent: PARENT,
+      text: "A VIP is an address whose connections Ananta spreads over your backends." }),
+    tabLinks(["new-vip"], [{ path: "", title: "Form" }, { path: "document", title: "Document" }], path),
     content(),
   ];
 }

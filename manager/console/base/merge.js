@@ -1,0 +1,43 @@
+// Combines two edits of one JSON document. Items of lists are matched by their name or address, not by their position.
+
+/** @param {any} value */
+const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** The order of an object's fields does not matter. @param {any} a @param {any} b @returns {boolean} */
+function isSame(a, b) {
+  if (Array.isArray(a) && Array.isArray(b)) return a.length === b.length && a.every((item, i) => isSame(item, b[i]));
+  if (!isObject(a) || !isObject(b)) return a === b;
+  return Object.keys(a).length === Object.keys(b).length && Object.keys(a).every((key) => isSame(a[key], b[key]));
+}
+
+/** @param {any} value @returns {Map<string, unknown> | undefined} undefined if two items of a list have one key */
+function partsOf(value) {
+  if (!Array.isArray(value)) return new Map(Object.entries(value));
+  const parts = new Map(value.map((item) => [String(item?.name ?? item?.dip ?? item), item]));
+  return parts.size === value.length ? parts : undefined;
+}
+
+/**
+ * @param {unknown} base what both began with
+ * @param {unknown} first it wins where both have changed a value differently
+ * @param {unknown} second
+ * @returns {{merged: unknown, conflicts: string[]}} with paths such as "endpoints[web].port"
+ */
+export function merge(base, first, second, path = "") {
+  if (isSame(second, base) || isSame(first, second)) return { merged: first, conflicts: [] };
+  if (isSame(first, base)) return { merged: second, conflicts: [] };
+  const isList = Array.isArray(first);
+  const versions = [base ?? (isList ? [] : {}), first, second];
+  const [before, ours, theirs] = versions.every(isList ? Array.isArray : isObject) ? versions.map(partsOf) : [];
+  if (!before || !ours || !theirs) return { merged: first, conflicts: [path] };
+
+  const parts = [...new Set([...ours.keys(), ...theirs.keys()])].map((key) => {
+    const inner = isList ? `${path}[${key}]` : `${path}${path && "."}${key}`;
+    return { key, ...merge(before.get(key), ours.get(key), theirs.get(key), inner) };
+  });
+  const kept = new Map(parts.filter(({ merged }) => merged !== undefined).map(({ key, merged }) => [key, merged]));
+  return {
+    merged: isList ? [...kept.values()] : Object.fromEntries(kept),
+    conflicts: parts.flatMap(({ conflicts }) => conflicts),
+  };
+}

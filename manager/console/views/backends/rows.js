@@ -1,0 +1,79 @@
+// What lists of backends show for an address, and in which order.
+
+/** @typedef {import("../../data/api.js").Shapes["Address"]} Address */
+/** @typedef {{bits: number, begun: number, failed: number}} Rates */
+/** @typedef {Address & {rates?: Rates}} Row */
+/** @typedef {{tone: import("../../widgets/parts.js").Tone, name: string}} Condition */
+
+const WORST_FIRST = ["fail", "warn", "idle", "info", "ok"];
+const NAMES = new Intl.Collator("en", { numeric: true });
+
+/**
+ * A probe's last verdict counts only while the VM is attached and its host answers.
+ * @param {Address} address @returns {Condition}
+ */
+export function conditionOf({ state, health, drains, vips }) {
+  if (state === "stopped") return { tone: vips.length ? "warn" : "idle", name: state };
+  if (health && health !== "healthy") return { tone: "fail", name: health };
+  if (state === "pending" || state === "host-unreachable") return { tone: "warn", name: state };
+  if (state !== "attached" && state !== "draining") return { tone: "fail", name: state };
+  if (drains.length) {
+    const isEverywhere = drains.some(({ vip }) => vip === null) ||
+      vips.every((vip) => drains.some((drain) => drain.vip === vip));
+    return { tone: "idle", name: isEverywhere ? "drained" : "partly drained" };
+  }
+  if (health) return { tone: "ok", name: health };
+  return { tone: "idle", name: vips.length ? "not probed" : "unused" };
+}
+
+/**
+ * Counters that have fallen give no rates, and an answer that the gateway repeats keeps them.
+ * @param {Row | undefined} before @param {Address} now
+ */
+function ratesOf(before, { traffic }) {
+  if (!before?.traffic || !traffic) return undefined;
+  const { sampled_ms: since, bytes_in, bytes_out, begun, failed } = before.traffic;
+  if (traffic.sampled_ms === since) return before.rates;
+  const seconds = (traffic.sampled_ms - since) / 1000;
+  const rates = {
+    bits: ((traffic.bytes_in + traffic.bytes_out - bytes_in - bytes_out) * 8) / seconds,
+    begun: (traffic.begun - begun) / seconds,
+    failed: (traffic.failed - failed) / seconds,
+  };
+  return seconds > 0 && Object.values(rates).every((rate) => rate >= 0) ? rates : undefined;
+}
+
+/** @param {Row[]} before @param {Address[]} addresses @returns {Row[]} */
+export function withRates(before, addresses) {
+  const earlier = new Map(before.map((row) => [row.dip, row]));
+  return addresses.map((address) => ({ ...address, rates: ratesOf(earlier.get(address.dip), address) }));
+}
+
+/**
+ * The largest figures and the worst conditions come first.
+ * @type {Record<string, (row: Row) => string | number | undefined>}
+ */
+const KEYS = {
+  name: (row) => row.vm,
+  host: (row) => row.host,
+  tenant: (row) => row.tenant ?? undefined,
+  health: (row) => `${WORST_FIRST.indexOf(conditionOf(row).tone)} ${conditionOf(row).name}`,
+  vips: (row) => row.vips.length,
+  open: (row) => row.traffic?.open,
+  begun: (row) => row.rates?.begun,
+  failed: (row) => row.rates?.failed,
+  bits: (row) => row.rates?.bits,
+};
+
+/**
+ * Unknown values come last in both directions, and equal ones keep their order.
+ * @param {Row[]} rows @param {string} column @param {boolean} isReversed
+ */
+export function sortRows(rows, column, isReversed) {
+  const keyOf = Object.hasOwn(KEYS, column) ? KEYS[column] : KEYS.health;
+  return rows.map((row) => ({ row, key: keyOf(row) })).sort(({ key: a }, { key: b }) => {
+    if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
+    const order = typeof a === "number" ? Number(b) - a : NAMES.compare(a, String(b));
+    return isReversed ? -order : order;
+  }).map(({ row }) => row);
+}

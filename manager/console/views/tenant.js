@@ -1,0 +1,80 @@
+// What a tenant has to build with: its quota, the pools that it may use, and its VMs and servers.
+
+import { h } from "../base/dom.js";
+import { count, scaled } from "../base/format.js";
+import { href } from "../base/route.js";
+import { Poll } from "../data/poll.js";
+import { isTenant, may, session } from "../data/session.js";
+import { fullness } from "../widgets/chart.js";
+import { icon } from "../widgets/icons.js";
+import { card, empty, heading, loaded, tiles } from "../widgets/parts.js";
+import { table } from "../widgets/table.js";
+import { backendCard } from "./backends/list.js";
+import { link } from "./links.js";
+
+/** @import {Shapes} from "../data/api.js" */
+
+const EVERY_MS = 5000;
+
+/**
+ * @param {string} title
+ * @param {number} used
+ * @param {number | null} most
+ * @returns {import("../widgets/parts.js").Entry}
+ */
+function quota(title, used, most, format = count) {
+  if (most === null) return [title, format(used), "no quota"];
+  return [title, `${format(used)} of ${format(most)}`, fullness(used, most)];
+}
+
+/** @param {Shapes["Tenant"]} tenant */
+const quotas = (tenant) =>
+  tiles([
+    quota("VIPs", tenant.vips, tenant.max_vips),
+    quota("Endpoints", tenant.endpoints, tenant.max_endpoints),
+    quota("SNAT ports", tenant.ports, tenant.max_ports),
+    quota("Security groups", tenant.groups, tenant.max_groups),
+    quota("Configuration", tenant.bytes, tenant.max_mb && tenant.max_mb * 2 ** 20, (bytes) => scaled(bytes, "B")),
+  ]);
+
+/** @param {Shapes["Pool"][]} pools @param {string} tenant */
+function poolTable(pools, tenant) {
+  const rows = pools.filter(({ tenants }) => tenants.includes(tenant) || tenants.includes("*"))
+    .flatMap((pool) => pool.usage.map((usage) => ({ ...pool, ...usage })));
+  if (!rows.length) {
+    return empty("vip", "No pool admits this tenant",
+      "An operator can admit it to a pool, or grant it a range of addresses.");
+  }
+  return table("Pools", rows, (row) => `${row.pool} ${row.family}`, [
+    ["Pool", (row) => link("pool", row.pool)],
+    ["Addresses", ({ addresses, family }) =>
+      addresses.filter((range) => range.includes(":") === (family === "ipv6")).join(", "), "breakable"],
+    ["Used", (row) => count(row.used), "number minor"],
+    ["Resting", (row) => count(row.resting), "number minor"],
+    ["Free", (row) => (row.free > 1e9 ? scaled(row.free) : count(row.free)), "number"],
+  ]);
+}
+
+export function tenantView(name = session.caller?.tenants[0] ?? "") {
+  const isOwn = isTenant();
+  const usage = new Poll("/v1/tenants/{tenant}", () => ({ tenant: name }), { everyMs: EVERY_MS });
+  const pools = new Poll("/v1/pools", () => ({ limit: 1000 }), { everyMs: EVERY_MS });
+  // A tenant may also use the addresses of its grant's prefixes, which have no tenant. Its own list includes those.
+  const backends = backendCard(isOwn ? undefined : name);
+  const others = (isOwn && session.caller?.tenants.filter((other) => other !== name)) || [];
+  return () => [
+    heading(`Tenant ${name}`, {
+      text: others.length > 0 && ["Your other tenants:", others.map((other) => link("tenant", other))],
+      actions: [
+        h("a.button", { href: href(["vips"], { tenant: name }) }, "Its VIPs"),
+        isOwn && may("apply") && h("a.button.primary", { href: href(["new-vip"]) }, icon("plus"), "New VIP"),
+      ],
+    }),
+    loaded(usage, (tenant) => [
+      quotas(tenant),
+      card("Pools", null, loaded(pools, ({ items }) => poolTable(items, name))),
+      h("h2", {}, "VMs and servers"),
+      backends(),
+    ]),
+  ];
+}

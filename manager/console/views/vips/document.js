@@ -1,0 +1,167 @@
+// What the form does to a VIP's document. Each edit returns a copy that differs only in the fields that it names, so
+// fields that the form does not know survive. Text that is no valid value goes into the document as it is, and the
+// gateway says what is wrong with it.
+
+/** @typedef {{dip: string, port?: number | string, weight?: number | string}} Backend */
+/** @typedef {{type: string, [field: string]: unknown}} Probe */
+/**
+ * @typedef {object} Endpoint
+ * @property {string} name
+ * @property {string} protocol
+ * @property {number | string} [port]
+ * @property {number | string} [ports]
+ * @property {boolean} [as_is]
+ * @property {Probe} [probe]
+ * @property {Backend[]} dips
+ */
+/**
+ * @typedef {{vip?: string, name?: string, pool?: string, tenant?: string, owner?: string, endpoints?: Endpoint[]}} Vip
+ */
+
+/** The types of probes, each with the fields that not all types accept. @type {Record<string, string[] | undefined>} */
+export const PROBE_FIELDS = {
+  tcp: [], http: ["path", "expect", "name"], https: ["path", "expect", "name"], tls: ["name"],
+  grpc: ["service", "name"], grpcs: ["service", "name"], udp: ["send", "expect_data"], dns: ["name"], ntp: [],
+};
+
+/** An empty value removes its field. @template {object} T @param {T} object @param {Partial<T>} fields @returns {T} */
+export function withFields(object, fields) {
+  const result = { ...object, ...fields };
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === undefined || value === "") Reflect.deleteProperty(result, name);
+  }
+  return result;
+}
+
+/**
+ * Only text that a number would print again becomes one, so a field never changes while it is typed.
+ * @param {string} text
+ */
+export const numberOf = (text) => (/^[1-9]\d{0,8}$/.test(text) ? Number(text) : text);
+
+/** @param {any} value */
+const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** @param {any} list @param {(item: any) => boolean} isValid */
+const isListOf = (list, isValid) => Array.isArray(list) && list.every((item) => isObject(item) && isValid(item));
+
+/** @param {any} endpoint */
+const isEndpoint = ({ protocol, probe, dips }) =>
+  typeof protocol === "string" && isObject(probe ?? {}) && isListOf(dips, ({ dip }) => typeof dip === "string");
+
+/** @param {string} text @returns {Vip | undefined} undefined unless the form can show it */
+export function parseVip(text) {
+  try {
+    const vip = JSON.parse(text);
+    return isObject(vip) && isListOf(vip.endpoints ?? [], isEndpoint) ? vip : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Prefers the pool "default", and one that has addresses left.
+ * @param {{pool: string, usage: {free: number}[]}[]} pools
+ */
+export function preferredPool(pools) {
+  const usable = pools.filter(({ usage }) => usage.some(({ free }) => free > 0));
+  return (usable.find(({ pool }) => pool === "default") ?? usable.at(0) ?? pools.at(0))?.pool;
+}
+
+/**
+ * A VIP without a pool has a blank address, which the user fills in.
+ * @param {Vip} vip @param {string | undefined} pool
+ */
+export const withPool = (vip, pool) =>
+  (pool ? withFields(vip, { pool, vip: undefined }) : { ...withFields(vip, { pool: undefined }), vip: "" });
+
+/** @param {string} tenant @param {string | undefined} pool */
+export const newVip = (tenant, pool) => addEndpoint(withPool({ name: "web", tenant }, pool));
+
+/** The new endpoint gets a free port, and the backends of the last one. @param {Vip} vip @returns {Vip} */
+export function addEndpoint({ endpoints = [], ...rest }) {
+  /** @param {number} port */
+  const nameOf = (port) => ({ 80: "http", 443: "https" })[port] ?? `port${port}`;
+  let port = 80;
+  while (endpoints.some((other) => other.port === port || other.name === nameOf(port))) {
+    port = port === 80 ? 443 : Math.max(8080, port + 1);
+  }
+  const dips = (endpoints.at(-1)?.dips ?? []).map(({ dip }) => ({ dip, port }));
+  const added = { name: nameOf(port), protocol: "tcp", port, probe: { type: "tcp" }, dips };
+  return { ...rest, endpoints: [...endpoints, added] };
+}
+
+/** @param {Vip} vip @param {number} index @param {Endpoint | undefined} endpoint undefined removes it */
+export function withEndpoint(vip, index, endpoint) {
+  const endpoints = (vip.endpoints ?? []).flatMap((other, i) => (i === index ? endpoint ?? [] : other));
+  return withFields(vip, { endpoints: endpoints.length ? endpoints : undefined });
+}
+
+/** Whether its backends have ports of their own. @param {Endpoint} endpoint */
+export const translatesPort = ({ protocol, ports, as_is }) => protocol !== "any" && ports === undefined && !as_is;
+
+/** The port that all backends share, if there is one. @param {{port?: number | string | null}[]} dips */
+export const sharedPort = (dips) => (dips.every(({ port }) => port === dips[0].port) ? dips.at(0)?.port : undefined);
+
+/** @param {Endpoint} endpoint @param {Backend["port"]} port */
+export const withBackendPort = (endpoint, port) =>
+  ({ ...endpoint, dips: endpoint.dips.map((backend) => withFields(backend, { port })) });
+
+/** @param {Endpoint} endpoint */
+const withoutStrayPorts = (endpoint) =>
+  (translatesPort(endpoint) || endpoint.as_is ? endpoint : withBackendPort(endpoint, undefined));
+
+/** @param {Endpoint} endpoint @param {string} text a port, a range or "all" */
+export function withPorts(endpoint, text) {
+  if (/^\d+-|^all$/.test(text)) return withoutStrayPorts(withFields(endpoint, { port: "", ports: text }));
+  return withFields(endpoint, { port: numberOf(text), ports: "" });
+}
+
+/**
+ * A probe that only connects to the endpoint's TCP port goes away with that port.
+ * @param {Endpoint} endpoint @param {string} protocol
+ */
+export function withProtocol(endpoint, protocol) {
+  const changed = { ...endpoint, protocol };
+  if (protocol !== "tcp" && endpoint.probe?.type === "tcp" && !endpoint.probe.port) delete changed.probe;
+  return withoutStrayPorts(protocol === "any" ? withFields(changed, { port: "", ports: "" }) : changed);
+}
+
+/**
+ * Drops the fields that the type refuses. The arrow keys pass through other types, so the stored probe's fields come
+ * back.
+ * @param {Endpoint} endpoint @param {string} type empty for no probe @param {Endpoint | undefined} stored
+ */
+export function withProbeType(endpoint, type, stored) {
+  if (!type) return withFields(endpoint, { probe: undefined });
+  /** @param {Probe | undefined} probe */
+  const accepted = (probe) => Object.entries(probe ?? {}).filter(([name]) =>
+    PROBE_FIELDS[type]?.includes(name) || !Object.values(PROBE_FIELDS).flat().includes(name));
+  const fields = Object.fromEntries([...accepted(stored?.probe), ...accepted(endpoint.probe)]);
+  return { ...endpoint, probe: { ...fields, type } };
+}
+
+/**
+ * Adds a backend, or removes it. One that the stored endpoint has comes back with its fields.
+ * @param {Endpoint} endpoint @param {string} dip @param {Endpoint | undefined} stored
+ * @param {Backend["port"]} firstPort is used if the endpoint has no backend to copy it from
+ */
+export function toggleBackend(endpoint, dip, stored, firstPort) {
+  const others = endpoint.dips.filter((backend) => backend.dip !== dip);
+  if (others.length < endpoint.dips.length) return { ...endpoint, dips: others };
+  const old = stored?.dips.find((backend) => backend.dip === dip);
+  const ownPort = sharedPort(stored?.dips ?? []) === undefined && old?.port;
+  const port = ownPort || others.at(-1)?.port || firstPort || old?.port || endpoint.port;
+  const added = withFields({ ...old, dip }, { port: translatesPort(endpoint) ? port : undefined });
+  return { ...endpoint, dips: [...others, added] };
+}
+
+/** @param {Endpoint} endpoint @param {number} index @param {Partial<Backend>} fields */
+export const withBackend = (endpoint, index, fields) =>
+  ({ ...endpoint, dips: endpoint.dips.map((backend, i) => (i === index ? withFields(backend, fields) : backend)) });
+
+/** The endpoint that a path such as "endpoints[2].port" leads into. @param {string | undefined} path */
+export function endpointIndexOf(path) {
+  const index = /^endpoints\[(\d+)\]/.exec(path ?? "")?.[1];
+  return index === undefined ? undefined : Number(index);
+}

@@ -1,0 +1,269 @@
+// The form that edits a VIP. It has no values of its own: it shows the draft's document, and each input changes that
+// document.
+
+import { drawAndFind, h } from "../../base/dom.js";
+import { capital, count } from "../../base/format.js";
+import { isTenant, session } from "../../data/session.js";
+import { icon } from "../../widgets/icons.js";
+import { Choices } from "../backends/choices.js";
+import {
+  addEndpoint, endpointIndexOf, numberOf, PROBE_FIELDS, sharedPort, toggleBackend, translatesPort, withBackend,
+  withBackendPort, withEndpoint, withFields, withPool, withPorts, withProbeType, withProtocol,
+} from "./document.js";
+
+/** @import {Child, Props} from "../../base/dom.js" */
+/** @import {Endpoint, Vip} from "./document.js" */
+/** @typedef {import("../../data/api.js").Shapes["Pool"]} Pool */
+/** @typedef {{vip: Vip, stored?: Vip, pools: Pool[], problem?: import("../../data/api.js").Problem}} Subject */
+/** @typedef {(text: string) => void} Change */
+
+const PROTOCOLS = { tcp: "TCP", udp: "UDP", any: "Other protocols" };
+const PROBES = {
+  "": "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
+  dns: "DNS", ntp: "NTP",
+};
+/** The label and the placeholder. @type {Record<string, string[] | undefined>} */
+const PROBE_INPUTS = {
+  port: ["Probe port", "Backend's"], path: ["Path", "/"], service: ["Service", "All"], send: ["Send", "Nothing"],
+};
+
+/** @param {Endpoint} endpoint */
+const portsText = ({ protocol, port, ports }) =>
+  (protocol === "any" ? PROTOCOLS.any : `${protocol.toUpperCase()} ${ports ?? port ?? ""}`);
+
+export class Form {
+  choices = new Choices();
+  /** The endpoint that is open. */
+  index = 0;
+  /** The backends' port while the endpoint has no backend that could hold it. */
+  firstPort = "";
+  /** Whether the last description shows the problem at its field. */
+  showsProblem = false;
+  /** @type {Subject["problem"]} */
+  #problem;
+
+  /** @param {(vip: Vip) => void} change */
+  constructor(change) {
+    this.change = change;
+  }
+
+  /**
+   * Opens the endpoint of a wrong field, and moves the focus there.
+   * @param {string | undefined} path @param {Vip} vip
+   */
+  pointAt(path, vip) {
+    this.index = endpointIndexOf(path) ?? this.index;
+    const backend = /\.dips\[(\d+)\]/.exec(path ?? "")?.[1];
+    if (!drawAndFind(`field-${path}`) && backend) {
+      this.choices.text = vip.endpoints?.[this.index].dips[Number(backend)]?.dip ?? "";
+    }
+    (drawAndFind(`field-${path}`) ?? drawAndFind("problem"))?.focus();
+  }
+
+  /** @param {string} path @returns {Props} */
+  #marks(path) {
+    const isWrong = this.#problem?.field === path;
+    return { id: `field-${path}`, "aria-invalid": isWrong && "true", "aria-describedby": isWrong && "problem" };
+  }
+
+  /** The problem, if it concerns one of these fields. @param {string[]} paths */
+  #error(...paths) {
+    const problem = this.#problem;
+    if (!problem?.field || !paths.includes(problem.field)) return null;
+    this.showsProblem = true;
+    return h("p.error.fail", { id: "problem", role: "alert" }, icon("fail"),
+      capital(problem.message.replace(`${problem.field}: `, "")));
+  }
+
+  /** @param {string} title @param {string} path @param {unknown} value @param {Change} change @param {Props} props */
+  #input(title, path, value, change, props = {}) {
+    return h("div.field", { key: title },
+      h("label", { for: `field-${path}` }, title),
+      h("input", {
+        ...this.#marks(path), value: String(value ?? ""), spellcheck: "false", autocomplete: "off",
+        autocapitalize: "off", ...props,
+        oninput: ({ target }) => change(target.value.trim()),
+      }),
+      this.#error(path));
+  }
+
+  /**
+   * @param {string} title
+   * @param {string} path
+   * @param {string} value
+   * @param {Record<string, string>} options
+   * @param {Change} change
+   */
+  #select(title, path, value, options, change) {
+    return h("div.field", { key: title },
+      h("label", { for: `field-${path}` }, title),
+      h("select", { ...this.#marks(path), value, onchange: ({ target }) => change(target.value) },
+        Object.entries({ ...options, [value]: options[value] ?? value }).map(([key, text]) =>
+          h("option", { value: key }, text))),
+      this.#error(path));
+  }
+
+  /** A VIP keeps its tenant and its address, so only a new one has those fields. @param {Subject} subject */
+  #identity({ vip, stored, pools }) {
+    const tenants = Object.fromEntries((session.caller?.tenants ?? []).map((name) => [name, name]));
+    const options = Object.fromEntries(pools.map(({ pool, usage }) => {
+      const free = usage.reduce((sum, family) => sum + family.free, 0);
+      return [pool, `${pool} (${free > 1e6 ? "many" : count(free)} free)`];
+    }));
+    /** @param {"name" | "tenant"} name @returns {Change} */
+    const set = (name) => (text) => this.change(withFields(vip, { [name]: text }));
+    const pool = vip.pool ?? (vip.vip === undefined ? "default" : "");
+    return h("div.inputs.roomy", {},
+      this.#input("Name", "name", vip.name, set("name")),
+      !stored && [
+        isTenant()
+          ? this.#select("Tenant", "tenant", vip.tenant ?? "", tenants, set("tenant"))
+          : this.#input("Tenant", "tenant", vip.tenant, set("tenant")),
+        this.#select("Pool", "pool", pool, { ...options, "": "No pool" }, (name) => this.change(withPool(vip, name))),
+        vip.vip !== undefined && this.#input("Address", "vip", vip.vip, (text) => this.change({ ...vip, vip: text }),
+          { placeholder: isTenant() && "The next free one" }),
+      ]);
+  }
+
+  /** @param {number} index @param {string} focused the ID that gets the focus */
+  #open(index, focused) {
+    this.index = index;
+    this.firstPort = "";
+    drawAndFind(focused)?.focus();
+  }
+
+  /** @param {Vip} vip */
+  #endpointButtons(vip) {
+    const { endpoints = [] } = vip;
+    const add = () => {
+      this.change(addEndpoint(vip));
+      this.#open(endpoints.length, `field-endpoints[${endpoints.length}].port`);
+    };
+    return h("div.row", { role: "group", "aria-label": "Ports" },
+      endpoints.map((endpoint, i) => h("button", {
+        id: `port${i}`, "aria-pressed": String(i === this.index), onclick: () => this.#open(i, `port${i}`),
+      }, portsText(endpoint))),
+      h("button.quiet", { key: "add", id: "add-port", onclick: add }, icon("plus"), "Add a port"));
+  }
+
+  /** @param {Endpoint} endpoint @param {string} path @param {(endpoint: Endpoint) => void} change */
+  #ports(endpoint, path, change) {
+    const { dips, ports } = endpoint;
+    /** @type {Change} */
+    const setBackendPort = (text) => {
+      this.firstPort = text;
+      change(withBackendPort(endpoint, numberOf(text)));
+    };
+    // A port that is wrong at all backends is this field's fault.
+    const isShared = dips.length > 0 && dips.every(({ port }) => port === dips[0].port);
+    return h("div.inputs", {},
+      this.#select("Protocol", `${path}.protocol`, endpoint.protocol, PROTOCOLS, (text) =>
+        change(withProtocol(endpoint, text))),
+      endpoint.protocol !== "any" &&
+        this.#input("Port or range", `${path}.${ports === undefined ? "port" : "ports"}`, ports ?? endpoint.port,
+          (text) => change(withPorts(endpoint, text))),
+      translatesPort(endpoint) && this.#input("Backend port", isShared ? `${path}.dips[0].port` : "backend-port",
+        dips.length ? sharedPort(dips) : this.firstPort, setBackendPort,
+        { inputmode: "numeric", placeholder: dips.length ? !isShared && "Various" : endpoint.port }),
+      this.#input("Endpoint name", `${path}.name`, endpoint.name, (name) => change({ ...endpoint, name })));
+  }
+
+  /**
+   * @param {Endpoint} endpoint
+   * @param {string} path
+   * @param {(endpoint: Endpoint) => void} change
+   * @param {Endpoint} [stored]
+   */
+  #probe(endpoint, path, change, stored) {
+    const { probe } = endpoint;
+    return h("div.inputs", {},
+      this.#select("Probe", `${path}.probe.type`, probe?.type ?? "", PROBES, (type) =>
+        change(withProbeType(endpoint, type, stored))),
+      probe && ["port", ...(PROBE_FIELDS[probe.type] ?? [])].map((name) => {
+        const [title, placeholder] = PROBE_INPUTS[name] ?? [];
+        /** @type {Change} */
+        const set = (text) =>
+          change({ ...endpoint, probe: withFields(probe, { [name]: name === "port" ? numberOf(text) : text }) });
+        return title && this.#input(title, `${path}.probe.${name}`, probe[name], set, { placeholder });
+      }));
+  }
+
+  /** @param {Subject} subject @param {Endpoint} endpoint @param {string} path @param {Endpoint} [storedEndpoint] */
+  #backends({ vip, stored, pools }, endpoint, path, storedEndpoint) {
+    const picked = (vip.endpoints ?? []).flatMap(({ dips }) => dips);
+    // Until an operator names a tenant, the first backend decides it.
+    const isTenantOpen = !stored && !picked.length && vip.tenant === "default" && !isTenant();
+    const indexes = new Map(endpoint.dips.map(({ dip }, i) => [dip, i]));
+    const isShared = endpoint.dips.every(({ port }) => port === endpoint.dips[0].port);
+
+    /** @param {string} dip */
+    const toggle = (dip) => {
+      const tenant = (isTenantOpen && this.choices.known.get(dip)?.tenant) || vip.tenant;
+      const changed = toggleBackend(endpoint, dip, storedEndpoint, numberOf(this.firstPort));
+      this.firstPort = String(sharedPort(endpoint.dips) ?? this.firstPort);
+      this.change(withEndpoint(withFields(vip, { tenant }), this.index, changed));
+    };
+
+    /** @param {string} dip @param {Child} name */
+    const row = (dip, name) => {
+      const i = indexes.get(dip);
+      const at = `${path}.dips[${i}]`;
+      const marks = i === undefined ? {} : this.#marks(`${at}.dip`);
+      const box = h("label.choice", {},
+        h("input", { type: "checkbox", ...marks, checked: i !== undefined, onchange: () => toggle(dip) }), name);
+      if (i === undefined) return box;
+      const ownsPortError = i > 0 || !isShared;
+      /** @param {"port" | "weight"} field @param {Props} props */
+      const input = (field, props) => h("label.brief", {}, h("small", {}, capital(field)), h("input", {
+        ...props, "aria-label": `${capital(field)} of ${this.choices.known.get(dip)?.vm ?? dip}`, inputmode: "numeric",
+        value: endpoint.dips[i][field] ?? "",
+        oninput: ({ target }) => this.change(withEndpoint(vip, this.index,
+          withBackend(endpoint, i, { [field]: numberOf(target.value.trim()) }))),
+      }));
+      return [
+        box,
+        translatesPort(endpoint) && input("port", ownsPortError ? this.#marks(`${at}.port`) : {}),
+        input("weight", { ...this.#marks(`${at}.weight`), placeholder: 1 }),
+        this.#error(`${at}.dip`, `${at}.weight`, ownsPortError ? `${at}.port` : ""),
+      ];
+    };
+
+    const listed = [...(storedEndpoint?.dips ?? []), ...endpoint.dips].map(({ dip }) => dip);
+    const pool = pools.find((other) => other.pool === vip.pool && other.usage.length === 1);
+    const family = String(vip.vip || picked.at(0)?.dip || pool?.addresses[0] || "");
+    return h("fieldset.picker", { ...this.#marks(`${path}.dips`), "aria-invalid": false, tabindex: -1 },
+      h("legend", {}, "Backends ", h("small", {}, `${count(endpoint.dips.length)} picked`)),
+      this.choices.describe(listed, { family, tenant: isTenantOpen ? undefined : vip.tenant }, row),
+      this.#error(`${path}.dips`));
+  }
+
+  /** @param {Subject} subject @param {Endpoint} endpoint */
+  #endpoint(subject, endpoint) {
+    const path = `endpoints[${this.index}]`;
+    const stored = subject.stored?.endpoints?.find(({ name }) => name === endpoint.name);
+    /** @param {Endpoint | undefined} changed */
+    const change = (changed) => this.change(withEndpoint(subject.vip, this.index, changed));
+    const remove = () => {
+      change(undefined);
+      this.#open(0, "add-port");
+    };
+    return h("div.stack.endpoint", { key: this.index, role: "group", "aria-label": portsText(endpoint) },
+      this.#ports(endpoint, path, change),
+      this.#backends(subject, endpoint, path, stored),
+      this.#probe(endpoint, path, change, stored),
+      h("div", {}, h("button", { onclick: remove }, "Remove this port")));
+  }
+
+  /** @param {Subject} subject */
+  describe(subject) {
+    const { endpoints = [] } = subject.vip;
+    this.#problem = subject.problem;
+    this.showsProblem = false;
+    this.index = Math.max(0, Math.min(this.index, endpoints.length - 1));
+    return [
+      this.#identity(subject),
+      this.#endpointButtons(subject.vip),
+      endpoints.length > 0 && this.#endpoint(subject, endpoints[this.index]),
+    ];
+  }
+}
