@@ -30,8 +30,10 @@ A SUITE is one of these, or a group of them. Without one, all runs.
   lab            {" ".join(tiers.GROUPS["lab"])}
   api            {" ".join(tiers.GROUPS["api"])}
   console        {" ".join(tiers.GROUPS["console"])}
+  proxies        {" ".join(tiers.PROXIED)}
 
 kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
+The same holds for sign-on and oauth2-proxy.
 
 FILTER is a regular expression that the line of a test must match. docs/internals/testing.md says more.
 """

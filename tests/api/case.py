@@ -1,17 +1,28 @@
 """What tests of the API are written with: the shared lab, its gateway, and a caller for each role.
 
 The lab forgets VIPs, settings and drains after each test. A test deletes its own groups, pools and tokens.
+With ANANTA_TEST_PROXY=nginx or haproxy, all callers go through that proxy.
 """
 
+import atexit
 import functools
+import os
 
 from api.client import Caller, Gateway
+from api.proxies import Proxy
 from harness import LabTest, topology
 
 
 @functools.cache
 def gateway_of(lab):
-    return Gateway(lab.gateway_url)
+    if not (kind := os.environ.get("ANANTA_TEST_PROXY")):
+        return Gateway(lab.gateway_url)
+    proxy = Proxy(kind)
+    atexit.register(proxy.close)
+    lab.configure("gateway1", "gateway", **proxy.gateway_fields())
+    lab.configured.clear()  # so that it stays after the test
+    proxy.serve(lab.gateway_url)
+    return Gateway(lab.gateway_url, proxy)
 
 
 @functools.cache
@@ -28,9 +39,9 @@ class ApiTest(LabTest):
     has_gateway = True
     maxDiff = None
 
-    @property
-    def gateway(self):
-        return gateway_of(self.lab)
+    def setUp(self):
+        super().setUp()
+        self.gateway = gateway_of(self.lab)
 
     @property
     def operator(self):

@@ -3,9 +3,11 @@
 import contextlib
 import dataclasses
 import functools
+import gzip
 import http.client
 import json
 import socket
+import ssl
 import urllib.parse
 
 from api.description import Description, is_json
@@ -14,22 +16,34 @@ TIMEOUT_S = 90
 
 
 class Gateway:
-    def __init__(self, url):
-        self.url = url
-        parts = urllib.parse.urlsplit(url)
-        self.host, self.port = parts.hostname, parts.port
+    """With a `proxy` (proxies.py), requests go through that. They come from the address `source`."""
+
+    def __init__(self, url, proxy=None, source="127.0.0.1"):
+        self.own_url = url
+        self.url, self.certificate = (proxy.url, proxy.certificate) if proxy else (url, None)
+        parts = urllib.parse.urlsplit(self.url)
+        self.origin, self.prefix = f"{parts.scheme}://{parts.netloc}", parts.path
+        options = {"host": parts.hostname, "port": parts.port, "timeout": TIMEOUT_S, "source_address": (source, 0)}
+        self.new_connection = functools.partial(http.client.HTTPConnection, **options)
+        if proxy:
+            self.new_connection = functools.partial(http.client.HTTPSConnection, context=ssl.create_default_context(cafile=self.certificate), **options)
         with self.exchange("GET", "/v1/openapi.json") as response:
-            self.judge = judge_of(response.read())
-        self.description = self.judge.document
+            self.description = json.loads(response.read())
+        self.judge = judge_of(json.dumps({**self.description, "servers": []}))
 
     def connect(self):
-        return socket.create_connection((self.host, self.port), TIMEOUT_S)
+        """Always to the gateway itself, because raw bytes test its own parser and limits."""
+        parts = urllib.parse.urlsplit(self.own_url)
+        return socket.create_connection((parts.hostname, parts.port), TIMEOUT_S)
 
     @contextlib.contextmanager
     def exchange(self, method, target, body=None, headers=None):
-        with contextlib.closing(http.client.HTTPConnection(self.host, self.port, TIMEOUT_S)) as connection:
+        # A proxy refuses a zero byte in a path by itself, in HTML.
+        is_direct = "%00" in target.partition("?")[0]
+        connection = http.client.HTTPConnection(self.own_url.removeprefix("http://"), timeout=TIMEOUT_S) if is_direct else self.new_connection()
+        with contextlib.closing(connection):
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # a refusal may come before the body is sent
-                connection.request(method, target, body, headers or {})
+                connection.request(method, self.prefix + target, body, headers or {})
             with connection.getresponse() as response:
                 yield response
 
@@ -40,13 +54,28 @@ def judge_of(text):
     return Description(json.loads(text))
 
 
+class WeakTag(str):
+    """An ETag that a proxy has weakened. It is sent back as it came, and equals the strong one."""
+
+    def __eq__(self, other):
+        return isinstance(other, str) and self.removeprefix("W/") == other.removeprefix("W/")
+
+    def __ne__(self, other):
+        return not self == other
+
+    def __hash__(self):
+        return hash(self.removeprefix("W/"))
+
+
 class Answer:
     def __init__(self, response, body):
         self.status = response.status
         self.headers = response.headers
         self.etag = self.headers["ETag"]
+        if self.etag and self.headers["Content-Encoding"]:
+            self.etag = WeakTag(self.etag)
         self.media_type = self.headers.get_content_type()
-        self.body = body
+        self.body = body = gzip.decompress(body) if body and self.headers["Content-Encoding"] == "gzip" else body
         self.text = (body or b"").decode(errors="replace")
         self.json = json.loads(body) if body and is_json(self.media_type) else None
 
@@ -122,13 +151,17 @@ class Caller:
             yield events_of(response)
 
     def _headers(self, own, given):
-        headers = {"Authorization": self.token and f"Bearer {self.token}", **own, **(given or {})}
+        headers = {"Authorization": self.token and f"Bearer {self.token}", "Accept-Encoding": self.gateway.certificate and "gzip", **own, **(given or {})}
         return {name: value for name, value in headers.items() if value is not None}
 
     def _checked(self, method, target, answer, expect):
         faults = self.gateway.judge.faults(method, target.partition("?")[0], answer.status, answer.media_type, answer.body)
         if answer.status not in ([expect] if isinstance(expect, int) else expect or range(200, 300)):
             faults.insert(0, f"expected {expect or '2xx'}")
+        if self.gateway.prefix and (location := answer.headers["Location"]):  # the tests know only the paths below the prefix
+            path = location.removeprefix(self.gateway.origin)
+            faults += [] if path.startswith(f"{self.gateway.prefix}/") else [f"the Location {location} lacks the prefix"]
+            answer.headers.replace_header("Location", path.removeprefix(self.gateway.prefix))
         if faults:
             raise AssertionError("\n  ".join([f"{method} {target[:200]} as {self.name or 'a caller'}: {answer.status} {answer.text[:600]}", *faults[:12]]))
         return answer

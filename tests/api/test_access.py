@@ -15,7 +15,7 @@ class Access(ApiTest):
 
     def sign_in(self, **body):
         """The headers of a browser in the new session."""
-        origin = {"Origin": self.gateway.url}
+        origin = {"Origin": self.gateway.origin}
         answer = self.anonymous.post("/v1/session", body, headers=origin)
         return {"Cookie": answer.headers["Set-Cookie"].partition(";")[0], **origin}
 
@@ -55,7 +55,7 @@ class Access(ApiTest):
         self.lab.anantactl("grant", "set", "tenant/guest", "--tenants", "guest")
         code = self.operator.post("/v1/codes", {"tenant": "guest"})["code"]
         by_code = self.sign_in(code=code)
-        self.assertIn("anantactl console", self.anonymous.post("/v1/session", {"code": code}, headers={"Origin": self.gateway.url}, expect=401)["detail"])
+        self.assertIn("anantactl console", self.anonymous.post("/v1/session", {"code": code}, headers={"Origin": self.gateway.origin}, expect=401)["detail"])
         by_token = self.sign_in(token=self.viewer.token)
         self.assertTrue(self.anonymous.delete("/v1/session", headers=by_token)["ended"])
         self.anonymous.get("/v1/session", headers=by_token, expect=401)

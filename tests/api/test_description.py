@@ -10,7 +10,8 @@ from harness import endpoint
 
 class DescriptionTest(ApiTest):
     def test_the_gateway_serves_what_anantactl_prints_and_answers_that_depart_from_it_are_noticed(self):
-        self.assertEqual(self.anonymous.get("/v1/openapi.json").json, json.loads(self.lab.anantactl("help", "openapi").stdout))
+        self.assertEqual(self.anonymous.get("/v1/openapi.json").json,
+                         {**json.loads(self.lab.anantactl("help", "openapi").stdout), "servers": [{"url": self.gateway.prefix or "/"}]})
         self.apply(endpoint(["vm1-1"]), wait=False)
         path, judge = f"/v1/vips/{self.vip}", Description(self.gateway.description)
         good, problem = self.viewer.get(path).json, self.anonymous.get(path, expect=401).json

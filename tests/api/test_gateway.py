@@ -103,7 +103,7 @@ class Http(GatewayTest):
         cookie = {"Cookie": session.headers["Set-Cookie"].partition(";")[0]}
         self.assertNotIn(cookie["Cookie"].partition("=")[2], session.text)
         self.anonymous.delete("/v1/session", headers=cookie | foreign, expect=403)
-        self.assertIn("Max-Age=0", self.anonymous.delete("/v1/session", headers=cookie | {"Origin": self.gateway.url}).headers["Set-Cookie"])
+        self.assertIn("Max-Age=0", self.anonymous.delete("/v1/session", headers=cookie | {"Origin": self.gateway.origin}).headers["Set-Cookie"])
 
         self.anonymous.get("/metrics", expect=401)
         self.assertIn("\nananta_up 1\n", self.viewer.get("/metrics").text)

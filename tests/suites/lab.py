@@ -85,33 +85,33 @@ class LabSuite:
     def alone(self, tests, profile):
         return [self._job(f"lab tests alone ({profile})", tests, profile, ALONE, 0)] if tests else []
 
-    def together(self, name, tests, kind, provide):
+    def together(self, name, tests, kind, provide, proxy=""):
         """One job for tests that share a costly lab. It is long, so it comes first in its lane.
 
         The job first calls `provide`, which downloads what the tests need while the builds go on, and returns whether they can run."""
-        job = self._job(name, tests, "steady", kind, math.inf)
+        job = self._job(name, tests, "steady", kind, math.inf, proxy)
         return [dataclasses.replace(job, run=lambda: provide() and job.run())]
 
-    def _job(self, name, tests, profile, kind, expected_s):
+    def _job(self, name, tests, profile, kind, expected_s, proxy=""):
         def carry_out():
             slot, began = self.slots.get(), time.monotonic()
             try:
-                self._run(tests, profile, slot)
+                self._run(tests, profile, slot, proxy)
             finally:
                 self.slots.put(slot)
             self.report.add_duration(name, time.monotonic() - began)
 
         return Job(name, carry_out, kind, expected_s)
 
-    def _run(self, tests, profile, slot):
+    def _run(self, tests, profile, slot, proxy):
         argv = [sys.executable, WORKER, profile, slot, *(["--keep"] if self.keep else []), *(test.id() for test in tests)]
-        worker = RUNNING.start(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        worker = RUNNING.start(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env={**os.environ, "ANANTA_TEST_PROXY": proxy})
         with worker.stdout as lines:
             left = list(tests)
             for line in lines:
                 if left and line.startswith("["):
                     outcome, seconds, text = json.loads(line)
-                    self.report.add(outcome, name_of(left.pop(0), profile), seconds, text)
+                    self.report.add(outcome, name_of(left.pop(0), profile) + (proxy and f" (behind {proxy})"), seconds, text)
                 else:
                     self.report.note(line.rstrip())
         code = wait(worker)

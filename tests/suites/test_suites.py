@@ -21,7 +21,7 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from suites import fuzz, kubernetes_programs, tiers, unit  # noqa: E402
+from suites import conda_programs, fuzz, tiers, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
@@ -228,7 +228,7 @@ class KubernetesPrograms(unittest.TestCase):
     def provide(self, *in_path):
         for name in in_path:
             (self.directory / name).touch(0o755)
-        return kubernetes_programs.provide(self.schedule, "kubernetes")
+        return conda_programs.provide(self.schedule, "kubernetes", conda_programs.KUBERNETES)
 
     def test_without_them_and_micromamba_even_a_strict_run_skips_and_says_why(self):
         self.assertFalse(self.provide("etcd"))
@@ -236,7 +236,7 @@ class KubernetesPrograms(unittest.TestCase):
         self.assertRegex(self.said.getvalue(), "no kube-apiserver.*no micromamba")
 
     def test_those_in_the_path_need_no_installation(self):
-        self.assertTrue(self.provide("micromamba", *kubernetes_programs.PROGRAMS))
+        self.assertTrue(self.provide("micromamba", *conda_programs.KUBERNETES.programs))
         self.schedule.make.assert_not_called()
 
     def test_the_cache_keeps_only_a_complete_installation(self):

@@ -4,7 +4,7 @@ import dataclasses
 import functools
 import os
 
-from suites import fuzz, kubernetes_programs, sim, unit
+from suites import conda_programs, fuzz, sim, unit
 from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, FILLS, LAB, WAITS, Job, programs_of
@@ -15,8 +15,10 @@ STEADY = ["real", "released", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "lab-lengthy", "lab-ci", "behaviour", "reasons", "kubernetes",
           "console-lint", "console-lab"]
+PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "asan-all", "tsan", "lint-all", "cards", "packages",
-        "distributions", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long"]
+        "distributions", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long",
+        *PROXIED]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -28,10 +30,11 @@ GROUPS = {
     "lab": ["lab-steady", "lab-lengthy", "lab-sharp"],
     "api": ["openapi", "api-lab"],
     "console": ["console-lint", "console-lab"],
+    "proxies": PROXIED,
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
 NEED_GUESTS = {"lab-ci", "machines", "cards"}
-NEED_BROWSER = {"console-lab", "console-long"}
+NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
 FILLERS = {"lint", "bench", "sim", "fuzz"}  # together about as long as the sharp tests, whose idle processors they use
 
@@ -81,12 +84,14 @@ LABS = {
 }
 # Suites of tests/kubernetes: the class of their tests, and their lane.
 KUBERNETES = {"kubernetes": ("steady", LAB), "kubernetes-long": ("long", ALONE)}
-# Suites whose tests share one lab with a gateway: their folder in tests, the class of their tests, and their lane.
+# Suites whose tests share one lab with a gateway: their folder in tests, the class of their tests, their lane, and the proxy in front.
 GATEWAY_LABS = {
-    "api-lab": ("api", "steady", LAB),
-    "api-long": ("api", "long", ALONE),
-    "console-lab": ("console", "steady", LAB),
-    "console-long": ("console", "long", ALONE),
+    "api-lab": ("api", "steady", LAB, ""),
+    "api-long": ("api", "long", ALONE, ""),
+    "console-lab": ("console", "steady", LAB, ""),
+    "console-long": ("console", "long", ALONE, ""),
+    **{f"{folder}-{proxy}": (folder, "steady", LAB, proxy) for folder in ("api", "console") for proxy in ("nginx", "haproxy")},
+    "sign-on": ("sign_on", "long", LAB, ""),
 }
 # Suites of test programs: the preset (None: that of --preset), and the labels of the programs.
 UNITS = {
@@ -187,19 +192,25 @@ class Plan:
                 self.schedule.add(suite, labs.alone(tests, profile) if profile == "sharp" else labs.side_by_side(tests, profile, where))
 
     def add_gateway_labs(self, labs):
-        for suite, (folder, test_class, lane) in GATEWAY_LABS.items():
+        for suite, (folder, test_class, lane, proxy) in GATEWAY_LABS.items():
             directory = f"{REPOSITORY}/tests/{folder}"
             tests = labs.choose([test_class], "steady", directory) if suite in self.suites else []
             if tests and test_class == "steady" and not self.report.is_filtered:
                 tests += labs.choose(["closing"], "steady", directory)
             if tests:
-                self.schedule.add(suite, labs.together(suite, tests, lane, self.install_npm if suite in NEED_NPM else lambda: True))
+                self.schedule.add(suite, labs.together(suite, tests, lane, functools.partial(self.provide_tools, suite), proxy))
+
+    def provide_tools(self, suite):
+        if suite == "sign-on" and not conda_programs.provide(self.schedule, suite, conda_programs.OAUTH2_PROXY):
+            return False
+        return suite not in NEED_NPM or self.install_npm()
 
     def add_kubernetes(self, labs):
         for suite, (test_class, lane) in KUBERNETES.items():
             tests = labs.choose([test_class], "steady", KUBERNETES_TESTS) if suite in self.suites else []
             if tests:
-                self.schedule.add(suite, labs.together(suite, tests, lane, functools.partial(kubernetes_programs.provide, self.schedule, suite)))
+                provide = functools.partial(conda_programs.provide, self.schedule, suite, conda_programs.KUBERNETES)
+                self.schedule.add(suite, labs.together(suite, tests, lane, provide))
 
     def add_fuzzers(self):
         for suite, preset in FUZZERS.items():
