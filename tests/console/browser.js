@@ -60,10 +60,10 @@ export async function axeViolations(page) {
 
 /** Runs the steps in a fresh profile, which is signed in if there is a role. */
 export async function visit(role, steps) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ignoreHTTPSErrors: true });
   const complaints = [];
   context.on("weberror", (error) => complaints.push(error.error().stack));
-  context.on("request", (request) => request.url().startsWith(`${lab.url}/`) || complaints.push(`request to ${request.url()}`));
+  context.on("request", (request) => `${request.url()}/`.startsWith(`${lab.url}/`) || complaints.push(`request to ${request.url()}`));
   context.on("response", (response) => [403, 500].includes(response.status()) && complaints.push(`${response.status()} from ${response.url()}`));
   context.on("console", (message) => {
     // Chromium logs each refusal of the API, also those that the console expects.

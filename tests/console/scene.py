@@ -5,7 +5,7 @@ import os
 import pathlib
 import subprocess
 
-from api.case import caller_of
+from api.case import caller_of, gateway_of
 from harness import TOOLS, dip, document, endpoint
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -38,11 +38,17 @@ def start_traffic(lab, rate):
     lab.spawn("client1", "python3", f"{TOOLS}/visits.py", *targets, "--rate", rate, "--seconds", 600)
 
 
-def run_script(name, *arguments, lab=None):
+def run_script(name, *arguments, lab=None, proxy=None):
     """Raises an AssertionError with the script's output if it fails."""
-    facts = lab and {"name": lab.prefix, "url": lab.gateway_url, "link": lab.sign_in_link(), "secondLink": lab.sign_in_link(),
-                     "tokens": {role: caller_of(lab, role, "shop" if role == "tenant" else "").token for role in ("operator", "viewer", "tenant", "placer")}}
-    done = subprocess.run(["node", HERE / name, *arguments], env={**os.environ, "CONSOLE_LAB": json.dumps(facts)}, text=True,
+    environment = {**os.environ, "CONSOLE_LAB": "null"}
+    if lab:
+        front = proxy or gateway_of(lab)
+        first, second = (lab.sign_in_link().replace(lab.gateway_url, front.url) for _ in range(2))
+        tokens = {role: caller_of(lab, role, "shop" if role == "tenant" else "").token for role in ("operator", "viewer", "tenant", "placer")}
+        environment["CONSOLE_LAB"] = json.dumps({"name": lab.prefix, "url": front.url, "link": first, "secondLink": second, "tokens": tokens})
+        if front.certificate:
+            environment["NODE_EXTRA_CA_CERTS"] = front.certificate
+    done = subprocess.run(["node", HERE / name, *arguments], env=environment, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600, check=False)
     assert done.returncode == 0, done.stdout
     return done.stdout
