@@ -22,7 +22,7 @@ const consequences = ({ warnings = [], without_capacity: losses = [], n_without_
 /**
  * @param {string} name
  * @param {boolean} isDrained
- * @param {{Drain: string, Undrain: string}} effects
+ * @param {{Drain: string, Undrain: string}} effects are read after the dry run
  * @param {(method: "put" | "delete", dry_run: boolean) => Promise<{data: Outcome}>} send
  */
 function drainButton(name, isDrained, effects, send) {
@@ -30,7 +30,7 @@ function drainButton(name, isDrained, effects, send) {
   const onclick = () => confirmChange({
     title: `${verb} ${name}?`,
     verb,
-    preview: async () => [h("p", {}, effects[verb]), consequences((await send(method, true)).data)],
+    preview: () => send(method, true).then(({ data }) => [h("p", {}, effects[verb]), consequences(data)]),
     async apply() {
       if ((await send(method, false)).data.result === "unchanged") return `Nothing has changed for ${name}.`;
       return isDrained ? `${name} is back in service.` : `${name} is draining.`;
@@ -54,8 +54,19 @@ export const hostDrainButton = ({ name, drain }) =>
   }, (method, dry_run) => request(method, "/v1/hosts/{name}/drain", { name, dry_run }));
 
 /** @param {string} dip @param {boolean} isDrained @param {string} [vip] */
-export const dipDrainButton = (dip, isDrained, vip) =>
-  drainButton(dip, isDrained, {
+export function dipDrainButton(dip, isDrained, vip) {
+  const path = "/v1/addresses/{dip}/drain";
+  const effects = {
     Drain: `It gets no new connections from ${vip ?? "any VIP"}. Open ones continue until they close, or the drain time ends.`,
-    Undrain: `It gets new connections from ${vip ?? "all its VIPs"} again.`,
-  }, (method, dry_run) => request(method, "/v1/addresses/{dip}/drain", { dip, vip, dry_run }));
+    Undrain: `It gets new connections from ${vip ?? "its VIPs"} again.`,
+  };
+  let scope = vip;
+  return drainButton(dip, isDrained, effects, async (method, dry_run) => {
+    // A drain of all VIPs cannot end for only one of them.
+    if (scope && isDrained && dry_run && (await request("get", path, { dip })).data.drained) {
+      scope = undefined;
+      effects.Undrain = "It is drained of all its VIPs, not only of this one. They all send it new connections again.";
+    }
+    return request(method, path, { dip, vip: scope, dry_run });
+  });
+}
