@@ -1,6 +1,7 @@
 import { h } from "../../base/dom.js";
 import { capital, count, counted, dateTime, label, localTimes, scaled, UNKNOWN } from "../../base/format.js";
 import { href } from "../../base/route.js";
+import { loadPast } from "../../data/past.js";
 import { Poll } from "../../data/poll.js";
 import { pointsOf, record } from "../../data/series.js";
 import { isOperator } from "../../data/session.js";
@@ -43,6 +44,7 @@ function progress({ end, left, serving, dips }) {
 export function hostView(name) {
   const host = new Poll("/v1/hosts/{name}", () => ({ name }), { onData: sample });
   const drain = new Poll("/v1/hosts/{name}/drain", () => (host.data?.drain ? { name } : null));
+  loadPast(() => ({ host: name }), () => `host ${name}`);
   const dips = dipsOfHost(name);
   const events = recentEvents(5, () => ({ object: name }));
   return () => [

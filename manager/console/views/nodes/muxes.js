@@ -1,6 +1,7 @@
 import { h } from "../../base/dom.js";
 import { bitRate, count, counted, label, packetRate, UNKNOWN } from "../../base/format.js";
 import { href } from "../../base/route.js";
+import { loadPast } from "../../data/past.js";
 import { Poll } from "../../data/poll.js";
 import { latest, pointsOf } from "../../data/series.js";
 import { isOperator } from "../../data/session.js";
@@ -67,6 +68,7 @@ const details = (mux) =>
 /** @param {string} name */
 export function muxView(name) {
   const mux = new Poll("/v1/muxes/{name}", () => ({ name }), { onData: sample });
+  loadPast(() => ({ mux: name }), () => `mux ${name}`);
   const events = recentEvents(5, () => ({ object: name }));
   return () => [
     heading(name, {

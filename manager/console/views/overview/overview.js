@@ -4,6 +4,7 @@ import { h } from "../../base/dom.js";
 import { bitRate, capital, count, counted, label, packetRate } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
 import { watchSite } from "../../data/alarm.js";
+import { loadPast } from "../../data/past.js";
 import { latest, pointsOf, record, recordRates } from "../../data/series.js";
 import { may, seesNodes, seesVips } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
@@ -96,6 +97,7 @@ function busiest({ busiest: rows, vips }) {
 
 export function overview() {
   const poll = watchSite(sample);
+  loadPast(() => (seesVips() ? {} : null), () => "map");
   const events = seesVips() ? recentEvents(8) : () => null;
   return () => [
     h("h1.unseen", {}, "Overview"),

@@ -3,6 +3,7 @@
 import { h } from "../../base/dom.js";
 import { href, route } from "../../base/route.js";
 import { request } from "../../data/api.js";
+import { loadPast } from "../../data/past.js";
 import { Poll } from "../../data/poll.js";
 import { may } from "../../data/session.js";
 import { icon } from "../../widgets/icons.js";
@@ -77,6 +78,7 @@ export function vipView(vip, path = "") {
   const tab = tabs.find((other) => other.path === path) ?? tabs[0];
   // All tabs sample the traffic, so the charts show what an edit has changed.
   const status = new Poll("/v1/vips/{vip}/status", () => ({ vip, max_dips: DIPS_LISTED, q: route().query.q?.trim() }), { keep: true, onData: sampleVip });
+  loadPast(() => (status.data ? { vip: status.data.vip } : null), () => status.data?.vip ?? vip);
   const content = tab.open(vip, status);
   return () => [
     status.data ? vipHeading(status.data) : heading(vip, { parent: PARENT, text: !status.problem && "Loading…" }),
