@@ -27,6 +27,8 @@ enum {
 	ARG_BYTES = 256,
 	POOL_CACHE = 256,
 	OVERHEAD_BYTES_PER_BUFFER = 304, // mbuf, mempool header and spreading, beside headroom and data
+	ZERO_COPY_BYTES = 4096, // of a buffer with its headers
+	ZERO_COPY_SENT = 2048, // buffers that a queue's NIC may hold until it has sent them
 	PINNED_RINGS_MB = 64, // VFIO pins the whole heap, and by default maps at most 65,535 pages
 	WORKER_MEMORY_MB = 1, // the rings of each further worker
 	OTHER_MEMORY_MB = 8, // rings, device structures, per-lcore caches
@@ -55,8 +57,9 @@ static uint32_t pool_buffers(const struct dpdk_eal_config *config)
 {
 	const uint32_t n_queues = config->n_workers - config->n_without_queues;
 	const uint32_t n_ports = config->n_ports_max + (config->node->n_links > 0 ? 1 : 0); // the second link
+	const uint32_t n_sent = config->node->uplink_zero_copy ? (n_ports - 1) * n_queues * ZERO_COPY_SENT : 0;
 	return n_ports * n_queues * DPDK_BUFFERS_PER_QUEUE + config->n_workers * DPDK_BUFFERS_SHARED +
-	       config->n_buffers_held;
+	       config->n_buffers_held + n_sent;
 }
 
 static uint16_t pool_data_bytes(const struct dpdk_eal_config *config)
@@ -64,10 +67,11 @@ static uint16_t pool_data_bytes(const struct dpdk_eal_config *config)
 	return dpdk_port_buffer_bytes(config->node, config->n_frame_buffers > 0);
 }
 
-static uint32_t memory_mb(const struct dpdk_eal_config *config, bool is_in_pages)
+static uint32_t memory_mb(const struct dpdk_eal_config *config)
 {
 	const uint64_t more_bytes = RTE_PKTMBUF_HEADROOM + OVERHEAD_BYTES_PER_BUFFER;
-	const uint64_t buffer_bytes = is_in_pages ? (uint64_t)getpagesize() : pool_data_bytes(config) + more_bytes;
+	const uint64_t buffer_bytes =
+		config->node->uplink_zero_copy ? ZERO_COPY_BYTES : pool_data_bytes(config) + more_bytes;
 	const uint64_t bytes =
 		pool_buffers(config) * buffer_bytes + config->n_frame_buffers * (FRAME_ORDINARY_BYTES + more_bytes);
 	return (uint32_t)(bytes >> 20) + OTHER_MEMORY_MB + (config->n_workers - 1) * WORKER_MEMORY_MB;
@@ -117,7 +121,7 @@ static void allow_cards(struct args *a, const struct node_config *node)
 		args_add(a, "--no-pci");
 }
 
-static void build_args(struct args *a, const struct dpdk_eal_config *config, bool is_in_pages)
+static void build_args(struct args *a, const struct dpdk_eal_config *config)
 {
 	const struct node_config *node = config->node;
 	args_add(a, "%s", config->program);
@@ -127,7 +131,7 @@ static void build_args(struct args *a, const struct dpdk_eal_config *config, boo
 		args_add(a, "--no-huge");
 		args_add(a, "--no-shconf");
 		args_add(a, "-m");
-		args_add(a, "%u", memory_mb(config, is_in_pages) + rings_mb(config));
+		args_add(a, "%u", memory_mb(config) + rings_mb(config));
 	}
 	if (!node_config_names_lcores(node))
 		add_lcores(a, config->n_workers);
@@ -160,8 +164,9 @@ static int collect_workers(uint32_t n_workers, struct dpdk_eal *eal, struct erro
 }
 
 enum pool_layout {
-	POOL_PACKED,
-	POOL_IN_PAGES,
+	POOL_ORDINARY,
+	POOL_GAPLESS, // even in hugepages. DPDK 22.11 tells AF_XDP only of as many bytes as the buffers have together
+	POOL_IN_PAGES, // gapless, and each buffer fills a page, which is all that a NIC can be given with zero copy
 	POOL_LAZY, // the data lies apart from the headers, so that nothing touches it before its first use
 };
 
@@ -171,14 +176,38 @@ static void point_to_data(struct rte_mempool *pool, void *data, void *buffer, un
 	m->buf_addr = (uint8_t *)data + (size_t)idx * m->buf_len;
 }
 
-// As rte_pktmbuf_pool_create, but that would lay one buffer into each page of 4 KB where there are no hugepages, for the sake
-// of devices that do DMA: twice the memory, and buffers that all compete for the same few sets of the cache (20 cycles a packet in bursts of 32).
-// Without hugepages only AF_XDP brings such a device, with zero copy: for that POOL_IN_PAGES.
+static void free_block(struct rte_mempool_memhdr *header, void *block)
+{
+	rte_free(block);
+}
+
+// Without hugepages, DPDK would either lay one buffer into each page of 4 KB, or give the buffers no bus address. The
+// first takes twice the memory, and makes all buffers compete for a few sets of the cache. The second leaves a PCI
+// device deaf. Behind an IOMMU the bus address is the virtual one, so one block serves.
+static int populate_gapless(struct rte_mempool *pool)
+{
+	const size_t n_bytes = (size_t)pool->size * (pool->header_size + pool->elt_size + pool->trailer_size);
+	void *block = rte_malloc_socket(pool->name, n_bytes, (unsigned)getpagesize(), pool->socket_id);
+	if (block == NULL)
+		return -ENOMEM;
+	const rte_iova_t iova = rte_eal_iova_mode() == RTE_IOVA_VA ? (uintptr_t)block : RTE_BAD_IOVA;
+	const int n = rte_mempool_populate_iova(pool, block, iova, n_bytes, free_block, block);
+	if (n <= 0)
+		rte_free(block);
+	return n;
+}
+
 static struct rte_mempool *create_pool_on(int numa_node, const char *name, uint32_t n, uint16_t data_bytes,
                                           enum pool_layout layout)
 {
+	const bool is_gapless = layout != POOL_ORDINARY || !rte_eal_has_hugepages();
 	struct rte_pktmbuf_pool_private priv = { .mbuf_data_room_size = (uint16_t)(data_bytes + RTE_PKTMBUF_HEADROOM) };
-	unsigned flags = layout == POOL_IN_PAGES || rte_eal_has_hugepages() ? 0 : RTE_MEMPOOL_F_NO_IOVA_CONTIG;
+	unsigned flags = is_gapless ? RTE_MEMPOOL_F_NO_IOVA_CONTIG : 0;
+	if (layout == POOL_IN_PAGES) {
+		flags |= RTE_MEMPOOL_F_NO_SPREAD;
+		priv.mbuf_data_room_size =
+			(uint16_t)(ZERO_COPY_BYTES - rte_mempool_calc_obj_size(sizeof(struct rte_mbuf), flags, NULL));
+	}
 	unsigned element_bytes = (unsigned)sizeof(struct rte_mbuf) + (layout == POOL_LAZY ? 0 : priv.mbuf_data_room_size);
 	struct rte_mempool *pool =
 		rte_mempool_create_empty(name, n, element_bytes, POOL_CACHE, sizeof priv, numa_node, flags);
@@ -186,7 +215,7 @@ static struct rte_mempool *create_pool_on(int numa_node, const char *name, uint3
 		return NULL;
 	rte_pktmbuf_pool_init(pool, &priv);
 	if (rte_mempool_set_ops_byname(pool, rte_mbuf_best_mempool_ops(), NULL) != 0 ||
-	    rte_mempool_populate_default(pool) < 0) {
+	    (is_gapless ? populate_gapless(pool) : rte_mempool_populate_default(pool)) <= 0) {
 		rte_mempool_free(pool);
 		return NULL;
 	}
@@ -216,7 +245,7 @@ static struct rte_mempool *create_pool(const char *name, uint32_t n, uint16_t da
 
 struct rte_mempool *dpdk_pool_create(uint32_t n)
 {
-	return create_pool("packets", n, mtu_class_of(NODE_MTU_DEFAULT).buffer_bytes, POOL_PACKED);
+	return create_pool("packets", n, mtu_class_of(NODE_MTU_DEFAULT).buffer_bytes, POOL_ORDINARY);
 }
 
 struct rte_mempool *dpdk_pool_create_in_pages(uint32_t n)
@@ -226,7 +255,7 @@ struct rte_mempool *dpdk_pool_create_in_pages(uint32_t n)
 
 struct rte_mempool *dpdk_frame_pool_create(uint32_t n)
 {
-	return create_pool("frames", n, FRAME_ORDINARY_BYTES, POOL_PACKED);
+	return create_pool("frames", n, FRAME_ORDINARY_BYTES, POOL_ORDINARY);
 }
 
 // What pools should leave for ports, workers and the rings of VMs.
@@ -244,14 +273,21 @@ static bool heap_has(uint32_t mb)
 	return has;
 }
 
+static enum pool_layout layout_for_uplink(const struct node_config *node, enum pool_layout usual)
+{
+	if (node->uplink_zero_copy)
+		return POOL_IN_PAGES;
+	return node_config_uses_xdp(node) ? POOL_GAPLESS : usual;
+}
+
 // False: they do not fit, or leave less than left_mb, and none was made.
-static bool create_pools(const struct dpdk_eal_config *config, bool is_in_pages, uint32_t left_mb, struct dpdk_eal *eal)
+static bool create_pools(const struct dpdk_eal_config *config, uint32_t left_mb, struct dpdk_eal *eal)
 {
 	const bool is_lazy = config->has_lazy_buffers && config->node->n_eal_args == 0; // hugepages are never lazy
-	const enum pool_layout layout = is_lazy ? POOL_LAZY : POOL_PACKED;
+	const enum pool_layout layout = is_lazy ? POOL_LAZY : POOL_ORDINARY;
 	const uint32_t n_frames = config->n_frame_buffers;
 	eal->pool =
-		create_pool("packets", pool_buffers(config), pool_data_bytes(config), is_in_pages ? POOL_IN_PAGES : layout);
+		create_pool("packets", pool_buffers(config), pool_data_bytes(config), layout_for_uplink(config->node, layout));
 	eal->frame_pool = n_frames > 0 ? create_pool("frames", n_frames, FRAME_ORDINARY_BYTES, layout) : NULL;
 	if (eal->pool != NULL && (config->n_frame_buffers == 0 || eal->frame_pool != NULL) && heap_has(left_mb))
 		return true;
@@ -259,14 +295,6 @@ static bool create_pools(const struct dpdk_eal_config *config, bool is_in_pages,
 	rte_mempool_free(eal->pool);
 	eal->pool = eal->frame_pool = NULL;
 	return false;
-}
-
-static bool has_zero_copy(const struct node_config *node)
-{
-	return node->uplink_interface[0] != '\0' && strcmp(node->uplink_driver, "af_xdp") == 0 &&
-	       node->mtu <= MTU_XDP_MAX &&
-	       (xsk_has_zero_copy(node->uplink_interface) ||
-	        (node->n_links > 0 && xsk_has_zero_copy(node->links[1].interface)));
 }
 
 static void mask_tap_signals(int how)
@@ -286,10 +314,9 @@ void dpdk_take_tap_signals(void)
 int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_eal, struct error *err)
 {
 	static struct args args; // EAL keeps pointers into it
-	const bool is_in_pages = has_zero_copy(config->node);
 	CHECK(config->n_workers >= 1 && config->n_workers <= DPDK_WORKERS_MAX);
 	args.n = 0;
-	build_args(&args, config, is_in_pages);
+	build_args(&args, config);
 	library_log_redirect();
 	mask_tap_signals(SIG_BLOCK);
 	if (rte_eal_init(args.n, args.argv) < 0)
@@ -302,16 +329,16 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 	}
 	ret_eal->wanted_mb = 0;
 	if (config->fallback != NULL && config->node->n_eal_args > 0) {
-		if (create_pools(config, is_in_pages, spare_mb(config), ret_eal))
+		if (create_pools(config, spare_mb(config), ret_eal))
 			return 0;
-		ret_eal->wanted_mb = memory_mb(config, is_in_pages) + spare_mb(config);
+		ret_eal->wanted_mb = memory_mb(config) + spare_mb(config);
 		config = config->fallback;
 	}
-	if (!create_pools(config, is_in_pages, 0, ret_eal)) {
+	if (!create_pools(config, 0, ret_eal)) {
 		rte_eal_cleanup();
 		return error_set(err, ERR_NO_MEMORY,
 		                 "out of memory for %u packet buffers (%u MB are needed; see -m of \"eal\")",
-		                 pool_buffers(config) + config->n_frame_buffers, memory_mb(config, is_in_pages));
+		                 pool_buffers(config) + config->n_frame_buffers, memory_mb(config));
 	}
 	return 0;
 }

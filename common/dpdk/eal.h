@@ -54,7 +54,7 @@ void dpdk_take_tap_signals(void);
 // A pool of n packet buffers, as dpdk_eal_start makes it for a standard MTU; for programs that start the EAL themselves (benchmarks). NULL when
 // memory is short.
 struct rte_mempool *dpdk_pool_create(uint32_t n);
-// The same, and no buffer lies in two pages, as an uplink by AF_XDP with zero copy needs it. Twice the memory where there are no hugepages.
+// The same, but each buffer fills a page, as AF_XDP with zero copy needs it.
 struct rte_mempool *dpdk_pool_create_in_pages(uint32_t n);
 // As the first one, with buffers of FRAME_ORDINARY_BYTES.
 struct rte_mempool *dpdk_frame_pool_create(uint32_t n);

@@ -4,6 +4,7 @@
 #include <net/if.h>
 #include <rte_bus_vdev.h>
 #include <rte_dev.h>
+#include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <stdio.h>
@@ -48,6 +49,7 @@ int dpdk_port_config_of_uplink(const struct node_config *node, uint16_t n_queues
 		.n_queues = n_queues,
 		.vlan = node->uplink_vlan,
 		.pool = pool,
+		.wants_zero_copy = node->uplink_zero_copy,
 		.may_fall_back = node->uplink_is_auto,
 	};
 	if (node->uplink_device[0] != '\0')
@@ -183,9 +185,9 @@ static void build_device_args(const struct dpdk_port_config *config, uint16_t n_
 {
 	switch (config->driver) {
 	case DPDK_AF_XDP:
-		// busy_budget=0: preferred busy polling needs a poll at every turn, and this program sleeps
-		snprintf(args, ARGS_BYTES, "net_af_xdp_%s,iface=%s,start_queue=0,queue_count=%u,busy_budget=0",
-		         config->interface, config->interface, n_queues);
+		// Without force_copy, Linux chooses zero copy where it can. xsk_end_busy_polling explains the budget.
+		snprintf(args, ARGS_BYTES, "net_af_xdp_%s,iface=%s,start_queue=0,queue_count=%u,%s", config->interface,
+		         config->interface, n_queues, config->wants_zero_copy ? "busy_budget=1" : "busy_budget=0,force_copy=1");
 		return;
 	case DPDK_AF_PACKET:
 		// A slot of the ring is as long as a buffer. The driver expects no gap between blocks, and 32 slots fill whole pages.
@@ -229,6 +231,8 @@ static int probe(struct dpdk_port *port, const struct dpdk_port_config *config, 
 	if (config->driver == DPDK_AF_XDP && port->n_queues > 1)
 		return error_prefix(err, "%s may have fewer than %u combined queues (ethtool -l): ", config->interface,
 		                    port->n_queues);
+	if (config->driver == DPDK_DEVICE && strchr(port->name, ':') != NULL && !rte_eal_has_hugepages())
+		return error_prefix(err, "without an IOMMU a NIC needs hugepages, which \"eal\" must ask for (see --probe): ");
 	return ERR_IO;
 }
 
@@ -305,9 +309,15 @@ static int setup_queues(struct dpdk_port *port, const struct dpdk_port_config *c
 	uint16_t n_rx = descriptors(config->driver);
 	uint16_t n_tx = n_rx;
 	const unsigned socket = (unsigned)config->pool->socket_id; // the NUMA node of the buffers
-	int cause = rte_eth_dev_adjust_nb_rx_tx_desc(port->id, &n_rx, &n_tx);
+	struct rte_eth_dev_info info;
+	int cause = rte_eth_dev_info_get(port->id, &info);
+	if (cause != 0)
+		return cause;
+	// Otherwise one full queue fills the buffer that Intel's NICs share, and the other queues lose packets, too.
+	info.default_rxconf.rx_drop_en |= port->n_queues > 1;
+	cause = rte_eth_dev_adjust_nb_rx_tx_desc(port->id, &n_rx, &n_tx);
 	for (uint16_t q = 0; q < port->n_queues && cause == 0; q++) {
-		cause = rte_eth_rx_queue_setup(port->id, q, n_rx, socket, NULL, config->pool);
+		cause = rte_eth_rx_queue_setup(port->id, q, n_rx, socket, &info.default_rxconf, config->pool);
 		if (cause == 0)
 			cause = rte_eth_tx_queue_setup(port->id, q, n_tx, socket, NULL);
 	}
@@ -439,6 +449,8 @@ static int open_device(struct dpdk_port *port, const struct dpdk_port_config *co
 	port_fds_find(&mark, port);
 	port->config = *config;
 	code = port_io_init(port, config->vlan, err);
+	if (code == 0 && config->wants_zero_copy)
+		code = xsk_end_busy_polling(port, err);
 	if (code == 0)
 		code = xsk_state_create(port, &port->xsk, err);
 	if (code != 0) {
@@ -448,6 +460,9 @@ static int open_device(struct dpdk_port *port, const struct dpdk_port_config *co
 	}
 	if (config->driver == DPDK_AF_XDP)
 		kernel_repair_keep_xdp(port->interface);
+	if (config->wants_zero_copy && !xsk_is_zero_copy(port))
+		log_warn("port-copies", "interface=%s text=\"its driver has no zero copy, so remove uplink.zero_copy\"",
+		         port->interface);
 	port->is_open = true;
 	return 0;
 }

@@ -51,6 +51,7 @@ struct dpdk_port_config {
 	bool sends_other_pools; // buffers that are sent come from other pools, too
 	bool accepts_fewer_queues; // n_queues is an upper bound
 	bool wants_offloads; // of a device, which may then deliver large frames (offload.h)
+	bool wants_zero_copy; // of AF_XDP, with a pool of dpdk_pool_create_in_pages
 	bool may_fall_back; // the driver was chosen by "auto"
 };
 

@@ -10,6 +10,9 @@ int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err)
 {
 	struct port_io *io = &port_ios[port->id];
 	io->is_device = port->driver == DPDK_DEVICE;
+	struct rte_eth_dev_info info;
+	io->counts_missed_by_queue =
+		rte_eth_dev_info_get(port->id, &info) == 0 && strcmp(info.driver_name, "net_ixgbe") == 0;
 	if (port->driver != DPDK_AF_PACKET)
 		return 0;
 	io->senders = memory_array(port->n_queues, sizeof *io->senders);
@@ -122,6 +125,9 @@ static struct port_io_counters read_one(uint16_t port, struct frame_port *frames
 	struct port_io *io = &port_ios[port];
 	struct rte_eth_stats stats;
 	if (!port_io_is_paused(port) && ask_card(port, &stats)) {
+		for (int i = 0; io->counts_missed_by_queue && i < RTE_ETHDEV_QUEUE_STAT_CNTRS; i++)
+			stats.imissed += stats.q_errors[i];
+		io->counters.rx_errors += take_growth(&io->of_driver.rx_errors, stats.ierrors);
 		io->counters.rx_missed += take_growth(&io->of_driver.rx_missed, stats.imissed);
 		if (io->is_device) // the others also count a full ring there
 			io->counters.tx_refused += take_growth(&io->of_driver.tx_refused, stats.oerrors);
@@ -139,6 +145,7 @@ struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *
 	const struct port_io_counters a = read_one(link_ports_id(port_io_links, 0), NULL);
 	const struct port_io_counters b = read_one(link_ports_id(port_io_links, 1), NULL);
 	return (struct port_io_counters){ .rx_missed = a.rx_missed + b.rx_missed,
+		                              .rx_errors = a.rx_errors + b.rx_errors,
 		                              .tx_refused = a.tx_refused + b.tx_refused,
 		                              .resets = a.resets + b.resets };
 }

@@ -19,6 +19,7 @@
 // They never fall.
 struct port_io_counters {
 	uint64_t rx_missed; // for a full ring; with AF_XDP also frames longer than a buffer
+	uint64_t rx_errors; // that a device has found damaged or too long
 	uint64_t tx_refused;
 	uint64_t resets;
 };
@@ -26,6 +27,7 @@ struct port_io_counters {
 struct port_io {
 	atomic_bool is_paused;
 	bool is_device;
+	bool counts_missed_by_queue; // and not in the port's counter
 	uint16_t n_senders;
 	struct packet_sender *senders; // one for each queue; NULL: the driver sends
 	struct port_io_counters counters;

@@ -3,13 +3,14 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <linux/if_xdp.h>
-#include <net/if.h>
+#include <linux/membarrier.h>
 #include <rte_mbuf.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -21,6 +22,7 @@ enum {
 	SETTLE_US = 1000, // a receive in progress when the XDP program was detached takes microseconds
 	FREE_STEP_US = 1000,
 	FREE_STEPS = 2000,
+	GRACE_US = 50000,
 };
 
 struct xsk_ring {
@@ -209,6 +211,16 @@ static int try_bind(int fd, void *memory, uint32_t link_index)
 	return bind(fd, (struct sockaddr *)&addr, sizeof addr) == 0 ? 0 : errno;
 }
 
+// The kernel frees a closed socket's queue after a grace period of RCU, which takes 20 ms or more. The closing may have
+// missed the current period, so this waits for two, and then for the work that they have started.
+static void wait_for_release(void)
+{
+	for (int i = 0; i < 2; i++)
+		if (syscall(SYS_membarrier, MEMBARRIER_CMD_GLOBAL, 0, 0) != 0) // refused with nohz_full
+			usleep(GRACE_US);
+	usleep(20 * FREE_STEP_US);
+}
+
 // Binds as soon as nobody else holds the queue. Returns 0: by a driver with zero copy; else the reason why not, EBUSY when somebody keeps it.
 static int try_until_free(uint32_t link_index, void *memory)
 {
@@ -221,7 +233,7 @@ static int try_until_free(uint32_t link_index, void *memory)
 		if (cause == EBUSY)
 			usleep(FREE_STEP_US);
 		else if (cause == 0)
-			usleep(20 * FREE_STEP_US); // ours was bound, and is freed late too
+			wait_for_release();
 	}
 	return cause;
 }
@@ -249,10 +261,33 @@ int xsk_wait_free(uint32_t link_index, struct error *err)
 	return 0;
 }
 
-bool xsk_has_zero_copy(const char *interface)
+// ---- zero copy
+
+static int socket_option(int fd, int level, int name)
 {
-	const uint32_t link_index = if_nametoindex(interface);
-	return link_index != 0 && bind_once(link_index) == 0;
+	int value = 0;
+	(void)getsockopt(fd, level, name, &value, &(socklen_t){ sizeof value });
+	return value;
+}
+
+bool xsk_is_zero_copy(const struct dpdk_port *port)
+{
+	return port->xsk != NULL &&
+	       (socket_option(port->xsk->sockets[0].fd, SOL_XDP, XDP_OPTIONS) & XDP_OPTIONS_ZEROCOPY) != 0;
+}
+
+int xsk_end_busy_polling(const struct dpdk_port *port, struct error *err)
+{
+	const int off = 0;
+	for (uint32_t i = 0; i < port->n_fds; i++) {
+		if (!is_xsk(port->fds[i]))
+			continue;
+		if (socket_option(port->fds[i], SOL_SOCKET, SO_BUSY_POLL) == 0)
+			return error_set(err, ERR_IO, "zero_copy: this kernel has no busy polling, so the worker could block");
+		(void)setsockopt(port->fds[i], SOL_SOCKET, SO_BUSY_POLL, &off, sizeof off);
+		(void)setsockopt(port->fds[i], SOL_SOCKET, SO_PREFER_BUSY_POLL, &off, sizeof off);
+	}
+	return 0;
 }
 
 // ---- libraries

@@ -27,8 +27,13 @@ uint32_t xsk_state_destroy(struct xsk_state *s);
 // Waits until queue 0 of an interface can be bound. ERR_CONFLICT: somebody keeps it.
 NODISCARD int xsk_wait_free(uint32_t link_index, struct error *err);
 
-// Does the interface's driver work on packet buffers themselves? The kernel takes no buffer then that lies in two pages which are apart.
-bool xsk_has_zero_copy(const char *interface);
+// Has the kernel granted zero copy? It falls back to copying without a word.
+bool xsk_is_zero_copy(const struct dpdk_port *port);
+
+// With zero copy, a NIC that lacks buffers asks to be woken. DPDK's driver then blocks in poll() for up to a second,
+// unless it was opened for busy polling, in which case it wakes the NIC without waiting. So such a port is opened that
+// way, and this turns the polling off again in the kernel, since workers sleep. ERR_IO: the driver would block.
+NODISCARD int xsk_end_busy_polling(const struct dpdk_port *port, struct error *err);
 
 // libbpf and libxdp print to stderr what does not matter; once they are loaded they can be told not to.
 void xsk_silence_libraries(void);

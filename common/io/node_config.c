@@ -277,6 +277,11 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 		json_reader_fail(&uplink, "cache_entries", "applies only to an uplink with \"shared\": true");
 	if (c->uplink_is_shared)
 		check_shared(c, &uplink);
+	json_reader_bool_or(&uplink, "zero_copy", &c->uplink_zero_copy);
+	if (c->uplink_zero_copy && !node_config_uses_xdp(c))
+		json_reader_fail(&uplink, "zero_copy", "needs an \"interface\" that is not shared, and the driver \"af_xdp\"");
+	c->uplink_proof = true;
+	json_reader_bool_or(&uplink, "proof", &c->uplink_proof);
 	(void)!json_reader_finish(&uplink);
 }
 

@@ -15,6 +15,8 @@
 // If another interface has "address" by now, such as a new bridge, the program shares that one instead.
 #pragma once
 
+#include <string.h>
+
 #include "common/base/error.h"
 #include "common/io/json_reader.h"
 #include "common/io/manager_link.h"
@@ -60,6 +62,8 @@ struct node_config {
 	uint8_t shared_mac[6]; // of the machine's interface, likewise
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	bool uplink_offloads; // an agent's device may cut, check and merge (common/dpdk/offload.h)
+	bool uplink_zero_copy; // AF_XDP lets the NIC work on the packet buffers, if its driver can
+	bool uplink_proof; // the program checks that frames of `mtu` pass (common/model/uplink_proof.h)
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
 	uint32_t n_links; // 0, or NODE_LINKS: then the uplink above is the first link, and `gateways` has those of both
 	struct node_link links[NODE_LINKS];
@@ -77,6 +81,11 @@ struct node_config {
 	uint32_t n_eal_args;
 	char eal_args[NODE_EAL_ARGS_MAX][128];
 };
+
+static inline bool node_config_uses_xdp(const struct node_config *c)
+{
+	return c->uplink_interface[0] != '\0' && strcmp(c->uplink_driver, "af_xdp") == 0;
+}
 
 // Defaults, then reads the shared fields with r; the caller reads its own and calls json_reader_finish.
 void node_config_read(struct node_config *c, struct json_reader *r);

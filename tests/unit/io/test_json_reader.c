@@ -152,6 +152,11 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 		{ "{" GOOD_NODE ",\"address6\":\"2001:db8::31\"}", "address6: must be an address with its prefix length" },
 		{ "{" GOOD_NODE ",\"address6\":\"10.0.0.32/24\"}", "address6: must be an IPv6 address" },
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{}}", "uplink: must have either" },
+		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"0:1.0\",\"zero_copy\":true}}",
+		  "uplink.zero_copy: needs an \"interface\"" },
+		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/"
+		  "24\",\"uplink\":{\"interface\":\"e\",\"shared\":true,\"zero_copy\":true}}",
+		  "uplink.zero_copy: needs an \"interface\"" },
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"driver\":\"x\"}}",
 		  "uplink.driver: must be" },
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"net_memif0\"},\"tap\":\"mux0\","
