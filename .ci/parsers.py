@@ -36,7 +36,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
         "common/base/list_reader.c": "the parser of lists",
         **dict.fromkeys(("common/base/quantity.c", "common/model/typed_addr.c"), "it refuses a comma"),
         "common/dpdk/card/card_numa.c": KERNEL,
-        **dict.fromkeys(("common/dpdk/failover_watch.c", "common/dpdk/port.c", "common/io/node_config.c"), "DPDK's device arguments"),
+        **dict.fromkeys(("common/dpdk/uplink/failover_watch.c", "common/dpdk/port.c", "common/io/node_config.c"), "DPDK's device arguments"),
         **dict.fromkeys(("common/io/json_text.c", "manager/documents/yaml_source.c", "manager/gateway/request/arguments.c", "manager/http/syntax.c",
                          "manager/gateway/request/proxies.c", "manager/kubernetes/core/watch/splitter.c"), "the syntax of JSON, YAML or HTTP"),
         **dict.fromkeys(("manager/api/vips/vip_list.c", "manager/cli/bundle/secrets.c", "manager/cli/shell/option_values.c", "manager/cli/views/dip_view.c",

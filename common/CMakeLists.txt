@@ -75,6 +75,8 @@ ananta_pure_library(model SOURCES
   model/trust/token.c
   model/typed_addr.c
   model/typed_port.c
+  model/uplink/uplink_proof.c
+  model/uplink/uplink_status.c
   model/vip.c
   model/vip_policy.c
   model/walls/dip_policy.c

@@ -141,9 +141,10 @@ static int start(struct program *p, struct error *err)
 		code = control_create(&p->loop, &p->config, &p->flows, p->dp, p->shared, p->handles, &p->control, err);
 	if (code != 0)
 		return code;
-	struct failover_watch_parts uplink = data_plane_uplink(p->dp);
+	struct uplink_parts uplink = data_plane_uplink(p->dp);
 	uplink.node = &p->config.node;
 	uplink.troubles = control_troubles(p->control);
+	uplink.filler = control_uplink_filler(p->control);
 	code = failover_watch_create(&p->loop, &uplink, &p->failover_watch, err);
 	if (code == 0 && p->watchdog != NULL)
 		code = watchdog_process_start(p->watchdog, &p->loop, err);

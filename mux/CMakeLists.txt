@@ -87,7 +87,6 @@ ananta_library(mux_io SOURCES
   io/gateway_watch.c
   io/last_state.c
   io/path_prober.c
-  io/segment/node_groups.c
   io/segment/segment_speaker.c
   io/source_switch.c
   io/status.c

@@ -10,7 +10,7 @@
 #include "common/dpdk/card/card_probe.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/node_ports.h"
-#include "common/dpdk/failover_watch.h"
+#include "common/dpdk/uplink/failover_watch.h"
 #include "common/io/log.h"
 #include "common/io/pages.h"
 #include "common/io/program.h"
@@ -210,10 +210,11 @@ static int start_workers(struct program *p, struct error *err)
 
 static int start_watches(struct program *p, struct error *err)
 {
-	const struct failover_watch_parts uplink = {
+	const struct uplink_parts uplink = {
 		.node = &p->config.node,
 		.ports = &p->ports,
 		.troubles = control_troubles(p->control),
+		.filler = control_uplink_filler(p->control),
 		.rcu = &p->workers.rcu,
 	};
 	const int code = failover_watch_create(&p->uv, &uplink, &p->failover_watch, err);

@@ -136,3 +136,14 @@ void ethtool_read(const char *interface, struct ethtool_facts *ret_facts)
 	}
 	close(fd);
 }
+
+uint32_t ethtool_read_speed(const char *interface)
+{
+	struct ethtool_cmd settings = { .cmd = ETHTOOL_GSET };
+	const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return 0;
+	const uint32_t speed = ask(fd, interface, &settings) == 0 ? ethtool_cmd_speed(&settings) : 0;
+	close(fd);
+	return speed == (uint32_t)SPEED_UNKNOWN ? 0 : speed;
+}

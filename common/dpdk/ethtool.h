@@ -36,3 +36,6 @@ struct ethtool_facts {
 
 // Only asks.
 void ethtool_read(const char *interface, struct ethtool_facts *ret_facts);
+
+// In Mbit/s. 0: the driver does not know it.
+uint32_t ethtool_read_speed(const char *interface);

@@ -1,5 +1,5 @@
 // Callbacks that make DPDK's drivers pass jumbo frames in one buffer each. Ports with a standard MTU have none, and pay nothing.
-// Threads: the main one, while no worker uses the port. The callbacks run on the workers.
+// Threads: the main one, and jumbo_remove only while no worker uses the port. The callbacks run on the workers.
 #pragma once
 
 #include <stdint.h>

@@ -42,6 +42,19 @@ static int on_xdp_attr(const struct nlattr *attr, void *data)
 	return MNL_CB_OK;
 }
 
+// Each kernel has its own number of counters.
+static void read_counters(const struct nlattr *attr, struct netlink_link *link)
+{
+	struct rtnl_link_stats64 stats = { 0 };
+	const size_t n_bytes = mnl_attr_get_payload_len(attr);
+	memcpy(&stats, mnl_attr_get_payload(attr), n_bytes < sizeof stats ? n_bytes : sizeof stats);
+	link->rx_missed = stats.rx_missed_errors + stats.rx_fifo_errors;
+	link->rx_dropped = stats.rx_dropped;
+	link->rx_errors = stats.rx_errors;
+	link->tx_dropped = stats.tx_dropped;
+	link->tx_errors = stats.tx_errors;
+}
+
 static int on_link_attr(const struct nlattr *attr, void *data)
 {
 	struct netlink_link *link = data;
@@ -62,9 +75,8 @@ static int on_link_attr(const struct nlattr *attr, void *data)
 		link->peer_index = mnl_attr_get_u32(attr);
 	if (mnl_attr_get_type(attr) == IFLA_LINK_NETNSID && is_u32)
 		link->peer_netns = (int32_t)mnl_attr_get_u32(attr);
-	const size_t at = offsetof(struct rtnl_link_stats64, tx_dropped);
-	if (mnl_attr_get_type(attr) == IFLA_STATS64 && mnl_attr_get_payload_len(attr) >= at + sizeof link->tx_dropped)
-		memcpy(&link->tx_dropped, (const char *)mnl_attr_get_payload(attr) + at, sizeof link->tx_dropped);
+	if (mnl_attr_get_type(attr) == IFLA_STATS64)
+		read_counters(attr, link);
 	if (mnl_attr_get_type(attr) == IFLA_LINKINFO)
 		return mnl_attr_parse_nested(attr, on_info_attr, link);
 	return MNL_CB_OK;

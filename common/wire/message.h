@@ -19,6 +19,7 @@
 #include "common/model/objects/vip_edit.h"
 #include "common/model/bgp_session.h"
 #include "common/model/load.h"
+#include "common/model/uplink/uplink_status.h"
 #include "common/model/routes/announce.h"
 #include "common/model/fencing_token.h"
 #include "common/wire/access.h"
@@ -191,6 +192,8 @@ struct node_status {
 	struct trouble *troubles; // what it knows to be wrong with itself; whole in every status
 	uint32_t n_sessions;
 	struct bgp_session *sessions; // of a mux, with routers
+	uint32_t n_uplinks;
+	struct uplink_status *uplinks; // not with DETAIL_BRIEF
 	uint32_t n_groups;
 	struct group_refusals *groups; // of a host: security groups that have refused something
 	uint32_t n_refused;

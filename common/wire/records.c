@@ -534,6 +534,22 @@ ROWS(session) = {
 };
 RECORD_OF(session, "a BGP session");
 
+ROWS(uplink_status) = {
+	{ TEXT(uplink_status, name) },
+	{ TEXT(uplink_status, driver) },
+	{ NUMBER(uplink_status, mode), 0, UPLINK_SHARED, UPLINK_UNKNOWN },
+	{ FLAG(uplink_status, has_link) },
+	{ NUMBER(uplink_status, speed_mbps) },
+	{ NUMBER(uplink_status, mtu) },
+	{ NUMBER(uplink_status, ip4), 0, PROOF_LOST_INBOUND, PROOF_UNPROVED },
+	{ NUMBER(uplink_status, ip6), 0, PROOF_LOST_INBOUND, PROOF_UNPROVED },
+	{ NUMBER(uplink_status, rx_missed) },
+	{ NUMBER(uplink_status, rx_dropped) },
+	{ NUMBER(uplink_status, rx_errors) },
+	{ NUMBER(uplink_status, tx_errors) },
+};
+RECORD_OF(uplink_status, "an uplink");
+
 ROWS(group_refusals) = { { ADDR(group_refusals, id) },
 	                     { NUMBER(group_refusals, n_in) },
 	                     { NUMBER(group_refusals, n_out) } };
@@ -656,6 +672,7 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, paths), .most = PATHS_SHOWN_MAX, .record = &host_path_record },
 	{ LIST(FIELD_LIST, node_status, troubles), .most = TROUBLES_MAX, .record = &trouble_record },
 	{ LIST(FIELD_LIST, node_status, sessions), .most = BGP_SESSIONS_MAX, .record = &session_record },
+	{ LIST(FIELD_LIST, node_status, uplinks), .most = UPLINKS_MAX, .record = &uplink_status_record },
 	{ TEXT(node_status, refusal) },
 	{ TEXT(node_status, move_obstacle) },
 	{ LIST(FIELD_LIST, node_status, groups), .most = GROUPS_REPORTED_MAX, .record = &group_refusals_record },

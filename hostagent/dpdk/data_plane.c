@@ -186,9 +186,9 @@ static void count_uplink(struct data_plane *dp)
 	__atomic_store_n(&counters->nic_merged_packets, nic.merged, __ATOMIC_RELAXED);
 }
 
-struct failover_watch_parts data_plane_uplink(struct data_plane *dp)
+struct uplink_parts data_plane_uplink(struct data_plane *dp)
 {
-	return (struct failover_watch_parts){ .ports = &dp->host, .rcu = &dp->rcu };
+	return (struct uplink_parts){ .ports = &dp->host, .rcu = &dp->rcu };
 }
 
 static void report_growth(struct data_plane *dp)

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
-#include "common/dpdk/failover_watch.h"
+#include "common/dpdk/uplink/failover_watch.h"
 #include "common/io/node_config.h"
 #include "common/model/explain.h"
 #include "common/packet/capture/tap.h"
@@ -92,7 +92,7 @@ const struct agent_config *data_plane_get_config(const struct data_plane *dp);
 // more to open, call again soon; false: in a second.
 bool data_plane_tend_ports(struct data_plane *dp);
 
-struct failover_watch_parts data_plane_uplink(struct data_plane *dp);
+struct uplink_parts data_plane_uplink(struct data_plane *dp);
 
 enum vm_port_state data_plane_port_state(const struct data_plane *dp, uint16_t port);
 

@@ -2,7 +2,10 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/io/long_work.h"
 #include "common/model/conditions/conditions.h"
+
+enum { HALF_OF_SLOTS = LIMIT_VIPS / 2 };
 
 static void on_sessions(void *user)
 {
@@ -12,6 +15,12 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
                    struct node_troubles *troubles, struct error *err)
 {
 	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1 };
+	if (config->proxy_arp) {
+		a->groups = memory_array(1, sizeof *a->groups);
+		if (a->groups == NULL)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		node_groups_init(a->groups, config->node.uplink_is_shared ? config->node.uplink_interface : config->node.tap);
+	}
 	if (config->bgp.mode == BGP_UNMANAGED)
 		return 0;
 	const struct session_watch_parts parts = { .bgp = &config->bgp, .troubles = troubles, .on_change = on_sessions };
@@ -27,6 +36,10 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 
 void announcer_fini(struct announcer *a)
 {
+	if (a->groups != NULL)
+		node_groups_fini(a->groups);
+	memory_free(a->groups);
+	a->groups = NULL;
 	if (a->netlink == NULL)
 		return;
 	session_watch_destroy(a->sessions);
@@ -87,6 +100,30 @@ static void note_direct(struct announcer *a, const struct agent_config *c)
 	node_trouble_end(a->troubles, TROUBLE_NOT_ANNOUNCED, "bgp");
 }
 
+// Successive lists use the two halves of the slots, so that a group which both need is never left.
+static void join_groups(struct announcer *a, const struct routed_vip *routes, uint32_t n, uint64_t hash)
+{
+	const uint32_t old_slot = a->first_slot;
+	bool has_all = n <= HALF_OF_SLOTS;
+	a->first_slot = HALF_OF_SLOTS - old_slot;
+	long_work_begin(); // a join waits for the kernel's routing lock
+	for (uint32_t i = 0; i < n && i < HALF_OF_SLOTS; i++)
+		if (!ip_addr_is_v4(&routes[i].vip))
+			has_all &= node_groups_join(a->groups, a->first_slot + i, &routes[i].vip);
+	for (uint32_t i = 0; i < HALF_OF_SLOTS; i++)
+		node_groups_leave(a->groups, old_slot + i);
+	long_work_end();
+	if (has_all) {
+		a->joined = hash;
+		node_trouble_end(a->troubles, TROUBLE_MLD_FAILED, "uplink");
+	} else {
+		a->joined = ~hash; // so that the next call tries again
+		node_trouble_begin(a->troubles, TROUBLE_MLD_FAILED, "uplink",
+		                   "the IPv6 DIPs need more than %d multicast groups, or the kernel refuses one",
+		                   NODE_GROUPS_MAX);
+	}
+}
+
 static int announce(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
@@ -99,8 +136,10 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 	uint64_t hash = 0;
 	for (uint32_t i = 0; i < n; i++)
 		hash += hash_bytes(&routes[i].vip, sizeof routes[i].vip, routes[i].bits);
-	const int code =
-		asks_kernel || hash != a->announced ? routes_set(&a->routes, routes, n, ROUTES_PROTOCOL_SERVING, err) : 0;
+	if (a->groups != NULL && hash != a->joined)
+		join_groups(a, routes, n, hash);
+	const bool sets_routes = a->netlink != NULL && (asks_kernel || hash != a->announced);
+	const int code = sets_routes ? routes_set(&a->routes, routes, n, ROUTES_PROTOCOL_SERVING, err) : 0;
 	if (code == 0)
 		a->announced = hash;
 	memory_free(routes);
@@ -113,7 +152,7 @@ void announcer_tend(struct announcer *a, const struct data_plane *dp)
 	struct error err = { 0 };
 	if (c != NULL && a->netlink == NULL)
 		note_direct(a, c);
-	if (a->netlink != NULL && announce(a, dp, false, &err) != 0)
+	if ((a->netlink != NULL || a->groups != NULL) && announce(a, dp, false, &err) != 0)
 		log_error("routes-failed", "text=\"%s\"", err.text);
 }
 

@@ -1,11 +1,14 @@
 // The routes that the host's BIRD announces, where the agent's configuration has "bgp": each DIP whose port is open, the VIPs with
 // vm.direct of those DIPs, and the host's outside addresses.
 //
-// They hang on a tun of this process, as a mux's do (common/bgp/routes.h), and end with it. BGP and BFD pass through the worker, so
+// With proxy_arp, the host joins the multicast groups of the same addresses instead, or as well.
+//
+// The routes hang on a tun of this process, as a mux's do (common/bgp/routes.h), and end with it. BGP and BFD pass through the worker, so
 // routers also drop the routes of an agent that hangs. Threads: the control thread.
 #pragma once
 
 #include "common/bgp/session_watch.h"
+#include "common/io/uplink/node_groups.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"
 
@@ -15,6 +18,9 @@ struct announcer {
 	struct routes routes;
 	struct session_watch *sessions;
 	uint64_t announced; // a hash of what is
+	struct node_groups *groups; // NULL: there is no proxy_arp
+	uint64_t joined; // a hash of the addresses whose groups are joined
+	uint32_t first_slot; // of those addresses
 };
 
 // Borrows its arguments. ERR_IO with the cause; to be finished in any case.

@@ -832,6 +832,11 @@ void control_destroy(struct control *c)
 	link_watch_close(&c->links, on_handle_closed);
 }
 
+struct status_filler *control_uplink_filler(struct control *c)
+{
+	return &c->uplink_filler;
+}
+
 struct node_troubles *control_troubles(struct control *c)
 {
 	return &c->troubles;

@@ -33,3 +33,4 @@ void control_destroy(struct control *c);
 
 // Valid until control_destroy.
 struct node_troubles *control_troubles(struct control *c);
+struct status_filler *control_uplink_filler(struct control *c);

@@ -8,6 +8,7 @@
 #include "common/io/membership_socket.h"
 #include "common/io/node_troubles.h"
 #include "common/io/state_saver.h"
+#include "common/io/uplink/status_filler.h"
 #include "common/model/objects/store.h"
 #include "hostagent/core/handle_sweeper.h"
 #include "hostagent/core/services/ejections.h"
@@ -54,6 +55,7 @@ struct control {
 	struct attach_guard attachments;
 	struct vm_runs runs;
 	struct node_troubles troubles;
+	struct status_filler uplink_filler;
 	struct announcer announcer;
 	struct kernel_watch *kernel;
 	struct move_control *moves;

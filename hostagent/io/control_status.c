@@ -127,6 +127,7 @@ void control_fill_status(struct node_status *status, void *user)
 		move_control_fill(c->moves, status);
 	}
 	traffic_control_fill(&c->traffic, status);
+	status_filler_run(&c->uplink_filler, status);
 	node_troubles_fill(&c->troubles, status);
 	announcer_fill(&c->announcer, status);
 }

@@ -9,6 +9,7 @@
 #include "common/io/manager_link.h"
 #include "common/io/membership_socket.h"
 #include "common/io/node_troubles.h"
+#include "common/io/uplink/status_filler.h"
 #include "common/io/store_file.h"
 #include "common/io/turn_meter.h"
 #include "mux/io/explainer.h"
@@ -50,6 +51,7 @@ struct control {
 	} lockout;
 	struct announcement announcement;
 	struct node_troubles troubles;
+	struct status_filler uplink_filler;
 	bool has_leader;
 	enum node_state told_state; // to the log, and to the leader if there was one
 	control_drained_fn on_drained; // once, when it stops
@@ -99,6 +101,8 @@ static void fill_status(struct node_status *s, void *user)
 	status_fill(s, &facts);
 	if (s->vip_page <= 1)
 		telemetry_fill(c->telemetry, s);
+	if (s->vip_page <= 1)
+		status_filler_run(&c->uplink_filler, s);
 	node_trouble_check_certificate(&c->troubles);
 	node_troubles_fill(&c->troubles, s);
 	session_watch_fill(c->sessions, s);
@@ -775,6 +779,11 @@ void control_destroy(struct control *c)
 	uv_close((uv_handle_t *)&c->ask_muxes, on_closed);
 	uv_close((uv_handle_t *)&c->drain_step, on_closed);
 	uv_close((uv_handle_t *)&c->drain_deadline, on_closed);
+}
+
+struct status_filler *control_uplink_filler(struct control *c)
+{
+	return &c->uplink_filler;
 }
 
 struct node_troubles *control_troubles(struct control *c)

@@ -111,6 +111,8 @@ class RoutedLinks(unittest.TestCase):
     def test_connections_outlast_a_link_that_fails_silently_and_status_shows_it(self):
         site = self.make_site(driver="auto")
         lab = site.lab
+        eventually(lambda: [(u["name"], u["ipv4"], u["ipv6"]) for node in NODES for u in lab.ask(node[:-1], "show", node)["uplinks"]]
+                   == [("up1", "passed", "passed"), ("up2", "passed", "passed")] * 2, "each link is proved")
         loads = [Load(lab, VIP), Load(lab, VIP6)]
         site.set_fault(1, "nr", True)
         wait_degraded(lab, "up1")

@@ -63,6 +63,9 @@
 	  "repair the BGP sessions of the mux: `birdc show protocols` there has the details") \
 	TROUBLE(BIRD_DOWN, "bird-down", FAIL, BGP, \
 	  "start BIRD on the mux: `systemctl restart bird`; its log says why it stopped", "mux", "BIRD does not answer") \
+	TROUBLE(UPLINK_DOWN, "uplink-down", FAIL, GATEWAYS, \
+	  "check the cable, the module, and the speed and FEC mode of the switch port", "mux, host", \
+	  "its DPDK device has had [no link](../guides/nics.md#check-the-uplink) for 3 s") \
 	TROUBLE(NO_GATEWAY, "no-gateway", FAIL, GATEWAYS, \
 	  "make the router answer ARP or Neighbor Discovery, or correct `gateways` in the node's configuration", \
 	  "mux, host", \
@@ -145,6 +148,9 @@
 	TROUBLE(MTU_TOO_SMALL, "mtu-too-small", WARN, PATHS, \
 	  "raise the MTU of the link, or lower `mtu` in the node's configuration to it", "mux, host", \
 	  "the uplink refused frames in the last minute, and its MTU is below `mtu`") \
+	TROUBLE(LONG_FRAMES_LOST, "long-frames-lost", WARN, PATHS, \
+	  "change the setting that the message names. If the gateway only ignores long pings, set `uplink.proof` to false", \
+	  "mux, host", "the [proof of the uplink](../guides/nics.md#check-the-uplink) has failed") \
 	TROUBLE(NETWORK_CHANGED, "network-changed", WARN, OTHERS, \
 	  "tell the machine's network tools to leave it alone: docs/guides/other-software.md", "mux, host", \
 	  "the node has [restored its network configuration](../guides/other-software.md)") \
@@ -164,8 +170,9 @@
 	FINDING(SEGMENT_PARTED, "segment-parted", WARN, MUXES, \
 	  "let UDP port 7405 pass between the muxes, and check the switch for port isolation") \
 	TROUBLE(MLD_FAILED, "mld-failed", WARN, MUXES, \
-	  "switch MLD snooping off on the segment, or announce some IPv6 VIPs by BGP", "mux", \
-	  "it has not joined the multicast group of an IPv6 segment VIP, which a switch with MLD snooping requires") \
+	  "switch MLD snooping off on the segment, or announce some IPv6 addresses by BGP", "mux, host", \
+	  "it has not joined the multicast group of an IPv6 segment VIP, or of a DIP with `proxy_arp`. A switch with MLD " \
+	  "snooping requires that") \
 	FINDING(MUX_UNUSED, "mux-unused", WARN, ECMP, \
 	  "make the routers spread traffic over all routes of a VIP (ECMP, BGP multipath)") \
 	FINDING(ISSUER_OUTGOING, "issuer-outgoing", WARN, CERTIFICATES, "run `anantactl pki rotate`") \

@@ -101,6 +101,38 @@ static void add_sessions(struct metrics *m, const struct node_status *mux)
 	}
 }
 
+// `metric` is the mux's, which stands for the host's, too.
+static void add_of_uplink(struct metrics *m, enum own_metric metric, const struct node_status *node,
+                          const struct metric_label labels[METRIC_LABELS_MAX], double value)
+{
+	char name[METRIC_NAME_BYTES];
+	if (node->role != ROLE_MUX)
+		metric += METRIC_HOST_UPLINK_UP - METRIC_MUX_UPLINK_UP;
+	metrics_add(m, metric_format_own(metric, name), own_metrics[metric].help, labels, value);
+}
+
+static void add_uplink(struct metrics *m, const struct subject *s, const struct node_status *node,
+                       const struct uplink_status *u)
+{
+	struct metric_label labels[METRIC_LABELS_MAX] = { { metric_subject_label(s->kind), s->name },
+		                                              { "uplink", u->name } };
+	if (u->speed_mbps != 0)
+		add_of_uplink(m, METRIC_MUX_UPLINK_SPEED, node, labels, u->speed_mbps * 1e6 / 8);
+	add_of_uplink(m, METRIC_MUX_NIC_MISSED, node, labels, (double)u->rx_missed);
+	add_of_uplink(m, METRIC_MUX_NIC_DROPPED, node, labels, (double)u->rx_dropped);
+	add_of_uplink(m, METRIC_MUX_NIC_DAMAGED, node, labels, (double)u->rx_errors);
+	add_of_uplink(m, METRIC_MUX_NIC_UNSENT, node, labels, (double)u->tx_errors);
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const enum proof_result result = uplink_result(u, is_ip6);
+		labels[2] = (struct metric_label){ "family", is_ip6 ? "ipv6" : "ipv4" };
+		if (result == PROOF_PASSED || proof_has_failed(result))
+			add_of_uplink(m, METRIC_MUX_UPLINK_PROVED, node, labels, result == PROOF_PASSED);
+	}
+	labels[2] = (struct metric_label){ "driver", u->driver };
+	labels[3] = (struct metric_label){ "mode", uplink_mode_name(u->mode) };
+	add_of_uplink(m, METRIC_MUX_UPLINK_UP, node, labels, u->has_link);
+}
+
 static void add_groups(struct metrics *m, const struct store *state, const struct node_status *host)
 {
 	char name[GROUP_TEXT_BYTES];
@@ -127,6 +159,8 @@ static void add_node(struct metrics *m, const struct store *state, const struct 
 		return;
 	add_troubles(m, is_mux ? METRIC_MUX_TROUBLE : METRIC_HOST_TROUBLE, node);
 	add_sessions(m, node);
+	for (uint32_t i = 0; i < node->n_uplinks; i++)
+		add_uplink(m, &s, node, &node->uplinks[i]);
 	add_groups(m, state, node);
 	add(m, is_mux ? METRIC_MUX_LAG : METRIC_HOST_LAG, node->name, (double)node_find_lag(state, node));
 	for (uint32_t i = 0; i < node->n_counters; i++)

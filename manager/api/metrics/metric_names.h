@@ -12,6 +12,16 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 
 // X(id, subject, name, other label, help): gauges, unless the name ends in _total. The label "le" marks a histogram.
 // clang-format off
+// Muxes and hosts have the same ones, in the same order.
+#define UPLINK_METRICS(X, NODE) \
+	X(NODE##_UPLINK_UP, OF_##NODE, "uplink_up", "uplink", "1 if the uplink has a link. The labels driver and mode say how it is driven.") \
+	X(NODE##_UPLINK_SPEED, OF_##NODE, "uplink_speed_bytes", "uplink", "The link's speed in bytes a second. Absent if it is unknown.") \
+	X(NODE##_UPLINK_PROVED, OF_##NODE, "uplink_proved", "uplink", "1 if frames of the full MTU pass, and 0 if they are lost, by the label family. Absent while that is not proved.") \
+	X(NODE##_NIC_MISSED, OF_##NODE, "nic_rx_missed_total", "uplink", "Frames that the NIC lost for want of buffers.") \
+	X(NODE##_NIC_DROPPED, OF_##NODE, "nic_rx_dropped_total", "uplink", "Received frames that the interface's driver or the kernel dropped.") \
+	X(NODE##_NIC_DAMAGED, OF_##NODE, "nic_rx_errors_total", "uplink", "Frames that the NIC found damaged or too long.") \
+	X(NODE##_NIC_UNSENT, OF_##NODE, "nic_tx_errors_total", "uplink", "Frames that the NIC or its driver did not send.")
+
 #define OWN_METRICS(X) \
 	X(CLUSTER_UP, OF_CLUSTER, "up", NULL, "1 if a leader answered. Otherwise only the managers' own metrics are present.") \
 	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", NULL, "Pairs of endpoint and DIP that have no metrics, because they are beyond the limit.") \
@@ -34,12 +44,14 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "1 if the BGP session with the router is established.") \
 	X(MUX_BFD_UP, OF_MUX, "bfd_up", "router", "1 if the BFD session with the router is up.") \
+	UPLINK_METRICS(X, MUX) \
 	X(HOST_UP, OF_HOST, "up", NULL, "1 if the node answers the leader.") \
 	X(HOST_STATE, OF_HOST, "state", "state", "1 for the node's current state.") \
 	X(HOST_LAG, OF_HOST, "lag", NULL, "Configuration versions by which the node is behind.") \
 	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
 	X(HOST_GROUP_OUT, OF_HOST, "group_refused_out_total", "group", "Packets from members of the security group that none of their groups allowed.") \
+	UPLINK_METRICS(X, HOST) \
 	X(POOL_SIZE, OF_POOL, "addresses", "family", "Addresses of the pool, counted up to 2^53.") \
 	X(POOL_USED, OF_POOL, "used_addresses", "family", "Addresses that VIPs have.") \
 	X(POOL_RESTING, OF_POOL, "resting_addresses", "family", "Freed addresses that only their last name can get.") \

@@ -81,6 +81,24 @@ static json_t *make_sessions(const struct node_status *mux)
 	return list;
 }
 
+static json_t *make_uplinks(const struct node_status *node)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < node->n_uplinks; i++) {
+		const struct uplink_status *u = &node->uplinks[i];
+		json_t *row =
+			json_pack("{s:s, s:s, s:s, s:s, s:o, s:I, s:s, s:s}", "name", u->name, "driver", u->driver, "mode",
+		              uplink_mode_name(u->mode), "link", u->has_link ? "up" : "down", "speed_mbps",
+		              u->speed_mbps != 0 ? json_integer(u->speed_mbps) : json_null(), "mtu", (json_int_t)u->mtu, "ipv4",
+		              proof_result_name(u->ip4), "ipv6", proof_result_name(u->ip6));
+		json_object_update_new(row, json_pack("{s:I, s:I, s:I, s:I}", "rx_missed", (json_int_t)u->rx_missed,
+		                                      "rx_dropped", (json_int_t)u->rx_dropped, "rx_errors",
+		                                      (json_int_t)u->rx_errors, "tx_errors", (json_int_t)u->tx_errors));
+		json_array_append_new(list, row);
+	}
+	return list;
+}
+
 static json_t *make_encap_sources_json(const struct node_info *mux)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
@@ -157,6 +175,8 @@ json_t *node_json_make(const struct store *state, const struct node_status *node
 	else
 		put_host_facts(document, state, node);
 	json_object_set_new(document, "troubles", make_troubles(node));
+	if (node->n_uplinks > 0)
+		json_object_set_new(document, "uplinks", make_uplinks(node));
 	json_object_set_new(document, "program_version", json_string(node->program_version));
 	json_object_set_new(document, "packets", make_sum(node, "rx_packets"));
 	json_object_set_new(document, "drops", make_sum(node, "drops"));

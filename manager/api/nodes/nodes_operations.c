@@ -3,10 +3,15 @@
 static const struct shape shapes[] = {
 	{ "NodeTrouble", "{what: string, object: string, cause: string, since: time|null}",
 	  "Something that a mux or host knows to be wrong with itself." },
+	{ "NodeUplink",
+	  "{name: string, driver: string, mode: string, link: 'up'|'down', speed_mbps: integer|null, mtu: integer, "
+	  "ipv4: string (The result of its proof), ipv6: string, rx_missed: integer, rx_dropped: integer, "
+	  "rx_errors: integer, tx_errors: integer}",
+	  "An uplink of a mux or host, with the counters of its NIC." },
 	{ "Node",
 	  "{name: string, address?: address, address6?: address|null, shared?: boolean (It shares the machine's uplink), "
 	  "state: string, version: integer (Of the configuration in use), drained_since: time|null, "
-	  "troubles: [NodeTrouble], program_version: string, counters?: {*: integer}, "
+	  "troubles: [NodeTrouble], uplinks?: [NodeUplink], program_version: string, counters?: {*: integer}, "
 	  "packets: integer|null (Received since its start; null if it does not answer), drops: integer|null, "
 	  "sampled_ms: integer|null (The node's clock when it read its counters, in milliseconds since 1970)}",
 	  "What muxes and hosts have in common." },

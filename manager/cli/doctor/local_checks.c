@@ -14,6 +14,7 @@
 #include "manager/cli/doctor/local_network.h"
 #include "manager/cli/doctor/local_peers.h"
 #include "manager/cli/doctor/local_sharing.h"
+#include "manager/cli/doctor/local_uplinks.h"
 
 #define DISK_LEAST_BYTES (64ull << 20)
 
@@ -110,13 +111,11 @@ static const char *read_link(const char *interface, const char *what, char buf[6
 	return buf;
 }
 
-static void check_link(struct machine *m, const char *name, const char *device, struct report *r)
+static void check_link(struct machine *m, const char *name, struct report *r)
 {
 	char carrier[64];
 	char mtu[64];
-	if (name[0] == '\0')
-		report_add(r, "uplink", CHECK_OK, NULL, "DPDK drives %s itself", device);
-	else if (read_link(name, "mtu", mtu)[0] == '\0')
+	if (read_link(name, "mtu", mtu)[0] == '\0')
 		report_add(r, "uplink", CHECK_FAIL, "correct `uplink` in the configuration", "there is no interface %s", name);
 	else if (read_link(name, "carrier", carrier)[0] != '1') // one that is set down has none, either
 		report_add(r, "uplink", CHECK_FAIL, "set the interface up, and check its cable", "%s is down", name);
@@ -129,11 +128,19 @@ static void check_link(struct machine *m, const char *name, const char *device, 
 
 static void check_uplink(struct machine *m, struct report *r)
 {
+	const struct node_config *node = &m->node;
+	const bool has_devices = node->uplink_device[0] != '\0';
+	const uint32_t n_links = node->n_links > 0 ? node->n_links : 1;
 	const uint32_t n_bad = r->n_bad;
-	check_link(m, m->node.uplink_interface, m->node.uplink_device, r);
-	for (uint32_t i = 1; i < m->node.n_links; i++)
-		check_link(m, m->node.links[i].interface, m->node.links[i].device, r);
-	m->is_cut_off |= r->n_bad - n_bad > (m->node.n_links > 0 ? 1 : 0);
+	for (uint32_t i = 0; !has_devices && i < n_links; i++)
+		check_link(m, i == 0 ? node->uplink_interface : node->links[i].interface, r);
+	uint32_t n_down = r->n_bad - n_bad;
+	const bool has_reported = check_running_uplinks(m, &n_down, r);
+	for (uint32_t i = 0; has_devices && !has_reported && i < n_links; i++)
+		report_add(r, "uplink", CHECK_OK, NULL, "DPDK drives %s itself",
+		           i == 0 ? node->uplink_device : node->links[i].device);
+	m->is_cut_off |= n_down == n_links;
+	m->has_silent_gateway |= n_down == n_links;
 }
 
 static void check_program(struct machine *m, struct report *r)
@@ -176,7 +183,9 @@ static void check_hugepages(struct machine *m, struct report *r)
 	char line[128] = "";
 	unsigned long long n = 0;
 	const bool has_card = strchr(m->node.uplink_device, ':') != NULL && strncmp(m->node.uplink_device, "net_", 4) != 0;
-	if (has_card && (!read_number("/proc/meminfo", "HugePages_Total:", &n) || n == 0)) {
+	// Without "eal" the program takes none, which works behind an IOMMU.
+	const bool needs_hugepages = has_card && (m->node.n_eal_args > 0 || !m->is_running);
+	if (needs_hugepages && (!read_number("/proc/meminfo", "HugePages_Total:", &n) || n == 0)) {
 		report_add(r, "hugepages", CHECK_FAIL, "sysctl vm.nr_hugepages=1024", "the NIC needs them, and there are none");
 		return;
 	}
@@ -190,7 +199,7 @@ static void check_hugepages(struct machine *m, struct report *r)
 		           "transparent hugepages are off, so lookups in large tables are slower");
 	else
 		report_add(r, "hugepages", CHECK_OK, NULL, "%s",
-		           has_card ? "the NIC has them" : "transparent hugepages are available");
+		           needs_hugepages ? "the NIC has them" : "transparent hugepages are available");
 }
 
 // docs/guides/vms.md: no kernel before 6.2 can hand over frames of several datagrams.

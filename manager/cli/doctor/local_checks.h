@@ -20,7 +20,7 @@ struct machine {
 	const char *managers[REPLICAS_MAX]; // ADDRESS:PORT
 	struct credentials *credentials; // once they are checked; NULL: they cannot be used
 	uint32_t timeout_ms; // for an answer
-	bool has_silent_gateway; // a check has reported one
+	bool has_silent_gateway; // a check has reported one, or its cause
 	bool is_cut_off; // a check has found why this machine may not reach others
 	bool is_running; // the mux or agent
 };

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
-#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -11,36 +10,11 @@
 
 #include "common/io/clock.h"
 #include "common/io/conn.h"
+#include "common/io/uplink/neighbor_lookup.h"
 
 enum { DISCARD_PORT = 9, POLL_MS = 20 };
 
 #define GATEWAY_REPAIR "correct `gateways` in the configuration, or check the cable, the VLAN and the router"
-
-// anantactl is linked statically and without libmnl, so it cannot use common/io/netlink.h.
-static bool has_neighbor(uint32_t link_index, const struct ip_addr *addr)
-{
-	struct {
-		struct nlmsghdr header;
-		struct ndmsg neighbor;
-		struct rtattr attribute;
-		uint8_t addr[sizeof addr->bytes];
-	} m = { 0 };
-	const size_t n = ip_addr_is_v4(addr) ? 4 : sizeof m.addr;
-	m.header = (struct nlmsghdr){ .nlmsg_len = (uint32_t)(sizeof m - sizeof m.addr + n),
-		                          .nlmsg_type = RTM_GETNEIGH,
-		                          .nlmsg_flags = NLM_F_REQUEST };
-	m.neighbor =
-		(struct ndmsg){ .ndm_family = ip_addr_is_v4(addr) ? AF_INET : AF_INET6, .ndm_ifindex = (int)link_index };
-	m.attribute = (struct rtattr){ .rta_len = (uint16_t)RTA_LENGTH(n), .rta_type = NDA_DST };
-	memcpy(m.addr, addr->bytes + sizeof m.addr - n, n);
-	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
-	if (fd < 0)
-		return false;
-	const bool is_found = send(fd, &m, m.header.nlmsg_len, 0) > 0 && recv(fd, &m, sizeof m, MSG_DONTWAIT) > 0 &&
-	                      m.header.nlmsg_type == RTM_NEWNEIGH;
-	close(fd);
-	return is_found && (m.neighbor.ndm_state & ~(NUD_INCOMPLETE | NUD_FAILED)) != 0;
-}
 
 static bool is_up_with(const struct ifaddrs *list, const char *interface, const struct ip_addr *addr)
 {
@@ -117,13 +91,14 @@ void check_gateways(struct machine *m, struct report *r)
 	for (uint32_t i = 0; i < m->node.n_gateways; i++) {
 		const struct ip_addr *gateway = &m->node.gateways[i];
 		char text[IP_ADDR_TEXT_BYTES];
+		uint8_t mac[6];
 		if (node_config_address(&m->node, !ip_addr_is_v4(gateway)) == NULL)
 			continue;
 		ip_addr_format(gateway, text);
 		const int cause = send_datagram(m->node.tap, gateway);
-		for (uint32_t ms = 0; cause == 0 && ms < m->timeout_ms && !has_neighbor(tap, gateway); ms += POLL_MS)
+		for (uint32_t ms = 0; cause == 0 && ms < m->timeout_ms && !neighbor_lookup(tap, gateway, mac); ms += POLL_MS)
 			clock_sleep(POLL_MS);
-		if (has_neighbor(tap, gateway)) {
+		if (neighbor_lookup(tap, gateway, mac)) {
 			report_add(r, "gateways", CHECK_OK, NULL, "the MAC address of %s is known", text);
 		} else if (cause == EPERM) {
 			report_add(r, "gateways", CHECK_OK, NULL, "%s is not checked: this machine's firewall drops the probe",

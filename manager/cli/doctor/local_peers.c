@@ -148,6 +148,8 @@ void check_agent(struct machine *m, struct report *r)
 		const struct trouble *t = &reply.status.troubles[i];
 		if (m->has_silent_gateway && trouble_is(t, TROUBLE_NO_GATEWAY))
 			continue;
+		if (trouble_is(t, TROUBLE_UPLINK_DOWN) || trouble_is(t, TROUBLE_LONG_FRAMES_LOST)) // local_uplinks.c has them
+			continue;
 		report_add(r, t->what, CHECK_FAIL, fault_rows[fault_parse(t->what)].repair, "%s: %s", t->object, t->cause);
 	}
 	if (n_bad == 0)

@@ -172,6 +172,10 @@ void node_view_print(const json_t *node)
 		print_mux_facts(node);
 	printf("program  %s\n\n", json_get_text(node, "program_version"));
 	print_section("TROUBLE=what SINCE ABOUT=object CAUSE", json_object_get(node, "troubles"));
+	print_section(
+		"UPLINK=name DRIVER MODE LINK <MBIT/S=speed_mbps <MTU IPV4 IPV6 <MISSED=rx_missed <DROPPED=rx_dropped "
+		"<DAMAGED=rx_errors <UNSENT=tx_errors",
+		json_object_get(node, "uplinks"));
 	print_section("BGP-ROUTER=router STATE SINCE BFD LAST-ERROR", json_object_get(node, "bgp"));
 	if (is_mux(node))
 		print_workers(json_object_get(node, "counters"));

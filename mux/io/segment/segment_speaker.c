@@ -8,7 +8,7 @@
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
 #include "common/sharing/shared_uplink.h"
-#include "mux/io/segment/node_groups.h"
+#include "common/io/uplink/node_groups.h"
 
 #define REVIEW_MS 1000
 

@@ -8,6 +8,7 @@ ananta_test(vhost-port REAL SOURCES test_vhost_port.c DEPENDS dpdk_io test_suppo
 ananta_test(dpdk-errand REAL SOURCES test_errand.c DEPENDS dpdk_io Threads::Threads)
 ananta_test(idling PURE SOURCES test_idling.c DEPENDS dpdk_io test_support)
 ananta_test(netlink REAL SOURCES test_netlink.c netns.c DEPENDS io)
+ananta_test(node-groups REAL SOURCES test_node_groups.c netns.c DEPENDS io)
 ananta_test(large-frames REAL SOURCES test_large_frames.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(link-ports REAL SOURCES test_link_ports.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(packet-fanout REAL SOURCES test_packet_fanout.c netns.c DEPENDS dpdk_io test_support test_vips)

@@ -3,15 +3,17 @@
 #include <dlfcn.h>
 #include <poll.h>
 #include <rte_launch.h>
+#include <rte_timer.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/dpdk/eal.h"
 #include "common/dpdk/library_log.h"
-#include "common/dpdk/packet_port.h"
+#include "common/dpdk/node_ports.h"
 #include "common/dpdk/port_io.h"
-#include "common/dpdk/uplink_watch.h"
+#include "common/dpdk/uplink/uplink_check.h"
+#include "common/dpdk/uplink/uplink_watch.h"
 #include "tests/support/hang.h"
 #include "tests/unit/dpdk/netns.h"
 
@@ -28,10 +30,11 @@ static struct dpdk_port port;
 static struct frame_port *frames;
 static struct uplink_watch *watch;
 static struct error err;
+static struct node_config node;
 
 static void start_watch(void)
 {
-	const struct uplink_watch_parts parts = { .port = &port, .frames = frames, .rcu = &rcu };
+	const struct uplink_watch_parts parts = { .port = &port, .frames = frames, .node = &node, .rcu = &rcu };
 	ck_assert_msg(uplink_watch_create(&loop, parts, &troubles, &watch, &err) == 0, "%s", err.text);
 }
 
@@ -218,6 +221,87 @@ START_TEST(a_reset_that_fails_is_reported_and_repeated)
 }
 END_TEST
 
+static void on_driver_timer(struct rte_timer *timer, void *user)
+{
+	ask_for_reset();
+}
+
+START_TEST(a_driver_may_ask_for_a_reset_from_a_timer)
+{
+	struct rte_timer timer;
+	open_card(0);
+	ck_assert_int_eq(rte_timer_subsystem_init(), 0);
+	rte_timer_init(&timer);
+	ck_assert_int_eq(rte_timer_reset(&timer, 0, SINGLE, rte_lcore_id(), on_driver_timer, NULL), 0);
+	pass_a_second();
+	ck_assert(!rte_timer_pending(&timer));
+	for (const uint64_t begun_ms = uv_now(&loop); port_io_read_counters(port.id, NULL).resets == 0;)
+		run_once(begun_ms);
+	rte_timer_subsystem_finalize();
+}
+END_TEST
+
+// ---- Queues, groups and links ----
+
+static bool drops_when_full;
+
+int rte_eth_rx_queue_setup(uint16_t port_id, uint16_t queue, uint16_t n, unsigned socket_id,
+                           const struct rte_eth_rxconf *conf, struct rte_mempool *pool)
+{
+	__typeof__(rte_eth_rx_queue_setup) *real = dlsym(RTLD_NEXT, "rte_eth_rx_queue_setup");
+	drops_when_full = conf != NULL && conf->rx_drop_en != 0;
+	return real(port_id, queue, n, socket_id, conf, pool);
+}
+
+START_TEST(a_full_queue_does_not_hold_up_the_others)
+{
+	open_card(0);
+	ck_assert(drops_when_full);
+}
+END_TEST
+
+START_TEST(the_nic_is_told_the_groups_of_the_node)
+{
+	ck_assert_int_eq(ip_addr_parse("2001:db8::12:3456", &node.address.addr, &err), 0);
+	open_veth(DPDK_AF_PACKET, 1, 0);
+	netns_run("ip maddress show dev near | grep -q 33:33:ff:12:34:56");
+	node.address = (struct ip_prefix){ 0 };
+}
+END_TEST
+
+static bool reports_link(const struct status_filler *filler)
+{
+	struct node_status status = { .detail = DETAIL_FULL };
+	status_filler_run(filler, &status);
+	ck_assert(status.n_uplinks == 1 && status.uplinks[0].mode == UPLINK_DPDK);
+	ck_assert_str_eq(status.uplinks[0].driver, "net_ring");
+	const bool has_link = status.uplinks[0].has_link;
+	node_status_fini(&status);
+	return has_link;
+}
+
+START_TEST(a_device_without_a_link_is_a_trouble_once_it_has_had_time_to_negotiate)
+{
+	static struct node_ports ports;
+	struct status_filler filler;
+	struct uplink_check *check;
+	const struct uplink_parts parts = { .node = &node, .ports = &ports, .troubles = &troubles, .filler = &filler };
+	open_card(0);
+	ports.uplink = port;
+	ck_assert_int_eq(rte_eth_dev_set_link_down(port.id), 0);
+	ck_assert_int_eq(uplink_check_create(&loop, &parts, &check, &err), 0);
+	ck_assert(!reports_link(&filler) && troubles.list.n == 0);
+	loop.time += 3000;
+	pass_a_second();
+	ck_assert_uint_eq(troubles.list.n, 1);
+	ck_assert_str_eq(troubles.list.items[0].what, "uplink-down");
+	ck_assert_int_eq(rte_eth_dev_set_link_up(port.id), 0);
+	pass_a_second();
+	ck_assert(troubles.list.n == 0 && reports_link(&filler));
+	uplink_check_destroy(check);
+}
+END_TEST
+
 // ---- The library's log ----
 
 static int complain(void *user)
@@ -248,7 +332,6 @@ END_TEST
 
 int main(void)
 {
-	static struct node_config node;
 	const struct dpdk_eal_config config = {
 		.program = "test-uplink-watch", .node = &node, .n_workers = 1, .n_ports_max = 4, .n_frame_buffers = 511
 	};
@@ -268,6 +351,10 @@ int main(void)
 	tcase_add_test(tc, a_full_queue_is_no_refusal);
 	tcase_add_test(tc, a_card_that_asks_for_it_is_reset_and_serves_again);
 	tcase_add_test(tc, a_reset_that_fails_is_reported_and_repeated);
+	tcase_add_test(tc, a_driver_may_ask_for_a_reset_from_a_timer);
+	tcase_add_test(tc, a_full_queue_does_not_hold_up_the_others);
+	tcase_add_test(tc, the_nic_is_told_the_groups_of_the_node);
+	tcase_add_test(tc, a_device_without_a_link_is_a_trouble_once_it_has_had_time_to_negotiate);
 	tcase_add_test(tc, what_a_driver_logs_on_a_worker_is_written_by_the_control_thread);
 	suite_add_tcase(suite, tc);
 	SRunner *runner = srunner_create(suite);

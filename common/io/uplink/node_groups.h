@@ -1,11 +1,12 @@
-// Has the kernel join the solicited-node groups of IPv6 VIPs, so that switches with MLD snooping deliver their solicitations.
+// Has the kernel join the solicited-node groups of IPv6 addresses for which the program answers, so that switches with
+// MLD snooping deliver their solicitations. The caller numbers the addresses by slots, below LIMIT_VIPS.
 //
 // The kernel sends the reports and answers queries. It searches its groups linearly, which is why their number is bounded.
 // Threads: the control thread.
 #pragma once
 
 #include "common/model/ip_addr.h"
-#include "mux/core/tables/vip_slots.h"
+#include "common/model/limits.h"
 
 #define NODE_GROUPS_MAX 4096
 #define NODE_GROUPS_PER_SOCKET 128 // they fit into the smallest default of net.core.optmem_max
@@ -18,7 +19,7 @@ struct node_groups {
 		uint32_t n_users;
 	} groups[NODE_GROUPS_MAX];
 	int fds[NODE_GROUPS_MAX / NODE_GROUPS_PER_SOCKET];
-	uint16_t places[VIP_SLOTS_MAX]; // of each slot's group, plus 1; 0: it has joined none
+	uint16_t places[LIMIT_VIPS]; // of each slot's group, plus 1; 0: it has joined none
 };
 
 // `g` is all 0.

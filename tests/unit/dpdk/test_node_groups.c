@@ -1,7 +1,7 @@
 // The solicited-node groups of VIPs, as the kernel lists them.
 #include "tests/support/suite.h"
 
-#include "mux/io/segment/node_groups.h"
+#include "common/io/uplink/node_groups.h"
 #include "tests/unit/dpdk/netns.h"
 
 static uint32_t count_joined(void)

@@ -1,11 +1,14 @@
-#include "common/dpdk/uplink_watch.h"
+#include "common/dpdk/uplink/uplink_watch.h"
 
 #include <errno.h>
+#include <rte_timer.h>
 #include <sched.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/dpdk/library_log.h"
 #include "common/dpdk/port_io.h"
+#include "common/dpdk/uplink/own_groups.h"
 #include "common/io/netlink.h"
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
@@ -14,6 +17,7 @@ struct uplink_watch {
 	struct uplink_watch_parts parts;
 	struct node_troubles *troubles; // NULL: the watch is being destroyed
 	struct netlink *netlink;
+	int groups_fd; // of own_groups_join
 	uv_timer_t timer;
 	uv_async_t asked; // for a reset, by the driver
 	uv_work_t reset;
@@ -32,6 +36,8 @@ static void release(struct uplink_watch *w)
 {
 	if (--w->n_open > 0)
 		return;
+	if (w->groups_fd >= 0)
+		close(w->groups_fd);
 	netlink_close(w->netlink);
 	memory_free(w);
 }
@@ -53,6 +59,7 @@ static void on_reset_done(uv_work_t *work, int status)
 		w->needs_reset = true;
 		node_trouble_begin(w->troubles, TROUBLE_CARD_RESET, port->name, "%s", w->reset_error.text);
 	} else if (w->troubles != NULL && !w->needs_reset) {
+		(void)own_groups_join(port, w->parts.node);
 		port_io_resume(port->id);
 		w->reset_done_ms = uv_now(w->timer.loop);
 		node_trouble_begin(w->troubles, TROUBLE_CARD_RESET, port->name, "the NIC was reset, and serves again");
@@ -130,6 +137,9 @@ static void look_at_link(struct uplink_watch *w)
 
 static void on_timer(uv_timer_t *timer)
 {
+	const struct uplink_watch *w = timer->data;
+	if (w->parts.port->driver == DPDK_DEVICE && !w->is_resetting)
+		(void)rte_timer_manage(); // ENA's driver asks for a reset only from a timer, which it sets on this lcore
 	reset_if_due(timer->data);
 	forget_reset(timer->data);
 	look_at_link(timer->data);
@@ -144,6 +154,7 @@ int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct
 	if (w == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	*w = (struct uplink_watch){ .parts = parts, .troubles = troubles, .n_open = 2, .n_link_dropped = UINT64_MAX };
+	w->groups_fd = own_groups_join(parts.port, parts.node);
 	uv_timer_init(loop, &w->timer);
 	uv_async_init(loop, &w->asked, on_asked);
 	w->timer.data = w->asked.data = w->reset.data = w;

@@ -19,11 +19,13 @@
 struct dpdk_port;
 struct dpdk_rcu;
 struct frame_port;
+struct node_config;
 struct uplink_watch;
 
 struct uplink_watch_parts { // borrowed until the loop has ended
 	struct dpdk_port *port;
 	struct frame_port *frames; // NULL: the port is DPDK's
+	const struct node_config *node; // whose IPv6 groups the NIC must deliver
 	struct dpdk_rcu *rcu; // of the workers that use it
 };
 

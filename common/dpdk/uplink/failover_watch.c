@@ -1,11 +1,11 @@
-#include "common/dpdk/failover_watch.h"
+#include "common/dpdk/uplink/failover_watch.h"
 
 #include <netpacket/packet.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/dpdk/node_ports.h"
-#include "common/dpdk/uplink_watch.h"
+#include "common/dpdk/uplink/uplink_watch.h"
 #include "common/io/bond.h"
 #include "common/io/netlink.h"
 #include "common/io/long_work.h"
@@ -14,8 +14,9 @@
 enum { TARGET_METRIC = 4096 };
 
 struct failover_watch {
-	struct failover_watch_parts parts;
+	struct uplink_parts parts;
 	struct uplink_watch *port_watches[NODE_LINKS];
+	struct uplink_check *check;
 	uv_timer_t timer;
 	struct netlink *netlink; // NULL without a bond
 	int packet_fd; // with a bond; it stays open, since closing one takes the kernel many milliseconds
@@ -59,9 +60,9 @@ static int watch_links(struct failover_watch *w, struct error *err)
 	struct node_ports *p = w->parts.ports;
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < NODE_LINKS; i++) {
-		const struct uplink_watch_parts port = { .port = &p->link_ports[i],
-			                                     .frames = p->link_frames[i],
-			                                     .rcu = w->parts.rcu };
+		const struct uplink_watch_parts port = {
+			.port = &p->link_ports[i], .frames = p->link_frames[i], .node = w->parts.node, .rcu = w->parts.rcu
+		};
 		code = uplink_watch_create(w->timer.loop, port, w->parts.troubles, &w->port_watches[i], err);
 	}
 	uv_timer_start(&w->timer, look_at_links, FAILOVER_WATCH_MS, FAILOVER_WATCH_MS);
@@ -153,7 +154,9 @@ static void on_bond_timer(uv_timer_t *timer)
 static int watch_uplink(struct failover_watch *w, struct error *err)
 {
 	struct node_ports *p = w->parts.ports;
-	const struct uplink_watch_parts port = { .port = &p->uplink, .frames = p->uplink_frames, .rcu = w->parts.rcu };
+	const struct uplink_watch_parts port = {
+		.port = &p->uplink, .frames = p->uplink_frames, .node = w->parts.node, .rcu = w->parts.rcu
+	};
 	bond_read(w->parts.node->uplink_interface, &w->bond);
 	if (w->bond.relation == BOND_BELOW && !w->parts.node->uplink_is_shared) { // the machine looks after its own bond
 		if (netlink_open(&w->netlink, err) != 0)
@@ -167,7 +170,7 @@ static int watch_uplink(struct failover_watch *w, struct error *err)
 
 // ---- Both ----
 
-int failover_watch_create(uv_loop_t *loop, const struct failover_watch_parts *parts, struct failover_watch **ret_watch,
+int failover_watch_create(uv_loop_t *loop, const struct uplink_parts *parts, struct failover_watch **ret_watch,
                           struct error *err)
 {
 	struct failover_watch *w = memory_array(1, sizeof *w);
@@ -176,7 +179,9 @@ int failover_watch_create(uv_loop_t *loop, const struct failover_watch_parts *pa
 	w->parts = *parts;
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
-	const int code = parts->ports->links != NULL ? watch_links(w, err) : watch_uplink(w, err);
+	int code = parts->ports->links != NULL ? watch_links(w, err) : watch_uplink(w, err);
+	if (code == 0)
+		code = uplink_check_create(loop, parts, &w->check, err);
 	if (code != 0) {
 		failover_watch_destroy(w);
 		return code;
@@ -199,6 +204,7 @@ void failover_watch_destroy(struct failover_watch *w)
 		close(w->packet_fd);
 		netlink_close(w->netlink);
 	}
+	uplink_check_destroy(w->check);
 	for (uint32_t i = 0; i < NODE_LINKS; i++)
 		uplink_watch_destroy(w->port_watches[i]);
 	uv_close((uv_handle_t *)&w->timer, on_closed);

@@ -1,4 +1,4 @@
-#include "mux/io/segment/node_groups.h"
+#include "common/io/uplink/node_groups.h"
 
 #include <net/if.h>
 #include <netinet/in.h>

@@ -1,0 +1,63 @@
+#include "common/dpdk/uplink/own_groups.h"
+
+#include <net/if.h>
+#include <netpacket/packet.h>
+#include <rte_ethdev.h>
+#include <sys/socket.h>
+
+#include "common/io/log.h"
+#include "common/model/uplink/uplink_status.h"
+
+enum { GROUPS_MAX = 3 + NODE_LINKS };
+
+// The solicited-node group of an address that ends in these three bytes (RFC 4291 section 2.7.1, RFC 2464 section 7).
+static struct rte_ether_addr group_of(const uint8_t *end)
+{
+	return (struct rte_ether_addr){ { 0x33, 0x33, 0xff, end[0], end[1], end[2] } };
+}
+
+static uint32_t list_groups(const struct dpdk_port *port, const struct node_config *node, struct rte_ether_addr *groups)
+{
+	uint32_t n = 0;
+	groups[n++] = (struct rte_ether_addr){ { 0x33, 0x33, 0, 0, 0, 1 } }; // all nodes
+	groups[n++] = group_of(port->mac.bytes + MAC_BYTES - 3); // the link-local address ends as the MAC address does
+	groups[n++] = group_of(node_config_address(node, true)->addr.bytes + sizeof(struct ip_addr) - 3);
+	for (uint32_t i = 0; i < node->n_links; i++)
+		groups[n++] = group_of(node->links[i].addresses[true].addr.bytes + sizeof(struct ip_addr) - 3);
+	return n;
+}
+
+// Other NICs get no list, since some drivers would then stop receiving all multicast.
+static void join_on_device(const struct dpdk_port *port, struct rte_ether_addr *groups, uint32_t n)
+{
+	struct rte_eth_dev_info info;
+	if (rte_eth_dev_info_get(port->id, &info) != 0)
+		return;
+	if (!uplink_is_virtual_function(info.driver_name) && rte_eth_allmulticast_get(port->id) == 1)
+		return;
+	const int cause = rte_eth_dev_set_mc_addr_list(port->id, groups, n);
+	if (cause != 0 && cause != -ENOTSUP)
+		log_warn("port-groups", "port=%s text=\"the NIC refuses IPv6's groups: `ip link set PF vf N trust on`\"",
+		         port->name);
+}
+
+int own_groups_join(const struct dpdk_port *port, const struct node_config *node)
+{
+	struct rte_ether_addr groups[GROUPS_MAX];
+	if (node->uplink_is_shared || node_config_address(node, true) == NULL)
+		return -1;
+	const uint32_t n = list_groups(port, node, groups);
+	if (port->driver == DPDK_DEVICE) {
+		join_on_device(port, groups, n);
+		return -1;
+	}
+	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	for (uint32_t i = 0; fd >= 0 && i < n; i++) {
+		struct packet_mreq request = { .mr_ifindex = (int)if_nametoindex(port->interface),
+			                           .mr_type = PACKET_MR_MULTICAST,
+			                           .mr_alen = MAC_BYTES };
+		memcpy(request.mr_address, &groups[i], MAC_BYTES);
+		(void)setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &request, sizeof request);
+	}
+	return fd;
+}
