@@ -874,6 +874,8 @@ ROWS(vip_edit) = {
 	{ NUMBER(vip_edit, on_overload) }, { .type = FIELD_ADDR, AS("dip", vip_edit, dip) },
 	{ TEXT(vip_edit, tenant) },        { NUMBER(vip_edit, prefix_bits) },
 	{ FLAG(vip_edit, as_is) },         { FLAG(vip_edit, is_direct) },
+	{ TEXT(vip_edit, endpoint) },      { NUMBER(vip_edit, port) },
+	{ NUMBER(vip_edit, weight) },
 };
 RECORD_OF(vip_edit, "an edit of a VIP");
 

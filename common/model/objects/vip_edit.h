@@ -3,7 +3,14 @@
 
 #include "common/model/vip.h"
 
-enum vip_edit_kind { VIP_EDIT_ROLLBACK, VIP_EDIT_GIVE, VIP_EDIT_TAKE, VIP_EDIT_POLICY };
+enum vip_edit_kind {
+	VIP_EDIT_ROLLBACK,
+	VIP_EDIT_GIVE,
+	VIP_EDIT_TAKE,
+	VIP_EDIT_POLICY,
+	VIP_EDIT_ADD_BACKEND, // leaders know these two from SCHEMA_STAYS on
+	VIP_EDIT_REMOVE_BACKEND,
+};
 
 struct vip_edit {
 	struct ip_addr vip;
@@ -13,10 +20,19 @@ struct vip_edit {
 	uint64_t expect; // the version that the VIP must be at; 0: deleted
 	uint64_t to_version; // VIP_EDIT_ROLLBACK
 	uint32_t on_overload; // VIP_EDIT_POLICY: enum overload_policy
+	struct ip_addr dip; // the VM or the backend
 	// VIP_EDIT_GIVE:
-	struct ip_addr dip;
 	char tenant[NAME_BYTES]; // "": it stays
 	uint32_t prefix_bits; // 0: it stays
 	bool as_is;
 	bool is_direct;
+	// Of a backend:
+	char endpoint[NAME_BYTES]; // "": all endpoints
+	uint16_t port; // 0: it stays, or is that of the endpoint's other DIPs
+	uint16_t weight; // 0: it stays, or is 1
 };
+
+static inline bool vip_edit_is_of_backend(const struct vip_edit *edit)
+{
+	return edit->kind == VIP_EDIT_ADD_BACKEND || edit->kind == VIP_EDIT_REMOVE_BACKEND;
+}

@@ -1,3 +1,4 @@
+#include "common/model/limits.h"
 #include "manager/api/changes/transactions.h"
 #include "manager/api/changes/vip_editing.h"
 #include "manager/api/changes/vip_history.h"
@@ -9,6 +10,8 @@
 
 #define ARG_DOCUMENT \
 	ARG("document", ARG_JSON, AS_BODY, "The VIP's document.", .is_required = true, .shape = "VipDocument")
+#define ARG_BACKEND ARG("dip", ARG_ADDRESS, IN_PATH, "The backend's address.")
+#define ENDPOINT_TEXT "The endpoint's name. The default is all endpoints."
 #define TAKE_OVER_TEXT "Allow another owner or name. It also lets an operator take a resting address of a pool."
 
 static const struct operation operations[] = {
@@ -24,6 +27,22 @@ static const struct operation operations[] = {
 	  .may_create = true, .has_etag = true, .run = vip_writes_put },
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", NULL, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
 	  .run = vip_writes_delete },
+	{ "vip.add_backend", "PUT", "/v1/vips/{vip}/backends/{dip}", "Add a backend to a VIP",
+	  "If the VIP has the backend already, this sets its port and weight. Many callers may add and remove backends at "
+	  "once, and may repeat their requests.",
+	  ARGUMENTS(ARG_VIP, ARG_BACKEND, ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
+	            ARG("port", ARG_NUMBER, IN_BODY,
+	                "The backend's port in one endpoint. The default is the port that the other DIPs share.",
+	                .least = 1, .most = UINT16_MAX),
+	            ARG("weight", ARG_NUMBER, IN_BODY, "Its share of new connections. A new backend has 1.", .least = 1,
+	                .most = LIMIT_WEIGHT),
+	            ARGS_CHANGE),
+	  "VipChange", .has_etag = true, .run = vip_editing_add_backend },
+	{ "vip.remove_backend", "DELETE", "/v1/vips/{vip}/backends/{dip}", "Remove a backend from a VIP",
+	  "Its connections go on for the VIP's `drain_s`, and it stays in `snat.dips`. If the VIP lacks the backend, the "
+	  "result is `unchanged`.",
+	  ARGUMENTS(ARG_VIP, ARG_BACKEND, ARG("endpoint", ARG_TEXT, IN_QUERY, ENDPOINT_TEXT), ARGS_CHANGE), "VipChange",
+	  .has_etag = true, .run = vip_editing_remove_backend },
 	{ "vip.give", "PUT", "/v1/vips/{vip}/vm", "Assign a whole VIP to one VM",
 	  "A VIP that had no VM loses its endpoints and its SNAT. The path may name an IPv6 prefix.",
 	  ARGUMENTS(ARG_VIP, ARG("dip", ARG_ADDRESS, IN_BODY, "The VM's address.", .is_required = true),

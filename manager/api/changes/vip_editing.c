@@ -1,11 +1,15 @@
 // Each edit is predicted here, for its warnings and its plan, and is bound to the version that the prediction read. Before
 // SCHEMA_CALLERS a leader may not know edits, so it gets the predicted change.
+//
+// Edits of backends come from many callers at once, and would keep overtaking each other. So they are not bound, and the
+// leader applies them one after the other (manager/io/peers/questions.c).
 #include "manager/api/changes/vip_editing.h"
 
 #include "common/model/schema.h"
 #include "common/model/typed_addr.h"
 #include "manager/api/changes/vip_change.h"
 #include "manager/api/facts/vip_find.h"
+#include "manager/api/plan/edit.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/versions.h"
 #include "manager/core/edits/vip_edits.h"
@@ -38,11 +42,16 @@ static int send_edit(struct api_call *call, const struct vip_edit *edit, struct 
 	return 0;
 }
 
+static bool leader_knows(const struct api_call *call, const struct vip_edit *edit)
+{
+	return call->state.schema >= (vip_edit_is_of_backend(edit) ? SCHEMA_STAYS : SCHEMA_CALLERS);
+}
+
 // The leader's reason goes before the predicted one: the caller may lack the right to ask at all.
 static int refuse(struct api_call *call, struct vip_edit edit)
 {
 	edit.is_dry_run = true;
-	if (call->state.schema >= SCHEMA_CALLERS && (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND))
+	if (leader_knows(call, &edit) && (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND))
 		(void)send_edit(call, &edit, &(struct submission){ 0 });
 	if (edit.kind == VIP_EDIT_GIVE && call->err.code == ERR_INVALID)
 		api_bad_request(call);
@@ -52,20 +61,24 @@ static int refuse(struct api_call *call, struct vip_edit edit)
 static int submit(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
-	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, 0)) != 0 ||
-	    (!edit.has_expect &&
-	     versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0))
+	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, 0)) != 0)
 		return call->err.code;
-	const bool knows_edits = call->state.schema >= SCHEMA_CALLERS;
-	c->has_expect = edit.has_expect = true;
+	const bool is_of_backend = vip_edit_is_of_backend(&edit);
+	const bool knows_edit = leader_knows(call, &edit);
+	if (!edit.has_expect && !(is_of_backend && knows_edit)) {
+		if (versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0)
+			return call->err.code;
+		edit.has_expect = true;
+	}
+	c->has_expect = edit.has_expect;
 	c->expect.version = edit.expect;
 	if (predict(call, &edit, c) != 0)
 		return refuse(call, edit);
-	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE) && !c->change.is_delete &&
+	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete &&
 	    vip_change_review(call, c) != 0)
 		return call->err.code;
 	s->changes = (struct change_list){ 1, 1, &c->change };
-	if (knows_edits || edit.is_dry_run)
+	if (knows_edit || (edit.is_dry_run && !is_of_backend))
 		return send_edit(call, &edit, s);
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		return client_roll_back(call->client, &edit.vip, edit.to_version, &edit.expect, &s->version, &s->is_unchanged,
@@ -138,4 +151,36 @@ int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_resu
 {
 	const struct vip_edit edit = { .kind = VIP_EDIT_ROLLBACK, .to_version = json_get_number(args, "to") };
 	return run(call, args, edit, "rolled back", ret_result);
+}
+
+static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_kind kind, json_t **ret_result)
+{
+	struct vip_edit edit = { .kind = kind,
+		                     .dip = json_get_addr(args, "dip"),
+		                     .port = (uint16_t)json_get_number(args, "port"),
+		                     .weight = (uint16_t)json_get_number(args, "weight") };
+	// A null is refused too, because a script with an unset variable does not mean all endpoints.
+	if (json_object_get(args, "endpoint") != NULL && edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)
+		return api_bad_request(call);
+	return run(call, args, edit, kind == VIP_EDIT_ADD_BACKEND ? "added" : "removed", ret_result);
+}
+
+static int attempt_addition(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return attempt_backend(call, args, VIP_EDIT_ADD_BACKEND, ret_result);
+}
+
+static int attempt_removal(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return attempt_backend(call, args, VIP_EDIT_REMOVE_BACKEND, ret_result);
+}
+
+int vip_editing_add_backend(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, attempt_addition, ret_result);
+}
+
+int vip_editing_remove_backend(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, attempt_removal, ret_result);
 }

@@ -98,7 +98,11 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--new-ca",
 	                                             "--keep-tokens",
 	                                             "--force",
-	                                             "--skip-joined" };
+	                                             "--skip-joined",
+	                                             "--endpoint NAME",
+	                                             "--weight N",
+	                                             "--read-only",
+	                                             "--overlap DURATION" };
 
 static unsigned bit_index(option_set bit)
 {

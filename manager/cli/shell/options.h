@@ -103,8 +103,12 @@ typedef unsigned __int128 option_set;
 #define OPTION_KEEP_TOKENS OPTION_BIT(88)
 #define OPTION_FORCE OPTION_BIT(89)
 #define OPTION_SKIP_JOINED OPTION_BIT(90)
+#define OPTION_ENDPOINT OPTION_BIT(91)
+#define OPTION_WEIGHT OPTION_BIT(92)
+#define OPTION_READ_ONLY OPTION_BIT(93)
+#define OPTION_OVERLAP OPTION_BIT(94)
 
-#define OPTION_BITS 91 // at most 127
+#define OPTION_BITS 95 // at most 127
 #define OPTION_VALUES_MAX 8192 // on one command line
 #define FILES_MAX 256 // that -f may name
 

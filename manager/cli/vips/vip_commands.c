@@ -1,7 +1,9 @@
 // anantactl vip ...
 #include <string.h>
 
+#include "common/model/typed_port.h"
 #include "manager/api/changes/vip_editing.h"
+#include "manager/api/table/operations.h"
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/vips/vip_commands.h"
@@ -102,6 +104,40 @@ static enum status take_vip(struct cli *cli, const char *operand)
 	return result != NULL ? change_report(cli, "vip", result) : cli_report(&call.err);
 }
 
+static enum status change_backend(struct cli *cli, const char *operand, const char *operation)
+{
+	const struct options *o = cli->options;
+	struct typed_host backend;
+	struct error err = { 0 };
+	if (typed_host_parse(o->operands[3], &backend, &err) != 0) {
+		cli_complain("DIP: %s", err.text);
+		return STATUS_USAGE;
+	}
+	if (!backend.has_addr || backend.scheme[0] != '\0' || backend.protocol != 0) {
+		cli_complain("DIP: must be an address, or ADDRESS:PORT, got \"%.80s\"", cli_shown(o->operands[3]));
+		return STATUS_USAGE;
+	}
+	json_t *args = read_vip(operand, false);
+	if (args == NULL || cli_put_number(cli, OPTION_WEIGHT, "weight", args) != STATUS_DONE)
+		return STATUS_USAGE;
+	json_object_set_new(args, "dip", json_from_addr(&backend.addr));
+	if (options_has(o, OPTION_ENDPOINT))
+		json_object_set_new(args, "endpoint", cli_word(options_get(o, OPTION_ENDPOINT)));
+	if (backend.port != 0 && operation_argument(operation_lookup(operation), "port") != NULL)
+		json_object_set_new(args, "port", json_integer(backend.port));
+	return cli_change(cli, operation, args, "vip");
+}
+
+static enum status add_backend(struct cli *cli, const char *operand)
+{
+	return change_backend(cli, operand, "vip.add_backend");
+}
+
+static enum status remove_backend(struct cli *cli, const char *operand)
+{
+	return change_backend(cli, operand, "vip.remove_backend");
+}
+
 static enum status show_vip_history(struct cli *cli, const char *operand)
 {
 	json_t *args = read_vip(operand, false);
@@ -170,6 +206,11 @@ const struct command vip_commands[] = {
 	  "preview `vip apply`, and exit with 4 if it would change anything", "vip plan -f shop.json", plan_vip },
 	{ "vip", "apply", NULL, OPTION_FILE, OPTION_TAKE_OVER | OPTION_IF_VERSION | OPTION_WAIT | OPTION_DRY_RUN,
 	  "create or replace a VIP from a JSON or YAML document", "vip apply -f shop.json --wait", apply_vip },
+	{ "vip", "add-backend", "VIP DIP[:PORT]", 0, OPTION_ENDPOINT | OPTION_WEIGHT | OPTION_IF_VERSION | OPTION_WAIT,
+	  "add one backend to a VIP's endpoints, or set its port and weight", "vip add-backend shop 10.1.1.13:8080",
+	  add_backend },
+	{ "vip", "remove-backend", "VIP DIP", 0, OPTION_ENDPOINT | OPTION_IF_VERSION | OPTION_WAIT,
+	  "remove one backend from a VIP's endpoints", "vip remove-backend shop 10.1.1.13", remove_backend },
 	{ "vip", "give", "VIP DIP", 0, OPTION_AS_IS | OPTION_DIRECT | OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "assign a whole VIP to one VM (a floating IP), replacing its endpoints and SNAT",
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
+
 static void give(const struct vip_edit *edit, struct vip_config *vip)
 {
 	if (!vip_config_has_vm(vip)) {
@@ -29,12 +31,91 @@ static void restore(const struct vip_config *now, const struct vip_config *then,
 	memcpy(vip->owner, now->owner, sizeof vip->owner);
 }
 
+// ---- backends ----
+
+// A guessed port could send clients to another service, so the endpoint's DIPs must agree on one.
+static int choose_port(const struct endpoint *e, uint16_t *ret_port, struct error *err)
+{
+	if (e->last_port != 0 || e->port == 0 || e->as_is) { // such an endpoint translates no port
+		*ret_port = e->last_port == 0 ? e->port : 0;
+		return 0;
+	}
+	if (e->n_dips == 0)
+		return error_set(err, ERR_INVALID, "port: is required, because endpoint \"%s\" has no other DIP", e->name);
+	for (uint32_t i = 1; i < e->n_dips; i++)
+		if (e->dips[i].port != e->dips[0].port)
+			return error_set(err, ERR_INVALID,
+			                 "port: is required, because the DIPs of endpoint \"%s\" have different ports", e->name);
+	*ret_port = e->dips[0].port;
+	return 0;
+}
+
+// The list loses its order, which vip_config_validate restores.
+static void remove_backend(const struct ip_addr *dip, struct endpoint *e)
+{
+	const struct endpoint_dip *found = endpoint_lookup_dip(e, dip);
+	if (found != NULL)
+		e->dips[found - e->dips] = e->dips[--e->n_dips];
+}
+
+static int add_backend(const struct vip_edit *edit, struct endpoint *e, struct error *err)
+{
+	const struct endpoint_dip *old = endpoint_lookup_dip(e, &edit->dip);
+	struct endpoint_dip backend = old != NULL ? *old : (struct endpoint_dip){ .dip = edit->dip, .weight = 1 };
+	if (edit->weight != 0)
+		backend.weight = edit->weight;
+	if (edit->port != 0)
+		backend.port = edit->port;
+	else if (old == NULL && choose_port(e, &backend.port, err) != 0)
+		return ERR_INVALID;
+	remove_backend(&edit->dip, e);
+	struct endpoint_dip *dips = memory_array(e->n_dips + 1, sizeof *dips);
+	if (dips == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		dips[i] = e->dips[i];
+	dips[e->n_dips++] = backend;
+	memory_free(e->dips);
+	e->dips = dips;
+	return 0;
+}
+
+static int edit_backends(const struct vip_edit *edit, struct vip_config *vip, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const bool is_for_all = edit->endpoint[0] == '\0';
+	uint32_t n_found = 0;
+	ip_addr_format(&vip->vip, text);
+	if (is_for_all && edit->port != 0 && vip->n_endpoints > 1)
+		return error_set(err, ERR_INVALID, "endpoint: is required with a port, because %s has several", text);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		struct endpoint *e = &vip->endpoints[i];
+		if (!is_for_all && strcmp(e->name, edit->endpoint) != 0)
+			continue;
+		n_found++;
+		if (edit->kind == VIP_EDIT_REMOVE_BACKEND) {
+			remove_backend(&edit->dip, e);
+			continue;
+		}
+		const int code = add_backend(edit, e, err);
+		if (code != 0)
+			return code;
+	}
+	if (n_found > 0)
+		return 0;
+	if (is_for_all)
+		return error_set(err, ERR_INVALID, "vip: %s has no endpoints, so it has no backends", text);
+	return error_set(err, ERR_INVALID, "endpoint: %s has none with the name \"%s\"", text, edit->endpoint);
+}
+
+// ---- all kinds ----
+
 static int check(const struct vip_edit *edit, const struct vip_config *now, const struct vip_config *then,
                  struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(&edit->vip, text);
-	if (edit->kind > VIP_EDIT_POLICY)
+	if (edit->kind > VIP_EDIT_REMOVE_BACKEND)
 		return error_set(err, ERR_INVALID, "this manager does not know edits of kind %u", edit->kind);
 	if (edit->kind == VIP_EDIT_GIVE && ip_addr_is_unspecified(&edit->dip))
 		return error_set(err, ERR_INVALID, "vm.dip: must not be all zeros");
@@ -42,7 +123,7 @@ static int check(const struct vip_edit *edit, const struct vip_config *now, cons
 		return error_set(err, ERR_INVALID, "tenant: is missing, and %s is not configured yet", text);
 	if (edit->kind == VIP_EDIT_TAKE && (now == NULL || !vip_config_has_vm(now)))
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is given to no VM", text);
-	if (edit->kind == VIP_EDIT_POLICY && now == NULL)
+	if ((edit->kind == VIP_EDIT_POLICY || vip_edit_is_of_backend(edit)) && now == NULL)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured", text);
 	if (edit->kind == VIP_EDIT_ROLLBACK && now == NULL && then == NULL)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s was deleted at version %llu, and is not configured now", text,
@@ -70,7 +151,12 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
 		edit->kind == VIP_EDIT_ROLLBACK ? then == NULL : edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0;
 	if (!c.is_delete) {
 		c.vip = vip_config_clone(&draft);
-		code = c.vip != NULL ? vip_config_validate(c.vip, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+		if (c.vip == NULL)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		if (vip_edit_is_of_backend(edit))
+			code = edit_backends(edit, c.vip, err);
+		if (code == 0)
+			code = vip_config_validate(c.vip, err);
 	}
 	if (code == 0)
 		*ret_change = c;

@@ -1,8 +1,9 @@
-// What give, take, policy and rollback make of a VIP. The leader decides by these rules, and plans predict by them. Pure.
+// What an edit makes of a VIP. The leader decides by these rules, and plans predict by them. Pure.
 //
 //   give      a VIP that has a VM keeps everything else. Any other loses its endpoints and its SNAT. A new one needs a tenant
 //   take      deletes the VIP unless it has endpoints, because a VIP without a use is invalid
 //   rollback  keeps name, pool and owner, so it cannot rename a VIP or take it from its owner
+//   backends  join or leave one endpoint, or all. The SNAT list stays. Repeating such an edit changes nothing
 #pragma once
 
 #include "common/model/objects/object.h"

@@ -3,10 +3,13 @@
 //   questions of a connection that wait    SERVER_PEER_QUESTIONS_MAX at most; more are refused
 //   answers                                are given for QUESTIONS_SLICE_US at a time, then for as long everything else is served: commands
 //                                          of operators, requests for ports, health. A long answer is a slice of its own
+//   edits of one VIP's backends            wait for the one before to be applied, so that none is derived from a
+//                                          document that is about to change
 //
 // Of the leader, whose questions come here when a read barrier allows their answers (read_barriers.c); of every manager, the digest of its state.
 #include "manager/io/peers/questions.h"
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "manager/core/trust/share.h"
@@ -16,6 +19,7 @@
 #include "manager/io/peers/shares.h"
 
 #define QUESTIONS_SLICE_US 5000
+#define EDIT_LANES 64 // the edits of VIPs that share a lane wait for each other
 
 // Questions whose turn to be answered comes.
 struct question_service {
@@ -23,6 +27,7 @@ struct question_service {
 	struct held_message **end;
 	uint32_t n;
 	uv_timer_t timer;
+	uint64_t lane_ends[EDIT_LANES]; // a lane is free when so many commands have finished (shares.h)
 };
 
 bool questions_is_one(const struct message *m)
@@ -81,9 +86,36 @@ void held_message_destroy(struct held_message *h)
 
 // ---- answers ----
 
+// NULL: the message waits for no other.
+static uint64_t *find_lane(struct question_service *q, const struct message *m)
+{
+	if (m->type != MESSAGE_VIP_EDIT_REQUEST || !vip_edit_is_of_backend(&m->vip_edit))
+		return NULL;
+	return &q->lane_ends[hash_bytes(&m->vip_edit.vip, sizeof m->vip_edit.vip, 0) % EDIT_LANES];
+}
+
+// Takes the first message that may be answered now out of the queue. NULL: there is none.
+static struct held_message *take_next(struct server *s)
+{
+	struct question_service *q = s->questions;
+	for (struct held_message **at = &q->first; *at != NULL; at = &(*at)->next) {
+		struct held_message *h = *at;
+		const uint64_t *lane_end = find_lane(q, &h->message);
+		if (lane_end != NULL && s->shares->n_finished < *lane_end)
+			continue;
+		*at = h->next;
+		if (*at == NULL)
+			q->end = at;
+		q->n--;
+		return h;
+	}
+	return NULL;
+}
+
 static void answer(struct server *s, struct held_message *h)
 {
 	struct peer *p = h->peer;
+	uint64_t *lane_end = find_lane(s->questions, &h->message);
 	bool is_for_leader = h->message.type != MESSAGE_CLUSTER_REQUEST;
 	if (p->state == PEER_CLOSING)
 		return;
@@ -91,6 +123,8 @@ static void answer(struct server *s, struct held_message *h)
 		server_send_redirect(p, h->message.request_id);
 	else
 		server_take_message(p, &h->message);
+	if (lane_end != NULL)
+		*lane_end = s->shares->n_proposed;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -99,11 +133,7 @@ static void on_timer(uv_timer_t *timer)
 	struct question_service *q = s->questions;
 	struct mono_time began = server_now();
 	uint64_t took_us = 0;
-	while (q->first != NULL && took_us < QUESTIONS_SLICE_US) {
-		struct held_message *h = q->first;
-		q->first = h->next;
-		q->end = q->first == NULL ? &q->first : q->end;
-		q->n--;
+	for (struct held_message *h; took_us < QUESTIONS_SLICE_US && (h = take_next(s)) != NULL;) {
 		answer(s, h);
 		account_charge_work(h->account, mono_add_us(began, took_us));
 		held_message_destroy(h);

@@ -192,7 +192,77 @@ START_TEST(only_the_first_give_removes_endpoints_and_take_deletes_a_vip_without_
 }
 END_TEST
 
-SUITE_MAIN("dry-runs", a_dry_run_answers_as_the_command_does_and_no_replica_diverges,
+#define TWO_ENDPOINTS "vip 203.0.113.1 shop web tcp 80 10.1.1.1:8080 , dns udp 53 10.1.1.1:53 10.1.1.2:5353"
+
+START_TEST(a_backend_gets_only_a_port_that_is_beyond_doubt)
+{
+	static const struct {
+		struct vip_edit edit;
+		const char *refused_field; // NULL: it is accepted
+		uint16_t port;
+	} rows[] = {
+		{ { .endpoint = "web" }, NULL, 8080 }, { { .endpoint = "web", .port = 81 }, NULL, 81 },
+		{ { .endpoint = "dns" }, "port", 0 },  { { .endpoint = "" }, "port", 0 },
+		{ { .port = 81 }, "endpoint", 0 },     { { .endpoint = "ssh" }, "endpoint", 0 },
+	};
+	struct change_list now = changes_of(TWO_ENDPOINTS);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct vip_edit edit = rows[i].edit;
+		struct error why = { 0 };
+		struct change c;
+		edit.kind = VIP_EDIT_ADD_BACKEND;
+		edit.vip = now.items[0].key.addr;
+		edit.dip = addr_of("10.1.1.3");
+		const int code = vip_edits_resolve(&edit, now.items[0].vip, NULL, &c, &why);
+		ck_assert_str_eq(why.field, rows[i].refused_field != NULL ? rows[i].refused_field : "");
+		if (code != 0)
+			continue;
+		ck_assert_uint_eq(endpoint_lookup_dip(&c.vip->endpoints[0], &edit.dip)->port, rows[i].port);
+		ck_assert_uint_eq(c.vip->endpoints[1].n_dips, 2);
+		change_fini(&c);
+	}
+	change_list_fini(&now);
+}
+END_TEST
+
+START_TEST(edits_of_backends_act_like_those_of_a_set_and_can_be_repeated)
+{
+	enum { N_DIPS = 6 };
+	uint16_t weights[N_DIPS] = { 1 }; // 0: it is no backend
+	struct change_list first = changes_of("vip 203.0.113.1 shop web tcp 80 10.1.1.1:8080");
+	struct change *now = &first.items[0];
+	srand(test_seed());
+	for (int step = 0; step < 500; step++) {
+		const int i = rand() % N_DIPS;
+		struct vip_edit edit = { .vip = now->key.addr, .dip = addr_of("10.1.1.1"), .port = 8080 };
+		edit.kind = rand() % 2 == 0 ? VIP_EDIT_ADD_BACKEND : VIP_EDIT_REMOVE_BACKEND;
+		edit.weight = (uint16_t)(rand() % 3);
+		edit.dip.bytes[15] += (uint8_t)i;
+		if (edit.kind == VIP_EDIT_REMOVE_BACKEND)
+			weights[i] = 0;
+		else if (edit.weight != 0 || weights[i] == 0)
+			weights[i] = edit.weight != 0 ? edit.weight : 1;
+		struct change once;
+		struct change twice;
+		ck_assert_int_eq(vip_edits_resolve(&edit, now->vip, NULL, &once, NULL), 0);
+		ck_assert_int_eq(vip_edits_resolve(&edit, once.vip, NULL, &twice, NULL), 0);
+		ck_assert(vip_config_equal(once.vip, twice.vip));
+		change_fini(&twice);
+		change_fini(now);
+		*now = once;
+		for (int k = 0; k < N_DIPS; k++) {
+			edit.dip.bytes[15] = (uint8_t)(1 + k);
+			const struct endpoint_dip *found = endpoint_lookup_dip(&now->vip->endpoints[0], &edit.dip);
+			ck_assert_uint_eq(found != NULL ? found->weight : 0, weights[k]);
+		}
+	}
+	change_list_fini(&first);
+}
+END_TEST
+
+SUITE_MAIN("dry-runs", a_backend_gets_only_a_port_that_is_beyond_doubt,
+           edits_of_backends_act_like_those_of_a_set_and_can_be_repeated,
+           a_dry_run_answers_as_the_command_does_and_no_replica_diverges,
            terms_guard_untouched_objects_only_from_their_schema_on, terms_tell_a_tenant_nothing_about_other_tenants,
            an_older_leader_finds_no_command_in_a_dry_run,
            only_the_first_give_removes_endpoints_and_take_deletes_a_vip_without_them)

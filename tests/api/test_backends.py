@@ -1,0 +1,49 @@
+"""Single backends of a VIP, as autoscalers add and remove them."""
+
+import concurrent.futures
+
+from api.case import ApiTest
+from harness import dip, document, endpoint
+
+
+class Backends(ApiTest):
+    def setUp(self):
+        super().setUp()
+        self.path = f"/v1/vips/{self.vip}"
+        self.tenant().put(self.path, document(self.vip, endpoint(["vm1-1"])))
+
+    def backends(self):
+        return {d["dip"]: d for d in self.operator.get(self.path)["endpoints"][0]["dips"]}
+
+    def test_a_backend_joins_and_leaves_and_a_repetition_changes_nothing(self):
+        backend = f"{self.path}/backends/{dip('vm2-1')}"
+        plan = self.tenant().put(backend, dry_run=True)["plan"]
+        self.assertEqual([(d["dip"], d["action"]) for d in plan["vips"][0]["endpoints"][0]["dips"]], [(dip("vm2-1"), "add")])
+        self.assertEqual([self.tenant().put(backend, wait=30)["result"] for _ in range(2)], ["added", "unchanged"])
+        self.assertEqual(self.backends()[dip("vm2-1")]["port"], self.backends()[dip("vm1-1")]["port"])
+        self.tenant().put(backend, {"weight": 3}, if_match=1, expect=412)
+        self.lab.anantactl("vip", "add-backend", self.vip, f"{dip('vm2-1')}:81", "--weight", "3")
+        self.assertEqual(self.backends()[dip("vm2-1")], {"dip": dip("vm2-1"), "port": 81, "weight": 3})
+        self.assertEqual(self.tenant().put(f"{self.path}/backends/{dip('vm1-2')}", expect=422)["field"], "port")
+        self.assertEqual(self.tenant().delete(backend, endpoint="absent", expect=422)["field"], "endpoint")
+        self.assertEqual([self.tenant().delete(backend)["result"] for _ in range(2)], ["removed", "unchanged"])
+        self.assertEqual(self.lab.ask("vip", "remove-backend", self.vip, dip("vm1-1"))["result"], "removed")
+        self.assertEqual(self.backends(), {})
+
+    def test_the_rights_are_those_for_the_whole_document(self):
+        backend = f"{self.path}/backends/{dip('vm2-1')}"
+        self.tenant().put(f"{self.path}/backends/10.9.0.1", expect=403)
+        for method in "PUT", "DELETE":
+            self.tenant("other").request(method, backend, expect=404)
+            self.viewer.request(method, backend, expect=403)
+
+    def test_no_change_of_many_simultaneous_ones_fails_or_is_lost(self):
+        def scale(n):
+            self.operator.put(f"{self.path}/backends/10.1.9.{n}")
+            if n % 2 == 0:
+                self.operator.delete(f"{self.path}/backends/10.1.9.{n}")
+
+        self.operator.get("/v1/session")
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            list(pool.map(scale, range(1, 49)))
+        self.assertEqual(set(self.backends()), {dip("vm1-1"), *(f"10.1.9.{n}" for n in range(1, 49, 2))})
