@@ -70,6 +70,8 @@ enum feature_gate {
 	X(MANAGERS6, SCHEMA_SITES, 0, WAITS, "managers with IPv6 addresses", NULL) \
 	X(CLUSTER_ADDRESSES, SCHEMA_STAYS, 0, WAITS, "reuse of resting addresses within a Kubernetes cluster", NULL) \
 	X(READ_SETS, SCHEMA_STAYS, 0, WAITS, "pruning beside changes of other VIPs", NULL) \
+	X(TOKEN_LIMITS, SCHEMA_STAYS, 0, WAITS, "read-only tokens, rotation of tokens, and join tokens over HTTP", \
+	  "read-only tokens, rotation, and join tokens over HTTP: all managers must support them") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \
 	  "access tokens and gateways: all managers must support them")
 

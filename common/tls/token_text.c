@@ -148,9 +148,19 @@ const char *access_secret_id(const char *secret, char *buf)
 	return buf;
 }
 
-bool access_secret_matches(const char *secret, const struct access_token *t)
+const char *access_secret_rotated_id(const char *secret, char *buf)
+{
+	const char *digits = access_is_secret(secret) ? secret + strlen(ACCESS_SECRET_PREFIX) : "";
+	(void)text_format(buf, ACCESS_ID_BYTES, "%.*s", ACCESS_ID_BYTES - 1, digits);
+	return buf;
+}
+
+bool access_secret_matches(const char *secret, const struct access_token *t, uint64_t now_ms)
 {
 	char presented[FINGERPRINT_BYTES];
 	token_secret_hash(secret, presented);
+	access_mark_hash(t, presented);
+	if (now_ms < t->previous_ends_ms && CRYPTO_memcmp(presented, t->previous_hash, sizeof presented) == 0)
+		return true;
 	return CRYPTO_memcmp(presented, t->hash, sizeof presented) == 0;
 }

@@ -36,4 +36,9 @@ bool token_secret_matches(const char *secret, const struct token *t); // in cons
 
 NODISCARD int access_secret_draw(char *ret_secret, struct error *err); // into ACCESS_SECRET_BYTES; ERR_IO
 const char *access_secret_id(const char *secret, char *buf); // into ACCESS_ID_BYTES; returns buf
-bool access_secret_matches(const char *secret, const struct access_token *t); // in constant time
+
+// The same for the secret of a rotation. It begins with the ID, and its other 128 bits are random.
+const char *access_secret_rotated_id(const char *secret, char *buf);
+
+// In constant time. The previous secret of a rotated token matches until its end.
+bool access_secret_matches(const char *secret, const struct access_token *t, uint64_t now_ms);

@@ -21,6 +21,8 @@ enum access_step {
 	ACCESS_CREATE,
 	ACCESS_SIGN_IN, // makes a session of the caller's token or code
 	ACCESS_REVOKE, // `id`
+	ACCESS_CREATE_READ_ONLY, // a step of its own, because an older leader would ignore a flag
+	ACCESS_ROTATE, // gives `id` the `secret`. `ttl_s` may extend its life
 };
 
 struct access_request {
@@ -32,6 +34,7 @@ struct access_request {
 	enum identity_role role; // IDENTITY_NONE: tenant if there is a `tenant`, else the caller's
 	char tenant[NAME_BYTES];
 	uint32_t ttl_s; // of a code: of its session. 0: the default
+	uint32_t overlap_s; // for which the previous secret still works after a rotation
 	uint32_t limit;
 	bool is_dry_run;
 };

@@ -10,7 +10,7 @@ static const struct field bearer_fields[] = {
 const struct record bearer_record = { "a bearer", RECORD(bearer_fields) };
 
 static const struct field request_fields[] = {
-	{ NUMBER(access_request, step), .most = ACCESS_REVOKE, .is_closed = true },
+	{ NUMBER(access_request, step), .most = ACCESS_ROTATE, .is_closed = true },
 	{ .type = FIELD_TEXT, AT(access_request, id) },
 	{ .type = FIELD_TEXT, AT(access_request, secret) },
 	{ NUMBER(access_request, kind), .most = ACCESS_CODE, .is_closed = true },
@@ -18,6 +18,7 @@ static const struct field request_fields[] = {
 	{ NUMBER(access_request, role), .most = IDENTITY_ROLES - 1, .is_closed = true },
 	{ .type = FIELD_TEXT, AT(access_request, tenant) },
 	{ NUMBER(access_request, ttl_s) },
+	{ NUMBER(access_request, overlap_s) },
 	{ NUMBER(access_request, limit) },
 	{ .type = FIELD_FLAG, AT(access_request, is_dry_run) },
 };

@@ -117,11 +117,11 @@ static json_t *make_roles(uint32_t roles)
 json_t *object_json_of_token(const struct token *t)
 {
 	char time[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*}", "id", t->id, "roles", make_roles(t->roles),
-	                 "used", (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires",
+	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*, s:s*}", "id", t->id, "roles",
+	                 make_roles(t->roles), "used", (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires",
 	                 utc_format(t->expires_ms, time), "revoked", t->is_revoked, "creator", "operator/", t->creator,
 	                 "tenant", t->tenant[0] != '\0' ? t->tenant : NULL, "replaces",
-	                 t->replaces[0] != '\0' ? t->replaces : NULL);
+	                 t->replaces[0] != '\0' ? t->replaces : NULL, "parent", t->parent[0] != '\0' ? t->parent : NULL);
 }
 
 json_t *object_json_of_access(const struct access_token *t)
@@ -130,12 +130,14 @@ json_t *object_json_of_access(const struct access_token *t)
 	char creator[IDENTITY_TEXT_BYTES];
 	char created[UTC_TEXT_BYTES];
 	char expires[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s}", "id", t->id, "name", t->name, "kind",
-	                 access_kind_name(t->kind), "who", identity_format(&t->who, who), "role",
+	char previous[UTC_TEXT_BYTES];
+	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*}", "id", t->id, "name", t->name,
+	                 "kind", access_kind_name(t->kind), "who", identity_format(&t->who, who), "role",
 	                 identity_role_name(t->who.role), "tenant", t->who.role == IDENTITY_TENANT ? t->who.name : NULL,
 	                 "creator", identity_format(&t->creator, creator), "parent",
 	                 t->parent[0] != '\0' ? t->parent : NULL, "created", utc_format(t->created_ms, created), "expires",
-	                 utc_format(t->expires_ms, expires));
+	                 utc_format(t->expires_ms, expires), "read_only", t->is_read_only, "previous_secret_expires",
+	                 t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : NULL);
 }
 
 json_t *object_json_of_caller(const struct caller *c)

@@ -76,6 +76,21 @@ int access_client_create(struct client *c, struct access_request *r, struct acce
 	return code != 0 ? code : get_new(c, r->secret, ret_reply, err);
 }
 
+int access_client_rotate(struct client *c, struct access_request *r, struct access_reply *ret_reply, struct error *err)
+{
+	const struct bearer caller = client_config_of(c)->bearer;
+	uint64_t version;
+	if (access_secret_draw(r->secret, err) != 0)
+		return ERR_IO;
+	memcpy(r->secret + strlen(ACCESS_SECRET_PREFIX), r->id, ACCESS_ID_BYTES - 1);
+	if (r->is_dry_run)
+		return ask_for_one(c, r, ret_reply, err);
+	int code = access_client_change(c, r, &version, err);
+	if (code == 0 && caller.secret[0] != '\0') // the caller's own secret may have ended just now
+		code = client_act_for(c, r->secret, &caller.client, err);
+	return code != 0 ? code : access_client_get(c, r->id, ret_reply, err);
+}
+
 int access_client_sign_in(struct client *c, const char *token, char ret_secret[ACCESS_SECRET_BYTES],
                           struct access_reply *ret_reply, struct error *err)
 {

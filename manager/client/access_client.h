@@ -17,6 +17,10 @@ NODISCARD int access_client_get(struct client *c, const char *id, struct access_
 NODISCARD int access_client_create(struct client *c, struct access_request *r, struct access_reply *ret_reply,
                                    struct error *err);
 
+// Likewise for the token r->id. A gateway's client then acts for that token.
+NODISCARD int access_client_rotate(struct client *c, struct access_request *r, struct access_reply *ret_reply,
+                                   struct error *err);
+
 // Makes a session of a code or a token. The client then acts for the session.
 NODISCARD int access_client_sign_in(struct client *c, const char *token, char ret_secret[ACCESS_SECRET_BYTES],
                                     struct access_reply *ret_reply, struct error *err);

@@ -91,6 +91,7 @@ class BadArguments(ApiTest):
             made = self.operator.put(path, body)
             self.addCleanup(self.operator.delete, path)
         return {"VipDocument": vip, "GroupDocument": group, "PoolDocument": pool, "vip": self.vip, "dip": dip("vm1-1"), "tenant": "test", "host": "host2",
+                "role": "tenant", "id": "0" * 16,
                 "version": made["version"], "to": made["version"], "source": "192.0.2.1:4000", "destination": f"{self.vip}:80"}
 
     def test_no_argument_causes_an_error_of_the_server_or_ends_the_gateway(self):

@@ -18,6 +18,11 @@ MAY_BE_NULL = {
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",
     "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb",  # a merge patch, in which null removes a quota
+    "vip.add_backend": "port weight",
+    "grant.put": "who max_dips",
+    "grant.set": "who max_dips",
+    "token.create": "tenant roles ttl uses",  # without a tenant, it takes a certificate
+    "access.rotate": "overlap ttl",
     "access.create": "ttl",
     "code.create": "name ttl",
 }
@@ -35,7 +40,8 @@ class EmptyValues(ApiTest):
 
     def changes(self):
         """(method, template, operation, arguments, schema of the body, body) of a dry run of each change."""
-        good = {"VipDocument": self.document, "vip": self.vip, "dip": dip("vm1-1"), "tenant": "test", "host": "host1", "vm": "vm1-1"}
+        good = {"VipDocument": self.document, "vip": self.vip, "dip": dip("vm1-1"), "tenant": "test", "host": "host1", "vm": "vm1-1",
+                "role": "tenant", "id": "0" * 16}
         requests = Requests(self.gateway.judge, good)
         for method, template in sorted(map(str.split, self.gateway.judge.operations())):
             operation = self.gateway.description["paths"][template][method.lower()]

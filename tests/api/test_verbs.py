@@ -4,10 +4,10 @@ from api.case import ApiTest
 from classes import in_ci
 from harness import dip, document, endpoint, topology
 
-# They concern the token itself or the gateways, or only repeat the address in their path.
-NEED_NO_VERB = ("access.", "code.", "session.", "gateway.list", "vip.address", "openapi", "health")
+# They concern the token itself, its grant or the gateways, or only repeat the address in their path.
+NEED_NO_VERB = ("access.", "code.", "session.", "gateway.list", "grant.list", "grant.show", "vip.address", "openapi", "health")
 CHANGES = {
-    "apply": {"vip.put", "vip.give", "vip.rollback", "transaction.apply"},
+    "apply": {"vip.put", "vip.give", "vip.rollback", "vip.add_backend", "vip.remove_backend", "transaction.apply"},
     "delete": {"vip.delete"},
     "drain": {"address.drain", "address.undrain"},
     "groups": {"group.put", "group.delete", "group.rollback", "address.set"},
@@ -38,9 +38,11 @@ class Verbs(ApiTest):
     def succeeds(self, caller, method, template, name):
         """Changes are dry runs, and count only if they would change something."""
         version = self.group_version if name.startswith("group.") else self.vip_version
-        path = template.format(vip=self.vip, tenant="test", name="verbs", version=version, dip=dip("vm1-2" if name == "address.undrain" else "vm1-1"))
+        path = template.format(vip=self.vip, tenant="test", name="verbs", role="tenant", id="0" * 8, version=version,
+                               dip=dip("vm1-2" if name == "address.undrain" else "vm1-1"))
         bodies = {"vip.put": self.first, "vip.give": {"dip": dip("vm1-1")}, "vip.rollback": {"to": version}, "group.rollback": {"to": version},
-                  "transaction.apply": {"vips": [self.first]}, "group.put": self.group, "address.set": {"groups": ["verbs"]}}
+                  "transaction.apply": {"vips": [self.first]}, "group.put": self.group, "address.set": {"groups": ["verbs"]},
+                  "vip.add_backend": {"weight": 2}, "grant.put": {"tenants": ["*"]}, "grant.set": {"tenants": ["*"]}, "token.create": {"tenant": "test"}}
         queries = {"explain.show": {"source": "192.0.2.1:1024", "destination": f"{self.vip}:80"}, "search": {"q": self.vip},
                    "snat.lookup": {"vip": self.vip, "port": 1024}}
         query = queries.get(name, {}) if method == "get" else {"dry_run": True}
@@ -63,3 +65,7 @@ class Verbs(ApiTest):
         for verb in VERBS:
             with self.subTest(verb):
                 self.assertEqual(self.allowed(caller, verb), wanted.get(verb, set()))
+        with self.subTest("a read-only token has only the verb read"):
+            self.grant("read")
+            reader = self.caller(caller.post("/v1/tokens", {"name": "reader", "read_only": True})["token"])
+            self.assertEqual(self.allowed(reader, ",".join(VERBS)), reads)

@@ -287,7 +287,7 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 		.feature = FEATURE_POOLS, TENANT_OF(pool_rest), .has_queries = true },
 	// A backup does not restore tokens and joins, which may have been used or revoked since.
 	[OBJECT_TOKEN] = { "token", 360, 361, OWNED(token), NAME_OF(token, id),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_DROPPED },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_CHANGE, BACKUP_DROPPED },
 		.feature = FEATURE_TOKENS, .has_queries = true },
 	[OBJECT_JOIN] = { "join", 362, 363, OWNED(join), NAME_OF(join, machine.name), .feature = FEATURE_TOKENS,
 		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_DROPPED } },

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/model/field_rows.h"
-#include "common/model/trust/token.h"
 
 #define ROLE(...) .type = FIELD_NUMBER, AS(__VA_ARGS__), .most = IDENTITY_ROLES - 1, .is_closed = true
 #define PATH_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/"
@@ -21,6 +20,9 @@ static const struct field token_fields[] = {
 	{ NUMBER(access_token, created_ms) },
 	{ NUMBER(access_token, expires_ms) },
 	{ NUMBER(access_token, session_ends_ms) },
+	{ .type = FIELD_FLAG, AT(access_token, is_read_only), .feature = FEATURE_TOKEN_LIMITS },
+	{ .type = FIELD_TEXT, AT(access_token, previous_hash), .feature = FEATURE_TOKEN_LIMITS },
+	{ NUMBER(access_token, previous_ends_ms), .feature = FEATURE_TOKEN_LIMITS },
 	{ UNKNOWN(access_token) },
 };
 const struct record access_token_record = { "an access token", RECORD(token_fields) };

@@ -2,7 +2,7 @@
 // managers. manager/core/access/access_rules.h has their rules.
 #pragma once
 
-#include "common/model/trust/standing.h"
+#include "common/model/trust/token.h"
 
 #define LIMIT_ACCESS_TOKENS 10000 // including sessions and codes
 #define LIMIT_ACCESS_TOKENS_OF_OTHERS 8000 // that others than operators have created
@@ -16,7 +16,6 @@
 #define ACCESS_SESSION_HOURS 12
 #define ACCESS_CODE_MINUTES 10
 
-#define ACCESS_ID_BYTES 17 // hex digits, and a terminator
 #define ACCESS_SECRET_PREFIX "ananta_"
 #define ACCESS_SECRET_BYTES (sizeof ACCESS_SECRET_PREFIX + 48)
 #define GATEWAY_URL_BYTES 256
@@ -28,8 +27,8 @@ enum access_kind {
 };
 
 struct access_token {
-	char id[ACCESS_ID_BYTES]; // the start of the hash
-	char hash[FINGERPRINT_BYTES]; // SHA-256 of the secret; "" in replies
+	char id[ACCESS_ID_BYTES]; // the start of the first secret's hash. The secret of a rotation begins with it
+	char hash[FINGERPRINT_BYTES]; // SHA-256 of the secret, after access_mark_hash; "" in replies
 	uint32_t kind; // enum access_kind
 	char name[NAME_BYTES];
 	struct identity who; // whose rights and share it has
@@ -38,6 +37,9 @@ struct access_token {
 	uint64_t created_ms;
 	uint64_t expires_ms;
 	uint64_t session_ends_ms; // of a code
+	bool is_read_only; // and so is everything that it creates
+	char previous_hash[FINGERPRINT_BYTES]; // of the secret before the last rotation; "" in replies
+	uint64_t previous_ends_ms; // until when that secret works; 0: the token was never rotated
 	struct unknown_fields unknown;
 };
 
@@ -62,6 +64,14 @@ extern const struct record caller_record;
 extern const struct record http_gateway_record;
 
 const char *access_kind_name(uint32_t kind);
+
+// Marks the hash of a read-only token's secret. A manager that does not know such tokens then finds no match for the
+// secret, so it can never take the token for one that may write.
+static inline void access_mark_hash(const struct access_token *t, char *hash)
+{
+	if (t->is_read_only)
+		hash[0] = 'r';
+}
 
 // Does the text have the form of a secret?
 bool access_is_secret(const char *text);

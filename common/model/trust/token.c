@@ -22,6 +22,7 @@ static const struct field token_fields[] = {
 	{ .type = FIELD_TEXT, AT(token, replaces), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_ADDR, AS("replaced_address", token, replaced_addr), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_ADDR, AS("replaced_address6", token, replaced_addr6), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_TEXT, AT(token, parent), .feature = FEATURE_TOKEN_LIMITS },
 	{ UNKNOWN(token) },
 };
 const struct record token_record = { "a token", RECORD(token_fields) };

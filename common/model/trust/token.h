@@ -14,6 +14,7 @@
 #define TOKEN_ID_BYTES 9
 #define TOKEN_SECRET_BYTES 33
 #define TOKEN_PIN_BYTES 33
+#define ACCESS_ID_BYTES 17 // of an access token (access.h)
 
 // Stored tokens fix these numbers, and JOIN_AS_TENANT has the bit between.
 enum join_role { JOIN_MANAGER, JOIN_MUX, JOIN_AGENT, JOIN_GATEWAY = 4 };
@@ -51,6 +52,7 @@ struct token {
 	// The managers set the rest:
 	char pin[TOKEN_PIN_BYTES]; // the first half of the authority's fingerprint
 	char creator[NAME_BYTES]; // an operator
+	char parent[ACCESS_ID_BYTES]; // the access token that created it, and with which it ends; "": a certificate did
 	uint32_t n_uses;
 	uint64_t created_ms;
 	uint64_t expires_ms; // a revocation brings it forward

@@ -1,11 +1,12 @@
 // Access tokens and sessions. The managers decide who may have which (manager/core/access).
 #include <string.h>
 
-#include "common/base/quantity.h"
 #include "common/io/clock.h"
 #include "common/io/utc.h"
+#include "common/model/objects/feature.h"
 #include "common/tls/token_text.h"
 #include "manager/api/base/page.h"
+#include "manager/api/plan/edit.h"
 #include "manager/audit/object_json.h"
 #include "manager/client/access_client.h"
 
@@ -73,23 +74,19 @@ static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
-static int read_ttl(struct api_call *call, json_t *args, uint32_t *ret_s)
+// An older leader would only report the request as unreadable.
+static int require_limits(struct api_call *call)
 {
-	struct json_reader r;
-	uint64_t ttl_s = *ret_s;
-	const char *text = json_string_value(json_object_get(args, "ttl"));
-	json_reader_init(&r, args, "", &call->err);
-	if (text == NULL)
-		json_reader_u64_or(&r, "ttl", 1, ACCESS_TTL_MAX_S, &ttl_s);
-	else if (quantity_parse(text, UNIT_SECONDS, 1, ACCESS_TTL_MAX_S, &ttl_s, &call->err) != 0) // it may be "090"
-		error_prefix(&call->err, "ttl: ");
-	*ret_s = (uint32_t)ttl_s;
-	return call->err.code != 0 ? api_bad_request(call) : 0;
+	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0)
+		return call->err.code;
+	return feature_require(FEATURE_TOKEN_LIMITS, call->state.schema, &call->err);
 }
 
 // A token that names neither gets all rights of its creator, which a script with an unset variable does not intend.
 static int check_nulls(struct api_call *call, const json_t *args)
 {
+	if (json_is_null(json_object_get(args, "read_only")))
+		return api_refuse(call, "read_only: is null, so the token could write; give a value, or leave the field out");
 	const char *field = json_is_null(json_object_get(args, "role")) ? "role" : "tenant";
 	if (json_given(args, "role") != NULL || json_given(args, "tenant") != NULL || json_object_get(args, field) == NULL)
 		return 0;
@@ -97,19 +94,42 @@ static int check_nulls(struct api_call *call, const json_t *args)
 	                  field);
 }
 
+// Finishes the reply.
+static json_t *make_with_secret(const struct access_request *r, struct access_reply *reply)
+{
+	json_t *result = object_json_of_access(reply->tokens);
+	if (r->is_dry_run)
+		json_object_set_new(result, "dry_run", json_true());
+	else
+		json_object_set_new(result, access_kind_name(r->kind), json_string(r->secret));
+	access_reply_fini(reply);
+	return result;
+}
+
 static int create(struct api_call *call, json_t *args, enum access_kind kind, json_t **ret_result)
 {
-	struct access_request r = { .step = ACCESS_CREATE, .kind = kind, .is_dry_run = json_get_flag(args, "dry_run") };
+	const bool is_read_only = json_get_flag(args, "read_only");
+	struct access_request r = { .step = is_read_only ? ACCESS_CREATE_READ_ONLY : ACCESS_CREATE,
+		                        .kind = kind,
+		                        .is_dry_run = json_get_flag(args, "dry_run") };
 	struct access_reply reply;
-	if (check_nulls(call, args) != 0 || read_holder(call, args, &r) != 0 || read_ttl(call, args, &r.ttl_s) != 0 ||
-	    access_client_create(call->client, &r, &reply, &call->err) != 0)
+	if (check_nulls(call, args) != 0 || read_holder(call, args, &r) != 0 ||
+	    edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s) != 0 ||
+	    (is_read_only && require_limits(call) != 0) || access_client_create(call->client, &r, &reply, &call->err) != 0)
 		return call->err.code;
-	*ret_result = object_json_of_access(reply.tokens);
-	if (r.is_dry_run)
-		json_object_set_new(*ret_result, "dry_run", json_true());
-	else
-		json_object_set_new(*ret_result, access_kind_name(kind), json_string(r.secret));
-	access_reply_fini(&reply);
+	*ret_result = make_with_secret(&r, &reply);
+	return 0;
+}
+
+static int rotate_token(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct access_request r = { .step = ACCESS_ROTATE, .is_dry_run = json_get_flag(args, "dry_run") };
+	struct access_reply reply;
+	if (read_id(call, args, r.id) != 0 || edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s) != 0 ||
+	    edit_read_seconds(call, args, "overlap", 0, ACCESS_TTL_MAX_S, &r.overlap_s) != 0 || require_limits(call) != 0 ||
+	    access_client_rotate(call->client, &r, &reply, &call->err) != 0)
+		return call->err.code;
+	*ret_result = make_with_secret(&r, &reply);
 	return 0;
 }
 
@@ -141,7 +161,7 @@ static json_t *make_session(const struct access_reply *reply)
 {
 	const struct access_token *t = reply->tokens;
 	const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
-	const bool may_change =
+	const bool has_right =
 		t->who.role == IDENTITY_TENANT ? (reply->verbs & GRANT_ALL_VERBS) > GRANT_READ : t->who.role != IDENTITY_VIEWER;
 	json_t *tenants = json_array();
 	json_t *verbs = json_array();
@@ -151,10 +171,11 @@ static json_t *make_session(const struct access_reply *reply)
 		if ((reply->verbs & verb->value) != 0)
 			json_array_append_new(verbs, json_string(verb->text));
 	json_t *session = object_json_of_access(t);
-	json_object_update_new(
-		session, json_pack("{s:I, s:o, s:o, s:b, s:s}", "expires_in",
-	                       (json_int_t)(t->expires_ms > now_ms ? (t->expires_ms - now_ms) / 1000 : 0), "tenants",
-	                       tenants, "verbs", verbs, "may_change", may_change, "sight", reply->sight));
+	json_object_update_new(session,
+	                       json_pack("{s:I, s:o, s:o, s:b, s:s}", "expires_in",
+	                                 (json_int_t)(t->expires_ms > now_ms ? (t->expires_ms - now_ms) / 1000 : 0),
+	                                 "tenants", tenants, "verbs", verbs, "may_change", has_right && !t->is_read_only,
+	                                 "sight", reply->sight));
 	return session;
 }
 
@@ -228,13 +249,15 @@ static int list_gateways(struct api_call *call, json_t *args, json_t **ret_resul
 #define ARGS_RIGHTS                                                                                                \
 	ARG("role", ARG_WORD, IN_BODY, "The default is tenant if there is a tenant, and otherwise the caller's role.", \
 	    .shape = ROLES),                                                                                           \
-		ARG("tenant", ARG_TEXT, IN_BODY, "The holder gets the rights in the grant of tenant/NAME.")
+		ARG("tenant", ARG_TEXT, IN_BODY, "The holder gets the rights in the grant of tenant/NAME."),               \
+		ARG("read_only", ARG_FLAG, IN_BODY, "The holder can change nothing. An operator's role becomes viewer.")
 
 static const struct shape shapes[] = {
 	{ "AccessToken",
 	  "{id: string, name: string, kind: 'token'|'session'|'code', who: string (The identity whose rights it has.), "
 	  "role: " ROLES ", tenant: string|null, creator: string, "
-	  "parent: string|null (The ID of the token that created it.), created: time, expires: time}",
+	  "parent: string|null (The ID of the token that created it.), created: time, expires: time, "
+	  "read_only: boolean, previous_secret_expires?: time (It has been rotated.)}",
 	  "An access token, without its secret." },
 	{ "Session",
 	  "{...AccessToken, expires_in: integer (Seconds.), tenants: [string] (Those of the caller's grant.), "
@@ -266,6 +289,20 @@ static const struct operation operations[] = {
 	{ "access.revoke", "DELETE", "/v1/tokens/{id}", "Revoke a token",
 	  "This also ends all tokens and sessions that were created with it.", ARGUMENTS(ARG_ID, ARG_DRY_RUN),
 	  "{id: string, result: 'revoked', version: integer, dry_run?: boolean}", .run = revoke_token },
+	{ "access.rotate", "POST", "/v1/tokens/{id}/rotate", "Give a token a new secret",
+	  "Only the token itself and its creator may rotate it. It keeps its ID and its rights, and the tokens and "
+	  "sessions "
+	  "that were created with it stay valid.",
+	  ARGUMENTS(ARG_ID,
+	            ARG("overlap", ARG_JSON, IN_BODY,
+	                "How long the previous secret still works, in seconds or like 1h. By default it ends at once.",
+	                .shape = "string|integer"),
+	            ARG("ttl", ARG_JSON, IN_BODY,
+	                "Extends the token's life to this long from now, but not beyond that of the caller or its parent.",
+	                .shape = "string|integer"),
+	            ARG_DRY_RUN),
+	  "{...AccessToken, token?: string (The new secret, which is shown only here.), dry_run?: boolean}",
+	  .run = rotate_token },
 	{ "code.create", "POST", "/v1/codes", "Create a sign-in code",
 	  "The link /#code=CODE signs in to the console once, within 10 minutes. The rules of tokens apply.",
 	  ARGUMENTS(

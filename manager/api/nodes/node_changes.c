@@ -1,11 +1,10 @@
 // Sets the addresses and rights of muxes and hosts, and removes them.
 #include <string.h>
 
-#include "common/base/memory.h"
 #include "common/model/schema.h"
-#include "common/model/typed_addr.h"
 #include "manager/api/facts/host_nodes.h"
 #include "manager/api/nodes/nodes.h"
+#include "manager/api/plan/grant_edit.h"
 
 json_t *node_make_change(const struct submission *s, const char *what, const struct object_key *key)
 {
@@ -69,59 +68,6 @@ static int read_node(struct api_call *call, const json_t *args, const struct obj
 	return 0;
 }
 
-// ---- rights ----
-
-static int read_prefixes(const json_t *list, struct grant *g, struct error *err)
-{
-	if (list == NULL)
-		return 0;
-	memory_free(g->dips);
-	g->n_dips = 0;
-	g->dips = memory_array(json_array_size(list), sizeof *g->dips);
-	if (g->dips == NULL)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	for (size_t i = 0; i < json_array_size(list); i++)
-		if (typed_prefix_parse(json_string_value(json_array_get(list, i)), &g->dips[g->n_dips++], err) != 0)
-			return error_prefix(err, "prefixes[%zu]: ", i);
-	return 0;
-}
-
-static int read_tenants(const json_t *list, struct grant *g, struct error *err)
-{
-	if (list == NULL)
-		return 0;
-	memory_free(g->tenants);
-	g->n_tenants = 0;
-	g->tenants = memory_array(json_array_size(list), sizeof *g->tenants);
-	if (g->tenants == NULL)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	for (size_t i = 0; i < json_array_size(list); i++)
-		if (!text_copy(g->tenants[g->n_tenants++].name, NAME_BYTES, json_string_value(json_array_get(list, i))))
-			return error_set(err, ERR_INVALID, "tenants[%zu]: a name has at most %d characters", i, NAME_BYTES - 1);
-	return 0;
-}
-
-// For change_fini in any case.
-static int read_grant(struct api_call *call, const json_t *args, const struct object_key *key,
-                      struct change *ret_change)
-{
-	struct error *err = &call->err;
-	const struct identity who = object_tag_identity(key);
-	const struct grant none = { .id = identity_id(&who), .who = who };
-	const struct grant *old = store_lookup_grant(&call->state, &who);
-	struct grant *g = fields_clone(&grant_record, old != NULL ? old : &none, sizeof *g);
-	*ret_change = (struct change){ .key = object_key_of_identity(OBJECT_GRANT, &who), .grant = g };
-	if (g == NULL)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (json_given(args, "max_dips") != NULL)
-		g->max_dips = (uint32_t)json_get_number(args, "max_dips");
-	if (edit_check_words(args, "prefixes", err) != 0 || read_prefixes(json_given(args, "prefixes"), g, err) != 0 ||
-	    edit_check_words(args, "tenants", err) != 0 || read_tenants(json_given(args, "tenants"), g, err) != 0 ||
-	    grant_validate(g, err) != 0)
-		return api_bad_request(call);
-	return 0;
-}
-
 // ---- the operations ----
 
 static bool has_any(const json_t *args, const char *a, const char *b, const char *c)
@@ -141,8 +87,10 @@ static int try_set(struct api_call *call, const json_t *args, enum object_kind k
 	int code = node_fetch(call, args, kind, &key);
 	if (code == 0 && has_node)
 		code = read_node(call, args, &key, &changes[s.changes.n++]);
-	if (code == 0 && has_grant)
-		code = read_grant(call, args, &key, &changes[s.changes.n++]);
+	if (code == 0 && has_grant) {
+		const struct identity who = object_tag_identity(&key);
+		code = grant_edit_read(call, args, &who, store_lookup_grant(&call->state, &who), &changes[s.changes.n++]);
+	}
 	if (code == 0)
 		code = edit_submit(call, args, key, &s);
 	while (s.changes.n > 0)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/model/schema.h"
+#include "common/base/quantity.h"
 #include "common/model/typed_addr.h"
 
 struct edit {
@@ -29,7 +29,7 @@ int edit_submit(struct api_call *call, const json_t *args, struct object_key key
 	struct vip_expect read = object_tag_of(&call->state, &key);
 	if (json_given(args, "if_version") != NULL && json_get_number(args, "if_version") != read.version)
 		return object_tag_refuse(&key, &call->err);
-	if (call->state.schema >= SCHEMA_CALLERS)
+	if (call->state.schema >= object_tag_schema(&key))
 		s->terms.expects = (struct vip_expect_list){ 1, 1, &read };
 	const int code = api_submit(call, args, s);
 	s->terms.expects = (struct vip_expect_list){ 0 };
@@ -80,4 +80,19 @@ int edit_read_pair(const json_t *args, const char *field, const char *too_many, 
 		if (typed_addr_parse(json_string_value(json_array_get(list, i)), &ret_addrs[i], err) != 0)
 			return error_prefix(err, "%s[%zu]: ", field, i);
 	return 0;
+}
+
+int edit_read_seconds(struct api_call *call, json_t *args, const char *field, uint32_t least, uint32_t most,
+                      uint32_t *seconds)
+{
+	struct json_reader r;
+	uint64_t value = *seconds;
+	const char *text = json_string_value(json_object_get(args, field));
+	json_reader_init(&r, args, "", &call->err);
+	if (text == NULL)
+		json_reader_u64_or(&r, field, least, most, &value);
+	else if (quantity_parse(text, UNIT_SECONDS, least, most, &value, &call->err) != 0) // it may be "090"
+		error_prefix(&call->err, "%s: ", field);
+	*seconds = (uint32_t)value;
+	return call->err.code != 0 ? api_bad_request(call) : 0;
 }

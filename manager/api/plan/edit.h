@@ -27,3 +27,7 @@ NODISCARD int edit_check_words(const json_t *args, const char *field, struct err
 // Up to two addresses; the others become unspecified. `too_many` is the sentence for more.
 NODISCARD int edit_read_pair(const json_t *args, const char *field, const char *too_many, struct ip_addr ret_addrs[2],
                              struct error *err);
+
+// A duration, as a number of seconds or a text like "15m". If it is absent, *seconds stays. A failure is a bad request.
+NODISCARD int edit_read_seconds(struct api_call *call, json_t *args, const char *field, uint32_t least, uint32_t most,
+                                uint32_t *seconds);

@@ -52,8 +52,9 @@ static json_t *word_of(const struct options *o, option_set bit)
 
 static json_t *make_args(const struct options *o, const char *name)
 {
-	return json_pack("{s:o, s:o*, s:o*, s:o*}", "name", cli_word(name), "role", word_of(o, OPTION_ROLE), "tenant",
-	                 word_of(o, OPTION_TENANT), "ttl", word_of(o, OPTION_TTL));
+	return json_pack("{s:o, s:o*, s:o*, s:o*, s:o*}", "name", cli_word(name), "role", word_of(o, OPTION_ROLE), "tenant",
+	                 word_of(o, OPTION_TENANT), "ttl", word_of(o, OPTION_TTL), "read_only",
+	                 options_has(o, OPTION_READ_ONLY) ? json_true() : NULL);
 }
 
 // Into CERTIFICATE_TIME_BYTES.
@@ -66,27 +67,33 @@ static const char *format_expiry(const json_t *token, char *buf)
 
 // ---- tokens ----
 
-static enum status create_token(struct cli *cli, const char *name)
+static enum status print_secret(struct cli *cli, const char *operation, json_t *args)
 {
 	char until[CERTIFICATE_TIME_BYTES];
 	json_t *made = NULL;
-	const enum status status = call(cli, "access.create", make_args(cli->options, name), &made);
+	const enum status status = call(cli, operation, args, &made);
 	if (status != STATUS_DONE)
 		return status;
 	if (cli->options->is_json) {
 		cli_print_json(made);
 		return STATUS_DONE;
 	}
-	fprintf(stderr, "Token %s acts as %s until %s. Keep it secret; it is shown only once.\n", json_get_text(made, "id"),
-	        json_get_text(made, "who"), format_expiry(made, until));
+	fprintf(stderr, "Token %s %s as %s until %s. Keep it secret; it is shown only once.\n", json_get_text(made, "id"),
+	        json_get_flag(made, "read_only") ? "reads" : "acts", json_get_text(made, "who"),
+	        format_expiry(made, until));
 	puts(json_get_text(made, "token"));
 	json_decref(made);
 	return STATUS_DONE;
 }
 
+static enum status create_token(struct cli *cli, const char *name)
+{
+	return print_secret(cli, "access.create", make_args(cli->options, name));
+}
+
 static enum status list_tokens(struct cli *cli, const char *name)
 {
-	return list(cli, "access.list", make_args(cli->options, name), "ID NAME KIND WHO EXPIRES CREATOR PARENT");
+	return list(cli, "access.list", make_args(cli->options, name), "ID NAME KIND WHO EXPIRES CREATOR PARENT READ-ONLY");
 }
 
 // Sessions have the name of their token, and do not count. The text may be a mistyped secret, so no error quotes it.
@@ -109,17 +116,48 @@ static enum status find_by_name(struct cli *cli, const char *name, char ret_id[A
 	return STATUS_REFUSED;
 }
 
+// The secret of a rotation holds the ID in another way than a token's first secret, and looks the same.
+static enum status find_by_secret(struct cli *cli, const char *secret, char ret_id[ACCESS_ID_BYTES])
+{
+	struct api_call lookup;
+	json_t *token = NULL;
+	enum status status = check_manager(cli);
+	if (status == STATUS_DONE)
+		status = cli_try(cli, "access.show", json_pack("{s:s}", "id", access_secret_rotated_id(secret, ret_id)),
+		                 &lookup, &token);
+	if (token == NULL)
+		access_secret_id(secret, ret_id);
+	json_decref(token);
+	return status;
+}
+
+static enum status find_token(struct cli *cli, const char *operand, char ret_id[ACCESS_ID_BYTES])
+{
+	if (access_is_secret(operand))
+		return find_by_secret(cli, operand, ret_id);
+	if (!token_is_hex(operand, ACCESS_ID_BYTES))
+		return find_by_name(cli, operand, ret_id);
+	memcpy(ret_id, operand, ACCESS_ID_BYTES);
+	return STATUS_DONE;
+}
+
+static enum status rotate_token(struct cli *cli, const char *operand)
+{
+	char id[ACCESS_ID_BYTES] = "";
+	const struct options *o = cli->options;
+	const enum status status = find_token(cli, operand, id);
+	if (status != STATUS_DONE)
+		return status;
+	return print_secret(
+		cli, "access.rotate",
+		json_pack("{s:s, s:o*, s:o*}", "id", id, "overlap", word_of(o, OPTION_OVERLAP), "ttl", word_of(o, OPTION_TTL)));
+}
+
 static enum status revoke_token(struct cli *cli, const char *operand)
 {
 	char id[ACCESS_ID_BYTES] = "";
 	json_t *result = NULL;
-	enum status status = STATUS_DONE;
-	if (access_is_secret(operand))
-		access_secret_id(operand, id);
-	else if (token_is_hex(operand, sizeof id))
-		memcpy(id, operand, sizeof id);
-	else
-		status = find_by_name(cli, operand, id);
+	enum status status = find_token(cli, operand, id);
 	if (status == STATUS_DONE)
 		status = call(cli, "access.revoke", json_pack("{s:s}", "id", id), &result);
 	if (status == STATUS_DONE && cli->options->is_json)
@@ -241,12 +279,15 @@ static enum status print_link(struct cli *cli, const char *operand)
 }
 
 const struct command access_commands[] = {
-	{ "console", NULL, NULL, 0, OPTION_ROLE | OPTION_TENANT | OPTION_TTL | OPTION_URL,
+	{ "console", NULL, NULL, 0, OPTION_ROLE | OPTION_TENANT | OPTION_READ_ONLY | OPTION_TTL | OPTION_URL,
 	  "print a link that signs in to the web console once", "console --role viewer", print_link },
-	{ "access", "create", "NAME", 0, OPTION_ROLE | OPTION_TENANT | OPTION_TTL, "print a new token for the HTTP API",
-	  "access create ansible --role operator --ttl 90d", create_token },
+	{ "access", "create", "NAME", 0, OPTION_ROLE | OPTION_TENANT | OPTION_READ_ONLY | OPTION_TTL,
+	  "print a new token for the HTTP API", "access create ansible --role operator --ttl 90d", create_token },
 	{ "access", "list", "[NAME]", 0, OPTION_ROLE | OPTION_TENANT,
 	  "list the tokens and sessions of the HTTP API, without their secrets", "access list", list_tokens },
+	{ "access", "rotate", "TOKEN", 0, OPTION_OVERLAP | OPTION_TTL,
+	  "print a new secret for a token. The previous one ends at once, or after --overlap",
+	  "access rotate ansible --overlap 1h", rotate_token },
 	{ "access", "revoke", "TOKEN", 0, 0,
 	  "end a token and all that were created with it. TOKEN is its ID, its name or its secret", "access revoke ansible",
 	  revoke_token },

@@ -1,37 +1,12 @@
-// anantactl token ... The secret is drawn here, and the managers get only its hash.
+// anantactl token ...
 #include "manager/cli/joining/token_commands.h"
 
 #include <string.h>
 
-#include "common/io/clock.h"
 #include "common/io/utc.h"
-#include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "common/tls/certificate.h"
-#include "common/tls/token_text.h"
-#include "manager/audit/object_json.h"
-#include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/table.h"
-#include "manager/core/joining/token_rules.h"
-
-enum { DEFAULT_TTL_S = 3600, DEFAULT_USES = 1 };
-
-static int read_roles(const struct options *o, struct token *t, struct error *err)
-{
-	const char *roles = options_get(o, OPTION_ROLES);
-	const char *tenant = options_get(o, OPTION_TENANT);
-	if (tenant != NULL && token_check_tenant(tenant, err) != 0)
-		return error_prefix(err, "--tenant: ");
-	(void)text_copy(t->tenant, sizeof t->tenant, tenant != NULL ? tenant : "");
-	if (roles == NULL)
-		t->roles = tenant != NULL ? 1u << JOIN_AGENT : 0;
-	else if (strcmp(roles, "tenant") == 0)
-		t->roles = JOIN_AS_TENANT;
-	else if (join_roles_parse(roles, &t->roles, err) != 0)
-		return error_prefix(err, "--roles: ");
-	return t->roles != 0 && token_rules_check_roles(t, err) != 0 ? error_prefix(err, "--") : 0;
-}
 
 int token_read_limits(const struct options *o, struct token *t, struct error *err)
 {
@@ -45,162 +20,114 @@ int token_read_limits(const struct options *o, struct token *t, struct error *er
 	return 0;
 }
 
-static enum status submit(struct cli *cli, struct token *t, uint64_t *ret_version, bool *ret_is_unchanged)
+// The options as the arguments of "token.create", and as a token. Complains about wrong ones.
+static enum status read_arguments(const struct options *o, json_t *args, struct token *ret_token)
 {
-	struct change put = { .key = object_key_of(OBJECT_TOKEN, t), .token = t };
-	return schema_submit(cli, &(struct change_list){ 1, 1, &put }, ret_version, ret_is_unchanged);
-}
-
-int token_draw(struct token *t, struct token_text *ret_text, struct error *err)
-{
-	if (token_text_draw(ret_text, err) != 0)
-		return err->code;
-	memcpy(t->id, ret_text->id, sizeof t->id);
-	token_secret_hash(ret_text->secret, t->hash);
-	return 0;
-}
-
-enum status token_complete(struct cli *cli, struct token *t, struct token_text *text)
-{
-	const enum status status = cli_query_more(cli, query_name(OBJECT_TOKEN, QUERY_KEY, t->id, 0));
-	if (status != STATUS_DONE)
-		return status;
-	const struct token *stored = token_lookup(&cli->state, t->id);
-	if (stored == NULL) {
-		cli_complain("token %s has expired already; give a longer --ttl", t->id);
-		return STATUS_REFUSED;
+	struct api_call call = { 0 };
+	struct token limits = { 0 };
+	if (token_read_limits(o, &limits, &call.err) != 0) {
+		cli_complain("%s", call.err.text);
+		return STATUS_USAGE;
 	}
-	*t = *stored;
-	memcpy(text->pin, stored->pin, sizeof text->pin);
-	return STATUS_DONE;
-}
-
-// The leader is known to run, and its own word gives the address at which other machines reach it.
-enum status token_find_leader(struct cli *cli, bool has_tenant, char *api)
-{
-	struct message reply;
-	struct error err = { 0 };
-	const enum status status = cli_query(cli, query_all(OBJECT_MANAGER, 0));
-	if (status != STATUS_DONE)
-		return status;
-	if (client_request(cli->client, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply,
-	                   &err) != 0)
-		return cli_report(&err);
-	if (counter_value(reply.cluster.counters, reply.cluster.n_counters, SCHEMA_COUNTER, 0) <
-	    features[has_tenant ? FEATURE_TENANT_TOKENS : FEATURE_TOKENS].schema) {
-		cli_complain("the leader knows no tokens%s; upgrade all managers first", has_tenant ? " of tenants" : "");
-		return STATUS_REFUSED;
-	}
-	const struct manager_info *leader = store_lookup_manager(&cli->state, reply.cluster.id);
-	(void)text_copy(api, ENDPOINT_TEXT_BYTES, leader != NULL ? leader->api : cli->managers[0]);
-	return STATUS_DONE;
-}
-
-static void print_invitation(const struct cli *cli, const struct token *t, const char *text, const char *manager)
-{
-	char command[TOKEN_TEXT_BYTES + 2 * ENDPOINT_TEXT_BYTES];
-	char roles[JOIN_ROLES_TEXT_BYTES];
-	char until[CERTIFICATE_TIME_BYTES];
-	const char *quote = manager[0] == '[' ? "'" : ""; // a shell would expand the brackets
-	(void)text_format(command, sizeof command, "anantactl join %s%s%s --token %s", quote, manager, quote, text);
-	if (cli->options->is_json) {
-		json_t *document = object_json_of_token(t);
-		json_object_update_new(document, json_pack("{s:s, s:s, s:s*}", "token", text, "manager", manager, "command",
-		                                           t->roles != JOIN_AS_TENANT ? command : NULL));
-		cli_print_json(document);
-		return;
-	}
-	certificate_format_time(t->expires_ms / 1000, until);
-	if (t->roles == JOIN_AS_TENANT) {
-		fprintf(stderr,
-		        "Token %s gives %u certificate%s of tenant/%s until %s. Keep it secret, and use it as a "
-		        "controller-token:\n",
-		        t->id, t->max_uses, t->max_uses == 1 ? "" : "s", t->tenant, until);
-		puts(text);
-		return;
-	}
-	fprintf(stderr, "Token %s admits %u machine%s as %s%s%s until %s. Keep it secret, and run this there as root:\n",
-	        t->id, t->max_uses, t->max_uses == 1 ? "" : "s", join_roles_format(t->roles, roles),
-	        t->tenant[0] != '\0' ? " of tenant " : "", t->tenant, until);
-	puts(command);
-}
-
-enum status token_print_invitation(struct cli *cli, struct token *t, struct token_text *text, const char *manager)
-{
-	char buf[TOKEN_TEXT_BYTES];
-	const enum status status = token_complete(cli, t, text);
-	if (status == STATUS_DONE)
-		print_invitation(cli, t, token_text_format(text, buf), manager);
-	return status;
+	json_object_set_new(args, "tenant", cli_word(options_get(o, OPTION_TENANT)));
+	if (options_has(o, OPTION_ROLES)) // the operation splits it
+		json_object_set_new(args, "roles", json_pack("[o]", cli_word(options_get(o, OPTION_ROLES))));
+	if (limits.ttl_s != 0)
+		json_object_set_new(args, "ttl", json_integer(limits.ttl_s));
+	if (limits.max_uses != 0)
+		json_object_set_new(args, "uses", json_integer(limits.max_uses));
+	return join_tokens_read(&call, args, ret_token) == 0 ? STATUS_DONE : node_report(&call.err);
 }
 
 enum status token_read_options(const struct options *o, struct token *ret_token)
 {
-	struct error err = { 0 };
-	*ret_token = (struct token){ .ttl_s = DEFAULT_TTL_S, .max_uses = DEFAULT_USES };
-	if (read_roles(o, ret_token, &err) == 0 && token_read_limits(o, ret_token, &err) == 0)
-		return STATUS_DONE;
-	cli_complain("%s", err.text);
-	return STATUS_USAGE;
+	json_t *args = json_object();
+	const enum status status = read_arguments(o, args, ret_token);
+	json_decref(args);
+	return status;
+}
+
+static void print_invitation(const json_t *invitation)
+{
+	char roles[JOIN_ROLES_TEXT_BYTES] = "";
+	char until[CERTIFICATE_TIME_BYTES];
+	const json_t *list = json_object_get(invitation, "roles");
+	const char *id = json_get_text(invitation, "id");
+	const char *tenant = json_get_text(invitation, "tenant");
+	const unsigned n_uses = (unsigned)json_get_number(invitation, "uses");
+	uint64_t expires_ms = 0;
+	if (utc_parse(json_get_text(invitation, "expires"), &expires_ms, NULL) != 0)
+		expires_ms = 0;
+	certificate_format_time(expires_ms / 1000, until);
+	if (json_given(invitation, "command") == NULL) {
+		fprintf(stderr,
+		        "Token %s gives %u certificate%s of tenant/%s until %s. Keep it secret, and use it as a "
+		        "controller-token:\n",
+		        id, n_uses, n_uses == 1 ? "" : "s", tenant, until);
+		puts(json_get_text(invitation, "token"));
+		return;
+	}
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const size_t n = strlen(roles);
+		(void)text_format(roles + n, sizeof roles - n, "%s%s", i > 0 ? "," : "",
+		                  json_string_value(json_array_get(list, i)));
+	}
+	fprintf(stderr, "Token %s admits %u machine%s as %s%s%s until %s. Keep it secret, and run this there as root:\n",
+	        id, n_uses, n_uses == 1 ? "" : "s", roles, tenant[0] != '\0' ? " of tenant " : "", tenant, until);
+	puts(json_get_text(invitation, "command"));
+}
+
+void token_print_invitation(const struct cli *cli, json_t *invitation)
+{
+	change_report_notes(cli, invitation);
+	if (cli->options->is_json) {
+		cli_print_json(invitation);
+		return;
+	}
+	print_invitation(invitation);
+	json_decref(invitation);
 }
 
 static enum status create_token(struct cli *cli, const char *operand)
 {
-	char manager[ENDPOINT_TEXT_BYTES] = "";
 	struct token token;
-	struct token_text text;
-	struct error err = { 0 };
-	uint64_t version;
-	bool is_unchanged;
-	enum status status = token_read_options(cli->options, &token);
+	json_t *args = json_object();
+	json_t *invitation = NULL;
+	enum status status = read_arguments(cli->options, args, &token);
 	if (status == STATUS_DONE)
-		status = token_find_leader(cli, token.tenant[0] != '\0', manager);
-	if (status != STATUS_DONE)
-		return status;
-	if (token_draw(&token, &text, &err) != 0)
-		return cli_report(&err);
-	status = submit(cli, &token, &version, &is_unchanged);
-	return status != STATUS_DONE ? status : token_print_invitation(cli, &token, &text, manager);
+		status = cli_call(cli, "token.create", json_incref(args), &invitation);
+	if (status == STATUS_DONE)
+		token_print_invitation(cli, invitation);
+	json_decref(args);
+	return status;
+}
+
+static void print_tokens(const json_t *tokens)
+{
+	table_print_rows("ID STATE ROLES <USED <USES EXPIRES CREATOR TENANT", json_deep_copy(tokens));
 }
 
 static enum status list_tokens(struct cli *cli, const char *operand)
 {
-	const enum status status = cli_query_both(cli, query_all(OBJECT_TOKEN, 0), query_all(OBJECT_STANDING, 0));
-	if (status != STATUS_DONE)
-		return status;
-	json_t *rows = json_array();
-	for (uint32_t i = 0; i < cli->state.tokens.n; i++) {
-		struct token t = *(const struct token *)store_at(&cli->state.tokens, i);
-		t.is_revoked = token_is_revoked(&cli->state, &t);
-		json_t *row = object_json_of_token(&t);
-		json_object_set_new(row, "state", json_string(token_state_name(&t, clock_ms(CLOCK_REALTIME))));
-		json_array_append_new(rows, row);
-	}
-	cli_print_rows(cli, "ID STATE ROLES <USED <USES EXPIRES CREATOR TENANT", rows);
-	return STATUS_DONE;
+	return cli_show(cli, "token.list", json_object(), print_tokens);
 }
 
 // The operand may be a whole token, so no error quotes it.
 static enum status revoke_token(struct cli *cli, const char *operand)
 {
-	struct token token = { .is_revoked = true };
+	char id[TOKEN_ID_BYTES] = "";
 	struct token_text text;
-	uint64_t version = 0;
-	bool is_unchanged = false;
 	if (token_text_parse(operand, &text, NULL) == 0)
-		memcpy(token.id, text.id, sizeof token.id);
+		memcpy(id, text.id, sizeof id);
 	else if (strncmp(operand, TOKEN_TEXT_PREFIX, strlen(TOKEN_TEXT_PREFIX)) == 0) // the start of a token is enough
-		(void)text_format(token.id, sizeof token.id, "%.*s", TOKEN_ID_BYTES - 1, operand + strlen(TOKEN_TEXT_PREFIX));
+		(void)text_format(id, sizeof id, "%.*s", TOKEN_ID_BYTES - 1, operand + strlen(TOKEN_TEXT_PREFIX));
 	else
-		(void)text_copy(token.id, sizeof token.id, operand);
-	if (!token_is_hex(token.id, sizeof token.id)) {
+		(void)text_copy(id, sizeof id, operand);
+	if (!token_is_hex(id, sizeof id)) {
 		cli_complain("ID: must be a token, or its ID from `anantactl token list`");
 		return STATUS_USAGE;
 	}
-	const enum status status = submit(cli, &token, &version, &is_unchanged);
-	return status != STATUS_DONE
-	           ? status
-	           : report_change(cli, "token", token.id, is_unchanged ? "unchanged" : "revoked", version, NULL);
+	return cli_change(cli, "token.revoke", json_pack("{s:s}", "id", id), "token");
 }
 
 const struct command token_commands[] = {

@@ -1,10 +1,11 @@
 // anantactl kubernetes add: one command to the managers gives a cluster its grant, its pool and new tokens.
 #include <string.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/io/utc.h"
-#include "manager/cli/commands/grant_commands.h"
+#include "common/model/typed_addr.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/joining/token_commands.h"
 #include "manager/cli/kubernetes/cluster.h"
@@ -58,6 +59,20 @@ int kube_cluster_revoke_tokens(const struct store *s, const char *name, struct c
 	return 0;
 }
 
+// A text that is NULL gives no list.
+static int read_prefixes(const char *text, struct ip_prefix **ret_list, uint32_t *n, struct error *err)
+{
+	if (text == NULL)
+		return 0;
+	*ret_list = memory_array(list_count(text), sizeof **ret_list);
+	if (*ret_list == NULL)
+		return error_set(err, ERR_NO_MEMORY, "--prefixes: out of memory");
+	for (struct list_reader l = { .rest = text }; list_next(&l);)
+		if (typed_prefix_parse(l.item, &(*ret_list)[(*n)++], err) != 0)
+			return error_prefix(err, "--prefixes: ");
+	return 0;
+}
+
 static int read_options(const struct options *o, struct addition *a, struct error *err)
 {
 	const char *nodes = options_get(o, OPTION_NODES);
@@ -78,7 +93,7 @@ static int read_options(const struct options *o, struct addition *a, struct erro
 		return ERR_INVALID;
 	a->tokens[AGENT] = *t;
 	a->tokens[AGENT].roles = 1u << JOIN_AGENT;
-	return read_prefix_list("--prefixes", options_get(o, OPTION_PREFIXES), &a->asked.dips, &a->asked.n_dips, err);
+	return read_prefixes(options_get(o, OPTION_PREFIXES), &a->asked.dips, &a->asked.n_dips, err);
 }
 
 // ---- the pool ----
@@ -205,7 +220,7 @@ static int plan_tokens(const struct store *s, const struct options *o, struct ad
 	a->n_tokens = a->has_vms ? 1 : TOKENS;
 	int code = options_has(o, OPTION_REPLACE) ? kube_cluster_revoke_tokens(s, a->name, &a->changes) : 0;
 	for (uint32_t i = 0; code == 0 && i < a->n_tokens; i++) {
-		code = token_draw(&a->tokens[i], &a->texts[i], err);
+		code = join_tokens_draw(&a->tokens[i], &a->texts[i], err);
 		if (code == 0)
 			code = change_list_append_copy(&a->changes, OBJECT_TOKEN, &a->tokens[i]);
 	}
@@ -351,7 +366,10 @@ static enum status carry_out(struct cli *cli, struct addition *a)
 	char leader[ENDPOINT_TEXT_BYTES];
 	uint64_t version;
 	bool is_unchanged;
-	enum status status = token_find_leader(cli, true, leader);
+	struct error err = { 0 };
+	enum status status = cli_connect(cli);
+	if (status == STATUS_DONE && join_tokens_find_leader(cli->client, true, leader, &err) != 0)
+		return cli_report(&err);
 	if (status == STATUS_DONE)
 		status = kube_cluster_query(cli);
 	if (status == STATUS_DONE)
@@ -359,7 +377,8 @@ static enum status carry_out(struct cli *cli, struct addition *a)
 	if (status == STATUS_DONE)
 		status = schema_submit(cli, &a->changes, &version, &is_unchanged);
 	for (uint32_t i = 0; status == STATUS_DONE && i < a->n_tokens; i++)
-		status = token_complete(cli, &a->tokens[i], &a->texts[i]);
+		if (join_tokens_complete(cli->client, &a->tokens[i], &a->texts[i], &err) != 0)
+			return cli_report(&err);
 	if (status != STATUS_DONE)
 		return status;
 	explain(cli, a);

@@ -1,7 +1,6 @@
 // anantactl mux ... and host ...
 #include <string.h>
 
-#include "manager/cli/commands/grant_commands.h"
 #include "manager/cli/nodes/drain_commands.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/nodes/vm_commands.h"

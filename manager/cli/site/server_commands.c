@@ -126,22 +126,25 @@ static enum status invite_successor(struct cli *cli, const char *operand, struct
 	memcpy(token->replaces, r->lost.name, sizeof token->replaces);
 	token->replaced_addr = r->lost.addrs[0];
 	token->replaced_addr6 = r->lost.addrs[1];
-	if (token_draw(token, &text, &err) != 0)
+	if (join_tokens_draw(token, &text, &err) != 0)
 		return cli_report(&err);
 	if (change_list_append_copy(&r->changes, OBJECT_TOKEN, token) != 0) {
 		cli_complain("out of memory");
 		return STATUS_REFUSED;
 	}
 	char manager[ENDPOINT_TEXT_BYTES] = "";
-	enum status status = token_find_leader(cli, false, manager);
-	if (status == STATUS_DONE)
-		status = removal_submit(cli, r, &version);
+	if (join_tokens_find_leader(cli->client, false, manager, &err) != 0)
+		return cli_report(&err);
+	const enum status status = removal_submit(cli, r, &version);
 	if (status != STATUS_DONE)
 		return status;
 	if (!cli->options->is_json)
 		fprintf(stderr, "%s is removed. The machine that joins next with this token takes its place.\n", operand);
 	warn_of_keys(cli, r);
-	return token_print_invitation(cli, token, &text, manager);
+	if (join_tokens_complete(cli->client, token, &text, &err) != 0)
+		return cli_report(&err);
+	token_print_invitation(cli, join_tokens_make_invitation(token, &text, manager));
+	return STATUS_DONE;
 }
 
 static enum status replace_server(struct cli *cli, const char *operand)

@@ -30,6 +30,8 @@ static int choose_identity(const struct identity *creator, const struct access_w
 		return error_set(err, ERR_INVALID, "tenant: is required for the role tenant");
 	if (has_tenant && !text_is_name(wish->tenant))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
+	if (is_operator && t->is_read_only && t->who.role == IDENTITY_OPERATOR)
+		t->who.role = IDENTITY_VIEWER;
 	if (has_tenant || is_operator)
 		(void)text_copy(t->who.name, sizeof t->who.name, has_tenant ? wish->tenant : t->name);
 	return 0;
@@ -87,6 +89,8 @@ int access_draft(const struct store *s, const struct access_creator *creator, co
 		return access_refuse(err);
 	(void)text_copy(t.hash, sizeof t.hash, wish->hash);
 	memcpy(t.id, t.hash, sizeof t.id - 1);
+	t.is_read_only = wish->is_read_only || (from != NULL && from->is_read_only);
+	access_mark_hash(&t, t.hash);
 	(void)text_copy(t.parent, sizeof t.parent, from != NULL ? from->id : "");
 	int code = wish->kind == ACCESS_SESSION ? draft_session(from, &t, err) : draft_token(creator, wish, &t, err);
 	if (code == 0)
@@ -94,4 +98,53 @@ int access_draft(const struct store *s, const struct access_creator *creator, co
 	if (code == 0)
 		code = change_list_append_copy(changes, OBJECT_ACCESS, &t);
 	return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
+}
+
+static int check_may_rotate(const struct store *s, const struct access_creator *caller, const struct access_token *t,
+                            struct error *err)
+{
+	const struct access_token *own = caller->token;
+	if (t->kind != ACCESS_TOKEN)
+		return error_set(err, ERR_INVALID, "id: %s is a %s, and only a token can be rotated", t->id,
+		                 access_kind_name(t->kind));
+	const bool depends =
+		own != NULL ? access_depends_on(s, t, NULL, own->id) : access_depends_on(s, t, &caller->who, "");
+	if (own != t && !depends)
+		return error_set(err, ERR_DENIED, "only token %s itself and its creator may rotate it; revoke it instead",
+		                 t->id);
+	if (t->expires_ms > caller->until_ms)
+		return error_set(err, ERR_DENIED, "token %s outlives your certificate, so you may not rotate it", t->id);
+	return 0;
+}
+
+int access_draft_rotation(const struct store *s, const struct access_creator *caller,
+                          const struct access_rotation *rotation, uint64_t now_ms, struct change_list *changes,
+                          struct error *err)
+{
+	const struct access_token *old = access_lookup(s, rotation->id, now_ms);
+	if (old == NULL || !access_may_see(&caller->who, old))
+		return error_set(err, ERR_NOT_FOUND, "there is no access token %s", rotation->id);
+	if (rotation->ttl_s > ACCESS_TTL_MAX_S)
+		return error_set(err, ERR_INVALID, "ttl: must be at most %dd", LIMIT_ACCESS_DAYS);
+	int code = check_may_rotate(s, caller, old, err);
+	if (code != 0)
+		return code;
+	const struct access_token *parent = access_lookup(s, old->parent, now_ms);
+	uint64_t asked_ms = end_after(now_ms, rotation->ttl_s, caller->until_ms);
+	if (parent != NULL && asked_ms > parent->expires_ms)
+		asked_ms = parent->expires_ms;
+	struct access_token t = *old;
+	if (asked_ms > t.expires_ms)
+		t.expires_ms = asked_ms;
+	memcpy(t.previous_hash, old->hash, sizeof t.previous_hash);
+	t.previous_ends_ms = end_after(now_ms, rotation->overlap_s, old->expires_ms);
+	(void)text_copy(t.hash, sizeof t.hash, rotation->hash);
+	access_mark_hash(&t, t.hash);
+	const struct change put = { .key = object_key_of(OBJECT_ACCESS, &t), .access = &t };
+	code = access_rules_check_right(s, &caller->who, &put, err);
+	if (code == 0)
+		code = access_rules_check(s, &put, err);
+	if (code == 0 && change_list_append_copy(changes, OBJECT_ACCESS, &t) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return code;
 }

@@ -16,8 +16,22 @@ struct access_wish {
 	enum identity_role role; // IDENTITY_NONE: tenant if there is a `tenant`, else the creator's
 	const char *tenant;
 	uint32_t ttl_s; // of a code: of its session. 0: the default
+	bool is_read_only; // an operator's token becomes a viewer's
 };
 
 // Appends the changes; the last one has the new token. It refuses what the state would refuse now.
 NODISCARD int access_draft(const struct store *s, const struct access_creator *creator, const struct access_wish *wish,
                            uint64_t now_ms, struct change_list *changes, struct error *err);
+
+struct access_rotation {
+	const char *id;
+	const char *hash; // of the new secret
+	uint32_t overlap_s;
+	uint32_t ttl_s; // it lives at least this long, if its creator does. 0: it expires when it would have
+};
+
+// The token keeps its ID, its rights and all that it has created. The caller learns a secret, so it may rotate only a
+// token that cannot outlast it: its own, or one that depends on it.
+NODISCARD int access_draft_rotation(const struct store *s, const struct access_creator *caller,
+                                    const struct access_rotation *rotation, uint64_t now_ms,
+                                    struct change_list *changes, struct error *err);

@@ -107,8 +107,24 @@ static int check_room(const struct store *s, const struct identity *creator, str
 	return 0;
 }
 
+// The leader has derived the rotation from the token as it was then.
+static int check_rotation(const struct store *s, const struct access_token *t, struct error *err)
+{
+	const struct access_token *old = lookup(s, t->id);
+	if (old == NULL)
+		return refuse_missing(t->id, err);
+	if (strcmp(old->hash, t->previous_hash) != 0)
+		return error_set(err, ERR_CONFLICT, "somebody else has just rotated token %s", t->id);
+	return 0;
+}
+
 static int check_token(const struct store *s, const struct access_token *t, struct error *err)
 {
+	const bool is_rotated = t->previous_hash[0] != '\0';
+	if ((t->is_read_only || is_rotated) && feature_require(FEATURE_TOKEN_LIMITS, s->schema, err) != 0)
+		return ERR_VERSION;
+	if (is_rotated)
+		return check_rotation(s, t, err);
 	if (!text_is_name(t->name))
 		return error_set(err, ERR_INVALID, NAME_RULE);
 	if (lookup(s, t->id) != NULL)
@@ -163,8 +179,7 @@ static const struct identity *find_loser(const struct store *s, const struct cha
 	return g != NULL ? &g->who : NULL;
 }
 
-// Does the token depend on the identity or, if that is NULL, on the token `id`?
-static bool depends_on(const struct store *s, const struct access_token *t, const struct identity *who, const char *id)
+bool access_depends_on(const struct store *s, const struct access_token *t, const struct identity *who, const char *id)
 {
 	for (uint32_t depth = 0; t != NULL && depth < LIMIT_ACCESS_DEPTH; depth++, t = lookup(s, t->parent))
 		if (who != NULL ? identity_equal(&t->who, who) || identity_equal(&t->creator, who) : strcmp(t->parent, id) == 0)
@@ -185,7 +200,15 @@ int access_rules_list_ended(const struct store *s, const struct change *c, uint6
 		return 0;
 	for (uint32_t i = 0; i < s->access.n; i++) {
 		const struct access_token *t = store_at(&s->access, i);
-		if (depends_on(s, t, loser, c->key.name) && append_deletion(ended, OBJECT_ACCESS, t->id) != 0)
+		if (access_depends_on(s, t, loser, c->key.name) && append_deletion(ended, OBJECT_ACCESS, t->id) != 0)
+			return ERR_NO_MEMORY;
+	}
+	for (uint32_t i = 0; i < s->tokens.n; i++) {
+		const struct token *join = store_at(&s->tokens, i);
+		const struct access_token *parent = lookup(s, join->parent);
+		const bool is_revoked = revokes && strcmp(join->parent, c->key.name) == 0;
+		if ((is_revoked || access_depends_on(s, parent, loser, c->key.name)) &&
+		    append_deletion(ended, OBJECT_TOKEN, join->id) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;

@@ -1,7 +1,8 @@
 // The life of an access token. It acts as an identity, and has the grant and the share that a certificate of that identity would have.
 //
-// An operator creates tokens for any identity, and everybody else for their own. A token never changes, and expires no later than the token or
-// certificate that created it. The state deletes it together with its grounds: its parent, the standing of its identity or creator, and its
+// An operator creates tokens for any identity, and everybody else for their own. Only a rotation changes a token. It
+// expires no later than the token or certificate that created it.
+// The state deletes it together with its grounds: its parent, the standing of its identity or creator, and its
 // identity's grant. So a token is valid if it exists and has not expired.
 //
 // Cost: a check is one lookup. A creation or revocation walks all tokens.
@@ -22,6 +23,10 @@ NODISCARD int access_check_caller(const struct store *s, const struct caller *ca
                                   uint64_t now_ms, struct error *err);
 
 bool access_may_see(const struct identity *who, const struct access_token *t);
+
+// Would the token end if the identity were revoked or, if that is NULL, the token `id`? A token does not depend on
+// itself.
+bool access_depends_on(const struct store *s, const struct access_token *t, const struct identity *who, const char *id);
 
 // May this author create or revoke the token? ERR_DENIED; ERR_NOT_FOUND also for a token that the author may not see.
 NODISCARD int access_rules_check_right(const struct store *s, const struct identity *author, const struct change *c,

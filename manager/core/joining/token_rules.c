@@ -49,6 +49,8 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 		return error_set(
 			err, ERR_VERSION,
 			"roles: all managers must support gateways; upgrade them, and then run `anantactl cluster finalize`");
+	if (t->parent[0] != '\0' && feature_require(FEATURE_TOKEN_LIMITS, s->schema, err) != 0)
+		return ERR_VERSION;
 	if (token_rules_check_roles(t, err) != 0)
 		return ERR_INVALID;
 	if (check_ownership(s, t, err) != 0)

@@ -40,6 +40,10 @@ static void add_grant(uint64_t *hash, const struct grant *g)
 	add_prefixes(hash, g->dips, g->n_dips);
 	for (uint32_t i = 0; i < g->n_tenants; i++)
 		hash_add_text(hash, g->tenants[i].name);
+	if (g->who.role != IDENTITY_TENANT)
+		return;
+	hash_add_number(hash, g->verbs);
+	add_prefixes(hash, g->vips, g->n_vips);
 }
 
 static void add_dip(uint64_t *hash, const struct dip_info *dip)
@@ -82,12 +86,17 @@ static struct ip_addr id_of(const struct object_key *key)
 	return key->kind == OBJECT_MUX || key->kind == OBJECT_HOST ? identity_id(&who) : (struct ip_addr){ 0 };
 }
 
+uint32_t object_tag_schema(const struct object_key *key)
+{
+	return key->kind == OBJECT_GRANT ? SCHEMA_STAYS : SCHEMA_CALLERS;
+}
+
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key)
 {
 	const bool is_dip = key->kind == OBJECT_DIP;
 	const struct ip_addr id = id_of(key);
 	const struct object_key companion_key = object_key_of_addr(is_dip ? OBJECT_DIP_POLICY : OBJECT_GRANT, &id);
-	const void *object = store_lookup(s, key);
+	const void *object = key->kind != OBJECT_GRANT ? store_lookup(s, key) : NULL; // a grant is its own companion
 	const void *companion = store_lookup(s, &companion_key);
 	uint64_t hash = 0;
 	if (object == NULL && companion == NULL)
@@ -111,6 +120,8 @@ int object_tag_refuse(const struct object_key *key, struct error *err)
 	if (key->kind == OBJECT_DIP)
 		return error_because(err, REASON_OBJECT_CHANGED, "DIP %s has changed since it was read",
 		                     ip_addr_format(&key->addr, text));
+	if (key->kind == OBJECT_GRANT)
+		return error_because(err, REASON_OBJECT_CHANGED, "the grant has changed since it was read");
 	return error_because(err, REASON_OBJECT_CHANGED, "%s %s has changed since it was read",
 	                     object_type_of(key->kind)->name, key->name);
 }
@@ -136,7 +147,7 @@ int object_tag_check(const struct store *s, const struct command_terms *terms, c
 		if (has_id(&undo->items[i].key, &expect->vip)) // the command itself has changed the tag
 			return 0;
 	struct object_key key = c->key;
-	if (key.kind == OBJECT_GRANT) {
+	if (key.kind == OBJECT_GRANT && (s->schema < SCHEMA_STAYS || identity_id_role(&key.addr) == IDENTITY_AGENT)) {
 		const struct grant *g = c->is_delete ? store_lookup(s, &key) : c->grant;
 		key = object_key_of_name(OBJECT_HOST, g != NULL ? g->who.name : "");
 	} else if (key.kind == OBJECT_DIP_POLICY) {

@@ -8,7 +8,10 @@
 #include "common/model/objects/store.h"
 #include "common/model/objects/transaction.h"
 
-// The key is of a mux, a host, a DIP, or a kind whose row has a `hash`.
+// From this schema on, the managers compare the tags of such objects.
+uint32_t object_tag_schema(const struct object_key *key);
+
+// The key is of a mux, a host, a DIP, the grant of a tenant or placer, or a kind whose row has a `hash`.
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key);
 
 // Are the terms the tag of this object, and so no version of a VIP or group?

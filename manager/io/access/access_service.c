@@ -25,6 +25,18 @@ static const struct store *store_of(const struct peer *p)
 	return &p->server->machine.state.store;
 }
 
+// NULL: it has shown a certificate. The peer's guard has just checked the expiry.
+static const struct access_token *token_of(const struct peer *p)
+{
+	return access_lookup(store_of(p), p->caller.token, 0);
+}
+
+static bool is_read_only(const struct peer *p)
+{
+	const struct access_token *own = token_of(p);
+	return own != NULL && own->is_read_only;
+}
+
 // ---- answers ----
 
 static uint64_t hash_prefixes(const struct ip_prefix *list, uint32_t n, uint64_t hash)
@@ -49,14 +61,16 @@ static void describe_rights(const struct peer *p, struct access_reply *reply)
 	(void)text_format(reply->sight, sizeof reply->sight, "%s/%016llx", p->author, (unsigned long long)hash);
 	reply->n_tenants = g->n_tenants;
 	reply->tenants = g->tenants;
-	reply->verbs = g->verbs;
+	reply->verbs = is_read_only(p) ? g->verbs & GRANT_READ : g->verbs;
 }
 
 // The tokens are copies, and lose their hashes here.
 static void send_reply(struct peer *p, uint64_t request_id, struct access_reply reply)
 {
-	for (uint32_t i = 0; i < reply.n_tokens; i++)
+	for (uint32_t i = 0; i < reply.n_tokens; i++) {
 		memset(reply.tokens[i].hash, 0, sizeof reply.tokens[i].hash);
+		memset(reply.tokens[i].previous_hash, 0, sizeof reply.tokens[i].previous_hash);
+	}
 	describe_rights(p, &reply);
 	(void)server_send(
 		p, &(struct message){ .type = MESSAGE_ACCESS_REPLY, .request_id = request_id, .access_reply = reply });
@@ -114,22 +128,24 @@ static void send_gateways(struct peer *p, uint64_t request_id)
 
 // ---- changes ----
 
-// NULL: it has shown a certificate. The peer's guard has just checked the expiry.
-static const struct access_token *token_of(const struct peer *p)
+static struct access_creator creator_of(const struct peer *p)
 {
-	return access_lookup(store_of(p), p->caller.token, 0);
+	const struct access_token *own = token_of(p);
+	return (struct access_creator){ p->who, own, own != NULL ? own->expires_ms : p->certificate.until_s * 1000 };
 }
 
 static int draft_creation(struct peer *p, const struct access_request *r, struct change_list *changes,
                           struct error *err)
 {
 	char hash[FINGERPRINT_BYTES];
-	const struct access_token *own = token_of(p);
-	const struct access_creator creator = { p->who, own,
-		                                    own != NULL ? own->expires_ms : p->certificate.until_s * 1000 };
-	const struct access_wish wish = { hash,      r->step == ACCESS_SIGN_IN ? ACCESS_SESSION : (enum access_kind)r->kind,
-		                              r->name,   r->role,
-		                              r->tenant, r->ttl_s };
+	const struct access_creator creator = creator_of(p);
+	const struct access_wish wish = { .hash = hash,
+		                              .kind = r->step == ACCESS_SIGN_IN ? ACCESS_SESSION : (enum access_kind)r->kind,
+		                              .name = r->name,
+		                              .role = r->role,
+		                              .tenant = r->tenant,
+		                              .ttl_s = r->ttl_s,
+		                              .is_read_only = r->step == ACCESS_CREATE_READ_ONLY };
 	if (!access_is_secret(r->secret)) {
 		error_set(err, ERR_INVALID, "the secret of the new token is malformed");
 		return ERR_INVALID;
@@ -138,20 +154,54 @@ static int draft_creation(struct peer *p, const struct access_request *r, struct
 	return access_draft(store_of(p), &creator, &wish, server_state_ms(p->server), changes, err);
 }
 
+static int draft_rotation(struct peer *p, const struct message *m, struct change_list *changes, struct error *err)
+{
+	char hash[FINGERPRINT_BYTES];
+	char id[ACCESS_ID_BYTES];
+	const struct access_request *r = &m->access_request;
+	const struct access_creator caller = creator_of(p);
+	if (strcmp(access_secret_rotated_id(r->secret, id), r->id) != 0) {
+		error_set(err, ERR_INVALID, "the new secret is malformed");
+		return ERR_INVALID;
+	}
+	// Otherwise the holder of a replaced secret could take the token back.
+	if (caller.token != NULL && !access_secret_matches(m->bearer.secret, caller.token, UINT64_MAX)) {
+		error_set(err, ERR_DENIED, "this secret has been replaced, so it may not rotate tokens");
+		return ERR_DENIED;
+	}
+	token_secret_hash(r->secret, hash);
+	const struct access_rotation rotation = { r->id, hash, r->overlap_s, r->ttl_s };
+	return access_draft_rotation(store_of(p), &caller, &rotation, server_state_ms(p->server), changes, err);
+}
+
 static int draft_revocation(struct peer *p, const char *id, struct change_list *changes, struct error *err)
 {
+	const struct store *s = store_of(p);
 	struct change c = { .key = object_key_of_name(OBJECT_ACCESS, id), .is_delete = true };
-	const int code = access_rules_check_right(store_of(p), &p->who, &c, err);
+	const int code = access_rules_check_right(s, &p->who, &c, err);
 	if (code != 0)
 		return code;
+	const char *own = p->caller.token;
+	if (is_read_only(p) && strcmp(id, own) != 0 && !access_depends_on(s, access_lookup(s, id, 0), NULL, own))
+		return error_set(err, ERR_DENIED, "a read-only token may revoke only itself and what it has created");
 	return change_list_append(changes, &c) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
-static int change_token(struct peer *p, uint64_t request_id, const struct access_request *r, struct error *err)
+static int draft_change(struct peer *p, const struct message *m, struct change_list *changes, struct error *err)
 {
+	const struct access_request *r = &m->access_request;
+	if (r->step == ACCESS_REVOKE)
+		return draft_revocation(p, r->id, changes, err);
+	return r->step == ACCESS_ROTATE ? draft_rotation(p, m, changes, err) : draft_creation(p, r, changes, err);
+}
+
+static int change_token(struct peer *p, const struct message *m, struct error *err)
+{
+	const struct access_request *r = &m->access_request;
+	const uint64_t request_id = m->request_id;
 	struct state_command command = { 0 };
 	struct change_list *changes = &command.changes;
-	int code = r->step == ACCESS_REVOKE ? draft_revocation(p, r->id, changes, err) : draft_creation(p, r, changes, err);
+	int code = draft_change(p, m, changes, err);
 	if (code != 0) {
 		audit_service_peer_refusal(p, object_type_of(OBJECT_ACCESS)->name, err);
 	} else if (r->is_dry_run) {
@@ -172,7 +222,7 @@ void access_service_on_request(struct peer *p, struct message *m)
 		send_token(p, m->request_id, token_of(p));
 	else if (r->step == ACCESS_GATEWAYS)
 		send_gateways(p, m->request_id);
-	else if ((r->step == ACCESS_LIST ? send_list : change_token)(p, m->request_id, r, &err) != 0)
+	else if ((r->step == ACCESS_LIST ? send_list(p, m->request_id, r, &err) : change_token(p, m, &err)) != 0)
 		commands_answer(p, m->request_id, &err, 0);
 }
 

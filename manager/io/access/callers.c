@@ -7,15 +7,19 @@
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
+#include "manager/io/peers/requests.h"
 #include "manager/io/peers/shares.h"
 
 // NULL: the message has no token that is valid for it.
 static const struct access_token *find_token(struct server *s, const struct message *m)
 {
 	char id[ACCESS_ID_BYTES];
+	const uint64_t now_ms = server_state_ms(s);
 	const struct access_token *t =
-		access_lookup(&s->machine.state.store, access_secret_id(m->bearer.secret, id), server_state_ms(s));
-	if (t == NULL || !access_secret_matches(m->bearer.secret, t))
+		access_lookup(&s->machine.state.store, access_secret_id(m->bearer.secret, id), now_ms);
+	if (t == NULL)
+		t = access_lookup(&s->machine.state.store, access_secret_rotated_id(m->bearer.secret, id), now_ms);
+	if (t == NULL || !access_secret_matches(m->bearer.secret, t, now_ms))
 		return NULL;
 	const bool signs_in = m->type == MESSAGE_ACCESS_REQUEST && m->access_request.step == ACCESS_SIGN_IN;
 	return t->kind != ACCESS_CODE || signs_in ? t : NULL;
@@ -82,11 +86,27 @@ static bool admit(struct peer *p, const struct message *m)
 	return false;
 }
 
+// A read-only token may send only those messages that a viewer may send, too. False: the message has been refused.
+static bool allows(struct peer *p, const struct access_token *t, const struct message *m)
+{
+	struct error err = { 0 };
+	if (!t->is_read_only || (message_rules_of(m->type)->roles & TO(IDENTITY_VIEWER)) != 0)
+		return true;
+	error_set(&err, ERR_DENIED, "the token \"%s\" of %s is read-only", t->name, p->author);
+	p->server->n_denied++;
+	audit_service_peer_refusal(p, message_type_name(m->type), &err);
+	server_send_error(p, m->request_id, &err);
+	return false;
+}
+
+// The token may have been revoked or rotated while the message waited.
 static bool confirm(struct peer *p, const struct message *m)
 {
-	if (p->caller.token[0] == '\0' || access_check_caller(&p->server->machine.state.store, &p->caller, &p->who,
-	                                                      server_state_ms(p->server), NULL) == 0)
+	if (p->caller.token[0] == '\0')
 		return true;
+	const struct access_token *t = find_token(p->server, m);
+	if (t != NULL && strcmp(t->id, p->caller.token) == 0)
+		return allows(p, t, m);
 	refuse(p, m);
 	return false;
 }

@@ -6,6 +6,7 @@
 #include "common/model/schema.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
+#include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/state/manager_addresses.h"
@@ -47,9 +48,19 @@ static int check_offered(const struct server *s, uint32_t roles, struct error *e
 	                 (unsigned long long)s->config.id);
 }
 
+// A join token expires no later than the access token that creates it.
+static void bind_to_caller(const struct peer *p, struct token *t)
+{
+	const uint64_t now_ms = server_state_ms(p->server);
+	const struct access_token *parent = access_lookup(&p->server->machine.state.store, p->caller.token, 0);
+	memcpy(t->parent, p->caller.token, sizeof t->parent);
+	if (parent != NULL && now_ms + t->ttl_s * 1000ull > parent->expires_ms)
+		t->ttl_s = parent->expires_ms > now_ms ? (uint32_t)((parent->expires_ms - now_ms) / 1000) : 0;
+}
+
 int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err)
 {
-	for (uint32_t i = 0; p->certificate.identity.role == IDENTITY_OPERATOR && i < changes->n; i++) {
+	for (uint32_t i = 0; p->who.role == IDENTITY_OPERATOR && i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		char root[FINGERPRINT_BYTES] = "";
 		if (c->key.kind != OBJECT_TOKEN || c->is_delete || c->token->is_revoked)
@@ -61,7 +72,8 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 		if (!credentials_find_root(p->server->credentials, root))
 			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
 		(void)text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
-		memcpy(c->token->creator, p->certificate.identity.name, sizeof c->token->creator);
+		memcpy(c->token->creator, p->who.name, sizeof c->token->creator);
+		bind_to_caller(p, c->token);
 	}
 	return 0;
 }

@@ -102,12 +102,15 @@ static int check_manager(const struct identity *who, const struct message *m, co
 	return error_set(err, ERR_DENIED, "manager %s is not a member of the cluster", who->name);
 }
 
-// These would give a token's holder secrets, or a way into the cluster that outlasts the token.
-static bool needs_certificate(const struct object_key *key)
+// These would give a token's holder secrets, or rights that no token has. A machine of the site gets the cluster's keys
+// when it joins, so an access token may invite only tenants and their machines.
+static bool needs_certificate(const struct change *c)
 {
-	if (key->kind == OBJECT_GRANT)
-		return identity_id_role(&key->addr) != IDENTITY_AGENT;
-	return object_type_of(key->kind)->handling.bearers != BEARERS_CHANGE;
+	if (c->key.kind == OBJECT_TOKEN && c->is_delete)
+		return true;
+	if (c->key.kind == OBJECT_TOKEN && !c->token->is_revoked)
+		return c->token->tenant[0] == '\0' || c->token->replaces[0] != '\0';
+	return object_type_of(c->key.kind)->handling.bearers != BEARERS_CHANGE;
 }
 
 static bool is_for_tokens(const struct message *m)
@@ -115,7 +118,7 @@ static bool is_for_tokens(const struct message *m)
 	switch ((int)m->type) {
 	case MESSAGE_COMMAND_REQUEST:
 		for (uint32_t i = 0; i < m->changes.n; i++)
-			if (needs_certificate(&m->changes.items[i].key))
+			if (needs_certificate(&m->changes.items[i]))
 				return false;
 		return true;
 	case MESSAGE_STATE_REQUEST: return object_type_of(m->state_request.query.kind)->handling.bearers != BEARERS_BARRED;

@@ -305,7 +305,110 @@ START_TEST(a_token_is_valid_exactly_while_all_its_grounds_have_held)
 }
 END_TEST
 
-SUITE_MAIN("access_rules", only_an_operator_creates_tokens_with_other_rights, nothing_outlives_what_created_it,
-           a_refused_command_keeps_the_tokens_that_it_would_end, tenants_leave_room_for_each_other_and_for_operators,
-           only_operators_store_the_urls_of_gateways, nothing_is_proposed_that_earlier_managers_cannot_read,
+static int draft_rotation(struct access_token h, struct access_token of, uint32_t ttl_s, struct state_command *command)
+{
+	static unsigned n;
+	char hash[FINGERPRINT_BYTES];
+	(void)text_format(hash, sizeof hash, "%064x", ++n);
+	const struct access_creator caller = { h.who, access_lookup(&state.store, h.id, now_ms), h.expires_ms };
+	const struct access_rotation rotation = { .id = of.id, .hash = hash, .ttl_s = ttl_s };
+	*command = (struct state_command){ 0 };
+	const int code = access_draft_rotation(&state.store, &caller, &rotation, now_ms, &command->changes, &err);
+	if (code == 0)
+		made = *command->changes.items[0].access;
+	return code;
+}
+
+static int rotate(struct access_token h, struct access_token of, uint32_t ttl_s)
+{
+	struct state_command command;
+	const int code = draft_rotation(h, of, ttl_s, &command);
+	return code != 0 ? code : apply_as(h, &command);
+}
+
+START_TEST(a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own)
+{
+	begin();
+	const struct access_token alice = certificate(ALICE);
+	const struct access_token admin = must(CREATE(alice, .name = "admin", .ttl_s = DAY_S));
+	ck_assert_int_eq(rotate(alice, admin, 0), ERR_VERSION);
+	ALLOWED(say("", "schema 13"));
+	const struct access_token other = must(CREATE(alice, .name = "other"));
+	const struct access_token shop = must(CREATE(admin, .tenant = "shop", .ttl_s = 3600));
+	const struct access_token reader = must(CREATE(shop, .is_read_only = true));
+	const struct access_token session = must(CREATE(shop, .kind = ACCESS_SESSION));
+	ck_assert_int_eq(rotate(other, shop, 0), ERR_DENIED);
+	ck_assert_int_eq(rotate(certificate("operator/bob"), shop, 0), ERR_DENIED);
+	ck_assert_int_eq(rotate(reader, shop, 0), ERR_DENIED);
+	ck_assert_int_eq(rotate(session, shop, 0), ERR_DENIED);
+	ck_assert_int_eq(rotate(shop, admin, 0), ERR_NOT_FOUND);
+	ck_assert_int_eq(rotate(shop, session, 0), ERR_INVALID);
+	ck_assert_int_eq(rotate((struct access_token){ .who = alice.who, .expires_ms = shop.expires_ms - 1 }, shop, 0),
+	                 ERR_DENIED);
+	ck_assert(must(rotate(shop, reader, 0)).is_read_only);
+	ck_assert_uint_eq(must(rotate(shop, shop, DAY_S)).expires_ms, shop.expires_ms);
+	ck_assert_uint_eq(must(rotate(alice, shop, 1)).expires_ms, shop.expires_ms);
+	ck_assert_uint_eq(must(rotate(alice, shop, 7 * DAY_S)).expires_ms, admin.expires_ms);
+	ck_assert(is_valid(reader) && is_valid(session));
+	ck_assert_int_eq(must(CREATE(alice, .name = "audit", .is_read_only = true)).who.role, IDENTITY_VIEWER);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_rotation_neither_undoes_another_nor_revives_a_revoked_token)
+{
+	struct state_command late;
+	begin();
+	ALLOWED(say("", "schema 13"));
+	const struct access_token alice = certificate(ALICE);
+	const struct access_token shop = must(CREATE(alice, .tenant = "shop"));
+	ALLOWED(draft_rotation(alice, shop, 0, &late));
+	ALLOWED(rotate(alice, shop, 0));
+	ck_assert_int_eq(apply_as(alice, &late), ERR_CONFLICT);
+	ALLOWED(draft_rotation(alice, shop, 0, &late));
+	ALLOWED(revoke_token(alice, shop));
+	ck_assert_int_eq(apply_as(alice, &late), ERR_NOT_FOUND);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+static int invite(struct access_token h, const char *id)
+{
+	struct state_command command = { 0 };
+	struct token t = { .roles = JOIN_AS_TENANT, .max_uses = 1, .ttl_s = 60, .tenant = "shop" };
+	(void)text_format(t.hash, sizeof t.hash, "%064d", 0);
+	memcpy(t.id, id, sizeof t.id);
+	memcpy(t.parent, h.id, sizeof t.parent);
+	ALLOWED(change_list_append_copy(&command.changes, OBJECT_TOKEN, &t));
+	return apply_as(h, &command);
+}
+
+START_TEST(a_join_token_ends_with_the_access_token_that_created_it)
+{
+	begin();
+	ALLOWED(say("", "schema 12"));
+	const struct access_token alice = certificate(ALICE);
+	const struct access_token admin = must(CREATE(alice, .name = "admin"));
+	const struct access_token child = must(CREATE(admin, .name = "child"));
+	const struct access_token other = must(CREATE(alice, .name = "other"));
+	ck_assert_int_eq(invite(admin, "00000001"), ERR_VERSION);
+	ALLOWED(say("", "schema 13"));
+	ALLOWED(invite(admin, "00000001"));
+	ALLOWED(invite(child, "00000002"));
+	ALLOWED(invite(other, "00000003"));
+	ALLOWED(invite(alice, "00000004"));
+	ALLOWED(revoke_token(alice, admin));
+	ck_assert_uint_eq(state.store.tokens.n, 2);
+	ALLOWED(put("operator/bob", standing_of(alice.who, STANDING_REVOKED)));
+	ck_assert_uint_eq(state.store.tokens.n, 1);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("access_rules", a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own,
+           a_rotation_neither_undoes_another_nor_revives_a_revoked_token,
+           a_join_token_ends_with_the_access_token_that_created_it, only_an_operator_creates_tokens_with_other_rights,
+           nothing_outlives_what_created_it, a_refused_command_keeps_the_tokens_that_it_would_end,
+           tenants_leave_room_for_each_other_and_for_operators, only_operators_store_the_urls_of_gateways,
+           nothing_is_proposed_that_earlier_managers_cannot_read,
            a_token_is_valid_exactly_while_all_its_grounds_have_held)

@@ -52,8 +52,10 @@ static void on_message(struct conn *c, struct message *reply, void *user)
 	if (reply->type == MESSAGE_REDIRECT)
 		v->code = ERR_NOT_LEADER;
 	v->n_items = reply->type == MESSAGE_ACCESS_REPLY ? reply->access_reply.n_tokens : 0;
-	for (uint32_t i = 0; i < v->n_items; i++)
+	for (uint32_t i = 0; i < v->n_items; i++) {
 		ck_assert_str_eq(reply->access_reply.tokens[i].hash, "");
+		ck_assert_str_eq(reply->access_reply.tokens[i].previous_hash, "");
+	}
 	for (uint32_t i = 0; reply->type == MESSAGE_UPDATE && i < reply->update.changes.n; i++) {
 		ck_assert_int_ne(reply->update.changes.items[i].key.kind, OBJECT_ACCESS);
 		v->n_items += reply->update.changes.items[i].key.kind == OBJECT_VIP;
@@ -118,7 +120,8 @@ static struct bearer draw(struct message *request)
 static struct bearer create(struct message request)
 {
 	const struct bearer b = draw(&request);
-	request.access_request.step = ACCESS_CREATE;
+	if (request.access_request.step == ACCESS_SHOW)
+		request.access_request.step = ACCESS_CREATE;
 	ck_assert_int_eq(ask(alice, nobody, request), 0);
 	return b;
 }
@@ -173,8 +176,8 @@ START_TEST(a_token_reaches_neither_secrets_nor_membership)
 {
 	static const enum message_type types[] = { MESSAGE_BACKUP_REQUEST, MESSAGE_CAPTURE_REQUEST,
 		                                       MESSAGE_TRANSFER_REQUEST };
-	static const enum object_kind kinds[] = { OBJECT_MANAGER, OBJECT_TOKEN,   OBJECT_JOIN,  OBJECT_STANDING,
-		                                      OBJECT_GRANT,   OBJECT_GATEWAY, OBJECT_ACCESS };
+	static const enum object_kind kinds[] = { OBJECT_MANAGER,  OBJECT_TOKEN,   OBJECT_JOIN,
+		                                      OBJECT_STANDING, OBJECT_GATEWAY, OBJECT_ACCESS };
 	begin();
 	const struct bearer admin = create(ACCESS(.name = "admin"));
 	for (size_t i = 0; i < sizeof types / sizeof *types; i++)
@@ -186,7 +189,13 @@ START_TEST(a_token_reaches_neither_secrets_nor_membership)
 	ck_assert_int_eq(ask(gateway, admin, command((struct change){ .key.kind = OBJECT_KEYS })), ERR_DENIED);
 	ck_assert_int_eq(ask(gateway, admin, (struct message){ .type = MESSAGE_RESTORE_REQUEST, .state_part.id = 1 }),
 	                 ERR_DENIED);
-	ck_assert_int_eq(ask(gateway, admin, QUERY(OBJECT_TOKEN)), ERR_DENIED);
+	ck_assert_int_eq(ask(gateway, admin, QUERY(OBJECT_JOIN)), ERR_DENIED);
+	const struct token invitations[] = { { .id = "00000001", .roles = 1u << JOIN_AGENT },
+		                                 { .id = "00000002", .tenant = "shop", .replaces = "server1" } };
+	for (const struct token *t = invitations; t < invitations + 2; t++) {
+		const struct change put = { .key = object_key_of(OBJECT_TOKEN, t), .token = memory_copy(t, sizeof *t) };
+		ck_assert_int_eq(ask(gateway, admin, command(put)), ERR_DENIED);
+	}
 	ck_assert_int_eq(ask(gateway, create(ACCESS(.tenant = "shop")), (struct message){ .type = MESSAGE_JOIN_REQUEST }),
 	                 ERR_DENIED);
 	end();
@@ -355,7 +364,113 @@ START_TEST(a_manager_without_a_leader_only_describes_itself)
 }
 END_TEST
 
-SUITE_MAIN("callers", a_gateway_has_only_the_rights_of_each_request, a_token_reaches_neither_secrets_nor_membership,
+static struct message backend_edit(enum vip_edit_kind kind, uint32_t n)
+{
+	char dip[IP_ADDR_TEXT_BYTES];
+	(void)text_format(dip, sizeof dip, "10.1.3.%u", n);
+	return (struct message){ .type = MESSAGE_VIP_EDIT_REQUEST,
+		                     .vip_edit = { .vip = addr_of("203.0.113.10"), .kind = kind, .dip = addr_of(dip) } };
+}
+
+START_TEST(edits_of_backends_that_arrive_together_all_succeed_and_delay_no_query)
+{
+	enum { N = 40 };
+	struct visitor *scalers[N];
+	const struct ip_addr vip = addr_of("203.0.113.10");
+	begin();
+	for (uint32_t i = 0; i < N; i++)
+		scalers[i] = visit("operator/scaler");
+	inner_manager_hold_commands(true);
+	for (uint32_t i = 0; i < N; i++)
+		post(scalers[i], nobody, backend_edit(VIP_EDIT_ADD_BACKEND, 1 + i / 2)); // each of them twice
+	ck_assert_int_eq(ask(alice, nobody, QUERY(OBJECT_VIP)), 0);
+	inner_manager_hold_commands(false);
+	for (uint32_t i = 0; i < N; i++)
+		ck_assert_int_eq(await(scalers[i]), 0);
+	ck_assert_uint_eq(store_lookup_vip(&m.server->machine.state.store, &vip)->endpoints[0].n_dips, 1 + N / 2);
+	end();
+}
+END_TEST
+
+START_TEST(a_read_only_token_and_all_that_it_creates_change_nothing)
+{
+	struct message sign_in = ACCESS(.step = ACCESS_SIGN_IN);
+	struct message creation = ACCESS(.step = ACCESS_CREATE);
+	begin();
+	inner_manager_commit(&m, "schema 13");
+	const struct bearer writer = create(ACCESS(.tenant = "shop"));
+	const struct bearer readers[] = { create(ACCESS(.step = ACCESS_CREATE_READ_ONLY, .tenant = "shop")), draw(&sign_in),
+		                              draw(&creation) };
+	ck_assert(ask(gateway, readers[0], sign_in) == 0 && ask(gateway, readers[0], creation) == 0);
+	const struct message change = backend_edit(VIP_EDIT_REMOVE_BACKEND, 1);
+	ck_assert_int_eq(ask(gateway, writer, change), 0);
+	for (size_t i = 0; i < sizeof readers / sizeof *readers; i++) {
+		ck_assert(ask(gateway, readers[i], QUERY(OBJECT_VIP)) == 0 && gateway->n_items == 1);
+		ck_assert_int_eq(ask(gateway, readers[i], change), ERR_DENIED);
+		const struct message put = { .type = MESSAGE_COMMAND_REQUEST, .changes = changes_of(SHOP_VIP) };
+		ck_assert_int_eq(ask(gateway, readers[i], put), ERR_DENIED);
+		ck_assert_int_eq(ask(gateway, readers[i], revocation(writer)), ERR_DENIED);
+	}
+	ck_assert_int_eq(ask(gateway, readers[1], revocation(readers[1])), 0);
+	ck_assert_int_eq(ask(gateway, readers[0], revocation(readers[2])), 0);
+	end();
+}
+END_TEST
+
+START_TEST(an_older_manager_finds_no_match_for_a_read_only_secret)
+{
+	char id[ACCESS_ID_BYTES];
+	begin();
+	struct message early = ACCESS(.step = ACCESS_CREATE_READ_ONLY, .tenant = "shop");
+	draw(&early);
+	ck_assert_int_eq(ask(alice, nobody, early), ERR_VERSION);
+	inner_manager_commit(&m, "schema 13");
+	const struct bearer reader = create(early);
+	const struct object_key key = object_key_of_name(OBJECT_ACCESS, access_secret_id(reader.secret, id));
+	struct access_token t = *(const struct access_token *)store_lookup(&m.server->machine.state.store, &key);
+	ck_assert(access_secret_matches(reader.secret, &t, 0));
+	t.is_read_only = false; // as a program sees it that does not know the field
+	ck_assert(!access_secret_matches(reader.secret, &t, 0));
+	end();
+}
+END_TEST
+
+static int rotate(struct visitor *v, struct bearer caller, struct bearer first, uint32_t overlap_s,
+                  struct bearer *ret_new)
+{
+	struct message request = ACCESS(.step = ACCESS_ROTATE, .overlap_s = overlap_s);
+	struct access_request *r = &request.access_request;
+	*ret_new = draw(&request);
+	memcpy(ret_new->secret + strlen(ACCESS_SECRET_PREFIX), access_secret_id(first.secret, r->id), ACCESS_ID_BYTES - 1);
+	memcpy(r->secret, ret_new->secret, sizeof r->secret);
+	return ask(v, caller, request);
+}
+
+START_TEST(a_replaced_secret_works_only_for_the_overlap_and_cannot_take_the_token_back)
+{
+	struct bearer second;
+	struct bearer third;
+	begin();
+	inner_manager_commit(&m, "schema 13");
+	const struct bearer first = create(ACCESS(.tenant = "shop"));
+	ck_assert_int_eq(rotate(gateway, first, first, 600, &second), 0);
+	ck_assert(ask(gateway, first, QUERY(OBJECT_VIP)) == 0 && ask(gateway, second, QUERY(OBJECT_VIP)) == 0);
+	ck_assert_int_eq(rotate(gateway, first, first, 0, &third), ERR_DENIED);
+	ck_assert_int_eq(rotate(alice, nobody, first, 0, &third), 0);
+	ck_assert_int_eq(ask(gateway, first, QUERY(OBJECT_VIP)), ERR_UNAUTHENTICATED);
+	ck_assert_int_eq(ask(gateway, second, QUERY(OBJECT_VIP)), ERR_UNAUTHENTICATED);
+	ck_assert(ask(gateway, third, ACCESS(.step = ACCESS_LIST)) == 0 && gateway->n_items == 1);
+	ck_assert_int_eq(ask(alice, nobody, revocation(first)), 0); // it has kept its ID
+	ck_assert_int_eq(ask(gateway, third, QUERY(OBJECT_VIP)), ERR_UNAUTHENTICATED);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("callers", edits_of_backends_that_arrive_together_all_succeed_and_delay_no_query,
+           a_read_only_token_and_all_that_it_creates_change_nothing,
+           an_older_manager_finds_no_match_for_a_read_only_secret,
+           a_replaced_secret_works_only_for_the_overlap_and_cannot_take_the_token_back,
+           a_gateway_has_only_the_rights_of_each_request, a_token_reaches_neither_secrets_nor_membership,
            no_client_reads_or_writes_a_stored_token,
            a_waiting_request_is_dropped_when_its_connection_serves_another_caller,
            a_revocation_stops_the_queries_and_commands_that_wait, a_token_expires_behind_a_barrier_and_is_collected,

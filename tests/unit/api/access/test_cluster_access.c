@@ -80,6 +80,26 @@ START_TEST(a_token_works_at_every_manager_and_after_a_change_of_leaders)
 }
 END_TEST
 
+START_TEST(the_commands_rotate_a_token_and_find_it_by_its_new_secret)
+{
+	begin(1);
+	CHECK_RUN("ctl grant set tenant/shop", 0, "");
+	create("ctl access create ci --tenant shop --read-only");
+	CHECK_RUN("ctl access list -o json", 0, "\"read_only\": true");
+	CHECK_RUN("ctl access rotate ci --overlap 1h", 0, "reads as tenant/shop");
+	ck_assert_int_eq(use(), 0);
+	CHECK_RUN("ctl access rotate ci", 0, "");
+	ck_assert_int_eq(use(), ERR_UNAUTHENTICATED);
+	CHECK_RUN("ctl access rotate ci --overlap soon", 2, "overlap: ");
+	create("ctl access rotate ci");
+	ck_assert_int_eq(use(), 0);
+	CHECK_RUN("ctl audit", 0, "access-changed");
+	CHECK_RUN("grep -rl $SECRET $DIR", 1, "");
+	CHECK_RUN("ctl access revoke $SECRET", 0, "revoked");
+	end();
+}
+END_TEST
+
 START_TEST(the_commands_say_what_is_missing)
 {
 	begin(1);
@@ -166,5 +186,6 @@ START_TEST(a_session_appears_in_the_pages_of_the_audit_record)
 END_TEST
 
 SUITE_MAIN("cluster_access", a_session_appears_in_the_pages_of_the_audit_record,
-           a_token_works_at_every_manager_and_after_a_change_of_leaders, the_commands_say_what_is_missing,
+           a_token_works_at_every_manager_and_after_a_change_of_leaders,
+           the_commands_rotate_a_token_and_find_it_by_its_new_secret, the_commands_say_what_is_missing,
            a_restore_revives_no_token_and_keeps_the_present_urls)

@@ -59,6 +59,7 @@ static const char *const commands[N_FEATURES] = {
 		"ctl pool create default 203.0.113.64; for name in a b; do ctl vip delete 203.0.113.64; "
 		"echo '--- {name: prod/shop/'$name', owner: kubernetes/prod, tenant: prod, " WEB
 		"}' | ctl vip apply -f -; done",
+	[FEATURE_TOKEN_LIMITS] = "ctl access create nova --role placer --read-only",
 	[FEATURE_ACCESS_TOKENS] = "ctl access create ansible --role viewer",
 };
 
