@@ -78,14 +78,31 @@ START_TEST(only_changes_of_what_was_read_refuse_a_command)
 		// A tenant does not learn whether a foreign VIP has changed.
 		{ SHOP, { .extent = READ_LISTED, .n_ids = 1, .ids = ids + 1 }, VIP(10, "bank", 80), true },
 	};
-	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+	for (size_t k = 0; k < 2 * sizeof cases / sizeof *cases; k++) {
+		const size_t i = k / 2;
 		begin_site(SCHEMA_STAYS);
 		const uint64_t since = state.store.version;
 		must_apply(&state, cases[i].meanwhile);
+		if (k % 2 == 1) // a replica that was restored decides alike
+			replace_by_snapshot(&state);
 		ck_assert_msg((apply_reading(cases[i].author, since, cases[i].reads) != 0) == cases[i].is_refused, "case %zu",
 		              i);
 		cluster_state_fini(&state);
 	}
+}
+END_TEST
+
+START_TEST(a_tenant_is_denied_a_foreign_vip_whenever_that_has_changed)
+{
+	begin_site(SCHEMA_STAYS);
+	must_apply(&state, VIP(9, "bank", 81));
+	for (uint64_t since = 1; since <= state.store.version; since++) {
+		struct state_command command = command_of(TEST_TIME_MS, "author " SHOP " ; " VIP(9, "shop", 80));
+		command.terms = (struct command_terms){ .since_version = since, .reads.extent = READ_LISTED };
+		ck_assert_int_eq(cluster_state_apply(&state, &command, &(struct apply_result){ 0 }, &err), ERR_DENIED);
+		state_command_fini(&command);
+	}
+	cluster_state_fini(&state);
 }
 END_TEST
 
@@ -114,5 +131,6 @@ START_TEST(before_its_schema_a_read_set_means_everything_as_it_does_to_old_repli
 }
 END_TEST
 
-SUITE_MAIN("read-sets", only_changes_of_what_was_read_refuse_a_command, a_name_must_still_be_free,
+SUITE_MAIN("read-sets", only_changes_of_what_was_read_refuse_a_command,
+           a_tenant_is_denied_a_foreign_vip_whenever_that_has_changed, a_name_must_still_be_free,
            before_its_schema_a_read_set_means_everything_as_it_does_to_old_replicas)
