@@ -56,6 +56,7 @@ struct manager_link {
 	uint32_t n_redirects;
 	uint32_t backoff_ms;
 	uint32_t n_unanswered; // managers in a row of which no word came
+	uint64_t n_received_bytes;
 	uint32_t n_sought; // managers that were asked for a leader alone; since one has led
 	uint64_t asked_ms; // for SNAT ports, last; 0: never
 	bool is_seeking; // the present connection is such a one
@@ -695,6 +696,9 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	struct manager_link *l = user;
 	if (l == NULL || l->conn != c || l->state != LINK_OPEN)
 		return;
+	size_t n_bytes;
+	(void)conn_message_bytes(c, &n_bytes);
+	l->n_received_bytes += n_bytes;
 	l->n_unanswered = 0;
 	if (refuse_stale(l, m))
 		return;
@@ -988,6 +992,11 @@ void manager_link_learn(struct manager_link *link, const struct store *store)
 	link->cluster = store->cluster;
 	link->compatibility = store->settings.compatibility;
 	link->config.subscribe.cluster_id = store->cluster.cluster_id;
+}
+
+uint64_t manager_link_received_bytes(const struct manager_link *l)
+{
+	return l->n_received_bytes;
 }
 
 bool manager_link_is_up(const struct manager_link *link)

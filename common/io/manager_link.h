@@ -76,6 +76,7 @@ void manager_link_destroy(struct manager_link *link);
 
 // Is there an open connection to a leader (for a subscriber: one that has accepted the subscription)?
 bool manager_link_is_up(const struct manager_link *link);
+uint64_t manager_link_received_bytes(const struct manager_link *l); // of all messages so far
 
 // The schema that the state was at when the leader sent the last update; 0 before there was one.
 uint32_t manager_link_schema(const struct manager_link *link);

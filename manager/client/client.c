@@ -22,6 +22,12 @@ struct client {
 	bool has_everything; // the leader answered the last query with all objects
 	bool has_trust; // and with those of object_is_of_trust
 	struct query_page last_page;
+	struct input_limit {
+		bool (*has_room)(size_t n_bytes, void *user); // NULL: there is no limit
+		void *user;
+		uint64_t n_earlier_bytes;
+		bool is_reached;
+	} limit;
 	// Of the request that is being waited for:
 	bool is_done;
 	struct error err;
@@ -71,6 +77,7 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 {
 	struct bearer *bearer = &c->config.bearer;
 	*bearer = (struct bearer){ .client = from != NULL ? *from : (struct ip_addr){ { 0 } } };
+	c->limit = (struct input_limit){ 0 };
 	if (c->extra_ms != 0)
 		client_allow_delay(c, 0);
 	if (token == NULL)
@@ -88,6 +95,11 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 void client_set_reading(struct client *c, bool is_for_reading)
 {
 	c->config.is_for_reading = is_for_reading;
+}
+
+void client_limit_input(struct client *c, bool (*has_room)(size_t n_bytes, void *user), void *user)
+{
+	c->limit = (struct input_limit){ has_room, user, manager_link_received_bytes(c->link), false };
 }
 
 const struct client_config *client_config_of(const struct client *c)
@@ -249,10 +261,37 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	c->is_done = !more;
 }
 
+static bool may_change(const struct client *c, const struct message *m)
+{
+	switch ((int)m->type) {
+	case MESSAGE_CLUSTER_REQUEST:
+	case MESSAGE_FINDINGS_REQUEST:
+	case MESSAGE_LEASES_REQUEST:
+	case MESSAGE_NODES_REQUEST:
+	case MESSAGE_STATE_REQUEST:
+	case MESSAGE_VERSIONS_REQUEST: return false;
+	case MESSAGE_COMMAND_REQUEST: return !m->terms.is_dry_run;
+	default: return !c->config.is_for_reading;
+	}
+}
+
+static int check_input(struct client *c, struct error *err)
+{
+	struct input_limit *limit = &c->limit;
+	if (limit->has_room != NULL && !limit->is_reached)
+		limit->is_reached =
+			!limit->has_room(manager_link_received_bytes(c->link) - limit->n_earlier_bytes, limit->user);
+	return limit->is_reached ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
+}
+
 // What c->answer owns is then the caller's; after a failure it owns nothing.
 static int request_for(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
                        struct error *err)
 {
+	if (check_input(c, err) != 0)
+		return ERR_NO_MEMORY;
+	if (may_change(c, m))
+		c->limit.has_room = NULL;
 	c->is_done = false;
 	memset(&c->err, 0, sizeof c->err);
 	uv_update_time(&c->loop); // it does not run between requests
@@ -266,7 +305,7 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 		                 error_code_name((enum error_code)code));
 	while (!c->is_done)
 		uv_run(&c->loop, UV_RUN_ONCE);
-	if (c->err.code == 0)
+	if (c->err.code == 0 && check_input(c, &c->err) == 0)
 		return 0;
 	message_fini(&c->answer);
 	*err = c->err;

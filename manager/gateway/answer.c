@@ -85,7 +85,9 @@ void answer_exchange(struct exchange *x, const struct reply *reply, const struct
 		answer_problem(x->gateway, x->request, &p, NULL);
 		return;
 	}
-	exchange_hold_bytes(x, http_body_size(reply->body));
+	const size_t n = http_body_size(reply->body);
+	http_body_clear(&x->body);
+	exchange_hold_bytes(x, n >= ACCOUNT_LARGE_ANSWER_BYTES ? HELD_LARGE_ANSWER : HELD_SMALL_ANSWER, n);
 	answer_send(x->gateway, x->request, &sent, extra);
 }
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/memory.h"
+#include "common/io/json_text.h"
 #include "manager/api/base/acks.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/table/operations.h"
@@ -85,7 +86,8 @@ static bool operate(struct call *c, struct problem *p)
 {
 	if (!check_one_meaning(c, p) || !arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
 		return false;
-	http_body_clear(&c->body);
+	if (c->n_body_bytes > SCHEDULER_POOL_BYTES) // it is outside the pool, and never runs again
+		http_body_clear(&c->body);
 	if (operation_check(c->op, c->args, &c->api.err) != 0) {
 		api_bad_request(&c->api);
 		return fail(&c->api, p);
@@ -102,17 +104,38 @@ static bool operate(struct call *c, struct problem *p)
 	return true;
 }
 
+struct printed_list {
+	struct list_printer printer; // first
+	struct http_body *text;
+};
+
+static bool print_item(struct list_printer *printer, const json_t *item)
+{
+	return reply_print_item(&((struct printed_list *)printer)->text, item);
+}
+
+static bool has_room(size_t n_bytes, void *user)
+{
+	struct call *c = user;
+	if (!workers_grow(&c->job, c->n_body_bytes + n_bytes))
+		c->n_refused_bytes = c->n_body_bytes + n_bytes;
+	return c->n_refused_bytes == 0;
+}
+
 static bool produce(struct call *c, struct problem *p)
 {
 	const bool is_first = c->result == NULL;
 	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : NULL, &c->peer, &c->api.err) != 0)
 		return fail(&c->api, p);
+	if (is_first)
+		client_limit_input(c->api.client, has_room, c);
 	if (c->op == &metrics_page_row)
 		return metrics_page_make(&c->api, c->gauges, &c->reply) == 0 || fail(&c->api, p);
 	if (is_first && !operate(c, p))
 		return false;
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
 		return fail(&c->api, p);
+	json_object_clear(c->args);
 	c->reply.status = c->api.is_created ? 201 : 200;
 	if (c->wants_reply)
 		c->reply = reply_from_json(c->reply.status, c->result);
@@ -125,18 +148,30 @@ static void run(struct job *job, struct client *client)
 {
 	struct call *c = (struct call *)job;
 	const bool is_read = strcmp(c->op->method, "GET") == 0;
+	const struct span path = c->path;
+	json_t *args = json_copy(c->args); // the operation changes them
+	struct printed_list list = { .printer.print = print_item };
 	struct problem p;
+	c->api.printer = c->wants_reply ? &list.printer : NULL;
 	c->api.client = client;
 	c->api.managers = client_config_of(client);
 	client_set_reading(client, is_read && !c->op->follows_change);
 	reply_fini(&c->reply);
-	if (!produce(c, &p))
+	const bool is_done = produce(c, &p);
+	if (!is_done) {
 		c->reply = reply_from_problem(&p);
+		http_body_unref(list.text);
+	} else if (list.text != NULL) {
+		reply_insert_list(&c->reply, list.text);
+	}
 	// The answer to a change may hold a secret, which compression could reveal. A strong ETag names one encoding.
 	if (c->wants_gzip && is_read && !c->api.has_etag)
 		reply_compress(&c->reply);
-	json_object_clear(c->args);
-	if (is_read && c->wants_reply) {
+	// Large trees must not be freed on the loop.
+	json_decref(c->args);
+	c->args = args;
+	c->path = path;
+	if (c->n_refused_bytes != 0 || (c->wants_reply && (is_read || json_get_flag(c->result, "dry_run")))) {
 		json_decref(c->result);
 		c->result = NULL;
 	}
@@ -147,7 +182,7 @@ static void run(struct job *job, struct client *client)
 static void note_verdict(struct gateway *g, struct call *c)
 {
 	if (c->reply.status == 401) {
-		callers_count_failure(&g->callers, &c->peer, gateway_now_ms(g));
+		callers_count_failure(&g->callers, &c->peer, c->token, gateway_now_ms(g));
 		if (c->caller != NULL)
 			c->caller->is_refused = true;
 	} else if (c->op == g->session_show && c->result != NULL) {
@@ -162,6 +197,15 @@ static void on_job_done(struct job *job, const struct error *err)
 	struct call *c = (struct call *)job;
 	struct gateway *g = c->gateway;
 	struct problem p;
+	if (c->n_refused_bytes != 0) {
+		g->counters.operations_repeated++;
+		job->ticket.n_bytes = 2 * c->n_refused_bytes;
+		c->n_refused_bytes = 0;
+		c->api = (struct api_call){ .figures = c->api.figures };
+		reply_fini(&c->reply);
+		workers_submit(g->workers, job);
+		return;
+	}
 	if (err == NULL) {
 		g->counters.operations++;
 		g->counters.operations_us += job->wall_us;
@@ -198,8 +242,21 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 	return c;
 }
 
+// A few aliases can stand for as many values as the largest body has.
+static size_t weigh_body(const struct http_body *body, bool is_yaml)
+{
+	const size_t n = http_body_size(body);
+	if (n > 0 && n <= SCHEDULER_POOL_BYTES && is_yaml && memchr(body->bytes, '&', n) != NULL &&
+	    memchr(body->bytes, '*', n) != NULL)
+		return DOCUMENT_BYTES_MAX;
+	return n;
+}
+
 void call_submit(struct call *c)
 {
+	c->n_body_bytes = c->result == NULL ? weigh_body(c->body, c->is_yaml) : 0;
+	c->job.ticket.n_bytes = c->n_body_bytes;
+	c->job.ticket.is_silent = !c->wants_reply;
 	workers_submit(c->gateway->workers, &c->job);
 }
 

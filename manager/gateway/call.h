@@ -25,8 +25,11 @@ struct call {
 	bool wants_reply; // also after a success
 	bool wants_gzip;
 	struct gateway_gauges *gauges; // for /metrics
+	// During a run:
+	size_t n_body_bytes; // as they count for the scheduler
+	size_t n_refused_bytes; // its input grew to this size and had no room, so it runs again; 0: it had room
 	// Afterwards:
-	json_t *result; // NULL if the operation failed, and for a read that wants its reply
+	json_t *result; // NULL if the operation failed, and for a read or dry run that wants its reply
 	struct reply reply; // its status is always set
 	uint64_t
 		wait_ms; // the change is made, but not acknowledged yet, and the caller waits so long. Submitting again takes another look

@@ -18,6 +18,14 @@
 #define ACCOUNT_BYTES (64u << 20)
 #define ACCOUNTS_TOTAL_BYTES (256u << 20)
 #define ACCOUNT_SMALL_BYTES (64u << 10) // an account may hold this much even when all together have passed their limit
+// With more, further bodies, jobs and events of an account wait. One body or answer at a time may pass these limits.
+#define ACCOUNT_BODIES_BYTES (4u << 20)
+#define ACCOUNT_ANSWERS_BYTES (4u << 20) // for large answers, and again for small ones
+#define ACCOUNT_EVENTS_BYTES (4u << 20)
+#define ACCOUNT_LARGE_ANSWER_BYTES (1u << 20)
+#define CALLERS_RESERVE_PART 8 // of the connections
+
+enum held { HELD_BODY, HELD_SMALL_ANSWER, HELD_LARGE_ANSWER, HELD_EVENTS, HELD_KINDS };
 
 struct caller_key {
 	uint64_t words[2];
@@ -28,6 +36,8 @@ struct account {
 	uint32_t n_callers;
 	uint32_t n_requests;
 	size_t n_bytes; // of bodies, and of answers that are not sent yet
+	size_t n_held[HELD_KINDS]; // the same by kind
+	const void *uploader; // the request whose body may pass the limit
 	struct lane lane;
 };
 
@@ -54,7 +64,9 @@ struct callers {
 	void *accounts;
 	TAILQ_HEAD(, known_caller) by_use;
 	struct account strangers;
+	uint32_t n_of_others; // open requests of callers who are no operators
 	uint64_t forgiven_us[CALLERS_SOURCES]; // when an address has paid for all its failures
+	uint64_t token_forgiven_us[CALLERS_SOURCES]; // likewise for a bad token at an address
 };
 
 void callers_init(struct callers *all, uint32_t requests_per_s, uint32_t failures_per_s);
@@ -67,13 +79,25 @@ struct known_caller *callers_learn(struct callers *all, const char *token, const
 
 bool account_has_room(const struct account *a, size_t n_total_bytes);
 
+// Changes the bytes of a kind from `n_old` to `n_new`, and holds the account's lane while its answers are not read.
+void account_hold(struct account *a, enum held kind, size_t n_old, size_t n_new);
+
+// A request opens (1) or ends (-1).
+void callers_count_request(struct callers *all, struct account *a, int change);
+
+// Do the open requests of an account, with a new one, leave enough of the connections to others? A part is reserved
+// for operators, and each other caller leaves at least half as many free as it has.
+bool callers_leave_reserve(const struct callers *all, const struct account *a, uint32_t n_connections);
+
 // Both accept NULL.
 struct known_caller *caller_ref(struct known_caller *c);
 void caller_unref(struct known_caller *c);
 
-// An IPv6 address counts with its /64.
-void callers_count_failure(struct callers *all, const struct ip_addr *from, uint64_t now_ms);
-uint32_t callers_penalty_s(const struct callers *all, const struct ip_addr *from, uint64_t now_ms); // 0: it may try now
+// An IPv6 address counts with its /64. A token that fails again counts only against itself, so a program with an expired
+// one does not lock out those who share its address. The token may be "".
+void callers_count_failure(struct callers *all, const struct ip_addr *from, const char *token, uint64_t now_ms);
+// 0: it may try now.
+uint32_t callers_penalty_s(const struct callers *all, const struct ip_addr *from, const char *token, uint64_t now_ms);
 
 static inline bool caller_key_equal(struct caller_key a, struct caller_key b)
 {

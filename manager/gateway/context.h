@@ -17,6 +17,9 @@ struct gateway_counters {
 	uint64_t answers[GATEWAY_STATUS_END]; // by status
 	uint64_t operations;
 	uint64_t operations_us;
+	uint64_t operations_repeated;
+	uint64_t bodies_waiting;
+	uint64_t refused_for_reserve;
 	uint64_t shared_answers;
 	uint64_t shared_computations;
 	uint64_t event_polls;
@@ -41,10 +44,11 @@ struct gateway {
 	struct reply description; // OpenAPI
 	const struct operation *session_show;
 	struct callers callers;
-	struct answer_cache answers;
+	struct answer_cache answers[2]; // of others, and of tenants
 	uint32_t n_exchanges;
 	size_t n_bytes; // of all accounts
 	LIST_HEAD(, exchange) pausing; // between two looks at the acknowledgements of their change
+	TAILQ_HEAD(, exchange) uploads; // whose bodies wait for room
 	LIST_HEAD(, stream) streams;
 	LIST_HEAD(, event_poll) polls;
 	struct gateway_counters counters;
@@ -62,6 +66,9 @@ struct exchange {
 	struct known_caller *caller; // NULL: a stranger
 	struct account *account;
 	size_t n_bytes; // that it holds of the account
+	enum held held;
+	bool waits_for_room; // it is among the gateway's uploads
+	TAILQ_ENTRY(exchange) upload_link;
 	uint64_t max_age_ms; // 0: the answer must be fresh
 	bool is_stream;
 	bool is_yaml;
@@ -84,9 +91,11 @@ static inline bool exchange_check_room(const struct exchange *x, struct problem 
 	       problem_set(p, 429, "too many large requests or answers are under way");
 }
 
-static inline void exchange_hold_bytes(struct exchange *x, size_t n)
+static inline void exchange_hold_bytes(struct exchange *x, enum held kind, size_t n)
 {
-	x->account->n_bytes += n - x->n_bytes;
+	account_hold(x->account, x->held, x->n_bytes, 0);
+	account_hold(x->account, kind, 0, n);
+	x->held = kind;
 	x->gateway->n_bytes += n - x->n_bytes;
 	x->n_bytes = n;
 }

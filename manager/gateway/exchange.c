@@ -12,7 +12,7 @@
 #include "manager/gateway/shared.h"
 #include "manager/gateway/streams.h"
 
-enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600 };
+enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600, SMALL_BODY_BYTES = 4096, CHUNK_BYTES = 32768 };
 
 static struct sender read_sender(const struct exchange *x, char cookies[HTTP_HEAD_MAX_BYTES])
 {
@@ -92,18 +92,6 @@ static void on_run(struct call *c)
 	call_destroy(c);
 }
 
-void exchanges_on_tick(struct gateway *g)
-{
-	struct exchange *next;
-	for (struct exchange *x = LIST_FIRST(&g->pausing); x != NULL; x = next) {
-		next = LIST_NEXT(x, link);
-		if (gateway_now_ms(g) < x->resume_ms && g->stop_by_ms == 0)
-			continue;
-		LIST_REMOVE(x, link);
-		call_submit(x->paused);
-	}
-}
-
 static void run(struct exchange *x)
 {
 	struct call *c = call_create(x, x->op, x->args, on_run, x);
@@ -137,11 +125,11 @@ static bool check_size(const struct exchange *x, uint64_t n_bytes, struct proble
 static void move_to_account(struct exchange *x, struct known_caller *caller)
 {
 	if (x->account != NULL)
-		x->account->n_requests--;
+		callers_count_request(&x->gateway->callers, x->account, -1);
+	caller_unref(x->caller);
 	x->caller = caller_ref(caller);
 	x->account = caller != NULL ? caller->account : &x->gateway->callers.strangers;
-	x->account->n_requests++;
-	x->request->is_trusted = caller != NULL;
+	callers_count_request(&x->gateway->callers, x->account, 1);
 }
 
 static bool check_share(const struct exchange *x, struct problem *p)
@@ -151,15 +139,29 @@ static bool check_share(const struct exchange *x, struct problem *p)
 	const uint32_t n_open = x->caller != NULL ? x->account->n_requests : x->account->lane.n_waiting + 1;
 	if (n_open > limits->connections / 2)
 		return problem_set(p, 429, "a caller may have %u requests and streams open", limits->connections / 2);
+	if (!callers_leave_reserve(&x->gateway->callers, x->account, limits->connections)) {
+		x->gateway->counters.refused_for_reserve++;
+		return problem_set(p, 429, "the gateway's remaining connections are reserved for other callers");
+	}
 	if (x->caller != NULL && !token_bucket_take(&x->caller->rate, mono_from_us(gateway_now_ms(x->gateway) * 1000)))
 		return problem_set(p, 429, "a token may send %u requests a second", limits->requests_per_s);
+	x->request->is_trusted = x->caller != NULL;
 	return exchange_check_room(x, p);
+}
+
+// A refusal that nobody reads must not count against the others' connections.
+static void refuse_admission(struct exchange *x, const struct problem *p, const struct http_answer *extra)
+{
+	move_to_account(x, NULL);
+	x->request->is_trusted = false;
+	answer_problem(x->gateway, x->request, p, extra);
 }
 
 static bool refuse_guessing(const struct exchange *x)
 {
 	struct gateway *g = x->gateway;
-	const uint32_t penalty_s = x->caller == NULL ? callers_penalty_s(&g->callers, &x->client, gateway_now_ms(g)) : 0;
+	const uint32_t penalty_s =
+		x->caller == NULL ? callers_penalty_s(&g->callers, &x->client, x->token, gateway_now_ms(g)) : 0;
 	struct problem p;
 	char seconds[16];
 	if (penalty_s == 0)
@@ -172,23 +174,56 @@ static bool refuse_guessing(const struct exchange *x)
 
 // ---- receiving ----
 
+// Makes room for the whole body, or for the next piece of a chunked one. False: it has to wait.
+static bool reserve_body(struct exchange *x)
+{
+	struct account *a = x->account;
+	const uint64_t n_declared = x->request->declared_bytes;
+	const size_t n = n_declared != 0 ? n_declared : http_body_size(x->body) + CHUNK_BYTES;
+	const bool has_room =
+		x->caller == NULL || n <= SMALL_BODY_BYTES || a->n_held[HELD_BODY] - x->n_bytes + n <= ACCOUNT_BODIES_BYTES;
+	if (!has_room && a->uploader == NULL)
+		a->uploader = x;
+	if (!has_room && a->uploader != x)
+		return false;
+	exchange_hold_bytes(x, HELD_BODY, x->caller != NULL ? n : 0);
+	return true;
+}
+
+static void set_waiting(struct exchange *x, bool waits)
+{
+	struct gateway *g = x->gateway;
+	if (waits)
+		TAILQ_INSERT_TAIL(&g->uploads, x, upload_link);
+	else if (x->waits_for_room)
+		TAILQ_REMOVE(&g->uploads, x, upload_link);
+	g->counters.bodies_waiting += (uint64_t)(waits - x->waits_for_room);
+	x->waits_for_room = waits;
+}
+
 void exchange_on_body(struct http_request *r, const char *bytes, size_t n)
 {
 	struct exchange *x = r->user;
 	struct problem p;
-	exchange_hold_bytes(x, x->n_bytes + n);
-	if (!check_size(x, x->n_bytes, &p) || !(x->caller != NULL ? exchange_check_room(x, &p) : check_share(x, &p)))
+	if (!check_size(x, http_body_size(x->body) + n, &p) || (x->caller == NULL && !check_share(x, &p))) {
 		answer_problem(x->gateway, r, &p, NULL);
-	else if (n > 0 && !http_body_append(&x->body, bytes, n))
+	} else if (n == 0) {
+		if (!refuse_guessing(x))
+			run(x);
+	} else if (!http_body_append(&x->body, bytes, n)) {
 		answer_no_memory(x);
-	else if (n == 0 && !refuse_guessing(x))
-		run(x);
+	} else if (r->declared_bytes == 0 && !reserve_body(x)) {
+		http_pause_body(r);
+		set_waiting(x, true);
+	}
 }
 
 static void proceed(struct exchange *x)
 {
 	if (x->is_stream)
 		streams_open(x);
+	else if (x->request->has_body && !reserve_body(x))
+		set_waiting(x, true);
 	else if (x->request->has_body)
 		http_read_body(x->request);
 	else if (x->max_age_ms != 0)
@@ -217,7 +252,7 @@ static void on_verified(struct call *c)
 	else if (x->caller == NULL)
 		answer_no_memory(x);
 	else if (is_new && !check_share(x, &p))
-		answer_problem(x->gateway, x->request, &p, NULL);
+		refuse_admission(x, &p, NULL);
 	else
 		proceed(x);
 	call_destroy(c);
@@ -286,7 +321,7 @@ void exchange_begin(struct gateway *g, struct http_request *r, struct span path,
 		op->needs_no_token ? sender_check_origin(&sender, &p) : sender_read_token(&sender, x->token, &p);
 	move_to_account(x, callers_lookup(&g->callers, x->token));
 	if (!may_ask || !check_share(x, &p) || !read_head(x, &p)) {
-		answer_problem(g, r, &p, p.status == 401 ? ANSWER_FIELD("WWW-Authenticate", "Bearer realm=\"ananta\"") : NULL);
+		refuse_admission(x, &p, p.status == 401 ? ANSWER_FIELD("WWW-Authenticate", "Bearer realm=\"ananta\"") : NULL);
 		return;
 	}
 	if (refuse_guessing(x))
@@ -301,12 +336,34 @@ void exchange_on_end(struct http_request *r)
 {
 	struct exchange *x = r->user;
 	streams_close(x);
-	exchange_hold_bytes(x, 0);
-	x->account->n_requests--;
+	exchange_hold_bytes(x, HELD_BODY, 0);
+	set_waiting(x, false);
+	if (x->account->uploader == x)
+		x->account->uploader = NULL;
+	callers_count_request(&x->gateway->callers, x->account, -1);
 	x->gateway->n_exchanges--;
 	caller_unref(x->caller);
 	json_decref(x->args);
 	http_body_unref(x->body);
 	explicit_bzero(x->token, sizeof x->token);
 	memory_free(x);
+}
+
+void exchanges_on_tick(struct gateway *g)
+{
+	struct exchange *next;
+	for (struct exchange *x = LIST_FIRST(&g->pausing); x != NULL; x = next) {
+		next = LIST_NEXT(x, link);
+		if (gateway_now_ms(g) < x->resume_ms && g->stop_by_ms == 0)
+			continue;
+		LIST_REMOVE(x, link);
+		call_submit(x->paused);
+	}
+	for (struct exchange *x = TAILQ_FIRST(&g->uploads); x != NULL; x = next) {
+		next = TAILQ_NEXT(x, upload_link);
+		if (!reserve_body(x))
+			continue;
+		set_waiting(x, false);
+		http_read_body(x->request);
+	}
 }

@@ -1,6 +1,7 @@
 #include "manager/gateway/gateway.h"
 
 #include <errno.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include "common/base/memory.h"
@@ -103,6 +104,7 @@ static void on_refusal(struct http_request *r, unsigned status, const char *why,
 static void on_request(struct http_request *r, void *user)
 {
 	struct gateway *g = user;
+	r->is_trusted = false; // until it counts against a caller's share
 	if (g->stop_by_ms != 0)
 		on_refusal(r, 503, "the gateway is stopping", g);
 	else
@@ -165,7 +167,8 @@ static void destroy(struct gateway *g)
 	if (g->upkeep != NULL)
 		upkeep_destroy(g->upkeep);
 	leader_watch_stop(&g->leader);
-	answer_cache_trim(&g->answers, UINT64_MAX);
+	for (int i = 0; i < 2; i++)
+		answer_cache_trim(&g->answers[i], UINT64_MAX);
 	callers_fini(&g->callers);
 	figure_history_destroy(g->sampler.history);
 	files_fini(&g->files);
@@ -177,8 +180,7 @@ static void on_tick(uv_timer_t *timer)
 {
 	struct gateway *g = timer->data;
 	const uint64_t now_ms = gateway_now_ms(g);
-	if (now_ms > g->config->limits.managers_ms)
-		workers_expire(g->workers, now_ms - g->config->limits.managers_ms);
+	workers_expire(g->workers, now_ms - MIN(now_ms, g->config->limits.managers_ms));
 	exchanges_on_tick(g);
 	streams_on_tick(g);
 	if (g->stop_by_ms != 0) {
@@ -190,8 +192,10 @@ static void on_tick(uv_timer_t *timer)
 	adjust_timeout(g);
 	if (g->leader.has_leader)
 		sampler_on_tick(&g->sampler, g->workers);
-	answer_cache_trim(&g->answers, now_ms);
-	answer_cache_weigh_demand(&g->answers, now_ms);
+	for (int i = 0; i < 2; i++) {
+		answer_cache_trim(&g->answers[i], now_ms);
+		answer_cache_weigh_demand(&g->answers[i], now_ms);
+	}
 	if (++g->n_ticks % TICKS_A_RELOAD == 0)
 		reload_certificate(g);
 }
@@ -262,7 +266,9 @@ int gateway_create(uv_loop_t *loop, const struct gateway_config *config, struct 
 	g->link = (struct workers_link){ config->tls_dir, config->managers, config->limits.managers_ms };
 	g->session_show = operation_lookup("session.show");
 	callers_init(&g->callers, config->limits.requests_per_s, config->limits.failures_per_s);
-	answer_cache_init(&g->answers);
+	answer_cache_init(&g->answers[false], ANSWER_CACHE_BYTES);
+	answer_cache_init(&g->answers[true], ANSWER_CACHE_OF_TENANTS_BYTES);
+	TAILQ_INIT(&g->uploads);
 	uv_timer_init(loop, &g->tick);
 	g->tick.data = g;
 	uv_timer_start(&g->tick, on_tick, TICK_MS, TICK_MS);

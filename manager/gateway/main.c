@@ -54,6 +54,7 @@ static int run(struct gateway_config *config, const char *path)
 	char address[IP_ENDPOINT_TEXT_BYTES];
 	fit_descriptors(config);
 	mallopt(M_ARENA_MAX, 2); // each arena keeps the memory of its largest operation
+	mallopt(M_MMAP_THRESHOLD, 1 << 20); // bodies and answers grow without a copy, and go back to the kernel
 	signal(SIGPIPE, SIG_IGN);
 	reload_init(&p.reload, path);
 	uv_loop_init(&p.loop);

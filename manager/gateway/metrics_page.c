@@ -23,7 +23,7 @@ struct gateway_gauges *metrics_page_read_gauges(const struct gateway *g)
 		                                .n_running = workers_scheduler(g->workers)->n_running,
 		                                .n_waiting = workers_scheduler(g->workers)->n_waiting,
 		                                .n_buffered_bytes = g->n_bytes,
-		                                .n_shared_bytes = g->answers.n_bytes };
+		                                .n_shared_bytes = g->answers[false].n_bytes + g->answers[true].n_bytes };
 	return memory_copy(&now, sizeof now);
 }
 
@@ -40,6 +40,9 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 		{ "ananta_gateway_operations_total", c->operations, "Operations run, including checks of tokens." },
 		{ "ananta_gateway_operations_running", g->n_running, "Busy workers." },
 		{ "ananta_gateway_operations_waiting", g->n_waiting, "Operations that wait for a worker." },
+		{ "ananta_gateway_operations_repeated_total", c->operations_repeated, "Operations restarted for memory." },
+		{ "ananta_gateway_bodies_waiting", c->bodies_waiting, "Requests whose bodies wait for memory." },
+		{ "ananta_gateway_reserve_refusals_total", c->refused_for_reserve, "Requests refused to keep a reserve." },
 		{ "ananta_gateway_buffered_bytes", g->n_buffered_bytes, "Bodies of open requests, and unsent answers." },
 		{ "ananta_gateway_shared_answers_total", c->shared_answers, "Requests that got a shared answer." },
 		{ "ananta_gateway_shared_computations_total", c->shared_computations, "Shared answers computed." },

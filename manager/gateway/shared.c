@@ -8,11 +8,17 @@
 #include "manager/gateway/call.h"
 
 struct refresh {
+	struct answer_cache *cache;
 	struct cached_answer *answer;
 	uint64_t began_ms;
 	void (*run_alone)(struct exchange *x);
 	LIST_HEAD(, exchange) waiting;
 };
+
+static struct answer_cache *cache_of(const struct exchange *x)
+{
+	return &x->gateway->answers[x->caller->is_tenant];
+}
 
 static void send_shared(struct exchange *x, const struct reply *reply, uint64_t made_ms)
 {
@@ -35,8 +41,8 @@ static void on_refreshed(struct call *c)
 			send_shared(x, &c->reply, r->began_ms);
 	}
 	r->answer->refresh = NULL;
-	answer_cache_put(&g->answers, r->answer, &c->reply, r->began_ms, c->job.cpu_us);
-	answer_cache_trim(&g->answers, gateway_now_ms(g));
+	answer_cache_put(r->cache, r->answer, &c->reply, r->began_ms, c->job.cpu_us);
+	answer_cache_trim(r->cache, gateway_now_ms(g));
 	memory_free(r);
 	call_destroy(c);
 }
@@ -49,7 +55,7 @@ static struct refresh *begin_refresh(struct exchange *x, struct cached_answer *a
 		memory_free(r);
 		return NULL;
 	}
-	*r = (struct refresh){ .answer = a, .began_ms = c->submitted_ms, .run_alone = run_alone };
+	*r = (struct refresh){ .cache = cache_of(x), .answer = a, .began_ms = c->submitted_ms, .run_alone = run_alone };
 	c->wants_reply = c->wants_gzip = true;
 	x->gateway->counters.shared_computations++;
 	call_submit(c);
@@ -61,8 +67,7 @@ static struct cached_answer *find_answer(const struct exchange *x)
 	const uint64_t *sight = x->caller->sight.words;
 	json_t *parts = json_pack("[I, I, s, O]", (json_int_t)sight[0], (json_int_t)sight[1], x->op->name, x->args);
 	char *key = json_dumps(parts, JSON_COMPACT | JSON_SORT_KEYS);
-	struct cached_answer *a =
-		key != NULL ? answer_cache_get(&x->gateway->answers, key, gateway_now_ms(x->gateway)) : NULL;
+	struct cached_answer *a = key != NULL ? answer_cache_get(cache_of(x), key, gateway_now_ms(x->gateway)) : NULL;
 	free(key);
 	json_decref(parts);
 	return a;
@@ -76,9 +81,9 @@ void shared_serve(struct exchange *x, void (*run_alone)(struct exchange *x))
 		return;
 	}
 	const uint64_t changed_ms = x->caller->changed_ms;
-	const enum answer_state state =
-		a->made_ms > changed_ms ? answer_judge(&x->gateway->answers, a, x->max_age_ms, gateway_now_ms(x->gateway))
-								: ANSWER_USELESS;
+	const enum answer_state state = a->made_ms > changed_ms
+	                                    ? answer_judge(cache_of(x), a, x->max_age_ms, gateway_now_ms(x->gateway))
+	                                    : ANSWER_USELESS;
 	const bool begins = state != ANSWER_CURRENT && a->refresh == NULL;
 	if (begins)
 		a->refresh = begin_refresh(x, a, run_alone);

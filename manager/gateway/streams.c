@@ -42,18 +42,25 @@ static void hold(struct stream *s, const char *name, uint64_t id, json_t *data)
 	json_decref(data);
 }
 
+// While the caller's streams hold too much, each takes one event, and the next poll continues behind that.
 static void hold_page(struct stream *s, const json_t *page, uint64_t now_ms)
 {
 	const json_t *items = json_object_get(page, "items");
-	const uint64_t last_seq = json_get_number(page, "last_seq");
+	uint64_t last_seq = json_get_number(page, "last_seq");
+	exchange_hold_bytes(s->exchange, HELD_EVENTS, 0);
 	if (json_get_flag(page, "gap"))
 		hold(s, "gap", s->seq < last_seq ? s->seq : last_seq,
 		     json_pack("{s:I}", "lost", (json_int_t)json_get_number(page, "lost")));
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		json_t *event = json_array_get(items, i);
 		const uint64_t seq = json_get_number(event, "seq");
-		if (seq > s->seq && events_match(event, s->exchange->args))
-			hold(s, "", seq, json_incref(event));
+		if (seq <= s->seq || !events_match(event, s->exchange->args))
+			continue;
+		hold(s, "", seq, json_incref(event));
+		if (s->exchange->account->n_held[HELD_EVENTS] + http_body_size(s->held) > ACCOUNT_EVENTS_BYTES) {
+			last_seq = seq;
+			break;
+		}
 	}
 	s->seq = last_seq;
 	s->held_ms = now_ms;
@@ -61,6 +68,7 @@ static void hold_page(struct stream *s, const json_t *page, uint64_t now_ms)
 		hold(s, "heartbeat", last_seq, json_pack("{s:I}", "last_seq", (json_int_t)last_seq));
 		s->beat_ms = now_ms;
 	}
+	exchange_hold_bytes(s->exchange, HELD_EVENTS, http_body_size(s->held));
 }
 
 static void release(struct stream *s)
@@ -248,8 +256,10 @@ void streams_on_tick(struct gateway *g)
 			streams_close(x);
 		} else if (g->leader.has_leader) {
 			verify_if_due(s);
-			if (is_ready(s))
+			if (is_ready(s)) {
+				exchange_hold_bytes(x, HELD_EVENTS, 0);
 				plan_poll(g, s);
+			}
 		}
 	}
 	submit_polls(g);

@@ -54,7 +54,7 @@ struct http_server {
 	uv_idle_t again; // the library has work that its descriptor does not show
 	uv_timer_t sweep;
 	uint32_t n_handles;
-	TAILQ_HEAD(http_connections, http_connection) connections; // oldest first
+	TAILQ_HEAD(http_connections, http_connection) connections; // by the time of their start or last answer
 	struct http_server_counters counters;
 };
 

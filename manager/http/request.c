@@ -58,7 +58,8 @@ const char *http_status_text(unsigned status)
 
 static void suspend(struct http_connection *c)
 {
-	MHD_suspend_connection(c->library);
+	if (!c->is_suspended) // the library may deliver the rest of its buffer first
+		MHD_suspend_connection(c->library);
 	c->is_suspended = true;
 }
 
@@ -173,6 +174,11 @@ void http_read_body(struct http_request *r)
 	http_connection_wake(c);
 }
 
+void http_pause_body(struct http_request *r)
+{
+	http_connection_enter((struct http_connection *)r, HTTP_DECIDING);
+}
+
 void http_on_completed(void *user, struct MHD_Connection *library, void **context, enum MHD_RequestTerminationCode why)
 {
 	struct http_connection *c = *context;
@@ -188,8 +194,11 @@ void http_on_completed(void *user, struct MHD_Connection *library, void **contex
 	c->response = NULL;
 	c->n_streamed = 0;
 	c->is_past_head = c->is_stream_ended = false;
-	if (c->stage != HTTP_CLOSING)
-		http_connection_enter(c, HTTP_IDLE);
+	if (c->stage == HTTP_CLOSING)
+		return;
+	http_connection_enter(c, HTTP_IDLE);
+	TAILQ_REMOVE(&c->server->connections, c, link);
+	TAILQ_INSERT_TAIL(&c->server->connections, c, link);
 }
 
 // ---- answering ----

@@ -6,7 +6,7 @@
 #include "common/base/memory.h"
 #include "manager/http/connection.h"
 
-enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_A_TURN = 16, TLS_HANDSHAKE_RECORD = 22 };
+enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_A_TURN = 16, TLS_HANDSHAKE_RECORD = 22, UNTRUSTED_PART = 8 };
 
 // ---- the library's turns ----
 
@@ -157,20 +157,31 @@ static void on_first_byte(uv_poll_t *poll, int status, int events)
 		                               : "this is not an HTTP/1 request; TLS is not spoken here");
 }
 
+static struct http_connection *find_victim(const struct http_server *s)
+{
+	struct http_connection *untrusted = NULL;
+	struct http_connection *idle = NULL;
+	uint32_t n_untrusted = 0;
+	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != NULL; c = TAILQ_NEXT(c, link)) {
+		if (c->stage == HTTP_CLOSING)
+			return c;
+		if (!c->request.is_trusted && c->stage != HTTP_DECIDING) {
+			untrusted = untrusted != NULL ? untrusted : c;
+			if (++n_untrusted > s->config.n_connections_max / UNTRUSTED_PART)
+				return untrusted;
+		} else if (idle == NULL && (c->stage == HTTP_IDLE || c->stage == HTTP_HEAD)) {
+			idle = c;
+		}
+	}
+	return idle != NULL ? idle : untrusted;
+}
+
 static bool make_room(struct http_server *s)
 {
-	struct http_connection *victim = NULL;
 	if (s->counters.n_connections < s->config.n_connections_max)
 		return true;
+	struct http_connection *victim = find_victim(s);
 	s->counters.n_displaced++;
-	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != NULL; c = TAILQ_NEXT(c, link)) {
-		if (c->stage == HTTP_CLOSING || (!c->request.is_trusted && c->stage != HTTP_DECIDING)) {
-			victim = c;
-			break;
-		}
-		if (victim == NULL && (c->stage == HTTP_IDLE || c->stage == HTTP_HEAD))
-			victim = c;
-	}
 	if (victim != NULL)
 		http_connection_drop(victim);
 	return victim != NULL;

@@ -1,7 +1,8 @@
 // An HTTP/1.1 server on a libuv loop. libmicrohttpd speaks the protocol. This layer adds answers that come later, streams, deadlines
 // for whole requests, and a bound on connections that silent peers cannot use up.
 //
-// Full: a new connection displaces the oldest one that is not trusted, or else the oldest idle one. Otherwise it is closed.
+// Full: a new connection displaces the oldest one that is not trusted. While those are few, it displaces the trusted one
+// that has been idle longest instead, so new peers always have time to send their request. Otherwise it is closed.
 // Cost: a connection takes two descriptors and 32 KB, plus its TLS session. Before its first byte it takes one and under 1 KB.
 // Threads: the loop's. The functions below never call the handler; only http_server_destroy does.
 #pragma once
@@ -86,6 +87,7 @@ const char *http_status_text(unsigned status);
 void http_answer_add(struct http_answer *a, const char *name, const char *value);
 
 void http_read_body(struct http_request *r);
+void http_pause_body(struct http_request *r); // in on_body; the handler decides again
 void http_respond(struct http_request *r, const struct http_answer *a);
 
 // An answer of unknown length. The writer bounds its memory by waiting until the stream has drained.

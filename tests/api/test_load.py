@@ -2,10 +2,11 @@
 
 import concurrent.futures
 import itertools
+import json
 import threading
 
-from api.test_gateway import GatewayTest
-from harness import document, endpoint
+from api.test_gateway import GatewayTest, hear
+from harness import document, endpoint, eventually
 
 
 class Transactions(GatewayTest):
@@ -36,3 +37,43 @@ class Transactions(GatewayTest):
         version = self.put(78)["version"]
         self.operator.delete(f"/v1/vips/{self.vip6}")
         self.assertEqual(owner.post("/v1/transactions", nothing, if_match=version)["deleted"], [self.vip])
+
+
+class Shares(GatewayTest):
+    def head_of(self, caller, line, *fields):
+        return self.head(line, *fields).replace(self.operator.token, caller.token)
+
+    def test_tenants_and_anonymous_callers_leave_connections_to_operators(self):
+        tenants, operator = [self.tenant(), self.tenant("other")], self.operator
+        self.lab.configure("gateway1", "gateway", limits={"connections": 16})
+        streams = [self.say(self.head_of(tenant, "GET /v1/events", "Accept: text/event-stream")).recv(12)[9:] for tenant in tenants for _ in range(8)]
+        self.assertEqual(streams, [b"200"] * 12 + [b"429"] * 4)
+        for _ in range(20):
+            self.say("GET /")
+        operator.get("/v1/overview")  # with a token that this gateway has not seen
+        self.anonymous.get("/healthz")
+        self.assertEqual(self.metric("reserve_refusals_total"), 4)
+
+        self.lab.restart("gateway1")
+        for _ in range(16):
+            hear(self.say(self.head_of(tenants[0], "GET /v1/session")))
+        slow = self.say("GET /healthz HTTP/1.1\r\n")
+        hear(self.say(self.head_of(tenants[0], "GET /v1/session")))  # it displaces an idle connection
+        self.assertEqual(hear(self.say("Host: lab\r\n\r\n", slow)).status, 200)
+
+    def test_large_bodies_wait_for_room_and_are_all_served(self):
+        owner = self.tenant()
+        vips = [document(f"2001:db8:5::1:{i:x}", endpoint(["vm1-1"], family=6)) for i in range(3)]
+        body = json.dumps({"vips": vips}).ljust(5 << 20)
+        line = "POST /v1/transactions?preview=true"
+        first = self.say(self.head_of(owner, line, f"Content-Length: {len(body)}", "Expect: 100-continue"))
+        self.assertIn(b" 100 ", first.recv(100))
+        chunks = "".join(f"1000\r\n{body[i:i + 4096]}\r\n" for i in range(0, len(body), 4096)) + "0\r\n\r\n"
+        texts = self.head_of(owner, line, f"Content-Length: {len(body)}") + body, self.head_of(owner, line, "Transfer-Encoding: chunked") + chunks
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            later = [pool.submit(lambda text: hear(self.say(text)), text) for text in texts]
+            eventually(lambda: self.metric("bodies_waiting") == 2, "both bodies wait")
+            small = owner.post("/v1/transactions", {"vips": vips}, preview=True)
+            answers = [hear(self.say(body, first)), *(future.result() for future in later)]
+        self.assertEqual(len(small["plan"]["vips"]), 3)
+        self.assertEqual([answer.json for answer in answers], [small.json] * 3)

@@ -79,11 +79,18 @@ struct argument {
 	    "Wait up to so many seconds until all connected muxes and hosts have the change.", .least = 1, \
 	    .most = WAIT_SECONDS_MAX)
 
-// One run of an operation. Its caller sets the first three members, and zeroes the rest.
+// The tree of a long list takes 20 times as much memory as its text. So a caller that only prints the result may take
+// the items one by one. The result then has a string of one zero byte in place of that list, and only one such list.
+struct list_printer {
+	bool (*print)(struct list_printer *printer, const json_t *item); // false: out of memory
+};
+
+// One run of an operation. Its caller sets the first four members, and zeroes the rest.
 struct api_call {
 	struct client *client;
 	const struct client_config *managers; // to ask each manager itself
 	struct figure_history *figures; // only a gateway has one
+	struct list_printer *printer; // may be NULL
 	// Room for the managers' answers, which operation_run frees:
 	struct store state;
 	struct store troubled;

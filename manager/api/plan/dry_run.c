@@ -13,6 +13,24 @@ uint64_t dry_run_clock_ms(void)
 	return (uint64_t)time(NULL) * 1000;
 }
 
+struct vip_plans {
+	json_t *unannounced;
+	struct list_printer *printer;
+	bool has_printed;
+};
+
+static bool take_vip(json_t *vip, json_t *list, void *user)
+{
+	struct vip_plans *all = user;
+	json_t *sentences = json_object_get(all->unannounced, json_get_text(vip, "vip"));
+	if (sentences != NULL)
+		json_array_extend(json_object_get(vip, "warnings"), sentences);
+	if (all->printer == NULL)
+		return json_array_append(list, vip) == 0;
+	all->has_printed = true;
+	return all->printer->print(all->printer, vip);
+}
+
 static json_t *make_plan(struct api_call *call, const struct store *after, const struct submission *s,
                          uint32_t n_unchanged)
 {
@@ -20,9 +38,14 @@ static json_t *make_plan(struct api_call *call, const struct store *after, const
 	struct error err = { 0 };
 	const bool has_hosts = client_get_hosts_of(call->client, &call->state, &hosts, &err) == 0;
 	schema_step_ask_nodes(call->client, &call->state);
-	json_t *plan = plan_make(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : NULL);
+	struct vip_plans vips = { unannounced_find_for_plan(call->client, &call->state, &s->changes), call->printer,
+		                      false };
+	json_t *plan =
+		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : NULL, take_vip, &vips);
 	node_list_fini(&hosts);
-	unannounced_warn_in_plan(call->client, &call->state, &s->changes, plan);
+	json_decref(vips.unannounced);
+	if (vips.has_printed)
+		json_object_set_new(plan, "vips", json_stringn("", 1));
 	json_object_set_new(plan, "schema", schema_step_make(&s->schema));
 	return plan;
 }

@@ -46,23 +46,42 @@ int plan_copy_objects(const struct store *from, struct cluster_state *to)
 	return code != 0 ? code : audiences_build(to);
 }
 
-static int apply_to(struct cluster_state *s, const struct store *before, const struct change_list *changes,
-                    struct state_command command, struct error *err)
+// Applies the n changes from the first on as one command.
+static int apply_range(struct cluster_state *s, const struct change_list *changes, uint32_t first, uint32_t n,
+                       struct state_command command, struct error *err)
 {
 	struct apply_result result;
-	int code = plan_copy_objects(before, s);
-	if (code == 0)
-		code = plan_copy_changes(changes, &command.changes);
+	int code = plan_copy_changes(&(struct change_list){ n, n, changes->items + first }, &command.changes);
+	*err = (struct error){ 0 };
 	if (code != 0)
 		error_set(err, ERR_NO_MEMORY, "out of memory");
 	else
 		code = cluster_state_apply(s, &command, &result, err);
 	if (code == 0)
 		apply_result_fini(&result);
-	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
-		changes->items[i].key = command.changes.items[i].key;
+	else if (err->n_changes != 0)
+		error_set_change(err, first + err->change_idx, changes->n);
+	for (uint32_t i = 0; code == 0 && i < n; i++)
+		changes->items[first + i].key = command.changes.items[i].key;
 	state_command_fini(&command);
 	return code;
+}
+
+// A command holds two copies of each change, so a long list is applied in parts. Some rules concern only the end of a
+// command. If a part breaks one of those, it is tried again together with the rest.
+static int apply_to(struct cluster_state *s, const struct store *before, const struct change_list *changes,
+                    struct state_command command, struct error *err)
+{
+	struct error why = { 0 };
+	uint32_t first = 0;
+	int code = plan_copy_objects(before, s) == 0 ? 0 : error_set(&why, ERR_NO_MEMORY, "out of memory");
+	while (code == 0 && changes->n - first >= 2 * PLAN_PART_CHANGES) {
+		code = apply_range(s, changes, first, PLAN_PART_CHANGES, command, &why);
+		first += code == 0 ? PLAN_PART_CHANGES : 0;
+	}
+	if (code == 0 || (code != ERR_NO_MEMORY && why.n_changes == 0))
+		code = apply_range(s, changes, first, changes->n - first, command, &why);
+	return code == 0 ? 0 : error_copy(err, &why);
 }
 
 int plan_apply(const struct store *before, const struct change_list *changes, uint64_t now_ms, struct store *ret_after,
@@ -460,8 +479,19 @@ static uint32_t *count_members(const struct store *s)
 	return counts;
 }
 
+static bool append_vip(json_t *vip, json_t *list, void *user)
+{
+	return json_array_append(list, vip) == 0;
+}
+
 json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,
                   uint32_t n_unchanged, const struct node_list *hosts)
+{
+	return plan_make_by(before, after, changes, n_unchanged, hosts, append_vip, NULL);
+}
+
+json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
+                     uint32_t n_unchanged, const struct node_list *hosts, plan_take_fn *take, void *user)
 {
 	json_t *plan = json_pack("{s:I, s:i, s:i, s:i, s:i}", "version", (json_int_t)before->version, "create", 0, "change",
 	                         0, "delete", 0, "unchanged", (int)n_unchanged);
@@ -493,7 +523,8 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 				json_object_update_new(vip, json_pack("{s:n, s:s}", "vip", "pool", changes->items[i].vip->pool));
 			add_lost_of(json_object_get(vip, "warnings"), before, after, key);
 			count_up(plan, json_string_value(json_object_get(vip, "action")));
-			json_array_append_new(vips, vip);
+			ok = take(vip, vips, user);
+			json_decref(vip);
 		}
 	}
 	json_object_set_new(plan, "vips", vips);

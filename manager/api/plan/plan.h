@@ -16,6 +16,8 @@
 #include "manager/client/client.h"
 #include "manager/core/state/protections.h"
 
+#define PLAN_PART_CHANGES 1024 // plan_apply takes a long list in parts of this size
+
 // The parts of plan_apply, for several commands on one copy of the state. ERR_NO_MEMORY.
 struct cluster_state;
 NODISCARD int plan_copy_objects(const struct store *from, struct cluster_state *to);
@@ -33,6 +35,11 @@ NODISCARD int plan_apply_as(const struct store *before, const struct change_list
 // `hosts`: what agents say; NULL: they were not asked. NULL when memory is short.
 json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,
                   uint32_t n_unchanged, const struct node_list *hosts);
+
+// The same, but `take` gets the plan of each VIP and the list "vips", to which it may add it. False: out of memory.
+typedef bool plan_take_fn(json_t *vip, json_t *list, void *user);
+json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
+                     uint32_t n_unchanged, const struct node_list *hosts, plan_take_fn *take, void *user);
 
 // The warnings alone, of all VIPs that change, as an array of strings that begin with the VIP: what `apply` says. `schema`: to which the cluster is raised with the
 // changes; 0: to none. NULL when the managers would refuse the changes, which they say themselves, or memory is short.

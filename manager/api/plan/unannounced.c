@@ -143,18 +143,9 @@ static json_t *find_problems(struct client *c, const struct store *before, const
 	return problems;
 }
 
-void unannounced_warn_in_plan(struct client *c, const struct store *before, const struct change_list *changes,
-                              json_t *plan)
+json_t *unannounced_find_for_plan(struct client *c, const struct store *before, const struct change_list *changes)
 {
-	json_t *problems = find_problems(c, before, changes, true);
-	const json_t *vips = json_object_get(plan, "vips");
-	for (size_t i = 0; i < json_array_size(vips); i++) {
-		const json_t *vip = json_array_get(vips, i);
-		json_t *sentences = json_object_get(problems, json_string_value(json_object_get(vip, "vip")));
-		if (sentences != NULL)
-			json_array_extend(json_object_get(vip, "warnings"), sentences);
-	}
-	json_decref(problems);
+	return find_problems(c, before, changes, true);
 }
 
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes, json_t *warnings)

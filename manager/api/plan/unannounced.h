@@ -10,9 +10,8 @@
 #include "manager/client/client.h"
 #include "manager/documents/settings_json.h"
 
-// Adds to the warnings of the plan's VIPs (plan.h).
-void unannounced_warn_in_plan(struct client *c, const struct store *before, const struct change_list *changes,
-                              json_t *plan);
+// For a plan (plan.h): lists of sentences, by the address of their VIP. May be NULL.
+json_t *unannounced_find_for_plan(struct client *c, const struct store *before, const struct change_list *changes);
 
 // Adds to a list of plan_warnings. An ordinary VIP of a BGP site does not make it wait for the muxes. It ends the client's last query.
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes,

@@ -90,11 +90,40 @@ static int append(const char *bytes, size_t n, void *body)
 	return http_body_append(body, bytes, n) ? 0 : -1;
 }
 
+static bool append_json(struct http_body **body, const json_t *value)
+{
+	return json_dump_callback(value, append, body, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) == 0;
+}
+
+bool reply_print_item(struct http_body **list, const json_t *item)
+{
+	return http_body_append(list, *list == NULL ? "[" : ",", 1) && append_json(list, item);
+}
+
+// The list may be huge, so the rest of the reply is copied around it.
+void reply_insert_list(struct reply *r, struct http_body *list)
+{
+	static const char place[] = "\":\"\\u0000\"";
+	const char *at = r->body != NULL ? strstr(r->body->bytes, place) : NULL;
+	const char *rest = at != NULL ? at + strlen(place) : "";
+	const size_t n_before = at != NULL ? (size_t)(at - r->body->bytes) + strlen("\":") : 0;
+	if (at == NULL || !http_body_append(&list, "]", 1) || !http_body_append(&list, rest, strlen(rest)) ||
+	    !http_body_append(&list, r->body->bytes, n_before)) {
+		http_body_unref(list);
+		reply_fini(r);
+		r->status = 503;
+		return;
+	}
+	memmove(list->bytes + n_before, list->bytes, list->n - n_before);
+	memcpy(list->bytes, r->body->bytes, n_before);
+	http_body_unref(r->body);
+	r->body = list;
+}
+
 struct reply reply_from_json(unsigned status, const json_t *value)
 {
 	struct reply r = { .status = status, .type = "application/json" };
-	if (json_dump_callback(value, append, &r.body, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) == 0 &&
-	    http_body_append(&r.body, "\n", 1))
+	if (append_json(&r.body, value) && http_body_append(&r.body, "\n", 1))
 		return r;
 	reply_fini(&r);
 	return (struct reply){ .status = 503 };

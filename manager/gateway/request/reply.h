@@ -28,6 +28,12 @@ struct reply {
 
 // When memory is short, they give status 503 and no body.
 struct reply reply_from_json(unsigned status, const json_t *value);
+// Adds an item to the text of a list, which starts as NULL. False: out of memory.
+bool reply_print_item(struct http_body **list, const json_t *item);
+
+// Takes that text, and puts it in the place that the reply's JSON has for it (struct list_printer).
+void reply_insert_list(struct reply *r, struct http_body *list);
+
 struct reply reply_from_text(const char *type, char *text, size_t n); // takes the text
 struct reply reply_from_problem(const struct problem *p);
 

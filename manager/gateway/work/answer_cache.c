@@ -17,9 +17,9 @@ static size_t size_of(const struct cached_answer *a)
 	return sizeof *a + strlen(a->key) + reply_size(&a->reply);
 }
 
-void answer_cache_init(struct answer_cache *c)
+void answer_cache_init(struct answer_cache *c, size_t limit_bytes)
 {
-	*c = (struct answer_cache){ .least_current_ms = ANSWER_CURRENT_MIN_MS };
+	*c = (struct answer_cache){ .limit_bytes = limit_bytes, .least_current_ms = ANSWER_CURRENT_MIN_MS };
 	TAILQ_INIT(&c->by_use);
 }
 
@@ -67,7 +67,7 @@ void answer_cache_trim(struct answer_cache *c, uint64_t now_ms)
 	struct cached_answer *next;
 	for (struct cached_answer *a = TAILQ_FIRST(&c->by_use); a != NULL; a = next) {
 		next = TAILQ_NEXT(a, link);
-		if (c->n_bytes <= ANSWER_CACHE_BYTES && (now_ms - a->used_ms) / 2 < ANSWER_CURRENT_MAX_MS)
+		if (c->n_bytes <= c->limit_bytes && (now_ms - a->used_ms) / 2 < ANSWER_CURRENT_MAX_MS)
 			return;
 		if (a->refresh != NULL)
 			continue;

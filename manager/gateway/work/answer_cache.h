@@ -11,6 +11,7 @@
 #include "manager/gateway/request/reply.h"
 
 #define ANSWER_CACHE_BYTES (64u << 20)
+#define ANSWER_CACHE_OF_TENANTS_BYTES (8u << 20)
 #define ANSWER_CURRENT_MIN_MS 1000
 #define ANSWER_CROWDED_MS 5000
 #define ANSWER_CURRENT_MAX_MS 30000
@@ -29,12 +30,13 @@ struct answer_cache {
 	void *tree;
 	TAILQ_HEAD(cached_answers, cached_answer) by_use;
 	size_t n_bytes;
+	size_t limit_bytes;
 	uint64_t least_current_ms;
 };
 
 enum answer_state { ANSWER_CURRENT, ANSWER_AGING, ANSWER_USELESS }; // one that is aging serves, but is to be refreshed
 
-void answer_cache_init(struct answer_cache *c);
+void answer_cache_init(struct answer_cache *c, size_t limit_bytes);
 
 // Adds an empty entry if there is none. NULL: memory is short.
 struct cached_answer *answer_cache_get(struct answer_cache *c, const char *key, uint64_t now_ms);

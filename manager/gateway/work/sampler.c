@@ -27,6 +27,7 @@ void sampler_on_tick(struct sampler *s, struct workers *workers)
 	if (s->is_running || step < s->next_step)
 		return;
 	s->is_running = true;
+	s->lane.class = LANE_OF_OPERATOR;
 	s->next_step = step + 1;
 	s->job = (struct job){ .ticket.lane = &s->lane, .kind = s, .run = sample, .on_done = on_sampled };
 	workers_submit(workers, &s->job);

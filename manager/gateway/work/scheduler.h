@@ -1,7 +1,13 @@
-// Decides which job gets a free worker, so that neither one caller nor slow operations can occupy them all.
+// Decides which job gets a free worker, so that no caller can take all workers or all memory, and operators find both.
 //
-// Each caller has a lane. A lane gets at most half of the workers. Slow jobs get at most half, and those of one lane a quarter. The lane
-// with the fewest running jobs goes first, and among equals the one that has waited longest for its turn.
+// Workers: each caller has a lane. A lane gets at most half of them. Slow jobs get at most half, and those of one lane a
+// quarter. A quarter is reserved for operators, and anonymous callers may use half of that, since an operator is one
+// until its token is verified. The lane with the fewest running jobs goes first, and among equals the one that has
+// waited longest.
+//
+// Memory: a job takes 30 to 100 times its input, which is its body and the managers' answers. The inputs of the running
+// jobs share a pool, and only one job at a time may be outside it. Operators have a pool of their own.
+//
 // Pure. Cost: O(lanes with waiting jobs) a decision.
 #pragma once
 
@@ -10,20 +16,40 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#define SCHEDULER_SMALL_BYTES (16u << 10) // such an input needs no room in the pool
+#define SCHEDULER_POOL_BYTES (512u << 10)
+#define SCHEDULER_LARGE_WAIT_MS 120000 // that a job with a larger input may wait longer than others
+
+enum lane_class { LANE_OF_OTHERS, LANE_OF_ANONYMOUS, LANE_OF_OPERATOR };
+
+enum ticket_queue { QUEUE_QUICK, QUEUE_SLOW, QUEUE_LARGE, QUEUE_SILENT, TICKET_QUEUES };
+
 struct ticket {
 	struct lane *lane;
 	bool is_slow;
+	bool is_silent; // it makes no answer that waits for its reader
+	size_t n_bytes; // of its input, as far as that is known
 	uint64_t queued_ms;
 	TAILQ_ENTRY(ticket) link;
 };
 
 // A zeroed one is ready for use.
 struct lane {
+	enum lane_class class;
+	// While its caller does not read its answers:
+	bool holds_large; // no job with a large input starts
+	bool holds_all; // only silent jobs start
 	uint32_t n_waiting;
 	uint32_t n_running;
 	uint32_t n_slow; // of the running ones
-	TAILQ_HEAD(, ticket) waiting[2]; // by is_slow
+	TAILQ_HEAD(, ticket) waiting[TICKET_QUEUES];
 	TAILQ_ENTRY(lane) link;
+};
+
+struct input_pool {
+	size_t n_bytes;
+	const struct ticket *outside;
+	uint32_t n_waiting; // large jobs
 };
 
 struct scheduler {
@@ -31,6 +57,8 @@ struct scheduler {
 	uint32_t n_waiting;
 	uint32_t n_running;
 	uint32_t n_slow;
+	uint32_t n_of_operators; // of the running ones
+	struct input_pool pools[2]; // of others, and of operators
 	TAILQ_HEAD(, lane) lanes; // those with waiting jobs
 };
 
@@ -40,6 +68,10 @@ void scheduler_add(struct scheduler *s, struct ticket *t);
 // The job counts as running until scheduler_finish. NULL: none may start now.
 struct ticket *scheduler_start_next(struct scheduler *s);
 void scheduler_finish(struct scheduler *s, const struct ticket *t);
+
+// The input of a running job has grown. False: there is no room, so the job has to end and be added again.
+// The answers to an operator always have room.
+bool scheduler_grow(struct scheduler *s, struct ticket *t, size_t n_bytes);
 
 // Removes a job that was queued before this time. NULL: there is none.
 struct ticket *scheduler_remove_older(struct scheduler *s, uint64_t time_ms);

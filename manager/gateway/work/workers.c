@@ -1,5 +1,7 @@
 #include "manager/gateway/work/workers.h"
 
+#include <malloc.h>
+
 #include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/tls/credentials.h"
@@ -33,7 +35,7 @@ struct job_kind {
 struct workers {
 	uv_async_t done;
 	pthread_mutex_t lock;
-	struct scheduler scheduler;
+	struct scheduler scheduler; // changed only under the lock
 	struct workers_link link;
 	uint32_t generation;
 	bool is_stopping;
@@ -74,6 +76,16 @@ static void run_job(struct worker *w)
 	w->job->run(w->job, w->client);
 	w->job->wall_us = clock_us(CLOCK_MONOTONIC) - wall_us;
 	w->job->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID) - cpu_us;
+	if (w->job->ticket.n_bytes > SCHEDULER_POOL_BYTES) // the next such job may allocate from another arena
+		(void)malloc_trim(0);
+}
+
+bool workers_grow(struct job *job, size_t n_bytes)
+{
+	pthread_mutex_lock(&job->workers->lock);
+	const bool has_room = scheduler_grow(&job->workers->scheduler, &job->ticket, n_bytes);
+	pthread_mutex_unlock(&job->workers->lock);
+	return has_room;
 }
 
 static void set_state(struct worker *w, enum worker_state state)
@@ -132,7 +144,9 @@ static void dispatch(struct workers *all)
 	for (struct worker *w = all->items; !all->is_stopping && w < all->items + all->n; w++) {
 		if (w->job != NULL)
 			continue;
+		pthread_mutex_lock(&all->lock);
 		w->job = (struct job *)scheduler_start_next(&all->scheduler);
+		pthread_mutex_unlock(&all->lock);
 		if (w->job == NULL)
 			return;
 		w->has_new_link = w->generation != all->generation;
@@ -152,8 +166,10 @@ static void collect(struct workers *all, struct worker *w)
 	while (all->is_stopping && w->state == WORKER_BUSY)
 		pthread_cond_wait(&w->wake, &all->lock);
 	const bool is_done = w->state == WORKER_DONE;
-	if (is_done)
+	if (is_done) {
 		w->state = WORKER_IDLE;
+		scheduler_finish(&all->scheduler, &job->ticket);
+	}
 	pthread_mutex_unlock(&all->lock);
 	if (!is_done)
 		return;
@@ -161,7 +177,6 @@ static void collect(struct workers *all, struct worker *w)
 	struct job_kind *kind = find_kind(all, job->kind);
 	kind->average_us = kind->average_us == 0 ? job->wall_us : (3 * kind->average_us + job->wall_us) / 4;
 	w->job = NULL;
-	scheduler_finish(&all->scheduler, &job->ticket);
 	job->on_done(job, err.code != 0 ? &err : NULL);
 }
 
@@ -178,7 +193,10 @@ void workers_submit(struct workers *w, struct job *job)
 	const uint64_t average_us = find_kind(w, job->kind)->average_us;
 	job->ticket.is_slow = average_us == 0 || average_us / 1000 > WORKERS_SLOW_MS;
 	job->ticket.queued_ms = uv_now(w->done.loop);
+	job->workers = w;
+	pthread_mutex_lock(&w->lock);
 	scheduler_add(&w->scheduler, &job->ticket);
+	pthread_mutex_unlock(&w->lock);
 	dispatch(w);
 }
 
@@ -186,9 +204,15 @@ void workers_expire(struct workers *w, uint64_t time_ms)
 {
 	static const struct error busy = { .code = ERR_UNAVAILABLE,
 		                               .text = "the gateway had no free worker in time, and has changed nothing" };
-	struct job *job;
-	while ((job = (struct job *)scheduler_remove_older(&w->scheduler, time_ms)) != NULL)
+	dispatch(w);
+	for (;;) {
+		pthread_mutex_lock(&w->lock);
+		struct job *job = (struct job *)scheduler_remove_older(&w->scheduler, time_ms);
+		pthread_mutex_unlock(&w->lock);
+		if (job == NULL)
+			return;
 		job->on_done(job, &busy);
+	}
 }
 
 void workers_relink(struct workers *w, const struct workers_link *link)

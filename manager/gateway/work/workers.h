@@ -13,11 +13,12 @@
 struct workers;
 
 struct job {
-	struct ticket ticket; // first. The submitter sets its lane
+	struct ticket ticket; // first. The submitter sets its lane, and may set is_silent and n_bytes
 	const void *kind;
 	void (*run)(struct job *job, struct client *client);
 	// It comes exactly once, and never from within workers_submit. With an error the job has not run.
 	void (*on_done)(struct job *job, const struct error *err);
+	struct workers *workers;
 	uint64_t wall_us;
 	uint64_t cpu_us;
 };
@@ -39,7 +40,10 @@ void workers_relink(struct workers *w, const struct workers_link *link);
 
 void workers_submit(struct workers *w, struct job *job);
 
-// Fails the jobs that have waited since before this time of the loop.
+// On the job's thread: scheduler_grow.
+bool workers_grow(struct job *job, size_t n_bytes);
+
+// Fails the jobs that have waited since before this time of the loop, and starts those whose lanes hold them no longer.
 void workers_expire(struct workers *w, uint64_t time_ms);
 
 const struct scheduler *workers_scheduler(const struct workers *w);

@@ -20,7 +20,7 @@ static uint32_t count_running(const struct lane *lane, bool only_slow)
 
 static bool may_start(const struct ticket *t)
 {
-	return states[t - tickets] == WAITING && count_running(NULL, false) < WORKERS &&
+	return states[t - tickets] == WAITING && count_running(NULL, false) < WORKERS - WORKERS / 4 &&
 	       count_running(t->lane, false) < WORKERS / 2 &&
 	       (!t->is_slow || (count_running(NULL, true) < WORKERS / 2 && count_running(t->lane, true) < WORKERS / 4));
 }
@@ -64,6 +64,70 @@ START_TEST(the_least_served_lane_goes_first_and_none_passes_its_share)
 }
 END_TEST
 
+static struct ticket *add_job(struct scheduler *s, int i, struct lane *lane, size_t n_bytes)
+{
+	tickets[i] = (struct ticket){ .lane = lane, .is_slow = i % 2 == 0, .n_bytes = n_bytes, .queued_ms = (uint64_t)i };
+	scheduler_add(s, &tickets[i]);
+	return &tickets[i];
+}
+
+START_TEST(tenants_and_anonymous_callers_leave_workers_to_operators)
+{
+	struct lane own[] = { { 0 }, { 0 }, { .class = LANE_OF_ANONYMOUS }, { .class = LANE_OF_OPERATOR } };
+	struct scheduler s;
+	scheduler_init(&s, 16);
+	for (int i = 0; i < 40; i++)
+		add_job(&s, i, &own[i < 30 ? i / 15 : 2], 0);
+	while (scheduler_start_next(&s) != NULL)
+		continue;
+	ck_assert_uint_eq(s.n_running, 14);
+	const struct ticket *slow = add_job(&s, 40, &own[3], 0);
+	ck_assert_ptr_eq(scheduler_start_next(&s), slow);
+}
+END_TEST
+
+START_TEST(inputs_share_a_pool_and_one_job_at_a_time_is_outside_it)
+{
+	struct lane own[] = { { 0 }, { 0 }, { .class = LANE_OF_OPERATOR } };
+	struct scheduler s;
+	scheduler_init(&s, 16);
+	struct ticket *huge = add_job(&s, 1, &own[0], 3 << 20);
+	struct ticket *next = add_job(&s, 3, &own[1], 3 << 20);
+	struct ticket *small = add_job(&s, 5, &own[1], 0);
+	struct ticket *of_operator = add_job(&s, 7, &own[2], 3 << 20);
+	ck_assert(scheduler_start_next(&s) == huge && scheduler_start_next(&s) == small);
+	ck_assert(scheduler_start_next(&s) == of_operator && scheduler_start_next(&s) == NULL);
+	ck_assert(scheduler_grow(&s, small, SCHEDULER_POOL_BYTES) && !scheduler_grow(&s, small, SCHEDULER_POOL_BYTES + 1));
+	ck_assert(scheduler_grow(&s, huge, 9 << 20) && scheduler_grow(&s, of_operator, 9 << 20));
+	ck_assert_ptr_null(scheduler_remove_older(&s, SCHEDULER_LARGE_WAIT_MS));
+	scheduler_finish(&s, huge);
+	ck_assert(!scheduler_grow(&s, small, 1 << 20)); // it would overtake
+	own[1].holds_large = true;
+	ck_assert_ptr_null(scheduler_start_next(&s));
+	own[1].holds_large = false;
+	ck_assert_ptr_eq(scheduler_start_next(&s), next);
+	scheduler_finish(&s, next);
+	ck_assert(scheduler_grow(&s, small, 1 << 20));
+	scheduler_finish(&s, small);
+	ck_assert(s.pools[0].n_bytes == 0 && s.pools[0].outside == NULL);
+}
+END_TEST
+
+START_TEST(a_caller_that_does_not_read_gets_no_further_answers_made)
+{
+	struct account a = { 0 };
+	struct scheduler s;
+	scheduler_init(&s, WORKERS);
+	account_hold(&a, HELD_SMALL_ANSWER, 0, ACCOUNT_ANSWERS_BYTES + 1);
+	const struct ticket *loud = add_job(&s, 1, &a.lane, 0);
+	tickets[2] = (struct ticket){ .lane = &a.lane, .is_silent = true, .queued_ms = 2 };
+	scheduler_add(&s, &tickets[2]);
+	ck_assert(scheduler_start_next(&s) == &tickets[2] && scheduler_start_next(&s) == NULL);
+	account_hold(&a, HELD_SMALL_ANSWER, 1, 0);
+	ck_assert_ptr_eq(scheduler_start_next(&s), loud);
+}
+END_TEST
+
 START_TEST(a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader)
 {
 	static const uint64_t rows[][4] = {
@@ -74,7 +138,7 @@ START_TEST(a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader)
 		{ 9000, 60000, 30000, ANSWER_AGING },
 	};
 	struct answer_cache cache;
-	answer_cache_init(&cache);
+	answer_cache_init(&cache, ANSWER_CACHE_BYTES);
 	struct cached_answer *a = answer_cache_get(&cache, "a", 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		answer_cache_put(&cache, a, &(struct reply){ .status = 200 }, 0, rows[i][0] * 1000);
@@ -97,7 +161,7 @@ START_TEST(a_full_cache_keeps_what_is_in_use)
 {
 	struct answer_cache cache;
 	struct http_body body = { .n_refs = 1, .n = ANSWER_CACHE_BYTES / 4 };
-	answer_cache_init(&cache);
+	answer_cache_init(&cache, ANSWER_CACHE_BYTES);
 	struct cached_answer *busy = answer_cache_get(&cache, "busy", 0);
 	busy->refresh = busy;
 	for (char key[] = "a"; key[0] <= 'z'; key[0]++) {
@@ -144,16 +208,54 @@ START_TEST(a_network_pays_for_all_its_failures)
 	const struct ip_addr from = { { 0x20, 1 } };
 	callers_init(&all, 10, 10);
 	for (int i = 0; i < 100; i++) {
-		ck_assert_int_eq(callers_penalty_s(&all, &from, 0) > 0, i >= 50);
-		callers_count_failure(&all, &(struct ip_addr){ { 0x20, 1, [15] = (uint8_t)i } }, 0);
+		ck_assert_int_eq(callers_penalty_s(&all, &from, "", 0) > 0, i >= 50);
+		callers_count_failure(&all, &(struct ip_addr){ { 0x20, 1, [15] = (uint8_t)i } }, "", 0);
 	}
-	ck_assert_uint_eq(callers_penalty_s(&all, &(struct ip_addr){ { 0x20, 2 } }, 0), 0);
-	ck_assert_uint_eq(callers_penalty_s(&all, &from, 5000), 1);
-	ck_assert_uint_eq(callers_penalty_s(&all, &from, 5001), 0);
+	ck_assert_uint_eq(callers_penalty_s(&all, &(struct ip_addr){ { 0x20, 2 } }, "", 0), 0);
+	ck_assert_uint_eq(callers_penalty_s(&all, &from, "", 5000), 1);
+	ck_assert_uint_eq(callers_penalty_s(&all, &from, "", 5001), 0);
 }
 END_TEST
 
-SUITE_MAIN("sharing the gateway", the_least_served_lane_goes_first_and_none_passes_its_share,
+START_TEST(one_bad_token_does_not_lock_out_its_address)
+{
+	const struct ip_addr proxy = { { 0x20, 1 } };
+	callers_init(&all, 10, 10);
+	for (int i = 0; i < 100; i++)
+		callers_count_failure(&all, &proxy, "expired", 0);
+	ck_assert(callers_penalty_s(&all, &proxy, "expired", 0) > 0 && callers_penalty_s(&all, &proxy, "good", 0) == 0);
+}
+END_TEST
+
+static uint32_t fill(struct account *a, uint32_t n_connections)
+{
+	do
+		callers_count_request(&all, a, 1);
+	while (a->n_requests <= n_connections / 2 && callers_leave_reserve(&all, a, n_connections));
+	callers_count_request(&all, a, -1);
+	return a->n_requests;
+}
+
+START_TEST(each_tenant_leaves_connections_to_the_next_and_all_leave_the_reserve)
+{
+	struct account tenants[20] = { 0 };
+	callers_init(&all, 10, 10);
+	ck_assert(fill(&tenants[0], 2048) == 1024 && fill(&tenants[1], 2048) == 512 && fill(&tenants[2], 2048) == 170);
+	for (int i = 3; i < 20; i++)
+		fill(&tenants[i], 2048);
+	ck_assert_uint_le(all.n_of_others, 2048 - 256);
+	while (callers_leave_reserve(&all, &all.strangers, 2048))
+		all.strangers.lane.n_waiting++;
+	ck_assert(all.strangers.lane.n_waiting >= 128 && all.n_of_others + all.strangers.lane.n_waiting == 2048 - 128);
+	ck_assert_uint_eq(fill(&(struct account){ .lane.class = LANE_OF_OPERATOR }, 2048), 1024);
+}
+END_TEST
+
+SUITE_MAIN("sharing the gateway", tenants_and_anonymous_callers_leave_workers_to_operators,
+           inputs_share_a_pool_and_one_job_at_a_time_is_outside_it,
+           a_caller_that_does_not_read_gets_no_further_answers_made, one_bad_token_does_not_lock_out_its_address,
+           each_tenant_leaves_connections_to_the_next_and_all_leave_the_reserve,
+           the_least_served_lane_goes_first_and_none_passes_its_share,
            a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader, a_full_cache_keeps_what_is_in_use,
            tokens_of_one_identity_share_an_account_and_the_oldest_idle_one_is_forgotten,
            a_network_pays_for_all_its_failures)
