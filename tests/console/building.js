@@ -89,6 +89,31 @@ async function keepUnknownFieldsAndOthersChanges(page) {
     { ...wanted, endpoints: [{ ...wanted.endpoints[0], probe: null, dips: null }] });
 }
 
+async function addAndRemoveOneBackend(page) {
+  await button(page, "Add a backend").click();
+  await dialog(page).getByRole("radio").check();
+  await button(dialog(page), "Show plan").click();
+  await see(dialog(page), "DIP 10.1.2.12");
+  await button(dialog(page), "Add").click();
+  await button(page, "Remove 10.1.3.12").click();
+  await button(dialog(page), "Remove").click();
+  await see(page, "Removed vm3-2.");
+  assert.deepEqual(await storedDips(), ["10.1.1.12", "10.1.2.12"]);
+}
+
+async function drainEverywhereAndUndrainFromTheVip(page) {
+  await link(page, "Backends").click();
+  await button(page, "Drain 10.1.2.12").click();
+  await button(dialog(page), "Drain").click();
+  await see(rowOf(page, "vm2-2"), "Drained");
+  await go(page, "vips/web");
+  await button(page, "Undrain 10.1.2.12").click();
+  await see(dialog(page), "all its VIPs");
+  await button(dialog(page), "Undrain").click();
+  await button(page, "Drain 10.1.2.12").waitFor();
+  assert.deepEqual((await api("GET", "/v1/addresses/10.1.2.12")).drains, []);
+}
+
 async function rename(page) {
   await link(page, "Edit").click();
   await input(page, "Name").fill("www");
@@ -108,7 +133,8 @@ async function takeAnAddressOfAGrant(page) {
 await visit(null, async (page) => {
   await page.goto(lab.url);
   await signIn(page, process.argv[2]);
-  for (const step of [publishTwoVms, seeWhatItHas, findErrorsAtTheirFields, keepUnknownFieldsAndOthersChanges, rename]) {
+  for (const step of [publishTwoVms, seeWhatItHas, findErrorsAtTheirFields, keepUnknownFieldsAndOthersChanges, addAndRemoveOneBackend,
+    drainEverywhereAndUndrainFromTheVip, rename]) {
     await step(page);
   }
 });

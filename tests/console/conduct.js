@@ -33,7 +33,7 @@ const CASES = {
   },
 
   async "a viewer, a read-only tenant and a placer are offered nothing that they cannot do"(page) {
-    for (const role of ["viewer"]) {
+    for (const role of ["viewer", "reader"]) {
       await become(page, role);
       for (const route of ["", "vips", "backends", "tenants/shop", "hosts", "muxes/mux1", "dips/10.1.1.11", "vips/storefront", "vips/storefront/edit",
         "vips/checkout/history", "vips/storefront/document"]) {

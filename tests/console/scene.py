@@ -1,5 +1,6 @@
 """A small site with traffic, and the way to run a browser's script against it."""
 
+import functools
 import json
 import os
 import pathlib
@@ -38,6 +39,12 @@ def start_traffic(lab, rate):
     lab.spawn("client1", "python3", f"{TOOLS}/visits.py", *targets, "--rate", rate, "--seconds", 600)
 
 
+@functools.cache
+def reader_of(lab):
+    """A read-only token of the tenant `shop`, whose grant has all verbs."""
+    return lab.ask("access", "create", "reader", "--role", "tenant", "--tenant", "shop", "--read-only")["token"]
+
+
 def run_script(name, *arguments, lab=None, proxy=None):
     """Raises an AssertionError with the script's output if it fails."""
     environment = {**os.environ, "CONSOLE_LAB": "null"}
@@ -45,6 +52,7 @@ def run_script(name, *arguments, lab=None, proxy=None):
         front = proxy or gateway_of(lab)
         first, second = (lab.sign_in_link().replace(lab.gateway_url, front.url) for _ in range(2))
         tokens = {role: caller_of(lab, role, "shop" if role == "tenant" else "").token for role in ("operator", "viewer", "tenant", "placer")}
+        tokens["reader"] = reader_of(lab)
         environment["CONSOLE_LAB"] = json.dumps({"name": lab.prefix, "url": front.url, "link": first, "secondLink": second, "tokens": tokens})
         if front.certificate:
             environment["NODE_EXTRA_CA_CERTS"] = front.certificate

@@ -28,7 +28,7 @@ class NewTenant(ApiTest):
         print(scene.run_script("building.js", self.admit_tenant(), lab=self.lab), end="")
         vip = self.operator.get("/v1/vips/www@blog")["vip"]
         self.lab.wait_announced(vip)
-        self.assertLessEqual(set(self.lab.http(vip, 4)["answers"]), {"vm1-2", "vm3-2"})
+        self.assertLessEqual(set(self.lab.http(vip, 4)["answers"]), {"vm1-2", "vm2-2"})
 
 
 class Browser(ApiTest):
@@ -59,3 +59,8 @@ class LargeSite(unittest.TestCase):
         for first in range(0, 50000, 10000):
             lab.apply([scene.named(f"198.18.{i // 250}.{i % 250 + 1}", f"site{i}", "shop", endpoint(["vm1-1"])) for i in range(first, first + 10000)])
         print(scene.run_script("large-site.js", lab=lab))
+
+    def test_thousands_of_backends_are_sorted_and_found(self):
+        lab = Labs.make("b", has_gateway=True, managers=1, muxes=1, hosts=1, vms=1).up()
+        self.addCleanup(lab.down)
+        print(scene.run_script("many-backends.js", lab=lab))

@@ -34,6 +34,10 @@ const VIEWS = [
     await button(page, "Show plan").click();
     await button(page, "Apply").waitFor();
   }],
+  ["add-backend", "vips/checkout", async (page) => {
+    await button(page, "Add a backend").click();
+    await dialog(page).getByRole("radio", { name: "vm3-1" }).check();
+  }],
   ["backends", "backends"],
   ["tenant", "tenants/shop"],
   ["explain", "explain?destination=wiki6", (page) => see(page, "Delivered here")],

@@ -8,6 +8,7 @@ import { may } from "../../data/session.js";
 import { chart, LINES_MAX, meter } from "../../widgets/chart.js";
 import { card, empty, state } from "../../widgets/parts.js";
 import { table, textFilter } from "../../widgets/table.js";
+import { openAddition, removeButton } from "../backends/membership.js";
 import { link } from "../links.js";
 import { dipHealth } from "../nodes/dips.js";
 import { dipDrainButton } from "../nodes/drains.js";
@@ -59,8 +60,9 @@ function dipTable(status, endpoint) {
     ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
     ["New", (row) => perSecond(now(row, "begun")), "number minor"],
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
-    may("drain") && ["Action", (row) => h("div.actions", {},
-      may("drain") && dipDrainButton(row.dip, Boolean(row.drained_since), vip)), "number"],
+    (may("drain") || may("apply")) && ["Action", (row) => h("div.actions", {},
+      may("drain") && dipDrainButton(row.dip, Boolean(row.drained_since), vip),
+      may("apply") && removeButton(vip, endpoint.name, row)), "number"],
   ]);
 }
 
@@ -70,7 +72,8 @@ function endpointCard(status, endpoint) {
   const { dips, n_dips: total, probe } = endpoint;
   return card(`Endpoint ${endpoint.name} · ${portsOf(endpoint)}`,
     [h("small", {}, probe ? `Probe: ${probe.text}` : "No probe"), endpointState(endpoint),
-      (total > LINES_MAX || dips.length < total || route().query.q) && textFilter("q", "Filter DIPs")],
+      (total > LINES_MAX || dips.length < total || route().query.q) && textFilter("q", "Filter DIPs"),
+      may("apply") && h("button", { onclick: () => openAddition(status, endpoint) }, "Add a backend")],
     dips.length
       ? [
         dipTable(status, endpoint),

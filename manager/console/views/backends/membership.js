@@ -1,0 +1,78 @@
+// Adds a single backend to an endpoint, or removes it. The rest of the VIP's document is not sent, so no other change
+// is undone.
+
+import { h, redraw } from "../../base/dom.js";
+import { request } from "../../data/api.js";
+import { closeDialog, confirmChange, openDialog } from "../../widgets/overlay.js";
+import { field, submitted } from "../../widgets/parts.js";
+import { sharedPort } from "../vips/document.js";
+import { planView } from "../vips/plan.js";
+import { Choices } from "./choices.js";
+
+/** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
+/** @typedef {Status["endpoints"][number]} Endpoint */
+
+/** @param {string} vip @param {string} endpoint @param {{dip: string, name: string, port?: number}} backend */
+function confirmAddition(vip, endpoint, { dip, name, port }) {
+  const body = JSON.stringify({ endpoint, port });
+  /** @param {boolean} dry_run */
+  const send = async (dry_run) =>
+    (await request("put", "/v1/vips/{vip}/backends/{dip}", { vip, dip, dry_run }, { body })).data;
+  confirmChange({
+    title: `Add ${name} to ${endpoint}?`,
+    verb: "Add",
+    preview: async () => planView(await send(true)),
+    apply: async () =>
+      ((await send(false)).result === "unchanged" ? `${name} already serves ${endpoint}.` : `Added ${name}.`),
+  });
+}
+
+/** @param {Status} status @param {Endpoint} endpoint */
+export function openAddition({ vip, tenant }, { name: endpoint, dips, n_dips: total, ports, port: front, protocol }) {
+  const choices = new Choices();
+  const present = new Set(dips.map(({ dip }) => dip));
+  const hasPort = protocol !== "any" && ports === String(front);
+  let picked = "";
+  /** @param {string} dip */
+  const pick = (dip) => {
+    picked = dip;
+    redraw();
+  };
+  // The managers find the port that all backends share, and an endpoint with `as_is` must not be given one.
+  const implied = dips.length === total ? sharedPort(dips) : undefined;
+  const onsubmit = submitted((values) => {
+    const port = Number(values.port) === implied ? undefined : Number(values.port) || undefined;
+    if (picked) confirmAddition(vip, endpoint, { dip: picked, name: choices.known.get(picked)?.vm ?? picked, port });
+  });
+  openDialog("Add a backend", () =>
+    h("form.stack", { onsubmit },
+      h("h2", {}, `Add a backend to ${endpoint}`),
+      h("fieldset.picker", {}, h("legend", {}, "VM or server"),
+        choices.describe([], { family: vip, tenant, without: present }, (dip, name) =>
+          h("label.choice", {},
+            h("input", { type: "radio", name: "dip", checked: dip === picked, onchange: () => pick(dip) }), name))),
+      hasPort && field("Backend port", h("input",
+        { name: "port", type: "number", min: 1, max: 65535, required: true, value: sharedPort(dips) ?? front })),
+      h("div.row", {},
+        h("button.push", { type: "button", onclick: closeDialog }, "Cancel"),
+        h("button.primary", { "aria-disabled": String(!picked) }, "Show plan"))),
+  () => choices.stop());
+}
+
+/** @param {string} vip @param {string} endpoint @param {Endpoint["dips"][number]} backend */
+export function removeButton(vip, endpoint, { dip, vm }) {
+  /** @param {boolean} dry_run */
+  const send = async (dry_run) =>
+    (await request("delete", "/v1/vips/{vip}/backends/{dip}", { vip, dip, endpoint, dry_run })).data;
+  const onclick = () => confirmChange({
+    title: `Remove ${vm ?? dip} from ${endpoint}?`,
+    verb: "Remove",
+    isDangerous: true,
+    preview: async () => [
+      h("p", {}, "It gets no new connections. Open ones continue until they close, or the drain time ends."),
+      planView(await send(true)),
+    ],
+    apply: () => send(false).then(() => `Removed ${vm ?? dip}.`),
+  });
+  return h("button", { "aria-label": `Remove ${dip}`, onclick }, "Remove");
+}
