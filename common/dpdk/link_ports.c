@@ -1,6 +1,5 @@
 #include "common/dpdk/link_ports.h"
 
-#include <rte_cycles.h>
 #include <rte_ring.h>
 
 #include "common/base/memory.h"
@@ -8,6 +7,7 @@
 #include "common/dpdk/eal.h"
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
+#include "common/dpdk/tick_clock.h"
 
 enum {
 	BURST = 32,
@@ -33,7 +33,7 @@ struct link_worker {
 
 struct link_ports {
 	struct link_ports_config config;
-	uint64_t tsc_per_us;
+	struct tick_clock clock;
 	struct rte_ring *to_first;
 	struct dpdk_poller *first_poller;
 	struct link_pair pair;
@@ -47,7 +47,7 @@ struct link_ports {
 
 static struct mono_time read_clock(const struct link_ports *p)
 {
-	return mono_from_us(rte_rdtsc() / p->tsc_per_us);
+	return tick_clock_read(p->clock);
 }
 
 static struct link_frame frame_of(struct rte_mbuf *m, uint32_t link)
@@ -325,7 +325,7 @@ int link_ports_create(const struct link_ports_config *config, struct link_ports 
 		return error_set(err, ERR_NO_MEMORY, "out of memory for two links");
 	}
 	p->config = *config;
-	p->tsc_per_us = rte_get_tsc_hz() / 1000000;
+	p->clock = tick_clock_make();
 	link_pair_init(&p->pair, config->links);
 	for (uint16_t i = 0; i < DPDK_WORKERS_MAX; i++)
 		init_worker(p, i);

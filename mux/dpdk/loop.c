@@ -22,7 +22,7 @@
 
 static struct mono_time loop_now(const struct loop *l)
 {
-	return mono_from_us(rte_rdtsc() / l->all->tsc_per_us);
+	return tick_clock_read(l->all->clock);
 }
 
 // A read of some 50 ns, done rarely.

@@ -82,7 +82,7 @@ int workers_init(struct workers *w, const struct workers_config *config, struct 
 		                   .uplink_frames = config->uplink_frames,
 		                   .tap = config->tap->id,
 		                   .pool = config->tap->pool };
-	w->tsc_per_us = rte_get_tsc_hz() / 1000000;
+	w->clock = tick_clock_make();
 	int code = dpdk_rcu_init(&w->rcu, config->n);
 	if (code != 0)
 		return error_set(err, (enum error_code)code, "out of memory");

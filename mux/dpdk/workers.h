@@ -20,6 +20,7 @@
 #include "common/dpdk/port.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/rcu.h"
+#include "common/dpdk/tick_clock.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
 #include "mux/core/routes/bfd_down.h"
@@ -48,7 +49,7 @@ struct workers {
 	struct frame_port *uplink_frames; // NULL: it is `uplink`
 	uint16_t tap;
 	struct rte_mempool *pool;
-	uint64_t tsc_per_us;
+	struct tick_clock clock;
 	struct bfd_book *bfd; // where BFD packets of the node are noted; NULL: nowhere. Set before the start
 	_Atomic uint64_t rx_missed; // as workers_read_uplink has found it
 	atomic_bool spreads_sources; // over encap_sources of the settings: the control thread says when

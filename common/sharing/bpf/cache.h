@@ -57,6 +57,16 @@ static __always_inline struct cache_head *find_head(void)
 	return settings.n_cache_sets != 0 ? bpf_map_lookup_elem(&cache_head, &only) : NULL;
 }
 
+// The entry must be read after its tag, or an arm64 CPU could mix it with the place's previous entry. BPF has no
+// load-acquire before Linux 6.15, so the entry's address depends on the tag, which orders the loads just as well.
+static __always_inline struct cache_entry *entry_if_tagged(struct cache_set *set, __u32 way, __u16 tag)
+{
+	const __u64 difference = *(const volatile __u16 *)&set->tags[way] ^ tag;
+	__u64 zero = difference;
+	asm volatile("" : "+r"(zero)); // hides its value from the compiler
+	return difference == 0 ? &set->entries[(way + zero) % CACHE_WAYS] : NULL;
+}
+
 static __noinline struct cache_entry *find_entry(const struct packet *p, enum cache_action action)
 {
 	const struct cache_head *head = find_head();
@@ -71,9 +81,11 @@ static __noinline struct cache_entry *find_entry(const struct packet *p, enum ca
 	const __u32 number = cache_set_of(hash, settings.n_cache_sets);
 	struct cache_set *set = bpf_map_lookup_elem(&cache_sets, &number);
 #pragma unroll
-	for (int way = 0; set != NULL && way < CACHE_WAYS; way++)
-		if (set->tags[way] == cache_tag_of(hash) && cache_key_equal(&set->entries[way].key, &key))
-			return &set->entries[way];
+	for (__u32 way = 0; set != NULL && way < CACHE_WAYS; way++) {
+		struct cache_entry *e = entry_if_tagged(set, way, cache_tag_of(hash));
+		if (e != NULL && cache_key_equal(&e->key, &key))
+			return e;
+	}
 	return NULL;
 }
 

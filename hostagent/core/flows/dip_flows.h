@@ -63,8 +63,8 @@ static inline void dip_flows_take(struct dip_flows *f, struct addr_ref dip, bool
 		f->n_evictable[at]--;
 		f->n_evictable_all--;
 	}
-	if (is_balanced && (uint32_t)f->slots[at] > 0)
-		__atomic_store_n(&f->slots[at], f->slots[at] - 1, __ATOMIC_RELAXED);
+	if (is_balanced && (uint32_t)f->slots[at] > 0) // dip_flows_read_open must see n_over fall first
+		__atomic_store_n(&f->slots[at], f->slots[at] - 1, __ATOMIC_RELEASE);
 }
 
 // A flow became evictable, or is no longer.
