@@ -20,6 +20,8 @@ class: ""
 image: ""
 imagePullPolicy: ""
 imagePullSecrets: []
+# amd64 or arm64 keeps the pods off the other nodes, if the image has only this architecture.
+architecture: ""
 
 # Only nodes with these labels get a manager or a mux.
 serverSelector: {}

@@ -15,7 +15,7 @@ spec:
     metadata:
       labels: { app.kubernetes.io/name: ananta-agent }
     spec:
-      nodeSelector: { kubernetes.io/os: linux, kubernetes.io/arch: amd64 }
+      nodeSelector: { kubernetes.io/os: linux }
       dnsPolicy: Default
       enableServiceLinks: false
       automountServiceAccountToken: false

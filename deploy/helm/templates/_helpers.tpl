@@ -20,7 +20,7 @@ securityContext:
 {{- end }}
 
 {{- define "ananta.pod" -}}
-nodeSelector: { kubernetes.io/os: linux, kubernetes.io/arch: amd64 }
+nodeSelector: { kubernetes.io/os: linux{{ with .Values.architecture }}, kubernetes.io/arch: {{ . }}{{ end }} }
 dnsPolicy: Default
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}

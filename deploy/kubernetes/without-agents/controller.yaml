@@ -26,7 +26,7 @@ spec:
       labels: { app.kubernetes.io/name: ananta-controller }
       annotations: { ananta.io/config: "e8869cea958355f4" } # a change restarts the pods
     spec:
-      nodeSelector: { kubernetes.io/os: linux, kubernetes.io/arch: amd64 }
+      nodeSelector: { kubernetes.io/os: linux }
       dnsPolicy: Default
       enableServiceLinks: false
       serviceAccountName: ananta-controller
