@@ -4,6 +4,7 @@ Images are kept in CACHE and made anew when a package or a wish changes. Nothing
 """
 
 import fcntl
+import glob
 import hashlib
 import json
 import lzma
@@ -20,6 +21,7 @@ from places import GET_GUEST_TOOLS, HERE
 CACHE = "/var/cache/ananta-lab/guests"
 CLOUD_KERNEL = "linux-image-cloud-amd64"  # small, with virtio cards only
 FULL_KERNEL = "linux-image-amd64"  # with drivers for all cards
+PROGRAM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 
 
 class ImageError(RuntimeError):
@@ -34,32 +36,34 @@ class Wish:
     modules: tuple = ("virtio_pci", "virtio_net", "virtio_blk", "qemu_fw_cfg")  # loaded at the start, in this order
     programs: tuple = ("iperf3", "ethtool", "ip", "nginx", "socat", "cmp")
     files: dict = field(default_factory=dict, hash=False)  # path in the guest: path here
+    arm64_root: str = ""  # for an arm64 machine: the directory of deploy/sysroot, from which kernel and programs then come
 
 
 @dataclass(frozen=True)
 class Image:
     kernel: str
     initrd: str
+    is_arm64: bool = False
 
 
 def make(wish=Wish()):
     """The image of a wish: from the cache, or made now, which takes some seconds and a download of 30 or 70 MB."""
     os.makedirs(CACHE, exist_ok=True)
-    package = _kernel_package(wish.kernel)
+    package = _stamp(f"{wish.arm64_root}/packages") if wish.arm64_root else _kernel_package(wish.kernel)
     members = _members(wish)
     known = hashlib.sha256(repr((package, wish.modules, sorted((path, _stamp(source)) for path, source in members.items()))).encode())
     for name in ("guest_image.py", "guest-init"):
         with open(f"{HERE}/{name}", "rb") as file:
             known.update(file.read())
     directory = f"{CACHE}/{known.hexdigest()[:16]}"
-    image = Image(f"{directory}/vmlinuz", f"{directory}/initrd")
+    image = Image(f"{directory}/vmlinuz", f"{directory}/initrd", bool(wish.arm64_root))
     lock = os.open(CACHE, os.O_RDONLY)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.isdir(directory):
             _forget_old_images()
             with tempfile.TemporaryDirectory(dir=CACHE) as work:
-                _make_in(work, _unpacked_kernel(package), wish, members)
+                _make_in(work, wish.arm64_root or _unpacked_kernel(package), wish, members)
                 os.mkdir(f"{work}/done")
                 for name in ("vmlinuz", "initrd"):
                     os.rename(f"{work}/{name}", f"{work}/done/{name}")
@@ -179,23 +183,24 @@ def _members(wish):
     """{path in the guest: path here} of all that is copied from this machine."""
     members = dict(wish.files)
     for program in ("busybox", "dash", *wish.programs):
-        path = shutil.which(program, path="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+        path = shutil.which(program, path=":".join(wish.arm64_root + folder for folder in PROGRAM_FOLDERS))
         if path is None:
             raise ImageError(f"a guest needs {program}: {GET_GUEST_TOOLS}")
         members["/bin/sh" if program == "dash" else f"/bin/{program}"] = path  # busybox's own shell takes its applets before any program
     for source in list(members.values()):
-        members.update({path: path for path in _libraries(source)})
+        members.update({path: wish.arm64_root + path for path in _libraries(source, wish.arm64_root)})
     return members
 
 
-def _libraries(program):
+def _libraries(program, arm64_root):
     """What ldd(1) finds for a program or library; nothing for any other file."""
-    said = subprocess.run(["ldd", program], capture_output=True, text=True, check=False).stdout
-    return re.findall(r"(/\S+) \(0x", said)
+    ldd = ["qemu-aarch64", "-L", arm64_root, f"{arm64_root}/lib/ld-linux-aarch64.so.1", "--list"] if arm64_root else ["ldd"]
+    said = subprocess.run([*ldd, program], capture_output=True, text=True, check=False).stdout
+    return [path.removeprefix(arm64_root) for path in re.findall(r"(/\S+) \(0x", said)]
 
 
 def _make_in(work, kernel, wish, members):
-    shutil.copyfile(next(entry.path for entry in os.scandir(f"{kernel}/boot") if entry.name.startswith("vmlinuz")), f"{work}/vmlinuz")
+    shutil.copyfile(glob.glob(f"{glob.escape(kernel)}/boot/vmlinuz*")[0], f"{work}/vmlinuz")
     modules = _module_order(kernel, wish.modules)
     with open(f"{work}/initrd", "wb") as file:
         archive = Archive(file)
@@ -208,9 +213,10 @@ def _make_in(work, kernel, wish, members):
         contents = {}
         for path, source in members.items():
             real = os.path.realpath(source)
-            if path == source != real:  # a library has several names, and is loaded once
-                archive.add(path, real.encode(), stat.S_IFLNK | 0o777)
-                path = real
+            if wish.arm64_root + path == source != real:  # a library has several names, and is loaded once
+                target = real.removeprefix(wish.arm64_root)
+                archive.add(path, target.encode(), stat.S_IFLNK | 0o777)
+                path = target
             contents[path] = real
         for path, source in contents.items():
             with open(source, "rb") as content:

@@ -70,11 +70,12 @@ class Guest:
     def command(self):
         """The command line of QEMU."""
         image = self.image or guest_image.make()
+        machine = ["qemu-system-aarch64", "-machine", "virt"] if image.is_arm64 else [QEMU, "-machine", "q35"]
         return [
-            QEMU, "-name", self.name, "-accel", "tcg", "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
-            "-machine", "q35", *self.memory_options(), "-smp", str(self.processors), *self.more,
+            *machine, "-name", self.name, "-accel", "tcg", "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
+            *self.memory_options(), "-smp", str(self.processors), *self.more,
             *(["-qmp", f"unix:{self.monitor},server=on,wait=off"] if self.monitor else []),
-            "-kernel", image.kernel, "-initrd", image.initrd, "-append", self._kernel_options(),
+            "-kernel", image.kernel, "-initrd", image.initrd, "-append", self._kernel_options(image),
             "-fw_cfg", f"name=opt/guest/script,file={self.directory}/script", *self._disk(), *self._card(),
             "-netdev", f"user,id=control,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:7",
             "-device", f"virtio-net-pci,netdev=control,mac={CONTROL_MAC},romfile=",
@@ -86,10 +87,10 @@ class Guest:
         size = f"{self.memory_mib * 1024 - 8}K"
         return ["-machine", "memory-backend=memory", "-object", f"memory-backend-memfd,id=memory,size={size},share=on", "-m", size]
 
-    def _kernel_options(self):
+    def _kernel_options(self, image):
         quick = f"quiet panic=-1 mitigations=off init_on_alloc=0 cryptomgr.notests no_timer_check tsc_early_khz={_tsc_khz()}"
         card = f"guest.mtu={self.mtu} guest.address={','.join(self.addresses)} guest.gateway={','.join(self.gateways)}" if self.card else ""
-        return f"console=ttyS0 {quick} {card} {self.kernel_options}"
+        return f"console={'ttyAMA0' if image.is_arm64 else 'ttyS0'} {quick} {card} {self.kernel_options}"
 
     def _disk(self):
         return ["-drive", f"file={self.disk},format=raw,readonly=on,if=virtio"] if self.disk else []

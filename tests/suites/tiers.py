@@ -17,7 +17,7 @@ CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "lab-lengthy"
           "console-lint", "console-lab"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "asan-all", "tsan", "lint-all", "cards", "packages",
-        "distributions", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long",
+        "distributions", "architectures", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long",
         *PROXIED]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
@@ -55,6 +55,7 @@ COMMANDS = {
     "lint-all": (".ci/check-lint --all", CALCULATES, []),
     "packages": ("tests/distributions --packages", ALONE, PROGRAMS),
     "distributions": ("tests/distributions", ALONE, []),
+    "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
     "behaviour": ("tests/released/compare", LAB, PROGRAMS),
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
