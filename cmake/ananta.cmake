@@ -21,7 +21,7 @@ if(ANANTA_CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
   set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 ${ANANTA_CCACHE})
 endif()
 find_program(ANANTA_MOLD mold)
-if(ANANTA_MOLD)
+if(ANANTA_MOLD AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
 
@@ -97,6 +97,9 @@ function(ananta_offer_archives library)
     find_library(ANANTA_${name}_ARCHIVE NAMES ${names} REQUIRED)
     list(APPEND archives ${ANANTA_${name}_ARCHIVE})
   endforeach()
+  if(NOT library STREQUAL CHECK) # which only tests use
+    set_property(GLOBAL APPEND PROPERTY ANANTA_ARCHIVES ${archives}) # deploy/CMakeLists.txt ships their notices
+  endif()
   set_target_properties(PkgConfig::${library} PROPERTIES INTERFACE_LINK_LIBRARIES
                         "$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,${archives},${shared}>")
 endfunction()

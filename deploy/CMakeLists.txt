@@ -1,8 +1,10 @@
 # From the build to a machine: `cmake --install`, and by `cpack` a Debian package for each program (docs/guides/installing.md).
 include(GNUInstallDirs)
+include(debian/notices.cmake)
 
+set(ANANTA_MAINTAINER "The Ananta authors <packages@ananta.invalid>" CACHE STRING "Name and address of whoever distributes the packages")
 set(CPACK_GENERATOR DEB)
-set(CPACK_PACKAGE_CONTACT "the Ananta authors")
+set(CPACK_PACKAGE_CONTACT ${ANANTA_MAINTAINER})
 set(CPACK_PACKAGE_DIRECTORY ${CMAKE_BINARY_DIR}/packages)
 set(CPACK_STRIP_FILES TRUE)
 set(CPACK_DEB_COMPONENT_INSTALL TRUE)
@@ -11,13 +13,31 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION TRUE)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS TRUE)
+if(CMAKE_CROSSCOMPILING)
+  set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE arm64)
+  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${CMAKE_SYSROOT}/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
+endif()
+
+string(TIMESTAMP today "%a, %d %b %Y 00:00:00 +0000" UTC)
+configure_file(debian/changelog.in changelog @ONLY)
+
+# Debian wants manual pages and changelogs compressed.
+function(ananta_install_compressed package file directory)
+  get_filename_component(name ${file} NAME)
+  install(FILES ${file} DESTINATION ${directory} COMPONENT ${package})
+  install(CODE "execute_process(COMMAND gzip -9nf \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${directory}/${name}\" COMMAND_ERROR_IS_FATAL ANY)"
+          COMPONENT ${package})
+endfunction()
 
 # What every package has. A component and its package bear one name.
 macro(ananta_package name description)
-  install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${name} COMPONENT ${name} RENAME copyright)
+  install(FILES debian/copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${name} COMPONENT ${name})
+  ananta_install_compressed(${name} ${CMAKE_CURRENT_BINARY_DIR}/changelog ${CMAKE_INSTALL_DATADIR}/doc/${name})
   string(TOUPPER ${name} upper)
   set(CPACK_DEBIAN_${upper}_PACKAGE_NAME ${name})
-  set(CPACK_COMPONENT_${upper}_DESCRIPTION "${description}")
+  set(CPACK_COMPONENT_${upper}_DESCRIPTION "${description}
+Ananta is a distributed layer-4 load balancer and NAT. It provides
+load-balanced addresses, outbound NAT, floating IPs and security groups.")
   list(APPEND CPACK_COMPONENTS_ALL ${name})
 endmacro()
 
@@ -27,7 +47,7 @@ macro(ananta_program_package program user description)
   file(CONFIGURE OUTPUT ${program}.conf CONTENT "u ${user} - \"Ananta\" /nonexistent\n")
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${program}.conf DESTINATION lib/sysusers.d COMPONENT ${program})
   install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ${program})
-  install(FILES ${PROJECT_SOURCE_DIR}/docs/man/${program}.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT ${program})
+  ananta_install_compressed(${program} ${PROJECT_SOURCE_DIR}/docs/man/${program}.8 ${CMAKE_INSTALL_MANDIR}/man8)
 endmacro()
 
 # Of a program that runs as a service: its unit, which names the program where it is installed, what fits the unit to the configuration, and a
@@ -49,9 +69,9 @@ function(ananta_service program configuration)
   set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA "${scripts}/postinst;${scripts}/prerm;${scripts}/postrm" PARENT_SCOPE)
 endfunction()
 
-ananta_package(ananta "The Ananta load balancer: all that anantactl init and anantactl join need")
+ananta_package(ananta "Load balancer and NAT: all that anantactl init and anantactl join need")
 ananta_program_package(ananta-manager ananta-manager "Control plane of the Ananta load balancer")
-ananta_program_package(ananta-mux ananta-mux "Data plane of the Ananta load balancer, which takes what routers send to VIPs")
+ananta_program_package(ananta-mux ananta-mux "Data plane of the Ananta load balancer, which spreads the VIPs' packets")
 ananta_program_package(ananta-agent ananta-agent "Host agent of the Ananta load balancer, between a host's uplink and its VMs")
 ananta_program_package(anantactl ananta-metrics "Command line of the Ananta load balancer, with its documentation")
 ananta_service(ananta-manager manager.json)
@@ -63,7 +83,7 @@ install(FILES libvirt/ananta-libvirt-sweep.path libvirt/ananta-libvirt-sweep.ser
 foreach(daemon libvirtd virtqemud)
   install(FILES libvirt/daemon.conf DESTINATION lib/systemd/system/${daemon}.service.d RENAME ananta.conf COMPONENT ananta-libvirt)
 endforeach()
-ananta_package(ananta-libvirt "Hook that attaches libvirt's VMs to the Ananta load balancer, and follows their migrations")
+ananta_package(ananta-libvirt "Hook that attaches libvirt's VMs to the Ananta load balancer")
 set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/libvirt/postinst ${CMAKE_CURRENT_SOURCE_DIR}/debian/libvirt/prerm)
 set(CPACK_DEBIAN_ANANTA-LIBVIRT_PACKAGE_DEPENDS "anantactl (>= ${PROJECT_VERSION}), python3")
 install(FILES completion/anantactl.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME anantactl COMPONENT anantactl)
@@ -84,19 +104,19 @@ ananta_program_package(ananta-gateway ananta-gateway "HTTP API and web console o
 ananta_service(ananta-gateway gateway.json)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/manager/console DESTINATION share/ananta COMPONENT ananta-gateway PATTERN *.d.ts EXCLUDE)
 
-ananta_program_package(ananta-kubernetes ananta-kubernetes "Kubernetes controller of the Ananta load balancer, for Services of type LoadBalancer")
+ananta_program_package(ananta-kubernetes ananta-kubernetes "Kubernetes controller of the Ananta load balancer, for LoadBalancer Services")
 ananta_service(ananta-kubernetes kubernetes.json)
 install(DIRECTORY helm kubernetes DESTINATION share/ananta COMPONENT ananta-kubernetes PATTERN uninstall EXCLUDE)
 install(PROGRAMS kubernetes/uninstall DESTINATION share/ananta/kubernetes COMPONENT ananta-kubernetes)
 
-configure_file(debian/libmicrohttpd.copyright.in libmicrohttpd.copyright @ONLY)
-foreach(package anantactl ananta-gateway ananta-kubernetes)
-  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libmicrohttpd.copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} COMPONENT ${package})
+install(FILES debian/anantactl.lintian DESTINATION ${CMAKE_INSTALL_DATADIR}/lintian/overrides RENAME anantactl COMPONENT anantactl)
+install(FILES debian/libvirt/lintian DESTINATION ${CMAKE_INSTALL_DATADIR}/lintian/overrides RENAME ananta-libvirt COMPONENT ananta-libvirt)
+get_property(archives GLOBAL PROPERTY ANANTA_ARCHIVES)
+ananta_contains(anantactl ${archives} ${ANANTA_microhttpd_ARCHIVE} /usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/libc.a)
+ananta_contains(ananta-manager ${ANANTA_raft_ARCHIVE})
+foreach(package ananta-mux ananta-agent)
+  ananta_contains(${package} /usr/include/dpdk/rte_mbuf.h /usr/include/bpf/bpf_helpers.h)
 endforeach()
-if(ANANTA_STATIC_RAFT)
-  configure_file(debian/libraft.copyright.in libraft.copyright @ONLY)
-  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libraft.copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/ananta-manager COMPONENT ananta-manager)
-endif()
 
 # lab/places.py relies on these paths.
 ananta_package(ananta-lab "Lab and demo of the Ananta load balancer: a data centre in network namespaces")
@@ -104,7 +124,7 @@ install(DIRECTORY lab DESTINATION share/ananta COMPONENT ananta-lab PATTERN __py
 install(PROGRAMS lab/lab DESTINATION share/ananta/lab COMPONENT ananta-lab)
 file(CREATE_LINK ../share/ananta/lab/lab ${CMAKE_CURRENT_BINARY_DIR}/ananta-lab SYMBOLIC)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/ananta-lab DESTINATION bin COMPONENT ananta-lab)
-install(FILES ${PROJECT_SOURCE_DIR}/docs/man/ananta-lab.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT ananta-lab)
+ananta_install_compressed(ananta-lab ${PROJECT_SOURCE_DIR}/docs/man/ananta-lab.8 ${CMAKE_INSTALL_MANDIR}/man8)
 set(CPACK_DEBIAN_ANANTA-LAB_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/lab/prerm ${CMAKE_CURRENT_SOURCE_DIR}/debian/lab/postrm)
 
 # Libraries that are linked are found by themselves; DPDK loads its drivers while it runs.

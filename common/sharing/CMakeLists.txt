@@ -3,9 +3,10 @@ find_program(ANANTA_CLANG clang REQUIRED)
 
 # steering.c embeds this object. -g gives the types of its maps.
 set(filters ${CMAKE_CURRENT_BINARY_DIR}/filters.bpf.o)
+set(system_headers --sysroot=${CMAKE_SYSROOT}/ -idirafter ${CMAKE_SYSROOT}/usr/include/${CMAKE_LIBRARY_ARCHITECTURE})
 add_custom_command(OUTPUT ${filters}
   COMMAND ${ANANTA_CLANG} -target bpf -std=gnu11 -O2 -g -Wall -Wextra -ffreestanding -fno-strict-aliasing -fdebug-compilation-dir=.
-          -I. -idirafter /usr/include/${CMAKE_LIBRARY_ARCHITECTURE} -c common/sharing/bpf/filters.c -o ${filters}
+          -I. ${system_headers} -c common/sharing/bpf/filters.c -o ${filters}
   DEPENDS bpf/cache.h bpf/filters.c bpf/flows.h bpf/maps.h bpf/overlaps.h bpf/parse.h bpf/rewrite.h bpf/routes.h bpf/sockets.h
           ../packet/cache/layout.h
   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

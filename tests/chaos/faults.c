@@ -35,9 +35,18 @@ struct faults {
 
 static long raw(long number, long a, long b, long c, long d)
 {
+#ifdef __aarch64__
+	register long x8 __asm__("x8") = number;
+	register long result __asm__("x0") = a;
+	register long x1 __asm__("x1") = b;
+	register long x2 __asm__("x2") = c;
+	register long x3 __asm__("x3") = d;
+	__asm__ volatile("svc 0" : "+r"(result) : "r"(x8), "r"(x1), "r"(x2), "r"(x3) : "memory");
+#else
 	long result;
 	register long r10 __asm__("r10") = d;
 	__asm__ volatile("syscall" : "=a"(result) : "a"(number), "D"(a), "S"(b), "d"(c), "r"(r10) : "rcx", "r11", "memory");
+#endif
 	return result;
 }
 
@@ -50,7 +59,7 @@ static struct faults faults_now(void)
 	char text[128];
 	if (directory == NULL || snprintf(path, sizeof path, "%s/faults", directory) >= (int)sizeof path)
 		return f;
-	long fd = raw(SYS_open, (long)path, O_RDONLY | O_CLOEXEC, 0, 0);
+	long fd = raw(SYS_openat, AT_FDCWD, (long)path, O_RDONLY | O_CLOEXEC, 0);
 	if (fd < 0)
 		return f;
 	long n = raw(SYS_read, fd, (long)text, sizeof text - 1, 0);

@@ -39,7 +39,7 @@ class Installing(unittest.TestCase):
                 self.assertEqual((option, configuration), ("--config", unit["AssertPathExists"]))
                 self.assertEqual(unit["ExecStartPre"], f"-{unit['ExecStart']} --check-config", "a check may not keep what is saved from being served")
                 self.assertEqual((unit["Restart"], unit["StartLimitIntervalSec"]), ("always", "0"), "systemd gives up after five starts in ten seconds")
-                self.assertTrue(os.path.exists(f"{root}/usr/share/man/man8/{program}.8"))
+                self.assertTrue(os.path.exists(f"{root}/usr/share/man/man8/{program}.8.gz"))
                 with open(f"{root}/usr/share/doc/{program}/examples/{name}.json", encoding="utf-8") as file:
                     self.check_config(program, file.read())
 

@@ -89,7 +89,8 @@ struct dip_sums {
 static void add_traffic_row(const struct traffic_row *row, const char *host, void *user)
 {
 	const struct dip_sums *sums = user;
-	const struct ip_addr *dip = bsearch(&row->key.dip, sums->dips->items, sums->dips->n, sizeof *dip, ip_addr_compare_items);
+	const struct ip_addr *dip =
+		bsearch(&row->key.dip, sums->dips->items, sums->dips->n, sizeof *dip, ip_addr_compare_items);
 	if (dip == NULL)
 		return;
 	struct dip_sum *sum = &sums->items[dip - sums->dips->items];

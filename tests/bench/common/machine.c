@@ -37,6 +37,12 @@ static double read_tsc_ghz(void)
 	return (double)(cycles_now() - began) / (double)ns;
 }
 
+#ifdef __x86_64__
+#define DOUBLE "add %0, %0"
+#else
+#define DOUBLE "add %0, %0, %0"
+#endif
+
 // Additions that wait for each other take one cycle each. The least of some tries, as the others were interrupted.
 static double read_core_per_tsc(void)
 {
@@ -46,9 +52,7 @@ static double read_core_per_tsc(void)
 		uint64_t x = 1;
 		uint64_t began = cycles_now();
 		for (int turn = 0; turn < N_TURNS; turn++)
-			__asm__ volatile("add %0, %0\n add %0, %0\n add %0, %0\n add %0, %0\n"
-			                 "add %0, %0\n add %0, %0\n add %0, %0\n add %0, %0"
-			                 : "+r"(x));
+			__asm__ volatile(".rept 8\n" DOUBLE "\n.endr" : "+r"(x));
 		uint64_t took = cycles_now() - began;
 		least = took < least ? took : least;
 	}

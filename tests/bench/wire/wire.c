@@ -7,8 +7,8 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/base/simd.h"
 #include "common/packet/arp.h"
+#include "tests/bench/common/machine.h"
 #include "tests/support/packet_builder.h"
 
 #define FRAME_BYTES 60 // with the FCS, which memif has not, 64
@@ -23,13 +23,13 @@ static double tsc_per_us(void)
 {
 	struct timespec begin, now;
 	clock_gettime(CLOCK_MONOTONIC, &begin);
-	const uint64_t tsc = __builtin_ia32_rdtsc();
+	const uint64_t tsc = ticks_now();
 	double us;
 	do {
 		clock_gettime(CLOCK_MONOTONIC, &now);
 		us = (double)(now.tv_sec - begin.tv_sec) * 1e6 + (double)(now.tv_nsec - begin.tv_nsec) / 1e3;
 	} while (us < 20000);
-	return (double)(__builtin_ia32_rdtsc() - tsc) / us;
+	return (double)(ticks_now() - tsc) / us;
 }
 
 static void fill_slots(struct memif_queue *q)
@@ -133,7 +133,7 @@ static void answer_arp(struct memif_queue *q, const uint8_t *frame, uint32_t len
 	arp_write_reply(reply, &TEST_MAC_A);
 	atomic_store_explicit(&q->out->head, (uint16_t)(head + 1), memory_order_release);
 	while (atomic_load_explicit(&q->out->tail, memory_order_acquire) != (uint16_t)(head + 1))
-		_mm_pause();
+		spin_pause();
 	memcpy(reply, saved, sizeof saved);
 }
 
@@ -171,7 +171,7 @@ static void receive(struct run *r, struct memif_queue *q, uint64_t now)
 
 static uint64_t look_at_clock(struct run *r)
 {
-	const uint64_t now = __builtin_ia32_rdtsc();
+	const uint64_t now = ticks_now();
 	if (now - r->looked > r->away)
 		r->away = now - r->looked;
 	r->looked = now;
@@ -190,7 +190,7 @@ static void run_window(struct run *r, struct window *ret_window)
 {
 	struct memif_client *memif = r->w->memif;
 	const uint64_t n_before = r->n_received;
-	const uint64_t begun = r->looked = __builtin_ia32_rdtsc(); // what was between the windows is no absence
+	const uint64_t begun = r->looked = ticks_now(); // what was between the windows is no absence
 	r->away = 0;
 	while ((double)(r->looked - begun) < WIRE_WINDOW_US * r->w->tsc_per_us)
 		for (uint32_t k = 0; k < memif->n_queues; k++) {
@@ -286,7 +286,7 @@ void wire_run(struct wire *w, const struct wire_load *load, struct wire_figures 
 {
 	const uint32_t n = load->ms * 1000 / WIRE_WINDOW_US;
 	struct window *windows = memory_array(n, sizeof *windows);
-	struct run r = { .w = w, .begun = __builtin_ia32_rdtsc(), .until_sample = WIRE_SAMPLE };
+	struct run r = { .w = w, .begun = ticks_now(), .until_sample = WIRE_SAMPLE };
 	CHECK(windows != NULL);
 	for (uint32_t k = 0; k < w->memif->n_queues; k++)
 		receive(&r, &w->memif->queues[k], r.begun); // the rest of the run before
@@ -296,7 +296,7 @@ void wire_run(struct wire *w, const struct wire_load *load, struct wire_figures 
 	r.tsc_per_packet = load->pps == 0 ? 0 : w->tsc_per_us * 1e6 / load->pps;
 	for (uint32_t i = 0; i < n; i++) {
 		if (i < 2 || is_disturbed(w, &windows[i - 1], &windows[i - 2])) {
-			r.paced = __builtin_ia32_rdtsc();
+			r.paced = ticks_now();
 			r.n_paced = 0;
 		}
 		run_window(&r, &windows[i]);

@@ -1,0 +1,35 @@
+# The notices that a package owes for code of others. They come from the Debian packages that the build has used.
+
+# FILES are archives that the package's program is linked with, or headers whose inline functions it contains.
+function(ananta_contains package)
+  set(used "")
+  foreach(file IN LISTS ARGN)
+    string(REPLACE "${CMAKE_SYSROOT}/usr/" /usr/ file ${file})
+    ananta_ask_dpkg(owner --search ${file})
+    if(NOT owner)
+      message(WARNING "${file} belongs to no Debian package, so the package ${package} will lack its notice")
+      continue()
+    endif()
+    string(REGEX REPLACE ": .*" "" owner "${owner}")
+    ananta_ask_dpkg(source --show "--showformat=\${source:Package} (= \${source:Version})" ${owner})
+    string(REGEX REPLACE " .*" "" project "${source}")
+    string(REGEX REPLACE ":.*" "" owner ${owner})
+    file(REAL_PATH ${CMAKE_SYSROOT}/usr/share/doc/${owner}/copyright notice)
+    install(FILES ${notice} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} RENAME ${project}.copyright COMPONENT ${package})
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SYSROOT}${file}) # an update changes the version
+    list(APPEND used "${source}")
+  endforeach()
+  if(used)
+    list(REMOVE_DUPLICATES used)
+    list(SORT used)
+    list(JOIN used ", " used)
+    string(TOUPPER ${package} upper)
+    # CPack has no variable for this field, so it follows another one.
+    set(CPACK_DEBIAN_${upper}_PACKAGE_SECTION "${CPACK_DEBIAN_PACKAGE_SECTION}\nBuilt-Using: ${used}" PARENT_SCOPE)
+  endif()
+endfunction()
+
+function(ananta_ask_dpkg variable)
+  execute_process(COMMAND dpkg-query --admindir=${CMAKE_SYSROOT}/var/lib/dpkg ${ARGN} OUTPUT_VARIABLE answer ERROR_QUIET)
+  set(${variable} "${answer}" PARENT_SCOPE)
+endfunction()
