@@ -62,26 +62,21 @@ void answer_file(struct gateway *g, struct http_request *r, const struct reply *
 	answer_send(g, r, &reply, &extra);
 }
 
-// The preconditions of a read (RFC 9110, section 13.2.2). It may set the status 304.
-static bool check_conditions(const struct exchange *x, struct reply *reply, struct problem *p)
+// A read ignores If-Match, so a client that sends it with every request can read the object again after a 412.
+static bool is_unchanged(const struct exchange *x, const struct reply *reply)
 {
 	char tags[HTTP_HEAD_MAX_BYTES];
-	if (reply->status != 200 || reply->etag[0] == '\0')
-		return true;
-	if (http_request_list(x->request, "If-Match", tags) != NULL && tags[0] != '\0' &&
-	    !http_etag_matches(tags, reply->etag))
-		return problem_set_field(p, 412, "If-Match", "the object has another ETag");
-	if (x->op->etag_covers_result &&
-	    http_etag_matches(http_request_list(x->request, "If-None-Match", tags), reply->etag))
-		reply->status = 304;
-	return true;
+	return x->op->etag_covers_result && reply->status == 200 && reply->etag[0] != '\0' &&
+	       http_etag_matches(http_request_list(x->request, "If-None-Match", tags), reply->etag);
 }
 
 void answer_exchange(struct exchange *x, const struct reply *reply, const struct http_answer *extra)
 {
 	struct problem p;
 	struct reply sent = *reply;
-	if (http_request_is_read(x->request) && !(exchange_check_room(x, &p) && check_conditions(x, &sent, &p))) {
+	if (is_unchanged(x, reply))
+		sent.status = 304;
+	if (http_request_is_read(x->request) && !exchange_check_room(x, &p)) {
 		answer_problem(x->gateway, x->request, &p, NULL);
 		return;
 	}

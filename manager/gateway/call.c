@@ -65,19 +65,25 @@ static bool look_at_acks(struct call *c, uint32_t look_ms)
 	return code == 0 || wait != NULL;
 }
 
+// Many proxies decode %2F and normalise the path. The request may then have been meant for a VIP with slashes in its name.
 static bool check_one_meaning(struct call *c, struct problem *p)
 {
 	char name[VIP_NAME_BYTES] = "";
+	struct vip_reference first;
 	bool exists = false;
+	if (!route_read_vip_name(c->path, &first))
+		return true;
 	while (!exists && route_next_vip_name(api_areas, c->op->method, c->path, name))
 		if (vip_find_name(&c->api, name, "", &exists) != 0)
 			return fail(&c->api, p);
-	if (!exists)
+	if (!exists && vip_find_alias(&c->api, &first, name) != 0)
+		return fail(&c->api, p);
+	if (name[0] == '\0')
 		return true;
 	problem_set(p, 409,
-	            "vip: this path may mean the VIP \"%s\" or the VIP \"%s\", because proxies decode %%2F; use "
-	            "an address or NAME@TENANT, or write the slashes of a name as ~",
-	            name, json_get_text(c->args, "vip"));
+	            "vip: this path may mean the VIP \"%s\" or the VIP \"%s\", because proxies decode %%2F; use the "
+	            "address, or write the slashes of a name as ~",
+	            name, first.name);
 	(void)text_copy(p->err.field, sizeof p->err.field, "vip");
 	return false;
 }
@@ -153,6 +159,7 @@ static void run(struct job *job, struct client *client)
 	struct printed_list list = { .printer.print = print_item };
 	struct problem p;
 	c->api.printer = c->wants_reply ? &list.printer : NULL;
+	c->api.is_behind_proxy = c->is_behind_proxy;
 	c->api.client = client;
 	c->api.managers = client_config_of(client);
 	client_set_reading(client, is_read && !c->op->follows_change);

@@ -21,6 +21,7 @@ struct call {
 	bool is_yaml;
 	char *if_match; // owned. It is held against the ETag that GET gives at `path`
 	struct span path; // borrowed
+	bool is_behind_proxy;
 	bool must_create; // If-None-Match: *
 	bool wants_reply; // also after a success
 	bool wants_gzip;

@@ -48,6 +48,13 @@ static const char *make_cookie(const struct exchange *x, struct call *c, char bu
 	return buf;
 }
 
+static const char *remove_root_cookie(const struct exchange *x, char buf[SENDER_COOKIE_BYTES])
+{
+	char cookies[HTTP_HEAD_MAX_BYTES];
+	const struct sender sender = read_sender(x, cookies);
+	return sender_remove_root_cookie(&sender, buf);
+}
+
 static const char *locate(const struct exchange *x, const struct call *c, char *buf, size_t size)
 {
 	const struct span prefix = route_prefix(x->gateway->config->url);
@@ -60,10 +67,13 @@ static void answer_change(struct exchange *x, struct call *c)
 {
 	struct http_answer extra = { 0 };
 	char cookie[SENDER_COOKIE_BYTES];
+	char root_cookie[SENDER_COOKIE_BYTES];
 	char location[ARG_TEXT_MAX];
 	char peer[IP_ADDR_TEXT_BYTES];
 	if (c->result != NULL && !json_get_flag(c->result, "dry_run")) {
 		http_answer_add(&extra, "Set-Cookie", make_cookie(x, c, cookie));
+		if (strcmp(x->op->name, "session.end") == 0)
+			http_answer_add(&extra, "Set-Cookie", remove_root_cookie(x, root_cookie));
 		http_answer_add(&extra, "Location", c->reply.status == 201 ? locate(x, c, location, sizeof location) : NULL);
 	}
 	if (x->caller != NULL) {
@@ -108,6 +118,7 @@ static void run(struct exchange *x)
 	x->body = NULL;
 	c->is_yaml = x->is_yaml;
 	c->path = x->path;
+	c->is_behind_proxy = x->gateway->config->trusted_proxies.n > 0;
 	c->must_create = !http_request_is_read(x->request) && http_request_field(x->request, "If-None-Match") != NULL;
 	c->wants_reply = true;
 	c->wants_gzip = http_accepts(http_request_field(x->request, "Accept-Encoding"), "gzip");
@@ -285,10 +296,10 @@ static bool read_head(struct exchange *x, struct problem *p)
 {
 	const struct http_request *r = x->request;
 	char if_match[HTTP_HEAD_MAX_BYTES];
-	char name[VIP_NAME_BYTES] = "";
+	struct vip_reference named;
 	const char *range = strcmp(r->method, "PUT") == 0 ? http_request_field(r, "Content-Range") : NULL;
 	// Only a run of its own checks which VIP such a path means.
-	const bool may_share = x->op->is_shared && !route_next_vip_name(api_areas, r->method, x->path, name);
+	const bool may_share = x->op->is_shared && !route_read_vip_name(x->path, &named);
 	x->is_stream = x->op->is_stream && strcmp(r->method, "GET") == 0 &&
 	               http_accepts(http_request_field(r, "Accept"), "text/event-stream");
 	x->max_age_ms = may_share ? read_max_age_ms(r) : 0;

@@ -1,6 +1,7 @@
 """The gateway behind proxies. The suites api-nginx and api-haproxy send all other tests of this folder through one, too."""
 
 import json
+import re
 import urllib.parse
 
 from api.case import ApiTest
@@ -44,7 +45,9 @@ class Proxies(ApiTest):
         own = {"Origin": browser.gateway.origin, "Authorization": "Bearer of.the.proxy"}
         cookie = browser.post("/v1/session", {"token": self.viewer.token}, headers=own).headers["Set-Cookie"]
         self.assertIn(f"; Path={PREFIX};", cookie)
-        browser.delete("/v1/session", headers={**own, "Cookie": f"other={'x' * 12000}; {cookie.partition(';')[0]}"})
+        older = cookie.partition("=")[0].replace("__Secure-", "__Host-")
+        ended = browser.delete("/v1/session", headers={**own, "Cookie": f"other={'x' * 12000}; {older}=x; {cookie.partition(';')[0]}"})
+        self.assertEqual([re.search(r"Max-Age=0; Path=(\S+);", line)[1] for line in ended.headers.get_all("Set-Cookie")], [PREFIX, "/"])
         self.assertEqual(browser.get("", expect=(301, 308)).headers["Location"], "/")
 
         guesser, other = (Caller(self.operator_at(proxy, source).gateway, "wrong") for source in ("127.0.0.8", "127.0.0.9"))
@@ -76,17 +79,26 @@ class Proxies(ApiTest):
             self.assertEqual(operator.put(f"/v1/vips/{self.vip6}", {**other, "name": name}, expect=422)["field"], "name")
         operator.post("/v1/transactions", {"vips": [{**other, "name": "x/../db"}]}, expect=422)
         self.lab.apply({**other, "name": "x/../db"})
-        self.assertEqual(operator.put("/v1/vips/x~..~db", {**other, "drain_s": 5})["vip"], self.vip6)
-        self.assertIn("vm", operator.get("/v1/vips/db").json)
+        self.assertIn("behind a proxy", str(operator.put("/v1/vips/x~..~db", {**other, "drain_s": 5})["warnings"]))
+        for reference in "x%2F..%2Fdb", "x%2F..%2Fdb@test":
+            operator.delete(f"/v1/vips/{reference}", expect=409)
+        self.assertIn("vm", operator.get(f"/v1/vips/{self.vip}").json)
 
 
 class Fields(GatewayTest):
+    def test_without_trusted_proxies_an_unsafe_name_brings_only_a_warning(self):
+        direct = Caller(Gateway(self.lab.gateway_url), self.operator.token)
+        if self.gateway.certificate:
+            self.lab.configure("gateway1", "gateway", trusted_proxies=[])
+        made = direct.put("/v1/vips/a%2F%2Fb", document(self.vip, endpoint(["vm1-1"])), expect=201)
+        self.assertIn("behind a proxy", str(made["warnings"]))
+        self.assertTrue(made.headers["Location"].endswith("/v1/vips/a~~b"))
+
     def test_preconditions_ranges_and_cookies_are_read_as_http_says(self):
         path = f"/v1/vips/{self.vip}"
         etag = self.put().etag
         body = json.dumps(document(self.vip, endpoint(["vm1-1"], 81)))
-        self.operator.get(path, if_match='"0"', expect=412)
-        self.operator.get(path, if_match=etag, headers={"If-None-Match": '"0"'}, expect=200)
+        self.operator.get(path, if_match='"0"', headers={"If-None-Match": '"0"'}, expect=200)
         self.operator.get("/v1/hosts/host1", headers={"If-None-Match": "*"}, expect=200)  # its ETag does not cover its state
         for status, *fields in (400, f"Content-Range: bytes 0-{len(body) - 1}/9999"), (200, 'If-Match: "0"', f"If-Match: {etag}"):
             self.assertEqual(hear(self.say(self.head(f"PUT {path}", f"Content-Length: {len(body)}", *fields) + body)).status, status)

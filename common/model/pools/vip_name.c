@@ -2,12 +2,45 @@
 
 #include "common/base/hash.h"
 #include "common/base/reason.h"
+#include "common/model/typed_addr.h"
 
 struct ip_addr vip_name_id(const char *tenant, const char *name)
 {
 	struct ip_addr id = { { 0xff } };
 	store64(id.bytes + 8, hash_bytes(name, strlen(name), hash_bytes(tenant, strlen(tenant), 0)));
 	return id;
+}
+
+bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES])
+{
+	bool is_changed = false;
+	int depth = 0;
+	ret_alias[0] = '\0';
+	for (const char *at = name; depth >= 0; at++) {
+		const size_t n = strcspn(at, "/");
+		const bool is_ordinary = n > 2 || strspn(at, ".") < n;
+		if (is_ordinary && depth++ == 0)
+			(void)text_format(ret_alias, VIP_NAME_BYTES, "%.*s", (int)n, at);
+		if (!is_ordinary && n == 2 && --depth <= 0)
+			ret_alias[0] = '\0';
+		is_changed |= !is_ordinary;
+		at += n;
+		if (*at == '\0')
+			break;
+	}
+	return is_changed && name[0] != '\0';
+}
+
+struct ip_addr vip_name_alias_id(const char *alias)
+{
+	return vip_name_id("/", alias); // no tenant has this name
+}
+
+bool vip_name_is_safe_in_urls(const char *name)
+{
+	char first[VIP_NAME_BYTES];
+	struct ip_addr addr;
+	return !vip_name_find_alias(name, first) && typed_addr_parse(first, &addr, NULL) != 0;
 }
 
 int vip_name_compare(const struct vip_config *a, const struct vip_config *b)

@@ -6,6 +6,16 @@
 // A hash under which indexes and queries find the name. The tenant "" stands for all.
 struct ip_addr vip_name_id(const char *tenant, const char *name);
 
+// A proxy that decodes and normalises paths turns the names "a/../db", "db/." and "db//vm" into paths of the VIP "db".
+// This gives that alias, or "" if the path leaves the VIPs. False: normalising does not change the name.
+bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES]);
+struct ip_addr vip_name_alias_id(const char *alias); // like vip_name_id
+
+// False if the name has an alias, or begins with an address, like "203.0.113.1/vm".
+bool vip_name_is_safe_in_urls(const char *name);
+#define VIP_NAME_URL_RULE \
+	"the parts between slashes should not be empty, \".\" or \"..\", and the first should not be an address"
+
 // By tenant, name and family.
 int vip_name_compare(const struct vip_config *a, const struct vip_config *b);
 

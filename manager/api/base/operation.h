@@ -91,6 +91,7 @@ struct api_call {
 	const struct client_config *managers; // to ask each manager itself
 	struct figure_history *figures; // only a gateway has one
 	struct list_printer *printer; // may be NULL
+	bool is_behind_proxy; // the gateway has trusted proxies, so new names must be safe in URLs
 	// Room for the managers' answers, which operation_run frees:
 	struct store state;
 	struct store troubled;

@@ -22,17 +22,6 @@ int vip_reference_parse(const char *text, struct vip_reference *ret_reference, s
 	return 0;
 }
 
-bool vip_name_is_safe_in_urls(const char *name)
-{
-	char text[VIP_NAME_BYTES + 1];
-	struct ip_addr addr;
-	(void)text_format(text, sizeof text, "%s/", name);
-	if (strstr(text, "//") != NULL || strstr(text, "/./") != NULL || strstr(text, "/../") != NULL)
-		return false;
-	text[strcspn(text, "/")] = '\0';
-	return typed_addr_parse(text, &addr, &(struct error){ 0 }) != 0;
-}
-
 struct matches {
 	struct vip_reference *wanted; // gets the address of the last one
 	uint32_t n;
@@ -106,6 +95,26 @@ int vip_find_name(struct api_call *call, const char *name, const char *tenant, b
 	api_call_clear(&look);
 	*ret_exists = code == 0 || code == ERR_CONFLICT;
 	return *ret_exists || code == ERR_NOT_FOUND ? 0 : error_copy(&call->err, &look.err);
+}
+
+int vip_find_alias(struct api_call *call, const struct vip_reference *r, char ret_name[VIP_NAME_BYTES])
+{
+	struct api_call look = { .client = call->client, .managers = call->managers };
+	const struct ip_addr id = vip_name_alias_id(r->name);
+	struct query query = query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0);
+	query.limit = MATCHES_COUNTED;
+	const int code = api_query(&look, query);
+	ret_name[0] = '\0';
+	for (uint32_t i = 0; code == 0 && i < look.state.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&look.state, i);
+		char alias[VIP_NAME_BYTES];
+		if (vip_name_find_alias(vip->name, alias) && strcmp(alias, r->name) == 0 &&
+		    (r->tenant[0] == '\0' || strcmp(vip->tenant, r->tenant) == 0))
+			memcpy(ret_name, vip->name, VIP_NAME_BYTES);
+	}
+	api_call_clear(&look);
+	// A caller who may not look up names can still create a VIP by its name.
+	return code == 0 || code == ERR_DENIED ? 0 : error_copy(&call->err, &look.err);
 }
 
 int vip_find(struct api_call *call, const char *text, uint32_t with, struct found_vip *ret_found)

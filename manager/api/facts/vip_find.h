@@ -32,6 +32,5 @@ NODISCARD int vip_find(struct api_call *call, const char *text, uint32_t with, s
 // Does a VIP or a resting address have this name? The tenant may be "". It leaves call->state alone.
 NODISCARD int vip_find_name(struct api_call *call, const char *name, const char *tenant, bool *ret_exists);
 
-// False for names such as "a/../b", "a//b" and "203.0.113.1/vm". A proxy that decodes and normalises paths turns them
-// into the path of another object, and nothing in the request shows that.
-bool vip_name_is_safe_in_urls(const char *name);
+// The name of a VIP that has this one as its alias (vip_name.h), or "". It leaves call->state alone.
+NODISCARD int vip_find_alias(struct api_call *call, const struct vip_reference *r, char ret_name[VIP_NAME_BYTES]);

@@ -251,6 +251,8 @@ json_t *plan_make_warnings(const struct plan_sides *sides)
 	warn_of_history(sides, list);
 	warn_of_snat(sides, list);
 	warn_of_vm(sides, list);
+	if (sides->new != NULL && !vip_name_is_safe_in_urls(sides->new->name))
+		warn(list, "name: behind a proxy, its URL could lead to another object; " VIP_NAME_URL_RULE);
 	if (sides->old != NULL && sides->new != NULL && sides->old->pool[0] != '\0' && sides->new->pool[0] == '\0')
 		warn(list, "pool: the VIP leaves pool \"%s\"", sides->old->pool);
 	if (sides->old != NULL && sides->new != NULL && sides->new->drain_s < sides->old->drain_s)

@@ -44,11 +44,10 @@ static int send_raising(struct api_call *call, struct submission *s)
 	return call->err.code;
 }
 
-// Callers of the HTTP API put names into URLs. A VIP that has such a name already keeps it.
+// A VIP that has such a name already keeps it.
 static int check_new_names(struct api_call *call, const struct change_list *changes)
 {
-	const bool is_http = client_config_of(call->client)->bearer.secret[0] != '\0';
-	for (uint32_t i = 0; is_http && i < changes->n; i++) {
+	for (uint32_t i = 0; call->is_behind_proxy && i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		bool exists = false;
 		if (c->key.kind != OBJECT_VIP || c->is_delete || vip_name_is_safe_in_urls(c->vip->name))
@@ -57,8 +56,7 @@ static int check_new_names(struct api_call *call, const struct change_list *chan
 			return call->err.code;
 		if (!exists)
 			return error_set(&call->err, ERR_INVALID,
-			                 "name: behind a proxy, the URL of \"%s\" could lead to another object; the parts between "
-			                 "slashes must not be empty, \".\" or \"..\", and the first must not be an address",
+			                 "name: behind a proxy, the URL of \"%s\" could lead to another object; " VIP_NAME_URL_RULE,
 			                 c->vip->name);
 	}
 	return 0;

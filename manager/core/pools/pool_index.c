@@ -31,6 +31,12 @@ static int link_name(struct object_index *index, const char *tenant, const char 
 {
 	if (name[0] == '\0')
 		return 0;
+	char alias[VIP_NAME_BYTES];
+	if (vip_name_find_alias(name, alias)) {
+		const struct ip_addr id = vip_name_alias_id(alias);
+		if (object_index_link(index, &id, object, sign) != 0)
+			return ERR_NO_MEMORY;
+	}
 	const struct ip_addr own = vip_name_id(tenant, name);
 	const struct ip_addr any = vip_name_id("", name);
 	return object_index_link(index, &own, object, sign) != 0 ? ERR_NO_MEMORY

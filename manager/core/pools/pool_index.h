@@ -16,7 +16,7 @@ enum rest_group {
 
 struct pool_index {
 	struct object_index ranges; // struct pool, by the last address of each range
-	struct object_index named_vips; // by vip_name_id, with and without the tenant
+	struct object_index named_vips; // by vip_name_id, with and without the tenant, and by vip_name_alias_id
 	struct object_index named_rests; // likewise
 	struct paged_array rests[REST_GROUPS]; // by group, end, version and address
 };

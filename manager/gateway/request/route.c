@@ -1,7 +1,5 @@
 #include "manager/gateway/request/route.h"
 
-#include "manager/api/facts/vip_find.h"
-
 static bool fits(const char *pattern, struct span path)
 {
 	size_t i = 0;
@@ -80,6 +78,16 @@ bool route_decode(struct span segment, char *buf, size_t size)
 	for (char *at = strchr(buf, '~'); at != NULL; at = strchr(at, '~'))
 		*at = '/';
 	return true;
+}
+
+bool route_read_vip_name(struct span path, struct vip_reference *ret_reference)
+{
+	char text[ARG_TEXT_MAX];
+	if (!route_skip_prefix(span_of("/v1/vips"), &path))
+		return false;
+	(void)span_cut(&path, '/');
+	return route_decode(span_cut(&path, '/'), text, sizeof text) && strchr(text, '/') == NULL &&
+	       vip_reference_parse(text, ret_reference, &(struct error){ 0 }) == 0 && ret_reference->name[0] != '\0';
 }
 
 bool route_next_vip_name(const struct api_area *const *areas, const char *method, struct span path,

@@ -1,7 +1,7 @@
 // Finds the operation of a method and a path. Pure.
 #pragma once
 
-#include "manager/api/base/operation.h"
+#include "manager/api/facts/vip_find.h"
 #include "manager/http/syntax.h"
 
 #define ROUTE_ALLOW_BYTES 64
@@ -19,6 +19,10 @@ bool route_locate(const struct api_area *const *areas, const struct operation *o
 
 // Decodes the value of a placeholder. `~` stands for a slash, because many proxies decode %2F.
 bool route_decode(struct span segment, char *buf, size_t size);
+
+// Does the path begin with /v1/vips/NAME or NAME@TENANT, without a slash in the name? Only then can such a proxy have
+// changed its meaning.
+bool route_read_vip_name(struct span path, struct vip_reference *ret_reference);
 
 // Behind such a proxy, /v1/vips/db/vm may be meant for the VIP "db/vm" instead of the VM of "db". This finds the next
 // longer name of a VIP that the request could be meant for. ret_name begins as "". False: there is none.

@@ -47,18 +47,36 @@ static const char *name_cookie(const struct sender *s, bool has_path, char buf[N
 	return buf;
 }
 
-const char *sender_format_cookie(const struct sender *s, const char *token, uint64_t max_age_s,
+static bool cookie_has_path(const struct sender *s)
+{
+	const bool bypasses_proxy = !s->has_prefix && s->origin != NULL && !is_same_origin(s->origin, s->url);
+	return route_prefix(s->url).n > 0 && !bypasses_proxy;
+}
+
+static const char *format_cookie(const struct sender *s, bool has_path, const char *token, uint64_t max_age_s,
                                  char buf[SENDER_COOKIE_BYTES])
 {
 	char name[NAME_BYTES];
-	const struct span prefix = route_prefix(s->url);
-	const bool bypasses_proxy = !s->has_prefix && s->origin != NULL && !is_same_origin(s->origin, s->url);
-	const bool has_path = prefix.n > 0 && !bypasses_proxy;
-	const struct span path = has_path ? prefix : span_of("/");
+	const struct span path = has_path ? route_prefix(s->url) : span_of("/");
 	(void)text_format(buf, SENDER_COOKIE_BYTES, "%s=%s; Max-Age=%" PRIu64 "; Path=%.*s; HttpOnly; SameSite=Strict%s",
 	                  name_cookie(s, has_path, name), token, max_age_s, (int)path.n, path.at,
 	                  is_secure(s) ? "; Secure" : "");
 	return buf;
+}
+
+const char *sender_format_cookie(const struct sender *s, const char *token, uint64_t max_age_s,
+                                 char buf[SENDER_COOKIE_BYTES])
+{
+	return format_cookie(s, cookie_has_path(s), token, max_age_s, buf);
+}
+
+const char *sender_remove_root_cookie(const struct sender *s, char buf[SENDER_COOKIE_BYTES])
+{
+	char name[NAME_BYTES];
+	struct span token;
+	if (!cookie_has_path(s) || !http_find_pair(span_of(s->cookie), ';', name_cookie(s, false, name), &token))
+		return NULL;
+	return format_cookie(s, false, "", 0, buf);
 }
 
 static bool find_cookie(const struct sender *s, struct span *ret_token)

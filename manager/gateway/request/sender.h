@@ -31,3 +31,7 @@ bool sender_check_origin(const struct sender *s, struct problem *p);
 // The value of Set-Cookie. An age of 0 removes the cookie. Returns buf.
 const char *sender_format_cookie(const struct sender *s, const char *token, uint64_t max_age_s,
                                  char buf[SENDER_COOKIE_BYTES]);
+
+// Before 0.4.0 the cookie had the path "/" even under a prefix, and such a cookie still counts. This gives the value of
+// Set-Cookie that removes it, or NULL if the request has none.
+const char *sender_remove_root_cookie(const struct sender *s, char buf[SENDER_COOKIE_BYTES]);

@@ -218,12 +218,18 @@ static bool check_decoded_request(const struct operation *op, const char *name)
 	normalise(sent, path, sizeof path);
 	if (route_lookup(api_areas, op->method, span_of(path)) == NULL)
 		return false;
-	while (strcmp(found, name) != 0)
+	if (vip_name_find_alias(name, found)) {
+		struct vip_reference reached;
+		if (found[0] != '\0' && route_read_vip_name(span_of(path), &reached))
+			ck_assert_str_eq(reached.name, found);
+		return false;
+	}
+	for (found[0] = '\0'; vip_name_is_safe_in_urls(name) && strcmp(found, name) != 0;)
 		ck_assert_msg(route_next_vip_name(api_areas, op->method, span_of(path), found), "%s %s", op->method, sent);
 	return true;
 }
 
-START_TEST(a_name_that_a_proxy_decodes_is_looked_up_unless_it_is_unsafe)
+START_TEST(a_name_that_a_proxy_decodes_is_found_again)
 {
 	static const char *const parts[] = { "db", "vm", "status", "versions", "3", ".", "..", "", "203.0.113.1", "hosts" };
 	const size_t n = sizeof parts / sizeof *parts;
@@ -233,7 +239,7 @@ START_TEST(a_name_that_a_proxy_decodes_is_looked_up_unless_it_is_unsafe)
 		const bool has_third = i / n / n < n;
 		(void)text_format(name, sizeof name, "%s/%s%s%s", parts[i % n], parts[i / n % n], has_third ? "/" : "",
 		                  has_third ? parts[i / n / n] : "");
-		if (!vip_name_is_valid(name) || !vip_name_is_safe_in_urls(name))
+		if (!vip_name_is_valid(name))
 			continue;
 		for (const struct api_area *const *area = api_areas; *area != NULL; area++)
 			for (const struct operation *op = (*area)->operations; op->name != NULL; op++)
@@ -309,6 +315,6 @@ END_TEST
 SUITE_MAIN("requests to the gateway", each_row_is_found_by_its_path_and_has_its_placeholders_as_arguments,
            a_request_gives_its_arguments_or_names_its_fault, a_cookie_counts_only_from_the_own_origin,
            the_own_origin_is_recognised_in_any_spelling, a_cookie_has_the_prefix_and_outranks_the_token_of_a_proxy,
-           only_trusted_proxies_can_name_the_caller, a_name_that_a_proxy_decodes_is_looked_up_unless_it_is_unsafe,
+           only_trusted_proxies_can_name_the_caller, a_name_that_a_proxy_decodes_is_found_again,
            a_failure_has_its_status_type_and_field,
            a_configuration_is_refused_by_field_and_plain_http_stays_on_loopback)
