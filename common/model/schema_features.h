@@ -72,6 +72,7 @@ enum feature_gate {
 	X(READ_SETS, SCHEMA_STAYS, 0, WAITS, "pruning beside changes of other VIPs", NULL) \
 	X(TOKEN_LIMITS, SCHEMA_STAYS, 0, WAITS, "read-only tokens, rotation of tokens, and join tokens over HTTP", \
 	  "read-only tokens, rotation, and join tokens over HTTP: all managers must support them") \
+	X(SIGN_ON, SCHEMA_STAYS, 0, WAITS, "sign-on", "all managers must support sign-on") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \
 	  "access tokens and gateways: all managers must support them")
 

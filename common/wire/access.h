@@ -33,6 +33,7 @@ struct access_request {
 	char name[NAME_BYTES]; // "": the caller's
 	enum identity_role role; // IDENTITY_NONE: tenant if there is a `tenant`, else the caller's
 	char tenant[NAME_BYTES];
+	char person[ACCESS_PERSON_BYTES]; // "": the caller's
 	uint32_t ttl_s; // of a code: of its session. 0: the default
 	uint32_t overlap_s; // for which the previous secret still works after a rotation
 	uint32_t limit;

@@ -21,6 +21,7 @@ static const struct field request_fields[] = {
 	{ NUMBER(access_request, overlap_s) },
 	{ NUMBER(access_request, limit) },
 	{ .type = FIELD_FLAG, AT(access_request, is_dry_run) },
+	{ .type = FIELD_TEXT, AT(access_request, person) },
 };
 const struct record access_request_record = { "a request about access", RECORD(request_fields) };
 

@@ -131,20 +131,22 @@ json_t *object_json_of_access(const struct access_token *t)
 	char created[UTC_TEXT_BYTES];
 	char expires[UTC_TEXT_BYTES];
 	char previous[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*}", "id", t->id, "name", t->name,
-	                 "kind", access_kind_name(t->kind), "who", identity_format(&t->who, who), "role",
+	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*, s:s*}", "id", t->id, "name",
+	                 t->name, "kind", access_kind_name(t->kind), "who", identity_format(&t->who, who), "role",
 	                 identity_role_name(t->who.role), "tenant", t->who.role == IDENTITY_TENANT ? t->who.name : NULL,
 	                 "creator", identity_format(&t->creator, creator), "parent",
 	                 t->parent[0] != '\0' ? t->parent : NULL, "created", utc_format(t->created_ms, created), "expires",
 	                 utc_format(t->expires_ms, expires), "read_only", t->is_read_only, "previous_secret_expires",
-	                 t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : NULL);
+	                 t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : NULL, "person",
+	                 t->person[0] != '\0' ? t->person : NULL);
 }
 
 json_t *object_json_of_caller(const struct caller *c)
 {
 	const bool has_token = c->token[0] != '\0';
-	return json_pack("{s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : NULL, "name", has_token ? c->name : NULL,
-	                 "gateway", c->gateway, "address", make_addr(&c->client));
+	return json_pack("{s:s*, s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : NULL, "name",
+	                 has_token ? c->name : NULL, "person", c->person[0] != '\0' ? c->person : NULL, "gateway",
+	                 c->gateway, "address", make_addr(&c->client));
 }
 
 static json_t *make_join(const struct join *j)

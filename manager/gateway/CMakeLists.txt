@@ -1,6 +1,6 @@
-ananta_library(gateway_config SOURCES config.c DEPENDS http)
+ananta_library(gateway_config SOURCES config.c DEPENDS gateway_request)
 
-ananta_library(gateway_request SOURCES request/arguments.c request/proxies.c request/reply.c request/route.c request/sender.c DEPENDS http manager_api PkgConfig::ZLIB)
+ananta_library(gateway_request SOURCES request/arguments.c request/proxies.c request/reply.c request/route.c request/sender.c request/sign_on.c DEPENDS http manager_api PkgConfig::ZLIB)
 
 ananta_library(gateway SOURCES
   answer.c
@@ -10,6 +10,7 @@ ananta_library(gateway SOURCES
   files.c
   gateway.c
   metrics_page.c
+  persons.c
   shared.c
   streams.c
   upkeep/upkeep.c

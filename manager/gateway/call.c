@@ -8,6 +8,7 @@
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/metrics_page.h"
+#include "manager/gateway/persons.h"
 #include "manager/gateway/request/arguments.h"
 #include "manager/gateway/request/route.h"
 
@@ -131,6 +132,8 @@ static bool has_room(size_t n_bytes, void *user)
 static bool produce(struct call *c, struct problem *p)
 {
 	const bool is_first = c->result == NULL;
+	if (c->unproven != NULL && !persons_provide_token(&c->api, c->unproven, &c->peer, p))
+		return false;
 	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : NULL, &c->peer, &c->api.err) != 0)
 		return fail(&c->api, p);
 	if (is_first)
@@ -142,6 +145,9 @@ static bool produce(struct call *c, struct problem *p)
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
 		return fail(&c->api, p);
 	json_object_clear(c->args);
+	if (c->sign_out_url != NULL)
+		json_object_set_new(c->result, "sign_on",
+		                    json_pack("{s:s?}", "sign_out_url", c->sign_out_url[0] != '\0' ? c->sign_out_url : NULL));
 	c->reply.status = c->api.is_created ? 201 : 200;
 	if (c->wants_reply)
 		c->reply = reply_from_json(c->reply.status, c->result);

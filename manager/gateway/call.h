@@ -22,6 +22,8 @@ struct call {
 	char *if_match; // owned. It is held against the ETag that GET gives at `path`
 	struct span path; // borrowed
 	bool is_behind_proxy;
+	const struct sign_on_claim *unproven; // borrowed. The claim's token may have to be created first
+	const char *sign_out_url; // borrowed; for session.show under sign-on, where it may be ""
 	bool must_create; // If-None-Match: *
 	bool wants_reply; // also after a success
 	bool wants_gzip;

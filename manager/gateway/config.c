@@ -98,6 +98,9 @@ int gateway_config_read(json_t *root, struct gateway_config *ret_config, struct 
 	json_reader_bool_or(&r, "plain", &c.is_plain);
 	read_addresses(&r, &c);
 	read_proxies(&r, &c.trusted_proxies);
+	sign_on_config_read(&r, &c.sign_on);
+	if (c.sign_on.n_rules > 0 && c.trusted_proxies.n == 0)
+		json_reader_fail(&r, "trusted_proxies", "must name the proxy for \"sign_on\"");
 	read_certificate(&r, &c);
 	(void)read_text(&r, "console", c.console, sizeof c.console);
 	c.n_workers = read_number(&r, "workers", 4, 128, 16);

@@ -4,6 +4,7 @@
 #include "common/io/json_reader.h"
 #include "common/tls/credentials.h"
 #include "manager/gateway/request/proxies.h"
+#include "manager/gateway/request/sign_on.h"
 #include "manager/gateway/upkeep/upkeep.h"
 #include "manager/http/listener.h"
 
@@ -25,6 +26,7 @@ struct gateway_config {
 	struct http_listen listen;
 	char url[GATEWAY_PATH_BYTES]; // as browsers reach the gateway; may be ""
 	struct proxies trusted_proxies;
+	struct sign_on_config sign_on;
 	bool is_plain;
 	char certificate[GATEWAY_PATH_BYTES];
 	char key[GATEWAY_PATH_BYTES];

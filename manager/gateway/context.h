@@ -24,6 +24,8 @@ struct gateway_counters {
 	uint64_t shared_computations;
 	uint64_t event_polls;
 	uint64_t streams;
+	uint64_t sign_on_requests;
+	uint64_t sign_on_refusals;
 };
 
 struct gateway {
@@ -63,6 +65,7 @@ struct exchange {
 	const struct operation *op;
 	json_t *args;
 	char token[SENDER_TOKEN_BYTES];
+	struct sign_on_claim sign_on;
 	struct known_caller *caller; // NULL: a stranger
 	struct account *account;
 	size_t n_bytes; // that it holds of the account

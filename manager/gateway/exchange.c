@@ -7,6 +7,7 @@
 #include "manager/api/table/operations.h"
 #include "manager/gateway/answer.h"
 #include "manager/gateway/call.h"
+#include "manager/gateway/persons.h"
 #include "manager/gateway/request/arguments.h"
 #include "manager/gateway/request/route.h"
 #include "manager/gateway/shared.h"
@@ -118,6 +119,8 @@ static void run(struct exchange *x)
 	x->body = NULL;
 	c->is_yaml = x->is_yaml;
 	c->path = x->path;
+	if (x->op == x->gateway->session_show && x->sign_on.config != NULL)
+		c->sign_out_url = x->sign_on.config->sign_out_url;
 	c->is_behind_proxy = x->gateway->config->trusted_proxies.n > 0;
 	c->must_create = !http_request_is_read(x->request) && http_request_field(x->request, "If-None-Match") != NULL;
 	c->wants_reply = true;
@@ -254,6 +257,7 @@ static void on_verified(struct call *c)
 	struct exchange *x = c->user;
 	struct problem p;
 	const bool is_new = x->caller == NULL && c->caller != NULL;
+	x->gateway->counters.sign_on_refusals += c->unproven != NULL && c->reply.status / 100 == 4;
 	if (is_new)
 		move_to_account(x, c->caller);
 	if (c->reply.status >= 500 && may_try_without_leader(x))
@@ -276,10 +280,13 @@ static void verify(struct exchange *x)
 		return;
 	}
 	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, x);
-	if (c != NULL)
-		call_submit(c);
-	else
+	if (c == NULL) {
 		answer_no_memory(x);
+		return;
+	}
+	if (x->caller == NULL && x->sign_on.config != NULL)
+		c->unproven = &x->sign_on;
+	call_submit(c);
 }
 
 static uint64_t read_max_age_ms(const struct http_request *r)
@@ -328,8 +335,7 @@ void exchange_begin(struct gateway *g, struct http_request *r, struct span path,
 	r->user = x;
 	g->n_exchanges++;
 	const struct sender sender = read_sender(x, list);
-	const bool may_ask =
-		op->needs_no_token ? sender_check_origin(&sender, &p) : sender_read_token(&sender, x->token, &p);
+	const bool may_ask = op->needs_no_token ? sender_check_origin(&sender, &p) : persons_identify(x, &sender, &p);
 	move_to_account(x, callers_lookup(&g->callers, x->token));
 	if (!may_ask || !check_share(x, &p) || !read_head(x, &p)) {
 		refuse_admission(x, &p, p.status == 401 ? ANSWER_FIELD("WWW-Authenticate", "Bearer realm=\"ananta\"") : NULL);
@@ -357,6 +363,7 @@ void exchange_on_end(struct http_request *r)
 	json_decref(x->args);
 	http_body_unref(x->body);
 	explicit_bzero(x->token, sizeof x->token);
+	explicit_bzero(&x->sign_on, sizeof x->sign_on);
 	memory_free(x);
 }
 

@@ -47,6 +47,8 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 		{ "ananta_gateway_shared_answers_total", c->shared_answers, "Requests that got a shared answer." },
 		{ "ananta_gateway_shared_computations_total", c->shared_computations, "Shared answers computed." },
 		{ "ananta_gateway_shared_bytes", g->n_shared_bytes, "Memory of the shared answers." },
+		{ "ananta_gateway_sign_on_requests_total", c->sign_on_requests, "Requests from a sign-on proxy." },
+		{ "ananta_gateway_sign_on_refusals_total", c->sign_on_refusals, "Requests whose sign-on was refused." },
 		{ "ananta_gateway_streams", c->streams, "Open event streams." },
 		{ "ananta_gateway_event_polls_total", c->event_polls, "Requests for events on behalf of streams." },
 	};

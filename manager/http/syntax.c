@@ -108,6 +108,20 @@ bool http_find_pair(struct span list, char separator, const char *name, struct s
 	return false;
 }
 
+bool http_is_list_item(const char *text)
+{
+	struct span rest = span_of(text);
+	return text[0] != '\0' && span_equals(span_cut(&rest, ','), text);
+}
+
+bool http_list_has(const char *value, const char *item)
+{
+	for (struct span list = span_of(value); list.n > 0;)
+		if (span_equals(span_cut(&list, ','), item))
+			return true;
+	return false;
+}
+
 bool http_accepts(const char *value, const char *choice)
 {
 	for (struct span list = span_of(value); list.n > 0;) {

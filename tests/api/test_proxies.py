@@ -50,10 +50,10 @@ class Proxies(ApiTest):
         self.assertEqual([re.search(r"Max-Age=0; Path=(\S+);", line)[1] for line in ended.headers.get_all("Set-Cookie")], [PREFIX, "/"])
         self.assertEqual(browser.get("", expect=(301, 308)).headers["Location"], "/")
 
-        guesser, other = (Caller(self.operator_at(proxy, source).gateway, "wrong") for source in ("127.0.0.8", "127.0.0.9"))
-        forged = (guesser.get("/v1/session", headers={"X-Forwarded-For": f"192.0.2.{i % 250}"}, expect=(401, 429)) for i in range(5000))
+        guesser, other = (self.operator_at(proxy, source).gateway for source in ("127.0.0.8", "127.0.0.9"))
+        forged = (Caller(guesser, f"guess{i}").get("/v1/session", headers={"X-Forwarded-For": f"2001:db8:{i}::1"}, expect=(401, 429)) for i in range(5000))
         self.assertTrue(any(answer.status == 429 for answer in forged))
-        other.get("/v1/session", expect=401)
+        Caller(other, "wrong").get("/v1/session", expect=401)
 
     def test_the_example_for_nginx_keeps_paths_tags_streams_sessions_and_addresses(self):
         self.check_example("nginx")

@@ -15,7 +15,7 @@ struct vip_version {
 	struct ip_addr vip;
 	uint64_t version; // of the state, when the configuration became this
 	uint64_t time_ms; // by the managers' clock
-	char author[AUTHOR_BYTES]; // who made it, as "operator/alice"; "": not known
+	char author[AUTHOR_BYTES]; // who made it, as "operator/alice" or "tenant/shop (bob)"; "": not known
 	bool is_delete; // the VIP was deleted then
 	struct vip_config *config; // owned; NULL: deleted, or not part of this list
 	struct security_group *group; // likewise

@@ -23,6 +23,7 @@ static const struct field token_fields[] = {
 	{ .type = FIELD_FLAG, AT(access_token, is_read_only), .feature = FEATURE_TOKEN_LIMITS },
 	{ .type = FIELD_TEXT, AT(access_token, previous_hash), .feature = FEATURE_TOKEN_LIMITS },
 	{ NUMBER(access_token, previous_ends_ms), .feature = FEATURE_TOKEN_LIMITS },
+	{ .type = FIELD_TEXT, AT(access_token, person), .feature = FEATURE_SIGN_ON },
 	{ UNKNOWN(access_token) },
 };
 const struct record access_token_record = { "an access token", RECORD(token_fields) };
@@ -32,6 +33,7 @@ static const struct field caller_fields[] = {
 	{ .type = FIELD_TEXT, AT(caller, name) },
 	{ .type = FIELD_TEXT, AT(caller, gateway) },
 	{ .type = FIELD_ADDR, AT(caller, client) },
+	{ .type = FIELD_TEXT, AT(caller, person) },
 };
 const struct record caller_record = { "a caller", RECORD(caller_fields) };
 

@@ -18,6 +18,7 @@
 
 #define ACCESS_SECRET_PREFIX "ananta_"
 #define ACCESS_SECRET_BYTES (sizeof ACCESS_SECRET_PREFIX + 48)
+#define ACCESS_PERSON_BYTES 128
 #define GATEWAY_URL_BYTES 256
 
 enum access_kind {
@@ -40,6 +41,7 @@ struct access_token {
 	bool is_read_only; // and so is everything that it creates
 	char previous_hash[FINGERPRINT_BYTES]; // of the secret before the last rotation; "" in replies
 	uint64_t previous_ends_ms; // until when that secret works; 0: the token was never rotated
+	char person[ACCESS_PERSON_BYTES]; // as a sign-on proxy names them; may be "". All that it creates inherits this
 	struct unknown_fields unknown;
 };
 
@@ -47,6 +49,7 @@ struct access_token {
 struct caller {
 	char token[ACCESS_ID_BYTES];
 	char name[NAME_BYTES]; // of the token
+	char person[ACCESS_PERSON_BYTES]; // likewise
 	char gateway[NAME_BYTES];
 	struct ip_addr client; // as the gateway reports it; may be unspecified
 };

@@ -257,12 +257,14 @@ static const struct shape shapes[] = {
 	  "{id: string, name: string, kind: 'token'|'session'|'code', who: string (The identity whose rights it has.), "
 	  "role: " ROLES ", tenant: string|null, creator: string, "
 	  "parent: string|null (The ID of the token that created it.), created: time, expires: time, "
+	  "person?: string (It came through sign-on.), "
 	  "read_only: boolean, previous_secret_expires?: time (It has been rotated.)}",
 	  "An access token, without its secret." },
 	{ "Session",
 	  "{...AccessToken, expires_in: integer (Seconds.), tenants: [string] (Those of the caller's grant.), "
 	  "verbs: [string] (Those of a tenant's grant.), may_change: boolean, "
-	  "sight: string (Equal for callers who see the same.)}",
+	  "sight: string (Equal for callers who see the same.), "
+	  "sign_on?: {sign_out_url: string|null} (A sign-on proxy has named the caller of this request.)}",
 	  "The caller's token and rights." },
 	{ 0 },
 };

@@ -36,7 +36,7 @@ static const struct shape shapes[] = {
 	  "{time: time, who: string, from: string (The address that connected to the manager.), manager: integer, "
 	  "entry?: integer (Of the Raft log.), item?: integer, version?: integer, what: string, object: string, "
 	  "before?: any, after?: any, text?: string, "
-	  "caller?: {id?: string, name?: string, gateway: string, address?: address} "
+	  "caller?: {id?: string, name?: string, person?: string, gateway: string, address?: address} "
 	  "(Of a request through a gateway: the token, and the client's address as the gateway reports it.)}",
 	  "A change, a refusal or a reading of secrets." },
 	{ 0 },

@@ -72,9 +72,10 @@ static void add_row(struct table *t, json_t *record)
 	char detail[DETAIL_BYTES];
 	json_object_set_new(record, "detail", json_string_nocheck(format_detail(record, detail)));
 	const json_t *caller = json_object_get(record, "caller");
+	const char *holder = json_object_get(caller, "person") != NULL ? "person" : "name";
 	if (json_object_get(caller, "id") != NULL)
 		json_object_set_new(record, "who",
-		                    json_sprintf("%s(%s:%s)", json_get_text(record, "who"), json_get_text(caller, "name"),
+		                    json_sprintf("%s(%s:%s)", json_get_text(record, "who"), json_get_text(caller, holder),
 		                                 json_get_text(caller, "id")));
 	table_add_row(t, record);
 }

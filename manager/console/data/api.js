@@ -65,11 +65,16 @@ export async function request(method, path, args, { body, headers } = {}) {
   const response = await fetch(urlOf(path, args), {
     method,
     body,
+    redirect: "manual", // The gateway never redirects these, but a sign-on proxy does when its session has ended.
     headers: { Accept: "application/json", ...(body && { "Content-Type": "application/json" }), ...headers },
     signal: AbortSignal.timeout(method === "get" ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS),
   }).catch(() => undefined);
   const data = await response?.json().catch(() => undefined);
   if (isChange) gateway.dispatchEvent(new Event("changed"));
+  if (response?.type === "opaqueredirect") {
+    gateway.dispatchEvent(new Event("unauthorized"));
+    throw new Problem(401, "A proxy wants you to sign in again. Reload this page.");
+  }
   if (!response || (response.ok && !data)) {
     throw new Problem(0, `The gateway does not answer.${isChange ? " The change may or may not have been made." : ""}`);
   }

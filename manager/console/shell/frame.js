@@ -12,7 +12,7 @@ import { overlays } from "../widgets/overlay.js";
 import { notice, state } from "../widgets/parts.js";
 import { openSearch } from "./search.js";
 import { SECTIONS } from "./sections.js";
-import { brand, signOut } from "./sign-in.js";
+import { brand, maySignOut, signOut } from "./sign-in.js";
 
 const LIVE_MS = 5000;
 
@@ -41,6 +41,12 @@ function siteState() {
   return state(isSiteWell() ? "ok" : "idle", "Live");
 }
 
+/** @param {NonNullable<typeof session.caller>} caller */
+function signedIn({ who, person, tenant, name, role }) {
+  return h("div.who", { title: person ? `${person} as ${who}` : who },
+    h("span", {}, person ?? tenant ?? name), h("small", {}, capital(role), person && tenant && ` ${tenant}`));
+}
+
 const navigation = () =>
   h("nav", { "aria-label": "Sections" }, [...SECTIONS].map(([path, section]) => section.icon && section.isAllowed() &&
     h("a", { href: `#/${path}`, "aria-current": path === (route().path[0] ?? "") && "page" }, icon(section.icon), section.title)));
@@ -61,9 +67,9 @@ export function frame({ key, title }, content) {
         h("button.find.push", { "aria-label": "Search", "aria-keyshortcuts": "/ Control+K", onclick: openSearch },
           icon("search"), h("span", {}, "Search"), h("kbd.push", {}, "/")),
         siteState(),
-        caller && h("div.who", { title: caller.who }, h("span", {}, caller.tenant ?? caller.name), h("small", {}, capital(caller.role))),
+        caller && signedIn(caller),
         iconButton("theme", `Switch to the ${otherTheme()} theme`, switchTheme),
-        iconButton("leave", "Sign out", signOut)),
+        maySignOut() && iconButton("leave", "Sign out", signOut)),
       h("div", { "aria-live": "assertive" }, stale && notice("warn",
         h("strong", {}, `This page is stale. Its last update was at ${clock(stale.answeredAt)}. `),
         capital(stale.problem?.message ?? "The gateway is slow to answer.")))),

@@ -14,6 +14,8 @@ const signingIn = new Task();
 /** The first look at the cookie. @type {{data?: true, problem?: Problem}} */
 const check = {};
 let farewell = "";
+/** Why the gateway refuses the person whom a sign-on proxy names. @type {Problem | undefined} */
+let refusal;
 let notify = () => {};
 let retry = 0;
 /** Where a sign-in link leads if it is pasted into this tab's address bar. */
@@ -24,9 +26,15 @@ export function onSessionChange(listener) {
   notify = listener;
 }
 
+/**
+ * Under sign-on, a person's token changes every hour.
+ * @param {import("../data/api.js").Result<"/v1/session"> | undefined} caller
+ */
+const identify = (caller) => (caller?.sign_on ? `${caller.person} ${caller.who} ${caller.read_only}` : caller?.id);
+
 /** @param {import("../data/api.js").Result<"/v1/session"> | undefined} caller */
 export function setCaller(caller) {
-  const isOther = !caller || caller.id !== session.caller?.id;
+  const isOther = !caller || identify(caller) !== identify(session.caller);
   session.caller = caller;
   check.data = true;
   if (isOther) notify();
@@ -34,6 +42,7 @@ export function setCaller(caller) {
 
 export function sessionEnded() {
   if (!session.caller) return;
+  if (session.caller.sign_on) return location.reload(); // Only the proxy can sign the person on again.
   farewell = "Your session has ended. Sign in again to continue where you were.";
   setCaller(undefined);
 }
@@ -42,6 +51,7 @@ async function resume() {
   clearTimeout(retry);
   const answer = await request("get", "/v1/session", {}).catch(asProblem);
   if (!(answer instanceof Problem)) return setCaller(answer.data);
+  refusal = answer.field === "sign_on" ? answer : undefined;
   if (!answer.isTransient) return setCaller(undefined);
   check.problem = answer;
   retry = setTimeout(resume, RETRY_MS);
@@ -74,7 +84,11 @@ export async function enter() {
   signingIn.problem = undefined;
 }
 
+export const maySignOut = () => session.caller?.sign_on?.sign_out_url !== null;
+
 export async function signOut() {
+  const url = session.caller?.sign_on?.sign_out_url;
+  if (url) return location.assign(url);
   const answer = await request("delete", "/v1/session", {}).catch(asProblem);
   if (answer instanceof Problem && answer.status !== 401) return toast(`Signing out failed: ${answer.message}`, "fail");
   farewell = "You have signed out.";
@@ -84,10 +98,17 @@ export async function signOut() {
 
 export const brand = () => [h("img", { src: "icon.svg", alt: "" }), "Ananta"];
 
+/** @param {Problem} problem */
+const refusalCard = (problem) =>
+  h("div.card.stack", {},
+    h("h1", {}, "You have no access"),
+    notice("fail", problem.message.replace(/^sign_on: /, "")),
+    h("p.muted", {}, "Ask the operator of this site for help."));
+
 export const signInPage = () =>
   h("main.entrance", {},
     h("div.brand", {}, brand()),
-    loaded(check, () =>
+    loaded(check, () => (refusal && refusalCard(refusal)) ??
       h("form.card.stack", { onsubmit: submitted(({ secret }) => signIn(secret)) },
         h("h1", {}, "Sign in"),
         farewell && notice("info", farewell),

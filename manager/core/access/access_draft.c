@@ -37,6 +37,20 @@ static int choose_identity(const struct identity *creator, const struct access_w
 	return 0;
 }
 
+// The token has its creator's person already. Nobody who has signed on can act under another name.
+static int choose_person(const struct identity *creator, const char *person, struct access_token *t, struct error *err)
+{
+	if (person == NULL || person[0] == '\0')
+		return 0;
+	if (creator->role != IDENTITY_OPERATOR || t->person[0] != '\0')
+		return error_set(err, ERR_DENIED, "only an operator who has not come through sign-on may name a person");
+	for (const char *at = person; *at != '\0'; at++)
+		if (*at < ' ' || *at > '~')
+			return error_set(err, ERR_INVALID, "person: must be printable ASCII");
+	(void)text_copy(t->person, sizeof t->person, person);
+	return 0;
+}
+
 static int draft_token(const struct access_creator *creator, const struct access_wish *wish, struct access_token *t,
                        struct error *err)
 {
@@ -49,7 +63,8 @@ static int draft_token(const struct access_creator *creator, const struct access
 		t->session_ends_ms = t->expires_ms;
 		t->expires_ms = end_after(t->created_ms, ACCESS_CODE_MINUTES * 60u, t->session_ends_ms);
 	}
-	return choose_identity(&creator->who, wish, t, err);
+	const int code = choose_person(&creator->who, wish->person, t, err);
+	return code != 0 ? code : choose_identity(&creator->who, wish, t, err);
 }
 
 static int draft_session(const struct access_token *from, struct access_token *t, struct error *err)
@@ -92,6 +107,7 @@ int access_draft(const struct store *s, const struct access_creator *creator, co
 	t.is_read_only = wish->is_read_only || (from != NULL && from->is_read_only);
 	access_mark_hash(&t, t.hash);
 	(void)text_copy(t.parent, sizeof t.parent, from != NULL ? from->id : "");
+	(void)text_copy(t.person, sizeof t.person, from != NULL ? from->person : "");
 	int code = wish->kind == ACCESS_SESSION ? draft_session(from, &t, err) : draft_token(creator, wish, &t, err);
 	if (code == 0)
 		code = has_code ? exchange_code(from, &t, changes) : check(s, &t, err);

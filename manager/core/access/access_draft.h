@@ -15,6 +15,7 @@ struct access_wish {
 	const char *name; // "": the creator's
 	enum identity_role role; // IDENTITY_NONE: tenant if there is a `tenant`, else the creator's
 	const char *tenant;
+	const char *person; // NULL or "": the creator's
 	uint32_t ttl_s; // of a code: of its session. 0: the default
 	bool is_read_only; // an operator's token becomes a viewer's
 };

@@ -125,6 +125,8 @@ static int check_token(const struct store *s, const struct access_token *t, stru
 		return ERR_VERSION;
 	if (is_rotated)
 		return check_rotation(s, t, err);
+	if (t->person[0] != '\0' && feature_require(FEATURE_SIGN_ON, s->schema, err) != 0)
+		return ERR_VERSION;
 	if (!text_is_name(t->name))
 		return error_set(err, ERR_INVALID, NAME_RULE);
 	if (lookup(s, t->id) != NULL)

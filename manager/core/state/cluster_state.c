@@ -344,7 +344,7 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	if (r->is_changed && audiences_commit(s, touched) != 0)
 		return ERR_NO_MEMORY;
 	note_managers(s, touched);
-	if (reconcile_leases(s, p) != 0 || cluster_state_note_versions(s, command->author, p) != 0)
+	if (reconcile_leases(s, p) != 0 || cluster_state_note_versions(s, command, p) != 0)
 		return ERR_NO_MEMORY;
 	apply_ops(s, &command->ops, &r->outcomes);
 	r->leases_changed = snat_state_end(&s->snat, &s->store);

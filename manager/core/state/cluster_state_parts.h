@@ -90,7 +90,8 @@ NODISCARD int cluster_state_collect_old_vips(const struct change_list *undo, str
 
 // The VIPs that the command has changed get a version, that of the store. What they were is moved out of p->undo: to be done when
 // nothing else needs it. ERR_NO_MEMORY: the state is of no use any more.
-NODISCARD int cluster_state_note_versions(struct cluster_state *s, const char *author, struct progress *p);
+NODISCARD int cluster_state_note_versions(struct cluster_state *s, const struct state_command *command,
+                                          struct progress *p);
 
 // The states of all endpoints, of a state that was just restored. ERR_NO_MEMORY.
 NODISCARD int cluster_state_judge_all(struct cluster_state *s);

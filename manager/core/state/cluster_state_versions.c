@@ -201,9 +201,14 @@ static int note_settings(struct cluster_state *s, const char *author, const stru
 	return vip_versions_append_settings(&s->versions, &next, &before);
 }
 
-int cluster_state_note_versions(struct cluster_state *s, const char *author, struct progress *p)
+int cluster_state_note_versions(struct cluster_state *s, const struct state_command *command, struct progress *p)
 {
 	struct old_vips old = { 0 };
+	char author[AUTHOR_BYTES];
+	if (command->caller.person[0] != '\0') // a long name is cut; the audit record has all of it
+		(void)text_format(author, sizeof author, "%s (%s)", command->author, command->caller.person);
+	else
+		memcpy(author, command->author, sizeof author);
 	if (s->store.schema >= SCHEMA_OWNERS && vip_versions_begin_shares(&s->versions) != 0)
 		return ERR_NO_MEMORY;
 	if (note_settings(s, author, p) != 0)

@@ -100,13 +100,12 @@ bool sender_check_origin(const struct sender *s, struct problem *p)
 	return true;
 }
 
-// A browser adds cookies also to requests that other sites cause.
-static bool check_browser(const struct sender *s, struct problem *p)
+bool sender_check_browser(const struct sender *s, struct problem *p)
 {
 	if (!sender_check_origin(s, p))
 		return false;
 	return s->is_read || s->origin != NULL || s->fetch_site != NULL ||
-	       problem_set(p, 403, "a change with a session's cookie needs the header field Origin");
+	       problem_set(p, 403, "a change with a session needs the header field Origin");
 }
 
 static bool copy_token(struct span token, char ret_token[SENDER_TOKEN_BYTES], struct problem *p)
@@ -115,18 +114,26 @@ static bool copy_token(struct span token, char ret_token[SENDER_TOKEN_BYTES], st
 	       problem_set(p, 401, "the token is malformed");
 }
 
-bool sender_read_token(const struct sender *s, char ret_token[SENDER_TOKEN_BYTES], struct problem *p)
+static bool find_bearer(const struct sender *s, struct span *ret_token)
 {
 	struct span rest = span_of(s->authorization);
 	const bool has_bearer = span_equals_any_case(span_cut(&rest, ' '), "Bearer");
-	const struct span bearer = span_cut(&rest, '\0');
-	struct span cookie;
-	// A proxy in front may use Authorization for a scheme or a token of its own.
-	if (has_bearer && strncmp(bearer.at, ACCESS_SECRET_PREFIX, strlen(ACCESS_SECRET_PREFIX)) == 0)
-		return copy_token(bearer, ret_token, p);
-	if (find_cookie(s, &cookie))
-		return check_browser(s, p) && copy_token(cookie, ret_token, p);
-	if (has_bearer)
-		return copy_token(bearer, ret_token, p);
+	*ret_token = span_cut(&rest, '\0');
+	return has_bearer;
+}
+
+bool sender_has_own_token(const struct sender *s)
+{
+	struct span token;
+	return find_bearer(s, &token) && strncmp(token.at, ACCESS_SECRET_PREFIX, strlen(ACCESS_SECRET_PREFIX)) == 0;
+}
+
+bool sender_read_token(const struct sender *s, char ret_token[SENDER_TOKEN_BYTES], struct problem *p)
+{
+	struct span token;
+	if (!sender_has_own_token(s) && find_cookie(s, &token))
+		return sender_check_browser(s, p) && copy_token(token, ret_token, p);
+	if (find_bearer(s, &token))
+		return copy_token(token, ret_token, p);
 	return problem_set(p, 401, "send a token as `Authorization: Bearer TOKEN`; `anantactl access create` makes one");
 }

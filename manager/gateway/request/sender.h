@@ -22,11 +22,17 @@ struct sender {
 	bool has_prefix; // the path began with that of `url`
 };
 
+// Does Authorization have an access token? A proxy in front may use that field for a scheme or a token of its own.
+bool sender_has_own_token(const struct sender *s);
+
 // False: 401 or 403.
 bool sender_read_token(const struct sender *s, char ret_token[SENDER_TOKEN_BYTES], struct problem *p);
 
 // False, with 403: a page of another origin has caused the request.
 bool sender_check_origin(const struct sender *s, struct problem *p);
+
+// The same, and a change has to prove its origin. It applies to all credentials that a browser adds by itself.
+bool sender_check_browser(const struct sender *s, struct problem *p);
 
 // The value of Set-Cookie. An age of 0 removes the cookie. Returns buf.
 const char *sender_format_cookie(const struct sender *s, const char *token, uint64_t max_age_s,

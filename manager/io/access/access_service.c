@@ -144,6 +144,7 @@ static int draft_creation(struct peer *p, const struct access_request *r, struct
 		                              .name = r->name,
 		                              .role = r->role,
 		                              .tenant = r->tenant,
+		                              .person = r->person,
 		                              .ttl_s = r->ttl_s,
 		                              .is_read_only = r->step == ACCESS_CREATE_READ_ONLY };
 	if (!access_is_secret(r->secret)) {

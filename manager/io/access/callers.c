@@ -52,6 +52,7 @@ static int switch_caller(struct peer *p, const struct access_token *t)
 	identity_format(who, p->author);
 	(void)text_copy(p->caller.token, sizeof p->caller.token, id);
 	(void)text_copy(p->caller.name, sizeof p->caller.name, t != NULL ? t->name : "");
+	(void)text_copy(p->caller.person, sizeof p->caller.person, t != NULL ? t->person : "");
 	return shares_on_caller(p);
 }
 

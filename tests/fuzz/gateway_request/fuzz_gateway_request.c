@@ -6,8 +6,24 @@
 #include "manager/gateway/request/proxies.h"
 #include "manager/gateway/request/route.h"
 #include "manager/gateway/request/sender.h"
+#include "manager/gateway/request/sign_on.h"
 
-enum { METHOD, TARGET, IF_MATCH, IF_NONE_MATCH, TYPE, AUTHORIZATION, COOKIE, HOST, ORIGIN, SITE, FORWARDED_FOR, PARTS };
+enum {
+	METHOD,
+	TARGET,
+	IF_MATCH,
+	IF_NONE_MATCH,
+	TYPE,
+	AUTHORIZATION,
+	COOKIE,
+	HOST,
+	ORIGIN,
+	SITE,
+	FORWARDED_FOR,
+	USER,
+	GROUPS,
+	PARTS
+};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -42,6 +58,19 @@ static void read_client(const char *forwarded_for)
 	const struct ip_addr client = proxies_find_client(&(struct proxies){ 0 }, &peer, forwarded_for);
 	CHECK(ip_addr_equal(&client, &peer));
 	(void)proxies_find_client(&trusted, &peer, forwarded_for);
+}
+
+static void read_claim(char *const *parts)
+{
+	static const struct sign_on_config config = { .n_rules = 1, .rules = { { "a", IDENTITY_VIEWER } } };
+	struct sign_on_claim claim = { .config = &config, .proxy_secret = "secret" };
+	struct problem p;
+	if (sign_on_find_proxy_secret(NULL, parts[AUTHORIZATION], claim.proxy_secret))
+		CHECK(claim.proxy_secret[0] == '\0' || access_is_secret(claim.proxy_secret));
+	if (sign_on_read_claim(&claim, parts[USER], parts[GROUPS], 0, &p))
+		CHECK(text_is_name(claim.name) && access_is_secret(claim.secret) && strchr(claim.person, '\n') == NULL);
+	else
+		check_problem(&p);
 }
 
 static void read_arguments(char *const *parts, struct span rest)
@@ -83,6 +112,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	(void)http_etag_matches(parts[IF_NONE_MATCH], "1");
 	read_client(parts[FORWARDED_FOR]);
 	read_sender(parts);
+	read_claim(parts);
 	if (parts[METHOD] != NULL && parts[TARGET] != NULL)
 		read_arguments(parts, rest);
 	for (int i = 0; i < PARTS; i++)

@@ -117,6 +117,22 @@ START_TEST(only_an_operator_creates_tokens_with_other_rights)
 }
 END_TEST
 
+START_TEST(only_an_operator_names_a_person_and_all_that_follows_keeps_the_name)
+{
+	begin();
+	const struct access_token proxy = must(CREATE(certificate(ALICE), .name = "sign-on"));
+	REFUSED(CREATE(proxy, .person = "bob"), ERR_VERSION, "sign-on");
+	ALLOWED(say("", "schema 13"));
+	REFUSED(CREATE(proxy, .person = "bob\n"), ERR_INVALID, "person: ");
+	DENIED(CREATE(certificate("tenant/shop"), .person = "bob"), "name a person");
+	const struct access_token bob = must(CREATE(proxy, .person = "bob"));
+	DENIED(CREATE(bob, .person = "carol"), "name a person");
+	const struct access_token code = must(CREATE(bob, .kind = ACCESS_CODE, .tenant = "shop"));
+	ck_assert_str_eq(must(CREATE(code, .kind = ACCESS_SESSION)).person, "bob");
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(nothing_outlives_what_created_it)
 {
 	begin();
@@ -405,7 +421,8 @@ START_TEST(a_join_token_ends_with_the_access_token_that_created_it)
 }
 END_TEST
 
-SUITE_MAIN("access_rules", a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own,
+SUITE_MAIN("access_rules", only_an_operator_names_a_person_and_all_that_follows_keeps_the_name,
+           a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own,
            a_rotation_neither_undoes_another_nor_revives_a_revoked_token,
            a_join_token_ends_with_the_access_token_that_created_it, only_an_operator_creates_tokens_with_other_rights,
            nothing_outlives_what_created_it, a_refused_command_keeps_the_tokens_that_it_would_end,

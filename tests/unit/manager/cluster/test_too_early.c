@@ -10,6 +10,7 @@
 #include "manager/api/plan/schema_step.h"
 #include "manager/client/cluster_view.h"
 #include "tests/support/test_pki.h"
+#include "manager/client/access_client.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
@@ -206,7 +207,7 @@ static void disconnect_mux(void)
 
 // ---- the tests ----
 
-// Returns whether the cluster accepts it. Three features have no command that ends by itself.
+// Returns whether the cluster accepts it. Some features have no command that ends by itself.
 static bool use(enum feature f)
 {
 	if (f == FEATURE_SHARED_UPLINK) {
@@ -220,6 +221,13 @@ static bool use(enum feature f)
 		uint64_t version;
 		cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80");
 		return client_submit(cluster.client, &(struct change_list){ 0 }, &terms, &version, &(bool){ false }, &err) == 0;
+	}
+	if (f == FEATURE_SIGN_ON) {
+		struct access_request r = { .step = ACCESS_CREATE, .name = "bob", .person = "bob@example.org" };
+		struct access_reply reply = { 0 };
+		const int code = access_client_create(cluster.client, &r, &reply, &(struct error){ 0 });
+		access_reply_fini(&reply);
+		return code == 0;
 	}
 	if (f == FEATURE_MANAGERS6) {
 		char command[96];

@@ -1,0 +1,1 @@
+"""Sign-on with oauth2-proxy and an OpenID provider."""
