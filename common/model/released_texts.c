@@ -115,6 +115,14 @@ bool released_read_mux_state(const char *cause, char *ret_word, size_t size)
 	return copy_word(cause, ", ", ret_word, size);
 }
 
+bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip)
+{
+	char word[IP_ADDR_TEXT_BYTES];
+	const char *of_drain = skip_start(cause, "of VIP ");
+	return copy_word(of_drain != NULL ? of_drain : cause, " ", word, sizeof word) &&
+	       ip_addr_parse(word, ret_vip, NULL) == 0;
+}
+
 enum link_end released_read_link_end(const char *cause)
 {
 	if (strstr(cause, "silent") != NULL)

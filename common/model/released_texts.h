@@ -9,6 +9,7 @@
 #include <stddef.h>
 
 #include "common/base/error.h"
+#include "common/model/ip_addr.h"
 
 struct ip_addr;
 
@@ -59,6 +60,8 @@ enum link_end {
 bool released_read_back_in(const char *cause, uint64_t most_s, uint64_t *ret_s);
 bool released_read_trouble_object(const char *cause, char *ret_object, size_t size); // of a trouble's event
 bool released_read_mux_state(const char *cause, char *ret_word, size_t size); // of a mux-state
+// Of dip-unhealthy and dip-healthy, and of dip-drained and dip-undrained unless they are of all VIPs.
+bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip);
 
 enum link_end released_read_link_end(const char *cause); // of a mux-down
 bool released_has_other_gateways(const char *cause); // of a no-gateway, which then loses no traffic

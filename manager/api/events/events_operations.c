@@ -144,7 +144,8 @@ static const struct operation operations[] = {
 
 const struct api_area events_area = {
 	.title = "Events",
-	.text = "The managers keep 1,000 events. A tenant sees those of its VIPs and groups.",
+	.text = "The managers keep 1,000 events. A tenant sees those of its VIPs and groups, and those that say "
+			"that one of its DIPs, or the host of one, has failed, is drained or is back.",
 	.operations = operations,
 	.shapes = shapes,
 };

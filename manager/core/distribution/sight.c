@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/released_texts.h"
 #include "manager/core/trust/rights.h"
 
 struct sight sight_of(const struct cluster_state *state, const struct identity *who)
@@ -91,8 +92,53 @@ bool sight_has_vip_at(const struct sight *s, const struct ip_addr *vip, uint64_t
 	return is_in_tenure(s, vip, UINT64_MAX, time_ms);
 }
 
-// The object of an event begins with an address, or is TENANT/GROUP. Those of a DIP may speak of its earlier owner, so only those of
-// VIPs and groups are shown.
+// Was the DIP in the VIP, and the VIP the reader's, both before that time and ever since? The events of a command that
+// ends either have the command's time.
+static bool has_used_since(const struct sight *s, const struct vip_config *vip, const struct ip_addr *dip,
+                           uint64_t time_ms)
+{
+	const struct vip_trail *t = vip_versions_lookup(&s->state->versions, &vip->vip);
+	if (!has_tenant(s, vip->tenant) || store_is_disowned(&s->state->store, &vip->vip, dip))
+		return false;
+	for (uint32_t i = t != NULL ? t->n : 0; i-- > 0;) {
+		const struct vip_version *v = &t->nodes[i]->v;
+		const struct vip_config *then = i + 1 == t->n ? vip : v->config;
+		if (then == NULL || !has_tenant(s, then->tenant) || !vip_config_has_dip(then, dip))
+			return false;
+		if (v->time_ms < time_ms)
+			return true;
+	}
+	return t == NULL;
+}
+
+// These say that a DIP has lost or regained its traffic. Other events of a DIP may speak of its earlier owner.
+static bool is_about_service(const struct cluster_event *e)
+{
+	static const enum event_type types[] = { EVENT_DIP_UNHEALTHY, EVENT_DIP_HEALTHY, EVENT_DIP_DRAINED,
+		                                     EVENT_DIP_UNDRAINED, EVENT_PORT_CLOSED, EVENT_PORT_OPEN,
+		                                     EVENT_DIP_STOPPED,   EVENT_DIP_STARTED, EVENT_DIP_DETACHED };
+	for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+		if (event_is(e, types[i]))
+			return true;
+	return false;
+}
+
+// An event that names a VIP is only for that VIP's tenant, whoever owns the DIP or shares it.
+static bool has_event_of_dip(const struct sight *s, const struct cluster_event *e, const struct ip_addr *dip)
+{
+	struct ip_addr named;
+	if (released_read_vip_of_dip_event(e->cause, &named))
+		return sight_has_vip_at(s, &named, e->time_ms - 1);
+	if (e->tenant[0] != '\0' && strcmp(e->tenant, store_owner(&s->state->store, dip)) == 0)
+		return true;
+	uint32_t i = 0;
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != NULL;)
+		if (has_used_since(s, vip, dip, e->time_ms))
+			return true;
+	return false;
+}
+
+// The object of an event begins with an address, or is a host or TENANT/GROUP.
 bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 {
 	char word[NAME_BYTES];
@@ -104,7 +150,18 @@ bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(e->object, " /"), e->object);
 	if (event_is(e, EVENT_GROUP_APPLIED) || event_is(e, EVENT_GROUP_DELETED))
 		return has_tenant(s, word);
-	return ip_addr_parse(word, &addr, NULL) == 0 && sight_has_vip_at(s, &addr, e->time_ms);
+	if (event_is(e, EVENT_HOST_GONE) || event_is(e, EVENT_HOST_BACK))
+		return s->role == IDENTITY_TENANT && sight_has_dip_on(s, e->object);
+	if (ip_addr_parse(word, &addr, NULL) != 0)
+		return false;
+	return is_about_service(e) ? has_event_of_dip(s, e, &addr) : sight_has_vip_at(s, &addr, e->time_ms);
+}
+
+// An address loses its owner when it is detached, so the event does not show whose VM it names.
+void sight_trim_event(const struct sight *s, struct cluster_event *e)
+{
+	if (!sight_is_whole(s) && event_is(e, EVENT_DIP_DETACHED))
+		(void)text_format(e->cause, sizeof e->cause, "no host has it any more");
 }
 
 // The name of a DIP's mark is "" or begins with a VIP.

@@ -477,8 +477,82 @@ START_TEST(a_tenant_explains_its_own_packets_only)
 }
 END_TEST
 
-SUITE_MAIN("rights", the_hash_of_ipv6_changes_only_while_no_connection_depends_on_it,
-           a_host_speaks_for_its_own_vms_only, a_cluster_that_began_before_goes_on_until_ownership_is_switched_on,
+// The words of the events that the command raises for the reader, each followed by a space.
+static const char *events_of(const char *reader, const char *command)
+{
+	static char words[256];
+	const struct identity who = identity_of(reader);
+	const uint64_t before = state.events.last_seq;
+	ALLOWED(say("", command));
+	const struct sight sight = sight_of(&state, &who);
+	words[0] = '\0';
+	for (const struct cluster_event *e = event_ring_after(&state.events, before); e != NULL;
+	     e = event_ring_after(&state.events, e->seq))
+		if (sight_has_event(&sight, e))
+			(void)text_format(words + strlen(words), sizeof words - strlen(words), "%s ", e->what);
+	return words;
+}
+
+START_TEST(a_tenant_hears_why_its_dips_fail_and_nothing_of_other_tenants)
+{
+	static const struct {
+		const char *command;
+		const char *want;
+	} rows[] = {
+		{ "unhealthy 10.1.1.11 203.0.113.10 tcp 80 cause=refused", "dip-unhealthy " },
+		{ "-unhealthy 10.1.1.11 203.0.113.10 tcp 80", "dip-healthy " },
+		{ "unhealthy 10.1.1.11 cause=missing", "port-closed " },
+		{ "-unhealthy 10.1.1.11", "port-open " },
+		{ "drain 10.1.1.11", "dip-drained " },
+		{ "-drain 10.1.1.11", "dip-undrained " },
+		{ "gone host2", "" },
+		{ "-gone host2", "" },
+		{ "unhealthy 10.1.2.11 cause=missing", "" },
+		// The other tenant's VIP shares the DIP, and its events say what that tenant runs there.
+		{ "drain 10.1.1.11 203.0.113.41", "" },
+		{ "unhealthy 10.1.1.11 203.0.113.41 tcp 80 cause=refused", "" },
+		{ "-vip 203.0.113.41", "" },
+		{ "-dip 10.1.1.11", "dip-detached " },
+	};
+	begin(true);
+	ALLOWED(say("", "schema 12 ; dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02"));
+	ALLOWED(say("", "vip 203.0.113.10 shop web tcp 80 probe=80 10.1.1.11:80 10.1.1.12:80 ; "
+	                "vip 203.0.113.41 bank web tcp 80 probe=80 10.1.1.11:80 10.1.1.12:80"));
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const char *got = events_of(SHOP, rows[i].command);
+		ck_assert_msg(strcmp(got, rows[i].want) == 0, "%s: %s", rows[i].command, got);
+	}
+	ck_assert_ptr_nonnull(strstr(events_of(SHOP, "gone host1"), "host-gone "));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_tenant_does_not_hear_what_a_dip_did_before_it_joined_its_vip)
+{
+	const struct identity who = identity_of(SHOP);
+	begin(true);
+	ALLOWED(say("", "schema 12 ; vip 203.0.113.10 shop web tcp 80 10.1.1.11:80"));
+	ALLOWED(say("", "dip 10.1.3.11 host2 secret if3 02:00:00:00:00:03"));
+	ALLOWED(say("", "unhealthy 10.1.3.11 cause=missing"));
+	const struct cluster_event *closed = event_ring_after(&state.events, state.events.last_seq - 1);
+	ck_assert_str_eq(closed->what, "port-closed");
+	ALLOWED(say("", "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80 10.1.3.11:80"));
+	const struct sight sight = sight_of(&state, &who);
+	ck_assert(!sight_has_event(&sight, closed));
+	ck_assert_str_eq(events_of(SHOP, "-unhealthy 10.1.3.11"), "port-open ");
+	ck_assert_str_eq(events_of(SHOP, "-dip 10.1.3.11"), "dip-detached ");
+	struct cluster_event detached = *event_ring_after(&state.events, state.events.last_seq - 1);
+	ck_assert_ptr_nonnull(strstr(detached.cause, "secret"));
+	sight_trim_event(&sight, &detached);
+	ck_assert_ptr_null(strstr(detached.cause, "secret"));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("rights", a_tenant_hears_why_its_dips_fail_and_nothing_of_other_tenants,
+           a_tenant_does_not_hear_what_a_dip_did_before_it_joined_its_vip,
+           the_hash_of_ipv6_changes_only_while_no_connection_depends_on_it, a_host_speaks_for_its_own_vms_only,
+           a_cluster_that_began_before_goes_on_until_ownership_is_switched_on,
            a_node_keeps_its_first_address_until_an_operator_changes_it, a_hosts_quota_holds_whoever_attaches,
            a_placer_attaches_and_does_nothing_else, a_removed_node_stays_out_until_it_is_admitted,
            a_stolen_certificate_stays_refused_after_its_owner_was_admitted_again,
