@@ -47,3 +47,29 @@ class Backends(ApiTest):
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             list(pool.map(scale, range(1, 49)))
         self.assertEqual(set(self.backends()), {dip("vm1-1"), *(f"10.1.9.{n}" for n in range(1, 49, 2))})
+
+    def test_a_vip_says_which_drain_holds_a_backend_so_that_it_can_be_ended(self):
+        drain = f"/v1/addresses/{dip('vm1-1')}/drain"
+        self.tenant().put(f"{self.path}/backends/{dip('vm2-1')}")
+
+        def holding():
+            return self.tenant().get(f"{self.path}/status", traffic=False)["endpoints"][0]["dips"][0].get("drain")
+
+        self.tenant().put(drain, vip=self.vip)
+        self.assertEqual(holding(), {"of": "vip", "by_operator": False})
+        self.operator.put(drain)
+        self.assertEqual(holding(), {"of": "all", "by_operator": True})
+        self.assertIn("still drained", self.tenant().delete(drain, vip=self.vip)["warnings"][0])
+        self.operator.delete(drain)
+        self.assertIsNone(holding())
+
+    def test_every_change_that_the_kubernetes_controller_would_undo_brings_a_warning(self):
+        owned = {**document(self.vip, endpoint(["vm1-1"])), "owner": "kubernetes/prod"}
+        first = self.operator.put(self.path, owned, take_over=True)
+        for method, path, body, is_undone in (("PUT", self.path, {**owned, "weight": 5}, False), ("PUT", self.path, {**owned, "drain_s": 9000}, True),
+                                              ("PUT", f"{self.path}/backends/{dip('vm2-1')}", None, True),
+                                              ("POST", f"{self.path}/rollback", {"to": first["version"]}, True), ("DELETE", self.path, None, True)):
+            with self.subTest(method=method, path=path):
+                planned = self.operator.request(method, path, body, dry_run=True)["plan"]["vips"][0]["warnings"]
+                said = self.operator.request(method, path, body).json.get("warnings", [])
+                self.assertEqual([any("kubernetes/prod" in text for text in texts) for texts in (planned, said)], [is_undone] * 2)

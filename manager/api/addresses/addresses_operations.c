@@ -42,7 +42,7 @@ static const struct shape shapes[] = {
 	  "Something that a drain would leave without capacity." },
 	{ "DrainPlan", "{without_capacity?: [DrainLoss] (The first 100), n_without_capacity?: integer}",
 	  "The extra fields of a dry run of a drain." },
-	{ "DipDrainChange", "{dip: address, vip: address|null, ...Change, ...DrainPlan}",
+	{ "DipDrainChange", "{dip: address, vip: address|null, ...Change, ...DrainPlan, warnings?: [string]}",
 	  "The result of draining or undraining a DIP." },
 	{ "DrainEnd", "'empty'|'drain-time-passed'|null",
 	  "How a drain has ended. `empty`: no connection is left, and none can come. Null: it has not ended." },

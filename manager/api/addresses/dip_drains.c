@@ -70,6 +70,15 @@ int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_resul
 	return 0;
 }
 
+// A DIP can have a drain of one VIP and a drain of all at once.
+static void warn_of_other_drain(const struct store *state, const struct target *t, json_t *result)
+{
+	const struct object_key of_all = object_key_of_addr(OBJECT_DRAIN, &t->dip);
+	if (t->key.name[0] != '\0' && store_lookup_mark(state, &of_all) != NULL)
+		json_object_set_new(result, "warnings",
+		                    json_pack("[s]", "it is still drained of all its VIPs; undrain it without naming a VIP"));
+}
+
 static int refuse_undrain(const struct store *state, const struct target *t, struct error *err)
 {
 	char dip[IP_ADDR_TEXT_BYTES];
@@ -100,8 +109,10 @@ int addresses_undrain(struct api_call *call, json_t *args, json_t **ret_result)
 	int code = list_undrains(&call->state, &t, &s.changes, &call->err);
 	if (code == 0)
 		code = api_submit(call, args, &s);
-	if (code == 0)
+	if (code == 0) {
 		*ret_result = make_result(&s, "undrained", &t);
+		warn_of_other_drain(&call->state, &t, *ret_result);
+	}
 	change_list_fini(&s.changes);
 	return code;
 }

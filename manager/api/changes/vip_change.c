@@ -3,6 +3,7 @@
 #include "manager/api/plan/blocked_endpoints.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/dry_run.h"
+#include "manager/api/plan/owner_warning.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
 #include "manager/api/plan/versions.h"
@@ -61,6 +62,15 @@ int vip_change_review(struct api_call *call, struct vip_change *c)
 	if (code == 0 && has_address(c))
 		find_warnings(call, c);
 	return 0;
+}
+
+void vip_change_warn_of_owner(const struct api_call *call, struct vip_change *c)
+{
+	json_t *warning = owner_warning_make(store_lookup_vip(&call->state, &c->change.key.addr),
+	                                     c->change.is_delete ? NULL : c->change.vip);
+	if (warning != NULL && c->warnings == NULL)
+		c->warnings = json_array();
+	json_array_append_new(c->warnings, warning);
 }
 
 int vip_change_submit(struct api_call *call, const json_t *args, struct vip_change *c)

@@ -16,6 +16,9 @@ struct vip_change {
 // Before a put: finds the address of its name, its schema step and its warnings.
 NODISCARD int vip_change_review(struct api_call *call, struct vip_change *c);
 
+// For a change without a review. The VIP as it is must be in call->state.
+void vip_change_warn_of_owner(const struct api_call *call, struct vip_change *c);
+
 // The argument "if_version" goes before c->expect.
 NODISCARD int vip_change_submit(struct api_call *call, const json_t *args, struct vip_change *c);
 

@@ -77,6 +77,8 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete &&
 	    vip_change_review(call, c) != 0)
 		return call->err.code;
+	if (edit.kind == VIP_EDIT_ROLLBACK)
+		vip_change_warn_of_owner(call, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
 	if (knows_edit || (edit.is_dry_run && !is_of_backend))
 		return send_edit(call, &edit, s);

@@ -143,7 +143,12 @@ int vip_writes_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct vip_change c = { .change = { .key.kind = OBJECT_VIP, .is_delete = true } };
 	if (vip_find_addr(call, json_get_text(args, "vip"), &c.change.key.addr) != 0 ||
-	    vip_change_submit(call, args, &c) != 0)
+	    api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &c.change.key.addr, 0)) != 0)
 		return call->err.code;
-	return vip_change_finish(call, &c, "deleted", ret_result);
+	vip_change_warn_of_owner(call, &c);
+	int code = vip_change_submit(call, args, &c);
+	if (code == 0)
+		code = vip_change_finish(call, &c, "deleted", ret_result);
+	vip_change_fini(&c);
+	return code;
 }

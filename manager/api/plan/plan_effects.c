@@ -5,6 +5,8 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
+#include "manager/api/facts/dip_health.h"
+#include "manager/api/plan/owner_warning.h"
 #include "manager/api/plan/plan_parts.h"
 #include "manager/core/state/generations.h"
 
@@ -86,6 +88,35 @@ static void warn(json_t *list, const char *format, ...)
 	json_array_append_new(list, json_string(text));
 }
 
+// Does the change alter what decides the DIP's health? Its present mark then says nothing about the new configuration.
+static bool is_checked_anew(const struct endpoint *old, const struct endpoint *e, const struct endpoint_dip *dip)
+{
+	const struct endpoint_dip *was = old != NULL ? endpoint_lookup_dip(old, &dip->dip) : NULL;
+	if (was == NULL)
+		return false;
+	struct probe before = old->probe;
+	struct probe after = e->probe;
+	before.port = before.port != 0 ? before.port : was->port;
+	after.port = after.port != 0 ? after.port : dip->port;
+	after.interval_ms = before.interval_ms; // these only decide how soon a result counts
+	after.up = before.up;
+	after.down = before.down;
+	return !fields_equal(&probe_record, &before, &after);
+}
+
+// Is there a DIP that is ineligible only because of a check which the change replaces?
+static bool may_recover(const struct plan_sides *s, const struct endpoint *old, const struct endpoint *e)
+{
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct ip_addr *dip = &e->dips[i].dip;
+		const struct dip_health h = dip_health_of_endpoint(s->after, s->vip, e, dip);
+		const bool is_present = !h.is_detached && h.gone == NULL && h.closed == NULL;
+		if (is_present && store_lookup_drain(s->after, dip, s->vip) == NULL && is_checked_anew(old, e, &e->dips[i]))
+			return true;
+	}
+	return false;
+}
+
 static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old, const struct endpoint *e, json_t *list)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -99,10 +130,10 @@ static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old,
 			     s->after->schema >= SCHEMA_ATTACHED ? "it gets no new connections until it is"
 			                                         : "its new connections will fail");
 	}
-	if (old != NULL && n_staying == 0)
+	if (old != NULL && old->n_dips > 0 && n_staying == 0)
 		warn(list, "endpoint %s: none of its DIPs stays", e->name);
 	struct endpoint_verdict v = generations_verdict(s->after, s->new, e);
-	if (v.state != ENDPOINT_SERVED)
+	if (v.state != ENDPOINT_SERVED && !may_recover(s, old, e))
 		warn(list,
 		     "endpoint %s: none of its %u DIPs is eligible for new connections (%u unhealthy, %u on hosts that are "
 		     "gone, %u drained, %u detached, %u with their port closed)",
@@ -247,6 +278,7 @@ static void warn_of_history(const struct plan_sides *s, json_t *list)
 json_t *plan_make_warnings(const struct plan_sides *sides)
 {
 	json_t *list = json_array();
+	json_array_append_new(list, owner_warning_make(sides->old, sides->new));
 	warn_of_endpoints(sides, list);
 	warn_of_history(sides, list);
 	warn_of_snat(sides, list);

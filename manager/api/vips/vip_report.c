@@ -134,6 +134,10 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 	              "weight", (int)d->weight, "start_percent", (int)dip_health_start_percent(r->state, vip, e, &d->dip),
 	              "drained_since", json_from_time(drain != NULL ? drain->info.since_ms : 0), "health",
 	              dip_health_word(&health), "health_text", dip_health_format(&health, false, text)));
+	if (drain != NULL)
+		json_object_set_new(item, "drain",
+		                    json_pack("{s:s, s:b}", "of", drain->key.name[0] == '\0' ? "all" : "vip", "by_operator",
+		                              drain->info.is_of_operator));
 	return item;
 }
 

@@ -136,6 +136,8 @@ static const struct shape shapes[] = {
 	{ "VipEndpointDip",
 	  "{...VipMember, port: integer|null (null in a range of ports), weight: integer, start_percent: integer (below "
 	  "100 during a slow start), drained_since: time|null, "
+	  "drain?: {of: 'all'|'vip' (only an undrain without `vip` ends a drain of all its VIPs), "
+	  "by_operator: boolean (no tenant may end it)}, "
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|null (null without a probe), health_text: "
 	  "string}",
 	  "A DIP of an endpoint." },

@@ -108,5 +108,30 @@ START_TEST(a_change_has_the_same_warnings_by_it_as_by_the_whole_state)
 }
 END_TEST
 
-SUITE_MAIN("vip context", it_has_the_vip_and_what_is_said_of_the_dips_that_were_asked_for,
+START_TEST(a_failed_probe_does_not_count_against_a_change_of_what_is_probed)
+{
+	static const struct {
+		const char *endpoint;
+		bool warns;
+	} rows[] = {
+		{ "probe=80 10.1.1.2:80*2", true },
+		{ "probe=80 10.1.1.2:81", true }, // the probe has a port of its own
+		{ "probe=81 10.1.1.2:80", false },
+		{ "probe=81 10.1.1.5:80", true }, // the port of this VM is closed
+	};
+	static struct cluster_state s;
+	begin(&s);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		char text[128];
+		ck_assert(text_format(text, sizeof text, "vip 203.0.113.10 shop web tcp 80 %s", rows[i].endpoint));
+		char *warnings = warnings_of(&s.store, text);
+		ck_assert_msg((strstr(warnings, "is eligible") != NULL) == rows[i].warns, "%s: %s", text, warnings);
+		free(warnings);
+	}
+	cluster_state_fini(&s);
+}
+END_TEST
+
+SUITE_MAIN("vip context", a_failed_probe_does_not_count_against_a_change_of_what_is_probed,
+           it_has_the_vip_and_what_is_said_of_the_dips_that_were_asked_for,
            a_change_has_the_same_warnings_by_it_as_by_the_whole_state)

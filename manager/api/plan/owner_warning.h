@@ -1,0 +1,9 @@
+// A VIP that a Kubernetes controller owns follows its Service, so the controller undoes what others change.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/model/vip.h"
+
+// The warning for a change from `old` to `new`, either of which may be NULL. NULL: there is nothing to warn of.
+json_t *owner_warning_make(const struct vip_config *old, const struct vip_config *new);
