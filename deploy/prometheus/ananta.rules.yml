@@ -5,6 +5,12 @@
 groups:
   - name: ananta-page
     rules:
+      # One series for each VIP, with its name and tenant. Exporters before 0.4.0 know neither, and their alerts must still fire.
+      - record: vip:ananta_vip_info:one
+        expr: >-
+          topk by (vip) (1, group by (vip, name, tenant) (ananta_vip_info))
+          or on (vip) group by (vip) (ananta_vip_endpoints_down)
+
       - alert: AnantaMetricsMissing
         expr: absent(ananta_up)
         for: 1m
@@ -45,21 +51,25 @@ groups:
             `anantactl cluster restore FILE`. `anantactl status` says more.
 
       - alert: AnantaVipDown
-        expr: max by (vip) (ananta_vip_endpoints_down) > 0
+        expr: max by (vip) (ananta_vip_endpoints_down) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0
         for: 5s
         labels: { severity: page }
         annotations:
-          summary: VIP {{ $labels.vip }} has endpoints without a DIP
+          summary: >-
+            VIP {{ $labels.vip }}{{ with $labels.tenant }} ({{ with $labels.name }}{{ . }}, {{ end }}tenant {{ . }}){{ end }}
+            has endpoints without a DIP
           description: >-
             {{ $value }} endpoints of VIP {{ $labels.vip }} have no DIP that is eligible for new connections.
             `anantactl vip show {{ $labels.vip }}` says why.
 
       - alert: AnantaClientsFailing
-        expr: max by (vip, cause) (ananta_vip_failing) > 0
+        expr: max by (vip, cause) (ananta_vip_failing) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: "Clients of VIP {{ $labels.vip }} fail: {{ $labels.cause }}"
+          summary: >-
+            Clients of VIP {{ $labels.vip }}{{ with $labels.tenant }} ({{ with $labels.name }}{{ . }}, {{ end }}tenant {{ . }}){{ end }}
+            fail: {{ $labels.cause }}
           description: "`anantactl vip show {{ $labels.vip }}` has the counts of each DIP, and `anantactl doctor` the repair."
 
       - alert: AnantaTooFewMuxes
@@ -193,11 +203,13 @@ groups:
             It loses {{ $value | humanize }} frames a second. `anantactl mux show {{ $labels.mux }}` has the load of its workers; raise `workers`.
 
       - alert: AnantaSnatPortsRunOut
-        expr: max by (vip) (ananta_vip_snat_leased_ports / (ananta_vip_snat_ports > 0)) > 0.8
+        expr: max by (vip) (ananta_vip_snat_leased_ports / (ananta_vip_snat_ports > 0)) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0.8
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the ports of VIP {{ $labels.vip }} are leased"
+          summary: >-
+            {{ $value | humanizePercentage }} of the ports of
+            VIP {{ $labels.vip }}{{ with $labels.tenant }} ({{ with $labels.name }}{{ . }}, {{ end }}tenant {{ . }}){{ end }} are leased
           description: "`anantactl snat show {{ $labels.vip }}` lists the holders. Add a VIP to the tenant's DIPs, or lower `max_ports_per_dip`."
 
       - alert: AnantaSnatExhausted
@@ -235,11 +247,13 @@ groups:
             Changes fail once most managers' disks are full. Free some space, and it recovers by itself. `anantactl cluster status` shows all.
 
       - alert: AnantaVipAway
-        expr: max by (vip) (ananta_vip_away) > 0
+        expr: max by (vip) (ananta_vip_away) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0
         for: 30s
         labels: { severity: ticket }
         annotations:
-          summary: VIP {{ $labels.vip }} is black-holed or diverted
+          summary: >-
+            VIP {{ $labels.vip }}{{ with $labels.tenant }} ({{ with $labels.name }}{{ . }}, {{ end }}tenant {{ . }}){{ end }}
+            is black-holed or diverted
           description: "`anantactl vip show {{ $labels.vip }}` says why, and `anantactl vip restore {{ $labels.vip }}` ends it."
 
       - alert: AnantaManagerOverloaded

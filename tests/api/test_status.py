@@ -46,6 +46,24 @@ class Status(ApiTest):
             self.assertNotIn(self.vip, other.get(path).text)
             self.anonymous.get(path, expect=401)
 
+    def test_a_dead_mux_and_a_drained_host_are_not_green_and_a_finding_names_its_vip(self):
+        self.lab.apply({**document(self.vip, endpoint([])), "name": "empty"})
+        self.assertEqual([(f["vip"], f["name"], f["tenant"]) for f in self.viewer.get("/v1/overview")["findings"]], [(self.vip, "empty", "test")])
+        before = self.viewer.get("/v1/status")
+        self.operator.put("/v1/hosts/host3/drain")
+        self.addCleanup(self.operator.delete, "/v1/hosts/host3/drain")
+        self.lab.kill("mux2")
+        eventually(lambda: self.viewer.get("/v1/muxes/mux2")["state"] == "down", "the leader has lost the mux")
+        status, metrics = self.viewer.get("/v1/status"), self.lab.anantactl("metrics").stdout
+        sessions = self.viewer.get("/v1/muxes/mux2")["bgp"]
+        self.assertEqual({session["up"] for session in sessions}, {False})
+        self.assertEqual((status["muxes"]["bgp_sessions"], status["muxes"]["bgp_sessions_up"]),
+                         (before["muxes"]["bgp_sessions"], before["muxes"]["bgp_sessions"] - len(sessions)))
+        self.assertEqual(status["hosts"]["states"], {"ready": before["hosts"]["known"] - 1, "drained": 1})
+        for sample in (f'ananta_mux_bgp_up{{mux="mux2",router="{sessions[0]["router"]}"}} 0', 'ananta_host_state{host="host3",state="drained"} 1',
+                       f'ananta_vip_info{{vip="{self.vip}",tenant="test",name="empty"}} 1'):
+            self.assertIn(sample, metrics.splitlines())
+
     def test_the_overview_answers_without_a_manager(self):
         viewer, tenant = self.viewer, self.tenant()
         revoked = self.operator.post("/v1/tokens", {"name": "short-lived", "role": "viewer"})

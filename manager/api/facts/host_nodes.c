@@ -4,10 +4,25 @@
 
 #include "common/io/manager_link.h"
 #include "common/model/node_state.h"
+#include "manager/core/joining/dormant.h"
 
 bool node_is_unreachable(const struct node_status *node)
 {
 	return node_state_is_unreachable(node_state_parse(node->state));
+}
+
+const char *host_count_state(const struct store *state, const struct node_status *host)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
+	const struct store_mark *gone = state != NULL ? store_lookup_mark(state, &key) : NULL;
+	const char *drain = host_drain_name(host->census.drain);
+	if (gone != NULL && mark_is_dormant(&gone->info))
+		return "dormant";
+	if (node_is_unreachable(host))
+		return host->state;
+	if (gone != NULL && !store_mark_is_awaited(gone))
+		return "gone";
+	return drain != NULL ? drain : host->state;
 }
 
 uint64_t node_find_lag(const struct store *state, const struct node_status *node)

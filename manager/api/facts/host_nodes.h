@@ -11,6 +11,9 @@
 
 bool node_is_unreachable(const struct node_status *node);
 
+// The state under which a host is counted. An agent calls itself ready even if its host is drained, or no mux reaches it.
+const char *host_count_state(const struct store *state, const struct node_status *host);
+
 // The number of versions by which the node is behind the cluster.
 uint64_t node_find_lag(const struct store *state, const struct node_status *node);
 

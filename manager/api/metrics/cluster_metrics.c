@@ -154,17 +154,33 @@ static void add_node(struct metrics *m, const struct store *state, const struct 
 		return;
 	}
 	add(m, is_mux ? METRIC_MUX_UP : METRIC_HOST_UP, node->name, !node_is_unreachable(node));
-	add_of(m, is_mux ? METRIC_MUX_STATE : METRIC_HOST_STATE, node->name, node->state, 1);
+	add_of(m, is_mux ? METRIC_MUX_STATE : METRIC_HOST_STATE, node->name,
+	       is_mux ? node->state : host_count_state(state, node), 1);
+	add_sessions(m, node);
 	if (node_is_unreachable(node))
 		return;
 	add_troubles(m, is_mux ? METRIC_MUX_TROUBLE : METRIC_HOST_TROUBLE, node);
-	add_sessions(m, node);
 	for (uint32_t i = 0; i < node->n_uplinks; i++)
 		add_uplink(m, &s, node, &node->uplinks[i]);
 	add_groups(m, state, node);
 	add(m, is_mux ? METRIC_MUX_LAG : METRIC_HOST_LAG, node->name, (double)node_find_lag(state, node));
 	for (uint32_t i = 0; i < node->n_counters; i++)
 		add_counter(m, &s, &node->counters[i]);
+}
+
+// A further label would change the identity of the released series, so queries join them with this one.
+static void add_vip_names(struct metrics *m, const struct store *state)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char name[METRIC_NAME_BYTES];
+	metric_format_own(METRIC_VIP_INFO, name);
+	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		const struct metric_label labels[METRIC_LABELS_MAX] = { { "vip", ip_addr_format(&vip->vip, addr) },
+			                                                    { "tenant", vip->tenant },
+			                                                    { "name", vip->name } };
+		metrics_add(m, name, own_metrics[METRIC_VIP_INFO].help, labels, 1);
+	}
 }
 
 static void add_vips(struct metrics *m, const struct store *state, const struct store *troubled,
@@ -245,6 +261,7 @@ static int add_cluster(struct api_call *call, struct metrics *m)
 		add_node(m, state, &nodes->items[i]);
 		node_status_fini(&call->nodes.items[i]); // its counters take more memory than their text
 	}
+	add_vip_names(m, state);
 	add_vips(m, state, troubled, &call->leases);
 	for (uint32_t i = 0; i < state->pools.n; i++)
 		add_pool(m, store_at(&state->pools, i));
@@ -270,6 +287,7 @@ static int add_tenant(struct api_call *call, struct metrics *m, const char *tena
 	if (traffic_fetch_rows(call->client, &call->state, &reader, &call->err) != 0)
 		return call->err.code;
 	traffic_metrics_finish(&traffic, &(struct traffic_findings){ 0 });
+	add_vip_names(m, &call->state);
 	return 0;
 }
 

@@ -42,11 +42,11 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(MUX_STATE, OF_MUX, "state", "state", "1 for the node's current state.") \
 	X(MUX_LAG, OF_MUX, "lag", NULL, "Configuration versions by which the node is behind.") \
 	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
-	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "1 if the BGP session with the router is established.") \
+	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "1 if the BGP session is established, and the mux answers.") \
 	X(MUX_BFD_UP, OF_MUX, "bfd_up", "router", "1 if the BFD session with the router is up.") \
 	UPLINK_METRICS(X, MUX) \
 	X(HOST_UP, OF_HOST, "up", NULL, "1 if the node answers the leader.") \
-	X(HOST_STATE, OF_HOST, "state", "state", "1 for the node's current state.") \
+	X(HOST_STATE, OF_HOST, "state", "state", "1 for the host's current state. A drained or gone host is not ready.") \
 	X(HOST_LAG, OF_HOST, "lag", NULL, "Configuration versions by which the node is behind.") \
 	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
@@ -56,6 +56,7 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(POOL_USED, OF_POOL, "used_addresses", "family", "Addresses that VIPs have.") \
 	X(POOL_RESTING, OF_POOL, "resting_addresses", "family", "Freed addresses that only their last name can get.") \
 	X(POOL_FREE, OF_POOL, "free_addresses", "family", "Addresses that a new name can get.") \
+	X(VIP_INFO, OF_VIP, "info", "name", "Always 1. Join other series with it to get the VIP's `name` and `tenant`.") \
 	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without an eligible DIP.") \
 	X(VIP_WITHDRAWN, OF_VIP, "withdrawn", NULL, "1 while muxes withdraw the VIP because all its DIPs are down. Only VIPs that ask for this have a sample.") \
 	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \

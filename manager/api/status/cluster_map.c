@@ -105,10 +105,9 @@ static const char *state_of_host(const struct map *m, const struct node_status *
 		return "ready";
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
 	const struct store_mark *gone = store_lookup_mark(m->facts->state, &key);
-	const char *drain = host_drain_name(host->census.drain);
-	if (gone != NULL && !store_mark_is_awaited(gone))
-		return mark_is_dormant(&gone->info) ? "dormant" : "gone";
-	return drain != NULL && !node_is_unreachable(host) ? drain : host->state;
+	if (gone != NULL && !store_mark_is_awaited(gone) && !mark_is_dormant(&gone->info))
+		return "gone"; // also if its agent is unreachable
+	return host_count_state(m->facts->state, host);
 }
 
 static void name_host(struct map *m, const char *name, const char *state, json_t *traffic)

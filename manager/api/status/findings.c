@@ -13,6 +13,35 @@ const char *finding_name_of(const struct finding *f, const char *kind)
 	return strncmp(f->object, kind, n) == 0 && f->object[n] == ' ' ? f->object + n + 1 : NULL;
 }
 
+bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const char *rest = finding_name_of(f, "vip");
+	return rest != NULL && text_format(addr, sizeof addr, "%.*s", (int)strcspn(rest, " "), rest) &&
+	       ip_addr_parse(addr, ret_vip, NULL) == 0;
+}
+
+const char *finding_format_subject(const char *object, const char *vip_name, const char *tenant, char *buf)
+{
+	if (vip_name[0] == '\0')
+		(void)text_format(buf, FINDING_SUBJECT_BYTES, "%s", object);
+	else
+		(void)text_format(buf, FINDING_SUBJECT_BYTES, "%s (%s@%s)", object, vip_name, tenant);
+	return buf;
+}
+
+void findings_name_vips(struct findings *f, const struct store *vips)
+{
+	for (uint32_t i = 0; i < f->n; i++) {
+		struct ip_addr addr;
+		const struct vip_config *vip = finding_get_vip(&f->items[i], &addr) ? store_lookup_vip(vips, &addr) : NULL;
+		if (vip == NULL)
+			continue;
+		memcpy(f->items[i].vip_name, vip->name, sizeof vip->name);
+		memcpy(f->items[i].tenant, vip->tenant, sizeof vip->tenant);
+	}
+}
+
 int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, const char *object, const char *command,
                  const char *format, ...)
 {
@@ -86,6 +115,8 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		findings_fini(&f);
 		return code;
 	}
+	if (facts->state != NULL)
+		findings_name_vips(&f, facts->state);
 	if (f.n > 0)
 		qsort(f.items, f.n, sizeof *f.items, compare_findings);
 	*ret_findings = f;

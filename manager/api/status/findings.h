@@ -52,6 +52,9 @@ struct finding {
 	char text[256];
 	char command[96]; // what tells more, without "anantactl"
 	uint64_t since_ms; // 0: not known
+	// Of a finding about a VIP, after findings_name_vips; otherwise empty:
+	char vip_name[VIP_NAME_BYTES];
+	char tenant[NAME_BYTES];
 };
 
 static inline const char *finding_severity_name(const struct finding *f)
@@ -62,6 +65,13 @@ static inline const char *finding_severity_name(const struct finding *f)
 // The rest of its object: "mux1" for the kind "mux". NULL: it is about another kind.
 const char *finding_name_of(const struct finding *f, const char *kind);
 
+// False: it is not about a VIP.
+bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip);
+
+// The object, and the name of a VIP that has one: "vip 203.0.113.10 tcp 80 (web@shop)". Returns buf.
+#define FINDING_SUBJECT_BYTES (84 + VIP_NAME_BYTES + NAME_BYTES)
+const char *finding_format_subject(const char *object, const char *vip_name, const char *tenant, char *buf);
+
 struct findings {
 	uint32_t n;
 	uint32_t capacity;
@@ -71,6 +81,9 @@ struct findings {
 // ERR_NO_MEMORY; else for findings_fini.
 NODISCARD int findings_make(const struct status_facts *facts, struct findings *ret_findings);
 void findings_fini(struct findings *f);
+
+// Gives the findings the names and tenants of those of their VIPs that the store has.
+void findings_name_vips(struct findings *f, const struct store *vips);
 
 // For those who look: adds one.
 NODISCARD int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, const char *object,

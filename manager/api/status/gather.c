@@ -10,6 +10,7 @@
 #include "common/tls/credentials.h"
 #include "manager/api/facts/caller.h"
 #include "manager/client/traffic_fetch.h"
+#include "manager/core/state/addr_list.h"
 
 #define MANAGER_ANSWER_MS 2000 // a manager that takes longer counts as unreachable
 
@@ -130,6 +131,24 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	return 0;
 }
 
+// Clients can fail at a VIP against which the state says nothing, so the leader has not sent it. If it does not send it
+// now either, the finding only lacks the name.
+static void name_other_vips(struct api_call *call, struct findings *f)
+{
+	struct addr_list vips = { 0 };
+	struct error err = { 0 };
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < f->n; i++) {
+		struct ip_addr vip;
+		if (f->items[i].tenant[0] == '\0' && finding_get_vip(&f->items[i], &vip))
+			code = addr_list_append(&vips, &vip);
+	}
+	const struct query query = { .kind = OBJECT_VIP, .by = QUERY_KEY, .n_addrs = vips.n, .addrs = vips.items };
+	if (vips.n > 0 && client_query(call->client, query, &call->troubled, &err) == 0)
+		findings_name_vips(f, &call->troubled);
+	addr_list_fini(&vips);
+}
+
 int gathering_init(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	struct status_facts *facts = &g->facts;
@@ -148,7 +167,10 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 		return code;
 	call->err = (struct error){ 0 };
 	facts->now_ms = clock_ms(CLOCK_REALTIME);
-	return findings_make(facts, &g->findings) == 0 ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (findings_make(facts, &g->findings) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	name_other_vips(call, &g->findings);
+	return 0;
 }
 
 void gathering_fini(struct gathering *g)

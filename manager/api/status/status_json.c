@@ -58,9 +58,16 @@ static json_t *make_link(const struct finding *f)
 
 json_t *status_json_finding(const struct finding *f)
 {
-	return json_pack("{s:s, s:s, s:s, s:s, s:o, s:s, s:s, s:o}", "severity", finding_severity_name(f), "what", f->what,
-	                 "object", f->object, "text", f->text, "since", json_from_time(f->since_ms), "command", f->command,
-	                 "repair", f->repair, "link", make_link(f));
+	struct ip_addr vip;
+	json_t *finding =
+		json_pack("{s:s, s:s, s:s, s:s, s:o, s:s, s:s, s:o}", "severity", finding_severity_name(f), "what", f->what,
+	              "object", f->object, "text", f->text, "since", json_from_time(f->since_ms), "command", f->command,
+	              "repair", f->repair, "link", make_link(f));
+	if (finding_get_vip(f, &vip))
+		json_object_update_new(finding, json_pack("{s:o, s:s*, s:s*}", "vip", json_from_addr(&vip), "name",
+		                                          f->vip_name[0] != '\0' ? f->vip_name : NULL, "tenant",
+		                                          f->tenant[0] != '\0' ? f->tenant : NULL));
+	return finding;
 }
 
 static json_t *make_tally(const struct tally *t)
@@ -86,9 +93,10 @@ void status_json_put_counts(json_t *document, const struct status_summary *s, bo
 	json_object_set_new(document, "hosts",
 	                    json_pack("{s:i, s:o}", "known", (int)s->hosts.n, "states", make_tally(&s->hosts)));
 	json_object_set_new(document, "vips",
-	                    json_pack("{s:i, s:i, s:i, s:i, s:i, s:i}", "configured", (int)s->n_vips, "healthy",
+	                    json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:b}", "configured", (int)s->n_vips, "healthy",
 	                              (int)s->n_vips_whole, "reduced", (int)s->n_vips_reduced, "down", (int)s->n_vips_down,
-	                              "failing", (int)s->n_vips_failing, "away", (int)s->n_vips_away));
+	                              "failing", (int)s->n_vips_failing, "away", (int)s->n_vips_away, "announced",
+	                              s->n_announcing > 0));
 }
 
 static void describe_hosts(json_t *hosts, const struct status_facts *facts, const struct status_summary *s)

@@ -16,17 +16,20 @@ static int show_status(struct api_call *call, json_t *args, json_t **ret_result)
 static const struct shape shapes[] = {
 	{ "Finding",
 	  "{severity: 'fail'|'warn', what: string (its kind), object: string, text: string, since: time|null, "
-	  "command: string (the arguments of anantactl that tell more), repair: string, link: FindingLink|null}",
+	  "command: string (the arguments of anantactl that tell more), repair: string, link: FindingLink|null, "
+	  "vip?: address (if it is about one), name?: string (of that VIP), tenant?: string}",
 	  "Something that is wrong." },
 	{ "FindingLink", "{kind: 'vip'|'mux'|'host'|'pool', name: string}", "The object that a finding is about." },
 	{ "ClusterNote", "{what: string, text: string}", "A condition that is not a fault, such as an open wall." },
 	{ "ManagerCounts", "{members: integer, answering: integer, leader: integer|null}", "The managers." },
 	{ "MuxCounts", "{known: integer, states: {*: integer}, bgp_sessions: integer, bgp_sessions_up: integer}",
-	  "The muxes by state." },
-	{ "HostCounts", "{known: integer, states: {*: integer}}", "The hosts by state." },
+	  "The muxes by state. The BGP sessions of a mux that does not answer count as not up." },
+	{ "HostCounts", "{known: integer, states: {*: integer}}",
+	  "The hosts by state. A host that is drained, evacuated or gone does not count as ready." },
 	{ "VipCounts",
 	  "{configured: integer, healthy: integer, reduced: integer (some DIPs are down), down: integer (an endpoint has "
-	  "no working DIP), failing: integer (connections of clients fail), away: integer (withdrawn or diverted)}",
+	  "no working DIP), failing: integer (connections of clients fail), away: integer (withdrawn or diverted), "
+	  "announced: boolean (false if no mux announces VIPs, so that even healthy ones may be unreachable)}",
 	  "The VIPs by health. Each VIP counts once." },
 	{ "Status",
 	  "{well: boolean, findings: [Finding] (the worst first), managers: ManagerCounts, muxes: MuxCounts|null, "

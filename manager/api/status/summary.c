@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/io/manager_link.h"
+#include "common/model/node_state.h"
 #include "manager/api/facts/host_nodes.h"
-#include "manager/core/joining/dormant.h"
 #include "manager/core/state/vip_health.h"
 
 static void count(struct tally *t, const char *word, uint32_t n)
@@ -61,13 +61,15 @@ static void summarise_node(const struct store *state, const struct node_status *
 {
 	const bool is_mux = node->role == ROLE_MUX;
 	const uint32_t n = 1 + node->n_alike;
-	const bool is_dormant = !is_mux && state != NULL && host_is_dormant(state, node->name);
-	count(is_mux ? &s->muxes : &s->hosts, is_dormant ? "dormant" : node->state, n);
+	const enum node_state own = node_state_parse(node->state);
+	count(is_mux ? &s->muxes : &s->hosts, is_mux ? node->state : host_count_state(state, node), n);
+	s->n_announcing += own == NODE_ANNOUNCING || own == NODE_DRAINING;
+	s->n_sessions += n * node->n_sessions; // of a silent mux, the leader lists those that it had
+	s->n_muxes_unknown += is_mux && node_is_unreachable(node) && node->n_sessions == 0;
 	if (node_is_unreachable(node))
 		return;
 	if (node->program_version[0] != '\0') // tenants and placers are not told
 		count(&s->versions, node->program_version, n);
-	s->n_sessions += n * node->n_sessions;
 	for (uint32_t i = 0; i < node->n_sessions; i++)
 		s->n_sessions_up += n * node->sessions[i].is_up;
 	look_at_certificate(s, counter_value(node->counters, node->n_counters, LINK_CERTIFICATE_COUNTER, UINT64_MAX),
@@ -124,6 +126,8 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 	summarise_managers(facts->managers, &s);
 	for (uint32_t i = 0; facts->nodes != NULL && i < facts->nodes->n; i++)
 		summarise_node(facts->state, &facts->nodes->items[i], &s);
+	if (s.n_sessions > 0) // a leader that has never heard from a mux does not know its sessions, so assume one
+		s.n_sessions += s.n_muxes_unknown;
 	if (facts->state != NULL) {
 		summarise_state(facts->state, status_facts_totals(facts), &s);
 		summarise_failing(facts->state, &facts->failing, &s);

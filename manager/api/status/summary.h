@@ -20,6 +20,8 @@ struct status_summary {
 	uint32_t n_answering;
 	uint64_t leader; // 0: none
 	struct tally muxes; // by state
+	uint32_t n_announcing; // muxes
+	uint32_t n_muxes_unknown; // that do not answer, and whose BGP sessions are not known
 	uint32_t n_sessions; // BGP, of all muxes with their routers
 	uint32_t n_sessions_up;
 	struct tally hosts;

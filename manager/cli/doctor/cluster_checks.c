@@ -30,6 +30,7 @@ static const struct {
 
 static void add_findings(const char *check, enum subject subject, const struct findings *findings, struct report *r)
 {
+	char about[FINDING_SUBJECT_BYTES];
 	const char *what = "";
 	uint32_t n = 0; // of this kind
 	for (uint32_t i = 0; i < findings->n; i++) {
@@ -40,7 +41,8 @@ static void add_findings(const char *check, enum subject subject, const struct f
 		what = f->what;
 		const enum check_word word = f->kind->severity == SEVERITY_FAIL ? CHECK_FAIL : CHECK_WARN;
 		if (n <= FINDINGS_SHOWN_PER_KIND)
-			report_add(r, check, word, f->repair, "%s: %s", f->object, f->text);
+			report_add(r, check, word, f->repair, "%s: %s",
+			           finding_format_subject(f->object, f->vip_name, f->tenant, about), f->text);
 		else if (n == FINDINGS_SHOWN_PER_KIND + 1)
 			report_add(r, check, word, NULL, "and more like this: `anantactl status -o json` has all");
 	}

@@ -33,11 +33,12 @@ static void print_verdict(uint32_t n, uint32_t n_away, bool has_colours, FILE *o
 
 static void print_finding(const json_t *f, bool has_colours, FILE *out)
 {
+	char subject[FINDING_SUBJECT_BYTES];
+	finding_format_subject(json_get_text(f, "object"), json_get_text(f, "name"), json_get_text(f, "tenant"), subject);
 	const bool is_failure = strcmp(json_get_text(f, "severity"), "fail") == 0;
 	const char *colour = is_failure ? COLOUR_RED : COLOUR_YELLOW;
 	fprintf(out, "%s%s%s  %s: %s; see `anantactl %s`\n", has_colours ? colour : "", is_failure ? "FAIL" : "warn",
-	        has_colours ? COLOUR_NONE : "", json_get_text(f, "object"), json_get_text(f, "text"),
-	        json_get_text(f, "command"));
+	        has_colours ? COLOUR_NONE : "", subject, json_get_text(f, "text"), json_get_text(f, "command"));
 }
 
 static const char *kind_at(const json_t *findings, size_t i)
@@ -177,6 +178,8 @@ static void print_vips(const json_t *vips, FILE *out)
 	if (count_of(vips, "away") > 0)
 		fprintf(out, ", %u withdrawn or diverted", count_of(vips, "away"));
 	fputc('\n', out);
+	if (count_of(vips, "configured") > 0 && !json_get_flag(vips, "announced"))
+		fputs("              no mux announces them, so even healthy ones may be unreachable\n", out);
 	print_first("", json_object_get(vips, "away_vips"), print_away, out);
 	print_unused(vips, out);
 	print_first("denied", json_object_get(vips, "clients_denied"), print_denied, out);

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/released_texts.h"
 #include "manager/core/health/refused_peers.h"
@@ -20,6 +21,8 @@ struct mux_events {
 	char state[32]; // as it says; "": not known
 	bool is_up;
 	bool is_overloaded;
+	uint32_t n_routers; // with which it had BGP sessions in its last status
+	struct ip_addr routers[BGP_SESSIONS_MAX];
 };
 
 struct told_muxes {
@@ -114,12 +117,31 @@ static void on_unsubscribe(struct node *node, const char *why)
 		tell_down(node->server, m, why);
 }
 
+static void remember_routers(struct mux_events *m, const struct node_status *status)
+{
+	for (m->n_routers = 0; m->n_routers < status->n_sessions && m->n_routers < BGP_SESSIONS_MAX; m->n_routers++)
+		m->routers[m->n_routers] = status->sessions[m->n_routers].router;
+}
+
+void mux_events_add_sessions(struct server *s, struct node_status *status)
+{
+	const struct mux_events *m = find(s, status->name);
+	if (m == NULL || m->n_routers == 0)
+		return;
+	status->sessions = memory_array(m->n_routers, sizeof *status->sessions);
+	for (uint32_t i = 0; status->sessions != NULL && i < m->n_routers; i++)
+		status->sessions[status->n_sessions++] = (struct bgp_session){ .router = m->routers[i], .state = "Unknown" };
+}
+
 static void on_status(struct node *node, const struct node_status *status)
 {
 	if (node->role != ROLE_MUX)
 		return;
 	struct mux_events *m = find(node->server, node->name);
-	if (m == NULL || status->state[0] == '\0' || strcmp(m->state, status->state) == 0)
+	if (m == NULL || status->state[0] == '\0')
+		return;
+	remember_routers(m, status);
+	if (strcmp(m->state, status->state) == 0)
 		return;
 	struct cluster_event e =
 		event_make(EVENT_MUX_STATE, m->name, "%s%s%s", status->state, m->state[0] != '\0' ? ", before " : "", m->state);

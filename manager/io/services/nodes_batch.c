@@ -14,6 +14,7 @@
 #include "manager/io/peers/roster.h"
 #include "manager/io/services/health_service.h"
 #include "manager/io/services/host_reports.h"
+#include "manager/io/services/mux_events.h"
 #include "manager/io/services/snat_service.h"
 
 // In units of about one microsecond.
@@ -242,6 +243,8 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 		item->version = node_version(node);
 	else
 		refusals_add_to_status(l->server, info, item);
+	if (role == ROLE_MUX)
+		mux_events_add_sessions(l->server, item);
 	if (role == ROLE_AGENT)
 		item->reach = host_watch_sum_paths(&l->server->health->hosts, info->name);
 	if (role == ROLE_AGENT && l->detail != DETAIL_BRIEF && l->sight->role != IDENTITY_GATEWAY)

@@ -533,6 +533,36 @@ START_TEST(bgp_sessions_of_all_muxes_are_counted)
 }
 END_TEST
 
+START_TEST(neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy)
+{
+	struct store state;
+	struct bgp_session up = { .is_up = true };
+	struct bgp_session remembered[2] = { 0 };
+	struct node_status items[] = { mux_in("mux1", "drained"), mux_in("mux2", "down"),    mux_in("mux3", "down"),
+		                           host_in("host1", "ready"), host_in("host2", "ready"), host_in("host3", "ready") };
+	const struct node_list nodes = { 6, items };
+	struct change_list changes = changes_of("gone host3 ; vip 203.0.113.10 shop web tcp 80 10.1.1.11:8080");
+	items[0].n_sessions = 1;
+	items[0].sessions = &up;
+	items[1].n_sessions = 2;
+	items[1].sessions = remembered; // and nobody knows those of mux3
+	items[4].census.drain = HOST_DRAINED;
+	(void)text_copy(changes.items[1].vip->name, sizeof changes.items[1].vip->name, "web");
+	store_init(&state);
+	state.schema = 3;
+	for (uint32_t i = 0; i < changes.n; i++)
+		ck_assert_int_eq(store_apply(&state, &changes.items[i]), 0);
+	play_managers(1, 1, 1);
+	print_page(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes });
+	ck_assert_ptr_nonnull(strstr(page, "\nbgp           1 of 4 sessions up\n"));
+	ck_assert_ptr_nonnull(strstr(page, "\nhosts         1 ready, 1 drained, 1 gone\n"));
+	ck_assert_ptr_nonnull(strstr(page, "no mux announces them"));
+	ck_assert_ptr_nonnull(strstr(page, "vip 203.0.113.10 tcp 80 (web@shop): "));
+	change_list_fini(&changes);
+	store_fini(&state);
+}
+END_TEST
+
 // All DIPs of all VIPs are detached.
 START_TEST(the_screen_stays_short_with_20000_vips)
 {
@@ -778,5 +808,5 @@ SUITE_MAIN("findings", the_survivor_of_two_servers_names_the_command_that_fits_t
            doctor_does_not_call_well_what_only_a_leader_knows, managers_are_judged_by_what_each_says,
            certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
            muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say, an_empty_cluster_is_well,
-           bgp_sessions_of_all_muxes_are_counted, the_screen_stays_short_with_20000_vips,
-           json_has_the_same_keys_with_and_without_a_leader)
+           neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
+           the_screen_stays_short_with_20000_vips, json_has_the_same_keys_with_and_without_a_leader)

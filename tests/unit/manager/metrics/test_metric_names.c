@@ -15,6 +15,8 @@ static void print_row(FILE *out, enum metric_subject subject, const char *name, 
                       const char *help)
 {
 	const char *of = subject == OF_DIP ? "vip, tenant, endpoint, dip, host" : metric_subject_label(subject);
+	if (strcmp(name, "ananta_vip_info") == 0)
+		of = "vip, tenant";
 	if (label != NULL && strcmp(label, "le") == 0)
 		type = "histogram";
 	fprintf(out, "| `%s` | %s%s%s | %s | %s |\n", name, of != NULL ? of : "", of != NULL && label != NULL ? ", " : "",
