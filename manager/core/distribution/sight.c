@@ -158,7 +158,7 @@ bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 }
 
 // An address loses its owner when it is detached, so the event does not show whose VM it names.
-void sight_trim_event(const struct sight *s, struct cluster_event *e)
+void event_redact_for(const struct sight *s, struct cluster_event *e)
 {
 	if (!sight_is_whole(s) && event_is(e, EVENT_DIP_DETACHED))
 		(void)text_format(e->cause, sizeof e->cause, "no host has it any more");

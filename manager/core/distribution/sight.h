@@ -39,7 +39,7 @@ bool sight_has_vip_at(const struct sight *s, const struct ip_addr *vip, uint64_t
 
 // A tenant gets the events of its VIPs and groups, and those that say why one of its DIPs fails or is back.
 bool sight_has_event(const struct sight *s, const struct cluster_event *e);
-void sight_trim_event(const struct sight *s, struct cluster_event *e); // of one that the reader gets
+void event_redact_for(const struct sight *s, struct cluster_event *e); // of one that the reader gets
 
 // Removes the objects that the reader may not see, and blanks the secrets of the others.
 void sight_filter_objects(const struct sight *s, bool wants_trust, struct change_list *objects);

@@ -140,7 +140,7 @@ void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq
 	for (; e != NULL && code == 0; e = event_ring_after(ring, e->seq))
 		code = sight_has_event(&sight, e) ? event_list_append(&m.events, e) : 0;
 	for (uint32_t i = 0; i < m.events.n; i++)
-		sight_trim_event(&sight, &m.events.items[i]);
+		event_redact_for(&sight, &m.events.items[i]);
 	if (code == 0)
 		(void)server_send(p, &m); // all that are kept fit into one message
 	else

@@ -543,7 +543,7 @@ START_TEST(a_tenant_does_not_hear_what_a_dip_did_before_it_joined_its_vip)
 	ck_assert_str_eq(events_of(SHOP, "-dip 10.1.3.11"), "dip-detached ");
 	struct cluster_event detached = *event_ring_after(&state.events, state.events.last_seq - 1);
 	ck_assert_ptr_nonnull(strstr(detached.cause, "secret"));
-	sight_trim_event(&sight, &detached);
+	event_redact_for(&sight, &detached);
 	ck_assert_ptr_null(strstr(detached.cause, "secret"));
 	cluster_state_fini(&state);
 }
