@@ -33,7 +33,7 @@ A SUITE is one of these, or a group of them. Without one, all runs.
   proxies        {" ".join(tiers.PROXIED)}
 
 kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
-The same holds for sign-on and oauth2-proxy.
+The same holds for sign-on and oauth2-proxy. opentofu always installs OpenTofu and its REST provider that way.
 
 FILTER is a regular expression that the line of a test must match. docs/internals/testing.md says more.
 """

@@ -20,6 +20,8 @@ KUBERNETES = Bundle(f"Kubernetes {VERSION}", f"ananta-kubernetes/{VERSION}-helm"
                     ["etcd", "kube-apiserver", "kube-controller-manager", "kube-proxy", "kubectl", "helm"],
                     ["etcd=3", "kubernetes-helm=4", *(f"kubernetes-{part}={VERSION}" for part in ("server", "node", "client"))])
 OAUTH2_PROXY = Bundle("oauth2-proxy", "ananta-oauth2-proxy/7", ["oauth2-proxy"], ["oauth2-proxy>=7.15,<8"])
+# The provider is in no PATH, so a tofu of the machine's own does not prevent the installation.
+OPENTOFU = Bundle("OpenTofu", "ananta-opentofu/1", ["tofu", "terraform-provider-restapi"], ["opentofu=1", "terraform-provider-restapi=3"])
 
 
 def provide(schedule, suite, bundle):

@@ -18,7 +18,7 @@ CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "lab-lengthy"
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "asan-all", "tsan", "lint-all", "cards", "packages",
         "distributions", "architectures", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long",
-        *PROXIED]
+        "opentofu", *PROXIED]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -93,6 +93,7 @@ GATEWAY_LABS = {
     "console-long": ("console", "long", ALONE, ""),
     **{f"{folder}-{proxy}": (folder, "steady", LAB, proxy) for folder in ("api", "console") for proxy in ("nginx", "haproxy")},
     "sign-on": ("sign_on", "long", LAB, ""),
+    "opentofu": ("opentofu", "long", LAB, ""),
 }
 # Suites of test programs: the preset (None: that of --preset), and the labels of the programs.
 UNITS = {
@@ -202,7 +203,8 @@ class Plan:
                 self.schedule.add(suite, labs.together(suite, tests, lane, functools.partial(self.provide_tools, suite), proxy))
 
     def provide_tools(self, suite):
-        if suite == "sign-on" and not conda_programs.provide(self.schedule, suite, conda_programs.OAUTH2_PROXY):
+        bundle = {"sign-on": conda_programs.OAUTH2_PROXY, "opentofu": conda_programs.OPENTOFU}.get(suite)
+        if bundle and not conda_programs.provide(self.schedule, suite, bundle):
             return False
         return suite not in NEED_NPM or self.install_npm()
 

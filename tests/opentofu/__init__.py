@@ -1,0 +1,1 @@
+"""The example for OpenTofu, against the gateway of a lab."""
