@@ -236,7 +236,7 @@ int epoll_pwait(int epoll_fd, struct epoll_event *events, int n_max, int timeout
 	const uint64_t deadline_ns = deadline_after_ms(timeout_ms);
 	flush_delayed_acks();
 	for (bool is_over = timeout_ms == 0;;) {
-		const int n = (int)syscall(SYS_epoll_wait, epoll_fd, events, n_max, 0);
+		const int n = (int)syscall(SYS_epoll_pwait, epoll_fd, events, n_max, 0, NULL, 0);
 		remember_readers(events, n);
 		if (n != 0 || is_over)
 			return n;
@@ -252,14 +252,21 @@ int epoll_wait(int epoll_fd, struct epoll_event *events, int n_max, int timeout_
 	return epoll_pwait(epoll_fd, events, n_max, timeout_ms, NULL);
 }
 
+// arm64 has only ppoll.
+static int real_poll(struct pollfd *fds, nfds_t n_fds, int timeout_ms)
+{
+	struct timespec timeout = { timeout_ms / 1000, timeout_ms % 1000 * 1000000L };
+	return (int)syscall(SYS_ppoll, fds, n_fds, timeout_ms < 0 ? NULL : &timeout, NULL, 0);
+}
+
 int poll(struct pollfd *fds, nfds_t n_fds, int timeout_ms)
 {
 	if (shared == NULL)
-		return (int)syscall(SYS_poll, fds, n_fds, timeout_ms);
+		return real_poll(fds, n_fds, timeout_ms);
 	if (timeout_ms != 0)
 		flush_delayed_acks();
-	const int n = timeout_ms == 0 ? (int)syscall(SYS_poll, fds, n_fds, 0)
-	                              : wait_until(fds, n_fds, deadline_after_ms(timeout_ms), NULL);
+	const int n =
+		timeout_ms == 0 ? real_poll(fds, n_fds, 0) : wait_until(fds, n_fds, deadline_after_ms(timeout_ms), NULL);
 	for (nfds_t i = 0; n > 0 && i < n_fds && n_readers < READERS_MAX; i++)
 		if ((fds[i].revents & POLLIN) != 0)
 			readers[n_readers++] = fds[i].fd;

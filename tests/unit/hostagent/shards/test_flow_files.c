@@ -246,7 +246,9 @@ static void on_store(int number, siginfo_t *info, void *context)
 	if (number == SIGSEGV && n_stores_left-- == 0)
 		_exit(ENDED_EARLY);
 	protect_files(number == SIGSEGV ? PROT_READ | PROT_WRITE : PROT_READ);
+#ifdef __x86_64__
 	((ucontext_t *)context)->uc_mcontext.gregs[REG_EFL] ^= TRAP_FLAG;
+#endif
 }
 
 static bool sort_ends_early(uint32_t n_stores)
@@ -268,6 +270,9 @@ static bool sort_ends_early(uint32_t n_stores)
 
 START_TEST(a_process_that_is_killed_at_any_store_loses_nothing)
 {
+#ifndef __x86_64__
+	SKIP_TEST("only x86-64 lets a process step through its own instructions");
+#endif
 	for (uint32_t from = 1; from <= 2; from++) {
 		uint32_t n = 0;
 		begin(from);

@@ -58,10 +58,13 @@ static struct traffic_page count_traffic(const struct traffic_ask *ask, const st
 		const struct vip_config *vip = store_vip(&node->store, i);
 		const struct endpoint *e = vip->endpoints;
 		for (uint32_t k = 0; k < e->n_dips; k++)
-			rows[n++] = (struct traffic_row){
-				{ vip->vip, e->dips[k].dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT },
-				{ .begun = 1, .outcomes = { 1 }, .bytes_out = 1ull << 40, .handshakes = { 0, 1 }, .handshake_us = 300 }
-			};
+			rows[n++] =
+				(struct traffic_row){ .key = { vip->vip, e->dips[k].dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT },
+				                      .counts = { .begun = 1,
+				                                  .outcomes = { 1 },
+				                                  .bytes_out = 1ull << 40,
+				                                  .handshakes = { 0, 1 },
+				                                  .handshake_us = 300 } };
 	}
 	while (n < TRAFFIC_METERS_MAX && strcmp(node->name, "host00000") == 0 && has_file("full"))
 		rows[n++] = (struct traffic_row){ 0 };

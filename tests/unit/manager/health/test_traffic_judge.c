@@ -339,8 +339,9 @@ START_TEST(rates_leave_out_a_host_that_has_restarted_or_missed_a_reading)
 	const struct ip_addr vip = addr_of(VIP);
 	for (uint32_t i = 0; i < 8; i++)
 		if (begun[i / 2][i % 2] != 0)
-			traffic_reading_add(&(struct traffic_row){ failure(i / 2, 0, 0).key, { .begun = begun[i / 2][i % 2] } }, "",
-			                    &readings[i % 2]);
+			traffic_reading_add(
+				&(struct traffic_row){ .key = failure(i / 2, 0, 0).key, .counts = { .begun = begun[i / 2][i % 2] } },
+				"", &readings[i % 2]);
 	json_t *rates = traffic_rates_make(&readings[0], &readings[1], &vip);
 	ck_assert_int_eq(json_integer_value(json_object_get(rates, "connections_per_s")), 10);
 	json_decref(rates);

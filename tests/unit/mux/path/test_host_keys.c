@@ -67,8 +67,8 @@ static void begin(void)
 static enum drop_reason send_pin(const char *sender, const uint8_t *key, const char *dip)
 {
 	static uint64_t n_sent;
-	const struct pin pin = { whole("198.51.100.7"), whole(SERVED), whole(dip),
-		                     be16_from(40000),      be16_from(80), IP_PROTO_TCP };
+	const struct pin pin = { whole("198.51.100.7"), whole(SERVED), whole(dip), be16_from(40000),
+		                     be16_from(80),         IP_PROTO_TCP,  0 };
 	memcpy(f->store.keys.signing.bytes, key,
 	       CLUSTER_KEY_BYTES); // with which the fixture signs; the tables have their own
 	struct test_frame frame = fixture_pin_frame(f, sender, MUX_NOW_REAL_US + n_sent++, &pin, 1);
