@@ -63,6 +63,7 @@ struct packet_port {
 	uint16_t vlan; // of a trunk; 0: untagged
 	uint8_t tag[TAG_BYTES]; // of that VLAN, as it is sent
 	bool is_tap;
+	bool is_uplink;
 	bool is_empty; // as the last receive found it
 	// Frames that were received and are to be given out first: since one of them must be cut.
 	uint16_t left_first;
@@ -146,12 +147,14 @@ static uint16_t type_of_tag(const struct tpacket_auxdata *aux)
 	return (aux->tp_status & TP_STATUS_VLAN_TPID_VALID) != 0 ? aux->tp_vlan_tpid : ETHER_VLAN;
 }
 
-// The kernel has taken the tag out of the frame, where it belongs unless it is that of the port's VLAN.
+// The kernel has taken the tag out of the frame, where it belongs unless it is that of the port's VLAN. Some
+// NICs and switches give an uplink's untagged frames a priority tag, which has VLAN 0 and counts as no tag.
 static const struct tpacket_auxdata *tag_to_keep(const struct packet_port *p, const struct tpacket_auxdata *aux)
 {
-	if ((aux->tp_status & TP_STATUS_VLAN_VALID) == 0 || (p->vlan != 0 && type_of_tag(aux) == ETHER_VLAN))
+	if ((aux->tp_status & TP_STATUS_VLAN_VALID) == 0)
 		return NULL;
-	return aux;
+	const bool is_own = p->vlan != 0 || (p->is_uplink && (aux->tp_vlan_tci & VLAN_ID_MASK) == 0);
+	return is_own && type_of_tag(aux) == ETHER_VLAN ? NULL : aux;
 }
 
 static const struct tpacket_auxdata *find_tag(const struct packet_port *p, const struct msghdr *h)
@@ -625,6 +628,7 @@ static int open_port(struct packet_buffers *b, struct netlink *nl, const char *i
 		.link_index = (int)vlan.link.index,
 		.vlan = vlan.id,
 		.is_tap = vlan.link.is_tun,
+		.is_uplink = has_ring,
 		.tag = { ETHER_VLAN >> 8, ETHER_VLAN & 0xff, (uint8_t)(vlan.id >> 8), (uint8_t)vlan.id },
 	};
 	p->port.fd = open_socket(p->link_index, vlan.id, has_ring ? &p->ring : NULL);

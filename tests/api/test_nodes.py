@@ -3,7 +3,8 @@
 from api.case import ApiTest
 from harness import dip, endpoint, eventually
 
-MOVING = {"counters", "packets", "drops", "flows", "sampled_ms", "version", "lag", "reach", "reach_text", "muxes", "bgp", "hosts_not_reached", "workers"}
+MOVING = {"counters", "uplinks", "packets", "drops", "flows", "sampled_ms", "version", "lag", "reach", "reach_text", "muxes", "bgp",
+          "hosts_not_reached", "workers"}
 
 
 def steady(node):

@@ -892,6 +892,23 @@ START_TEST(a_link_that_was_down_sends_at_once)
 }
 END_TEST
 
+START_TEST(an_uplink_takes_a_priority_tag_for_no_tag)
+{
+	const struct test_frame f = test_tcp(&to_ip4, TCP_SYN, "", 0);
+	make_veth();
+	struct frame_port *port = open_port("pv0");
+	const int card = open_card("pv1");
+	card_sends(card, in_vlan(partial(&f), 5 << 13));
+	struct rte_mbuf *m = receive_one(port);
+	ck_assert_uint_eq(m->pkt_len, f.len);
+	ck_assert_mem_eq(rte_pktmbuf_mtod(m, uint8_t *), f.buf + f.offset, f.len);
+	rte_pktmbuf_free(m);
+	frame_port_close(port);
+	close(card);
+	netns_run("ip link del pv0");
+}
+END_TEST
+
 static void use_uplinks(void)
 {
 	opens_uplinks = true;
@@ -906,6 +923,7 @@ static TCase *uplink_tests(void)
 	tcase_add_test(tc, large_frames_of_udp_are_cut);
 	tcase_add_test(tc, a_frame_with_a_tag_keeps_it);
 	tcase_add_test(tc, each_vlan_of_a_trunk_is_a_port_of_its_own);
+	tcase_add_test(tc, an_uplink_takes_a_priority_tag_for_no_tag);
 	tcase_add_test(tc, an_uplink_needs_a_system_call_only_for_each_run_of_long_frames);
 	tcase_add_test(tc, frames_around_the_size_of_a_slot_arrive_whole);
 	tcase_add_test(tc, a_full_ring_or_queue_counts_its_losses_and_recovers);
