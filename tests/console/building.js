@@ -112,6 +112,11 @@ async function drainEverywhereAndUndrainFromTheVip(page) {
   await button(dialog(page), "Undrain").click();
   await button(page, "Drain 10.1.2.12").waitFor();
   assert.deepEqual((await api("GET", "/v1/addresses/10.1.2.12")).drains, []);
+
+  await api("PUT", "/v1/addresses/10.1.2.12/drain");
+  await see(rowOf(page, "vm2-2"), "Drained by an operator");
+  assert.equal(await button(page, "Undrain 10.1.2.12").count(), 0);
+  await api("DELETE", "/v1/addresses/10.1.2.12/drain");
 }
 
 async function rename(page) {

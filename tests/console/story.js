@@ -9,9 +9,9 @@ const selection = (page) => editor(page).evaluate((area) => area.value.slice(are
 
 async function findAndExplain(page) {
   await page.goto(lab.link);
-  await page.locator(".verdict.fail").waitFor();
+  await see(page.locator(".verdict.fail"), /203\.0\.113\.11.* tenant shop/);
   assert.match(await page.title(), /Outage/);
-  await page.locator(".verdict.fail").getByRole("link", { name: "203.0.113.11" }).first().click();
+  await link(page.locator(".verdict.fail"), "checkout").click();
   await see(page.getByRole("alert").filter({ hasText: "Endpoint web has no working DIP." }), /refused.*vm1-1:8081/);
   assert.match(await page.title(), /Outage · 203\.0\.113\.11/);
   await see(page.getByRole("row", { name: "10.1.1.11:8081" }), "Unhealthy");

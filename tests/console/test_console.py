@@ -1,7 +1,7 @@
 import unittest
 
 from api.case import ApiTest
-from classes import long_tier
+from classes import elects, long_tier
 from console import scene
 from harness import Labs, dip, endpoint
 
@@ -45,6 +45,11 @@ class Browser(ApiTest):
 
     def test_each_view_is_accessible_and_fits_the_screen(self):
         scene.run_script("appearance.js", lab=self.lab)
+
+    @long_tier
+    @elects
+    def test_charts_have_a_past_and_nothing_that_has_failed_stays_green(self):
+        scene.run_script("faults.js", lab=self.lab)
 
     @long_tier
     def test_axe_accepts_every_combination_of_view_theme_and_width(self):

@@ -29,7 +29,7 @@ export function forgetSite() {
 }
 
 /** A VIP's own state says nothing about the muxes. */
-export const siteOutages = () => (poll?.data?.findings ?? []).filter(({ what }) => what === "no-mux");
+export const lacksMuxes = () => poll?.data?.vips?.announced === false;
 
 export const isSiteWell = () => poll?.data?.verdict === "ok" && !poll.isStale;
 

@@ -96,7 +96,7 @@ export function dipView(dip) {
   return () => [
     heading(`DIP ${dip}`, address.data && {
       text: [h("span", {}, `${address.data.vm} on`), link("host", address.data.host)],
-      actions: may("drain") && dipDrainButton(dip, address.data.drains.length > 0),
+      actions: may("drain") && dipDrainButton(dip, address.data.drains),
     }),
     loaded(address, (data) => h("div.split", {}, h("div.stack", {}, vipCard(data), refusals(data)), h("div.stack", {}, details(data)))),
   ];

@@ -3,6 +3,7 @@
 import { h } from "../../base/dom.js";
 import { capital, count } from "../../base/format.js";
 import { request } from "../../data/api.js";
+import { isTenant } from "../../data/session.js";
 import { confirmChange } from "../../widgets/overlay.js";
 import { notice, prose } from "../../widgets/parts.js";
 
@@ -22,7 +23,7 @@ const consequences = ({ warnings = [], without_capacity: losses = [], n_without_
 /**
  * @param {string} name
  * @param {boolean} isDrained
- * @param {{Drain: string, Undrain: string}} effects are read after the dry run
+ * @param {{Drain: string, Undrain: string}} effects
  * @param {(method: "put" | "delete", dry_run: boolean) => Promise<{data: Outcome}>} send
  */
 function drainButton(name, isDrained, effects, send) {
@@ -30,7 +31,7 @@ function drainButton(name, isDrained, effects, send) {
   const onclick = () => confirmChange({
     title: `${verb} ${name}?`,
     verb,
-    preview: () => send(method, true).then(({ data }) => [h("p", {}, effects[verb]), consequences(data)]),
+    preview: async () => [h("p", {}, effects[verb]), consequences((await send(method, true)).data)],
     async apply() {
       if ((await send(method, false)).data.result === "unchanged") return `Nothing has changed for ${name}.`;
       return isDrained ? `${name} is back in service.` : `${name} is draining.`;
@@ -53,20 +54,18 @@ export const hostDrainButton = ({ name, drain }) =>
     Undrain: "Its DIPs get new connections again, except those that were drained separately.",
   }, (method, dry_run) => request(method, "/v1/hosts/{name}/drain", { name, dry_run }));
 
-/** @param {string} dip @param {boolean} isDrained @param {string} [vip] */
-export function dipDrainButton(dip, isDrained, vip) {
-  const path = "/v1/addresses/{dip}/drain";
-  const effects = {
+/**
+ * @param {string} dip
+ * @param {{vip: string | null, by_operator?: boolean}[]} drains
+ * @param {string} [vip] the only VIP to act on. A drain of all VIPs cannot end for one of them, so it ends for all
+ */
+export function dipDrainButton(dip, drains, vip) {
+  if (isTenant() && drains.some((drain) => drain.by_operator)) return h("small", {}, "Drained by an operator");
+  const scope = drains.some((drain) => drain.vip === null) ? undefined : vip;
+  return drainButton(dip, drains.length > 0, {
     Drain: `It gets no new connections from ${vip ?? "any VIP"}. Open ones continue until they close, or the drain time ends.`,
-    Undrain: `It gets new connections from ${vip ?? "its VIPs"} again.`,
-  };
-  let scope = vip;
-  return drainButton(dip, isDrained, effects, async (method, dry_run) => {
-    // A drain of all VIPs cannot end for only one of them.
-    if (scope && isDrained && dry_run && (await request("get", path, { dip })).data.drained) {
-      scope = undefined;
-      effects.Undrain = "It is drained of all its VIPs, not only of this one. They all send it new connections again.";
-    }
-    return request(method, path, { dip, vip: scope, dry_run });
-  });
+    Undrain: scope === vip
+      ? `It gets new connections from ${vip ?? "its VIPs"} again.`
+      : "It is drained of all its VIPs, not only of this one. They all send it new connections again.",
+  }, (method, dry_run) => request(method, "/v1/addresses/{dip}/drain", { dip, vip: scope, dry_run }));
 }

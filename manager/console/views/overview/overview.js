@@ -42,7 +42,14 @@ function headline({ findings, more_findings: more }) {
 }
 
 /** @param {Overview["findings"][number]} finding */
-const subjectOf = ({ link: target, object }) => link(target?.kind ?? "", target?.name, object.replace(/^(vip|host|mux) /, ""));
+function subjectOf({ link: target, object, vip, name, tenant }) {
+  const text = object.replace(/^(vip|host|mux) /, "");
+  const isNamed = name && vip && text.includes(vip);
+  return [
+    link(target?.kind ?? "", target?.name, isNamed ? name : text),
+    h("span.muted", {}, [isNamed ? text : name, tenant && `tenant ${tenant}`].filter(Boolean).join(" · ")),
+  ];
+}
 
 /** @param {Overview} overview @param {boolean} isStale */
 function summary(overview, isStale) {
@@ -67,13 +74,18 @@ function summary(overview, isStale) {
 /** @param {Record<string, number>} states */
 const byState = (states) => Object.entries(states).filter(([, n]) => n).map(([name, n]) => `${count(n)} ${name}`).join(", ");
 
+/** @param {NonNullable<Overview["vips"]>} vips */
+function vipStates({ configured, announced, healthy, down, failing, away, reduced }) {
+  if (configured && !announced) return state("fail", "not announced");
+  const troubled = byState({ down, failing, away, reduced });
+  if (!troubled) return byState({ healthy });
+  return h("a", { href: href(["vips"], { show: "trouble" }) }, state(down || failing ? "fail" : "warn", troubled));
+}
+
 /** @param {Overview} overview */
 function counts({ vips, muxes, hosts, dips, managers }) {
-  const troubled = vips && byState({ down: vips.down, failing: vips.failing, away: vips.away, reduced: vips.reduced });
   return tiles([
-    vips && ["VIPs", count(vips.configured), troubled
-      ? h("a", { href: href(["vips"], { show: "trouble" }) }, state(vips.down || vips.failing ? "fail" : "warn", troubled))
-      : byState({ healthy: vips.healthy })],
+    vips && ["VIPs", count(vips.configured), vipStates(vips)],
     muxes && ["Muxes", count(muxes.known), byState(muxes.states)],
     hosts && ["Hosts", count(hosts.known), byState(hosts.states)],
     dips !== null && ["DIPs", count(dips), "attached"],

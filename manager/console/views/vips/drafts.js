@@ -9,7 +9,7 @@ import { session } from "../../data/session.js";
 const drafts = new Map();
 
 /** @param {string} vip */
-const keyOf = (vip) => `draft ${session.caller?.who} ${vip}`;
+const keyOf = (vip) => ["draft", session.caller?.person, session.caller?.who, vip].filter(Boolean).join(" ");
 
 /** @param {string} vip */
 export function draftOf(vip) {

@@ -51,6 +51,8 @@ function dipTable(status, endpoint) {
   const counts = endpointCounts(status, endpoint.name);
   /** @param {{dip: string}} row @param {string} series */
   const now = ({ dip }, series) => (counts.of(dip) ? latest(`${vip}/${endpoint.name}/${dip} ${series}`) : undefined);
+  /** @param {Endpoint["dips"][number]} row */
+  const drainsOf = ({ drain }) => (drain ? [{ ...drain, vip: drain.of === "all" ? null : vip }] : []);
   return table(`DIPs of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
     ["DIP", (row) => [link("dip", row.dip, withPort(row.dip, row.port)), h("small", {}, row.vm)]],
     ["Host", (row) => link("host", row.host), "minor"],
@@ -61,7 +63,7 @@ function dipTable(status, endpoint) {
     ["New", (row) => perSecond(now(row, "begun")), "number minor"],
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
     (may("drain") || may("apply")) && ["Action", (row) => h("div.actions", {},
-      may("drain") && dipDrainButton(row.dip, Boolean(row.drained_since), vip),
+      may("drain") && dipDrainButton(row.dip, drainsOf(row), vip),
       may("apply") && removeButton(vip, endpoint.name, row)), "number"],
   ]);
 }

@@ -1,7 +1,7 @@
 import { h } from "../../base/dom.js";
 import { count, counted, label, UNKNOWN } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
-import { siteOutages } from "../../data/alarm.js";
+import { lacksMuxes } from "../../data/alarm.js";
 import { Poll } from "../../data/poll.js";
 import { may } from "../../data/session.js";
 import { icon } from "../../widgets/icons.js";
@@ -15,7 +15,7 @@ const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", away: "war
 
 /** @param {{state?: Shapes["VipState"], health?: Shapes["VipHealth"]}} vip */
 export function vipState(vip) {
-  if (vip.state === "healthy" && siteOutages().length) return state("fail", "No mux");
+  if (vip.state === "healthy" && lacksMuxes()) return state("fail", "No mux");
   return vip.state && state(TONES[vip.state], label((vip.state === "away" && vip.health?.away) || vip.state));
 }
 

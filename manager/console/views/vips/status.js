@@ -2,7 +2,7 @@
 
 import { h } from "../../base/dom.js";
 import { bitRate, capital, count, counted, dateTime, label, perSecond, scaled, UNKNOWN } from "../../base/format.js";
-import { siteOutages } from "../../data/alarm.js";
+import { lacksMuxes } from "../../data/alarm.js";
 import { request } from "../../data/api.js";
 import { latest, pointsOf } from "../../data/series.js";
 import { isOperator } from "../../data/session.js";
@@ -66,7 +66,7 @@ function endpointNotice(endpoint) {
 /** @param {Status} status */
 function notices({ vip, away, endpoints, traffic, advice, health, vm }) {
   const all = [
-    ...siteOutages().map(({ text }) => notice("fail", prose(capital(text)))),
+    lacksMuxes() && notice("fail", "No mux is announcing VIPs, so no traffic reaches this one through a mux."),
     vm?.trouble && notice("fail", h("strong", {}, "The VM with this address is down. "), capital(vm.trouble)),
     ...away.map(({ what, until, cause, only_at: mux }) => notice("warn", h("div.row", {},
       h("strong", {}, `This VIP is ${what}${mux ? ` at ${mux}` : ""}${until ? ` until ${dateTime(until)}` : ""}.`), capital(cause),
