@@ -85,6 +85,7 @@ resource "restapi_object" "web" {
     }]
   })
 
+  # The pool chooses the address. ignore_server_additions would cover that too, but it also hides a removed backend.
   ignore_changes_to = ["vip"]
 }
 

@@ -107,8 +107,9 @@ static json_t *make_drains_json(const struct store *state, const struct ip_addr 
 	json_t *list = json_array();
 	const struct store_mark *d;
 	for (uint32_t i = 0; (d = dip_health_mark(state, OBJECT_DRAIN, dip, i)) != NULL; i++)
-		json_array_append_new(list, json_pack("{s:s?, s:o}", "vip", d->key.name[0] != '\0' ? d->key.name : NULL,
-		                                      "since", json_from_time(d->info.since_ms)));
+		json_array_append_new(list,
+		                      json_pack("{s:s?, s:o, s:b}", "vip", d->key.name[0] != '\0' ? d->key.name : NULL, "since",
+		                                json_from_time(d->info.since_ms), "by_operator", d->info.is_of_operator));
 	return list;
 }
 

@@ -1,7 +1,9 @@
 #include "manager/api/addresses/addresses.h"
 
 static const struct shape shapes[] = {
-	{ "AddressDrain", "{vip: address|null (Null: of all its VIPs), since: time|null}", "A drain of a DIP." },
+	{ "AddressDrain",
+	  "{vip: address|null (Null: of all its VIPs), since: time|null, by_operator: boolean (No tenant may end it)}",
+	  "A drain of a DIP." },
 	{ "AddressFailure", "{vip: address, protocol: string, port: integer, since: time|null, cause: string}",
 	  "An endpoint whose probe fails at a DIP." },
 	{ "AddressMove",

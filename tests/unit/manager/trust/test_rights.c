@@ -516,6 +516,7 @@ START_TEST(a_tenant_hears_why_its_dips_fail_and_nothing_of_other_tenants)
 	};
 	begin(true);
 	ALLOWED(say("", "schema 12 ; dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02"));
+	ALLOWED(put(OPERATOR, test_put_policy("10.1.1.11", "shop", "")));
 	ALLOWED(say("", "vip 203.0.113.10 shop web tcp 80 probe=80 10.1.1.11:80 10.1.1.12:80 ; "
 	                "vip 203.0.113.41 bank web tcp 80 probe=80 10.1.1.11:80 10.1.1.12:80"));
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
