@@ -5,9 +5,9 @@
 
 #include "common/base/mono.h"
 
+// An arm64 counter may run at 19.2 MHz, so whole ticks a microsecond would be too coarse.
 struct tick_clock {
-	uint64_t
-		us_per_tick; // times 2^64. An arm64 counter may run at 19.2 MHz, so whole ticks a microsecond are too coarse
+	uint64_t us_per_tick; // times 2^64
 };
 
 // Call it after the EAL has started.
