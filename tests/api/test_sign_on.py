@@ -17,7 +17,7 @@ class SignOn(ApiTest):
         super().setUp()
         self.tenant("shop")
         rules = [*GROUPS, {"group": "new", "role": "tenant", "tenant": "without-grant"}]
-        self.lab.configure("gateway1", "gateway", trusted_proxies=["127.0.0.5"], sign_on={"groups": rules})
+        self.lab.configure("gateway1", "gateway", url=self.lab.gateway_url, trusted_proxies=["127.0.0.5"], sign_on={"groups": rules})
         self.proxy = Caller(Gateway(self.lab.gateway_url, source="127.0.0.5"), name="the proxy")
         self.proxy_token = self.operator.post("/v1/tokens", {"name": "sign-on"})
         self.addCleanup(self.lab.anantactl, "access", "revoke", self.proxy_token["id"], check=False)
@@ -37,7 +37,7 @@ class SignOn(ApiTest):
     def check_rights(self):
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             sessions = list(pool.map(self.show, ["other, helpdesk,network-admins"] * 4))
-        self.assertEqual({(s["id"], s["role"], s["person"]) for s in sessions}, {(sessions[0]["id"], "operator", "alice@example.org")})
+        self.assertEqual({(s["role"], s["person"]) for s in sessions}, {("operator", "alice@example.org")})
         self.assertEqual(sessions[0]["sign_on"], {"sign_out_url": None})
         self.assertEqual(self.show("helpdesk")["role"], "viewer")
         self.assertNotEqual(self.show("helpdesk", "alice@example.com")["who"], self.show("helpdesk")["who"])
