@@ -114,8 +114,11 @@ async function drainEverywhereAndUndrainFromTheVip(page) {
   assert.deepEqual((await api("GET", "/v1/addresses/10.1.2.12")).drains, []);
 
   await api("PUT", "/v1/addresses/10.1.2.12/drain");
-  await see(rowOf(page, "vm2-2"), "Drained by an operator");
-  assert.equal(await button(page, "Undrain 10.1.2.12").count(), 0);
+  for (const route of ["backends", "vips/web"]) {
+    await go(page, route);
+    await see(rowOf(page, "vm2-2"), "Drained by an operator");
+    assert.equal(await button(page, "Undrain 10.1.2.12").count(), 0);
+  }
   await api("DELETE", "/v1/addresses/10.1.2.12/drain");
 }
 

@@ -38,7 +38,7 @@ const VIEWS = [
     await button(page, "Add a backend").click();
     await dialog(page).getByRole("radio", { name: "vm3-1" }).check();
   }],
-  ["backends", "backends"],
+  ["backends", "backends", (page) => see(page.getByRole("row", { name: "10.1.1.11" }), /[1-9].* k?bit\/s/)],
   ["tenant", "tenants/shop"],
   ["explain", "explain?destination=wiki6", (page) => see(page, "Delivered here")],
   ["explain-outbound", "explain?source=10.1.1.11&destination=198.51.100.11:80"],

@@ -56,7 +56,7 @@ export const hostDrainButton = ({ name, drain }) =>
 
 /**
  * @param {string} dip
- * @param {{vip: string | null, by_operator?: boolean}[]} drains
+ * @param {{vip: string | null, by_operator: boolean}[]} drains
  * @param {string} [vip] the only VIP to act on. A drain of all VIPs cannot end for one of them, so it ends for all
  */
 export function dipDrainButton(dip, drains, vip) {

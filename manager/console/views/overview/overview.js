@@ -72,7 +72,7 @@ function summary(overview, isStale) {
 }
 
 /** @param {Record<string, number>} states */
-const byState = (states) => Object.entries(states).filter(([, n]) => n).map(([name, n]) => `${count(n)} ${name}`).join(", ");
+const byState = (states) => Object.entries(states).filter(([, n]) => n).map(([name, n]) => `${count(n)}\u00a0${name}`).join(", ");
 
 /** @param {NonNullable<Overview["vips"]>} vips */
 function vipStates({ configured, announced, healthy, down, failing, away, reduced }) {

@@ -212,7 +212,7 @@ class Editor {
     }
     if (planned?.text !== draft.text) {
       return card("Plan", null, empty("info", "No plan yet",
-        "Make your changes, and review their plan. Nothing changes until you apply it."));
+        "Nothing changes until you have reviewed a plan and applied it."));
     }
     return card("Plan", null,
       h("div.padded", { id: "plan", key: "plan", tabindex: -1 }, planView(planned.change)),
