@@ -1,4 +1,5 @@
-// A tenant who has read no manual publishes a service and looks after it. The steps build on each other.
+// A tenant who has read no manual publishes a service and looks after it. The steps build on each other, and
+// only the first runs unless the second argument is "all".
 
 import assert from "node:assert/strict";
 import { api, backend, browser, button, dialog, editor, go, hasFocus, input, lab, link, see, signIn, visit } from "./browser.js";
@@ -89,6 +90,17 @@ async function keepUnknownFieldsAndOthersChanges(page) {
     { ...wanted, endpoints: [{ ...wanted.endpoints[0], probe: null, dips: null }] });
 }
 
+/** A stored document has the defaults of its protocol and its probe, which must not stand in the way. */
+async function changeTheProtocol(page) {
+  for (const [protocol, probe] of [["udp", ""], ["udp", "dns"], ["udp", ""], ["tcp", "http"]]) {
+    await link(page, "Edit").click();
+    await input(page, "Protocol").selectOption(protocol);
+    await input(page, "Probe").selectOption(probe);
+    await button(page, "Show plan").click();
+    await apply(page);
+  }
+}
+
 async function addAndRemoveOneBackend(page) {
   await button(page, "Add a backend").click();
   await dialog(page).getByRole("radio").check();
@@ -138,13 +150,14 @@ async function takeAnAddressOfAGrant(page) {
   assert.match((await api("GET", "/v1/vips/web@shop")).vip, /^203\.0\.113\./);
 }
 
+const STEPS = [publishTwoVms, seeWhatItHas, findErrorsAtTheirFields, keepUnknownFieldsAndOthersChanges, changeTheProtocol,
+  addAndRemoveOneBackend, drainEverywhereAndUndrainFromTheVip, rename];
+const [token, extent] = process.argv.slice(2);
+
 await visit(null, async (page) => {
   await page.goto(lab.url);
-  await signIn(page, process.argv[2]);
-  for (const step of [publishTwoVms, seeWhatItHas, findErrorsAtTheirFields, keepUnknownFieldsAndOthersChanges, addAndRemoveOneBackend,
-    drainEverywhereAndUndrainFromTheVip, rename]) {
-    await step(page);
-  }
+  await signIn(page, token);
+  for (const step of extent === "all" ? STEPS : STEPS.slice(0, 1)) await step(page);
 });
-await visit("tenant", takeAnAddressOfAGrant);
+if (extent === "all") await visit("tenant", takeAnAddressOfAGrant);
 await browser.close();

@@ -24,11 +24,15 @@ class NewTenant(ApiTest):
             self.addCleanup(self.lab.anantactl, "dip", "set", dip(vm), "--tenant", "")
         return self.lab.ask("access", "create", "blog", "--role", "tenant", "--tenant", "blog")["token"]
 
-    def test_it_publishes_two_vms_in_ten_clicks_and_looks_after_them(self):
+    def test_it_publishes_two_vms_in_ten_clicks(self):
         print(scene.run_script("building.js", self.admit_tenant(), lab=self.lab), end="")
-        vip = self.operator.get("/v1/vips/www@blog")["vip"]
+        vip = self.operator.get("/v1/vips/web@blog")["vip"]
         self.lab.wait_announced(vip)
         self.assertLessEqual(set(self.lab.http(vip, 4)["answers"]), {"vm1-2", "vm2-2"})
+
+    @long_tier
+    def test_it_corrects_errors_resolves_a_conflict_and_looks_after_its_backends(self):
+        scene.run_script("building.js", self.admit_tenant(), "all", lab=self.lab)
 
 
 class Browser(ApiTest):

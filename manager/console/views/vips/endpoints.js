@@ -27,8 +27,10 @@ const portsOf = ({ protocol, ports }) => (protocol === "any" ? "Other protocols"
 /** @param {Endpoint} endpoint */
 function endpointState({ verdict, n_dips: total }) {
   if (!verdict) return null;
-  const tone = verdict.fit + verdict.drained < total ? "warn" : "ok";
-  return state(verdict.fit ? tone : "fail", `${count(verdict.fit)} of ${count(total)} serving`);
+  const text = `${count(verdict.fit)} of ${count(total)} serving`;
+  if (!verdict.fit) return state("fail", text);
+  if (verdict.fit + verdict.drained < total) return state("warn", text);
+  return state(verdict.drained ? "info" : "ok", text);
 }
 
 /**
