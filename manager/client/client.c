@@ -77,7 +77,6 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 {
 	struct bearer *bearer = &c->config.bearer;
 	*bearer = (struct bearer){ .client = from != NULL ? *from : (struct ip_addr){ { 0 } } };
-	c->limit = (struct input_limit){ 0 };
 	if (c->extra_ms != 0)
 		client_allow_delay(c, 0);
 	if (token == NULL)

@@ -30,7 +30,7 @@ NODISCARD int client_act_for(struct client *c, const char *token, const struct i
 void client_set_reading(struct client *c, bool is_for_reading); // for further requests
 
 // Asks `has_room` after each answer, with the bytes of all answers from now on, until a request may have changed
-// something. After a refusal all requests fail. client_act_for ends this.
+// something. After a refusal all requests fail. NULL ends this.
 void client_limit_input(struct client *c, bool (*has_room)(size_t n_bytes, void *user), void *user);
 
 // Its configuration with the present caller, to ask each manager itself. The addresses are still borrowed.

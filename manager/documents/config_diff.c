@@ -9,6 +9,9 @@
 
 void config_diff_fini(struct config_diff *d)
 {
+	for (uint32_t i = 0; d->borrows && i < d->changes.n; i++)
+		if (d->changes.items[i].key.kind == OBJECT_VIP)
+			d->changes.items[i].vip = NULL;
 	change_list_fini(&d->changes);
 	addr_list_fini(&d->unchanged);
 	*d = (struct config_diff){ 0 };
@@ -83,15 +86,19 @@ static int append_deletes(const struct store *state, const struct config_set *se
 	return code;
 }
 
-static int append_put(const struct store *state, const struct vip_config *vip, struct config_diff *d)
+static int append_put(const struct store *state, struct vip_config *vip, struct config_diff *d)
 {
 	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
 	if (old != NULL && vip_config_equal(old, vip)) {
 		d->n_unchanged++;
 		return addr_list_append(&d->unchanged, &vip->vip);
 	}
-	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip), .vip = vip_config_clone(vip) };
-	return put.vip == NULL ? ERR_NO_MEMORY : change_list_append(&d->changes, &put);
+	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip) };
+	if (change_list_append(&d->changes, &put) != 0)
+		return ERR_NO_MEMORY;
+	struct change *added = &d->changes.items[d->changes.n - 1];
+	added->vip = d->borrows ? vip : vip_config_clone(vip);
+	return added->vip == NULL ? ERR_NO_MEMORY : 0;
 }
 
 static bool is_in_scope(const struct security_group *g, const struct config_scope *scope)
@@ -176,7 +183,7 @@ static int append_named_deletes(enum object_kind kind, const struct addr_list *i
 int config_diff_make(const struct store *state, const struct config_set *set, const struct config_scope *scope,
                      struct config_diff *ret_diff, struct error *err)
 {
-	struct config_diff d = { 0 };
+	struct config_diff d = { .borrows = scope->borrows };
 	int code = check_named_deletes(state, set, scope, err);
 	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
 		code = check_scope(set, i, scope, err);

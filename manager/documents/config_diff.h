@@ -8,6 +8,7 @@
 struct config_scope {
 	const char *tenant; // NULL: all
 	bool prunes; // VIPs (of the tenant) that are in no document are deleted; groups, too, if a document speaks of any
+	bool borrows; // the changes point to the VIPs of the set, which must outlast them, instead of copies
 	// With either of these, no group is deleted.
 	const char *owner; // NULL: documents may have any, and only VIPs without one are deleted
 	struct selector selector;
@@ -18,6 +19,7 @@ struct config_scope {
 
 struct config_diff {
 	struct change_list changes; // of VIPs: deletions, puts, unplaced ones; then of groups and of settings
+	bool borrows;
 	uint32_t n_unchanged;
 	struct addr_list unchanged; // their ids, and that of settings that stay as they are
 };

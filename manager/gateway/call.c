@@ -171,6 +171,7 @@ static void run(struct job *job, struct client *client)
 	client_set_reading(client, is_read && !c->op->follows_change);
 	reply_fini(&c->reply);
 	const bool is_done = produce(c, &p);
+	client_limit_input(client, NULL, NULL);
 	if (!is_done) {
 		c->reply = reply_from_problem(&p);
 		http_body_unref(list.text);

@@ -1,11 +1,13 @@
 """One tenant's load is not another's fault."""
 
 import concurrent.futures
+import contextlib
 import itertools
 import json
 import threading
 
 from api.test_gateway import GatewayTest, hear
+from classes import long_tier
 from harness import document, endpoint, eventually
 
 
@@ -77,3 +79,23 @@ class Shares(GatewayTest):
             answers = [hear(self.say(body, first)), *(future.result() for future in later)]
         self.assertEqual(len(small["plan"]["vips"]), 3)
         self.assertEqual([answer.json for answer in answers], [small.json] * 3)
+
+    @long_tier
+    def test_reads_that_outgrow_their_room_and_streams_that_fall_behind_lose_nothing(self):
+        vips = [document(f"2001:db8:5::1:{i:x}", *(endpoint(["vm1-1"], port, family=6) | {"name": f"e{port}"} for port in range(1, 9))) for i in range(900)]
+        start = self.operator.get("/v1/events", tail=0)["last_seq"]
+        self.operator.post("/v1/transactions", {"vips": vips}, wait=60)
+        want = self.operator.get("/v1/vips", limit=1000, brief=True).json
+
+        def has_repeated():
+            with concurrent.futures.ThreadPoolExecutor(4) as pool:
+                for answer in pool.map(lambda _: self.viewer.get("/v1/vips", limit=1000, brief=True), range(8)):
+                    self.assertEqual([vip["vip"] for vip in answer["items"]], [vip["vip"] for vip in want["items"]])
+            return self.metric("operations_repeated_total") > 0
+
+        self.assertTrue(any(has_repeated() for _ in range(20)))
+        events = self.operator.get("/v1/events", after=start, limit=800)["items"]
+        with contextlib.ExitStack() as stack:
+            streams = [stack.enter_context(self.viewer.stream("/v1/events", after=start)) for _ in range(100)]
+            for stream in streams:
+                self.assertEqual(list(itertools.islice((event.data for event in stream if event.event == "message"), len(events))), events)

@@ -136,8 +136,10 @@ static int make_diff(struct apply *a)
 	const struct config_set *set = a->request->set;
 	for (uint32_t i = 0; !a->request->takes_over && i < set->n_vips; i++)
 		named_vips_keep_pool(&a->call->state, set->vips[i].config, a->pool_warnings);
+	struct config_scope scope = a->request->scope;
+	scope.borrows = a->request->is_dry_run; // after a real change, the documents get their addresses
 	config_diff_fini(&a->diff);
-	return config_diff_make(&a->call->state, set, &a->request->scope, &a->diff, &a->call->err);
+	return config_diff_make(&a->call->state, set, &scope, &a->diff, &a->call->err);
 }
 
 static int fetch_everything(struct apply *a)

@@ -2,6 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "common/wire/changes.h"
+#include "manager/api/plan/plan.h"
 #include "manager/api/plan/submit.h"
 #include "manager/core/edits/vip_edits.h"
 #include "tests/unit/manager/pools/pools.h"
@@ -260,7 +261,45 @@ START_TEST(edits_of_backends_act_like_those_of_a_set_and_can_be_repeated)
 }
 END_TEST
 
-SUITE_MAIN("dry-runs", a_backend_gets_only_a_port_that_is_beyond_doubt,
+static struct change whole_vip(const char *addr)
+{
+	struct vip_config *vip = memory_array(1, sizeof *vip);
+	*vip = (struct vip_config){ .vip = addr_of(addr), .tenant = "shop", .vm.dip = addr_of("10.1.1.1") };
+	return (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
+}
+
+// The change `later` is in the third part.
+static int plan_long_list(struct change first, const char *later, struct store *ret_after)
+{
+	char text[96];
+	struct change_list changes = { 0 };
+	ck_assert_int_eq(change_list_append(&changes, &first), 0);
+	for (uint32_t i = 0; i < 3 * PLAN_PART_CHANGES; i++) {
+		(void)text_format(text, sizeof text, "vip 198.18.%u.%u bank web tcp 80 10.1.1.9:80", i / 200, 1 + i % 200);
+		struct change_list one = changes_of(i + 1 == 2 * PLAN_PART_CHANGES ? later : text);
+		ck_assert_int_eq(change_list_append_all(&changes, &one), 0);
+	}
+	const int code = plan_apply(&state.store, &changes, TEST_TIME_MS, ret_after, &err);
+	change_list_fini(&changes);
+	return code;
+}
+
+START_TEST(a_plan_in_parts_counts_and_decides_as_one_command_does)
+{
+	struct store after;
+	begin_with_tenant();
+	ck_assert_int_eq(submit(OPERATOR, whole_vip("203.0.113.20")), 0);
+	ck_assert_msg(plan_long_list(whole_vip("203.0.113.21"), "-vip 203.0.113.20", &after) == 0, "%s", err.text);
+	ck_assert_uint_eq(after.vips.n, 3 * PLAN_PART_CHANGES);
+	store_fini(&after);
+	ck_assert_int_eq(plan_long_list(deletion(addr_of("203.0.113.20")), "-vip 203.0.113.99", &after), ERR_NOT_FOUND);
+	ck_assert(err.change_idx == 2 * PLAN_PART_CHANGES && err.n_changes == 3 * PLAN_PART_CHANGES + 1);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("dry-runs", a_plan_in_parts_counts_and_decides_as_one_command_does,
+           a_backend_gets_only_a_port_that_is_beyond_doubt,
            edits_of_backends_act_like_those_of_a_set_and_can_be_repeated,
            a_dry_run_answers_as_the_command_does_and_no_replica_diverges,
            terms_guard_untouched_objects_only_from_their_schema_on, terms_tell_a_tenant_nothing_about_other_tenants,
