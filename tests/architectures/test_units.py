@@ -1,4 +1,7 @@
-"""The deterministic unit tests under emulation. Their fixed hashes, golden frames and released data must hold on each CPU."""
+"""The pure unit tests under emulation. Their fixed hashes and golden frames must hold on each CPU.
+
+The other classes need system calls that QEMU does not offer to a single program.
+"""
 
 import concurrent.futures
 import os
@@ -23,7 +26,7 @@ class Units(unittest.TestCase):
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
 
         cross.configure(preset)
-        programs = [name for name, labels in unit.declared(preset).items() if set(labels) & set(unit.DETERMINISTIC) and wanted.search(name)]
+        programs = [name for name, labels in unit.declared(preset).items() if "PURE" in labels and wanted.search(name)]
         cross.build(preset, *programs)
         n_tests = 0
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
