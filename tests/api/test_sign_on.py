@@ -17,14 +17,14 @@ class SignOn(ApiTest):
         super().setUp()
         self.tenant("shop")
         rules = [*GROUPS, {"group": "new", "role": "tenant", "tenant": "without-grant"}]
-        self.lab.configure("gateway1", "gateway", url=self.lab.gateway_url, trusted_proxies=["127.0.0.5"], sign_on={"groups": rules})
+        self.lab.configure("gateway1", "gateway", trusted_proxies=["127.0.0.5"], sign_on={"groups": rules})
         self.proxy = Caller(Gateway(self.lab.gateway_url, source="127.0.0.5"), name="the proxy")
         self.proxy_token = self.operator.post("/v1/tokens", {"name": "sign-on"})
         self.addCleanup(self.lab.anantactl, "access", "revoke", self.proxy_token["id"], check=False)
 
     def fields(self, groups, user="alice@example.org", **more):
         return {"X-Ananta-Proxy-Token": self.proxy_token["token"], "X-Forwarded-User": user, "X-Forwarded-Groups": groups,
-                "Origin": self.lab.gateway_url, **{name.replace("_", "-"): value for name, value in more.items()}}
+                "Origin": self.gateway.origin, **{name.replace("_", "-"): value for name, value in more.items()}}
 
     def show(self, *arguments, expect=200, **more):
         return self.proxy.get("/v1/session", headers=self.fields(*arguments, **more), expect=expect)
