@@ -1,4 +1,6 @@
 // Any request, from its target and header fields to its token and arguments. The input has a line for each part, and then the body.
+#include <arpa/inet.h>
+
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "manager/api/table/operations.h"
