@@ -124,6 +124,11 @@ static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, 
 	if (fetch_grant(call, args, &t) != 0 || check_body(call, args, &t) != 0)
 		return call->err.code;
 	int code = grant_edit_read(call, args, &t.who, keeps_omitted ? t.grant : NULL, &c);
+	// The model's sentences name the options of anantactl.
+	if (strcmp(call->err.field, "vip-prefixes") == 0)
+		error_rename_field(&call->err, "vip_prefixes");
+	if (strcmp(call->err.field, "max-dips") == 0)
+		error_rename_field(&call->err, "max_dips");
 	if (code == 0)
 		code = submit_grant(call, args, &t, &c, ret_result);
 	call->is_created = t.grant == NULL && !json_get_flag(args, "dry_run");

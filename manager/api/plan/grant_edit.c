@@ -84,10 +84,5 @@ int grant_edit_read(struct api_call *call, const json_t *args, const struct iden
 	    read_prefixes(args, "vip_prefixes", &g->vips, &g->n_vips, err) == 0 && read_tenants(args, g, err) == 0 &&
 	    read_verbs(args, g, err) == 0 && grant_validate(g, err) == 0)
 		return 0;
-	// The model's sentences name the options of anantactl.
-	if (strcmp(err->field, "vip-prefixes") == 0)
-		error_rename_field(err, "vip_prefixes");
-	if (strcmp(err->field, "max-dips") == 0)
-		error_rename_field(err, "max_dips");
 	return api_bad_request(call);
 }
