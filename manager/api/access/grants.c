@@ -65,7 +65,7 @@ static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 static int show_grant(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char who[IDENTITY_TEXT_BYTES];
-	struct target t;
+	struct target t = { 0 };
 	if (fetch_grant(call, args, &t) != 0)
 		return call->err.code;
 	if (t.grant == NULL)
@@ -119,7 +119,7 @@ static int check_body(struct api_call *call, const json_t *args, const struct ta
 
 static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, json_t **ret_result)
 {
-	struct target t;
+	struct target t = { 0 };
 	struct change c;
 	if (fetch_grant(call, args, &t) != 0 || check_body(call, args, &t) != 0)
 		return call->err.code;
@@ -148,7 +148,7 @@ static int attempt_set(struct api_call *call, json_t *args, json_t **ret_result)
 
 static int attempt_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct target t;
+	struct target t = { 0 };
 	if (fetch_grant(call, args, &t) != 0)
 		return call->err.code;
 	struct change c = { .key = object_key_of_identity(OBJECT_GRANT, &t.who), .is_delete = true };

@@ -163,7 +163,7 @@ static int read_id(struct api_call *call, const json_t *args, char ret_id[TOKEN_
 
 static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	char id[TOKEN_ID_BYTES];
+	char id[TOKEN_ID_BYTES] = "";
 	if (read_id(call, args, id) != 0 || api_query(call, query_name(OBJECT_TOKEN, QUERY_KEY, id, 0)) != 0 ||
 	    api_query_more(call, query_all(OBJECT_STANDING, 0)) != 0)
 		return call->err.code;

@@ -91,7 +91,9 @@ class Episode:
         self.steps.append((step, None, None))
         was, now = self.in_both(lambda cluster: cluster.carry_out(step, number))
         self.steps[number] = (step, was, now)
-        found = Comparison(step.operation, self.has_sentences).of_outcomes(step, was, now)
+        # Tenants get other events than operators, so a correction can name theirs alone.
+        suffix = " of a tenant" if step.operation.endswith("events") and step.caller.startswith("tenant/") else ""
+        found = Comparison(step.operation + suffix, self.has_sentences).of_outcomes(step, was, now)
         self.differences += [(number, text) for text in found if not is_listed(self.corrections, text)]
         if not step.operation.startswith("GET"):
             self.looked_up.clear()

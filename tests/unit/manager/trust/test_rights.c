@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/conditions/conditions.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/distribution/explain_sight.h"
 #include "manager/core/distribution/sight.h"
@@ -523,6 +524,11 @@ START_TEST(a_tenant_hears_why_its_dips_fail_and_nothing_of_other_tenants)
 		const char *got = events_of(SHOP, rows[i].command);
 		ck_assert_msg(strcmp(got, rows[i].want) == 0, "%s: %s", rows[i].command, got);
 	}
+	const struct identity who = identity_of(SHOP);
+	const struct sight sight = sight_of(&state, &who);
+	struct cluster_event old = event_make(EVENT_DIP_UNHEALTHY, "10.1.1.12", "203.0.113.40 tcp 80: refused");
+	old.time_ms = now_ms; // and it has no tenant, like all events that were raised before SCHEMA_OWNERS
+	ck_assert(!sight_has_event(&sight, &old));
 	ck_assert_ptr_nonnull(strstr(events_of(SHOP, "gone host1"), "host-gone "));
 	cluster_state_fini(&state);
 }
