@@ -166,6 +166,7 @@ static void run(struct job *job, struct client *client)
 	struct problem p;
 	c->api.printer = c->wants_reply ? &list.printer : NULL;
 	c->api.is_behind_proxy = c->is_behind_proxy;
+	c->api.may_consume_args = true;
 	c->api.client = client;
 	c->api.managers = client_config_of(client);
 	client_set_reading(client, is_read && !c->op->follows_change);

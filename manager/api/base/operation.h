@@ -85,13 +85,14 @@ struct list_printer {
 	bool (*print)(struct list_printer *printer, const json_t *item); // false: out of memory
 };
 
-// One run of an operation. Its caller sets the first four members, and zeroes the rest.
+// One run of an operation. Its caller sets the first five members, and zeroes the rest.
 struct api_call {
 	struct client *client;
 	const struct client_config *managers; // to ask each manager itself
 	struct figure_history *figures; // only a gateway has one
 	struct list_printer *printer; // may be NULL
 	bool is_behind_proxy; // the gateway has trusted proxies, so new names must be safe in URLs
+	bool may_consume_args; // the operation may remove arguments that it has read
 	// Room for the managers' answers, which operation_run frees:
 	struct store state;
 	struct store troubled;

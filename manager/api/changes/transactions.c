@@ -223,7 +223,7 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 		                                .on_refusal = locate,
 		                                .user = &t };
 	int code = read_body(&t);
-	if (is_last) // their tree is as large as the documents themselves
+	if (is_last && call->may_consume_args) // their tree is as large as the documents themselves
 		json_object_del(args, "vips");
 	if (code == 0)
 		code = apply_run(call, &t.request, &io->result);
