@@ -21,6 +21,7 @@ UNSTABLE = [
     r"(anantactl audit|GET /v1/audit): json((\.items)?\[\]\.entry|\.next)",  # reads are entries of the Raft log, too
     r"(anantactl snat \w+|\w+ /v1/snat/leases): json(\.items|\.leases)?\[\]\.(first|last)_port",  # each cluster shuffles the ports in its own way
     r"(anantactl tenant.*|GET /v1/tenants.*): json(\.items)?(\[\])?\.requests",  # one command may need several
+    r"anantactl pki list: (json\[\]\.connections|stdout)",  # a gateway connects a second worker if it samples during a request
     r"anantactl cluster backup: json\.bytes",
     r"anantactl cluster finalize: (json\.schema|stdout)",
     r"\w+ /v1/session: json\.expires_in",
