@@ -15,6 +15,7 @@ from suites.schedule import programs_of
 
 # All other code is compiled for x86-64-v2 alone, so every run tests it.
 CHOOSES_INSTRUCTIONS = re.compile(r"mux|agent|golden|cache|walls")
+NEEDS_KERNEL = {"test-mux-heap"}  # QEMU does not pass its madvise on
 SLOWER = 30
 
 
@@ -26,7 +27,7 @@ class Units(unittest.TestCase):
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
 
         cross.configure(preset)
-        programs = [name for name, labels in unit.declared(preset).items() if "PURE" in labels and wanted.search(name)]
+        programs = [name for name, labels in unit.declared(preset).items() if "PURE" in labels and wanted.search(name) and name not in NEEDS_KERNEL]
         cross.build(preset, *programs)
         n_tests = 0
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
