@@ -7,7 +7,7 @@ from harness import REPOSITORY
 
 SYSROOT = f"{REPOSITORY}/build/sysroot-arm64"
 BINARIES = f"{REPOSITORY}/build/arm64/bin"
-TEST_PACKAGES = ("linux-image-cloud-arm64", "busybox-static", "dash", "ethtool", "iproute2", "socat", "tar", "valgrind")
+TEST_PACKAGES = ("linux-image-cloud-arm64", "busybox-static", "dash", "ethtool", "iproute2", "socat", "tar", "util-linux", "valgrind")
 ARM64_CPU = "cortex-a72"  # ARMv8.0
 V2_CPU = "Nehalem"  # x86-64-v2, and nothing newer
 ON_ARM64 = ["qemu-aarch64", "-cpu", ARM64_CPU, "-L", SYSROOT]

@@ -22,7 +22,8 @@ def arm64_image():
     cross.build("arm64", *PROGRAMS)
     drivers = [path for name in DRIVERS for path in glob.glob(f"{cross.SYSROOT}/usr/lib/*/dpdk/pmds-*/librte_{name}.so.*.*")]
     files = {path.removeprefix(cross.SYSROOT): path for path in drivers} | {f"/bin/{name}": f"{cross.BINARIES}/{name}" for name in PROGRAMS}
-    return guest_image.make(guest_image.Wish(modules=MODULES, programs=("ip", "tar", "socat", "ethtool"), files=files, arm64_root=cross.SYSROOT))
+    return guest_image.make(guest_image.Wish(modules=MODULES, programs=("ip", "tar", "socat", "ethtool", "setpriv"), files=files,
+                                             arm64_root=cross.SYSROOT))
 
 
 class MixedSite(GuestTest):

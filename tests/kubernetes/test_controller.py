@@ -89,9 +89,13 @@ class Writes(ControllerTest):
 
             def disturb():
                 attempt = metric(controller, "commands_total") - n_commands
-                if attempt not in seen:
-                    seen.add(attempt)
-                    self.overwrite(document, owner="ci", name=f"{name}{attempt:.0f}", vip=address if attempt == overtaken_attempt else "203.0.113.99")
+                if attempt in seen:
+                    return
+                seen.add(attempt)
+                if overtaken_attempt and attempt < overtaken_attempt:  # only a change of this very VIP makes it try again
+                    self.overwrite(document, labels={**document["labels"], "touched": "yes"})
+                else:
+                    self.overwrite(document, owner="ci", name=f"{name}{attempt:.0f}", vip=address if overtaken_attempt else "203.0.113.99")
 
             proxy.before_send = disturb
             self.api.delete("services", name)

@@ -55,7 +55,7 @@ class Programs(unittest.TestCase):
         """One hardened file would be enough for the symbols above."""
         spared = []
         for entry in json.loads(pathlib.Path(BUILD, "compile_commands.json").read_text(encoding="utf-8")):
-            source = os.path.relpath(entry["file"], REPOSITORY)
+            source = os.path.relpath(entry["file"].replace(f"{BUILD}/hostagent/avx2/", f"{REPOSITORY}/hostagent/"), REPOSITORY)  # a twin is its source
             flags = shlex.split(entry["command"])
             self.assertLessEqual(CHECKS, set(flags), source)
             if "-fno-stack-protector" in flags and not source.startswith("tests/"):
