@@ -27,6 +27,7 @@ static struct xdp_umem_reg registered;
 static uint16_t bind_flags;
 static uint32_t n_blocking_polls;
 
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): those of the C library are reserved
 int setsockopt(int fd, int level, int name, const void *value, socklen_t n)
 {
 	if (level == SOL_XDP && name == XDP_UMEM_REG)
@@ -47,6 +48,7 @@ int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 	n_blocking_polls += timeout_ms != 0;
 	return ppoll(fds, n, timeout_ms < 0 ? NULL : &timeout, NULL);
 }
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)
 
 // As a NIC does that could not refill its ring. False: this kernel does not map the rings of a bound socket.
 static bool ask_for_wake_up(int fd)

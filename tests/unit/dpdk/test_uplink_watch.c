@@ -245,12 +245,12 @@ END_TEST
 
 static bool drops_when_full;
 
-int rte_eth_rx_queue_setup(uint16_t port_id, uint16_t queue, uint16_t n, unsigned socket_id,
-                           const struct rte_eth_rxconf *conf, struct rte_mempool *pool)
+int rte_eth_rx_queue_setup(uint16_t port_id, uint16_t rx_queue_id, uint16_t nb_rx_desc, unsigned socket_id,
+                           const struct rte_eth_rxconf *rx_conf, struct rte_mempool *mb_pool)
 {
 	__typeof__(rte_eth_rx_queue_setup) *real = dlsym(RTLD_NEXT, "rte_eth_rx_queue_setup");
-	drops_when_full = conf != NULL && conf->rx_drop_en != 0;
-	return real(port_id, queue, n, socket_id, conf, pool);
+	drops_when_full = rx_conf != NULL && rx_conf->rx_drop_en != 0;
+	return real(port_id, rx_queue_id, nb_rx_desc, socket_id, rx_conf, mb_pool);
 }
 
 START_TEST(a_full_queue_does_not_hold_up_the_others)

@@ -10,14 +10,14 @@ enum { CHECK_BURSTS = 256, CHECK_MTU = 1500, CHECK_SOURCES = 16, CHECK_FRAME_BYT
 
 struct check {
 	struct burst burst;
-	struct mux_worker worker;
 	struct mux_tables tables;
-	struct mux_frame frames[BURST_FRAMES];
-	uint8_t bytes[BURST_FRAMES][CHECK_FRAME_BYTES];
 	uint64_t n_drawn;
+	struct mux_frame frames[BURST_FRAMES];
+	struct mux_worker worker;
 	uint32_t by_client; // a set of frames, as the next two
 	uint32_t over4;
 	uint32_t over6;
+	uint8_t bytes[BURST_FRAMES][CHECK_FRAME_BYTES];
 };
 
 static uint64_t draw(struct check *c)
