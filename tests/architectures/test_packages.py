@@ -70,7 +70,7 @@ class Packages(unittest.TestCase):
             for layer in json.loads(blob(image))["layers"]:
                 with tarfile.open(fileobj=io.BytesIO(gzip.decompress(blob(layer)))) as files:
                     files.extractall(root)
-            for program in (*PROGRAMS, "bird", "nft", "sleep"):
+            for program in (*PROGRAMS, "bird", "sleep"):  # nft needs a kind of socket that QEMU lacks
                 [path] = root.glob(f"usr/*bin/{program}")
                 runner = ["chroot", root, program] if emulator == "qemu-x86_64" else [emulator, "-L", root, path]
                 subprocess.run(["unshare", "--net", *runner, "--version"], capture_output=True, check=True)
