@@ -173,12 +173,21 @@ FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const stru
 	return __builtin_expect(is_simple, 1) || !plain_burst_may_be_adopted(a, p, is_ip6);
 }
 
-// Is it for a VM of this host that takes it without a question? One with walls has a steady flow of it, or needs none.
-FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet view, uint16_t port, bool is_ip6)
+APART static bool plain_burst_is_to_local_service(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
+	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
+	return packet_is_to_local_service(a, &view);
+}
+
+// Is it for a VM of this host that takes it without a question? That VM has a steady flow of it, or needs none.
+FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct agent_packet *p, uint16_t port,
+                                         bool is_ip6)
+{
+	const bool needs_flow = plain_burst_is_to_local_service(a, p, is_ip6);
+	struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
 	if (!burst_port_takes(a, port, view.ip.l3_bytes) || port == a->config->machine_port)
 		return false;
-	if (!a->config->has_walls[port])
+	if (!needs_flow && !a->config->has_walls[port])
 		return true;
 	view.ip.src = is_ip6 ? flow_table_addr_hash(&a->flows, packet_src(&view)) : view.ip.src;
 	view.ip.dst = view.peer;
@@ -186,7 +195,7 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, struct packet vi
 	const uint32_t candidate = flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
 	if (candidate == FLOW_NO_CANDIDATE) {
 		const struct flow_tuple tuple = packet_tuple(&view, FLOW_INBOUND);
-		return agent_owns_port(a, port) && !walls_want_flow(a, &tuple);
+		return !needs_flow && agent_owns_port(a, port) && !walls_want_flow(a, &tuple);
 	}
 	struct flow_entry *e = plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
 	if (e != NULL)
@@ -208,9 +217,9 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 	if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_prober(a, &view) || packet_is_dhcp_renewal(&view.ip))
 		return false;
 	if (port != AGENT_NO_PORT) {
-		if (!plain_burst_reaches(a, view, port, is_ip6))
+		if (!plain_burst_reaches(a, p, port, is_ip6))
 			return false;
-		burst_give(a, p, p->frame + ETH_BYTES, view.ip.l3_bytes, port, is_ip6);
+		burst_give(a, p, p->frame + ETH_BYTES, plain_burst_view(p, FROM_VM, is_ip6).ip.l3_bytes, port, is_ip6);
 		counter_add(&a->counters.local_packets, 1);
 	} else if ((a->config->n_snats > 0 || whole_any(a)) && plain_burst_is_translated(a, p, is_ip6)) {
 		if (!plain_burst_send_whole(a, p, is_ip6))

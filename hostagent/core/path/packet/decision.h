@@ -255,7 +255,7 @@ static inline void decide_tunnel(struct decision *d, struct addr_ref way, const 
 	d->names.n = CHAIN_NO_NAMES;
 }
 
-// A VM's packet goes to its destination: by a gateway, or to a VM of this host, whose walls get a pass of their own.
+// A VM's packet goes to its destination: by a gateway, or to a VM of this host, whose walls and flows get a pass of their own.
 // The machine's port carries only what its endpoints serve, so other packets reach the machine through the uplink.
 static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *p, struct decision *d,
                                     enum rewrite rewrite, enum traffic_class traffic)
@@ -264,7 +264,8 @@ static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *
 	             traffic);
 	if (d->port == AGENT_NO_PORT || d->port == a->config->machine_port)
 		d->action = ACTION_TO_UPLINK;
-	else if (a->config->has_walls[d->port])
+	else if (a->config->has_walls[d->port] ||
+	         (rewrite == REWRITE_NONE && p->kind == PACKET_FLOW && packet_is_to_local_service(a, p)))
 		decide_again(d, FROM_NEIGHBOR, p->peer);
 	else
 		d->notes |= NOTE_LOCAL;

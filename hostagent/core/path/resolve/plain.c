@@ -39,7 +39,7 @@ bool plain_deliver(const struct agent *a, const struct packet *p, struct decisio
 		d->walls = has_walls ? WALLS_TRACK : 0;
 		if (!is_local && p->kind == PACKET_FLOW && whole_takes_reply(a, p))
 			remember(a, p, d, CLAIM_LATEST);
-		else if (!is_local && p->kind == PACKET_FLOW && packet_is_mistakable(a, p))
+		else if (p->kind == PACKET_FLOW && packet_is_mistakable(a, p))
 			remember(a, p, d, CLAIM_UNUSED);
 	}
 	d->notes |= is_local ? NOTE_LOCAL : 0;

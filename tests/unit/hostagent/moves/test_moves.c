@@ -10,6 +10,7 @@
 #define CLIENT "198.51.100.7"
 #define VIP "203.0.113.10"
 #define DIP "10.1.1.11"
+#define NEIGHBOR "10.1.1.12"
 #define MUX "10.0.0.31"
 #define PREPARED ((uint64_t)7 << MOVE_SWITCH_BITS)
 #define INCOMING "incoming"
@@ -265,6 +266,26 @@ START_TEST(a_call_of_the_vm_to_itself_moves_with_its_other_flows)
 		prepare(PREPARED);
 		first_frame(target);
 		ck_assert(target->f.agent.flows.n_flows == 2 && target->f.agent.has_self_calls);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(a_direct_connection_of_a_neighbor_is_not_taken_for_one_of_the_vip_after_a_move)
+{
+	for (int family = 0; family < 2; family++) {
+		set_up(family == 1);
+		const struct test_tuple call = vm_tuple(of(NEIGHBOR), 40000, of(DIP), 8080);
+		const struct test_tuple reply = vm_tuple(of(DIP), 8080, of(NEIGHBOR), 40000);
+		struct test_frame frame = test_tcp(&call, TCP_SYN, NULL, 0);
+		memcpy(test_data(&frame) + MAC_BYTES, &FIXTURE_VM2_MAC, MAC_BYTES);
+		ck_assert_int_eq(fixture_outbound(&source->f, 1, &frame).verdict, AGENT_TO_VM);
+		prepare(PREPARED);
+		first_frame(target);
+		ck_assert_uint_eq(target->f.agent.flows.n_flows, 1);
+		frame = test_tcp(&reply, TCP_ACK, NULL, 0);
+		ck_assert_int_eq(fixture_outbound(&target->f, PORT_THERE, &frame).verdict, AGENT_TO_UPLINK);
+		ck_assert(target->f.agent.counters.flows_adopted == 0 && target->f.agent.counters.outbound_plain_packets == 1);
 		tear_down();
 	}
 }
@@ -927,8 +948,10 @@ SUITE_MAIN("agent moves", a_copy_ends_unless_it_is_in_the_leases_that_follow_the
            probes_of_a_forwarded_dip_do_not_count_against_its_host_and_find_a_changed_route,
            a_revoked_host_gets_neither_flows_nor_the_dip, no_tunnel_leads_from_or_to_a_revoked_node,
            flows_are_copied_ahead_and_the_last_ones_with_the_claim,
-           a_call_of_the_vm_to_itself_moves_with_its_other_flows, a_claim_during_the_first_pass_gets_the_rest_at_once,
-           a_copy_does_not_expire_before_its_original_would, without_an_answer_the_taker_goes_on_and_repeats_its_claim,
+           a_call_of_the_vm_to_itself_moves_with_its_other_flows,
+           a_direct_connection_of_a_neighbor_is_not_taken_for_one_of_the_vip_after_a_move,
+           a_claim_during_the_first_pass_gets_the_rest_at_once, a_copy_does_not_expire_before_its_original_would,
+           without_an_answer_the_taker_goes_on_and_repeats_its_claim,
            a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_not,
            only_the_expected_host_gets_flows_or_the_dip, what_a_move_that_was_called_off_has_copied_is_forgotten,
            many_flows_of_an_earlier_copy_end_in_portions_and_take_no_new_one_along,
