@@ -238,8 +238,8 @@ static HOT_PATH bool packet_is_mistakable(const struct agent *a, const struct pa
 	       (agent_config_lookup_snat(c, p->ip.dst) == NULL || agent_is_inside(a, peer, remote6));
 }
 
-// Is it a packet of a VM's TCP connection to an endpoint's port at another VM of this host? Such a connection needs a flow as well,
-// because the server may move to a host that does not know the client's DIP.
+// Is it a packet of a VM's TCP connection to an endpoint's port at another VM of this host? Such a connection
+// needs a flow, because the server may move to a host that does not know the client's DIP.
 static HOT_PATH bool packet_is_to_local_service(const struct agent *a, const struct packet *p)
 {
 	return p->ip.protocol == IP_PROTO_TCP && agent_config_is_served(a->config, p->peer, p->ip.dst_port, IP_PROTO_TCP);

@@ -255,7 +255,7 @@ static inline void decide_tunnel(struct decision *d, struct addr_ref way, const 
 	d->names.n = CHAIN_NO_NAMES;
 }
 
-// A VM's packet goes to its destination: by a gateway, or to a VM of this host, whose walls and flows get a pass of their own.
+// A VM's packet goes to its destination: by a gateway, or to a VM of this host, which may need a pass of its own.
 // The machine's port carries only what its endpoints serve, so other packets reach the machine through the uplink.
 static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *p, struct decision *d,
                                     enum rewrite rewrite, enum traffic_class traffic)
