@@ -196,7 +196,7 @@ static const struct operation operations[] = {
 	{ "grant.set", "PATCH", "/v1/grants/{role}/{name}", "Create a grant, or change some of its fields", NULL,
 	  ARGUMENTS(ARGS_GRANT), "GrantChange", .may_create = true, .run = set_grant },
 	{ "grant.delete", "DELETE", "/v1/grants/{role}/{name}", "Delete a grant",
-	  "This revokes the holder's access tokens. The certificate of a placer is no longer restricted.",
+	  "This revokes the holder's access tokens. It also lifts the restriction on a placer's certificate.",
 	  ARGUMENTS(ARGS_WHO, ARG_IF_VERSION, ARG_DRY_RUN), "GrantChange", .run = delete_grant },
 	{ 0 },
 };
