@@ -59,9 +59,14 @@ static const char *remove_root_cookie(const struct exchange *x, char buf[SENDER_
 static const char *locate(const struct exchange *x, const struct call *c, char *buf, size_t size)
 {
 	const struct span prefix = route_prefix(x->gateway->config->url);
-	const bool is_known = span_copy(prefix, buf, size) &&
-	                      route_locate(api_areas, x->op, x->path, c->result, buf + prefix.n, size - prefix.n);
-	return is_known ? buf : NULL;
+	if (!span_copy(prefix, buf, size))
+		return NULL;
+	if (!route_locate(api_areas, x->op, x->path, c->result, buf + prefix.n, size - prefix.n))
+		return NULL;
+	// Without a proxy, a caller gets back the path that it sent, as it did from 0.3.0.
+	if (prefix.n > 0 || c->is_behind_proxy)
+		route_replace_escaped_slashes(buf + prefix.n);
+	return buf;
 }
 
 static void answer_change(struct exchange *x, struct call *c)

@@ -92,7 +92,7 @@ class Fields(GatewayTest):
             self.lab.configure("gateway1", "gateway", trusted_proxies=[])
         made = direct.put("/v1/vips/a%2F%2Fb", document(self.vip, endpoint(["vm1-1"])), expect=201)
         self.assertIn("behind a proxy", str(made["warnings"]))
-        self.assertTrue(made.headers["Location"].endswith("/v1/vips/a~~b"))
+        self.assertTrue(made.headers["Location"].endswith("/v1/vips/a~~b" if self.gateway.prefix else "/v1/vips/a%2F%2Fb"))
 
     def test_preconditions_ranges_and_cookies_are_read_as_http_says(self):
         path = f"/v1/vips/{self.vip}"

@@ -45,7 +45,7 @@ bool route_parse_placeholder(struct span segment, char ret_name[NAME_BYTES])
 	       span_copy((struct span){ segment.at + 1, segment.n - 2 }, ret_name, NAME_BYTES);
 }
 
-static void replace_escaped_slashes(char *path)
+void route_replace_escaped_slashes(char *path)
 {
 	for (char *at = strcasestr(path, "%2F"); at != NULL; at = strcasestr(at, "%2F")) {
 		*at = '~';
@@ -57,12 +57,8 @@ bool route_locate(const struct api_area *const *areas, const struct operation *o
                   const json_t *result, char *buf, size_t size)
 {
 	char name[NAME_BYTES];
-	if (strcmp(op->method, "POST") != 0) {
-		if (!span_copy(path, buf, size))
-			return false;
-		replace_escaped_slashes(buf);
-		return true;
-	}
+	if (strcmp(op->method, "POST") != 0)
+		return span_copy(path, buf, size);
 	(void)text_format(buf, size, "%s/-", op->path);
 	const struct operation *item = route_lookup(areas, "DELETE", span_of(buf));
 	if (item == NULL || !route_parse_placeholder(span_of(item->path + strlen(op->path) + 1), name))

@@ -17,6 +17,9 @@ const char *route_allow(const struct api_area *const *areas, struct span path, c
 bool route_locate(const struct api_area *const *areas, const struct operation *op, struct span path,
                   const json_t *result, char *buf, size_t size);
 
+// Writes `~` for each %2F, so that the path passes every proxy unchanged.
+void route_replace_escaped_slashes(char *path);
+
 // Decodes the value of a placeholder. `~` stands for a slash, because many proxies decode %2F.
 bool route_decode(struct span segment, char *buf, size_t size);
 
