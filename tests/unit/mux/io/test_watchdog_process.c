@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -51,13 +52,23 @@ static void end_of_life(struct played *p)
 	uv_close((uv_handle_t *)&p->talk, NULL);
 }
 
-// The worker goes on, and nothing else.
-static void count_for_ever(struct played *p)
+static void *count_for_ever(void *watchdog)
 {
 	for (;;) {
-		count_worker(p->watchdog);
+		count_worker(watchdog);
 		clock_sleep(10);
 	}
+	return NULL;
+}
+
+// The worker goes on in a thread of its own, and the control thread blocks. If that thread woke up to count, the
+// watchdog could find it runnable at every look, and a runnable thread is charged only for its CPU time.
+static void block_control_thread(struct played *p)
+{
+	pthread_t worker;
+	if (pthread_create(&worker, NULL, count_for_ever, p->watchdog) != 0)
+		exit(EXIT_FAILURE);
+	pthread_join(worker, NULL);
 }
 
 static struct played *slow_kernel_of;
@@ -92,7 +103,7 @@ static void on_worker(uv_timer_t *timer)
 	if ((strcmp(p->role, "lives") == 0 || strcmp(p->role, "control-hangs") == 0) && p->n_loops == 2)
 		ask_slow_kernel(p);
 	if (strcmp(p->role, "control-hangs") == 0 && p->n_loops == 3)
-		count_for_ever(p);
+		block_control_thread(p);
 	if (strcmp(p->role, "lives") == 0 && p->n_loops == LOOPS_OF_A_LIFE)
 		end_of_life(p);
 }
