@@ -359,6 +359,12 @@ class Lab:
         if driver not in ("auto", "af_packet") or (node.kind == "mux" and config.get("workers", 1) != 1):
             namespaces.stop_offloads(self.topo, node)
 
+    def _fit_kernel(self, node):
+        """A mux of 0.1.0 gives its tap an address while the tap is up. BIRD can hear of the address before Linux lets it bind to it, and its BFD
+        session then never sends. Later muxes add the address first, so they get no help."""
+        version = subprocess.run([f"{self._binaries(node)}/ananta-mux", "--version"], capture_output=True, text=True, check=False).stdout
+        namespaces.allow_nonlocal_bind(node, version == "ananta-mux 0.1.0\n")
+
     def _binaries(self, node):
         """Where the node's programs are: its own place, if it was started with one, else the lab's."""
         own = f"{self.node_directory(node)}/bin"
@@ -395,6 +401,8 @@ class Lab:
             self._use_binaries(node, binaries)
         if process.program in ("ananta-mux", "ananta-agent"):
             self._fit_driver(node)
+        if process.program == "ananta-mux":
+            self._fit_kernel(node)
         if node.kind == "guest":
             self.guest(node).start()
         elif node.kind == "gateway":

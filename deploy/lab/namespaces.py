@@ -156,6 +156,10 @@ def stop_offloads(topo, node):
     subprocess.run(inside(topo.nodes["fabric"].namespace, "ethtool", "-K", node.interface.peer, "tx", "off", "txvlan", "off"), capture_output=True, check=False)
 
 
+def allow_nonlocal_bind(node, is_allowed):
+    _run(inside(node.namespace, "sh"), f"echo {int(is_allowed)} > /proc/sys/net/ipv4/ip_nonlocal_bind")
+
+
 def delete(names):
     """Takes namespaces away, with all interfaces in them; what is gone already is fine."""
     present = set(existing()) & set(names)

@@ -129,19 +129,24 @@ class Upgrade:
     def nodes(self, kind=""):
         return [name for name in self.machine.topo.nodes if name.startswith(kind or KINDS)]
 
-    def is_bfd_up(self, node, peer):
+    def expect_bfd_up(self, node, peer):
         rows = (line.split() for line in self.lab.birdc(node, "show", "bfd", "sessions").splitlines())
-        return any(row[:1] == [self.machine.node(peer).address] and row[2] == "Up" for row in rows)
+        self.assertEqual([row[2] for row in rows if row[:1] == [self.machine.node(peer).address]], ["Up"], f"BFD from {node} to {peer}")
 
-    def has_session(self, mux):
+    def expect_route(self, mux):
         """A mux restarts faster than a steady lab's BFD times out. One end may then keep a dead BFD session, whose timeout ends the new BGP session."""
-        return "Established" in self.lab.birdc(mux, "show", "protocols") and self.is_bfd_up("router1", mux) and self.is_bfd_up(mux, "router1")
+        self.assertIn("Established", self.lab.birdc(mux, "show", "protocols"))
+        self.expect_bfd_up("router1", mux)
+        self.expect_bfd_up(mux, "router1")
+        self.assertIn(mux, self.lab.routes(VIP), "the router's next hops")
 
     def can_do_without(self, node):
         """The others of its kind do the work of the node."""
         others = {other for other in self.nodes(node.rstrip("123")) if other != node}
         if node.startswith("mux"):
-            return all(self.has_session(other) for other in others) and others <= set(self.lab.routes(VIP))
+            for other in others:
+                self.expect_route(other)
+            return True
         if node.startswith("host"):
             return others <= {row["name"] for row in self.lab.ask("host", "list") if row["state"] == "ready"}
         rows = self.lab.replicas()
