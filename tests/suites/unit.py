@@ -19,18 +19,19 @@ TEST_CPU_S = 120
 CALM_TIMEOUT_FACTOR = 10
 # These take more than six seconds each under ASan. The suite asan runs a few of them, and asan-all runs all.
 COSTLY_UNDER_ASAN = {
-    "test-agent-chain-model", "test-agent-flow-table", "test-agent-many-ports", "test-api-callers", "test-api-changes", "test-api-cluster-access",
-    "test-api-node-pages", "test-api-vips", "test-conn-turns", "test-dpdk", "test-gateway-upkeep", "test-kernel-watch", "test-kubernetes-clusters",
-    "test-kubernetes-sync-orders",
+    "test-agent-chain-model", "test-agent-flow-table", "test-agent-many-ports", "test-agent-snat-model", "test-api-callers", "test-api-changes",
+    "test-api-cluster-access", "test-api-dry-runs", "test-api-node-pages", "test-api-vips", "test-cache-agent-filters", "test-conn-turns",
+    "test-dpdk", "test-gateway-upkeep", "test-idling", "test-kernel-watch", "test-kubernetes-clusters", "test-kubernetes-sync-orders",
     "test-kubernetes-sync-size", "test-link", "test-manager-audit", "test-manager-cli", "test-manager-cli-groups", "test-manager-cli-input",
-    "test-manager-cli-scale", "test-manager-cli-transactions", "test-manager-cluster", "test-manager-cluster-backup", "test-manager-cluster-disks",
-    "test-manager-cluster-health", "test-manager-cluster-join", "test-manager-cluster-members", "test-manager-cluster-pools",
-    "test-manager-cluster-snat", "test-manager-cluster-tenants", "test-manager-cluster-trust", "test-manager-config-files",
-    "test-manager-distribution", "test-manager-generations-property", "test-manager-machine-faults", "test-manager-pools", "test-manager-replica",
-    "test-manager-replica-snapshots", "test-manager-share", "test-manager-shares", "test-manager-streams", "test-manager-too-early",
-    "test-manager-upgrade", "test-manager-vip-context", "test-manager-vip-versions-property", "test-mux-history", "test-mux-path-probes",
-    "test-mux-snat-map", "test-mux-tables", "test-packet-port", "test-property-snat-leases", "test-shared-filters", "test-vhost-setup",
-    "test-wire-read-back",
+    "test-manager-cli-options", "test-manager-cli-round-trips", "test-manager-cli-scale", "test-manager-cli-transactions", "test-manager-cluster",
+    "test-manager-cluster-backup", "test-manager-cluster-disks", "test-manager-cluster-health", "test-manager-cluster-issuers",
+    "test-manager-cluster-join", "test-manager-cluster-members", "test-manager-cluster-pools", "test-manager-cluster-snat",
+    "test-manager-cluster-tenants", "test-manager-cluster-trust", "test-manager-config-files", "test-manager-distribution",
+    "test-manager-generations-property", "test-manager-host-watch", "test-manager-liveness", "test-manager-machine-faults", "test-manager-pools",
+    "test-manager-replica", "test-manager-replica-snapshots", "test-manager-share", "test-manager-shares", "test-manager-silent-leader",
+    "test-manager-streams", "test-manager-too-early", "test-manager-upgrade", "test-manager-vip-context", "test-manager-vip-versions-property",
+    "test-mux-history", "test-mux-path-probes", "test-mux-segment", "test-mux-snat-map", "test-mux-tables", "test-packet-port", "test-property-pools",
+    "test-property-snat-leases", "test-shared-filters", "test-vhost-setup", "test-wire-read-back",
 }
 N_COSTLY_RUN = 4
 # Known false reports, each with its reason; a race that is found ends the program with an exit code of its own.
