@@ -131,7 +131,9 @@ class Bodies:
         for name in ("owner", "labels"):
             if values.happens(0.15):
                 document[name] = self.make(schema["properties"][name], ("vips", name))
-        return {**document, **values.kept, **self.extras(schema, ("vips",))}
+        document = {**document, **values.kept, **self.extras(schema, ("vips",))}
+        pool = "name" in document and values.pool_of(f"{document['name']}@{document['tenant']}")
+        return {"pool": pool, **document} if pool else document
 
     def group(self):
         rules = self.make(self.schemas["GroupDocument"]["properties"]["rules"], ("groups", "rules"))
@@ -156,7 +158,7 @@ class Bodies:
         if not places or self.values.happens(0.15):
             return self.chance.choice([json.dumps(document)[:-1], "", "[]", "7", "tenant: shop\n"])
         place = self.chance.choice(places)
-        name = self.chance.choice([*place, "nonsense"])
+        name = self.chance.choice([*(name for name in place if name != "pool"), "nonsense"])  # see Values.pool_of
         if name in place and self.values.happens(0.4):
             del place[name]
         elif name == "vip":  # 0.3.0 took null for no field. A line in corrected.txt would excuse every new refusal

@@ -70,6 +70,9 @@ class CliSteps:
         if "--dip" in parts:
             values.of("dip")  # so that the host and the VM fit it
         words = [word for part in parts.values() for word in words_of(command, part, values)]
+        if "--replace" in parts and "--address" in parts and "--pool" not in parts:
+            pool = values.pool_of(values.of("vip"))
+            words += ["--pool", pool] if pool else []
         stdin = self.document(command, Bodies(self.description, values)) if "-" in words else ""
         output = [] if command == "metrics" or values.happens(0.1) else ["-o", "json"]
         return Command(name, caller, [*command.split(), *words, *ALWAYS.get(command, []), *output], stdin)

@@ -41,6 +41,11 @@ def command_of(line):
     return Command(f"anantactl {name}", OPERATOR, [*words, "-o", "json"], json.dumps(DOCUMENTS) if "-" in words else "")
 
 
+def summary_of(outcome):
+    said = outcome.text if outcome.json is None else json.dumps(outcome.json)
+    return " ".join(f"{said[:600]} {outcome.stderr[:600]}".split())
+
+
 class Diverged(Exception):
     """A step has worked in one cluster only, so later steps would differ for no reason of their own."""
 
@@ -94,7 +99,8 @@ class Episode:
         # Tenants get other events than operators, so a correction can name theirs alone.
         suffix = " of a tenant" if step.operation.endswith("events") and step.caller.startswith("tenant/") else ""
         found = Comparison(step.operation + suffix, self.has_sentences).of_outcomes(step, was, now)
-        self.differences += [(number, text) for text in found if not is_listed(self.corrections, text)]
+        context = f" | {step.caller} | {summary_of(was)} | {summary_of(now)}"
+        self.differences += [(number, text) for text in found if not is_listed(self.corrections, text) and not is_listed(self.corrections, text + context)]
         if not step.operation.startswith("GET"):
             self.looked_up.clear()
             if was.is_success != now.is_success:
@@ -137,5 +143,4 @@ class Episode:
 
     def outcomes_of(self, number):
         for name, outcome in zip(("was", "is"), self.steps[number][1:]):
-            said = outcome.text if outcome.json is None else json.dumps(outcome.json)
-            yield f"  {name:3} {outcome.code} " + " ".join(f"{said[:600]} {outcome.stderr[:600]}".split())
+            yield f"  {name:3} {outcome.code} {summary_of(outcome)}"

@@ -141,11 +141,14 @@ class Values:
             self.chosen = {"vm": item["vm"], "host": item["host"], **self.chosen}
         if kind == "vip" and item["name"]:
             self.chosen["vip name"] = item["name"]
-        if kind == "vip":
+        if kind == "vip" and not self.happens(P_OTHER):
             document = self.episode.look_up(self.path_of("vip")).json
-            # 0.3.0 takes a VIP out of its pool if a document omits that, and the clusters would differ from then on.
-            names = ("pool",) if self.happens(P_OTHER) else ("owner", "pool")
-            self.kept = {name: document[name] for name in names if name in document}
+            self.kept = {name: document[name] for name in ("owner", "pool") if name in document}
+
+    def pool_of(self, reference):
+        """0.3.0 takes a VIP out of its pool if a change omits that, and the clusters would differ from then on. So steps name the pool."""
+        answer = self.episode.look_up(f"/v1/vips/{quoted(reference)}")
+        return answer.json.get("pool") if answer.is_success else None
 
     def choose_other_host(self):
         """For a move."""
