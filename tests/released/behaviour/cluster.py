@@ -178,4 +178,4 @@ class Cluster(contextlib.ExitStack):
     def with_aliases(self, text):
         for alias, value in self.values.items():
             text = text.replace(value, alias)
-        return re.sub(rf"(?<=:){self.port // 10}(?=\d\b)", "740", text)
+        return re.sub(rf"(?<=127\.0\.0\.1:){self.port // 10}(?=\d\b)", "740", text)
