@@ -42,7 +42,7 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 		{ "ananta_gateway_operations_waiting", g->n_waiting, "Operations that wait for a worker." },
 		{ "ananta_gateway_operations_repeated_total", c->operations_repeated, "Operations restarted for memory." },
 		{ "ananta_gateway_bodies_waiting", c->bodies_waiting, "Requests whose bodies wait for memory." },
-		{ "ananta_gateway_reserve_refusals_total", c->refused_for_reserve, "Requests refused to keep a reserve." },
+		{ "ananta_gateway_reserve_refusals_total", c->refused_for_reserve, "Requests that the reserve shuts out." },
 		{ "ananta_gateway_buffered_bytes", g->n_buffered_bytes, "Bodies of open requests, and unsent answers." },
 		{ "ananta_gateway_shared_answers_total", c->shared_answers, "Requests that got a shared answer." },
 		{ "ananta_gateway_shared_computations_total", c->shared_computations, "Shared answers computed." },

@@ -180,7 +180,7 @@ static int delete_grant(struct api_call *call, json_t *args, json_t **ret_result
 	ARGS_WHO, ARG_LIST("tenants", "The tenants that it acts for, or *. A new tenant acts for its own name."),  \
 		ARG_LIST("prefixes", "The DIPs that it may use, beside those of its tenants."),                        \
 		ARG_LIST("vip_prefixes", "The VIPs that a tenant may create, beside those of its pools."),             \
-		ARG_LIST("verbs", "What a tenant may do. A new one has read, apply, delete, drain and groups."),       \
+		ARG_LIST("verbs", "A tenant's rights. The default is read, apply, delete, drain and groups."),         \
 		ARG("max_dips", ARG_NUMBER, IN_BODY, "The most DIPs that an agent may attach. 0 means no limit.",      \
 	        .most = UINT32_MAX),                                                                               \
 		ARG("who", ARG_TEXT, IN_BODY, "If it is given, it must repeat the path's ROLE/NAME."), ARG_IF_VERSION, \
