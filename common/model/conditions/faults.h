@@ -33,9 +33,9 @@
 	FINDING(VM_DOWN, "vm-down", FAIL, VIPS, \
 	  "start or attach the VM, or give the VIP to another one with `anantactl vip give`") \
 	TROUBLE(NO_CLIENT_ROUTE, "no-client-route", FAIL, OTHERS, \
-	  "give that server a route to its clients by the shared interface: docs/guides/networks.md", "host", \
-	  "in the last minute a client got no replies for want of [a usable route](../guides/networks.md#no-route-to-a-" \
-	  "client)") \
+	  "give that server a route to its clients by the shared interface: docs/guides/interfaces.md", "host", \
+	  "in the last minute a client got no replies for want of [a usable route](../guides/interfaces.md#no-route-to-" \
+	  "a-client)") \
 	FINDING(CLIENTS_REFUSED, "clients-refused", FAIL, VIPS, \
 	  "correct the DIP's port in the VIP's document, or start the service on the DIP's address") \
 	FINDING(CLIENTS_UNANSWERED, "clients-unanswered", FAIL, VIPS, \

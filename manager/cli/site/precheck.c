@@ -95,7 +95,8 @@ static int check_leases(const struct precheck *c, struct error *err)
 		const bool is_second = is_ip6 && c->site->addresses[0].is_set;
 		ip_addr_format(&c->site->addresses[is_ip6].prefix.addr, text);
 		if (a == NULL && c->site->addresses[is_ip6].is_set)
-			warn(c, "%s no longer has the address %s, so this machine cannot serve IPv6 VIPs: docs/guides/networks.md",
+			warn(c,
+			     "%s no longer has the address %s, so this machine cannot serve IPv6 VIPs: docs/guides/interfaces.md",
 			     c->site->interface, text);
 		else if (a != NULL && a->is_leased && is_second)
 			warn(c, "%s comes from %s. IPv4 VIPs do not need it, but make it static before you create an IPv6 VIP",
@@ -131,13 +132,13 @@ static int check_default_routes(const struct precheck *c, struct error *err)
 		else if (interface[0] != '\0' && !is_ethernet(n, interface))
 			warn(c,
 			     "the default route of IPv%d uses %s, which is not an Ethernet interface, so this machine's services "
-			     "cannot answer a VIP's clients by that route: docs/guides/networks.md",
+			     "cannot answer a VIP's clients by that route: docs/guides/interfaces.md",
 			     version, interface);
 		else if (interface[0] != '\0')
 			warn(c,
 			     "the default route of IPv%d uses %s. Unless %s has a route to a VIP's client, too, the replies leave "
 			     "by "
-			     "%s, and the router there must accept the VIP as their source: docs/guides/networks.md",
+			     "%s, and the router there must accept the VIP as their source: docs/guides/interfaces.md",
 			     version, interface, c->site->interface, interface);
 	}
 	return 0;
