@@ -17,10 +17,12 @@ ananta_pure_library(packet SOURCES
   packet/icmp6.c
   packet/icmp_error.c
   packet/ip4_cut.c
+  packet/ip_layout.c
   packet/link_pair.c
   packet/nat.c
   packet/nd.c
   packet/neighbor.c
+  packet/prefix_swap.c
   packet/sample_packet.c
   packet/sctp.c
   packet/offload/gso.c

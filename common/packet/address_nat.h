@@ -1,7 +1,7 @@
 // One-to-one NAT: one address of a packet of any protocol is replaced, and nothing else (RFC 3022 section 2.1, RFC 5508 section 4).
 //
-// Checksums that cover the address follow incrementally: that of IPv4, and those of TCP, UDP, UDP-Lite, DCCP, HIP, and over IPv6 of
-// ICMPv6 and the Mobility header. A later fragment has only the first of them. An ICMP error that quotes a packet of the old address is
+// Checksums that cover the address follow incrementally: that of IPv4, and those with a pseudo-header (ip_layout.h).
+// A later fragment has only the first of them. An ICMP error that quotes a packet of the old address is
 // rewritten inside as well. Rewriting back restores the packet, but for a checksum of 0xffff, which may become the equivalent 0.
 // Nothing is read beyond n_bytes, and of TCP and UDP no payload. Fuzz target: tests/fuzz/address_nat.
 #pragma once

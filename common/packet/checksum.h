@@ -74,6 +74,15 @@ static inline be16 checksum_apply(be16 checksum, uint16_t delta)
 	return (be16)(difference - (difference >> 31));
 }
 
+// The same for UDP and UDP-Lite: 0 says that there is no checksum, so a sum of 0 is sent as 0xffff (RFC 768).
+static inline be16 checksum_apply_udp(be16 checksum, uint16_t delta)
+{
+	if (checksum == 0)
+		return 0;
+	const be16 after = checksum_apply(checksum, delta);
+	return after == 0 ? 0xffff : after;
+}
+
 // The pseudo-header of IPv6 (RFC 8200 section 8.1), not folded. `addrs`: source and destination, 32 bytes, as they lie in the header.
 static inline uint32_t checksum_pseudo_ip6(const uint8_t *addrs, uint32_t l4_bytes, uint8_t protocol)
 {

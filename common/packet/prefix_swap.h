@@ -1,0 +1,137 @@
+// Replaces the prefixes of a packet's addresses by others of the same length, and keeps the host bits. This maps a
+// private network's subnets to their blocks of DIPs, or back (docs/internals/networks.md).
+//
+// A swap changes every checksum that covers the address by a constant, so no payload is read. A later fragment has only
+// the checksum of its IPv4 header, and UDP without a checksum stays so. In an ICMP error, both quoted addresses are
+// swapped too, whoever sent it. A packet inside a tunnel is payload, and stays as it is.
+//
+// Checksums are complete: the ports finish partial ones on receipt (common/dpdk/frame_port.h). The exception is a large
+// frame's TCP checksum, which means nothing before the swap or after it.
+//
+// The opposite swap restores the packet, except that a checksum of 0xffff may come back as the equivalent 0.
+// Pure; any thread. Nothing is read beyond n_bytes. Fuzz target: tests/fuzz/prefix_swap.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/compiler.h"
+#include "common/packet/checksum.h"
+#include "common/packet/headers.h"
+
+#define PREFIX_SWAP_PAIRS_MAX 8 // of each family
+
+// The words are an IPv4 address or the first half of an IPv6 address, as they lie in the packet.
+struct prefix_pair {
+	uint64_t mask;
+	uint64_t from;
+	uint64_t flip; // the bits in which the two prefixes differ
+	uint32_t delta; // for checksum_apply
+};
+
+// One direction. A zeroed struct swaps nothing. The pairs are searched in the order in which they were added.
+struct prefix_swap {
+	uint32_t n_pairs[2]; // by is_ip6, as the next
+	struct prefix_pair pairs[2][PREFIX_SWAP_PAIRS_MAX];
+};
+
+// The bits of a swap's result.
+enum prefix_swapped {
+	SWAPPED_SOURCE = 1,
+	SWAPPED_DESTINATION = 2,
+	SWAPPED_BOTH = SWAPPED_SOURCE | SWAPPED_DESTINATION,
+	SWAPPED_QUOTED_SOURCE = 4,
+	SWAPPED_QUOTED_DESTINATION = 8,
+	SWAP_HAS_QUOTE = 16, // the packet is an ICMP error that quotes a whole IP header, swapped or not
+	SWAP_NOT_IP = 32, // the frame has no whole IP header, and is unchanged
+};
+
+// `from` and `to` are the 16 bytes of a struct ip_addr, with IPv4 mapped. They are of one family, and begin prefixes of
+// n_bits: 1 to 32 for IPv4, and 1 to 64 for IPv6. The swap must have room for the pair.
+void prefix_swap_add(struct prefix_swap *s, const uint8_t *from, const uint8_t *to, uint32_t n_bits);
+
+// Swaps the 16 bytes of a struct ip_addr. False: the address is in none of the prefixes, and is unchanged.
+bool prefix_swap_address(const struct prefix_swap *s, uint8_t *addr);
+
+// Swaps an IP packet of either family, which may be cut short. Returns bits of enum prefix_swapped.
+uint32_t prefix_swap_packet(const struct prefix_swap *s, uint8_t *packet, uint32_t n_bytes);
+
+// The pair for the 4 or 16 bytes at `addr`, or NULL.
+FOR_EACH_FAMILY const struct prefix_pair *prefix_swap_lookup(const struct prefix_swap *s, const uint8_t *addr,
+                                                             bool is_ip6)
+{
+	const uint64_t word = is_ip6 ? load64(addr) : load32(addr);
+	const struct prefix_pair *pair = s->pairs[is_ip6];
+	for (uint32_t n = s->n_pairs[is_ip6]; n > 0; n--, pair++)
+		if (__builtin_expect((word & pair->mask) == pair->from, 1))
+			return pair;
+	return NULL;
+}
+
+// Swaps the address at `addr`, and adds its change to *sum. False: it is in none of the prefixes.
+FOR_EACH_FAMILY bool prefix_swap_bytes(const struct prefix_swap *s, uint8_t *addr, bool is_ip6, uint32_t *sum)
+{
+	const struct prefix_pair *pair = prefix_swap_lookup(s, addr, is_ip6);
+	if (pair == NULL)
+		return false;
+	*sum += pair->delta;
+	if (is_ip6)
+		store64(addr, load64(addr) ^ pair->flip);
+	else
+		store32(addr, load32(addr) ^ (uint32_t)pair->flip);
+	return true;
+}
+
+// Swaps both addresses of an IP header, and updates the checksum of IPv4. *ret_delta is for the other checksums.
+FOR_EACH_FAMILY uint32_t prefix_swap_header(const struct prefix_swap *s, uint8_t *packet, bool is_ip6,
+                                            uint16_t *ret_delta)
+{
+	uint32_t sum = 0;
+	uint32_t swapped = 0;
+	if (prefix_swap_bytes(s, packet + (is_ip6 ? 8 : 12), is_ip6, &sum))
+		swapped |= SWAPPED_SOURCE;
+	if (prefix_swap_bytes(s, packet + (is_ip6 ? 24 : 16), is_ip6, &sum))
+		swapped |= SWAPPED_DESTINATION;
+	*ret_delta = checksum_fold(sum);
+	if (!is_ip6)
+		store16(packet + 10, checksum_apply(load16(packet + 10), *ret_delta));
+	return swapped;
+}
+
+// TCP and UDP right behind the fixed header take the short way. The frame has that header and 8 more bytes.
+FOR_EACH_FAMILY uint32_t prefix_swap_plain(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes, bool is_ip6)
+{
+	uint8_t *packet = frame + ETH_BYTES;
+	const uint32_t l4_off = ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES);
+	const uint8_t protocol = packet[is_ip6 ? 6 : 9];
+	uint16_t delta;
+	if (__builtin_expect(protocol == IP_PROTO_TCP && n_bytes >= l4_off + sizeof(struct tcp_header), 1)) {
+		const uint32_t swapped = prefix_swap_header(s, packet, is_ip6, &delta);
+		store16(frame + l4_off + 16, checksum_apply(load16(frame + l4_off + 16), delta));
+		return swapped;
+	}
+	if (protocol != IP_PROTO_UDP)
+		return prefix_swap_packet(s, packet, n_bytes - ETH_BYTES);
+	const uint32_t swapped = prefix_swap_header(s, packet, is_ip6, &delta);
+	store16(frame + l4_off + 6, checksum_apply_udp(load16(frame + l4_off + 6), delta));
+	return swapped;
+}
+
+// prefix_swap_frame, for any frame.
+uint32_t prefix_swap_any_frame(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes);
+
+// Swaps an Ethernet frame, of which the first n_bytes lie at `frame`. Returns bits of enum prefix_swapped.
+static HOT_PATH uint32_t prefix_swap_frame(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes)
+{
+	if (__builtin_expect(n_bytes < ETH_BYTES + IP4_BYTES + sizeof(struct udp_header), 0))
+		return prefix_swap_any_frame(s, frame, n_bytes);
+	// The EtherType, the version, and the header length of IPv4.
+	const uint32_t start = load32(frame + 12);
+	if (__builtin_expect((start & be32_from(0xffffff00)) == be32_from(0x08004500), 1) &&
+	    __builtin_expect((load16(frame + ETH_BYTES + 6) & be16_from(IP4_OFFSET_MASK)) == 0, 1))
+		return prefix_swap_plain(s, frame, n_bytes, false);
+	if ((start & be32_from(0xfffff000)) == be32_from(0x86dd6000) &&
+	    n_bytes >= ETH_BYTES + IP6_BYTES + sizeof(struct udp_header))
+		return prefix_swap_plain(s, frame, n_bytes, true);
+	return prefix_swap_any_frame(s, frame, n_bytes);
+}
