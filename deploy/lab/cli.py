@@ -13,6 +13,7 @@ import guest_image
 import guests
 import lifecycle
 import loopback
+import members
 import migration
 import namespaces
 import places
@@ -59,6 +60,8 @@ def parser():
                     help="number of independent clusters behind the same routers, each with its own managers, muxes and hosts (default 1)")
     up.add_argument("--servers", type=int, default=0, metavar="N", help="number of machines whose mux and agent share the uplink with nginx (default 0)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
+    up.add_argument("--networks", nargs="?", choices=topology.NETWORK_ROUTING, const="bgp", default="",
+                    help="prepare for private networks. Routers find their members by the hosts' BGP (the default), or by proxy_arp")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
     up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="the uplinks' driver (default %(default)s)")
     up.add_argument("--mtu", type=int, default=0, metavar="N", help="the MTU of all links, up to 9000 (default: 1600 in the fabric, 1500 for clients and VMs)")
@@ -94,6 +97,10 @@ def parser():
     add("partition", "cut a node off silently: links stay up, nothing gets through", cmd_partition, node=True)
     add("heal", "end a partition", cmd_heal, node=True)
     add("migrate", "move a VM to another host while it runs", cmd_migrate, node=True).add_argument("host", metavar="HOST")
+    join = add("join", "make a VM a member of a private network, in place of its plain DIPs", cmd_join, node=True)
+    join.add_argument("network", metavar="NETWORK", help="one that 'anantactl network create' has made")
+    join.add_argument("--tenant", metavar="NAME", required=True, help="the network's tenant")
+    join.add_argument("--address", action="append", default=[], metavar="ADDRESS", help="a private address (default: the lowest free ones)")
     return root
 
 
@@ -142,7 +149,7 @@ def node_status(lab, node):
         process = lab.process(node, name)
         pid = process.pid()
         programs.append({"program": name, "pid": pid, "state": process.state(), "cpu_seconds": processes.cpu_seconds(pid) if pid else 0.0})
-    return {"node": node.name, "namespace": node.namespace, "address": node.address, "cluster": node.cluster or None,
+    return {"node": node.name, "namespace": node.namespace, "address": node.address or node.address6, "cluster": node.cluster or None,
             "partitioned": lab.is_partitioned(node), "programs": programs}
 
 
@@ -211,6 +218,11 @@ def cmd_start(lab, args):
 
 def cmd_migrate(lab, args):
     migration.Migration(lab, lab.node(args.node), lab.node(args.host)).run()
+
+
+def cmd_join(lab: lifecycle.Lab, args: argparse.Namespace) -> None:
+    options = [word for address in args.address for word in ("--address", address)]
+    print(*members.join(lab, lab.node(args.node), args.network, args.tenant, options).dips)
 
 
 def cmd_partition(lab, args):

@@ -31,19 +31,19 @@ function pref_vip() {{
   return true;
 }}
 filter only_vips {{
-  if net !~ [{vip_prefix}{{32,32}}] then reject;
+  if net !~ [{vip_prefix}{{32,32}}, {blocks}{{32,32}}] then reject;
   if pref_vip() then accept;
 }}
 filter only_vips6 {{
-  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}] then reject;
+  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}, {blocks6}{{128,128}}] then reject;
   if pref_vip() then accept;
 }}
 filter of_hosts {{
-  if net !~ [{vip_prefix}{{32,32}}, 10.1.0.0/16{{32,32}}] then reject;
+  if net !~ [{vip_prefix}{{32,32}}, 10.1.0.0/16{{32,32}}, {blocks}{{32,32}}] then reject;
   accept;
 }}
 filter of_hosts6 {{
-  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}, {vms6}::/48{{128,128}}] then reject;
+  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}, {vms6}::/48{{128,128}}, {blocks6}{{128,128}}] then reject;
   accept;
 }}
 """
@@ -88,7 +88,8 @@ http {{
 
 def router_bird(topo, node, timers):
     text = BIRD_COMMON.format(address=node.address, interface="eth0", bfd_ms=timers.bfd_ms, multiplier=timers.bfd_multiplier)
-    text += ROUTER_BIRD.format(vip_prefix=topology.VIP_PREFIX, vip6_prefix=topology.VIP6_PREFIX, vm_prefixes=topology.VM_PREFIXES6, vms6=topology.VMS6)
+    text += ROUTER_BIRD.format(vip_prefix=topology.VIP_PREFIX, vip6_prefix=topology.VIP6_PREFIX, vm_prefixes=topology.VM_PREFIXES6, vms6=topology.VMS6,
+                               blocks=topology.NETWORK_PREFIX, blocks6=topology.NETWORK_PREFIX6)
     for peer in (peer for peer in topo.nodes.values() if peer.kind in ("mux", "server") or peer.has_bird):
         peer_as, takes = (topology.HOST_AS, "of_hosts") if peer.has_bird else (topology.MUX_AS, "only_vips")
         text += BGP_PEER.format(peer=peer.name, address=node.address, own_as=topology.ROUTER_AS, peer_address=peer.address,
@@ -156,7 +157,7 @@ def agent(topo, node, driver, tls, directory, timers, **more):
         "max_vms": sum(vm.host_number == node.number for vm in topo.vms) + 2,
         "mtu": node.interface.mtu,
         "mss": topo.sizes.mtu_of("vm") - 60,
-        "proxy_arp": False,
+        "proxy_arp": topo.sizes.networks == "proxy_arp",
         **({"bgp": bgp(topo, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
         **more,
     }, indent=2) + "\n"

@@ -4,6 +4,7 @@ import json
 import subprocess
 
 import namespaces
+import topology
 
 
 class Refused(RuntimeError):
@@ -46,10 +47,17 @@ class Control:
             self.anantactl("host", "set", host.name, "--prefixes", ",".join(prefixes), "--tenants", "*")
 
     def attach(self, vm, port):
-        """By both of its addresses. `port` are the options that name its card."""
-        for dip in (vm.address, vm.address6):
+        """By all of its addresses. `port` are the options that name its card."""
+        for dip in vm.dips:
             self.anantactl("host", "attach", f"host{vm.host_number}", "--name", vm.name, "--dip", dip,
                            *port, "--mac", vm.interface.mac)
+
+    def dips_of(self, vm: topology.Node) -> list[dict]:
+        """The VM's rows of `dip list`."""
+        return [row for row in self.ask("dip", "list", "--all") if row["vm"] == vm.name]
+
+    def subnets(self, network: str, tenant: str) -> list[str]:
+        return list(self.ask("network", "show", network, "--tenant", tenant)["subnets"])
 
     def list_gateway(self, name: str, url: str) -> None:
         self.anantactl("gateway", "set", name, "--url", url)

@@ -98,6 +98,8 @@ class Lab:
             self.topo = topology.Topology(prefix, topology.Sizes(**self.settings["sizes"]))
             for name, h in self.settings.get("moved", {}).items():
                 self.topo.nodes[name] = self.topo.placed(self.topo.nodes[name], h)
+            for name, membership in self.settings.get("members", {}).items():
+                self.topo.nodes[name] = self.topo.enrolled(self.topo.nodes[name], topology.Membership(**membership))
         except (FileNotFoundError, NotADirectoryError, json.JSONDecodeError):
             pass
 
@@ -134,7 +136,8 @@ class Lab:
         card = self.card_socket(node)
         return guests.Guest(
             node.name, self.node_directory(node), node.namespace, f"vhost-user:{card}" if card else f"tap:{node.interface.peer}", node.interface.mac,
-            [node.interface.cidr, node.interface.cidr6], [*node.default_via, *(via.split()[0] for via in node.default_via6)], node.interface.mtu,
+            [cidr for cidr in (node.interface.cidr, node.interface.cidr6) if cidr],
+            [via.split()[0] for via in node.default_via + node.default_via6], node.interface.mtu,
             port=7000 + [guest.name for guest in self.topo.of_kind("guest")].index(node.name) + 1,
             monitor=f"{self.node_directory(node)}/monitor{node.host_number}.sock", disk=f"{self.directory}/big",
             script=GUEST_SCRIPT.format(configuration=configs.nginx(node, "/run", "/big", self.big_mib)))
@@ -181,6 +184,12 @@ class Lab:
         return timers.BY_NAME[self.settings.get("timers", "production")]
 
     @property
+    def cluster_settings(self) -> dict:
+        """The document of settings that the lab begins with."""
+        networks = {"networks": {"prefixes": [topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6]}} if self.topo.sizes.networks else {}
+        return {**self.timers.settings, **networks}
+
+    @property
     def big_mib(self):
         return self.settings.get("big_mib", Options.big_mib)
 
@@ -209,7 +218,7 @@ class Lab:
         if not 1 <= options.big_mib <= 4096:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
-        binaries = find_binaries() if sizes.muxes or sizes.servers or sizes.host_bgp or not options.bare else ""  # a mux prints its BIRD's configuration
+        binaries = find_binaries() if sizes.muxes or sizes.servers or sizes.hosts_announce or not options.bare else ""  # a mux prints its BIRD's file
         if options.defaults == "0.1.0" or options.bare or not os.access(f"{binaries}/ananta-gateway", os.X_OK):  # releases up to 0.2.0 have none
             sizes = dataclasses.replace(sizes, gateway=False)  # with the defaults of 0.1.0, a gateway would raise the schema
         if os.geteuid() != 0:
@@ -442,8 +451,8 @@ class Lab:
         if (candidate := self._first_candidate(topo)) is not None:
             self._hand_over(deadline, operator, candidate)
         say("leader elected")
-        if self.timers.settings:
-            self._wait(deadline, "the settings are applied", lambda: operator.apply_settings(self.timers.settings) or "")
+        if self.cluster_settings:
+            self._wait(deadline, "the settings are applied", lambda: operator.apply_settings(self.cluster_settings) or "")
         self._wait(deadline, "muxes and hosts subscribe", lambda: self._not_subscribed(operator))
         say(f"{len(topo.of_kind('mux'))} muxes, {len(topo.of_kind('host'))} hosts subscribed")
         for host in topo.of_kind("host"):
@@ -519,6 +528,16 @@ class Lab:
         """Remembers where a VM has moved to."""
         self.topo.nodes[vm.name] = vm
         self.settings.setdefault("moved", {})[vm.name] = vm.host_number
+        self._save()
+
+    def enrol(self, vm: topology.Node, membership: topology.Membership) -> topology.Node:
+        """Remembers that a VM is a member of a private network, and returns it as such."""
+        member = self.topo.nodes[vm.name] = self.topo.enrolled(vm, membership)
+        self.settings.setdefault("members", {})[vm.name] = dataclasses.asdict(membership)
+        self._save()
+        return member
+
+    def _save(self) -> None:
         self._write(f"{self.directory}/lab.json.new", json.dumps(self.settings))
         os.replace(f"{self.directory}/lab.json.new", f"{self.directory}/lab.json")
 

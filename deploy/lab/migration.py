@@ -116,7 +116,7 @@ class Migration:
         self.detach(self.target)
 
     def detach(self, host):
-        for dip in (self.before.address, self.before.address6):
+        for dip in self.before.dips:
             self.lab.control(host.cluster).anantactl("host", "detach", host.name, "--dip", dip)
 
     def _has_arrived(self):

@@ -136,6 +136,7 @@ def _setup_script(topo, node, has_offloads):
             batch.append(f"address add {i.cidr} dev {i.name}")
             batch.append(f"address add {i.cidr6} dev {i.name}")
     batch += [f"route add {subnet} via {via}" for subnet, via in node.routes]
+    batch += [f"route add {prefix} dev eth0" for prefix in node.on_link]
     for default, vias in (("default", node.default_via), ("::/0", node.default_via6)):
         if vias:
             batch.append(f"route add {default} " + " ".join(f"nexthop via {via}" for via in vias))

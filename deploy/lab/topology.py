@@ -5,6 +5,7 @@ and nothing has to be looked up.
 """
 
 import copy
+import ipaddress
 import re
 from dataclasses import asdict, dataclass, field, replace
 
@@ -21,6 +22,9 @@ FABRIC6 = "2001:db8:f"  # a /64, as the next ones; the last part of an address i
 INTERNET6 = "2001:db8:c"
 VMS6 = "2001:db8:1"  # and the number of the host
 VM_GATEWAY6 = "fe80::1"
+NETWORK_PREFIX = "198.18.0.0/15"  # with the next one, the setting networks.prefixes
+NETWORK_PREFIX6 = "fd00:a::/40"
+NETWORK_ROUTING = ("bgp", "proxy_arp")
 
 KINDS = ("router", "mgr", "mux", "host", "vm", "client", "server", "gateway")
 PREFIX_PATTERN = re.compile(r"[a-z][a-z0-9]{0,7}")
@@ -47,6 +51,11 @@ class Sizes:
     mtu: int = 0  # of all links; 0: FABRIC_MTU and INTERNET_MTU
     servers: int = 0  # machines of the first cluster, whose mux and agent share the uplink with their nginx
     gateway: bool = False  # the first cluster has an HTTP gateway
+    networks: str = ""  # one of NETWORK_ROUTING: how the routers find the members of private networks
+
+    @property
+    def hosts_announce(self) -> bool:
+        return self.host_bgp or self.networks == "bgp"
 
     def mtu_of(self, network):
         """Of "fabric", "internet" or "vm"."""
@@ -54,6 +63,8 @@ class Sizes:
 
     def check(self):
         n = max(self.clusters, 1)
+        if self.networks and n > 1:
+            raise TopologyError("--networks needs a lab of one cluster")
         for name, least, most in (
             ("clusters", 1, 4), ("managers", 1, min(9, 19 // n)), ("muxes", 0, 60 // n), ("hosts", 0, 99 // n), ("vms", 0, 100),
             ("servers", 0, 30), ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0), ("mtu", INTERNET_MTU if self.mtu else 0, 9000),
@@ -81,6 +92,15 @@ class Interface:
     dpdk: bool = False
 
 
+@dataclass(frozen=True)
+class Membership:
+    """A VM's place in a private network."""
+
+    network: str
+    tenant: str
+    cidrs: list  # its private addresses with their subnets' lengths, at most one of each family
+
+
 @dataclass
 class Node:
     name: str
@@ -94,8 +114,16 @@ class Node:
     default_via: list = field(default_factory=list)
     default_via6: list = field(default_factory=list)
     routes: list = field(default_factory=list)  # (subnet, next hop), of both families
+    on_link: list = field(default_factory=list)  # further prefixes of the segment of eth0
     has_bird: bool = False  # of a host
     cluster: int = 0  # 0: all clusters share it
+    membership: Membership | None = None  # of a VM. Its addresses are private ones then, and one of them may be ""
+
+    @property
+    def dips(self) -> list[str]:
+        """A VM's addresses, as anantactl takes them."""
+        scope = f"%{self.membership.network}@{self.membership.tenant}" if self.membership else ""
+        return [address + scope for address in (self.address, self.address6) if address]
 
     @property
     def programs(self):
@@ -165,7 +193,7 @@ class Topology:
             self._plug(node, "fabric", dpdk=True)
         for n in range(1, self.n_hosts + 1):
             node = self._add(f"host{n}", "host", n, f"10.0.0.{100 + n}", f"{FABRIC6}::{100 + n}")
-            node.has_bird = sizes.host_bgp
+            node.has_bird = sizes.hosts_announce
             self._plug(node, "fabric", dpdk=True)
         for h in range(1, self.n_hosts + 1):
             for n in range(1, sizes.vms + 1):
@@ -219,6 +247,16 @@ class Topology:
         return replace(vm, host_number=h, namespace=host.namespace if vm.kind == "guest" else vm.namespace,
                        interfaces=[replace(vm.interface, peer_node=host.name, peer=peer)])
 
+    @staticmethod
+    def enrolled(vm: Node, membership: Membership) -> Node:
+        """The VM as a member of a private network. The first address of a subnet is its gateway."""
+        cidrs = {cidr.version: cidr for cidr in map(ipaddress.ip_interface, membership.cidrs)}
+        addresses = {version: str(cidr.ip) for version, cidr in cidrs.items()}
+        gateways = {version: [f"{cidr.network[1]} dev eth0"] for version, cidr in cidrs.items()}
+        return replace(vm, membership=membership, address=addresses.get(4, ""), address6=addresses.get(6, ""),
+                       default_via=gateways.get(4, []), default_via6=gateways.get(6, []),
+                       interfaces=[replace(vm.interface, cidr=str(cidrs.get(4, "")), cidr6=str(cidrs.get(6, "")))])
+
     def _add(self, name, kind, number, address="", address6=""):
         node = Node(name=name, kind=kind, namespace=f"{self.prefix}-{name}", address=address, address6=address6, number=number)
         if per_cluster := {"mgr": self.sizes.managers, "mux": self.sizes.muxes, "host": self.sizes.hosts}.get(kind):
@@ -238,6 +276,8 @@ class Topology:
         self._plug(node, "internet", name="eth1", port=f"router{n}-inet", cidr=f"198.51.100.{n}/24", cidr6=f"{INTERNET6}::{n}/64")
         node.routes = [(f"10.1.{h}.0/24", f"10.0.0.{100 + h}") for h in range(1, self.n_hosts + 1)]
         node.routes += [(f"{VMS6}:{h}::/64", f"{FABRIC6}::{100 + h}") for h in range(1, self.n_hosts + 1)]
+        if self.sizes.networks == "proxy_arp":
+            node.on_link = [NETWORK_PREFIX, NETWORK_PREFIX6]
 
     def _add_server(self, n: int) -> None:
         node = self._add(f"server{n}", "server", n, f"10.0.0.{200 + n}", f"{FABRIC6}::{200 + n}")

@@ -30,9 +30,9 @@ sys.path.insert(0, os.path.dirname(LAB))
 
 import cli  # noqa: E402  (found through the line above)
 import lifecycle  # noqa: E402
+import members  # noqa: E402
 import namespaces  # noqa: E402
 import processes  # noqa: E402
-import timers  # noqa: E402
 import topology  # noqa: E402
 import watch  # noqa: E402
 
@@ -40,6 +40,7 @@ STATE_ROOT = "/run/ananta-lab"
 POLL_S, LONGEST_POLL_S = 0.05, 1
 DEADLINE_S = 30
 STEADY_DEADLINE_S = 90  # an election takes up to 20 s there, and may need a second round
+SUBNETS = ("10.0.0.0/24", f"{topology.FABRIC6}::/64")  # of private networks: the fabric's own
 WARNINGS = 12  # among the last words of a lab
 
 # Not exceeded by chance in one of a million runs: chi-square by degrees of freedom.
@@ -247,8 +248,8 @@ class Lab:
         return self.anantactl("vip", "apply", "-f", "-", stdin=document if isinstance(document, str) else json.dumps(document), **more)
 
     def settings(self, **groups):
-        """A document of settings: these, over those of the lab's timers."""
-        own = timers.BY_NAME[self.profile.timers].settings
+        """A document of settings: these, over those that the lab began with."""
+        own = lifecycle.Lab(self.prefix).cluster_settings
         return {name: {**own.get(name, {}), **groups.get(name, {})} for name in {*own, *groups}}
 
     def apply_settings(self, **groups):
@@ -283,6 +284,28 @@ class Lab:
     def detach(self, vm, address=None):
         h, _ = vm.removeprefix("vm").split("-")
         return self.anantactl("host", "detach", f"host{h}", "--dip", address or dip(vm))
+
+    def create_network(self, network, tenant, subnets=SUBNETS):
+        """In a lab that is up with --networks."""
+        self.anantactl("network", "create", network, "--tenant", tenant, *(word for subnet in subnets for word in ("--subnet", subnet)))
+
+    def join(self, vm, network, tenant, *options):
+        """Makes a VM a member, and returns its node: .address and .address6 are private, .dips are for anantactl. `options` go to `vm start`."""
+        lab = lifecycle.Lab(self.prefix)
+        return members.join(lab, lab.node(vm), network, tenant, options)
+
+    def wait_routed(self, *vms, router="router1"):
+        """Until the router sends all DIPs of these members to their hosts, which announce them by BGP."""
+        lab = lifecycle.Lab(self.prefix)
+        hosts = {vm: lab.node(f"host{lab.node(vm).host_number}") for vm in vms}
+        want = {row["dip"]: hosts[row["vm"]].address6 if ":" in row["dip"] else hosts[row["vm"]].address
+                for row in self.ask("dip", "list", "--all") if row["vm"] in hosts}
+
+        def next_hops():
+            routes = [route for family in ("-4", "-6") for route in json.loads(self.exec(router, "ip", "-j", family, "route").stdout)]
+            return {route["dst"]: route.get("gateway") for route in routes}
+
+        eventually(lambda: want.items() <= next_hops().items(), f"{router} has the routes {want}")
 
     def mac(self, vm):
         return self.exec(vm, "cat", "/sys/class/net/eth0/address").stdout.strip()
@@ -379,10 +402,10 @@ class Lab:
         roles = sorted(row["role"] for row in replicas)
         terms = {row.get("term") for row in replicas}  # one: every replica has heard from this leader
         self.term = max(term or 0 for term in terms)
-        nodes = self.status()
+        nodes, joined = self.status(), lifecycle.Lab(self.prefix).settings.get("members", {})
         return (all(muxes.get(n, "down") != "down" for n in nodes if n.startswith(("mux", "server")))
                 and all(hosts.get(n) == "ready" for n in nodes if n.startswith(("host", "server")))
-                and all(dips.get(address(n)) == "attached" for n in nodes if n.startswith("vm") for address in (dip, dip6))
+                and all(dips.get(address(n)) == "attached" for n in nodes if n.startswith("vm") and n not in joined for address in (dip, dip6))
                 and roles == ["follower"] * (len(roles) - 1) + ["leader"] and len(terms) == 1)
 
 
