@@ -66,6 +66,8 @@ ananta_pure_library(model SOURCES
   model/traffic.c
   model/traffic_finding.c
   model/trouble.c
+  model/networks/network.c
+  model/networks/network_map.c
   model/pools/addr_range.c
   model/labels/labels.c
   model/pools/pool.c

@@ -146,7 +146,7 @@ static const char *family_problem(const struct node_config *c, bool is_ip6)
 		return "each must have an address of the same families as the node";
 	if (own == NULL)
 		return NULL;
-	if (ip_prefix_contains(a, &b->addr) || ip_prefix_contains(b, &a->addr))
+	if (ip_prefix_overlaps(a, b))
 		return "must be in different subnets; for two links into one subnet, make a bond and name it as \"interface\"";
 	if (own->bits != (is_ip6 ? 128 : 32) || ip_prefix_contains(a, &own->addr) || ip_prefix_contains(b, &own->addr))
 		return "the node's own address must be a /32 or /128 outside their subnets, so that it outlasts either link";

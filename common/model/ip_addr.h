@@ -114,6 +114,11 @@ bool ip_prefix_is_clean(const struct ip_prefix *prefix);
 // An IPv6 prefix contains no IPv4 address.
 bool ip_prefix_contains(const struct ip_prefix *prefix, const struct ip_addr *addr);
 
+static inline bool ip_prefix_overlaps(const struct ip_prefix *a, const struct ip_prefix *b)
+{
+	return ip_prefix_contains(a, &b->addr) || ip_prefix_contains(b, &a->addr);
+}
+
 // By address, then by length, so that a prefix stands before those inside it.
 int ip_prefix_compare(const struct ip_prefix *a, const struct ip_prefix *b);
 

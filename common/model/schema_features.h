@@ -18,6 +18,7 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(NETWORKS, SCHEMA_STAYS, SCHEMA_STAYS, RAISES, "private networks", "networks: all programs must support them") \
 	X(COMPATIBILITY, SCHEMA_STAYS, 0, RAISES, "`compatibility.release`", \
 	  "compatibility.release: all managers must support it") \
 	X(SNAT_AS_IS, SCHEMA_CLUSTERS, SCHEMA_CLUSTERS, RAISES, "`snat.as_is`", \

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/fields.h"
+#include "common/model/networks/network.h"
 
 struct cluster_settings cluster_settings_default(void)
 {
@@ -64,6 +65,30 @@ static int validate_host_prefixes(struct cluster_settings *s, struct error *err)
 	return validate_prefixes("hosts.prefixes", s->host_prefixes, s->n_host_prefixes, LIMIT_HOST_PREFIXES, err);
 }
 
+// Hosts drop what strangers send to these prefixes, so a slip such as 0.0.0.0/0 would cut every VM off.
+static int validate_network_prefixes(struct cluster_settings *s, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	char other[IP_PREFIX_TEXT_BYTES];
+	for (uint32_t i = 0; i < s->n_network_prefixes; i++) {
+		const struct ip_prefix *p = &s->network_prefixes[i];
+		const char *problem = ip_addr_problem(&p->addr);
+		const int most = ip_addr_is_v4(&p->addr) ? SUBNET4_BITS_MAX : SUBNET6_BITS;
+		if (p->bits < HOST_PREFIX_BITS_MIN || p->bits > most)
+			return error_set(err, ERR_INVALID, "networks.prefixes[%u]: must be /%d to /%d, got /%u", i,
+			                 HOST_PREFIX_BITS_MIN, most, p->bits);
+		if (problem != NULL)
+			return error_set(err, ERR_INVALID, "networks.prefixes[%u]: no VM can have its first address: %s", i,
+			                 problem);
+		for (uint32_t k = 0; k < i; k++)
+			if (ip_prefix_overlaps(p, &s->network_prefixes[k]))
+				return error_set(err, ERR_INVALID, "networks.prefixes[%u]: %s overlaps %s", i,
+				                 ip_prefix_format(p, text), ip_prefix_format(&s->network_prefixes[k], other));
+	}
+	return validate_prefixes("networks.prefixes", s->network_prefixes, s->n_network_prefixes, LIMIT_NETWORK_PREFIXES,
+	                         err);
+}
+
 static int validate_open(const struct cluster_settings *s, struct error *err)
 {
 	for (uint32_t i = 0; i < s->n_open; i++) {
@@ -88,6 +113,8 @@ int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 		code = validate_prefixes("walls.prefixes", s->closed, s->n_closed, LIMIT_CLOSED_PREFIXES, err);
 	if (code == 0)
 		code = validate_host_prefixes(s, err);
+	if (code == 0)
+		code = validate_network_prefixes(s, err);
 	return code != 0 ? code : validate_open(s, err);
 }
 

@@ -13,6 +13,7 @@
 #define LIMIT_FASTPATH_PREFIXES 16
 #define LIMIT_CLOSED_PREFIXES 8
 #define LIMIT_HOST_PREFIXES 8
+#define LIMIT_NETWORK_PREFIXES 8
 #define LIMIT_OPEN_SERVICES 12
 #define HOST_PREFIX_BITS_MIN 8
 
@@ -59,6 +60,8 @@ struct cluster_settings {
 	uint8_t compatibility; // enum compatibility_setting
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted
+	uint32_t n_network_prefixes;
+	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES]; // the blocks of private networks come from them; sorted
 	struct unknown_fields unknown;
 };
 

@@ -166,6 +166,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_VIP: return make_document(&vip_record, c->vip);
 	case OBJECT_SETTINGS: return make_document(&settings_record, &c->settings);
 	case OBJECT_GROUP: return make_group(c->group);
+	case OBJECT_NETWORK: return make_document(&network_record, c->network);
 	case OBJECT_DIP: return make_dip(&c->dip);
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_POOL: return object_json_of_pool(c->pool);

@@ -30,6 +30,7 @@ static const struct endpoint *find_endpoint(enum feature f, const struct vip_con
 static bool vip_uses(enum feature f, const struct vip_config *vip)
 {
 	switch ((int)f) {
+	case FEATURE_NETWORKS: return vip->network[0] != '\0';
 	case FEATURE_SNAT_AS_IS: return vip->snat.as_is;
 	case FEATURE_WITHDRAW: return vip->when_all_down == ALL_DOWN_WITHDRAW;
 	case FEATURE_VM: return vip_config_has_vm(vip);
@@ -42,6 +43,7 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 static bool settings_use(enum feature f, const struct cluster_settings *s)
 {
 	switch ((int)f) {
+	case FEATURE_NETWORKS: return s->n_network_prefixes > 0;
 	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_HOST_PREFIXES: return s->n_host_prefixes > 0;
 	case FEATURE_SEGMENT: return s->announces_on_segment;

@@ -222,6 +222,7 @@ VALIDATOR(validate_settings, cluster_settings_validate)
 VALIDATOR(validate_vip, vip_config_validate)
 VALIDATOR(validate_group, security_group_validate)
 VALIDATOR(validate_policy, dip_policy_validate)
+VALIDATOR(validate_network, network_validate)
 VALIDATOR(validate_grant, grant_validate)
 VALIDATOR(validate_pool, pool_validate)
 
@@ -270,6 +271,9 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 	[OBJECT_DIP_POLICY] = { "dip-policy", 142, 143, OWNED(dip_policy), ADDR_OF(dip_policy, dip),
 		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_ALWAYS, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_WALLS, .validate = validate_policy },
+	[OBJECT_NETWORK] = { "network", 620, 621, OWNED(network), ADDR_OF(network, id),
+		.handling = { SENT_TO_AGENTS, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
+		.feature = FEATURE_NETWORKS, TENANT_OF(network), .has_queries = true, .validate = validate_network },
 	[OBJECT_GRANT] = { "grant", 150, 151, OWNED(grant), ADDR_OF(grant, id),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_TRUST, .has_queries = true, .validate = validate_grant },

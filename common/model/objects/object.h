@@ -13,6 +13,7 @@
 #include "common/model/cluster_keys.h"
 #include "common/model/history.h"
 #include "common/model/ip_addr.h"
+#include "common/model/networks/network.h"
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/outside.h"
 #include "common/model/pools/pool.h"
@@ -51,6 +52,7 @@ enum object_kind {
 	OBJECT_KEYS = 20, // at most one
 	OBJECT_GROUP = 30, // key: its id
 	OBJECT_DIP_POLICY, // key: the DIP's address
+	OBJECT_NETWORK, // key: its id
 	OBJECT_GRANT = 35, // key: identity_id
 	OBJECT_STANDING, // likewise
 	OBJECT_QUOTA, // key: name of the tenant
@@ -240,6 +242,7 @@ struct change {
 		struct mark_info mark;
 		struct security_group *group; // owned
 		struct dip_policy *policy; // owned
+		struct network *network; // owned
 		struct grant *grant; // owned
 		struct pool *pool; // owned
 		struct token *token; // owned

@@ -72,6 +72,7 @@ static const struct kind kinds[] = {
 	{ OBJECT_MANAGER, offsetof(struct store, managers) },
 	{ OBJECT_GROUP, offsetof(struct store, groups) },
 	{ OBJECT_DIP_POLICY, offsetof(struct store, policies) },
+	{ OBJECT_NETWORK, offsetof(struct store, networks) },
 	{ OBJECT_GRANT, offsetof(struct store, grants) },
 	{ OBJECT_STANDING, offsetof(struct store, standings) },
 	{ OBJECT_QUOTA, offsetof(struct store, quotas) },
@@ -489,6 +490,12 @@ const struct manager_info *store_lookup_manager(const struct store *s, uint64_t 
 const struct security_group *store_lookup_group(const struct store *s, const struct ip_addr *id)
 {
 	struct object_key key = object_key_of_addr(OBJECT_GROUP, id);
+	return lookup(s, &key);
+}
+
+const struct network *store_lookup_network(const struct store *s, const struct ip_addr *id)
+{
+	struct object_key key = object_key_of_addr(OBJECT_NETWORK, id);
 	return lookup(s, &key);
 }
 

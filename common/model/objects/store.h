@@ -47,6 +47,7 @@ struct store {
 	struct paged_array managers; // struct manager_info *
 	struct paged_array groups; // struct security_group *
 	struct paged_array policies; // struct dip_policy *
+	struct paged_array networks; // struct network *
 	struct paged_array grants; // struct grant *
 	struct paged_array standings; // struct standing *
 	struct paged_array quotas; // struct quota *
@@ -120,6 +121,7 @@ void store_complete_mac(const struct store *s, struct dip_info *dip);
 const struct vip_history *store_lookup_history(const struct store *s, const struct ip_addr *vip);
 const struct manager_info *store_lookup_manager(const struct store *s, uint64_t id);
 const struct security_group *store_lookup_group(const struct store *s, const struct ip_addr *id);
+const struct network *store_lookup_network(const struct store *s, const struct ip_addr *id);
 const struct dip_policy *store_lookup_policy(const struct store *s, const struct ip_addr *dip);
 const struct pool *store_lookup_pool(const struct store *s, const char *name);
 const struct pool_rest *store_lookup_rest(const struct store *s, const struct ip_addr *addr);

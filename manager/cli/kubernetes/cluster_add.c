@@ -283,7 +283,7 @@ static const struct ip_prefix *find_overlap(const struct grant *a, const struct 
 {
 	for (uint32_t i = 0; i < a->n_dips; i++)
 		for (uint32_t k = 0; k < b->n_dips; k++)
-			if (ip_prefix_contains(&a->dips[i], &b->dips[k].addr) || ip_prefix_contains(&b->dips[k], &a->dips[i].addr))
+			if (ip_prefix_overlaps(&a->dips[i], &b->dips[k]))
 				return &a->dips[i];
 	return NULL;
 }

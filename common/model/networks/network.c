@@ -1,0 +1,266 @@
+#include "common/model/networks/network.h"
+
+#include "common/base/hash.h"
+#include "common/model/field_rows.h"
+#include "common/model/pools/addr_range.h"
+#include "common/model/settings.h"
+
+#define SINCE .since = "0.4.0", .feature = FEATURE_NETWORKS
+
+static const struct field route_fields[] = {
+	{ "prefix", .type = FIELD_PREFIX, AS("prefix", network_route, destination), .is_required = true, SINCE,
+	  .example = "\"192.168.50.0/24\"",
+	  .text = "the destinations. A default route serves only the members that have no way out of their own" },
+	{ "via", .type = FIELD_ADDR, AT(network_route, via), .is_required = true, SINCE, .example = "\"10.0.0.9\"",
+	  .text = "the private address of the VM that routes them. Only this VM may send from `prefix`" },
+};
+const struct record network_route_record = { "a route", RECORD(route_fields) };
+
+static const struct field network_fields[] = {
+	{ "network", .type = FIELD_NAME, AT(network, name), .is_required = true, SINCE, .example = "\"prod\"",
+	  .text = "unique among the tenant's networks" },
+	{ "tenant", .type = FIELD_NAME, AT(network, tenant), .is_required = true, SINCE, .example = "\"shop\"",
+	  .text = "every member belongs to this tenant" },
+	{ "subnets", LIST(FIELD_ARRAY, network, subnets), 1, LIMIT_SUBNETS, .unit = "subnet", .record = &prefix_record,
+	  .is_required = true, SINCE, .example = "[\"10.0.0.0/24\", \"fd12::/64\"]",
+	  .text = "/16 to /29 in IPv4, and /64 in IPv6. The first address of each is its gateway" },
+	{ "dns", LIST(FIELD_ADDRS, network, dns), 0, LIMIT_NETWORK_DNS, .unit = "resolver", SINCE,
+	  .example = "[\"192.0.2.53\"]", .text = "the resolvers that DHCP names, at most two of each family" },
+	{ "routes", LIST(FIELD_LIST, network, routes), 0, LIMIT_NETWORK_ROUTES, .unit = "route",
+	  .record = &network_route_record, SINCE, .text = "destinations that a member routes for the others" },
+	{ "outside", .type = FIELD_FLAG, AS("outside", network, has_outside), SINCE, .example = "true",
+	  .text = "members without SNAT or a floating IP leave with their host's outside address" },
+	{ LIST(FIELD_ARRAY, network, blocks), .most = LIMIT_SUBNETS, .record = &prefix_record, .feature = FEATURE_NETWORKS },
+	{ UNKNOWN(network) },
+};
+const struct record network_record = { "a network", RECORD(network_fields) };
+
+struct ip_addr network_id(const char *tenant, const char *name)
+{
+	struct ip_addr id;
+	for (uint64_t half = 0; half < 2; half++)
+		store64(id.bytes + 8 * half, hash_bytes(name, strlen(name), hash_bytes(tenant, strlen(tenant), half)));
+	id.bytes[0] = 0xfe;
+	id.bytes[1] = 0x80;
+	return id;
+}
+
+// ---- validation ----
+
+static int check_form(const struct ip_prefix *p, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	if (p->bits > (ip_addr_is_v4(&p->addr) ? 32 : 128))
+		return error_set(err, ERR_INVALID, "/%u is longer than the address", p->bits);
+	if (!ip_prefix_is_clean(p))
+		return error_set(err, ERR_INVALID, "%s has bits beyond its length", ip_prefix_format(p, text));
+	return 0;
+}
+
+static int check_unicast(const struct ip_prefix *p, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	const struct ip_prefix link_local = cluster_settings_link_local();
+	const char *problem = ip_addr_problem(&p->addr);
+	if (ip_prefix_contains(&link_local, &p->addr))
+		problem = "it is link-local";
+	if (problem != NULL)
+		return error_set(err, ERR_INVALID, "%s cannot be used: %s", ip_prefix_format(p, text), problem);
+	return 0;
+}
+
+// Checks a prefix against the first `n_subnets` subnets.
+static int check_apart(const struct network *n, uint32_t n_subnets, const struct ip_prefix *p, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	char other[IP_PREFIX_TEXT_BYTES];
+	for (uint32_t i = 0; i < n_subnets; i++)
+		if (ip_prefix_overlaps(p, &n->subnets[i]))
+			return error_set(err, ERR_INVALID, "%s overlaps the subnet %s", ip_prefix_format(p, text),
+			                 ip_prefix_format(&n->subnets[i], other));
+	return 0;
+}
+
+static int check_size(const struct ip_prefix *p, struct error *err)
+{
+	const bool is_v4 = ip_addr_is_v4(&p->addr);
+	if (is_v4 && (p->bits < SUBNET4_BITS_MIN || p->bits > SUBNET4_BITS_MAX))
+		return error_set(err, ERR_INVALID, "an IPv4 subnet must be /%d to /%d, got /%u", SUBNET4_BITS_MIN,
+		                 SUBNET4_BITS_MAX, p->bits);
+	if (!is_v4 && p->bits != SUBNET6_BITS)
+		return error_set(err, ERR_INVALID, "an IPv6 subnet must be /%d, got /%u", SUBNET6_BITS, p->bits);
+	return 0;
+}
+
+static int validate_subnet(const struct network *n, uint32_t i, struct error *err)
+{
+	const struct ip_prefix *p = &n->subnets[i];
+	int code = check_form(p, err);
+	if (code == 0)
+		code = check_size(p, err);
+	if (code == 0)
+		code = check_unicast(p, err);
+	if (code == 0)
+		code = check_apart(n, i, p, err);
+	return code == 0 ? 0 : error_prefix(err, "subnets[%u]: ", i);
+}
+
+static int validate_blocks(const struct network *n, struct error *err)
+{
+	bool do_match = n->n_blocks == 0 || n->n_blocks == n->n_subnets;
+	for (uint32_t i = 0; do_match && i < n->n_blocks; i++) {
+		const struct ip_prefix *block = &n->blocks[i];
+		do_match = block->bits == n->subnets[i].bits && ip_addr_is_same_family(&block->addr, &n->subnets[i].addr) &&
+		           ip_prefix_is_clean(block);
+	}
+	return do_match ? 0 : error_set(err, ERR_INVALID, "blocks: each subnet must have one block of its own size");
+}
+
+static int validate_dns(const struct network *n, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t n_of_family[2] = { 0 };
+	for (uint32_t i = 0; i < n->n_dns; i++) {
+		const char *problem = ip_addr_problem(&n->dns[i]);
+		if (problem != NULL)
+			return error_set(err, ERR_INVALID, "dns[%u]: %s cannot be used: %s", i, ip_addr_format(&n->dns[i], text),
+			                 problem);
+		if (++n_of_family[ip_addr_is_v4(&n->dns[i])] > LIMIT_NETWORK_DNS / 2)
+			return error_set(err, ERR_LIMIT, "dns[%u]: a network has at most two resolvers of each family", i);
+	}
+	return 0;
+}
+
+static int validate_destination(const struct network *n, uint32_t i, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	const struct ip_prefix *p = &n->routes[i].destination.prefix;
+	if (!n->routes[i].destination.is_set)
+		return error_set(err, ERR_INVALID, "is missing");
+	for (uint32_t k = 0; k < i; k++)
+		if (ip_prefix_compare(p, &n->routes[k].destination.prefix) == 0)
+			return error_set(err, ERR_INVALID, "%s is listed twice", ip_prefix_format(p, text));
+	int code = check_form(p, err);
+	if (code != 0 || p->bits == 0)
+		return code;
+	code = check_unicast(p, err);
+	return code != 0 ? code : check_apart(n, n->n_subnets, p, err);
+}
+
+static int validate_via(const struct network *n, const struct network_route *r, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const int subnet = network_find_subnet(n, &r->via);
+	const char *problem = "it lies in none of the network's subnets";
+	if (subnet >= 0)
+		problem = subnet_address_problem(&n->subnets[subnet], &r->via);
+	if (!ip_addr_is_same_family(&r->via, &r->destination.prefix.addr))
+		problem = "it is not of the prefix's family";
+	if (problem != NULL)
+		return error_set(err, ERR_INVALID, "%s cannot be used: %s", ip_addr_format(&r->via, text), problem);
+	return 0;
+}
+
+static int validate_route(const struct network *n, uint32_t i, struct error *err)
+{
+	if (validate_destination(n, i, err) != 0)
+		return error_prefix(err, "routes[%u].prefix: ", i);
+	return validate_via(n, &n->routes[i], err) == 0 ? 0 : error_prefix(err, "routes[%u].via: ", i);
+}
+
+int network_validate(struct network *n, struct error *err)
+{
+	int code = fields_check(&network_record, n, err);
+	for (uint32_t i = 0; code == 0 && i < n->n_subnets; i++)
+		code = validate_subnet(n, i, err);
+	if (code == 0)
+		code = validate_blocks(n, err);
+	if (code == 0)
+		code = validate_dns(n, err);
+	for (uint32_t i = 0; code == 0 && i < n->n_routes; i++)
+		code = validate_route(n, i, err);
+	n->id = network_id(n->tenant, n->name);
+	return code;
+}
+
+struct network *network_clone(const struct network *n)
+{
+	return fields_clone(&network_record, n, sizeof *n);
+}
+
+void network_destroy(struct network *n)
+{
+	fields_destroy(&network_record, n);
+}
+
+// ---- addresses ----
+
+static int find_prefix(const struct ip_prefix *list, uint32_t n, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (ip_prefix_contains(&list[i], addr))
+			return (int)i;
+	return -1;
+}
+
+int network_find_subnet(const struct network *n, const struct ip_addr *address)
+{
+	return find_prefix(n->subnets, n->n_subnets, address);
+}
+
+int network_find_block(const struct network *n, const struct ip_addr *dip)
+{
+	return find_prefix(n->blocks, n->n_blocks, dip);
+}
+
+// A subnet and its block have the same length and no bits beyond it, so their difference turns one into the other.
+static bool swap_prefix(const struct network *n, int i, const struct ip_addr *from, struct ip_addr *ret_to)
+{
+	if (i < 0 || (uint32_t)i >= n->n_blocks)
+		return false;
+	for (size_t k = 0; k < sizeof from->bytes; k++)
+		ret_to->bytes[k] = from->bytes[k] ^ n->subnets[i].addr.bytes[k] ^ n->blocks[i].addr.bytes[k];
+	return true;
+}
+
+bool network_to_dip(const struct network *n, const struct ip_addr *address, struct ip_addr *ret_dip)
+{
+	return swap_prefix(n, network_find_subnet(n, address), address, ret_dip);
+}
+
+bool network_to_address(const struct network *n, const struct ip_addr *dip, struct ip_addr *ret_address)
+{
+	return swap_prefix(n, network_find_block(n, dip), dip, ret_address);
+}
+
+struct ip_addr subnet_gateway(const struct ip_prefix *subnet)
+{
+	struct ip_addr gateway = subnet->addr;
+	gateway.bytes[15] |= 1;
+	return gateway;
+}
+
+const char *subnet_address_problem(const struct ip_prefix *subnet, const struct ip_addr *address)
+{
+	const struct ip_addr gateway = subnet_gateway(subnet);
+	const struct addr_range range = addr_range_of_prefix(subnet);
+	if (ip_addr_equal(address, &range.first))
+		return "it is the subnet's own address";
+	if (ip_addr_equal(address, &gateway))
+		return "it is the subnet's gateway";
+	if (ip_addr_is_v4(address) && ip_addr_equal(address, &range.last))
+		return "it is the subnet's broadcast address";
+	return NULL;
+}
+
+const char *network_format_dip(const struct network *n, const struct ip_addr *dip, bool has_tenant,
+                               char buf[MEMBER_TEXT_BYTES])
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct ip_addr address;
+	if (!network_to_address(n, dip, &address))
+		return ip_addr_format(dip, buf);
+	(void)text_format(buf, MEMBER_TEXT_BYTES, "%s%%%s%s%s", ip_addr_format(&address, text), n->name,
+	                  has_tenant ? "@" : "", has_tenant ? n->tenant : "");
+	return buf;
+}

@@ -1,0 +1,77 @@
+// A tenant's private network. Each subnet has a hidden block of DIPs of the same size, so a private address and its DIP
+// differ only in their prefix. docs/internals/networks.md explains the design.
+#pragma once
+
+#include "common/base/text.h"
+#include "common/model/ip_addr.h"
+#include "common/model/unknown.h"
+
+#define LIMIT_NETWORKS 20000
+#define LIMIT_SUBNETS 8 // of one network, like the next two
+#define LIMIT_NETWORK_ROUTES 256
+#define LIMIT_NETWORK_DNS 4 // at most two of each family
+#define SUBNET4_BITS_MIN 16
+#define SUBNET4_BITS_MAX 29
+#define SUBNET6_BITS 64
+
+struct network_route {
+	struct optional_prefix destination; // always set
+	struct ip_addr via; // a private address
+};
+
+struct network {
+	struct ip_addr id; // network_id; set by network_validate
+	char name[NAME_BYTES];
+	char tenant[NAME_BYTES];
+	uint32_t n_subnets;
+	struct ip_prefix subnets[LIMIT_SUBNETS]; // in the order of the document, which is the order of allocation
+	uint32_t n_blocks; // 0 in a document; the managers give each subnet one
+	struct ip_prefix blocks[LIMIT_SUBNETS]; // blocks[i] belongs to subnets[i]
+	uint32_t n_dns;
+	struct ip_addr *dns;
+	uint32_t n_routes;
+	struct network_route *routes;
+	bool has_outside; // members without SNAT may leave with their host's outside address
+	struct unknown_fields unknown;
+};
+
+extern const struct record network_record;
+extern const struct record network_route_record;
+
+// The key of a network: a hash of both names, the same in every version. It has the form of a link-local address, which
+// neither a VIP nor the id of a security group has.
+struct ip_addr network_id(const char *tenant, const char *name);
+
+static inline bool network_is_id(const struct ip_addr *addr)
+{
+	return ip_addr_is_link_local6(addr);
+}
+
+// Checks all that the document alone can show, and sets the id. ERR_INVALID or ERR_LIMIT; the sentence begins with the
+// field.
+NODISCARD int network_validate(struct network *n, struct error *err);
+
+struct network *network_clone(const struct network *n); // NULL: out of memory
+void network_destroy(struct network *n); // NULL is fine
+
+// The index of the subnet that holds a private address, or of the block that holds a DIP. -1: none does.
+int network_find_subnet(const struct network *n, const struct ip_addr *address);
+int network_find_block(const struct network *n, const struct ip_addr *dip);
+
+// false: the address lies in no subnet that has a block.
+NODISCARD bool network_to_dip(const struct network *n, const struct ip_addr *address, struct ip_addr *ret_dip);
+
+// false: the DIP lies in no block of this network.
+NODISCARD bool network_to_address(const struct network *n, const struct ip_addr *dip, struct ip_addr *ret_address);
+
+// The address that follows the subnet's own, such as 10.0.0.1. It also works for a block.
+struct ip_addr subnet_gateway(const struct ip_prefix *subnet);
+
+// Why no VM or VIP can have this address of the subnet: "it is the subnet's gateway". NULL: one can. It also works for a
+// block and a DIP.
+const char *subnet_address_problem(const struct ip_prefix *subnet, const struct ip_addr *address);
+
+// "10.0.0.5%prod", or "10.0.0.5%prod@shop" with the tenant. A DIP outside the blocks is printed as it is. Returns buf.
+#define MEMBER_TEXT_BYTES (IP_ADDR_TEXT_BYTES + 2 * NAME_BYTES)
+const char *network_format_dip(const struct network *n, const struct ip_addr *dip, bool has_tenant,
+                               char buf[MEMBER_TEXT_BYTES]);
