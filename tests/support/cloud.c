@@ -8,18 +8,18 @@
 #define GROUP_NAME "servers"
 #define SERVER_PORT 8080
 
-struct network {
+struct address_plan {
 	uint32_t ip4;
 	uint32_t ip6; // the first 32 bits
 };
 
-static const struct network muxes = { 0x0a000000, 0xfd000000 };
-static const struct network hosts = { 0x0a010000, 0xfd000001 };
-static const struct network dips = { 0x0a400000, 0xfd000002 };
-static const struct network vias = { 0x0a800000, 0 };
-static const struct network vips = { 0xc6120000, 0x20010db8 };
+static const struct address_plan muxes = { 0x0a000000, 0xfd000000 };
+static const struct address_plan hosts = { 0x0a010000, 0xfd000001 };
+static const struct address_plan dips = { 0x0a400000, 0xfd000002 };
+static const struct address_plan vias = { 0x0a800000, 0 };
+static const struct address_plan vips = { 0xc6120000, 0x20010db8 };
 
-static struct ip_addr address_in(struct network net, uint32_t offset, bool is_ip6)
+static struct ip_addr address_in(struct address_plan net, uint32_t offset, bool is_ip6)
 {
 	struct ip_addr addr = { 0 };
 	if (!is_ip6)
@@ -107,7 +107,7 @@ struct change cloud_put_settings(const struct cloud *c)
 
 static struct change put_node(const struct cloud *c, enum object_kind kind, const char *name, uint32_t number)
 {
-	const struct network net = kind == OBJECT_MUX ? muxes : hosts;
+	const struct address_plan net = kind == OBJECT_MUX ? muxes : hosts;
 	struct change put = { .key = object_key_of_name(kind, name),
 		                  .node = { .addr = address_in(net, number + 1, false),
 		                            .answers_probes = kind == OBJECT_HOST } };

@@ -30,7 +30,8 @@ static const struct field network_fields[] = {
 	  .record = &network_route_record, SINCE, .text = "destinations that a member routes for the others" },
 	{ "outside", .type = FIELD_FLAG, AS("outside", network, has_outside), SINCE, .example = "true",
 	  .text = "members without SNAT or a floating IP leave with their host's outside address" },
-	{ LIST(FIELD_ARRAY, network, blocks), .most = LIMIT_SUBNETS, .record = &prefix_record, .feature = FEATURE_NETWORKS },
+	{ LIST(FIELD_ARRAY, network, blocks), .most = LIMIT_SUBNETS, .record = &prefix_record,
+	  .feature = FEATURE_NETWORKS },
 	{ UNKNOWN(network) },
 };
 const struct record network_record = { "a network", RECORD(network_fields) };
