@@ -102,7 +102,12 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--endpoint NAME",
 	                                             "--weight N",
 	                                             "--read-only",
-	                                             "--overlap DURATION" };
+	                                             "--overlap DURATION",
+	                                             "--network NAME",
+	                                             "--private",
+	                                             "--subnet PREFIX,...",
+	                                             "--max-addresses N",
+	                                             "--max-networks N" };
 
 static unsigned bit_index(option_set bit)
 {

@@ -107,8 +107,13 @@ typedef unsigned __int128 option_set;
 #define OPTION_WEIGHT OPTION_BIT(92)
 #define OPTION_READ_ONLY OPTION_BIT(93)
 #define OPTION_OVERLAP OPTION_BIT(94)
+#define OPTION_NETWORK OPTION_BIT(95)
+#define OPTION_PRIVATE OPTION_BIT(96)
+#define OPTION_SUBNET OPTION_BIT(97)
+#define OPTION_MAX_ADDRESSES OPTION_BIT(98)
+#define OPTION_MAX_NETWORKS OPTION_BIT(99)
 
-#define OPTION_BITS 95 // at most 127
+#define OPTION_BITS 100 // at most 127
 #define OPTION_VALUES_MAX 8192 // on one command line
 #define FILES_MAX 256 // that -f may name
 
