@@ -454,7 +454,7 @@ bool vip_name_is_valid(const char *text)
 
 bool vip_is_unplaced(const struct vip_config *vip)
 {
-	return vip->pool[0] != '\0' &&
+	return (vip->pool[0] != '\0' || vip->is_private) &&
 	       (ip_addr_is_v4(&vip->vip) ? ip_addr_to_v4(&vip->vip) == 0 : ip_addr_is_unspecified(&vip->vip));
 }
 
@@ -504,6 +504,26 @@ static void settle(struct vip_config *vip)
 	}
 }
 
+// Security groups guard a private VIP, and nothing outside its network can reach it.
+static int validate_private(const struct vip_config *vip, struct error *err)
+{
+	if (vip->network[0] == '\0')
+		return error_set(err, ERR_INVALID, "in: is missing; a private VIP needs a network");
+	if (vip->pool[0] != '\0')
+		return error_set(err, ERR_INVALID, "pool: a private VIP takes its address from its network; omit \"pool\"");
+	if (vip_is_unplaced(vip) && vip->name[0] == '\0')
+		return error_set(err, ERR_INVALID, "name: is missing; a private VIP keeps an allocated address by its name");
+	if (vip->n_snat_dips > 0 || fields_are_set(&vip_vm_record, &vip->vm))
+		return error_set(err, ERR_INVALID, "%s: a private VIP cannot lead out of its network; use a public VIP",
+		                 vip->n_snat_dips > 0 ? "snat" : "vm");
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (vip->endpoints[i].n_access > 0)
+			return error_set(
+				err, ERR_INVALID,
+				"endpoints[%u]: a private VIP takes no \"allow\" or \"deny\"; give its VMs security groups", i);
+	return 0;
+}
+
 int vip_config_validate(struct vip_config *vip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -513,6 +533,8 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 		code = fields_check(&vip_record, vip, err);
 	if (code == 0)
 		code = validate_naming(vip, err);
+	if (code == 0 && vip->is_private)
+		code = validate_private(vip, err);
 	if (code != 0)
 		return code;
 	const char *problem = vip_is_unplaced(vip) ? NULL : ip_addr_problem(&vip->vip);

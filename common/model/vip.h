@@ -200,7 +200,8 @@ static inline bool vip_config_has_vm(const struct vip_config *vip)
 	return !ip_addr_is_unspecified(&vip->vm.dip);
 }
 
-// Does it wait for an address of its pool? It then has 0.0.0.0 or ::, by its family. Only commands hold such VIPs.
+// Does it wait for an address of its pool or network? It then has 0.0.0.0 or ::, by its family. Only commands hold
+// such VIPs.
 bool vip_is_unplaced(const struct vip_config *vip);
 
 // The addresses that it stands for: one, unless its VM has a prefix.

@@ -396,6 +396,7 @@ struct message {
 		struct {
 			uint64_t version; // COMMAND_REPLY
 			bool is_unchanged; // everything was so already
+			struct member_address members[2]; // of IPv4 and IPv6, if the first change names a network
 		};
 		struct {
 			uint64_t version;

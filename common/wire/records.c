@@ -919,7 +919,14 @@ RECORD_OF(ack, "an ack");
 ROWS(wait_request) = { { MESSAGE("version", wait_request.version) },
 	                   { MESSAGE("timeout_ms", wait_request.timeout_ms) } };
 RECORD_OF(wait_request, "a wait request");
-ROWS(command_reply) = { { MESSAGE("version", version) }, { MESSAGE("is_unchanged", is_unchanged) } };
+ROWS(command_reply) = {
+	{ MESSAGE("version", version) },
+	{ MESSAGE("is_unchanged", is_unchanged) },
+	{ .type = FIELD_ADDR, AS("member_dip", message, members[0].dip) },
+	{ .type = FIELD_ADDR, AS("member_address", message, members[0].address) },
+	{ .type = FIELD_ADDR, AS("member_dip6", message, members[1].dip) },
+	{ .type = FIELD_ADDR, AS("member_address6", message, members[1].address) },
+};
 RECORD_OF(command_reply, "a command reply");
 ROWS(error) = { { OWN(error, "code", message, error), .is_required = true } };
 RECORD_OF(error, "an error");

@@ -36,6 +36,9 @@ json_t *object_json_of_quota(const struct quota *q)
 		json_object_set_new(document, name, q->most[k] != 0 ? json_integer(q->most[k]) : json_null());
 	}
 	json_object_set_new(document, "max_mb", q->max_mb != 0 ? json_integer(q->max_mb) : json_null());
+	json_object_set_new(document, "max_networks", q->max_networks != 0 ? json_integer(q->max_networks) : json_null());
+	json_object_set_new(document, "max_addresses",
+	                    q->max_addresses != 0 ? json_integer(q->max_addresses) : json_null());
 	return document;
 }
 
@@ -192,6 +195,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
+	case OBJECT_BLOCK_REST:
 	case OBJECT_CLUSTER:
 	case OBJECT_HISTORY: break;
 	}

@@ -36,6 +36,15 @@ static const struct field network_fields[] = {
 };
 const struct record network_record = { "a network", RECORD(network_fields) };
 
+static const struct field rest_fields[] = {
+	{ .type = FIELD_ADDR, AS("first", block_rest, block.addr), .is_required = true, .feature = FEATURE_NETWORKS },
+	{ .type = FIELD_NUMBER, AS("bits", block_rest, block.bits), .most = SUBNET6_BITS, .feature = FEATURE_NETWORKS },
+	{ .type = FIELD_TEXT, AT(block_rest, tenant), .feature = FEATURE_NETWORKS },
+	{ NUMBER(block_rest, version), .feature = FEATURE_NETWORKS },
+	{ UNKNOWN(block_rest) },
+};
+const struct record block_rest_record = { "a resting block", RECORD(rest_fields) };
+
 struct ip_addr network_id(const char *tenant, const char *name)
 {
 	struct ip_addr id;

@@ -35,6 +35,21 @@ struct network {
 	struct unknown_fields unknown;
 };
 
+// A freed block is not given out again until every mux and host has acknowledged `version`.
+struct block_rest {
+	struct ip_prefix block;
+	char tenant[NAME_BYTES]; // that had it
+	uint64_t version;
+	struct unknown_fields unknown;
+};
+
+// Both names of a member. All 0: there is none.
+struct member_address {
+	struct ip_addr dip;
+	struct ip_addr address;
+};
+
+extern const struct record block_rest_record;
 extern const struct record network_record;
 extern const struct record network_route_record;
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/base/text.h"
+#include "common/model/ip_addr.h"
 
 // What a change asks for, in the name of its `host`. No stored DIP has one.
 enum move_step {
@@ -45,6 +46,7 @@ struct dip_move {
 	bool may_defer; // of MOVE_START at an agent's socket: the VM ran here before, and may start without a leader
 	bool clears_omitted; // of MOVE_START: options end that the last such start named, and this one omits
 	bool frees_address; // of MOVE_STOP: the VM is gone for good, so the leader proposes a deletion instead
+	struct ip_addr network; // only in a command, with any step: see change_names_network
 };
 
 static inline bool move_is_start_or_stop(const struct dip_move *m)

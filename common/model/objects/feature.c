@@ -69,6 +69,9 @@ static bool object_uses(enum feature f, const struct change *c)
 	case FEATURE_OUTSIDE:
 		return kind == OBJECT_HOST && !(ip_addr_is_unspecified(&c->node.outside.addrs[0]) &&
 		                                ip_addr_is_unspecified(&c->node.outside.addrs[1]));
+	case FEATURE_NETWORKS: return change_names_network(c);
+	case FEATURE_NETWORK_QUOTAS:
+		return kind == OBJECT_QUOTA && (c->quota.max_networks != 0 || c->quota.max_addresses != 0);
 	case FEATURE_STARTS: return kind == OBJECT_DIP && (move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped);
 	case FEATURE_MOVES:
 		if (kind == OBJECT_DRAIN) // of an evacuation

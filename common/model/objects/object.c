@@ -90,6 +90,7 @@ static const struct field move_fields[] = {
 	{ NUMBER(dip_move, first_slot), .most = OUTSIDE_SLOTS_MAX, .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_FLAG, AT(dip_move, clears_omitted), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_FLAG, AT(dip_move, frees_address), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_ADDR, AT(dip_move, network), .feature = FEATURE_NETWORKS },
 };
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
@@ -110,6 +111,7 @@ static const struct field dip_fields[] = {
 	{ NUMBER(dip_info, rank) },
 	{ NUMBER(dip_info, declared) },
 	{ NUMBER(dip_info, declared_options), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(dip_info, last_mac), .feature = FEATURE_NETWORKS },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -274,6 +276,9 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 	[OBJECT_NETWORK] = { "network", 620, 621, OWNED(network), ADDR_OF(network, id),
 		.handling = { SENT_TO_AGENTS, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_NETWORKS, TENANT_OF(network), .has_queries = true, .validate = validate_network },
+	[OBJECT_BLOCK_REST] = { "block-rest", 630, 631, VALUE(block_rest, block_rest), ADDR_OF(block_rest, block.addr),
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED },
+		.feature = FEATURE_NETWORKS, .has_queries = true },
 	[OBJECT_GRANT] = { "grant", 150, 151, OWNED(grant), ADDR_OF(grant, id),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_TRUST, .has_queries = true, .validate = validate_grant },

@@ -53,6 +53,7 @@ enum object_kind {
 	OBJECT_GROUP = 30, // key: its id
 	OBJECT_DIP_POLICY, // key: the DIP's address
 	OBJECT_NETWORK, // key: its id
+	OBJECT_BLOCK_REST, // key: the block's first address
 	OBJECT_GRANT = 35, // key: identity_id
 	OBJECT_STANDING, // likewise
 	OBJECT_QUOTA, // key: name of the tenant
@@ -121,6 +122,7 @@ struct dip_info {
 	uint8_t declared_options; // from SCHEMA_STAYS on: those that the last start with `clears_omitted` named, as bits
 	uint32_t rank; // DHCP gives a card its DIP of the lowest rank, which is the oldest
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
+	uint64_t last_mac; // of a stopped member, as a number, so that the same NIC gets the address again; else 0
 	struct unknown_fields unknown;
 };
 
@@ -250,6 +252,7 @@ struct change {
 		struct access_token *access; // owned
 		struct http_gateway *gateway; // owned
 		struct pool_rest rest;
+		struct block_rest block_rest;
 		struct standing standing;
 		struct quota quota;
 		void *owned; // any of those that are
@@ -259,6 +262,14 @@ struct change {
 static inline bool change_is_unplaced(const struct change *c)
 {
 	return c->key.kind == OBJECT_VIP && !c->is_delete && vip_is_unplaced(c->vip);
+}
+
+// Does it attach, start, prepare or stop a VM in the network `move.network`? Its address and its key are then a private
+// address, or all 0 for the VM's addresses there, and the managers find or allocate the DIPs. A policy may follow with
+// the same key.
+static inline bool change_names_network(const struct change *c)
+{
+	return c->key.kind == OBJECT_DIP && !c->is_delete && !ip_addr_is_unspecified(&c->dip.move.network);
 }
 
 // Programs before SCHEMA_CALLERS cannot read it.

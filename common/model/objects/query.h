@@ -22,7 +22,11 @@ enum query_selector {
 	QUERY_OWNER, // the VIPs of the owner `name`
 	QUERY_POOL, // the VIPs that name the pool `name`, or its rests
 	QUERY_MOVING, // the DIPs in which several hosts have a part
+	QUERY_NETWORK, // the VIPs of the network addrs[0], or its members, attached and stopped
 };
+
+// Networks have QUERY_TENANT, too. QUERY_KEY also finds the network whose block holds an address, and QUERY_NAMED those
+// that have a network_id("", name) among `addrs`.
 
 // An object's marks always come with it. An OBJECT_HOST_GONE comes with its host, and with one DIP that has lost its route by it.
 enum {
@@ -31,6 +35,7 @@ enum {
 	WITH_POLICY = 4, // of a DIP, also of one that comes with a VIP
 	WITH_GROUPS = 8,
 	WITH_HOST = 16,
+	WITH_NETWORK = 32, // of a DIP or VIP; leaders that know no networks ignore it
 };
 
 // The key at which a page begins. All 0: at the first one.

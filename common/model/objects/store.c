@@ -73,6 +73,7 @@ static const struct kind kinds[] = {
 	{ OBJECT_GROUP, offsetof(struct store, groups) },
 	{ OBJECT_DIP_POLICY, offsetof(struct store, policies) },
 	{ OBJECT_NETWORK, offsetof(struct store, networks) },
+	{ OBJECT_BLOCK_REST, offsetof(struct store, block_rests) },
 	{ OBJECT_GRANT, offsetof(struct store, grants) },
 	{ OBJECT_STANDING, offsetof(struct store, standings) },
 	{ OBJECT_QUOTA, offsetof(struct store, quotas) },

@@ -5,10 +5,11 @@
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
 
-const struct field_word grant_verbs[] = { { "read", GRANT_READ },     { "apply", GRANT_APPLY },
-	                                      { "delete", GRANT_DELETE }, { "drain", GRANT_DRAIN },
-	                                      { "groups", GRANT_GROUPS }, { "limits", GRANT_LIMITS },
-	                                      { "renew", GRANT_RENEW },   { NULL, 0 } };
+const struct field_word grant_verbs[] = {
+	{ "read", GRANT_READ },   { "apply", GRANT_APPLY },       { "delete", GRANT_DELETE },
+	{ "drain", GRANT_DRAIN }, { "groups", GRANT_GROUPS },     { "limits", GRANT_LIMITS },
+	{ "renew", GRANT_RENEW }, { "networks", GRANT_NETWORKS }, { NULL, 0 }
+};
 
 static const struct field tenant_fields[] = { { .type = FIELD_TEXT, AT(grant_tenant, name) } };
 const struct record grant_tenant_record = { "a tenant", RECORD(tenant_fields) };

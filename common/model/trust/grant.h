@@ -22,6 +22,8 @@ enum grant_verb {
 	GRANT_ALL_VERBS = 31, // of a new grant
 	GRANT_LIMITS = 32, // of VIPs, including those that an operator has set; it counts from SCHEMA_CLUSTERS on
 	GRANT_RENEW = 64, // its own certificate
+	GRANT_NETWORKS = 128, // private networks
+	GRANT_STATE_VERBS = GRANT_ALL_VERBS | GRANT_NETWORKS, // each of these shows a part of the state
 };
 
 struct grant_tenant {

@@ -6,6 +6,9 @@
 #include "common/model/unknown.h"
 
 #define LIMIT_QUOTAS 20000
+// What tenants' certificates may create for a tenant whose quota does not say.
+#define QUOTA_NETWORKS_DEFAULT 16
+#define QUOTA_ADDRESSES_DEFAULT 4096
 
 enum quota_kind {
 	QUOTA_VIPS,
@@ -19,6 +22,8 @@ struct quota {
 	char tenant[NAME_BYTES];
 	uint32_t most[QUOTA_KINDS]; // 0: no limit
 	uint32_t max_mb; // of its documents; 0: the default (manager/core/trust/share.h)
+	uint32_t max_networks; // 0: the default, as for the next one
+	uint32_t max_addresses; // in the IPv4 subnets of its networks
 	struct unknown_fields unknown;
 };
 

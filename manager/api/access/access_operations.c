@@ -161,8 +161,8 @@ static json_t *make_session(const struct access_reply *reply)
 {
 	const struct access_token *t = reply->tokens;
 	const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
-	const bool has_right =
-		t->who.role == IDENTITY_TENANT ? (reply->verbs & GRANT_ALL_VERBS) > GRANT_READ : t->who.role != IDENTITY_VIEWER;
+	const bool has_right = t->who.role == IDENTITY_TENANT ? (reply->verbs & GRANT_STATE_VERBS) > GRANT_READ
+	                                                      : t->who.role != IDENTITY_VIEWER;
 	json_t *tenants = json_array();
 	json_t *verbs = json_array();
 	for (uint32_t i = 0; i < reply->n_tenants; i++)

@@ -244,7 +244,7 @@ static uint32_t verbs_of(enum object_kind kind)
 	case OBJECT_HISTORY:
 	case OBJECT_POOL:
 	case OBJECT_QUOTA: return GRANT_APPLY;
-	default: return GRANT_ALL_VERBS;
+	default: return GRANT_STATE_VERBS;
 	}
 }
 

@@ -195,6 +195,7 @@ static void choose_index(struct query_keys *k)
 	case QUERY_KEY:
 	case QUERY_PREFIX:
 	case QUERY_NAMED:
+	case QUERY_NETWORK:
 	case QUERY_OUTSIDE: break;
 	}
 }
@@ -340,6 +341,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	switch ((enum query_selector)q->by) {
 	case QUERY_NAMED:
 	case QUERY_MOVING:
+	case QUERY_NETWORK:
 	case QUERY_ALL: break;
 	case QUERY_OWNER: return strcmp(vip->owner, q->name) == 0;
 	case QUERY_POOL:

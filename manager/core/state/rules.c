@@ -656,6 +656,7 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_TOKEN: return token_rules_check(&s->store, c, now_ms, err);
 	case OBJECT_POOL:
 	case OBJECT_REST: return pool_rules_check_change(&s->store, &s->index.pools, c, err);
+	case OBJECT_BLOCK_REST:
 	case OBJECT_NETWORK: return error_set(err, ERR_INVALID, "the managers do not keep networks");
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);
 	case OBJECT_UNHEALTHY:

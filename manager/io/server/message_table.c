@@ -216,9 +216,9 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
 		// The leader answers without a read barrier: muxes and agents say it, not the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },
-		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .verbs = GRANT_ALL_VERBS, .needs_leader = true, .is_query = true,
+		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .verbs = GRANT_STATE_VERBS, .needs_leader = true, .is_query = true,
 		                            .take = state_query_answer },
-		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS | TO(IDENTITY_GATEWAY), .verbs = GRANT_ALL_VERBS, .needs_leader = true,
+		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS | TO(IDENTITY_GATEWAY), .verbs = GRANT_STATE_VERBS, .needs_leader = true,
 		                            .is_query = true, .take = nodes_query_begin },
 		[MESSAGE_LEASES_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
 		                             .take = on_leases_request },
