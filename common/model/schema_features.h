@@ -21,6 +21,9 @@ enum feature_gate {
 	X(NETWORKS, SCHEMA_STAYS, SCHEMA_STAYS, RAISES, "private networks", "networks: all programs must support them") \
 	X(NETWORK_QUOTAS, SCHEMA_STAYS, 0, RAISES, "`max_networks` and `max_addresses` in a quota", \
 	  "max_networks and max_addresses: all managers must support them") \
+	X(SHARING, SCHEMA_STAYS, SCHEMA_STAYS, RAISES_ADMITS, "shared addresses", \
+	  "shared addresses: all programs must support them") \
+	X(RESERVED, SCHEMA_STAYS, SCHEMA_STAYS, RAISES, "`reserved`", "reserved: all programs must support it") \
 	X(COMPATIBILITY, SCHEMA_STAYS, 0, RAISES, "`compatibility.release`", \
 	  "compatibility.release: all managers must support it") \
 	X(SNAT_AS_IS, SCHEMA_CLUSTERS, SCHEMA_CLUSTERS, RAISES, "`snat.as_is`", \

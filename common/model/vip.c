@@ -542,7 +542,7 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 		return error_set(err, ERR_INVALID, "vip: %s is not a usable service address: %s",
 		                 ip_addr_format(&vip->vip, text), problem);
 	const bool has_vm = fields_are_set(&vip_vm_record, &vip->vm);
-	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0 && !has_vm)
+	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0 && !has_vm && !vip->is_reserved)
 		return error_set(err, ERR_INVALID,
 		                 "endpoints: must contain at least one endpoint, unless snat.dips does or there is a \"vm\"");
 	if (vip->announce == ANNOUNCE_SEGMENT && (vip->vm.is_direct || vip->vm.prefix_bits != 0))

@@ -186,6 +186,7 @@ struct vip_config {
 	uint32_t drain_s; // how long earlier owners of buckets are remembered, and drained DIPs keep their connections
 	char network[NAME_BYTES]; // of its tenant, in which all its DIPs are members; "": none is a member
 	bool is_private; // its address lies in a block of that network, and only members reach it
+	bool is_reserved; // its tenant keeps the address while nothing uses it
 	// Only managers use these (pools/vip_name.h). Each may be empty.
 	char name[VIP_NAME_BYTES];
 	char pool[NAME_BYTES];

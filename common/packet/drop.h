@@ -91,7 +91,8 @@
 	X(OVER_DIP_PPS, "over_dip_pps", "the DIP exceeds its egress limit in packets per second") \
 	X(OVER_DIP_BPS, "over_dip_bps", "the DIP exceeds its egress limit in bits per second") \
 	X(OWN_LIMITED, "own_limited", "traffic to the mux's own address exceeds its rate limit") \
-	X(SOURCE_ROUTE, "source_route", "a backend sent an IPv4 source route, or malformed options that could hide one")
+	X(SOURCE_ROUTE, "source_route", "a backend sent an IPv4 source route, or malformed options that could hide one") \
+	X(VRRP_LIMITED, "vrrp_limited", "a VM's VRRP packets to the other sharers of an address exceed their rate limit")
 // clang-format on
 
 enum drop_reason {

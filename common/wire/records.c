@@ -875,7 +875,7 @@ ROWS(vip_edit) = {
 	{ TEXT(vip_edit, tenant) },        { NUMBER(vip_edit, prefix_bits) },
 	{ FLAG(vip_edit, as_is) },         { FLAG(vip_edit, is_direct) },
 	{ TEXT(vip_edit, endpoint) },      { NUMBER(vip_edit, port) },
-	{ NUMBER(vip_edit, weight) },
+	{ NUMBER(vip_edit, weight) },      { FLAG(vip_edit, reserves) },
 };
 RECORD_OF(vip_edit, "an edit of a VIP");
 

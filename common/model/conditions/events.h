@@ -18,6 +18,9 @@
 	X(DIP_INCOMING, "dip-incoming", "DIP", "a [move](../guides/moves.md) is prepared, to this host and interface") \
 	X(DIP_MOVED, "dip-moved", "DIP", "the new host and interface, and the old host") \
 	X(DIP_MOVE_CALLED_OFF, "dip-move-called-off", "DIP", "it stays on this host") \
+	X(DIP_SHARED, "dip-shared", "DIP", "it is a [shared address](../guides/shared-addresses.md) of this many VMs") \
+	X(DIP_CLAIMED, "dip-claimed", "DIP", "the VM that has the shared address now, and its host") \
+	X(DIP_UNCLAIMED, "dip-unclaimed", "DIP", "no VM has the shared address, which waits at this one") \
 	X(DIP_DRAINED, "dip-drained", "DIP", "for one VIP, or for all") \
 	X(DIP_UNDRAINED, "dip-undrained", "DIP", "its drain has ended, for one VIP or for all") \
 	X(DIP_UNHEALTHY, "dip-unhealthy", "DIP", \

@@ -33,6 +33,9 @@
 	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \
 	X(nd_replies, COUNTER, "Replies to Neighbor and Router Solicitations, sent to VMs or on behalf of DIPs.") \
 	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 replies sent to VMs.") \
+	X(shared_announcements, COUNTER, "Gratuitous ARPs and Neighbor Advertisements with which VMs claimed a shared address.") \
+	X(vrrp_relayed, COUNTER, "Copies of VRRP packets sent to the other VMs that share an address.") \
+	X(vrrp_received, COUNTER, "VRRP packets that other hosts relayed to a VM of this one.") \
 	X(flows_as_is, COUNTER, "Flows created or picked up for endpoints and SNAT with as_is.") \
 	X(flows_to_self, COUNTER, "Flows from a DIP to itself through its own VIP.") \
 	X(flows_followed, COUNTER, "UDP flows that moved to another port of their DIP, because it answered from that port or closed it.") \

@@ -33,6 +33,7 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 	case FEATURE_NETWORKS: return vip->network[0] != '\0';
 	case FEATURE_SNAT_AS_IS: return vip->snat.as_is;
 	case FEATURE_WITHDRAW: return vip->when_all_down == ALL_DOWN_WITHDRAW;
+	case FEATURE_RESERVED: return vip->is_reserved;
 	case FEATURE_VM: return vip_config_has_vm(vip);
 	case FEATURE_POOLS: return vip_has_naming(vip);
 	case FEATURE_SEGMENT: return vip->announce == ANNOUNCE_SEGMENT;
@@ -73,6 +74,7 @@ static bool object_uses(enum feature f, const struct change *c)
 	case FEATURE_NETWORK_QUOTAS:
 		return kind == OBJECT_QUOTA && (c->quota.max_networks != 0 || c->quota.max_addresses != 0);
 	case FEATURE_STARTS: return kind == OBJECT_DIP && (move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped);
+	case FEATURE_SHARING: return kind == OBJECT_DIP && dip_info_is_shared(&c->dip);
 	case FEATURE_MOVES:
 		if (kind == OBJECT_DRAIN) // of an evacuation
 			return c->mark.cause[0] != '\0';

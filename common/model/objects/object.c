@@ -94,6 +94,20 @@ static const struct field move_fields[] = {
 };
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
+static const struct field sharer_fields[] = {
+	{ .type = FIELD_ADDR, .member = "dip", .size = sizeof(struct ip_addr), .is_required = true },
+};
+static const struct record sharer_record = { "a sharer", RECORD(sharer_fields) };
+
+static const struct field sharing_fields[] = {
+	{ LIST(FIELD_ARRAY, dip_sharing, sharers), .most = LIMIT_SHARERS, .is_closed = true, .record = &sharer_record },
+	{ .type = FIELD_ADDR, AT(dip_sharing, holder) },
+	{ .type = FIELD_FLAG, AT(dip_sharing, is_claimed) },
+	{ NUMBER(dip_sharing, claimed_ms) },
+	{ NUMBER(dip_sharing, step), .most = SHARING_ABSENT, .is_closed = true },
+};
+static const struct record sharing_record = { "a shared address", RECORD(sharing_fields) };
+
 static const struct field dip_fields[] = {
 	{ .type = FIELD_ADDR, AT(dip_info, dip), .is_required = true },
 	{ .type = FIELD_TEXT, AT(dip_info, host) },
@@ -112,6 +126,7 @@ static const struct field dip_fields[] = {
 	{ NUMBER(dip_info, declared) },
 	{ NUMBER(dip_info, declared_options), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(dip_info, last_mac), .feature = FEATURE_NETWORKS },
+	{ .type = FIELD_BLOCK, AT(dip_info, sharing), .record = &sharing_record, .feature = FEATURE_SHARING },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };

@@ -15,6 +15,7 @@
 #include "common/model/ip_addr.h"
 #include "common/model/networks/network.h"
 #include "common/model/objects/dip_move.h"
+#include "common/model/objects/dip_sharing.h"
 #include "common/model/objects/outside.h"
 #include "common/model/pools/pool.h"
 #include "common/model/settings.h"
@@ -123,6 +124,7 @@ struct dip_info {
 	uint32_t rank; // DHCP gives a card its DIP of the lowest rank, which is the oldest
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
 	uint64_t last_mac; // of a stopped member, as a number, so that the same NIC gets the address again; else 0
+	struct dip_sharing sharing; // from SCHEMA_STAYS on
 	struct unknown_fields unknown;
 };
 
@@ -139,6 +141,11 @@ bool dip_info_has_mac(const struct dip_info *dip);
 static inline bool dip_info_is_vhost_user(const struct dip_info *dip)
 {
 	return dip->interface[0] == '/';
+}
+
+static inline bool dip_info_is_shared(const struct dip_info *dip)
+{
+	return dip_sharing_is_on(&dip->sharing);
 }
 
 bool dip_info_equal(const struct dip_info *a, const struct dip_info *b);

@@ -107,7 +107,9 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--private",
 	                                             "--subnet PREFIX,...",
 	                                             "--max-addresses N",
-	                                             "--max-networks N" };
+	                                             "--max-networks N",
+	                                             "--between VM,...",
+	                                             "--reserve" };
 
 static unsigned bit_index(option_set bit)
 {
