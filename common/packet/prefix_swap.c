@@ -14,16 +14,25 @@ void prefix_swap_add(struct prefix_swap *s, const uint8_t *from, const uint8_t *
 {
 	const bool is_ip6 = !is_mapped_ip4(from);
 	CHECK(n_bits > 0 && n_bits <= (is_ip6 ? 64u : 32u) && is_mapped_ip4(from) == is_mapped_ip4(to));
-	CHECK(s->n_pairs[is_ip6] < PREFIX_SWAP_PAIRS_MAX);
+	CHECK(s->pairs[is_ip6][PREFIX_SWAP_PAIRS_MAX - 1].mask == 0);
+	struct prefix_pair *pair = s->pairs[is_ip6];
+	while (pair->mask != 0)
+		pair++;
 	const uint64_t mask = __builtin_bswap64(UINT64_MAX << (64 - n_bits));
 	const uint64_t old_word = (is_ip6 ? load64(from) : load32(from + MAPPED_IP4_OFF)) & mask;
 	const uint64_t new_word = (is_ip6 ? load64(to) : load32(to + MAPPED_IP4_OFF)) & mask;
-	s->pairs[is_ip6][s->n_pairs[is_ip6]++] = (struct prefix_pair){
+	*pair = (struct prefix_pair){
 		.mask = mask,
 		.from = old_word,
 		.flip = old_word ^ new_word,
 		.delta = checksum_delta(&old_word, &new_word, sizeof old_word),
 	};
+	if (pair != s->pairs[is_ip6])
+		return;
+	// Two IPv4 addresses share a word. Those of IPv6 have one each.
+	const uint64_t times = is_ip6 ? 1 : (1ull << 32) + 1;
+	s->twice[is_ip6] =
+		(struct prefix_pair){ mask * times, old_word * times, pair->flip * times, checksum_fold(2u * pair->delta) };
 }
 
 bool prefix_swap_address(const struct prefix_swap *s, uint8_t *addr)
@@ -37,6 +46,8 @@ static uint32_t swap_headers(const struct prefix_swap *s, const struct ip_layout
 {
 	uint16_t delta;
 	const uint32_t swapped = prefix_swap_header(s, packet, l->is_ip6, &delta);
+	if (!l->is_ip6)
+		store16(packet + 10, checksum_apply(load16(packet + 10), delta));
 	ip_layout_update_l4(l, packet, n_bytes, delta);
 	return swapped;
 }

@@ -26,13 +26,13 @@ struct prefix_pair {
 	uint64_t mask;
 	uint64_t from;
 	uint64_t flip; // the bits in which the two prefixes differ
-	uint32_t delta; // for checksum_apply
+	uint16_t delta; // for checksum_apply
 };
 
 // One direction. A zeroed struct swaps nothing. The pairs are searched in the order in which they were added.
 struct prefix_swap {
-	uint32_t n_pairs[2]; // by is_ip6, as the next
-	struct prefix_pair pairs[2][PREFIX_SWAP_PAIRS_MAX];
+	struct prefix_pair twice[2]; // by is_ip6: the first pair, for both addresses of a header at once
+	struct prefix_pair pairs[2][PREFIX_SWAP_PAIRS_MAX + 1]; // by is_ip6; a mask of 0 ends the list
 };
 
 // The bits of a swap's result.
@@ -61,59 +61,96 @@ FOR_EACH_FAMILY const struct prefix_pair *prefix_swap_lookup(const struct prefix
                                                              bool is_ip6)
 {
 	const uint64_t word = is_ip6 ? load64(addr) : load32(addr);
-	const struct prefix_pair *pair = s->pairs[is_ip6];
-	for (uint32_t n = s->n_pairs[is_ip6]; n > 0; n--, pair++)
+	for (const struct prefix_pair *pair = s->pairs[is_ip6]; pair->mask != 0; pair++)
 		if (__builtin_expect((word & pair->mask) == pair->from, 1))
 			return pair;
 	return NULL;
+}
+
+// Swaps the address at `addr`, which lies in the pair's prefix. Returns the delta.
+FOR_EACH_FAMILY uint16_t prefix_pair_apply(const struct prefix_pair *pair, uint8_t *addr, bool is_ip6)
+{
+	if (is_ip6)
+		store64(addr, load64(addr) ^ pair->flip);
+	else
+		store32(addr, load32(addr) ^ (uint32_t)pair->flip);
+	return pair->delta;
 }
 
 // Swaps the address at `addr`, and adds its change to *sum. False: it is in none of the prefixes.
 FOR_EACH_FAMILY bool prefix_swap_bytes(const struct prefix_swap *s, uint8_t *addr, bool is_ip6, uint32_t *sum)
 {
 	const struct prefix_pair *pair = prefix_swap_lookup(s, addr, is_ip6);
-	if (pair == NULL)
+	if (pair != NULL)
+		*sum += prefix_pair_apply(pair, addr, is_ip6);
+	return pair != NULL;
+}
+
+// checksum_apply, in a form that compiles to fewer instructions here.
+static inline be16 prefix_swap_update(be16 checksum, uint16_t delta)
+{
+	be16 difference;
+	const bool borrows = __builtin_sub_overflow(checksum, delta, &difference);
+	return (be16)(difference - borrows);
+}
+
+// Swaps the addresses of a header if both lie in the first prefix, as those of most packets do.
+FOR_EACH_FAMILY bool prefix_swap_both(const struct prefix_swap *s, uint8_t *src, bool is_ip6)
+{
+	const struct prefix_pair *twice = &s->twice[is_ip6];
+	const uint64_t word = load64(src);
+	if ((word & twice->mask) != twice->from || twice->mask == 0)
 		return false;
-	*sum += pair->delta;
-	if (is_ip6)
-		store64(addr, load64(addr) ^ pair->flip);
-	else
-		store32(addr, load32(addr) ^ (uint32_t)pair->flip);
+	if (is_ip6) {
+		if (load64(src + 16) != word)
+			return false;
+		store64(src + 16, word ^ twice->flip);
+	}
+	store64(src, word ^ twice->flip);
 	return true;
 }
 
-// Swaps both addresses of an IP header, and updates the checksum of IPv4. *ret_delta is for the other checksums.
+// Swaps the addresses of an IP header, and no checksum. *ret_delta is for those.
 FOR_EACH_FAMILY uint32_t prefix_swap_header(const struct prefix_swap *s, uint8_t *packet, bool is_ip6,
                                             uint16_t *ret_delta)
 {
-	uint32_t sum = 0;
-	uint32_t swapped = 0;
-	if (prefix_swap_bytes(s, packet + (is_ip6 ? 8 : 12), is_ip6, &sum))
-		swapped |= SWAPPED_SOURCE;
-	if (prefix_swap_bytes(s, packet + (is_ip6 ? 24 : 16), is_ip6, &sum))
-		swapped |= SWAPPED_DESTINATION;
-	*ret_delta = checksum_fold(sum);
-	if (!is_ip6)
-		store16(packet + 10, checksum_apply(load16(packet + 10), *ret_delta));
-	return swapped;
+	uint8_t *src = packet + (is_ip6 ? 8 : 12);
+	uint8_t *dst = packet + (is_ip6 ? 24 : 16);
+	if (__builtin_expect(prefix_swap_both(s, src, is_ip6), 1)) {
+		*ret_delta = s->twice[is_ip6].delta;
+		return SWAPPED_BOTH;
+	}
+	const struct prefix_pair *from = prefix_swap_lookup(s, src, is_ip6);
+	const struct prefix_pair *to = prefix_swap_lookup(s, dst, is_ip6);
+	if (from == NULL) {
+		*ret_delta = to != NULL ? prefix_pair_apply(to, dst, is_ip6) : 0;
+		return to != NULL ? SWAPPED_DESTINATION : 0;
+	}
+	*ret_delta = prefix_pair_apply(from, src, is_ip6);
+	if (to == NULL)
+		return SWAPPED_SOURCE;
+	*ret_delta = checksum_fold((uint32_t)*ret_delta + prefix_pair_apply(to, dst, is_ip6));
+	return SWAPPED_BOTH;
 }
 
-// TCP and UDP right behind the fixed header take the short way. The frame has that header and 8 more bytes.
+// TCP and UDP right behind the fixed header take the short way. The frame is long enough for a TCP header.
 FOR_EACH_FAMILY uint32_t prefix_swap_plain(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes, bool is_ip6)
 {
 	uint8_t *packet = frame + ETH_BYTES;
-	const uint32_t l4_off = ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES);
+	uint8_t *l4 = packet + (is_ip6 ? IP6_BYTES : IP4_BYTES);
 	const uint8_t protocol = packet[is_ip6 ? 6 : 9];
-	uint16_t delta;
-	if (__builtin_expect(protocol == IP_PROTO_TCP && n_bytes >= l4_off + sizeof(struct tcp_header), 1)) {
-		const uint32_t swapped = prefix_swap_header(s, packet, is_ip6, &delta);
-		store16(frame + l4_off + 16, checksum_apply(load16(frame + l4_off + 16), delta));
-		return swapped;
-	}
-	if (protocol != IP_PROTO_UDP)
+	if (__builtin_expect(protocol != IP_PROTO_TCP && protocol != IP_PROTO_UDP, 0))
 		return prefix_swap_packet(s, packet, n_bytes - ETH_BYTES);
+	uint16_t delta;
 	const uint32_t swapped = prefix_swap_header(s, packet, is_ip6, &delta);
-	store16(frame + l4_off + 6, checksum_apply_udp(load16(frame + l4_off + 6), delta));
+	if (!is_ip6)
+		store16(packet + 10, prefix_swap_update(load16(packet + 10), delta));
+	if (__builtin_expect(protocol == IP_PROTO_TCP, 1)) {
+		store16(l4 + 16, prefix_swap_update(load16(l4 + 16), delta));
+	} else if (load16(l4 + 6) != 0) { // as checksum_apply_udp does it
+		const be16 checksum = prefix_swap_update(load16(l4 + 6), delta);
+		store16(l4 + 6, checksum != 0 ? checksum : 0xffff);
+	}
 	return swapped;
 }
 
@@ -123,15 +160,14 @@ uint32_t prefix_swap_any_frame(const struct prefix_swap *s, uint8_t *frame, uint
 // Swaps an Ethernet frame, of which the first n_bytes lie at `frame`. Returns bits of enum prefix_swapped.
 static HOT_PATH uint32_t prefix_swap_frame(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes)
 {
-	if (__builtin_expect(n_bytes < ETH_BYTES + IP4_BYTES + sizeof(struct udp_header), 0))
+	if (__builtin_expect(n_bytes < ETH_BYTES + IP4_TCP_BYTES, 0))
 		return prefix_swap_any_frame(s, frame, n_bytes);
 	// The EtherType, the version, and the header length of IPv4.
 	const uint32_t start = load32(frame + 12);
 	if (__builtin_expect((start & be32_from(0xffffff00)) == be32_from(0x08004500), 1) &&
 	    __builtin_expect((load16(frame + ETH_BYTES + 6) & be16_from(IP4_OFFSET_MASK)) == 0, 1))
 		return prefix_swap_plain(s, frame, n_bytes, false);
-	if ((start & be32_from(0xfffff000)) == be32_from(0x86dd6000) &&
-	    n_bytes >= ETH_BYTES + IP6_BYTES + sizeof(struct udp_header))
+	if ((start & be32_from(0xfffff000)) == be32_from(0x86dd6000) && n_bytes >= ETH_BYTES + IP6_TCP_BYTES)
 		return prefix_swap_plain(s, frame, n_bytes, true);
 	return prefix_swap_any_frame(s, frame, n_bytes);
 }
