@@ -96,6 +96,20 @@ APART static void to_tunnel(const struct agent *a, struct agent_packet *io, stru
 	to_gateway(a, io, d, is_ip6);
 }
 
+// A next hop on this host gets the tunnel too, so that the receiver's checks are the same for every sender.
+COLD_PATH static void to_next_hop(const struct agent *a, struct agent_packet *io, struct decision *d)
+{
+	const bool is_ip6 = addr_ref_is_ip6(d->dip);
+	const struct tunnel t = { agent_addr_bytes(a, &d->dip), d->next_hop, is_ip6, 0 };
+	tunnel_enter(io, &t, 0);
+	if (d->port == AGENT_NO_PORT) {
+		to_gateway(a, io, d, is_ip6);
+		return;
+	}
+	eth_put(io->frame, &a->settings.uplink_mac, &a->settings.uplink_mac, is_ip6);
+	decide_again(d, FROM_NETWORK, d->next);
+}
+
 // The edge submits a frame that it has cut or held once more. One to a VIP then needs an outer header, which says whose it is.
 static void to_edge(const struct agent *a, struct agent_packet *io, const struct decision *d)
 {
@@ -158,6 +172,7 @@ static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io,
 	case ACTION_TO_VM: to_vm(a, io, d); break;
 	case ACTION_TO_UPLINK: to_uplink(a, io, d); break;
 	case ACTION_TUNNEL: to_tunnel(a, io, d); break;
+	case ACTION_ROUTE: to_next_hop(a, io, d); break;
 	case ACTION_AS_IS: to_edge(a, io, d); break;
 	case ACTION_HAND_OVER: to_shard(a, io, d); break;
 	case ACTION_AGAIN: break;

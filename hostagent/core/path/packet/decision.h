@@ -10,6 +10,7 @@ enum action {
 	ACTION_TO_VM, // at `port`
 	ACTION_TO_UPLINK, // to a gateway
 	ACTION_TUNNEL, // to the DIP `next`, by `way`
+	ACTION_ROUTE, // in a tunnel from `dip` to the DIP `next_hop`, which is `next` if it is of this host
 	ACTION_AGAIN, // through the stages once more, for the DIP `next`
 	ACTION_HAND_OVER, // the same on `shard`, with `mark` and `names`
 	ACTION_AS_IS, // to the edge with `verdict`: the frame is complete, or is to be held or cut
@@ -21,6 +22,7 @@ enum resolver {
 	BY_FLOW,
 	BY_WHOLE,
 	BY_PLAIN,
+	BY_ROUTE,
 	BY_FRAGMENT,
 	BY_MOVE,
 	BY_OUTSIDE,
@@ -160,6 +162,7 @@ struct decision {
 	struct addr_ref next;
 	struct addr_ref way;
 	const uint8_t *way6; // its 16 bytes, if it is of IPv6
+	uint8_t next_hop[IP6_ADDR_BYTES]; // 4 or 16 bytes, of the family of `dip`
 	struct chain_asked names; // they follow the packet in its tunnel
 	uint64_t share;
 	struct flow_tuple tuple; // both sides of the translation
@@ -253,6 +256,19 @@ static inline void decide_tunnel(struct decision *d, struct addr_ref way, const 
 	d->way6 = way6;
 	d->mark = mark;
 	d->names.n = CHAIN_NO_NAMES;
+}
+
+// The packet goes as it is through a tunnel from d->dip to another DIP of the same family, on this host or any other.
+// `next_hop` has 4 or 16 bytes. The caller has checked that the packet fits (docs/internals/routes.md).
+static inline bool decide_route(const struct agent *a, struct decision *d, const uint8_t *next_hop)
+{
+	const bool is_ip6 = addr_ref_is_ip6(d->dip);
+	memcpy(d->next_hop, next_hop, is_ip6 ? IP6_ADDR_BYTES : sizeof(be32));
+	d->by = BY_ROUTE;
+	d->action = ACTION_ROUTE;
+	d->next = is_ip6 ? agent_lookup_handle(a, next_hop) : arp_addr_ref(load32(next_hop));
+	d->port = agent_config_lookup_dip(a->config, d->next);
+	return true;
 }
 
 // A VM's packet goes to its destination: by a gateway, or to a VM of this host, which may need a pass of its own.
