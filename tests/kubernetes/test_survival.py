@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import json
 import os
 import random
 import time
@@ -114,6 +115,15 @@ class Rollout(Survival):
 
 
 class Restarts(Survival):
+    def pin_route(self, vip):
+        """Makes the router keep its next hops, whatever BGP says. Freezing its BIRD would do that too, but leaves the muxes with BFD sessions
+        that the router has forgotten, and these take all routes away 10 s into the next test."""
+        family = "-6" if ":" in vip else "-4"
+        route, = json.loads(self.lab.exec("router1", "ip", family, "-json", "route", "show", vip).stdout)
+        hops = [word for hop in route["nexthops"] for word in ("nexthop", "via", hop["gateway"], "dev", hop["dev"])]
+        self.lab.exec("router1", "ip", family, "route", "add", vip, "metric", 1, *hops)
+        self.addCleanup(self.lab.exec, "router1", "ip", family, "route", "delete", vip, "metric", 1)
+
     def test_kube_proxy_resets_nothing_while_its_node_restarts_the_mux_and_the_agent(self):
         """kube-proxy has rules for the address. If a packet for the dead mux reached them, a pod that does not know its connection would reset it."""
         self.start_controller()
@@ -125,8 +135,8 @@ class Restarts(Survival):
         for vip in vips:
             self.wait_answers(vip, {"server1", "server2"})
             eventually(lambda vip=vip: len(self.lab.routes(vip)) == len(SERVERS), f"the router sends {vip} to all muxes")
+            self.pin_route(vip)
         held = [self.hold(vip, 50) for vip in vips]
-        self.lab.kill("router1", "STOP")  # its BIRD, so that it keeps the routes
         for program in ("ananta-mux", "ananta-agent"):
             self.lab.lab("kill", "server1", "KILL", "--program", program)
             sent = {one: one.send() for one in held}
