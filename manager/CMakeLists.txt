@@ -22,7 +22,7 @@ ananta_library(manager_yaml SOURCES documents/yaml_source.c documents/yaml_tree.
 ananta_library(metrics_text SOURCES api/metrics/metrics.c DEPENDS io)
 
 add_subdirectory(http)
-folder_library(client DEPENDS io)
+folder_library(client DEPENDS io manager_core)
 folder_library(documents EXCEPT "yaml_source|yaml_tree" DEPENDS manager_client manager_core manager_yaml)
 folder_library(api EXCEPT metrics DEPENDS manager_audit manager_documents metrics_text packet tls)
 folder_library(cli EXCEPT anantactl DEPENDS kube_decode kube_secret kube_sync manager_api manager_config metrics_page sharing_inspect PkgConfig::ZLIB)

@@ -56,6 +56,7 @@ struct manager_link {
 	uint32_t n_redirects;
 	uint32_t backoff_ms;
 	uint32_t n_unanswered; // managers in a row of which no word came
+	bool has_networks;
 	uint64_t n_received_bytes;
 	uint32_t n_sought; // managers that were asked for a leader alone; since one has led
 	uint64_t asked_ms; // for SNAT ports, last; 0: never
@@ -289,6 +290,7 @@ static void on_reply(struct manager_link *l, struct message *m)
 	// The leader closes a connection after a message that it cannot read. The next command must not be lost with it.
 	if (m->type == MESSAGE_ERROR && m->error.code == ERR_MALFORMED && !l->config.subscribes && l->n_pending == 0)
 		conn_close(l->conn);
+	l->has_networks |= m->has_networks;
 	if (m->type == MESSAGE_ERROR)
 		p->on_reply(NULL, &m->error, p->user);
 	else
@@ -1002,6 +1004,11 @@ uint64_t manager_link_received_bytes(const struct manager_link *l)
 bool manager_link_is_up(const struct manager_link *link)
 {
 	return link->is_up;
+}
+
+bool manager_link_has_networks(const struct manager_link *link)
+{
+	return link->has_networks;
 }
 
 uint32_t manager_link_schema(const struct manager_link *link)

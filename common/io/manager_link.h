@@ -78,6 +78,9 @@ void manager_link_destroy(struct manager_link *link);
 bool manager_link_is_up(const struct manager_link *link);
 uint64_t manager_link_received_bytes(const struct manager_link *l); // of all messages so far
 
+// Has any reply said that the cluster has `networks.prefixes`?
+bool manager_link_has_networks(const struct manager_link *link);
+
 // The schema that the state was at when the leader sent the last update; 0 before there was one.
 uint32_t manager_link_schema(const struct manager_link *link);
 

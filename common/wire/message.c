@@ -76,6 +76,7 @@ static int encode_envelope(struct arena *a, const struct message *m, uint8_t **r
 	pb.schema = m->schema;
 	pb.issuer_generation = m->issuer_generation;
 	pb.is_for_reading = m->is_for_reading;
+	pb.has_networks = m->has_networks;
 	pb.heard_term = m->fencing_token.term;
 	pb.heard_version = m->fencing_token.version;
 	if (m->bearer.secret[0] != '\0') {
@@ -150,6 +151,7 @@ int message_decode(const uint8_t *bytes, size_t n, struct message *ret_message, 
 	m->schema = pb->schema != 0 ? pb->schema : SCHEMA_FIRST;
 	m->fencing_token = (struct fencing_token){ .term = pb->heard_term, .version = pb->heard_version };
 	m->is_for_reading = pb->is_for_reading;
+	m->has_networks = pb->has_networks;
 	m->issuer_generation = pb->issuer_generation;
 	int code = decode_body(pb, m, err);
 	if (code == 0 && pb->bearer != NULL)

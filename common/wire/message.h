@@ -387,6 +387,7 @@ struct message {
 	struct bearer bearer; // from gateways
 	uint64_t issuer_generation; // SUBSCRIBE, JOIN_REQUEST: of the sender's list of issuers; 0: it knows no lists
 	bool is_for_reading; // the request is no part of a change, so a tenant needs the verb "read"
+	bool has_networks; // from a leader: `networks.prefixes` is set, so a client may have to translate DIPs
 	union {
 		uint32_t pause_ms; // PING
 		struct error error;

@@ -10,6 +10,7 @@
 #include "common/base/sorted.h"
 #include "common/io/manager_link.h"
 #include "common/io/status_report.h"
+#include "manager/client/network_cache.h"
 
 #define VIP_PAGES_MAX 256 // whatever a mux says
 #define HOSTS_NAMED_MAX 4096 // each page repeats the names, so all hosts are asked instead of more
@@ -22,6 +23,8 @@ struct client {
 	bool has_everything; // the leader answered the last query with all objects
 	bool has_trust; // and with those of object_is_of_trust
 	struct query_page last_page;
+	struct network_cache networks;
+	bool is_working; // in client_work
 	struct input_limit {
 		bool (*has_room)(size_t n_bytes, void *user); // NULL: there is no limit
 		void *user;
@@ -67,6 +70,7 @@ void client_destroy(struct client *c)
 {
 	if (c == NULL)
 		return;
+	network_cache_clear(c);
 	manager_link_destroy(c->link);
 	uv_run(&c->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&c->loop);
@@ -77,6 +81,7 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 {
 	struct bearer *bearer = &c->config.bearer;
 	*bearer = (struct bearer){ .client = from != NULL ? *from : (struct ip_addr){ { 0 } } };
+	network_cache_clear(c); // each caller sees other networks
 	if (c->extra_ms != 0)
 		client_allow_delay(c, 0);
 	if (token == NULL)
@@ -116,6 +121,23 @@ bool client_is_idle(const struct client *c)
 	return c->is_done && c->err.code == 0 && c->capture == NULL && manager_link_is_up(c->link);
 }
 
+bool client_has_networks(const struct client *c)
+{
+	return manager_link_has_networks(c->link);
+}
+
+bool client_can_ask_now(const struct client *c)
+{
+	if (c->is_working || !c->is_done || c->capture != NULL)
+		return false;
+	return c->err.code != ERR_TIMEOUT && c->err.code != ERR_UNAVAILABLE && manager_link_is_up(c->link);
+}
+
+struct network_cache *client_network_cache(struct client *c)
+{
+	return &c->networks;
+}
+
 void client_allow_delay(struct client *c, uint32_t extra_ms)
 {
 	c->extra_ms = extra_ms;
@@ -143,9 +165,11 @@ static void on_job_done(uv_work_t *request, int status)
 void client_work(struct client *c, void (*work)(void *user), void *user)
 {
 	struct job job = { .work = work, .user = user };
+	c->is_working = true;
 	CHECK(uv_queue_work(&c->loop, &job.request, run_job, on_job_done) == 0);
 	while (!job.is_done)
 		uv_run(&c->loop, UV_RUN_ONCE);
+	c->is_working = false;
 }
 
 // ---- through the leader ----
@@ -289,8 +313,10 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 {
 	if (check_input(c, err) != 0)
 		return ERR_NO_MEMORY;
-	if (may_change(c, m))
+	if (may_change(c, m)) {
 		c->limit.has_room = NULL;
+		network_cache_note_change(&c->networks);
+	}
 	c->is_done = false;
 	memset(&c->err, 0, sizeof c->err);
 	uv_update_time(&c->loop); // it does not run between requests
@@ -304,6 +330,8 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 		                 error_code_name((enum error_code)code));
 	while (!c->is_done)
 		uv_run(&c->loop, UV_RUN_ONCE);
+	if (c->config.on_networks != NULL && client_has_networks(c))
+		c->config.on_networks(c->config.user);
 	if (c->err.code == 0 && check_input(c, &c->err) == 0)
 		return 0;
 	message_fini(&c->answer);
@@ -497,6 +525,21 @@ int client_query_more(struct client *c, struct query query, struct store *state,
 {
 	c->keeps_objects = true;
 	return run_query(c, query, state, err);
+}
+
+int client_query_aside(struct client *c, struct query query, struct store *state, bool *ret_is_complete,
+                       struct error *err)
+{
+	const struct query_page last_page = c->last_page;
+	const bool has_everything = c->has_everything;
+	const bool has_trust = c->has_trust;
+	c->has_everything = false;
+	const int code = client_query_more(c, query, state, err);
+	*ret_is_complete = !c->last_page.has_next;
+	c->last_page = last_page;
+	c->has_everything = has_everything;
+	c->has_trust = has_trust;
+	return code;
 }
 
 bool client_has_everything(const struct client *c)

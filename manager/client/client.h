@@ -18,6 +18,7 @@ struct client_config {
 	bool is_for_reading; // as in struct message
 	// api_submit calls it before it raises the cluster's schema, and changes nothing if it returns false. May be NULL.
 	bool (*confirm_raise)(const char *notice, const void *user);
+	void (*on_networks)(const void *user); // called after each request while client_has_networks. May be NULL
 	const void *user;
 };
 
@@ -41,6 +42,12 @@ void client_keep_alive(struct client *c);
 
 // Is it connected to the leader, with its last request answered in full?
 bool client_is_idle(const struct client *c);
+
+// Has the leader said that the cluster has `networks.prefixes`? An older leader never does.
+bool client_has_networks(const struct client *c);
+
+// Is it between two requests, and did the leader answer the last one?
+bool client_can_ask_now(const struct client *c);
 
 // Runs long work on another thread and waits for it, so that the leader gets its pings meanwhile. The work must not use the client.
 void client_work(struct client *c, void (*work)(void *user), void *user);
@@ -98,6 +105,10 @@ NODISCARD int client_query(struct client *c, struct query query, struct store *r
 
 // Adds to the store of the last client_query. The objects that it has stay, and so do pointers to them.
 NODISCARD int client_query_more(struct client *c, struct query query, struct store *state, struct error *err);
+
+// Adds to any store, and does not count as the last query. *ret_is_complete: no limit has cut it short.
+NODISCARD int client_query_aside(struct client *c, struct query query, struct store *state, bool *ret_is_complete,
+                                 struct error *err);
 
 // Of the last query.
 bool client_has_everything(const struct client *c);

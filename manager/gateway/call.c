@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/io/json_text.h"
 #include "manager/api/base/acks.h"
+#include "manager/api/base/private_addresses.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/metrics_page.h"
@@ -113,12 +114,17 @@ static bool operate(struct call *c, struct problem *p)
 
 struct printed_list {
 	struct list_printer printer; // first
+	const struct call *call;
 	struct http_body *text;
 };
 
-static bool print_item(struct list_printer *printer, const json_t *item)
+static bool print_item(struct list_printer *printer, json_t *item)
 {
-	return reply_print_item(&((struct printed_list *)printer)->text, item);
+	struct printed_list *list = (struct printed_list *)printer;
+	json_t *shown = private_show_json(list->call->api.client, json_incref(item));
+	const bool is_printed = reply_print_item(&list->text, shown);
+	json_decref(shown);
+	return is_printed;
 }
 
 static bool has_room(size_t n_bytes, void *user)
@@ -144,6 +150,9 @@ static bool produce(struct call *c, struct problem *p)
 		return false;
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
 		return fail(&c->api, p);
+	c->result = private_show_json(c->api.client, c->result);
+	if (c->op->is_stream && c->filter == NULL)
+		c->filter = private_show_json(c->api.client, json_copy(c->args));
 	json_object_clear(c->args);
 	if (c->sign_out_url != NULL)
 		json_object_set_new(c->result, "sign_on",
@@ -162,7 +171,7 @@ static void run(struct job *job, struct client *client)
 	const bool is_read = strcmp(c->op->method, "GET") == 0;
 	const struct span path = c->path;
 	json_t *args = json_copy(c->args); // the operation changes them
-	struct printed_list list = { .printer.print = print_item };
+	struct printed_list list = { .printer.print = print_item, .call = c };
 	struct problem p;
 	c->api.printer = c->wants_reply ? &list.printer : NULL;
 	c->api.is_behind_proxy = c->is_behind_proxy;
@@ -174,6 +183,7 @@ static void run(struct job *job, struct client *client)
 	const bool is_done = produce(c, &p);
 	client_limit_input(client, NULL, NULL);
 	if (!is_done) {
+		private_show_error(c->api.client, &p.err);
 		c->reply = reply_from_problem(&p);
 		http_body_unref(list.text);
 	} else if (list.text != NULL) {
@@ -282,6 +292,7 @@ void call_destroy(struct call *c)
 	caller_unref(c->caller);
 	json_decref(c->args);
 	json_decref(c->result);
+	json_decref(c->filter);
 	http_body_unref(c->body);
 	reply_fini(&c->reply);
 	memory_free(c->if_match);

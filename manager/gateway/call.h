@@ -33,6 +33,7 @@ struct call {
 	size_t n_refused_bytes; // its input grew to this size and had no room, so it runs again; 0: it had room
 	// Afterwards:
 	json_t *result; // NULL if the operation failed, and for a read or dry run that wants its reply
+	json_t *filter; // of a stream: the arguments, with addresses spelled as the result has them
 	struct reply reply; // its status is always set
 	uint64_t
 		wait_ms; // the change is made, but not acknowledged yet, and the caller waits so long. Submitting again takes another look

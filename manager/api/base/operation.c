@@ -6,6 +6,7 @@
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
 #include "manager/api/base/acks.h"
+#include "manager/api/base/private_addresses.h"
 
 const struct argument *operation_argument(const struct operation *op, const char *name)
 {
@@ -32,11 +33,12 @@ static void replace_value(struct json_reader *r, const struct argument *a, json_
 		error_set(r->err, ERR_NO_MEMORY, "out of memory");
 }
 
-static void check_text(struct json_reader *r, const struct argument *a, const json_t *value)
+static void check_text(struct json_reader *r, const struct argument *a, const json_t *value, bool allows_members)
 {
 	char got[JSON_DESCRIPTION_BYTES];
 	struct error why = { 0 };
 	struct ip_addr addr;
+	struct member_name member;
 	const char *text = json_string_value(value);
 	const size_t most = a->most != 0 ? a->most : ARG_TEXT_MAX;
 	if (text == NULL)
@@ -45,6 +47,8 @@ static void check_text(struct json_reader *r, const struct argument *a, const js
 		json_reader_fail(r, a->name, "must not contain a zero byte");
 	else if (strlen(text) > most)
 		json_reader_fail(r, a->name, "must have at most %zu bytes", most);
+	else if (a->type == ARG_ADDRESS && allows_members && member_name_parse(text, &member))
+		return;
 	else if (a->type == ARG_ADDRESS && typed_addr_parse(text, &addr, &why) != 0)
 		json_reader_fail(r, a->name, "%s", why.text);
 	else if (a->type == ARG_ADDRESS)
@@ -55,7 +59,7 @@ static void check_text(struct json_reader *r, const struct argument *a, const js
 		replace_value(r, a, json_stringn(find_word(a->shape, text), strlen(text)));
 }
 
-static void check_value(struct json_reader *r, const struct argument *a)
+static void check_value(struct json_reader *r, const struct argument *a, bool allows_members)
 {
 	const json_t *value = json_object_get(r->object, a->name);
 	uint64_t number = 0;
@@ -67,26 +71,73 @@ static void check_value(struct json_reader *r, const struct argument *a)
 	} else if (a->type == ARG_FLAG) {
 		json_reader_bool_or(r, a->name, &flag);
 	} else if (json_reader_value(r, a->name, true) != NULL && a->type != ARG_JSON) {
-		check_text(r, a, value);
+		check_text(r, a, value, allows_members);
 	}
 }
 
-int operation_check(const struct operation *op, json_t *args, struct error *err)
+static int check_arguments(const struct operation *op, json_t *args, bool allows_members, struct error *err)
 {
 	struct json_reader r;
 	json_reader_init(&r, args, "", err);
 	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++) {
 		const bool is_required = a->is_required || a->place == IN_PATH;
 		if (is_required || json_reader_has(&r, a->name))
-			check_value(&r, a);
+			check_value(&r, a, allows_members);
 	}
 	return json_reader_finish(&r);
+}
+
+int operation_check(const struct operation *op, json_t *args, struct error *err)
+{
+	return check_arguments(op, args, true, err);
+}
+
+// The copy of a string, or of a list of strings, with a DIP for each ADDRESS%NETWORK. NULL: call->err says why not.
+static json_t *resolve_members(struct api_call *call, json_t *value, const char *tenant)
+{
+	char *text = NULL;
+	if (json_is_string(json_array_get(value, 0))) {
+		json_t *list = json_array();
+		for (size_t i = 0; call->err.code == 0 && i < json_array_size(value); i++)
+			json_array_append_new(list, resolve_members(call, json_array_get(value, i), tenant));
+		return list;
+	}
+	if (json_is_string(value) &&
+	    private_resolve_text(call->client, json_string_value(value), tenant, &text, &call->err) != 0)
+		return NULL;
+	json_t *resolved = text != NULL ? json_string(text) : json_incref(value);
+	memory_free(text);
+	return resolved;
+}
+
+// The operation gets DIPs. If the cluster has no private networks, an address with a `%` is malformed.
+static int prepare_arguments(const struct operation *op, struct api_call *call, json_t *args)
+{
+	if (call->client != NULL)
+		network_cache_expire(call->client);
+	if (operation_check(op, args, &call->err) != 0)
+		return api_bad_request(call);
+	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++) {
+		json_t *value = json_object_get(args, a->name);
+		if (value == NULL || a->is_verbatim)
+			continue;
+		json_t *resolved = resolve_members(call, value, json_get_text(args, "tenant"));
+		if (json_object_set_new(args, a->name, resolved) != 0 && call->err.code == 0)
+			error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+		if (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND || call->err.code == ERR_CONFLICT)
+			error_prefix(&call->err, "%s: ", a->name);
+		if (call->err.code != 0)
+			return call->err.code;
+	}
+	return check_arguments(op, args, false, &call->err) != 0 ? api_bad_request(call) : 0;
 }
 
 int operation_run(const struct operation *op, struct api_call *call, json_t *args, json_t **ret_result)
 {
 	json_t *result = NULL;
-	int code = operation_check(op, args, &call->err) != 0 ? api_bad_request(call) : op->run(call, args, &result);
+	int code = prepare_arguments(op, call, args);
+	if (code == 0)
+		code = op->run(call, args, &result);
 	api_call_clear(call);
 	if (code == 0 && result == NULL)
 		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");

@@ -30,7 +30,7 @@ enum argument_type {
 	ARG_TEXT, // of at most `most` bytes; 0: ARG_TEXT_MAX
 	ARG_NUMBER, // `least` to `most`; 0: any
 	ARG_FLAG,
-	ARG_ADDRESS,
+	ARG_ADDRESS, // a member of a private network may be named as ADDRESS%NETWORK. The operation gets its DIP
 	ARG_WORD, // one of the words in `shape`: "'tcp'|'udp'"
 	ARG_JSON, // described by `shape`, and checked by the operation. Only in a body
 };
@@ -55,6 +55,7 @@ struct argument {
 	enum argument_place place;
 	const char *text; // one sentence
 	bool is_required;
+	bool is_verbatim; // operation_run leaves ADDRESS%NETWORK in it as it is, instead of putting the DIP there
 	uint64_t least;
 	uint64_t most;
 	const char *shape;
@@ -82,7 +83,7 @@ struct argument {
 // The tree of a long list takes 20 times as much memory as its text. So a caller that only prints the result may take
 // the items one by one. The result then has a string of one zero byte in place of that list, and only one such list.
 struct list_printer {
-	bool (*print)(struct list_printer *printer, const json_t *item); // false: out of memory
+	bool (*print)(struct list_printer *printer, json_t *item); // false: out of memory
 };
 
 // One run of an operation. Its caller sets the first five members, and zeroes the rest.

@@ -3,12 +3,13 @@
 
 #include "common/io/clock.h"
 #include "common/io/utc.h"
+#include "common/model/networks/network.h"
 #include "manager/api/base/page.h"
 #include "manager/api/events/events.h"
 
 struct event_filter {
 	const char *object; // NULL: any
-	char vip[IP_ADDR_TEXT_BYTES]; // "": any
+	char vip[MEMBER_TEXT_BYTES]; // "": any
 	uint64_t since_ms;
 };
 
@@ -33,8 +34,10 @@ static struct event_filter read_filter(const json_t *args)
 {
 	struct event_filter f = { .object = json_string_value(json_object_get(args, "object")) };
 	const struct ip_addr vip = json_get_addr(args, "vip");
-	if (json_get_text(args, "vip")[0] != '\0')
+	if (!ip_addr_is_unspecified(&vip))
 		ip_addr_format(&vip, f.vip);
+	else // a stream compares ADDRESS%NETWORK
+		(void)text_copy(f.vip, sizeof f.vip, json_get_text(args, "vip"));
 	return f;
 }
 

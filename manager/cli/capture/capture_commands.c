@@ -13,6 +13,7 @@
 #include "manager/cli/capture/packet_order.h"
 #include "manager/cli/capture/pcapng.h"
 #include "manager/cli/shell/command.h"
+#include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/table.h"
 
 #define HELD_BYTES_MAX (64u << 20) // of packets that wait for older ones
@@ -68,15 +69,17 @@ static bool flush(struct capture_view *v)
 static void write_packet(struct capture_view *v, struct ordered_packet *o)
 {
 	const struct captured_packet *p = &o->packet;
+	char *comment = private_io_show_text(p->comment);
 	const struct pcapng_packet packet = {
 		.interface = o->interface,
 		.time_us = p->time_us,
 		.length = p->length,
 		.n_bytes = (uint32_t)p->n_bytes,
 		.bytes = p->bytes,
-		.comment = p->comment,
+		.comment = comment != NULL ? comment : p->comment,
 	};
 	pcapng_add_packet(&v->writer, &packet);
+	memory_free(comment);
 	memory_free(o->packet.bytes);
 	if (v->writer.n >= WRITE_BYTES)
 		(void)flush(v);
@@ -309,7 +312,10 @@ static enum status open_file(struct capture_view *v)
 		fd = open(v->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	else if (!is_stdout)
 		fd = new_file_create(v->path, 0600);
-	v->file = is_stdout ? stdout : fd >= 0 ? fdopen(fd, "wb") : NULL;
+	if (is_stdout)
+		v->file = private_io_raw_stdout();
+	else if (fd >= 0)
+		v->file = fdopen(fd, "wb");
 	if (v->file != NULL)
 		return STATUS_DONE;
 	cli_complain("capture: %s: %s", v->path, strerror(errno));

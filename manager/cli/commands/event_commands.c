@@ -16,10 +16,9 @@ static void print_lines(const struct cli *cli, const json_t *page)
 		cli_complain("events: %llu of them were discarded before they could be shown",
 		             (unsigned long long)json_get_number(page, "lost"));
 	for (size_t i = 0; i < json_array_size(events); i++) {
-		const json_t *e = json_array_get(events, i);
+		json_t *e = json_array_get(events, i);
 		if (cli->options->is_json) {
-			json_dumpf(e, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
-			putchar('\n');
+			cli_print_json_line(json_incref(e));
 		} else {
 			printf(LINE, json_get_text(e, "time"), json_get_text(e, "what"), json_get_text(e, "object"),
 			       json_get_text(e, "cause"));

@@ -40,12 +40,10 @@ static void print_text(const json_t *result, bool is_in_place)
 
 static void print_json(json_t *document, bool is_line)
 {
-	if (!is_line) {
+	if (is_line)
+		cli_print_json_line(json_incref(document));
+	else
 		cli_print_json(json_incref(document));
-		return;
-	}
-	json_dumpf(document, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
-	putchar('\n');
 }
 
 static enum status show_once(struct cli *cli, bool is_watched, bool is_first)

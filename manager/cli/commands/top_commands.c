@@ -105,8 +105,7 @@ static void print_result(const struct cli *cli, json_t *result, const struct hos
 			fputs("\033[H\033[2J", stdout); // the terminal's first line, and nothing below (ECMA-48)
 		print_table(json_object_get(result, "vips"), hosts);
 	} else if (is_live) {
-		json_dumpf(result, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
-		putchar('\n');
+		cli_print_json_line(json_incref(result));
 	} else {
 		cli_print_json(json_incref(result));
 	}

@@ -134,6 +134,7 @@ NODISCARD enum status cli_parse_addr(const char *what, const char *text, struct 
 
 // Prints and frees.
 void cli_print_json(json_t *document);
+void cli_print_json_line(json_t *document); // in one line
 void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows); // as JSON, or by table_print_rows
 
 // A long list as cli_print_json has it, without all of it in memory: each item, which is freed, and then the end. `depth` is at most 3.

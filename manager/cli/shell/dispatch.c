@@ -7,6 +7,7 @@
 #include "manager/api/table/openapi.h"
 #include "manager/cli/shell/help.h"
 #include "manager/cli/shell/option_values.h"
+#include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/terminal.h"
 #include "manager/cli/shell/vip_operands.h"
 
@@ -228,9 +229,12 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	if (status == STATUS_DONE)
 		status = option_values_clear_lists(&cli, c, n_words, &resolved);
 	if (status == STATUS_DONE)
+		status = private_io_begin(&cli, c, n_words, &resolved);
+	if (status == STATUS_DONE)
 		status = vip_operands_resolve(c, n_words, &resolved, &room);
 	if (status == STATUS_DONE)
 		status = c->run(&cli, resolved.operands[n_words]);
+	private_io_end();
 	cli_fini(&cli);
 	memory_free(lists);
 	return status;

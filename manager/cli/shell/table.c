@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
+#include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/terminal.h"
 
 #define COLUMNS_MAX 16
@@ -69,6 +70,9 @@ void table_destroy(struct table *t)
 
 void table_add(struct table *t, const char *text)
 {
+	char *private_text = private_io_show_text(text); // the column's width depends on it
+	if (private_text != NULL)
+		text = private_text;
 	const size_t size = UNICODE_ESCAPED_BYTES(strlen(text) + 1);
 	char *shown = memory_array(size, 1);
 	CHECK(shown != NULL);
@@ -80,6 +84,7 @@ void table_add(struct table *t, const char *text)
 	t->has_rows = true;
 	add_cell(t, shown, strlen(shown));
 	memory_free(shown);
+	memory_free(private_text);
 }
 
 void table_add_u64(struct table *t, uint64_t value)

@@ -32,12 +32,18 @@ void waiting_peers_remove(struct waiting_peers *list, struct peer *p)
 	p->previous_waiting = p->next_waiting = NULL;
 }
 
+static bool has_networks(const struct server *s)
+{
+	return s->machine.state.store.settings.n_network_prefixes > 0;
+}
+
 int server_send(struct peer *p, struct message *m)
 {
 	struct server *s = p->server;
 	m->term = replica_term(s->replica);
 	m->state_version = s->machine.state.store.version;
 	m->schema = s->machine.state.store.schema;
+	m->has_networks = has_networks(s);
 	m->fencing_token.term = p->fencing_token.term;
 	return conn_send(p->conn, m);
 }
@@ -51,7 +57,9 @@ void server_send_redirect(struct peer *p, uint64_t request_id)
 
 void server_send_error(struct peer *p, uint64_t request_id, const struct error *err)
 {
-	(void)conn_send_error(p->conn, request_id, err);
+	struct message m = { .type = MESSAGE_ERROR, .request_id = request_id, .error = *err };
+	m.has_networks = has_networks(p->server);
+	(void)conn_send(p->conn, &m);
 }
 
 void server_close_peer(struct peer *p, const struct error *why)

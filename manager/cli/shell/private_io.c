@@ -1,0 +1,166 @@
+#include "manager/cli/shell/private_io.h"
+
+#include <ctype.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "manager/api/base/private_addresses.h"
+
+// The options that can name a member or a private VIP.
+#define ADDRESS_OPTIONS \
+	(OPTION_DIP | OPTION_VIA | OPTION_VIP | OPTION_CLIENT | OPTION_ADDRESS | OPTION_TO | OPTION_OBJECT)
+#define RESOLVED_MAX (OPTION_BITS + 2)
+
+struct filter {
+	FILE **stream; // &stdout or &stderr
+	FILE *original; // NULL: the stream is not replaced
+	char held[IP_PREFIX_TEXT_BYTES]; // the end of the last write, which may be the beginning of an address
+};
+
+static struct {
+	struct cli *cli;
+	bool is_stdout_raw;
+	struct filter out;
+	struct filter err;
+	uint32_t n_resolved;
+	char *resolved[RESOLVED_MAX];
+} running;
+
+// ---- output ----
+
+static struct client *running_client(void)
+{
+	return running.cli != NULL ? running.cli->client : NULL;
+}
+
+char *private_io_show_text(const char *text)
+{
+	return private_show_text(running_client(), text);
+}
+
+json_t *private_io_show_json(json_t *value)
+{
+	return private_show_json(running_client(), value);
+}
+
+static bool write_shown(const struct filter *f, const char *text)
+{
+	char *shown = private_io_show_text(text);
+	const bool is_written = fputs(shown != NULL ? shown : text, f->original) >= 0 && fflush(f->original) == 0;
+	memory_free(shown);
+	return is_written;
+}
+
+// The length of the text without an end that the next write may continue as an address.
+static size_t count_complete(const char *text, size_t n)
+{
+	size_t i = n;
+	while (i > 0 && n - i < IP_PREFIX_TEXT_BYTES - 1 && strchr("0123456789abcdef.:/", text[i - 1]) != NULL)
+		i--;
+	while (i < n && !isxdigit((unsigned char)text[i]))
+		i++;
+	return i;
+}
+
+static ssize_t on_write(void *cookie, const char *bytes, size_t n)
+{
+	struct filter *f = cookie;
+	const size_t n_held = strlen(f->held);
+	char *text = memory_array(n_held + n + 1, 1);
+	CHECK(text != NULL);
+	memcpy(text, f->held, n_held);
+	memcpy(text + n_held, bytes, n);
+	char *end = text + count_complete(text, n_held + n);
+	(void)text_copy(f->held, sizeof f->held, end);
+	*end = '\0';
+	const bool is_written = write_shown(f, text);
+	memory_free(text);
+	return is_written ? (ssize_t)n : 0;
+}
+
+static void filter_install(struct filter *f, FILE **stream, int buffering)
+{
+	if (f->original != NULL)
+		return;
+	FILE *filtered = fopencookie(f, "w", (cookie_io_functions_t){ .write = on_write });
+	CHECK(filtered != NULL && setvbuf(filtered, NULL, buffering, 0) == 0);
+	*f = (struct filter){ .stream = stream, .original = *stream };
+	(void)fflush(*stream);
+	*stream = filtered;
+}
+
+// The original stream remembers a failed write, for terminal_finish.
+static void filter_remove(struct filter *f)
+{
+	if (f->original == NULL)
+		return;
+	(void)fclose(*f->stream);
+	(void)write_shown(f, f->held);
+	*f->stream = f->original;
+	f->original = NULL;
+}
+
+void private_io_on_networks(const void *cli)
+{
+	if (cli != running.cli)
+		return;
+	filter_install(&running.err, &stderr, _IONBF);
+	if (!running.is_stdout_raw)
+		filter_install(&running.out, &stdout, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF);
+}
+
+FILE *private_io_raw_stdout(void)
+{
+	running.is_stdout_raw = true;
+	filter_remove(&running.out);
+	return stdout;
+}
+
+// ---- input ----
+
+static enum status resolve_word(struct cli *cli, const char **word)
+{
+	struct text_part part;
+	struct member_name name;
+	struct error err = { 0 };
+	char *resolved;
+	if (*word == NULL || !member_name_find(*word, &part, &name))
+		return STATUS_DONE;
+	const enum status status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	if (private_resolve_text(cli->client, *word, tenant != NULL ? tenant : "", &resolved, &err) != 0)
+		return cli_report(&err);
+	if (resolved != NULL)
+		*word = running.resolved[running.n_resolved++] = resolved;
+	return STATUS_DONE;
+}
+
+static bool has_address_operands(const struct command *c)
+{
+	return c->operand != NULL && (strstr(c->operand, "DIP") != NULL || strstr(c->operand, "VIP") != NULL);
+}
+
+enum status private_io_begin(struct cli *cli, const struct command *c, int n_words, struct options *o)
+{
+	enum status status = STATUS_DONE;
+	running.cli = cli;
+	running.is_stdout_raw = o->is_json;
+	for (int i = 0; status == STATUS_DONE && i < OPTION_BITS; i++)
+		if ((ADDRESS_OPTIONS & OPTION_BIT(i)) != 0)
+			status = resolve_word(cli, &o->values[i]);
+	for (int i = n_words; status == STATUS_DONE && has_address_operands(c) && i < n_words + 2; i++)
+		status = resolve_word(cli, &o->operands[i]);
+	return status;
+}
+
+void private_io_end(void)
+{
+	filter_remove(&running.out);
+	filter_remove(&running.err);
+	while (running.n_resolved > 0)
+		memory_free(running.resolved[--running.n_resolved]);
+	running.cli = NULL;
+}

@@ -1,0 +1,24 @@
+// Private addresses on the command line and in the output, for every command (manager/api/base/private_addresses.h).
+//
+// Once the leader has said that the cluster has private networks, stdout and stderr are replaced by streams that show
+// each DIP as ADDRESS%NETWORK. Other clusters get the C library's own streams.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+// Makes this the running command, and replaces each ADDRESS%NETWORK among its addresses by the DIP. The command's name
+// has n_words words. private_io_end must follow in any case.
+NODISCARD enum status private_io_begin(struct cli *cli, const struct command *c, int n_words, struct options *o);
+
+// Flushes and restores the streams. The command's client must still exist.
+void private_io_end(void);
+
+// The client's `on_networks`. It ignores the clients of other `struct cli`s.
+void private_io_on_networks(const void *cli);
+
+// From now on the standard output is not text for people, and stays as it is written. Returns it.
+FILE *private_io_raw_stdout(void);
+
+// private_show_text and private_show_json for the running command.
+char *private_io_show_text(const char *text);
+json_t *private_io_show_json(json_t *value);
