@@ -8,6 +8,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/config_grounds.c
   core/config/config_maps.c
   core/config/config_moves.c
+  core/config/config_networks.c
   core/config/config_owners.c
   core/config/config_services.c
   core/config/config_snat.c
@@ -68,6 +69,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/moves/flow_copy.c
   core/path/moves/move_wire.c
   core/path/moves/moves.c
+  core/path/network/port.c
   core/path/outbound.c
   core/path/output/count.c
   core/path/output/egress.c

@@ -92,7 +92,8 @@
 	X(OVER_DIP_BPS, "over_dip_bps", "the DIP exceeds its egress limit in bits per second") \
 	X(OWN_LIMITED, "own_limited", "traffic to the mux's own address exceeds its rate limit") \
 	X(SOURCE_ROUTE, "source_route", "a backend sent an IPv4 source route, or malformed options that could hide one") \
-	X(VRRP_LIMITED, "vrrp_limited", "a VM's VRRP packets to the other sharers of an address exceed their rate limit")
+	X(VRRP_LIMITED, "vrrp_limited", "a VM's VRRP packets to the other sharers of an address exceed their rate limit") \
+	X(OUTSIDE_NETWORK, "outside_network", "the packet may not enter or leave a private network")
 // clang-format on
 
 enum drop_reason {

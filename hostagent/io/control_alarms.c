@@ -30,6 +30,8 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 		[DIP_NO_PORT_LEFT] = "the agent serves as many interfaces as max_vms allows",
 		[DIP_MAC_CONFLICT] = "another DIP of the interface has another MAC",
 		[DIP_BAD_INTERFACE] = "invalid interface name",
+		[DIP_UNKNOWN_NETWORK] = "the agent does not know the VM's network",
+		[DIP_NETWORK_CONFLICT] = "another DIP of the interface is not in the same network",
 	};
 	uint8_t mac[6];
 	char text[MAC_TEXT_BYTES];

@@ -81,8 +81,9 @@ static bool mac_is_set(const struct mac *mac)
 	return memcmp(mac, &zero, sizeof zero) != 0;
 }
 
-static enum dip_problem assign_port(struct agent_config *c, const struct dip_info *info, uint16_t *ret_port)
+static enum dip_problem assign_port(struct config_build *b, const struct dip_info *info, uint16_t *ret_port)
 {
+	struct agent_config *c = b->config;
 	size_t name_bytes = strlen(info->interface);
 	if (name_bytes == 0 || name_bytes >= (dip_info_is_vhost_user(info) ? INTERFACE_BYTES : KERNEL_INTERFACE_BYTES))
 		return DIP_BAD_INTERFACE;
@@ -95,6 +96,10 @@ static enum dip_problem assign_port(struct agent_config *c, const struct dip_inf
 	const bool has_mac = dip_info_has_mac(info);
 	if (mac_is_set(&port->mac) && has_mac && memcmp(&port->mac, info->mac, MAC_BYTES) != 0)
 		return DIP_MAC_CONFLICT;
+	const enum dip_problem problem = config_join_network(b, &info->dip, slot, !port->has_dip);
+	if (problem != DIP_OK)
+		return problem;
+	port->has_dip = true;
 	memcpy(port->interface, info->interface, name_bytes + 1);
 	if (has_mac)
 		memcpy(&port->mac, info->mac, MAC_BYTES);
@@ -109,7 +114,7 @@ static void add_machine_port(struct config_build *b)
 	c->machine_port = AGENT_NO_PORT;
 	for (uint32_t i = 0; i < c->own.n; i++)
 		if (dip_info_is_machine(config_own_dip(b, i)))
-			(void)assign_port(c, config_own_dip(b, i), &c->machine_port);
+			(void)assign_port(b, config_own_dip(b, i), &c->machine_port);
 }
 
 void agent_config_set_machine_mac(struct agent_config *c, const struct mac *mac)
@@ -129,16 +134,17 @@ static void add_local_dips(struct config_build *b)
 		struct agent_dip *dip = &c->dips[c->n_dips++];
 		dip->dip = info->dip;
 		dip->port = AGENT_NO_PORT;
-		dip->problem = assign_port(c, info, &dip->port);
+		dip->problem = assign_port(b, info, &dip->port);
 		if (dip->problem != DIP_OK)
 			continue;
 		c->ports[dip->port].has_ip6 |= !ip_addr_is_v4(&info->dip);
 		struct agent_dhcp *dhcp = &c->dhcp[c->n_dips - 1];
-		*dhcp = (struct agent_dhcp){ .dip = info->dip,
+		*dhcp = (struct agent_dhcp){ .address = info->dip,
 			                         .dns = { info->dns[0], info->dns[1] },
 			                         .gateway = info->gateway,
 			                         .subnet_bits = info->subnet_bits };
 		memcpy(dhcp->vm, info->vm, sizeof dhcp->vm);
+		config_put_member_lease(b, dhcp);
 		uint16_t *first = &c->dhcp_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
 		if (*first == 0 || info->rank < store_lookup_dip(store, &c->dips[*first - 1].dip)->rank)
 			*first = (uint16_t)c->n_dips;
@@ -163,7 +169,7 @@ static void add_moves(struct config_build *b)
 		config_add_move(b, info);
 		struct dip_info here = *info;
 		memcpy(here.interface, info->move.other_interface, sizeof here.interface);
-		if (strcmp(info->move.other_host, b->host) != 0 || assign_port(c, &here, &port) != DIP_OK)
+		if (strcmp(info->move.other_host, b->host) != 0 || assign_port(b, &here, &port) != DIP_OK)
 			continue;
 		c->is_standby[port] = true;
 		c->moves[c->n_moves - 1].port = port;
@@ -234,8 +240,9 @@ static int allocate(struct agent_config *c, const struct store *store)
 	c->snats = memory_array(n_dips, sizeof *c->snats);
 	c->moves = memory_array(n_dips, sizeof *c->moves);
 	c->muxes = memory_array(store->muxes.n, sizeof *c->muxes);
+	c->networks = memory_array(n_dips < store->networks.n ? n_dips : store->networks.n, sizeof *c->networks);
 	if (c->ports == NULL || c->dips == NULL || c->dhcp == NULL || c->snats == NULL || c->moves == NULL ||
-	    c->muxes == NULL)
+	    c->muxes == NULL || c->networks == NULL)
 		return ERR_NO_MEMORY;
 	for (size_t i = 0; code == 0 && i < sizeof maps / sizeof *maps; i++)
 		code = map_init(MAP_OF(&config_addrs, maps[i]));
@@ -275,6 +282,7 @@ static void fill(struct config_build *b)
 	}
 	if (b->previous != NULL)
 		keep_ports(b);
+	config_begin_networks(b);
 	add_machine_port(b);
 	add_local_dips(b);
 	add_moves(b);
@@ -409,6 +417,7 @@ void agent_config_destroy(struct agent_config *c)
 		                    c->moves,
 		                    c->move_ways.slots,
 		                    c->muxes,
+		                    c->networks,
 		                    c->snat_vips,
 		                    c->local_dips.slots,
 		                    c->snat_dips.slots,
@@ -431,7 +440,9 @@ const char *dip_problem_name(enum dip_problem problem)
 		[DIP_NO_PORT_LEFT] = "too-many-interfaces",
 		[DIP_MAC_CONFLICT] = "mac-conflict",
 		[DIP_BAD_INTERFACE] = "bad-interface",
+		[DIP_UNKNOWN_NETWORK] = "unknown-network",
+		[DIP_NETWORK_CONFLICT] = "network-conflict",
 	};
-	CHECK(problem <= DIP_BAD_INTERFACE);
+	CHECK(problem <= DIP_NETWORK_CONFLICT);
 	return handles[problem];
 }

@@ -30,6 +30,7 @@
 #include "common/packet/headers.h"
 #include "hostagent/core/config/config_change.h"
 #include "hostagent/core/config/grounds.h"
+#include "hostagent/core/config/networks.h"
 #include "hostagent/core/config/owners.h"
 #include "hostagent/core/config/wholes.h"
 #include "hostagent/core/flows/flow_state.h"
@@ -42,11 +43,19 @@
 #define KERNEL_INTERFACE_BYTES 16 // with its terminator
 #define INTERFACE_BYTES NAME_BYTES // the name of a kernel interface, or the path of a vhost-user socket
 
-enum dip_problem { DIP_OK = 0, DIP_NO_PORT_LEFT, DIP_MAC_CONFLICT, DIP_BAD_INTERFACE };
+enum dip_problem {
+	DIP_OK = 0,
+	DIP_NO_PORT_LEFT,
+	DIP_MAC_CONFLICT,
+	DIP_BAD_INTERFACE,
+	DIP_UNKNOWN_NETWORK,
+	DIP_NETWORK_CONFLICT,
+};
 
 struct agent_vm_port {
 	char interface[INTERFACE_BYTES]; // "": the slot is unused
 	struct mac mac; // of the VM; all 0: not known yet
+	bool has_dip; // one that is here or stands by; false: the slot is only kept for the interface
 	bool has_ip6; // one of the DIPs behind it is of IPv6
 };
 
@@ -78,7 +87,7 @@ struct agent_move {
 
 // What DHCP tells the VM of a DIP.
 struct agent_dhcp {
-	struct ip_addr dip;
+	struct ip_addr address; // the DIP, or a member's private address
 	struct ip_addr dns[2]; // unspecified: none, as the next one
 	struct ip_addr gateway;
 	uint8_t subnet_bits;
@@ -193,7 +202,7 @@ struct agent_prefix6 {
 };
 
 // Prefixes of both families.
-#define AGENT_PREFIXES_MAX (LIMIT_NO_SNAT_PREFIXES + LIMIT_HOST_PREFIXES)
+#define AGENT_PREFIXES_MAX (LIMIT_NO_SNAT_PREFIXES + LIMIT_HOST_PREFIXES + LIMIT_NETWORK_PREFIXES)
 struct agent_prefixes {
 	uint32_t n;
 	uint32_t n6;
@@ -323,6 +332,13 @@ struct agent_config {
 	struct source_map as_is_sources;
 	struct own_dips own;
 	struct agent_prefixes hosts; // they stand for hosts that the store need not have
+	uint32_t n_networks;
+	struct agent_network *networks; // those with a port here
+	const struct agent_network *network_of_port[AGENT_PORTS_MAX]; // NULL: its DIPs are plain ones
+	struct agent_prefixes network_prefixes; // all blocks lie in them
+	// By family and first byte: may an address lie in network_prefixes, or in a subnet of `networks`? False is certain.
+	// It is also true of IPv4's martians, so that the burst path asks once for both.
+	bool is_unusual[2][256];
 	// agent_config_place fills these (placement.h). They are all 0 with one shard.
 	uint8_t shard_of_port[AGENT_PORTS_MAX];
 	uint8_t shard_of_block[2][(UINT16_MAX + 1) / AGENT_BLOCK_UNIT]; // by family, and port of the outside address
@@ -429,17 +445,37 @@ static inline bool agent_prefixes_hold6(const struct agent_prefixes *prefixes, c
 	return false;
 }
 
+// Does the address, of 4 or 16 bytes, lie in `networks.prefixes`?
+static HOT_PATH bool agent_config_is_in_networks(const struct agent_config *c, const uint8_t *addr, bool is_ip6)
+{
+	if (__builtin_expect(!c->is_unusual[is_ip6][addr[0]], 1))
+		return false;
+	return is_ip6 ? agent_prefixes_hold6(&c->network_prefixes, addr)
+	              : agent_prefixes_hold(&c->network_prefixes, load32(addr));
+}
+
+// The network of a local DIP; NULL: it is no member, or is not here.
+static inline const struct agent_network *agent_config_network_of(const struct agent_config *c, struct addr_ref dip)
+{
+	const uint16_t port = c->n_networks == 0 ? AGENT_NO_PORT : agent_config_lookup_dip(c, dip);
+	return port == AGENT_NO_PORT ? NULL : c->network_of_port[port];
+}
+
 // Does an object of the store name the address?
 static inline bool agent_config_is_known(const struct agent_config *c, struct addr_ref addr)
 {
 	return !addr_ref_is_none(addr_pair_lookup(&c->known, addr));
 }
 
-// The same, or is it in the prefixes of hosts? `addr6`: its 16 bytes; NULL for IPv4.
+// The same, or is it in the prefixes of hosts or of private networks? `addr6`: its 16 bytes; NULL for IPv4.
 static inline bool agent_config_is_of_cluster(const struct agent_config *c, struct addr_ref addr, const uint8_t *addr6)
 {
-	return agent_config_is_known(c, addr) || (addr6 != NULL ? agent_prefixes_hold6(&c->hosts, addr6)
-	                                                        : agent_prefixes_hold(&c->hosts, addr_ref_ip4(addr)));
+	if (agent_config_is_known(c, addr))
+		return true;
+	if (addr6 != NULL)
+		return agent_prefixes_hold6(&c->hosts, addr6) || agent_config_is_in_networks(c, addr6, true);
+	return agent_prefixes_hold(&c->hosts, addr_ref_ip4(addr)) ||
+	       agent_config_is_in_networks(c, (const uint8_t *)&addr, false);
 }
 
 // `addr` has 4 or 16 bytes. False says nothing: the next two functions know all sources.

@@ -52,6 +52,7 @@ void config_set_snats(struct config_build *b); // config_snat.c: of the VIPs in 
 bool config_snat_is_served(const struct config_build *b, const struct ip_addr *vip, const struct ip_addr *dip);
 void config_count_sources(struct config_build *b, const struct vip_config *vip, int by); // of a VIP with snat.as_is
 int config_init_sources(struct agent_config *c); // ERR_NO_MEMORY
+void config_add_prefixes(struct agent_prefixes *to, const struct ip_prefix *list, uint32_t n);
 void config_add_settings(struct config_build *b);
 void config_count_fastpath(struct config_build *b, const struct vip_config *vip, int by);
 
@@ -71,5 +72,17 @@ int config_init_grounds(struct agent_config *c); // ERR_NO_MEMORY
 void config_count_whole(struct config_build *b, const struct vip_config *vip, int by);
 int config_init_wholes(struct agent_config *c); // ERR_NO_MEMORY
 void config_fini_wholes(struct agent_config *c);
+
+// config_networks.c. This one comes before any port is assigned.
+void config_begin_networks(struct config_build *b);
+
+// Puts the port into the DIP's network, unless the result is a problem. `is_first`: the port has no other DIP yet.
+enum dip_problem config_join_network(struct config_build *b, const struct ip_addr *dip, uint16_t port, bool is_first);
+
+// Gives a member's lease the private address, and the subnet's mask, gateway and resolvers. Others stay as they are.
+void config_put_member_lease(const struct config_build *b, struct agent_dhcp *dhcp);
+
+// False: the DIP is a member, and its network does not use the outside addresses of hosts.
+bool config_may_use_outside(const struct config_build *b, const struct ip_addr *dip);
 
 void config_add_move(struct config_build *b, const struct dip_info *info); // config_moves.c

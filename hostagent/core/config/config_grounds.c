@@ -120,7 +120,7 @@ static void put_outside(struct config_build *b, const struct ip_addr *dip, const
 {
 	const struct node_info *node = store_lookup_host(b->store, host);
 	const struct ip_addr *addr = node != NULL ? outside_addr_for(&node->outside, dip) : NULL;
-	if (addr == NULL)
+	if (addr == NULL || !config_may_use_outside(b, dip))
 		return;
 	const struct ground g = { .vip = config_handle(b, addr), .dip = config_handle(b, dip), .protocol = GROUND_SNAT };
 	put(b, g, NULL, false);

@@ -72,7 +72,7 @@ static void add_outside(struct config_build *b, uint32_t first_vip)
 		if (c->dips[i].port != AGENT_NO_PORT)
 			outside->any_dip = dip;
 		c->dips[i].outside_port = port;
-		if (port == 0 || agent_config_lookup_snat(c, dip) != NULL)
+		if (port == 0 || agent_config_lookup_snat(c, dip) != NULL || !config_may_use_outside(b, &info->dip))
 			continue;
 		c->snat_vips[first_vip] = (struct agent_snat_vip){ .vip = outside->addr,
 			                                               .policy = { .range_size = n_ports,
@@ -190,7 +190,7 @@ static struct agent_prefix6 prefix6_of(const struct ip_prefix *p)
 	return r;
 }
 
-static void add_prefixes(struct agent_prefixes *to, const struct ip_prefix *list, uint32_t n)
+void config_add_prefixes(struct agent_prefixes *to, const struct ip_prefix *list, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++) {
 		const struct ip_prefix *p = &list[i];
@@ -208,7 +208,7 @@ void config_count_fastpath(struct config_build *b, const struct vip_config *vip,
 	const struct agent_prefixes *peers = &b->config->fastpath_peers;
 	bool is_peer = ip_addr_is_v4(&vip->vip) ? agent_prefixes_hold(peers, ip_addr_to_v4(&vip->vip))
 	                                        : agent_prefixes_hold6(peers, vip->vip.bytes);
-	if (!is_peer || vip->avoids_fastpath)
+	if (!is_peer || vip->avoids_fastpath || vip->is_private)
 		return;
 	if (by > 0)
 		config_map_insert(b, &b->config->fastpath_vips, config_handle(b, &vip->vip), 0);
@@ -222,15 +222,16 @@ void config_add_settings(struct config_build *b)
 	const struct cluster_settings *settings = &b->store->settings;
 	c->snat_gone_s = settings->snat_gone_s;
 	c->dhcp_is_off = settings->dhcp_is_off;
-	add_prefixes(&c->no_snat, settings->no_snat, settings->n_no_snat);
-	add_prefixes(&c->no_snat, settings->host_prefixes, settings->n_host_prefixes);
+	config_add_prefixes(&c->no_snat, settings->no_snat, settings->n_no_snat);
+	config_add_prefixes(&c->no_snat, settings->host_prefixes, settings->n_host_prefixes);
+	config_add_prefixes(&c->no_snat, settings->network_prefixes, settings->n_network_prefixes);
 	for (uint32_t i = 0; i < c->no_snat.n; i++) {
 		const struct agent_prefix *prefix = &c->no_snat.list[i];
 		memset(&c->may_be_inside[be32_to(prefix->addr) >> 24], true, (~be32_to(prefix->mask) >> 24) + 1);
 	}
-	add_prefixes(&c->hosts, settings->host_prefixes, settings->n_host_prefixes);
+	config_add_prefixes(&c->hosts, settings->host_prefixes, settings->n_host_prefixes);
 	if (settings->fastpath_is_on)
-		add_prefixes(&c->fastpath_peers, settings->fastpath, settings->n_fastpath);
+		config_add_prefixes(&c->fastpath_peers, settings->fastpath, settings->n_fastpath);
 }
 
 bool agent_config_is_inside(const struct agent_config *c, be32 addr)

@@ -16,7 +16,7 @@ static struct dhcp_lease lease_of(const struct agent *a, uint16_t port, const st
 	struct dhcp_lease lease = { .server_mac = AGENT_GATEWAY_MAC,
 		                        .client_mac = a->config->ports[port].mac,
 		                        .server = server,
-		                        .address = d->dip.bytes,
+		                        .address = d->address.bytes,
 		                        .host_name = text_is_host_name(d->vm) ? d->vm : NULL,
 		                        .gateway = has_gateway ? d->gateway.bytes : server,
 		                        .subnet_bits = has_gateway ? d->subnet_bits : 32,

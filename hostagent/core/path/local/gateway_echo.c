@@ -17,7 +17,7 @@ static struct ip_addr gateway_of(const struct agent_dhcp *d)
 {
 	if (!ip_addr_is_unspecified(&d->gateway))
 		return d->gateway;
-	struct ip_addr first = d->dip;
+	struct ip_addr first = d->address;
 	if (!ip_addr_is_v4(&first))
 		memset(first.bytes + IP6_ADDR_BYTES / 2, 0, IP6_ADDR_BYTES / 2);
 	first.bytes[IP6_ADDR_BYTES - 1] = 1;

@@ -53,7 +53,7 @@ START_TEST(dhcp_offers_the_oldest_dip_of_a_card_and_not_the_lowest)
 	lower.key = object_key_of_addr(OBJECT_DIP, &lower.dip.dip);
 	apply(&s, lower);
 	struct agent_config *c = build(&s, 4, NULL);
-	ck_assert(ip_addr_equal(&c->dhcp[c->dhcp_of_port[0][0] - 1].dip, &first.dip));
+	ck_assert(ip_addr_equal(&c->dhcp[c->dhcp_of_port[0][0] - 1].address, &first.dip));
 	agent_config_destroy(c);
 	store_fini(&s);
 }

@@ -1,0 +1,27 @@
+// Of a snapshot (config.h): the private networks that have members on this host (docs/internals/networks.md).
+//
+// A member is a DIP in one of a network's blocks. All DIPs behind a port are in one network, or in none. A DIP of
+// `networks.prefixes` whose network is unknown gets no port, so it can never pass for a plain DIP.
+// Addresses have 4 or 16 bytes here, as a packet has them.
+#pragma once
+
+#include "common/model/ip_addr.h"
+#include "common/packet/prefix_swap.h"
+
+struct agent_network {
+	struct prefix_swap to_vm; // from blocks to subnets
+	struct prefix_swap from_vm;
+	struct ip_addr id; // in the store
+};
+
+// Is it a DIP or a private VIP of this network?
+static HOT_PATH bool agent_network_has(const struct agent_network *n, const uint8_t *addr, bool is_ip6)
+{
+	return prefix_swap_lookup(&n->to_vm, addr, is_ip6) != NULL;
+}
+
+// Does a subnet hide this address of the fabric? A member would take it for a private one.
+static inline bool agent_network_hides(const struct agent_network *n, const uint8_t *addr, bool is_ip6)
+{
+	return prefix_swap_lookup(&n->from_vm, addr, is_ip6) != NULL;
+}

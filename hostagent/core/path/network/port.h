@@ -1,0 +1,40 @@
+// The port of a member: private addresses on the VM's side, and DIPs on the agent's (docs/internals/networks.md).
+//
+// The edge calls these once for each frame: after it has received one from a VM, and before it sends one to a VM. The
+// core must not, since held and segmented frames pass it twice. They swap the addresses of IP, those that an ICMP error
+// quotes, and those in ARP and Neighbor Discovery. A frame is refused if an address that is not swapped could be taken
+// for one that was, or lies in another network. It may be half swapped then.
+//
+// The first n_bytes of the frame lie at `frame`, and include all its headers. Pure; any thread.
+#pragma once
+
+#include "common/packet/drop.h"
+#include "hostagent/core/config/config.h"
+
+enum port_direction { PORT_FROM_VM, PORT_TO_VM };
+
+// The second half of network_port_swap. `swapped` is the result of prefix_swap_frame.
+enum drop_reason network_port_finish(const struct agent_config *c, const struct agent_network *n,
+                                     enum port_direction direction, uint8_t *frame, uint32_t n_bytes, uint32_t swapped);
+
+// For a port of the network `n`. Returns DROP_NONE or DROP_OUTSIDE_NETWORK.
+static HOT_PATH enum drop_reason network_port_swap(const struct agent_config *c, const struct agent_network *n,
+                                                   enum port_direction direction, uint8_t *frame, uint32_t n_bytes)
+{
+	const bool is_to_vm = direction == PORT_TO_VM;
+	const uint32_t swapped = prefix_swap_frame(is_to_vm ? &n->to_vm : &n->from_vm, frame, n_bytes);
+	const uint8_t *ip = frame + ETH_BYTES;
+	if (swapped == SWAPPED_BOTH) {
+		if (ip[6] != IP_PROTO_ICMP6) // an IPv4 header seldom has this byte, and then only takes longer
+			return DROP_NONE;
+	} else if (swapped == (is_to_vm ? SWAPPED_DESTINATION : SWAPPED_SOURCE)) {
+		if (ip[0] >> 4 == 4 ? !c->is_unusual[false][ip[is_to_vm ? 12 : 16]]
+		                    : !c->is_unusual[true][ip[is_to_vm ? 8 : 24]] && ip[6] != IP_PROTO_ICMP6)
+			return DROP_NONE;
+	}
+	return network_port_finish(c, n, direction, frame, n_bytes, swapped);
+}
+
+// The same for any port. The frames of a plain VM stay as they are, as do all while `c` is NULL.
+enum drop_reason network_port_from_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);
+enum drop_reason network_port_to_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);
