@@ -100,6 +100,14 @@ static json_t *make_group(const struct security_group *g)
 	return document;
 }
 
+// The record names DIPs, and the blocks say which private addresses those were at the time.
+static json_t *make_network(const struct network *network)
+{
+	json_t *document = make_document(&network_record, network);
+	json_object_set_new(document, "blocks", make_prefixes(network->blocks, network->n_blocks));
+	return document;
+}
+
 static json_t *make_standing(const struct standing *s)
 {
 	char time[UTC_TEXT_BYTES];
@@ -169,7 +177,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_VIP: return make_document(&vip_record, c->vip);
 	case OBJECT_SETTINGS: return make_document(&settings_record, &c->settings);
 	case OBJECT_GROUP: return make_group(c->group);
-	case OBJECT_NETWORK: return make_document(&network_record, c->network);
+	case OBJECT_NETWORK: return make_network(c->network);
 	case OBJECT_DIP: return make_dip(&c->dip);
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_POOL: return object_json_of_pool(c->pool);
@@ -211,6 +219,10 @@ const char *object_format_name(const struct change *c, char *buf)
 	}
 	if (!c->is_delete && c->key.kind == OBJECT_GROUP)
 		return security_group_format(c->group, buf);
+	if (!c->is_delete && c->key.kind == OBJECT_NETWORK) {
+		(void)text_format(buf, OBJECT_NAME_BYTES, "%s/%s", c->network->tenant, c->network->name);
+		return buf;
+	}
 	if (!c->is_delete && (c->key.kind == OBJECT_GRANT || c->key.kind == OBJECT_STANDING))
 		return identity_format(c->key.kind == OBJECT_GRANT ? &c->grant->who : &c->standing.who, buf);
 	if (!ip_addr_is_unspecified(&c->key.addr))

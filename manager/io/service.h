@@ -104,6 +104,7 @@ struct server {
 	struct history_watch *history;
 	struct history_bounds *history_bounds;
 	struct keys_service *keys;
+	struct block_rest_service *block_rests;
 	struct told_muxes *mux_events;
 	struct overload_service *overload;
 	struct trouble_events *troubles;

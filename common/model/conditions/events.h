@@ -8,6 +8,8 @@
 	X(VIP_DELETED, "vip-deleted", "VIP", "its tenant and sizes") \
 	X(GROUP_APPLIED, "group-applied", "TENANT/NAME", "the security group's number of rules, before and after") \
 	X(GROUP_DELETED, "group-deleted", "TENANT/NAME", "the number of rules that it had") \
+	X(NETWORK_APPLIED, "network-applied", "TENANT/NAME", "the network's numbers of subnets and routes") \
+	X(NETWORK_DELETED, "network-deleted", "TENANT/NAME", "the numbers of subnets and routes that it had") \
 	X(DIP_POLICY_SET, "dip-policy-set", "DIP", "its tenant, number of groups, and limits") \
 	X(DIP_ATTACHED, "dip-attached", "DIP", "its VM, host and interface. A change to these counts as attaching") \
 	X(DIP_DETACHED, "dip-detached", "DIP", "its last VM and host") \

@@ -203,6 +203,11 @@ void network_destroy(struct network *n)
 	fields_destroy(&network_record, n);
 }
 
+bool network_equal(const struct network *a, const struct network *b)
+{
+	return a == NULL || b == NULL ? a == b : fields_equal(&network_record, a, b);
+}
+
 // ---- addresses ----
 
 static int find_prefix(const struct ip_prefix *list, uint32_t n, const struct ip_addr *addr)

@@ -68,6 +68,7 @@ NODISCARD int network_validate(struct network *n, struct error *err);
 
 struct network *network_clone(const struct network *n); // NULL: out of memory
 void network_destroy(struct network *n); // NULL is fine
+bool network_equal(const struct network *a, const struct network *b); // likewise
 
 // The index of the subnet that holds a private address, or of the block that holds a DIP. -1: none does.
 int network_find_subnet(const struct network *n, const struct ip_addr *address);

@@ -453,6 +453,18 @@ const struct dip_info *store_lookup_address(const struct store *s, const struct 
 	return lookup(s, &key);
 }
 
+const char *store_document_tenant(const struct store *s, const struct ip_addr *id)
+{
+	const struct vip_config *vip = store_lookup_vip(s, id);
+	if (vip != NULL)
+		return vip->tenant;
+	const struct security_group *group = store_lookup_group(s, id);
+	if (group != NULL)
+		return group->tenant;
+	const struct network *network = store_lookup_network(s, id);
+	return network != NULL ? network->tenant : NULL;
+}
+
 const char *store_owner(const struct store *s, const struct ip_addr *dip)
 {
 	const struct dip_policy *p = store_lookup_policy(s, dip);

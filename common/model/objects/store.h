@@ -105,6 +105,9 @@ const struct node_info *store_lookup_host(const struct store *s, const char *nam
 const struct dip_info *store_lookup_dip(const struct store *s, const struct ip_addr *dip); // if it is attached
 const struct dip_info *store_lookup_address(const struct store *s, const struct ip_addr *dip); // attached or stopped
 
+// The tenant of the VIP, group or network that has this address or id; NULL: there is none.
+const char *store_document_tenant(const struct store *s, const struct ip_addr *id);
+
 // The DIP's tenant; "": it has none.
 const char *store_owner(const struct store *s, const struct ip_addr *dip);
 

@@ -38,7 +38,7 @@ enum read_extent {
 	READ_EVERYTHING, // all VIPs, groups and settings. Before FEATURE_READ_SETS every extent means this
 	READ_LISTED, // those that the command changes, and `ids`
 	READ_VIPS, // also the VIPs of the tenant, owner and selector
-	READ_VIPS_AND_GROUPS, // also the groups of the tenant
+	READ_VIPS_AND_GROUPS, // also the groups and networks of the tenant
 	READ_VISIBLE, // everything that the author may see
 };
 

@@ -135,6 +135,9 @@ static void add_tenant(struct listing *l, const char *tenant)
 	i = 0;
 	for (const struct dip_policy *p; (p = cluster_state_next_policy_of(l->state, tenant, &i)) != NULL;)
 		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &p->dip));
+	const struct ip_addr *id;
+	for (i = 0; (id = addr_index_at(&l->state->index.networks, addr_index_key_of_name(tenant), i)) != NULL; i++)
+		add(l, object_key_of_addr(OBJECT_NETWORK, id));
 }
 
 static void add_objects(struct listing *l, const struct topic *t)
@@ -307,6 +310,10 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 		const struct security_group *group = store_lookup_group(store, &key->addr);
 		return group != NULL && store->policies.n > 0 && follows(v, topic_id_of_name(TOPIC_TENANT, group->tenant));
 	}
+	case OBJECT_NETWORK: {
+		const struct network *network = store_lookup_network(store, &key->addr);
+		return network != NULL && follows(v, topic_id_of_name(TOPIC_TENANT, network->tenant));
+	}
 	case OBJECT_DIP_POLICY: return needs_policy(v, &key->addr);
 	default: CHECK(!object_is_for_agents(key->kind)); // a kind that agents get needs a case
 	}
@@ -317,7 +324,7 @@ bool host_view_needs_address(const struct host_view *v, const struct ip_addr *di
 {
 	const struct store *store = &v->state->store;
 	if (!topic_is_followed(audiences_addresses(&v->state->audiences, dip), v->host) ||
-	    ip_prefixes_contain(store->settings.no_snat, store->settings.n_no_snat, dip))
+	    audiences_find_cover(&store->settings, dip) != NULL)
 		return false;
 	const struct dip_info *info = audiences_lookup_address(store, dip);
 	const struct node_info *host = dip_info_is_machine(info) ? store_lookup_host(store, info->host) : NULL;

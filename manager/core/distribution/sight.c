@@ -23,25 +23,17 @@ static bool has_tenant(const struct sight *s, const char *tenant)
 	return sight_is_whole(s) || (s->role == IDENTITY_TENANT && tenant != NULL && grant_has_tenant(s->grant, tenant));
 }
 
-// Of the VIP or group that has this address or id now; NULL: there is none.
-static const char *present_tenant(const struct store *store, const struct ip_addr *id)
-{
-	const struct vip_config *vip = store_lookup_vip(store, id);
-	const struct security_group *group = vip == NULL ? store_lookup_group(store, id) : NULL;
-	if (vip != NULL)
-		return vip->tenant;
-	return group != NULL ? group->tenant : NULL;
-}
-
 bool sight_has_vip(const struct sight *s, const struct ip_addr *vip)
 {
-	return has_tenant(s, present_tenant(&s->state->store, vip));
+	return has_tenant(s, store_document_tenant(&s->state->store, vip));
 }
 
 bool sight_has_dip(const struct sight *s, const struct ip_addr *dip)
 {
 	const struct grant *g = s->grant;
 	const char *owner = store_owner(&s->state->store, dip);
+	if (s->role == IDENTITY_PLACER && network_prefixes_contain(&s->state->store.settings, dip))
+		return rights_grant_has_network(s->role, g, owner);
 	if (s->role == IDENTITY_PLACER)
 		return g == NULL || ((g->n_dips == 0 || grant_has_dip(g, dip)) &&
 		                     (g->n_tenants == 0 || owner[0] == '\0' || grant_has_tenant(g, owner)));
@@ -60,7 +52,7 @@ static const struct vip_version *find_tenure(const struct sight *s, const struct
 	const struct vip_version *first = NULL;
 	for (uint32_t i = t->n; i-- > 0;) {
 		const struct vip_version *v = &t->nodes[i]->v;
-		const char *tenant = i + 1 == t->n ? present_tenant(&s->state->store, &v->vip) : NULL;
+		const char *tenant = i + 1 == t->n ? store_document_tenant(&s->state->store, &v->vip) : NULL;
 		if (v->config != NULL || v->group != NULL)
 			tenant = v->config != NULL ? v->config->tenant : v->group->tenant;
 		if (v->is_delete)
@@ -150,6 +142,8 @@ bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(e->object, " /"), e->object);
 	if (event_is(e, EVENT_GROUP_APPLIED) || event_is(e, EVENT_GROUP_DELETED))
 		return has_tenant(s, word);
+	if (event_is(e, EVENT_NETWORK_APPLIED) || event_is(e, EVENT_NETWORK_DELETED))
+		return has_tenant(s, e->tenant);
 	if (event_is(e, EVENT_HOST_GONE) || event_is(e, EVENT_HOST_BACK))
 		return s->role == IDENTITY_TENANT && sight_has_dip_on(s, e->object);
 	if (ip_addr_parse(word, &addr, NULL) != 0)
@@ -227,6 +221,10 @@ static bool has_by_rule(const struct sight *s, const struct object_key *key, con
 	case OBJECT_DIP_POLICY: return is_placer ? sight_has_dip(s, &key->addr) : has_tenant(s, owner);
 	case OBJECT_DRAIN:
 	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, key);
+	case OBJECT_NETWORK: {
+		const struct network *network = store_lookup_network(&s->state->store, &key->addr);
+		return network != NULL && rights_grant_has_network(s->role, s->grant, network->tenant);
+	}
 	case OBJECT_HOST: return is_placer;
 	case OBJECT_HOST_GONE: return is_placer || sight_has_dip_on(s, key->name) || has_dip_behind(s, key->name);
 	case OBJECT_POOL: return has_pool(s, store_lookup_pool(&s->state->store, key->name));
@@ -285,7 +283,8 @@ static void reduce_endpoint(struct endpoint *e)
 
 static void reduce_to_outline(struct vip_config *vip, bool keeps_endpoints)
 {
-	struct vip_config outline = { .vip = vip->vip, .drain_s = vip->drain_s };
+	struct vip_config outline = { .vip = vip->vip, .drain_s = vip->drain_s, .is_private = vip->is_private };
+	memcpy(outline.network, vip->network, sizeof outline.network);
 	memcpy(outline.tenant, vip->tenant, sizeof outline.tenant);
 	memcpy(outline.name, vip->name, sizeof outline.name);
 	memcpy(outline.pool, vip->pool, sizeof outline.pool);

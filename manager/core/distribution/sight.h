@@ -5,7 +5,8 @@
 //
 //   apply    VIPs and their versions, pools and quotas
 //   groups   groups and their versions
-//   any      its DIPs, and an outline of each VIP: address, names and drain_s. With "drain", also the DIPs of each endpoint
+//   any      its DIPs and networks, and an outline of each VIP: address, names and drain_s. With "drain", also the DIPs
+//            of each endpoint
 //
 // An address may have been another tenant's before. Versions, events and leases of a VIP are shown from the start of the tenure on.
 #pragma once

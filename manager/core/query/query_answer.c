@@ -20,6 +20,7 @@ struct selection {
 	uint32_t n;
 	uint32_t capacity;
 	struct object_key *keys;
+	const struct network *last_network;
 	bool is_short; // of memory
 };
 
@@ -70,6 +71,16 @@ static void add_group(struct selection *s, const struct ip_addr *id)
 	add(s, object_key_of_addr(OBJECT_GROUP, id));
 }
 
+// NULL is fine. The members of a network follow one another, so most repetitions end here.
+static void add_network(struct selection *s, const struct network *network)
+{
+	if (network == NULL || network == s->last_network)
+		return;
+	s->last_network = network;
+	s->work += network->n_routes * (uint32_t)sizeof *network->routes / BYTES_PER_WORK;
+	add(s, object_key_of_addr(OBJECT_NETWORK, &network->id));
+}
+
 // Without its marks.
 static void add_dip(struct selection *s, const struct ip_addr *addr)
 {
@@ -80,6 +91,8 @@ static void add_dip(struct selection *s, const struct ip_addr *addr)
 	if (dip == NULL || !(sight_is_whole(s->sight) || sight_has_dip(s->sight, addr)))
 		return;
 	add(s, object_key_of_addr(OBJECT_DIP, addr));
+	if ((s->with & WITH_NETWORK) != 0)
+		add_network(s, block_index_lookup(&s->sight->state->index.blocks, addr));
 	add_host(s, dip->host, (s->with & WITH_HOST) != 0);
 	if (dip->move.first_host[0] != '\0')
 		add_host(s, dip->move.first_host, (s->with & WITH_HOST) != 0);
@@ -126,8 +139,13 @@ static void add_vip(struct selection *s, const struct ip_addr *addr)
 		add(s, object_key_of_addr(OBJECT_HISTORY, addr));
 		s->work += vip_history_count_members(history) / 4;
 	}
+	const struct vip_config *vip = store_lookup_vip(s->store, addr);
+	if ((s->with & WITH_NETWORK) != 0 && vip->network[0] != '\0') {
+		const struct ip_addr id = network_id(vip->tenant, vip->network);
+		add_network(s, store_lookup_network(s->store, &id));
+	}
 	if ((s->with & WITH_DIPS) != 0)
-		add_dips_of(s, store_lookup_vip(s->store, addr));
+		add_dips_of(s, vip);
 }
 
 static void add_gone_host(struct selection *s, const struct object_key *key)
@@ -159,6 +177,8 @@ static void add_found(struct selection *s, const struct object_key *key)
 		add_marks_of_dip(s, &key->addr);
 	} else if (key->kind == OBJECT_GROUP) {
 		add_group(s, &key->addr);
+	} else if (key->kind == OBJECT_NETWORK) {
+		add_network(s, store_lookup_network(s->store, &key->addr));
 	} else if (key->kind == OBJECT_HOST) {
 		add_host(s, key->name, true);
 	} else if (key->kind == OBJECT_HOST_GONE) {
@@ -203,7 +223,7 @@ static void select_page(struct cluster_state *state, struct query_keys *keys, st
 			s->work += 4 * addr_index_count(&state->index.attached, addr_index_key_of_name(key.name));
 		if (is_selected && key.kind == OBJECT_VIP)
 			is_selected = has_wanted_health(state, q, s, &key.addr);
-		if (is_selected && (key.kind == OBJECT_VIP || key.kind == OBJECT_GROUP))
+		if (is_selected && vip_versions_cover(key.kind))
 			a->page.found_version = vip_versions_present(&state->versions, &key.addr, true);
 		if (is_selected)
 			add_found(s, &key);

@@ -61,6 +61,7 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	const struct dip_info *dip = object;
 	const struct node_info *node = object;
 	const struct security_group *group = object;
+	const struct network *network = object;
 	if (kind == OBJECT_VIP)
 		return is_in_pair(text, vip->name, '@', vip->tenant) || is_in_addr(m, &vip->vip);
 	if (kind == OBJECT_DIP)
@@ -68,6 +69,8 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	if (kind == OBJECT_HOST || kind == OBJECT_MUX)
 		return query_text_is_in(text, node->name) || is_in_addr(m, &node->addr) || is_in_addr(m, &node->addr6) ||
 		       is_in_addr(m, &node->outside.addrs[0]) || is_in_addr(m, &node->outside.addrs[1]);
+	if (kind == OBJECT_NETWORK)
+		return is_in_pair(text, network->name, '@', network->tenant);
 	if (kind == OBJECT_GROUP)
 		return is_in_pair(text, group->tenant, '/', group->name);
 	const struct object_key key =

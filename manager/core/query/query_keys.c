@@ -4,14 +4,16 @@
 
 #include "common/base/sorted.h"
 #include "manager/core/state/vip_doubts.h"
+#include "manager/core/trust/rights.h"
 
 #define BY(selector) (1u << QUERY_##selector)
 
 // The selectors that a kind has beside QUERY_ALL and QUERY_KEY.
 static const uint32_t further_selectors[OBJECT_KINDS_END] = {
-	[OBJECT_VIP] = BY(PREFIX) | BY(TENANT) | BY(DIP) | BY(TROUBLE) | BY(NAMED) | BY(OWNER) | BY(POOL),
+	[OBJECT_VIP] = BY(PREFIX) | BY(TENANT) | BY(DIP) | BY(TROUBLE) | BY(NAMED) | BY(OWNER) | BY(POOL) | BY(NETWORK),
 	[OBJECT_REST] = BY(NAMED) | BY(POOL),
-	[OBJECT_DIP] = BY(PREFIX) | BY(TENANT) | BY(HOST) | BY(VM) | BY(MOVING) | BY(GROUP),
+	[OBJECT_DIP] = BY(PREFIX) | BY(TENANT) | BY(HOST) | BY(VM) | BY(MOVING) | BY(GROUP) | BY(NETWORK),
+	[OBJECT_NETWORK] = BY(TENANT) | BY(NAMED),
 	[OBJECT_GROUP] = BY(TENANT),
 	[OBJECT_HOST] = BY(PREFIX) | BY(OUTSIDE),
 	[OBJECT_MUX] = BY(PREFIX),
@@ -22,12 +24,12 @@ static int check_query(const struct query *q, struct error *err)
 	uint32_t selectors = 0;
 	if (object_type_of(q->kind)->has_queries)
 		selectors = further_selectors[q->kind] | BY(ALL) | BY(KEY);
-	if (q->by > QUERY_MOVING || (selectors >> q->by & 1) == 0)
+	if (q->by > QUERY_NETWORK || (selectors >> q->by & 1) == 0)
 		return error_set(err, ERR_INVALID, "query: objects of kind %u have no selector %u", q->kind, q->by);
 	if (q->by == QUERY_DIP && (q->n_addrs == 0 || q->n_addrs > QUERY_DIPS_MAX))
 		return error_set(err, ERR_INVALID, "query: selector %u needs 1 to %d addresses, got %u", q->by, QUERY_DIPS_MAX,
 		                 q->n_addrs);
-	if ((q->by == QUERY_GROUP || q->by == QUERY_OUTSIDE) && q->n_addrs != 1)
+	if ((q->by == QUERY_GROUP || q->by == QUERY_OUTSIDE || q->by == QUERY_NETWORK) && q->n_addrs != 1)
 		return error_set(err, ERR_INVALID, "query: selector %u needs one address, got %u", q->by, q->n_addrs);
 	return 0;
 }
@@ -48,6 +50,8 @@ static const struct addr_index *index_of_tenants(const struct cluster_state *s, 
 {
 	if (kind == OBJECT_DIP)
 		return &s->index.policies;
+	if (kind == OBJECT_NETWORK)
+		return &s->index.networks;
 	return kind == OBJECT_VIP ? &s->index.vips : &s->index.groups;
 }
 
@@ -92,7 +96,7 @@ bool query_keys_list_own(const struct sight *sight, enum object_kind kind, struc
 	const struct store *store = &sight->state->store;
 	const struct grant *g = sight->grant;
 	struct addr_list list = { 0 };
-	bool fits = sight->role == IDENTITY_TENANT && (kind == OBJECT_VIP || kind == OBJECT_GROUP || kind == OBJECT_DIP);
+	bool fits = sight->role == IDENTITY_TENANT && (vip_versions_cover(kind) || kind == OBJECT_DIP);
 	for (uint32_t i = 0; fits && g != NULL && i < g->n_tenants; i++)
 		fits = add_of_tenant(sight->state, kind, g->tenants[i].name, &list);
 	for (uint32_t i = 0; fits && g != NULL && kind == OBJECT_DIP && i < g->n_dips; i++)
@@ -115,6 +119,9 @@ static int list_keys(struct query_keys *k)
 	k->has_list = true;
 	for (uint32_t i = 0; i < q->n_addrs; i++) {
 		const struct ip_addr *addr = &q->addrs[i];
+		const struct network *network = q->kind == OBJECT_NETWORK ? block_index_lookup(&s->index.blocks, addr) : NULL;
+		if (network != NULL && rights_grant_has_network(k->sight->role, k->sight->grant, network->tenant))
+			addr = &network->id;
 		const struct vip_config *vip = q->kind == OBJECT_VIP ? store_match_vip(&s->store, addr) : NULL;
 		const struct dip_info *dip = q->kind == OBJECT_DIP ? cluster_state_lookup_via(s, addr) : NULL;
 		if (addr_list_append(&k->list, vip != NULL && sight_has_vip(k->sight, &vip->vip) ? &vip->vip : addr) != 0 ||
@@ -122,6 +129,20 @@ static int list_keys(struct query_keys *k)
 			return ERR_NO_MEMORY;
 	}
 	addr_list_make_set(&k->list);
+	return 0;
+}
+
+// A tenant reads only its own networks, however many others have the name.
+static int list_named_networks(struct query_keys *k, const struct addr_list *names)
+{
+	const struct addr_index *index = &k->sight->state->index.named_networks;
+	const struct ip_addr *id;
+	if (query_keys_list_own(k->sight, OBJECT_NETWORK, &k->list))
+		return 0;
+	for (uint32_t i = 0; i < names->n; i++)
+		for (uint32_t at = 0; (id = addr_index_at(index, addr_index_key_of_addr(&names->items[i]), at)) != NULL; at++)
+			if (addr_list_append(&k->list, id) != 0)
+				return ERR_NO_MEMORY;
 	return 0;
 }
 
@@ -136,7 +157,9 @@ static int list_named(struct query_keys *k)
 	for (uint32_t i = 0; code == 0 && i < q->n_addrs; i++)
 		code = addr_list_append(&ids, &q->addrs[i]);
 	addr_list_make_set(&ids);
-	for (uint32_t i = 0; i < ids.n; i++) {
+	if (code == 0 && q->kind == OBJECT_NETWORK)
+		code = list_named_networks(k, &ids);
+	for (uint32_t i = 0; q->kind != OBJECT_NETWORK && i < ids.n; i++) {
 		struct object_walk walk =
 			object_index_at(q->kind == OBJECT_VIP ? &x->named_vips : &x->named_rests, &ids.items[i]);
 		for (const struct ip_addr *addr; code == 0 && (addr = object_walk_next(&walk)) != NULL;)
@@ -170,7 +193,8 @@ static void choose_index(struct query_keys *k)
 {
 	const struct cluster_state *s = k->sight->state;
 	const struct query *q = k->query;
-	k->index_key = q->by == QUERY_GROUP ? addr_index_key_of_addr(q->addrs) : addr_index_key_of_name(q->name);
+	const bool is_by_id = q->by == QUERY_GROUP || q->by == QUERY_NETWORK;
+	k->index_key = is_by_id ? addr_index_key_of_addr(q->addrs) : addr_index_key_of_name(q->name);
 	switch ((enum query_selector)q->by) {
 	case QUERY_TENANT: k->index = index_of_tenants(s, q->kind); break;
 	case QUERY_DIP:
@@ -187,6 +211,7 @@ static void choose_index(struct query_keys *k)
 	case QUERY_OWNER: k->index = &s->index.owned; break;
 	case QUERY_POOL: k->index = q->kind == OBJECT_VIP ? &s->index.pooled : &s->index.rested; break;
 	case QUERY_GROUP: k->index = &s->index.members; break;
+	case QUERY_NETWORK: k->index = q->kind == OBJECT_VIP ? &s->index.network_vips : NULL; break;
 	case QUERY_TROUBLE:
 		k->index = &s->doubted;
 		k->index_key = VIP_DOUBTS_KEY;
@@ -195,7 +220,6 @@ static void choose_index(struct query_keys *k)
 	case QUERY_KEY:
 	case QUERY_PREFIX:
 	case QUERY_NAMED:
-	case QUERY_NETWORK:
 	case QUERY_OUTSIDE: break;
 	}
 }
@@ -212,6 +236,8 @@ static bool has_outside_address(const struct store *store)
 static bool has_none(const struct sight *sight, const struct query *q)
 {
 	const enum object_kind kind = q->kind;
+	if (q->by == QUERY_NETWORK && !sight_has_key(sight, &(struct object_key){ OBJECT_NETWORK, q->addrs[0], "" }))
+		return true;
 	if (kind == OBJECT_DIP && q->filter.has_block) // only its host says where a block is
 		return sight->role == IDENTITY_TENANT || !has_outside_address(&sight->state->store);
 	return kind == OBJECT_CLUSTER || (sight->role == IDENTITY_TENANT && kind == OBJECT_HOST) ||
@@ -269,8 +295,27 @@ static bool seek_store(const struct store *store, const struct object_key *from,
 	return true;
 }
 
+// The first member of the network that is not below `from`.
+static bool seek_member(const struct store *store, const struct network *network, const struct object_key *from,
+                        struct object_key *ret_key)
+{
+	bool is_found = false;
+	for (uint32_t i = 0; network != NULL && i < network->n_blocks; i++) {
+		const struct object_key first = object_key_of_addr(OBJECT_DIP, &network->blocks[i].addr);
+		struct object_key key;
+		if (!seek_store(store, object_key_compare(from, &first) > 0 ? from : &first, &key) ||
+		    !ip_prefix_contains(&network->blocks[i], &key.addr))
+			continue;
+		if (!is_found || object_key_compare(&key, ret_key) < 0)
+			*ret_key = key;
+		is_found = true;
+	}
+	return is_found;
+}
+
 static bool seek(struct query_keys *k, struct object_key *ret_key)
 {
+	const struct store *store = &k->sight->state->store;
 	const struct ip_addr *addr;
 	if (k->has_list) {
 		bool is_found;
@@ -279,8 +324,10 @@ static bool seek(struct query_keys *k, struct object_key *ret_key)
 		addr = i < k->list.n ? &k->list.items[i] : NULL;
 	} else if (k->index != NULL) {
 		addr = k->query->by == QUERY_DIP ? seek_holders(k) : seek_index(k, k->index_key);
+	} else if (k->query->by == QUERY_NETWORK) {
+		return seek_member(store, store_lookup_network(store, k->query->addrs), &k->from, ret_key);
 	} else {
-		return seek_store(&k->sight->state->store, &k->from, ret_key);
+		return seek_store(store, &k->from, ret_key);
 	}
 	if (addr != NULL)
 		*ret_key = object_key_of_addr(k->from.kind, addr);
@@ -331,17 +378,25 @@ static bool is_holder(const struct query_keys *k, const struct vip_config *vip)
 	return false;
 }
 
+static bool is_among(const struct query *q, struct ip_addr id)
+{
+	for (uint32_t i = 0; i < q->n_addrs; i++)
+		if (ip_addr_equal(&q->addrs[i], &id))
+			return true;
+	return false;
+}
+
 // The keys of indexes are hashes, so their members are checked, too.
 static bool is_meant(const struct query_keys *k, const struct object_key *key, const void *object)
 {
 	const struct query *q = k->query;
 	const struct vip_config *vip = object;
 	const struct dip_info *dip = object;
-	const struct security_group *group = object;
+	const struct network *network = object;
 	switch ((enum query_selector)q->by) {
-	case QUERY_NAMED:
+	case QUERY_NAMED: return key->kind != OBJECT_NETWORK || is_among(q, network_id("", network->name));
+	case QUERY_NETWORK: return key->kind == OBJECT_DIP || is_among(q, network_id(vip->tenant, vip->network));
 	case QUERY_MOVING:
-	case QUERY_NETWORK:
 	case QUERY_ALL: break;
 	case QUERY_OWNER: return strcmp(vip->owner, q->name) == 0;
 	case QUERY_POOL:
@@ -353,7 +408,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	case QUERY_TENANT:
 		if (key->kind == OBJECT_DIP)
 			return is_meant_by_policy(k, &key->addr);
-		return strcmp(key->kind == OBJECT_VIP ? vip->tenant : group->tenant, q->name) == 0;
+		return strcmp(store_document_tenant(&k->sight->state->store, &key->addr), q->name) == 0;
 	case QUERY_DIP: return is_holder(k, vip);
 	case QUERY_HOST: return dip_info_involves(dip, q->name);
 	case QUERY_VM: return !dip->is_stopped && strcmp(dip->vm, q->name) == 0;

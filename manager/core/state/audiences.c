@@ -260,6 +260,17 @@ const struct dip_info *audiences_lookup_address(const struct store *store, const
 	return keeps_stopped_addresses(store) ? store_lookup_address(store, addr) : store_lookup_dip(store, addr);
 }
 
+const struct ip_prefix *audiences_find_cover(const struct cluster_settings *settings, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; i < settings->n_no_snat; i++)
+		if (ip_prefix_contains(&settings->no_snat[i], dip))
+			return &settings->no_snat[i];
+	for (uint32_t i = 0; i < settings->n_network_prefixes; i++)
+		if (ip_prefix_contains(&settings->network_prefixes[i], dip))
+			return &settings->network_prefixes[i];
+	return NULL;
+}
+
 const struct dip_info *audiences_next_address(const struct store *store, const struct cluster_settings *settings,
                                               bool is_ip6, uint32_t *i)
 {
@@ -269,9 +280,8 @@ const struct dip_info *audiences_next_address(const struct store *store, const s
 	while (*i < n) {
 		const struct dip_info *dip = store_address(store, (*i)++);
 		struct dip_run run = { &dip->dip, ip_addr_is_v4(&dip->dip) == is_ip6 ? &families[!is_ip6] : NULL };
-		for (uint32_t k = 0; run.prefix == NULL && k < settings->n_no_snat; k++)
-			if (ip_prefix_contains(&settings->no_snat[k], &dip->dip))
-				run.prefix = &settings->no_snat[k];
+		if (run.prefix == NULL)
+			run.prefix = audiences_find_cover(settings, &dip->dip);
 		if (run.prefix == NULL)
 			return dip;
 		if (dip->is_stopped)
@@ -313,8 +323,10 @@ static void follow_settings(struct cluster_state *s)
 	const struct cluster_settings *old = &a->settings;
 	const struct cluster_settings *new = &s->store.settings;
 	const bool is_raised = a->schema != s->store.schema;
-	const bool are_dips_other =
-		is_raised || !are_same_prefixes(old->no_snat, old->n_no_snat, new->no_snat, new->n_no_snat);
+	const bool are_dips_other = is_raised ||
+	                            !are_same_prefixes(old->no_snat, old->n_no_snat, new->no_snat, new->n_no_snat) ||
+	                            !are_same_prefixes(old->network_prefixes, old->n_network_prefixes,
+	                                               new->network_prefixes, new->n_network_prefixes);
 	const bool are_hosts_other = is_raised || !are_same_prefixes(old->host_prefixes, old->n_host_prefixes,
 	                                                             new->host_prefixes, new->n_host_prefixes);
 	bool is_other = false;
@@ -354,13 +366,17 @@ static void add_note(struct audiences *a, struct topic_id id, struct object_key 
 		notes[a->n_notes++] = (struct audiences_note){ .topic = t, .key = key };
 }
 
-// Notes the topics that a DIP, policy or group is in now. They depend on its content, so this runs before and after a change.
+// Notes the topics that a DIP, policy, group or network is in now. They depend on its content, so this runs before and
+// after a change.
 static void note_topics(struct cluster_state *s, const struct object_key *key)
 {
 	struct audiences *a = &s->audiences;
 	const struct security_group *group = key->kind == OBJECT_GROUP ? store_lookup_group(&s->store, &key->addr) : NULL;
 	if (group != NULL)
 		add_note(a, topic_id_of_name(TOPIC_TENANT, group->tenant), *key);
+	const struct network *network = key->kind == OBJECT_NETWORK ? store_lookup_network(&s->store, &key->addr) : NULL;
+	if (network != NULL)
+		add_note(a, topic_id_of_name(TOPIC_TENANT, network->tenant), *key);
 	if (key->kind != OBJECT_DIP && key->kind != OBJECT_DIP_POLICY)
 		return;
 	const struct dip_info *dip = store_lookup_dip(&s->store, &key->addr);
@@ -387,7 +403,7 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	if (!a->is_open)
 		return 0;
 	note_topics(s, &c->key);
-	if (c->key.kind != OBJECT_DIP || ip_prefixes_contain(a->settings.no_snat, a->settings.n_no_snat, addr))
+	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != NULL)
 		return a->topics.code;
 	const bool was_listed = audiences_lookup_address(&s->store, addr) != NULL;
 	const bool is_listed = !c->is_delete && (!c->dip.is_stopped || keeps_stopped_addresses(&s->store));

@@ -8,7 +8,7 @@
 //   FASTPATH_VMS    whole VIPs that may use Fastpath, and their vias      hosts that have one
 //   HOST            the DIPs that involve the host, and their policies    that host
 //   NODE            the host's own object                                 that host, and its peers in moves
-//   TENANT          its groups and policies                               hosts of its DIPs, and of its VIPs with access lists
+//   TENANT          its groups, policies and networks                     hosts of its DIPs, and of its VIPs with access lists
 //   VIP             it, its history, and the vias of its servers          hosts of the DIPs that it holds or held, unless disowned
 //
 // Prefixes cover nothing before SCHEMA_SCALE, since a leader of an earlier version would send other objects.
@@ -66,7 +66,10 @@ void audiences_end(struct audiences *a);
 // those of stopped VMs, so that a start or stop is no news to these hosts.
 const struct dip_info *audiences_lookup_address(const struct store *store, const struct ip_addr *addr);
 
-// The next such DIP of the family outside snat.never, from *i on; NULL after the last. One search skips a whole prefix.
+// The prefix of snat.never or networks.prefixes that holds the DIP, so that hosts need not know its address; or NULL.
+const struct ip_prefix *audiences_find_cover(const struct cluster_settings *settings, const struct ip_addr *dip);
+
+// The next DIP of the family without such a prefix, from *i on; NULL after the last. One search skips a whole prefix.
 const struct dip_info *audiences_next_address(const struct store *store, const struct cluster_settings *settings,
                                               bool is_ip6, uint32_t *i);
 

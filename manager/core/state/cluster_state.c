@@ -253,6 +253,8 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 		code = cluster_state_check_sizes(s, p, err);
 	if (code == 0)
 		code = check_lease_room(s, &p->touched, err);
+	if (code != 0)
+		cluster_state_name_members(s, &p->author, err);
 	if (code != 0 && code != ERR_NO_MEMORY && roll_back(s, &p->undo) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	return code;
@@ -335,6 +337,8 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 	                terms->since_version == 0 && terms->schema == 0;
 	if (cluster_state_follow(s, is_empty, p) != 0 || append_events(s, &command->events, p) != 0)
 		return ERR_NO_MEMORY;
+	if (cluster_state_name_former_members(s, p) != 0)
+		return ERR_NO_MEMORY;
 	r->event_seq = s->events.last_seq;
 	// Agents learn the schema with a version, and until then they take a stop for a deletion.
 	r->is_changed = touched->n > 0 || (p->raises_schema && p->schema >= SCHEMA_OWNERS && s->store.hosts.n > 0);
@@ -403,6 +407,7 @@ static void progress_fini(struct progress *p)
 	change_list_fini(&p->undo);
 	touched_list_fini(&p->touched);
 	event_list_fini(&p->events);
+	change_list_fini(&p->members);
 }
 
 int cluster_state_try(struct cluster_state *s, struct state_command *command, bool *ret_is_changed, struct error *err)
@@ -445,6 +450,8 @@ int cluster_state_apply(struct cluster_state *s, struct state_command *command, 
 	if (code != 0)
 		s->store.schema = schema;
 	if (code == 0 && apply_rest(s, command, &p, &result) != 0)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (code == 0 && change_list_append_all(&command->changes, &p.members) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		*ret_result = result;

@@ -78,7 +78,8 @@ void cluster_state_fini(struct cluster_state *s);
 
 // Applies all changes of a command in their order, each under the rules of manager/core/state/rules.h, or none of them; then its
 // operations, unless the changes were refused. VIPs are moved out of the command; one that commits a transaction holds all of its
-// changes afterwards, a part none. *ret_result is the caller's to finish on
+// changes afterwards, a part none. The changes of DIPs that requests with a network came to are appended.
+// *ret_result is the caller's to finish on
 // success only. Refusals: ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT, ERR_DENIED, the same on every replica.
 // ERR_NO_MEMORY: the state is no longer that of the other replicas; the program must end.
 NODISCARD int cluster_state_apply(struct cluster_state *s, struct state_command *command,
@@ -113,6 +114,13 @@ NODISCARD int cluster_state_replace(struct cluster_state *s, struct change *c);
 
 // Gives what an agent says of its host the outside addresses and the drain that an operator has set.
 void cluster_state_keep_outside(const struct cluster_state *s, struct node_info *host);
+
+// The VM's addresses in IPv4 and IPv6, for the answer to a request that names a network (change_names_network).
+void cluster_state_get_members(const struct cluster_state *s, const struct identity *reader,
+                               const struct dip_info *request, struct member_address ret_members[2]);
+
+// Rewrites the DIPs in a refusal as ADDRESS%NETWORK, for the networks that the reader may know. `err` may be NULL.
+void cluster_state_name_members(const struct cluster_state *s, const struct identity *reader, struct error *err);
 
 // The i-th VIP that holds the DIP, in ascending order from 0; NULL after the last.
 const struct vip_config *cluster_state_next_holder(const struct cluster_state *s, const struct ip_addr *dip,

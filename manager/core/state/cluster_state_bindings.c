@@ -263,6 +263,8 @@ static void add_written(struct binder *b, const struct vip_config *old, const st
 	struct addr_list kept = { 0 };
 	bool is_updated = false;
 	bool has_common = false;
+	if (vip->network[0] != '\0') // all that it lists can only ever be its tenant's
+		return;
 	if (!is_by_tenant && store_binding_of(&b->state->store, &vip->vip, 0) == NULL)
 		return;
 	list_dips(b, vip, &dips);

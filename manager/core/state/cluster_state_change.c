@@ -5,6 +5,7 @@
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/machines/machine_rules.h"
+#include "manager/core/networks/member_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
@@ -14,7 +15,11 @@
 int cluster_state_check_rights(const struct cluster_state *s, const struct change *c, const struct progress *p,
                                struct error *err)
 {
-	return p->author.role == IDENTITY_NONE ? 0 : rights_check_change(&s->store, &p->author, c, err);
+	if (p->author.role == IDENTITY_NONE)
+		return 0;
+	const int code = rights_check_change(&s->store, &p->author, c, err);
+	const struct network *network = block_index_lookup(&s->index.blocks, &c->key.addr);
+	return code != 0 || network == NULL ? code : rights_check_member(&s->store, &p->author, c, network, err);
 }
 
 // "vm1.100" is a VLAN on the card of "vm1".
@@ -107,6 +112,8 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 		code = run_rules_resolve_put(s, &c->dip, err);
 	if (code == 0)
 		code = cluster_state_put(s, c, p, err);
+	if (code == 0)
+		code = cluster_state_put_member_policy(s, &c->key.addr, p, err);
 	return code != 0 || omitted == 0 ? code : clear_options(s, &c->key.addr, omitted, policy, p, err);
 }
 
@@ -204,6 +211,11 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
 	if (code == 0 && !(is_step && is_agent))
 		code = cluster_state_check_rights(s, c, p, err);
+	if (code == 0 && c->key.kind == OBJECT_NETWORK)
+		return cluster_state_take_network(s, c, p, err);
+	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
+	if (code == 0 && c->key.kind == OBJECT_DIP_POLICY)
+		code = member_rules_complete_policy(&networks, c, err);
 	if (code == 0 && !is_step)
 		code = cluster_state_check_with_pools(s, c, p, err);
 	if (code == 0)
@@ -237,6 +249,11 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 	if (p->author.role == IDENTITY_NONE && changes_are_join(changes))
 		return take_of_join(s, changes, i, p, err);
 	struct change *c = &changes->items[i];
+	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
+	if (change_names_network(c))
+		return cluster_state_take_members(s, c, has_policy ? c + 1 : NULL, p, err);
+	if (change_is_policy_of_attachment(changes, i) && change_names_network(c - 1))
+		return 0; // it was taken with its request
 	if (drop_claims(s, c, p, err) != 0 || check_machines(s, c, p, err) != 0)
 		return err->code;
 	if (s->store.schema < SCHEMA_OWNERS || c->key.kind != OBJECT_DIP || c->is_delete)
@@ -251,6 +268,5 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return err->code;
 	if (c->dip.move.step != MOVE_NONE && c->dip.move.step != MOVE_START)
 		return take_other(s, c, p, err);
-	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
 	return take_attachment(s, c, has_policy ? c + 1 : NULL, p, err);
 }

@@ -146,7 +146,7 @@ int cluster_state_collect_old_vips(const struct change_list *undo, struct old_vi
 	if (old->items == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < undo->n; i++)
-		if (undo->items[i].key.kind == OBJECT_VIP || undo->items[i].key.kind == OBJECT_GROUP)
+		if (vip_versions_cover(undo->items[i].key.kind))
 			old->items[old->n++] = &undo->items[i];
 	if (old->n > 0)
 		qsort(old->items, old->n, sizeof *old->items, compare_old_vips);

@@ -16,6 +16,7 @@ struct progress {
 	struct change_list undo; // how to take the changes back: the object before each, in their order
 	struct touched_list touched;
 	struct event_list events; // of what follows from the changes
+	struct change_list members; // the changes of DIPs that its requests with a network came to
 };
 
 // Checks the i-th change of a command, and applies what it comes to.
@@ -28,6 +29,22 @@ NODISCARD int cluster_state_check_rights(const struct cluster_state *s, const st
 // Checks all rules for a change that the rights allow. Gives an unplaced VIP its address, and begins or ends the rests that follow.
 NODISCARD int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, struct progress *p,
                                              struct error *err);
+
+// Checks and applies a change of a network that the rights allow, and begins the rests of the blocks that it frees.
+NODISCARD int cluster_state_take_network(struct cluster_state *s, struct change *c, struct progress *p,
+                                         struct error *err);
+
+// Checks and applies a change that names a network, with the policy that follows it or NULL, for each DIP that it means.
+NODISCARD int cluster_state_take_members(struct cluster_state *s, const struct change *request,
+                                         const struct change *policy, struct progress *p, struct error *err);
+
+// Gives a DIP that was just put the tenant of its network, if it is a member.
+NODISCARD int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_addr *dip, struct progress *p,
+                                              struct error *err);
+
+// Readers turn the DIPs in events into private addresses, which they cannot do once a block is freed. So this rewrites
+// the events of the blocks that the command has freed. ERR_NO_MEMORY.
+NODISCARD int cluster_state_name_former_members(struct cluster_state *s, const struct progress *p);
 
 // Applies a change that rights and rules allow, and notes how to take it back.
 NODISCARD int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
@@ -81,7 +98,7 @@ NODISCARD int cluster_state_check_untouched(const struct cluster_state *s, const
 // ERR_LIMIT: the changes so far have enlarged a tenant beyond its quota, or the cluster's documents beyond a limit. ERR_NO_MEMORY.
 NODISCARD int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err);
 
-// What undoes the changes of VIPs and security groups, by key (groups come last), then in the order of the command.
+// What undoes the changes of VIPs, networks and security groups, by key, then in the order of the command.
 struct old_vips {
 	uint32_t n;
 	const struct change **items;

@@ -1,4 +1,5 @@
 // Changes of VIPs and pools from SCHEMA_SITES on: allocation, and the rests that follow. Rests change like any object, so a refusal takes them back.
+#include "manager/core/networks/member_rules.h"
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/rules.h"
@@ -48,8 +49,11 @@ static int place(const struct cluster_state *s, const struct pool_request *r, st
                  const struct progress *p, struct error *err)
 {
 	const struct ip_addr unplaced = c->vip->vip;
+	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
 	int code = vip_config_validate(c->vip, err);
-	if (code == 0)
+	if (code == 0 && c->vip->is_private && pool_index_lookup_vip(&s->index.pools, c->vip) == NULL)
+		code = member_rules_place_vip(&networks, c->vip, err);
+	else if (code == 0)
 		code = pool_rules_place(r, c->vip, err);
 	c->key.addr = c->vip->vip;
 	if (code == 0)

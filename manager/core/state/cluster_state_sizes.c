@@ -31,6 +31,8 @@ static int add_document(struct growth *g, enum object_kind kind, const void *doc
 static int add_change(struct growth *g, const struct store *store, const struct change *old)
 {
 	const enum object_kind kind = old->key.kind;
+	if (kind == OBJECT_NETWORK) // it has quotas of its own (network_rules.h)
+		return 0;
 	const void *now = kind == OBJECT_VIP ? (const void *)store_lookup_vip(store, &old->key.addr)
 	                                     : store_lookup_group(store, &old->key.addr);
 	const int code = add_document(g, kind, old->is_delete ? NULL : old->owned, -1);

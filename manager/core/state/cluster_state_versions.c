@@ -70,7 +70,11 @@ static int check_expect(const struct cluster_state *s, enum object_kind kind, bo
 	if (kind == OBJECT_VIP)
 		return refuse_version(s, &e->vip, present, e->version, err);
 	if (object == NULL)
-		return error_because(err, REASON_OBJECT_CHANGED, "group: is absent, and not at version %llu",
+		return error_because(err, REASON_OBJECT_CHANGED, "%s: is absent, and not at version %llu",
+		                     object_type_of(kind)->name, (unsigned long long)e->version);
+	if (kind == OBJECT_NETWORK)
+		return error_because(err, REASON_OBJECT_CHANGED, "network: %s is at version %llu, not at %llu",
+		                     ((const struct network *)object)->name, (unsigned long long)present,
 		                     (unsigned long long)e->version);
 	return error_because(err, REASON_OBJECT_CHANGED, "group: %s is at version %llu, not at %llu",
 	                     security_group_format(object, name), (unsigned long long)present,
@@ -81,7 +85,7 @@ int cluster_state_check_terms(const struct cluster_state *s, const struct comman
                               const struct object_key *key, struct error *err)
 {
 	const bool has_version =
-		key->kind == OBJECT_VIP || (key->kind == OBJECT_GROUP && s->store.schema >= SCHEMA_CALLERS);
+		key->kind == OBJECT_VIP || (vip_versions_cover(key->kind) && s->store.schema >= SCHEMA_CALLERS);
 	int code = key->kind == OBJECT_SETTINGS ? check_settings_since(s, &terms->expects, err) : 0;
 	if (!has_version)
 		return code;
@@ -109,12 +113,13 @@ static int check_other(const struct cluster_state *s, const struct identity *aut
 	if (ip_addr_equal(&e->vip, &vip_version_settings_id))
 		return is_confined ? error_set(err, ERR_DENIED, "settings: reading them needs the role operator or viewer")
 		                   : check_settings_since(s, &(struct vip_expect_list){ 1, 1, e }, err);
-	const struct vip_config *vip = store_lookup_vip(&s->store, &e->vip);
-	const struct security_group *group = store_lookup_group(&s->store, &e->vip);
+	const char *tenant = store_document_tenant(&s->store, &e->vip);
 	const struct grant *grant = store_lookup_grant(&s->store, author);
-	const char *tenant = vip != NULL ? vip->tenant : group != NULL ? group->tenant : "";
-	const bool is_hidden = is_confined && (grant == NULL || !grant_has_tenant(grant, tenant));
-	return check_expect(s, vip != NULL || ip_addr_is_usable(&e->vip) ? OBJECT_VIP : OBJECT_GROUP, is_hidden, e, err);
+	const bool is_hidden = is_confined && !grant_has_tenant(grant, tenant != NULL ? tenant : "");
+	enum object_kind kind = network_is_id(&e->vip) ? OBJECT_NETWORK : OBJECT_GROUP;
+	if (store_lookup_vip(&s->store, &e->vip) != NULL || ip_addr_is_usable(&e->vip))
+		kind = OBJECT_VIP;
+	return check_expect(s, kind, is_hidden, e, err);
 }
 
 // The terms of other objects are tags (manager/core/tags), not versions.
@@ -122,7 +127,7 @@ static bool are_documents(const struct change_list *changes)
 {
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const enum object_kind kind = changes->items[i].key.kind;
-		if (kind != OBJECT_VIP && kind != OBJECT_GROUP && kind != OBJECT_SETTINGS)
+		if (!vip_versions_cover(kind) && kind != OBJECT_SETTINGS)
 			return false;
 	}
 	return true;
@@ -139,7 +144,7 @@ int cluster_state_check_untouched(const struct cluster_state *s, const struct ch
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
-		if ((key->kind == OBJECT_VIP || key->kind == OBJECT_GROUP) && addr_list_append(&changed, &key->addr) != 0)
+		if (vip_versions_cover(key->kind) && addr_list_append(&changed, &key->addr) != 0)
 			code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
 	addr_list_make_set(&changed);
@@ -157,9 +162,13 @@ int cluster_state_check_untouched(const struct cluster_state *s, const struct ch
 
 // ---- versions ----
 
-static bool is_same(const struct vip_config *before, const struct vip_config *now)
+static bool is_same(enum object_kind kind, const void *before, const void *now)
 {
-	return before == NULL || now == NULL ? before == now : vip_config_equal(before, now);
+	if (before == NULL || now == NULL)
+		return before == now;
+	if (kind == OBJECT_NETWORK)
+		return network_equal(before, now);
+	return kind == OBJECT_GROUP ? security_group_equal(before, now) : vip_config_equal(before, now);
 }
 
 // The first of what undoes the changes of a VIP holds what it was before the command.
@@ -167,19 +176,20 @@ static int append_version(struct cluster_state *s, struct change *undo, const ch
 {
 	const bool is_group = undo->key.kind == OBJECT_GROUP;
 	void *before = undo->is_delete ? NULL : undo->owned;
-	const void *now = is_group ? (const void *)store_lookup_group(&s->store, &undo->key.addr)
-	                           : store_lookup_vip(&s->store, &undo->key.addr);
+	const void *now = store_lookup(&s->store, &undo->key);
 	struct vip_version next = {
 		.vip = undo->key.addr,
 		.version = s->store.version,
 		.time_ms = now_ms,
 		.is_delete = now == NULL,
 	};
-	if (is_group ? security_group_equal(before, now) : is_same(before, now))
+	if (is_same(undo->key.kind, before, now))
 		return 0;
 	(void)text_copy(next.author, sizeof next.author, author);
-	undo->is_delete = true; // it does not own it any more
 	s->versions.config_version = s->store.version;
+	if (undo->key.kind == OBJECT_NETWORK)
+		return vip_versions_append(&s->versions, &next, NULL);
+	undo->is_delete = true; // it does not own it any more
 	return is_group ? vip_versions_append_group(&s->versions, &next, before)
 	                : vip_versions_append(&s->versions, &next, before);
 }

@@ -45,6 +45,8 @@ static const char *tenant_of_change(const struct store *store, const struct chan
 		return old->vip->tenant;
 	if (old->key.kind == OBJECT_GROUP)
 		return (old->is_delete ? store_lookup_group(store, &old->key.addr) : old->group)->tenant;
+	if (old->key.kind == OBJECT_NETWORK)
+		return (old->is_delete ? store_lookup_network(store, &old->key.addr) : old->network)->tenant;
 	const bool may_name_vip = old->key.kind == OBJECT_UNHEALTHY || old->key.kind == OBJECT_DRAIN;
 	return may_name_vip ? tenant_of_address(store, old->key.name) : "";
 }
@@ -416,6 +418,24 @@ static void append_group(const struct turn *t)
 		append(t, event_make(EVENT_GROUP_APPLIED, name, "rules %u; before: %u", g->n_rules, old->n_rules));
 }
 
+static void append_network(const struct turn *t)
+{
+	char name[2 * NAME_BYTES];
+	char parts[EVENT_CAUSE_BYTES] = "";
+	const struct network *old = t->old->is_delete ? NULL : t->old->network;
+	const struct network *now = store_lookup_network(t->store, &t->old->key.addr);
+	if (network_equal(old, now))
+		return;
+	const struct network *known = now != NULL ? now : old;
+	(void)text_format(name, sizeof name, "%s/%s", known->tenant, known->name);
+	list_count(parts, known->n_subnets, "subnet");
+	list_count(parts, known->n_routes, "route");
+	if (now == NULL)
+		append(t, event_make(EVENT_NETWORK_DELETED, name, "it had %s", parts));
+	else
+		append(t, event_make(EVENT_NETWORK_APPLIED, name, "%s %s", old == NULL ? "created with" : "now has", parts));
+}
+
 static void append_policy(const struct turn *t)
 {
 	static const struct dip_policy none;
@@ -488,6 +508,7 @@ static void append_turn(const struct turn *t)
 	case OBJECT_VIP_BLACKHOLE: append_mark(t); break;
 	case OBJECT_MANAGER: append_manager(t); break;
 	case OBJECT_GROUP: append_group(t); break;
+	case OBJECT_NETWORK: append_network(t); break;
 	case OBJECT_DIP_POLICY: append_policy(t); break;
 	case OBJECT_STANDING: append_standing(t); break;
 	default: break; // the other kinds have no events of their own

@@ -38,7 +38,7 @@ static int check_is_free(const struct store *store, const char *endpoint, const 
 
 int manager_addresses_check(const struct store *store, const struct change *c, struct error *err)
 {
-	if (c->is_delete)
+	if (c->is_delete || change_names_network(c)) // its key is a private address
 		return 0;
 	if (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == NULL)
 		return check_no_manager_has(store, &c->key.addr, "vip", err);

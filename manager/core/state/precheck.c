@@ -43,11 +43,14 @@ int precheck_repetitions(const struct identity *author, const struct change_list
 	return code;
 }
 
-// The state machine turns a stop or a step of a move into another change before it checks rights. A host's detach may be such a step.
+// The state machine turns a stop, a step of a move or a request with a network into another change before it checks
+// rights. A host's detach may be such a step.
 static bool is_rewritten(const struct identity *author, const struct change *c)
 {
 	if (c->key.kind != OBJECT_DIP || author->role == IDENTITY_TENANT)
 		return false;
+	if (change_names_network(c))
+		return true;
 	return c->is_delete ? author->role == IDENTITY_AGENT
 	                    : c->dip.move.step != MOVE_NONE && c->dip.move.step != MOVE_START;
 }

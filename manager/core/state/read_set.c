@@ -25,21 +25,21 @@ static uint64_t last_version(const struct cluster_state *s, const struct ip_addr
 	return t != NULL ? vip_trail_present(t)->version : 0;
 }
 
-static bool is_visible(const struct reader *r, const struct vip_config *vip, const struct security_group *group)
+// `tenant` is NULL if there is no such document.
+static bool is_visible(const struct reader *r, const char *tenant)
 {
-	if (vip == NULL && group == NULL)
-		return false;
-	return !r->is_confined || grant_has_tenant(r->grant, vip != NULL ? vip->tenant : group->tenant);
+	return tenant != NULL && (!r->is_confined || grant_has_tenant(r->grant, tenant));
 }
 
-static bool is_in_extent(const struct reader *r, const struct vip_config *vip, const struct security_group *group)
+// `vip` is NULL for a group or a network.
+static bool is_in_extent(const struct reader *r, const struct vip_config *vip, const char *tenant)
 {
 	const struct read_set *reads = r->reads;
-	if (!is_visible(r, vip, group))
+	if (!is_visible(r, tenant))
 		return false;
 	if (reads->extent == READ_VISIBLE)
 		return true;
-	if (reads->tenant[0] != '\0' && strcmp(reads->tenant, vip != NULL ? vip->tenant : group->tenant) != 0)
+	if (reads->tenant[0] != '\0' && strcmp(reads->tenant, tenant) != 0)
 		return false;
 	if (vip == NULL)
 		return reads->extent == READ_VIPS_AND_GROUPS;
@@ -50,11 +50,15 @@ static bool is_in_extent(const struct reader *r, const struct vip_config *vip, c
 static bool concerns(const struct reader *r, const struct vip_trail *t)
 {
 	const struct store *store = &r->state->store;
-	if (is_in_extent(r, store_lookup_vip(store, &t->vip), store_lookup_group(store, &t->vip)))
+	if (is_in_extent(r, store_lookup_vip(store, &t->vip), store_document_tenant(store, &t->vip)))
 		return true;
-	for (uint32_t i = t->n - 1; i > 0 && t->nodes[i]->v.version > r->since_version; i--)
-		if (is_in_extent(r, t->nodes[i - 1]->v.config, t->nodes[i - 1]->v.group))
+	for (uint32_t i = t->n - 1; i > 0 && t->nodes[i]->v.version > r->since_version; i--) {
+		const struct vip_version *past = &t->nodes[i - 1]->v;
+		if (past->config != NULL && is_in_extent(r, past->config, past->config->tenant))
 			return true;
+		if (past->group != NULL && is_in_extent(r, NULL, past->group->tenant))
+			return true;
+	}
 	return t->n == 1 && vip_trail_present(t)->is_delete; // nobody knows any more what was deleted
 }
 
@@ -64,7 +68,7 @@ static uint64_t find_listed_change(const struct reader *r, const struct ip_addr 
 	const struct store *store = &r->state->store;
 	if (ip_addr_equal(id, &vip_version_settings_id))
 		return r->is_confined ? 0 : last_version(r->state, id);
-	if (is_visible(r, store_lookup_vip(store, id), store_lookup_group(store, id)))
+	if (is_visible(r, store_document_tenant(store, id)))
 		return last_version(r->state, id);
 	return r->state->versions.config_version;
 }
@@ -74,7 +78,7 @@ static uint64_t find_naming(const struct reader *r, const struct ip_addr *name_i
 	struct object_walk walk = object_index_at(&r->state->index.pools.named_vips, name_id);
 	uint64_t version = 0;
 	for (const struct ip_addr *vip; (vip = object_walk_next(&walk)) != NULL;)
-		if (is_visible(r, store_lookup_vip(&r->state->store, vip), NULL))
+		if (is_visible(r, store_document_tenant(&r->state->store, vip)))
 			version = later(version, last_version(r->state, vip));
 	return version;
 }
@@ -119,5 +123,5 @@ uint64_t read_set_last_change_of(const struct cluster_state *s, const struct com
 		return 0;
 	if (key->kind == OBJECT_SETTINGS)
 		return last_version(s, &vip_version_settings_id);
-	return key->kind == OBJECT_VIP || key->kind == OBJECT_GROUP ? last_version(s, &key->addr) : 0;
+	return vip_versions_cover(key->kind) ? last_version(s, &key->addr) : 0;
 }

@@ -10,6 +10,8 @@
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
+#include "manager/core/networks/member_rules.h"
+#include "manager/core/networks/prefix_rules.h"
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/drains.h"
@@ -179,7 +181,8 @@ static int check_dips_of_vip(const struct cluster_state *s, const struct vip_con
 		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
 			if (check_dip_of_vip(s, &vip->endpoints[i].dips[k].dip, "dips", err) != 0)
 				return error_prefix(err, "endpoint \"%s\": ", vip->endpoints[i].name);
-	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+	// In a network, this list may hold whole subnets, with their private VIPs.
+	for (uint32_t i = 0; vip->network[0] == '\0' && i < vip->n_snat_dips; i++)
 		if (check_dip_of_vip(s, &vip->snat_dips[i], "snat.dips", err) != 0)
 			return ERR_CONFLICT;
 	return vip_config_has_vm(vip) ? check_dip_of_vip(s, &vip->vm.dip, "vm.dip", err) : 0;
@@ -192,7 +195,10 @@ static int check_no_holder(const struct cluster_state *s, const struct ip_addr *
 	char text[IP_ADDR_TEXT_BYTES];
 	char other[IP_ADDR_TEXT_BYTES];
 	uint32_t i = 0;
+	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
 	const struct vip_config *holder = cluster_state_next_holder(s, addr, &i);
+	if (holder != NULL && holder->network[0] != '\0')
+		holder = member_rules_find_holder(&networks, addr);
 	if (holder == NULL)
 		return 0;
 	if (s->hides_names)
@@ -201,12 +207,13 @@ static int check_no_holder(const struct cluster_state *s, const struct ip_addr *
 	                 ip_addr_format(addr, text), ip_addr_format(&holder->vip, other));
 }
 
-static int check_vip_is_no_dip(const struct cluster_state *s, const struct ip_addr *vip, struct error *err)
+static int check_vip_is_no_dip(const struct cluster_state *s, const struct vip_config *vip, struct error *err)
 {
-	int code = check_not_attached(s, vip, "vip", err);
+	const char *field = vip->is_private ? "private" : "vip";
+	int code = check_not_attached(s, &vip->vip, field, err);
 	if (code == 0)
-		code = check_no_holder(s, vip, "vip", err);
-	return code != 0 ? code : check_no_via(s, vip, NULL, "vip", err);
+		code = check_no_holder(s, &vip->vip, field, err);
+	return code != 0 ? code : check_no_via(s, &vip->vip, NULL, field, err);
 }
 
 static int check_ranges_stay(const struct vip_config *vip, const struct snat_pool *pool, struct error *err)
@@ -273,9 +280,12 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *old = store_lookup_vip(&s->store, &vip->vip);
+	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
 	int code = vip_config_validate(vip, err);
 	if (code == 0)
 		code = check_has_dips(s, vip, err);
+	if (code == 0)
+		code = member_rules_check_vip(&networks, vip, err);
 	if (code != 0)
 		return code;
 	if (old != NULL && strcmp(old->tenant, vip->tenant) != 0)
@@ -283,7 +293,7 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 		                 ip_addr_format(&vip->vip, text), old->tenant, vip->tenant);
 	code = old == NULL ? rules_check_room(&s->store, OBJECT_VIP, err) : 0;
 	if (code == 0 && old == NULL)
-		code = check_vip_is_no_dip(s, &vip->vip, err);
+		code = check_vip_is_no_dip(s, vip, err);
 	if (code == 0 && old == NULL)
 		code = check_no_node_has(s, &vip->vip, NULL, "vip", err);
 	if (code == 0 && old == NULL)
@@ -536,9 +546,12 @@ static int check_host_is_known(const struct cluster_state *s, const char *host, 
 
 int rules_check_place(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
+	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
 	int code = check_port(s, dip, err);
 	if (code == 0)
 		code = check_host_is_known(s, dip->host, err);
+	if (code == 0)
+		code = member_rules_check_place(&networks, dip, err);
 	if (code == 0)
 		code = check_quota_of_host(s, dip, err);
 	return code != 0 ? code : check_interface_free(s, dip, err);
@@ -555,9 +568,14 @@ int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, 
 {
 	const struct dip_info *old = store_lookup_address(&s->store, &dip->dip);
 	const bool is_here = old != NULL && strcmp(old->host, dip->host) == 0;
-	int code = check_dip_fields(s, dip, err);
+	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
+	int code = member_rules_check_address(&networks, dip, err);
+	if (code == 0)
+		code = check_dip_fields(s, dip, err);
 	if (code == 0)
 		code = check_host_is_known(s, dip->host, err);
+	if (code == 0)
+		code = member_rules_check_place(&networks, dip, err);
 	if (code != 0)
 		return code;
 	if (old != NULL && !is_here && s->store.schema < SCHEMA_OWNERS)
@@ -636,7 +654,7 @@ static int check_manager(const struct cluster_state *s, const struct change *c, 
 }
 
 #pragma GCC diagnostic error "-Wswitch" // a new kind of object needs a case here
-int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t now_ms, struct error *err)
+static int check_by_kind(const struct cluster_state *s, struct change *c, uint64_t now_ms, struct error *err)
 {
 	switch (c->key.kind) {
 	case OBJECT_CLUSTER: return check_cluster(s, c, err);
@@ -656,8 +674,9 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_TOKEN: return token_rules_check(&s->store, c, now_ms, err);
 	case OBJECT_POOL:
 	case OBJECT_REST: return pool_rules_check_change(&s->store, &s->index.pools, c, err);
+	case OBJECT_NETWORK: break; // cluster_state_take_network checks it, since its quotas depend on the author
 	case OBJECT_BLOCK_REST:
-	case OBJECT_NETWORK: return error_set(err, ERR_INVALID, "the managers do not keep networks");
+		return c->is_delete ? 0 : error_set(err, ERR_INVALID, "block-rest: only the managers set it");
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:
@@ -670,6 +689,12 @@ int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t
 	case OBJECT_SETTINGS: return check_settings(s, c, err);
 	}
 	return error_set(err, ERR_INVALID, "a change of an object that is not known here");
+}
+
+int rules_check_change(const struct cluster_state *s, struct change *c, uint64_t now_ms, struct error *err)
+{
+	const int code = check_by_kind(s, c, now_ms, err);
+	return code != 0 ? code : prefix_rules_check(&s->store, c, err);
 }
 
 static bool displaces_claim(const struct store *store, const struct change *c)

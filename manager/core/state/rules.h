@@ -20,6 +20,7 @@
 //             that no other manager has; never changed; the last one is not removed
 //   groups    and policies of DIPs: manager/core/state/group_rules.h
 //   pools     and the names and owners of VIPs: manager/core/pools/pool_rules.h
+//   networks  their members and VIPs, and the addresses that are set aside for them: manager/core/networks
 //   grants    and standings and quotas: manager/core/trust/trust_rules.h. A host has no more DIPs than its grant says
 //   history   and bindings are the managers' own
 //

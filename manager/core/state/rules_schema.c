@@ -37,6 +37,8 @@ static int check_not_reserved(const struct store *store, const struct change *c,
 	const enum object_kind kind = c->key.kind;
 	if (kind == OBJECT_ACCESS)
 		return error_set(err, ERR_INVALID, "access: the managers write tokens themselves; ask for one");
+	if (kind == OBJECT_BLOCK_REST)
+		return error_set(err, ERR_INVALID, "block-rest: only the managers end it; remove the hosts that are lost");
 	if (kind == OBJECT_KEYS && c->keys.signing.id != 0)
 		return error_set(err, ERR_INVALID, "keys: only the managers create them; ask for new ones");
 	if (kind == OBJECT_UNHEALTHY || kind == OBJECT_HOST_GONE)

@@ -7,6 +7,7 @@
 #include "common/model/fields.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/released_texts.h"
+#include "manager/core/networks/member_rules.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
 
@@ -118,6 +119,7 @@ int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, s
 		keep_options(old, dip);
 	}
 	dip->is_stopped = false;
+	dip->last_mac = 0;
 	dip->rank = old != NULL ? old->rank : next_rank(s, dip);
 	dip->move = old != NULL ? route_to(&s->store, old, dip->host) : (struct dip_move){ 0 };
 	return rules_check_attachment(s, dip, err);
@@ -153,6 +155,8 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 		dip->move.is_incoming = true;
 	if (move_rules_leave(s, asked.host, dip))
 		return true;
+	if (network_prefixes_contain(&s->store.settings, &dip->dip))
+		dip->last_mac = member_rules_last_mac(dip);
 	dip_info_stop(dip);
 	dip->declared = dip->declared != 0 ? dip->declared : DECLARED_NOTHING;
 	return true;
@@ -161,13 +165,15 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 // In a move, a stop only takes its host out of the move.
 bool run_rules_stop_frees(const struct store *store, const struct identity *author, const struct change *c)
 {
-	if (c->key.kind != OBJECT_DIP || c->is_delete || c->dip.move.step != MOVE_STOP)
+	if (c->key.kind != OBJECT_DIP || c->is_delete || c->dip.move.step != MOVE_STOP || change_names_network(c))
 		return false;
 	const struct dip_info *old = store_lookup_address(store, &c->key.addr);
 	if (old == NULL || !is_same(old->vm, c->dip.vm) || !is_same(old->host, c->dip.host))
 		return false;
 	if (old->move.other_interface[0] != '\0')
 		return false;
+	if (network_prefixes_contain(&store->settings, &old->dip)) // 0.2.0 had no members, so no script expects this
+		return c->dip.move.frees_address;
 	return c->dip.move.frees_address || (author->role == IDENTITY_AGENT && compatibility_is_on(store));
 }
 

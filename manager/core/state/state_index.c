@@ -120,6 +120,31 @@ static void list_groups_of_policy(const void *object, struct keys *keys)
 		add_addr(keys, &policy->groups[i]);
 }
 
+static void list_tenant_of_network(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct network *)object)->tenant);
+}
+
+static void list_tenant_of_block(const void *object, struct keys *keys)
+{
+	add_name(keys, ((const struct block_rest *)object)->tenant);
+}
+
+static void list_name_of_network(const void *object, struct keys *keys)
+{
+	const struct ip_addr id = network_id("", ((const struct network *)object)->name);
+	add_addr(keys, &id);
+}
+
+static void list_network_of_vip(const void *object, struct keys *keys)
+{
+	const struct vip_config *vip = object;
+	if (vip->network[0] == '\0')
+		return;
+	const struct ip_addr id = network_id(vip->tenant, vip->network);
+	add_addr(keys, &id);
+}
+
 static const struct set_kind {
 	enum object_kind kind;
 	size_t offset;
@@ -137,6 +162,10 @@ static const struct set_kind {
 	{ OBJECT_GROUP, offsetof(struct state_index, groups), list_tenant_of_group },
 	{ OBJECT_DIP_POLICY, offsetof(struct state_index, policies), list_tenant_of_policy },
 	{ OBJECT_DIP_POLICY, offsetof(struct state_index, members), list_groups_of_policy },
+	{ OBJECT_NETWORK, offsetof(struct state_index, networks), list_tenant_of_network },
+	{ OBJECT_NETWORK, offsetof(struct state_index, named_networks), list_name_of_network },
+	{ OBJECT_BLOCK_REST, offsetof(struct state_index, block_rests), list_tenant_of_block },
+	{ OBJECT_VIP, offsetof(struct state_index, network_vips), list_network_of_vip },
 };
 enum { N_SET_KINDS = sizeof set_kinds / sizeof *set_kinds };
 
@@ -284,7 +313,8 @@ static int link_object(struct state_index *x, const struct store *store, const s
 {
 	if (object == NULL)
 		return 0;
-	if (pool_index_link(&x->pools, key->kind, object, sign) != 0)
+	if (pool_index_link(&x->pools, key->kind, object, sign) != 0 ||
+	    block_index_link(&x->blocks, key->kind, object, sign) != 0)
 		return ERR_NO_MEMORY;
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_HISTORY)
 		return link_expiry(x, store, &key->addr, sign);
@@ -320,6 +350,7 @@ void state_index_fini(struct state_index *x)
 		addr_index_fini(sets_of(x, &set_kinds[i]));
 	addr_index_fini(&x->expiries);
 	pool_index_fini(&x->pools);
+	block_index_fini(&x->blocks);
 	object_index_fini(&x->vias);
 	object_index_fini(&x->muxes);
 	object_index_fini(&x->hosts);

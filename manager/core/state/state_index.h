@@ -7,6 +7,7 @@
 #include "common/model/objects/store.h"
 #include "manager/core/index/object_index.h"
 #include "manager/core/index/addr_index.h"
+#include "manager/core/networks/network_facts.h"
 #include "manager/core/pools/pool_search.h"
 #include "manager/core/state/name_table.h"
 
@@ -35,6 +36,11 @@ struct state_index {
 	struct addr_index pooled; // of a pool's name: the VIPs that name it
 	struct addr_index rested; // likewise: its rests
 	struct pool_index pools;
+	struct addr_index networks; // of a tenant's name, as is the next one
+	struct addr_index block_rests;
+	struct addr_index named_networks; // of a network_id("", name): the networks of that name
+	struct addr_index network_vips; // of a network's id: the VIPs that name it
+	struct block_index blocks;
 	struct addr_index expiries; // of a generations_expire_ms: the VIPs whose history changes then
 	struct object_index vias; // struct dip_info
 	struct object_index muxes; // struct node_info, by each of its addresses
@@ -50,6 +56,12 @@ struct state_index {
 static inline struct pool_facts state_index_pool_facts(const struct state_index *x, const struct store *store)
 {
 	return (struct pool_facts){ store, &x->pools, &x->hosts, &x->muxes, &x->vias, &x->holders };
+}
+
+static inline struct network_facts state_index_network_facts(const struct state_index *x, const struct store *store)
+{
+	return (struct network_facts){ store,       &x->blocks,   &x->networks, &x->block_rests, &x->network_vips,
+		                           &x->holders, &x->attached, &x->vms };
 }
 
 void state_index_fini(struct state_index *x);

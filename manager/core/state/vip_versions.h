@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/model/objects/object.h"
 #include "common/model/objects/vip_version.h"
 #include "manager/core/index/addr_index.h"
 #include "manager/core/state/name_table.h"
@@ -68,6 +69,12 @@ struct vip_versions {
 	uint64_t config_version; // at which a VIP or the settings were changed last
 	struct addr_index deletions; // of a time_ms: the VIPs whose present version is a deletion made then
 };
+
+// Networks have versions too, but their earlier documents are not kept.
+static inline bool vip_versions_cover(enum object_kind kind)
+{
+	return kind == OBJECT_VIP || kind == OBJECT_GROUP || kind == OBJECT_NETWORK;
+}
 
 void vip_versions_init(struct vip_versions *v);
 void vip_versions_fini(struct vip_versions *v);

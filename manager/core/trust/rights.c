@@ -7,6 +7,7 @@
 #include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/core/access/access_rules.h"
+#include "manager/core/networks/network_facts.h"
 
 struct author {
 	const struct store *store;
@@ -20,7 +21,51 @@ bool rights_has_dip(const struct store *s, const struct grant *g, const struct i
 	const struct dip_policy *p = store_lookup_policy(s, dip);
 	if (p != NULL && p->tenant[0] != '\0')
 		return grant_has_tenant(g, p->tenant);
-	return grant_has_dip(g, dip) && store_lookup_machine(s, dip) == NULL;
+	return grant_has_dip(g, dip) && store_lookup_machine(s, dip) == NULL &&
+	       !network_prefixes_contain(&s->settings, dip);
+}
+
+bool rights_grant_has_network(enum identity_role role, const struct grant *g, const char *tenant)
+{
+	if (role == IDENTITY_PLACER && (g == NULL || g->n_tenants + g->n_dips == 0))
+		return true;
+	if (role == IDENTITY_PLACER || role == IDENTITY_AGENT || role == IDENTITY_TENANT)
+		return grant_has_tenant(g, tenant);
+	return role != IDENTITY_MUX && role != IDENTITY_GATEWAY;
+}
+
+bool rights_has_network(const struct store *s, const struct identity *who, const char *tenant)
+{
+	return rights_grant_has_network(who->role, store_lookup_grant(s, who), tenant);
+}
+
+int rights_deny_network(const struct identity *who, struct error *err)
+{
+	char text[IDENTITY_TEXT_BYTES];
+	return error_set(err, ERR_DENIED, "network: no tenant that is granted to %s has this network; see `anantactl %s`",
+	                 identity_format(who, text), who->role == IDENTITY_AGENT ? "host set --tenants" : "grant set");
+}
+
+// A host may complete, stop, start again and detach what an operator has attached there.
+int rights_check_member(const struct store *s, const struct identity *who, const struct change *c,
+                        const struct network *network, struct error *err)
+{
+	if (c->key.kind != OBJECT_DIP && c->key.kind != OBJECT_DIP_POLICY)
+		return 0;
+	if (who->role == IDENTITY_AGENT && c->key.kind == OBJECT_DIP) {
+		const struct dip_info *old = store_lookup_address(s, &c->key.addr);
+		if (c->is_delete || c->dip.move.step == MOVE_STOP)
+			return 0;
+		if (old != NULL && strcmp(old->host, who->name) == 0 && strcmp(old->vm, c->dip.vm) == 0)
+			return 0;
+	}
+	return rights_has_network(s, who, network->tenant) ? 0 : rights_deny_network(who, err);
+}
+
+// The prefixes of a grant do not apply to members, whose tenant decides instead (rights_check_member).
+static bool may_attach(const struct store *s, const struct grant *g, const struct ip_addr *dip)
+{
+	return grant_has_dip(g, dip) || network_prefixes_contain(&s->settings, dip);
 }
 
 bool rights_is_confined(const struct store *s, const struct identity *who)
@@ -101,7 +146,7 @@ int rights_check_takeover(const struct store *s, const struct identity *agent, c
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct grant *g = store_lookup_grant(s, agent);
 	const char *owner = store_owner(s, &dip->dip);
-	const bool has_dip = grant_has_dip(g, &dip->dip);
+	const bool has_dip = may_attach(s, g, &dip->dip);
 	if (!has_dip || (s->schema >= SCHEMA_OWNERS && dip_info_has_via(dip) && !grant_has_dip(g, &dip->via)))
 		return error_set(err, ERR_DENIED,
 		                 "%s: %s is not in the prefixes of host \"%s\"; an operator or a placer prepares the move, or "
@@ -132,7 +177,7 @@ static int check_agent(const struct author *a, const struct change *c, struct er
 		return 0;
 	if (c->key.kind == OBJECT_DIP_POLICY)
 		return check_tenants_of_policy(a, c, err);
-	if (attaches && !is_own && !grant_has_dip(a->grant, &c->dip.dip))
+	if (attaches && !is_own && !may_attach(a->store, a->grant, &c->dip.dip))
 		return deny_prefix(a, "dip", &c->dip.dip, err);
 	if (attaches && !is_own && old != NULL && a->store->schema >= SCHEMA_OWNERS &&
 	    rights_check_takeover(a->store, a->who, old, err) != 0)
@@ -147,7 +192,7 @@ static int check_placer(const struct author *a, const struct change *c, struct e
 	const struct grant *g = a->grant;
 	if (c->key.kind != OBJECT_DIP && c->key.kind != OBJECT_DIP_POLICY)
 		return deny_kind(a, c, err);
-	if (g != NULL && g->n_dips > 0 && !grant_has_dip(g, &c->key.addr))
+	if (g != NULL && g->n_dips > 0 && !may_attach(a->store, g, &c->key.addr))
 		return deny_addr(a, "dip", &c->key.addr, err);
 	const bool has_via = c->key.kind == OBJECT_DIP && !c->is_delete && dip_info_has_via(&c->dip);
 	if (g != NULL && g->n_dips > 0 && has_via && !grant_has_dip(g, &c->dip.via))
@@ -178,9 +223,11 @@ static bool is_deleted_own(const struct author *a, const struct vip_config *old,
 }
 
 // A document may keep a DIP that is not the author's, but not reach more of it. `is_kept`: the VIP had this very use of it.
-static int check_dip_of_vip(const struct author *a, const struct vip_config *old, const struct ip_addr *dip,
-                            bool is_kept, struct error *err)
+static int check_dip_of_vip(const struct author *a, const struct vip_config *old, const struct vip_config *vip,
+                            const struct ip_addr *dip, bool is_kept, struct error *err)
 {
+	if (vip->network[0] != '\0') // the rules allow only addresses of that network, which is its tenant's
+		return 0;
 	if (!is_kept && old != NULL && (a->store->schema < SCHEMA_OWNERS || is_deleted_own(a, old, dip)))
 		is_kept = vip_config_has_dip(old, dip);
 	return is_kept || rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, "dips", dip, err);
@@ -226,7 +273,7 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct endpoint *was = old != NULL ? vip_config_lookup_endpoint(old, e->protocol, e->port) : NULL;
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		if (check_dip_of_vip(a, old, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err) != 0)
+		if (check_dip_of_vip(a, old, vip, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err) != 0)
 			return ERR_DENIED;
 	const struct ip_addr *drained = find_voided_drain(a->store, &vip->vip, e);
 	if (drained == NULL || find_voided_drain(a->store, &vip->vip, was) != NULL)
@@ -267,12 +314,14 @@ static int check_vm(const struct author *a, const struct vip_config *old, const 
 		return deny_addr(a, "vm.prefix_length", &vip->vip, err);
 	if (vip->vm.is_direct && (old == NULL || !old->vm.is_direct))
 		return error_set(err, ERR_DENIED, "vm.direct: only an operator may set it");
-	return check_dip_of_vip(a, old, &vip->vm.dip, old != NULL && ip_addr_equal(&old->vm.dip, &vip->vm.dip), err);
+	return check_dip_of_vip(a, old, vip, &vip->vm.dip, old != NULL && ip_addr_equal(&old->vm.dip, &vip->vm.dip), err);
 }
 
 // A pool stands in for the grant's prefixes. Outside both, a free address gets the same refusal as another tenant's.
 static bool may_create(const struct author *a, const struct ip_addr *addr, const struct vip_config *vip)
 {
+	if (vip != NULL && vip->is_private) // the rules keep it in its tenant's network
+		return grant_has_tenant(a->grant, vip->tenant);
 	const struct pool *pool = vip != NULL ? store_lookup_pool(a->store, vip->pool) : NULL;
 	return grant_has_vip(a->grant, addr) || (pool != NULL && grant_has_tenant(a->grant, vip->tenant) &&
 	                                         pool_lists_tenant(pool, vip->tenant) && pool_has_addr(pool, addr));
@@ -305,7 +354,7 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
 		code = check_endpoint(a, old, vip, &vip->endpoints[i], err);
 	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
-		code = check_dip_of_vip(a, old, &vip->snat_dips[i], keeps_snat(old, &vip->snat_dips[i]), err);
+		code = check_dip_of_vip(a, old, vip, &vip->snat_dips[i], keeps_snat(old, &vip->snat_dips[i]), err);
 	return code == 0 && vip_config_has_vm(vip) ? check_vm(a, old, vip, err) : code;
 }
 
@@ -343,6 +392,17 @@ static int check_group(const struct author *a, const struct change *c, struct er
 	return error_set(err, ERR_DENIED, "group: %s has no such group", a->text);
 }
 
+static int check_network(const struct author *a, const struct change *c, struct error *err)
+{
+	const struct network *old = store_lookup_network(a->store, &c->key.addr);
+	const int code = check_verb(a, GRANT_NETWORKS, err);
+	if (code != 0)
+		return code;
+	if (!c->is_delete)
+		return check_tenant(a, c->network->tenant, err);
+	return old != NULL && grant_has_tenant(a->grant, old->tenant) ? 0 : rights_deny_network(a->who, err);
+}
+
 static int check_members(const struct author *a, const struct change *c, struct error *err)
 {
 	static const struct dip_policy none;
@@ -366,6 +426,8 @@ static int check_of_tenant(const struct author *a, const struct change *c, struc
 		return (c->is_delete ? check_undrain : check_drain)(a, &c->key, err);
 	if (c->key.kind == OBJECT_GROUP)
 		return check_group(a, c, err);
+	if (c->key.kind == OBJECT_NETWORK)
+		return check_network(a, c, err);
 	return c->key.kind == OBJECT_DIP_POLICY ? check_members(a, c, err) : deny_kind(a, c, err);
 }
 

@@ -27,3 +27,15 @@ NODISCARD int rights_check_takeover(const struct store *s, const struct identity
 
 // Does it act for some tenants or addresses only?
 bool rights_is_confined(const struct store *s, const struct identity *who);
+
+// May the owner of this certificate know the tenant's networks and, if it is a host or a placer, attach members there?
+// The tenant "" stands for all.
+bool rights_has_network(const struct store *s, const struct identity *who, const char *tenant);
+bool rights_grant_has_network(enum identity_role role, const struct grant *g, const char *tenant);
+
+// ERR_DENIED, in the same words whether or not the network exists.
+int rights_deny_network(const struct identity *who, struct error *err);
+
+// The further check of a change whose key lies in a block of this network. ERR_DENIED.
+NODISCARD int rights_check_member(const struct store *s, const struct identity *who, const struct change *c,
+                                  const struct network *network, struct error *err);

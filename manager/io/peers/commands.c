@@ -30,6 +30,7 @@ struct command {
 	uint64_t request_id;
 	command_fn on_done;
 	char object[OBJECT_NAME_BYTES]; // what it is about, should it be refused
+	struct change request; // its first change if that names a network, else all 0
 };
 
 static const char *describe(const struct change_list *changes, char *buf)
@@ -61,6 +62,26 @@ static void unlink_command(struct command *c)
 	c->peer->n_commands--;
 }
 
+// `request`: the command's first change, or NULL.
+static void answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result,
+                   const struct change *request)
+{
+	struct message reply = { .type = MESSAGE_COMMAND_REPLY,
+		                     .request_id = request_id,
+		                     .version = machine_result_version(result),
+		                     .is_unchanged = !machine_result_is_changed(result) };
+	if (err->code == 0 && request != NULL && change_names_network(request))
+		cluster_state_get_members(&p->server->machine.state, &p->who, &request->dip, reply.members);
+	if (err->code == 0 && p->state == PEER_SUBSCRIBED)
+		agent_queue_ask_version(p->node, reply.version);
+	if (err->code == ERR_NOT_LEADER) // nothing was done: the new leader may be asked
+		server_send_redirect(p, request_id);
+	else if (err->code != 0)
+		server_send_error(p, request_id, err);
+	else
+		(void)server_send(p, &reply);
+}
+
 static void on_result(const struct error *err, uint64_t result, void *user)
 {
 	struct command *c = user;
@@ -70,7 +91,10 @@ static void on_result(const struct error *err, uint64_t result, void *user)
 		unlink_command(c);
 		if (c->request_id != 0) // else it is a subscription's
 			audit_refusal(c->peer, c->object, err);
-		c->on_done(c->peer, c->request_id, err, result);
+		if (c->on_done == commands_answer)
+			answer(c->peer, c->request_id, err, result, &c->request);
+		else
+			c->on_done(c->peer, c->request_id, err, result);
 	}
 	memory_free(c);
 }
@@ -133,6 +157,8 @@ static int propose(struct peer *p, uint64_t request_id, struct state_command com
 	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
 	command.caller = p->caller;
 	describe(&command.changes, c->object);
+	if (command.changes.n > 0 && change_names_network(&command.changes.items[0]))
+		c->request = command.changes.items[0];
 	int code = server_propose(p->server, &command, on_result, c, err);
 	if (code != 0) {
 		p->server->refused.commands += code == ERR_LIMIT;
@@ -169,17 +195,7 @@ static void forget_peer(struct peer *p)
 
 void commands_answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
 {
-	if (err->code == 0 && p->state == PEER_SUBSCRIBED)
-		agent_queue_ask_version(p->node, machine_result_version(result));
-	if (err->code == ERR_NOT_LEADER) // nothing was done: the new leader may be asked
-		server_send_redirect(p, request_id);
-	else if (err->code != 0)
-		server_send_error(p, request_id, err);
-	else
-		(void)server_send(p, &(struct message){ .type = MESSAGE_COMMAND_REPLY,
-		                                        .request_id = request_id,
-		                                        .version = machine_result_version(result),
-		                                        .is_unchanged = !machine_result_is_changed(result) });
+	answer(p, request_id, err, result, NULL);
 }
 
 void commands_refuse(struct peer *p, uint64_t request_id, const struct change_list *changes, const struct error *err)
@@ -342,7 +358,8 @@ static int run_dry(struct peer *p, uint64_t request_id, struct state_command com
 	CHECK(code != ERR_NO_MEMORY); // the state may differ from that of the other replicas now
 	state_command_fini(&copy);
 	if (code == 0)
-		commands_answer(p, request_id, err, machine_result(state->store.version, is_changed));
+		answer(p, request_id, err, machine_result(state->store.version, is_changed),
+		       command.changes.n > 0 ? command.changes.items : NULL);
 	return code;
 }
 

@@ -20,6 +20,7 @@
 #include "manager/io/server/long_work_service.h"
 #include "manager/io/service.h"
 #include "manager/io/services/backup_service.h"
+#include "manager/io/services/block_rest_service.h"
 #include "manager/io/services/capture_service.h"
 #include "manager/io/services/explain_service.h"
 #include "manager/io/services/health_service.h"
@@ -66,6 +67,7 @@ const struct service *const services[] = {
 	&history_watch_hooks,
 	&history_bounds_hooks,
 	&keys_service_hooks,
+	&block_rest_service_hooks,
 	&mux_events_hooks,
 	&path_service_hooks,
 	&overload_service_hooks,

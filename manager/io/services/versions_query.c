@@ -146,7 +146,8 @@ static int check_dips(const struct cluster_state *state, const struct vip_config
 	for (uint32_t i = 0; code == 0 && i < then->n_endpoints; i++)
 		for (uint32_t k = 0; code == 0 && k < then->endpoints[i].n_dips; k++)
 			code = check_dip(state, now, &then->endpoints[i].dips[k].dip, version, err);
-	for (uint32_t i = 0; code == 0 && i < then->n_snat_dips; i++)
+	// In a network, this list may hold whole subnets.
+	for (uint32_t i = 0; code == 0 && then->network[0] == '\0' && i < then->n_snat_dips; i++)
 		code = check_dip(state, now, &then->snat_dips[i], version, err);
 	return code == 0 && vip_config_has_vm(then) ? check_dip(state, now, &then->vm.dip, version, err) : code;
 }
@@ -184,8 +185,14 @@ void versions_query_edit(struct peer *p, uint64_t request_id, const struct vip_e
 		expect.version = edit->expect;
 	const struct sight sight = peer_sight(p);
 	if (make_change(&sight, edit, &change, &err) != 0) {
+		cluster_state_name_members(state, &p->who, &err);
 		server_send_error(p, request_id, &err);
 		return;
+	}
+	if (edit->kind == VIP_EDIT_GIVE) { // a floating IP follows its VM into a network, or out of one
+		const struct network *network = block_index_lookup(&state->index.blocks, &edit->dip);
+		const bool is_own = network != NULL && strcmp(network->tenant, change.vip->tenant) == 0;
+		(void)text_copy(change.vip->network, sizeof change.vip->network, is_own ? network->name : "");
 	}
 	struct command_terms terms = { .expects = { .n = 1, .capacity = 1, .items = &expect },
 		                           .is_dry_run = edit->is_dry_run };

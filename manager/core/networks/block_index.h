@@ -1,0 +1,27 @@
+// The blocks of networks and the resting ones, by address. It is a part of state_index.h, and borrows the store's
+// objects. All 0 is an empty index. A change or a lookup costs O(log n), and a search one lookup for each gap that is
+// too small.
+#pragma once
+
+#include "common/model/objects/store.h"
+#include "manager/core/index/addr_index.h"
+#include "manager/core/index/object_index.h"
+
+struct block_index {
+	struct object_index networks; // struct network, by the last address of each of its blocks
+	struct object_index taken; // struct ip_prefix, by its last address: those blocks, and the resting ones
+	struct addr_index gaps; // under the key 0: the free addresses that directly follow a taken block
+};
+
+void block_index_fini(struct block_index *x);
+
+// Adds (sign 1) or removes (sign -1) an object of any kind. ERR_NO_MEMORY.
+NODISCARD int block_index_link(struct block_index *x, enum object_kind kind, const void *object, int sign);
+
+// The network whose block holds the DIP; NULL: none.
+const struct network *block_index_lookup(const struct block_index *x, const struct ip_addr *dip);
+
+// Finds the lowest free block for the i-th subnet in networks.prefixes. It avoids the blocks that `network` has in
+// other places, which need not be in the index yet; one without a length counts as none. False: there is no room.
+bool block_index_find_free(const struct block_index *x, const struct cluster_settings *settings,
+                           const struct network *network, uint32_t i, struct ip_prefix *ret_block);

@@ -1,0 +1,302 @@
+#include "manager/core/networks/member_rules.h"
+
+#include "common/model/pools/addr_range.h"
+#include "manager/core/index/owned_array.h"
+#include "manager/core/networks/prefix_rules.h"
+
+// ERR_INVALID: no VM or VIP can have this address of the network's blocks.
+static int check_usable(const struct network *network, const struct ip_addr *dip, const char *field, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const char *problem = subnet_address_problem(&network->blocks[network_find_block(network, dip)], dip);
+	if (problem == NULL)
+		return 0;
+	return error_set(err, ERR_INVALID, "%s: %s cannot be used: %s", field, ip_addr_format(dip, text), problem);
+}
+
+// ---- members ----
+
+int member_rules_check_address(const struct network_facts *f, const struct dip_info *dip, struct error *err)
+{
+	const struct network *network = block_index_lookup(f->blocks, &dip->dip);
+	if (network == NULL) {
+		const struct ip_prefix own = prefix_of_one(&dip->dip);
+		const struct ip_prefix via = prefix_of_one(&dip->via);
+		const int code = prefix_rules_check_outside(&f->store->settings, &own, "dip", err);
+		return code != 0 ? code : prefix_rules_check_outside(&f->store->settings, &via, "via", err);
+	}
+	if (dip_info_has_via(dip))
+		return error_set(err, ERR_INVALID, "via: a member of a network cannot have one; leave it out");
+	if (!ip_addr_is_unspecified(&dip->dns[0]) || !ip_addr_is_unspecified(&dip->dns[1]))
+		return error_set(err, ERR_INVALID, "dns: a member gets the resolvers of its network; leave it out");
+	if (!ip_addr_is_unspecified(&dip->gateway))
+		return error_set(err, ERR_INVALID, "gateway: a member gets the gateway of its subnet; leave it out");
+	return check_usable(network, &dip->dip, "address", err);
+}
+
+static int check_interface(const struct network_facts *f, const struct network *network, const struct dip_info *dip,
+                           struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const uint64_t key = addr_index_key_of_name(dip->host);
+	const struct ip_addr *addr;
+	for (uint32_t i = 0; (addr = addr_index_at(f->attached, key, i)) != NULL; i++) {
+		const struct dip_info *other = store_lookup_address(f->store, addr);
+		if (strcmp(dip_info_interface_on(other, dip->host), dip->interface) == 0 &&
+		    block_index_lookup(f->blocks, addr) != network)
+			return error_set(
+				err, ERR_CONFLICT,
+				"interface: \"%s\" of host \"%s\" has %s, and all addresses of an interface must be in one "
+				"network, or in none; detach that first",
+				dip->interface, dip->host, ip_addr_format(addr, text));
+	}
+	return 0;
+}
+
+int member_rules_check_place(const struct network_facts *f, const struct dip_info *dip, struct error *err)
+{
+	if (f->store->networks.n == 0)
+		return 0;
+	const struct network *network = block_index_lookup(f->blocks, &dip->dip);
+	const struct dip_info *old = store_lookup_dip(f->store, &dip->dip);
+	const struct node_info *host = store_lookup_host(f->store, dip->host);
+	const bool is_here = old != NULL && strcmp(old->host, dip->host) == 0;
+	if (network != NULL && !is_here && !host->routes_follow)
+		return error_set(err, ERR_CONFLICT, "host: \"%s\" cannot run members of networks, because %s", dip->host,
+		                 host->awaits_agent ? "its agent has not connected yet"
+		                                    : "routes do not follow its VMs; give its agent \"bgp\" or \"proxy_arp\"");
+	return check_interface(f, network, dip, err);
+}
+
+int member_rules_complete_policy(const struct network_facts *f, struct change *c, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct network *network = block_index_lookup(f->blocks, &c->key.addr);
+	if (network == NULL || store_lookup_address(f->store, &c->key.addr) == NULL)
+		return 0;
+	if (c->is_delete) {
+		c->policy = memory_copy(&(struct dip_policy){ .dip = c->key.addr }, sizeof *c->policy);
+		if (c->policy == NULL)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		c->is_delete = false;
+	}
+	if (c->policy->tenant[0] == '\0')
+		memcpy(c->policy->tenant, network->tenant, sizeof network->tenant);
+	if (strcmp(c->policy->tenant, network->tenant) == 0)
+		return 0;
+	return error_set(err, ERR_CONFLICT, "tenant: %s is a member of a network, so it belongs to tenant \"%s\"",
+	                 ip_addr_format(&c->key.addr, text), network->tenant);
+}
+
+// ---- free addresses ----
+
+// How many DIPs and VIPs lie below the address.
+static uint64_t count_below(const struct store *store, const struct ip_addr *addr)
+{
+	return (uint64_t)owned_array_seek(&store->dips, addr, ip_addr_compare_pointed) +
+	       owned_array_seek(&store->stopped, addr, ip_addr_compare_pointed) +
+	       owned_array_seek(&store->vips, addr, ip_addr_compare_pointed);
+}
+
+// Moves *offset to the next address of the block that no DIP or VIP has. No address has both, so a run of addresses is
+// full exactly if it holds as many as it is long. False: the block has none.
+static bool seek_free(const struct store *store, const struct ip_prefix *block, uint64_t *offset,
+                      struct ip_addr *ret_dip)
+{
+	const struct addr_range range = addr_range_of_prefix(block);
+	const uint64_t end = addr_range_size(&range) - ip_addr_is_v4(&block->addr); // without the broadcast address
+	const uint64_t first = *offset;
+	*ret_dip = addr_range_at(&range, first);
+	const uint64_t n_before = count_below(store, ret_dip);
+	for (uint64_t high = end; *offset < high;) {
+		const uint64_t middle = *offset + (high - *offset) / 2;
+		const struct ip_addr after = addr_range_at(&range, middle + 1);
+		if (count_below(store, &after) - n_before >= middle + 1 - first)
+			*offset = middle + 1;
+		else
+			high = middle;
+	}
+	*ret_dip = addr_range_at(&range, *offset);
+	return *offset < end;
+}
+
+static bool is_server(const struct vip_config *vip, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (endpoint_lookup_dip(&vip->endpoints[i], addr) != NULL)
+			return true;
+	return ip_addr_equal(&vip->vm.dip, addr);
+}
+
+const struct vip_config *member_rules_find_holder(const struct network_facts *f, const struct ip_addr *addr)
+{
+	const uint64_t key = addr_index_key_of_addr(addr);
+	const struct ip_addr *holder;
+	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != NULL; i++)
+		if (is_server(store_lookup_vip(f->store, holder), addr))
+			return store_lookup_vip(f->store, holder);
+	return NULL;
+}
+
+// Does a document expect a VM at this address?
+static bool is_awaited(const struct network_facts *f, const struct network *network, const struct vip_config *vip,
+                       const struct ip_addr *dip)
+{
+	struct ip_addr via;
+	for (uint32_t i = 0; i < network->n_routes; i++)
+		if (network_to_dip(network, &network->routes[i].via, &via) && ip_addr_equal(&via, dip))
+			return true;
+	return is_server(vip, dip) || member_rules_find_holder(f, dip) != NULL;
+}
+
+// `vip`: the one that is to have the address, or NULL for a VM.
+static int allocate(const struct network_facts *f, const struct network *network, bool is_v4,
+                    const struct vip_config *vip, struct ip_addr *ret_dip, struct error *err)
+{
+	enum { FIRST_OFFSET = 2 }; // behind the subnet's own address and its gateway
+	const char *field = vip != NULL ? "private" : "network";
+	bool has_family = false;
+	for (uint32_t i = 0; i < network->n_blocks; i++) {
+		struct ip_addr dip;
+		if (ip_addr_is_v4(&network->blocks[i].addr) != is_v4)
+			continue;
+		has_family = true;
+		for (uint64_t offset = FIRST_OFFSET; seek_free(f->store, &network->blocks[i], &offset, &dip); offset++) {
+			if (vip == NULL || !is_awaited(f, network, vip, &dip)) {
+				*ret_dip = dip;
+				return 0;
+			}
+		}
+	}
+	if (!has_family)
+		return error_set(err, ERR_NOT_FOUND, "%s: network \"%s\" has no IPv%d subnet", field, network->name,
+		                 is_v4 ? 4 : 6);
+	return error_set(err, ERR_LIMIT,
+	                 "%s: network \"%s\" has no free IPv%d address; add a subnet, or free the address of a stopped VM "
+	                 "with `anantactl host detach`",
+	                 field, network->name, is_v4 ? 4 : 6);
+}
+
+int member_rules_allocate(const struct network_facts *f, const struct network *network, bool is_v4,
+                          struct ip_addr *ret_dip, struct error *err)
+{
+	return allocate(f, network, is_v4, NULL, ret_dip, err);
+}
+
+// ---- VIPs ----
+
+// NULL: *err says that there is none.
+static const struct network *find_network_of(const struct store *store, const struct vip_config *vip, struct error *err)
+{
+	const struct ip_addr id = network_id(vip->tenant, vip->network);
+	const struct network *network = store_lookup_network(store, &id);
+	if (network != NULL && strcmp(network->tenant, vip->tenant) == 0 && strcmp(network->name, vip->network) == 0)
+		return network;
+	error_set(err, ERR_NOT_FOUND, "in: tenant \"%s\" has no network \"%s\"; see `anantactl network list`", vip->tenant,
+	          vip->network);
+	return NULL;
+}
+
+int member_rules_place_vip(const struct network_facts *f, struct vip_config *vip, struct error *err)
+{
+	const struct network *network = find_network_of(f->store, vip, err);
+	return network != NULL ? allocate(f, network, ip_addr_is_v4(&vip->vip), vip, &vip->vip, err) : ERR_NOT_FOUND;
+}
+
+// `network` is the VIP's, or NULL. A list under `snat` may hold a whole subnet.
+static int check_listed(const struct network_facts *f, const struct network *network, const struct ip_addr *addr,
+                        const char *field, bool may_be_any, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (network == NULL && network_prefixes_contain(&f->store->settings, addr))
+		return error_set(err, ERR_CONFLICT, "%s: %s is an address of private networks; name its network with \"in\"",
+		                 field, ip_addr_format(addr, text));
+	if (network != NULL && network_find_block(network, addr) < 0)
+		return error_set(err, ERR_CONFLICT, "%s: %s is not an address of network \"%s\"", field,
+		                 ip_addr_format(addr, text), network->name);
+	return network == NULL || may_be_any ? 0 : check_usable(network, addr, field, err);
+}
+
+int member_rules_check_vip(const struct network_facts *f, const struct vip_config *vip, struct error *err)
+{
+	const struct ip_prefix own = vip_config_prefix(vip);
+	const struct network *network = NULL;
+	if (vip->network[0] != '\0' && (network = find_network_of(f->store, vip, err)) == NULL)
+		return ERR_NOT_FOUND;
+	int code = vip->is_private ? check_listed(f, network, &vip->vip, "private", false, err)
+	                           : prefix_rules_check_outside(&f->store->settings, &own, "vip", err);
+	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		for (uint32_t k = 0; k < e->n_dips; k++)
+			if ((code = check_listed(f, network, &e->dips[k].dip, "dips", false, err)) != 0)
+				return error_prefix(err, "endpoint \"%s\": ", e->name);
+	}
+	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
+		code = check_listed(f, network, &vip->snat_dips[i], "snat.dips", true, err);
+	return code != 0 || !vip_config_has_vm(vip) ? code : check_listed(f, network, &vip->vm.dip, "vm.dip", false, err);
+}
+
+// ---- the members of a VM ----
+
+uint64_t member_rules_last_mac(const struct dip_info *dip)
+{
+	uint64_t mac = 0;
+	for (size_t i = 0; i < sizeof dip->mac; i++)
+		mac = mac << 8 | dip->mac[i];
+	return dip->is_stopped ? dip->last_mac : mac;
+}
+
+static bool is_of_vm(const struct dip_info *member, const struct dip_info *request)
+{
+	const uint64_t has = member_rules_last_mac(member);
+	const uint64_t wanted = member_rules_last_mac(request);
+	if (dip_info_is_shared(member) || strcmp(member->vm, request->vm) != 0)
+		return false;
+	return has == 0 || wanted == 0 || has == wanted;
+}
+
+// Many tenants have VMs of one name, so each block is searched by itself.
+const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, const struct network *network,
+                                               const struct dip_info *request, struct ip_addr *after)
+{
+	const uint64_t key = addr_index_key_of_name(request->vm);
+	const int first = network_find_block(network, after);
+	for (uint32_t i = first < 0 ? 0 : (uint32_t)first; i < network->n_blocks; i++) {
+		const struct ip_prefix *block = &network->blocks[i];
+		uint32_t at = addr_index_rank(f->vms, key, (int)i == first ? after : &block->addr);
+		for (const struct ip_addr *addr; (addr = addr_index_at(f->vms, key, at)) != NULL; at++) {
+			const struct dip_info *member = store_lookup_address(f->store, addr);
+			if (!ip_prefix_contains(block, addr))
+				break;
+			if (!ip_addr_equal(addr, after) && is_of_vm(member, request)) {
+				*after = *addr;
+				return member;
+			}
+		}
+	}
+	return NULL;
+}
+
+// The same MAC counts most, then the same interface, then age.
+static uint64_t rate_match(const struct dip_info *member, const struct dip_info *request)
+{
+	const bool is_same_mac = dip_info_has_mac(request) && member_rules_last_mac(member) != 0;
+	const bool is_same_interface = !member->is_stopped && strcmp(member->host, request->host) == 0 &&
+	                               strcmp(member->interface, request->interface) == 0;
+	return (uint64_t)is_same_mac << 33 | (uint64_t)is_same_interface << 32 | (UINT32_MAX - member->rank);
+}
+
+const struct dip_info *member_rules_find(const struct network_facts *f, const struct network *network,
+                                         const struct dip_info *request, bool is_v4)
+{
+	const struct dip_info *best = NULL;
+	struct ip_addr addr = { { 0 } };
+	if (!ip_addr_is_unspecified(&request->dip)) {
+		const bool is_meant = ip_addr_is_v4(&request->dip) == is_v4 && network_to_dip(network, &request->dip, &addr);
+		return is_meant ? store_lookup_address(f->store, &addr) : NULL;
+	}
+	for (const struct dip_info *member; (member = member_rules_next_of_vm(f, network, request, &addr)) != NULL;)
+		if (ip_addr_is_v4(&addr) == is_v4 && (best == NULL || rate_match(member, request) > rate_match(best, request)))
+			best = member;
+	return best;
+}

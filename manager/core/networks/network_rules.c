@@ -1,0 +1,277 @@
+#include "manager/core/networks/network_rules.h"
+
+#include "manager/core/index/owned_array.h"
+#include "manager/core/networks/prefix_rules.h"
+
+static int find_equal(const struct ip_prefix *list, uint32_t n, const struct ip_prefix *prefix)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (ip_prefix_compare(&list[i], prefix) == 0)
+			return (int)i;
+	return -1;
+}
+
+// ---- subnets that go ----
+
+// The first of these DIPs or VIPs in the block; NULL: none.
+static const struct ip_addr *find_in_block(const struct paged_array *objects, const struct ip_prefix *block)
+{
+	const struct ip_addr *addr =
+		owned_array_at(objects, owned_array_seek(objects, &block->addr, ip_addr_compare_pointed));
+	return addr != NULL && ip_prefix_contains(block, addr) ? addr : NULL;
+}
+
+static bool vip_uses_block(const struct vip_config *vip, const struct ip_prefix *block)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
+			if (ip_prefix_contains(block, &vip->endpoints[i].dips[k].dip))
+				return true;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		if (ip_prefix_contains(block, &vip->snat_dips[i]))
+			return true;
+	return ip_prefix_contains(block, &vip->vip) || ip_prefix_contains(block, &vip->vm.dip);
+}
+
+// A VIP of the network that uses the block, or any of its VIPs if `block` is NULL.
+static const struct vip_config *find_vip(const struct network_facts *f, const struct network *network,
+                                         const struct ip_prefix *block)
+{
+	const uint64_t key = addr_index_key_of_addr(&network->id);
+	const struct ip_addr *addr;
+	for (uint32_t i = 0; (addr = addr_index_at(f->network_vips, key, i)) != NULL; i++) {
+		const struct vip_config *vip = store_lookup_vip(f->store, addr);
+		if (strcmp(vip->tenant, network->tenant) != 0 || strcmp(vip->network, network->name) != 0)
+			continue;
+		if (block == NULL || vip_uses_block(vip, block))
+			return vip;
+	}
+	return NULL;
+}
+
+static int check_block_is_unused(const struct network_facts *f, const struct change *c, const struct network *old,
+                                 uint32_t i, struct error *err)
+{
+	char subnet[IP_PREFIX_TEXT_BYTES];
+	char text[MEMBER_TEXT_BYTES];
+	const char *field = c->is_delete ? "network" : "subnets";
+	const char *what = c->is_delete ? old->name : ip_prefix_format(&old->subnets[i], subnet);
+	const struct vip_config *vip = find_vip(f, old, c->is_delete ? NULL : &old->blocks[i]);
+	if (vip != NULL)
+		return error_set(err, ERR_CONFLICT, "%s: %s is still in use by VIP %s; delete or change that VIP first", field,
+		                 what, network_format_dip(old, &vip->vip, false, text));
+	const struct ip_addr *member = find_in_block(&f->store->dips, &old->blocks[i]);
+	if (member == NULL)
+		member = find_in_block(&f->store->stopped, &old->blocks[i]);
+	if (member == NULL)
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "%s: %s is still in use by VM \"%s\", which has %s; `anantactl host detach` frees an address",
+	                 field, what, store_lookup_address(f->store, member)->vm,
+	                 network_format_dip(old, member, false, text));
+}
+
+static bool keeps_block(const struct change *c, const struct ip_prefix *block)
+{
+	return !c->is_delete && find_equal(c->network->blocks, c->network->n_blocks, block) >= 0;
+}
+
+static int check_freed_blocks(const struct network_facts *f, const struct change *c, const struct network *old,
+                              struct error *err)
+{
+	for (uint32_t i = 0; i < old->n_blocks; i++)
+		if (!keeps_block(c, &old->blocks[i]) && check_block_is_unused(f, c, old, i, err) != 0)
+			return ERR_CONFLICT;
+	return 0;
+}
+
+uint32_t network_rules_list_freed(const struct store *store, const struct change *c,
+                                  struct block_rest ret_rests[LIMIT_SUBNETS])
+{
+	const struct network *old = store_lookup_network(store, &c->key.addr);
+	uint32_t n = 0;
+	for (uint32_t i = 0; old != NULL && i < old->n_blocks; i++) {
+		if (keeps_block(c, &old->blocks[i]))
+			continue;
+		ret_rests[n] = (struct block_rest){ .block = old->blocks[i], .version = store->version + 1 };
+		memcpy(ret_rests[n++].tenant, old->tenant, sizeof old->tenant);
+	}
+	return n;
+}
+
+int network_rules_list_rested(const struct store *store, uint64_t version, struct change_list *changes)
+{
+	for (uint32_t i = 0; i < store->block_rests.n && changes->n < RESTS_ENDED_PER_COMMAND; i++) {
+		const struct block_rest *rest = store_at(&store->block_rests, i);
+		struct change end = { .key = object_key_of(OBJECT_BLOCK_REST, rest), .is_delete = true };
+		if (rest->version <= version && change_list_append(changes, &end) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// ---- quotas ----
+
+struct network_usage {
+	uint64_t n_objects;
+	uint64_t n_addresses; // of IPv4
+};
+
+static uint64_t count_addresses(const struct ip_prefix *prefixes, uint32_t n)
+{
+	uint64_t sum = 0;
+	for (uint32_t i = 0; i < n; i++)
+		if (ip_addr_is_v4(&prefixes[i].addr) && prefixes[i].bits <= 32)
+			sum += 1ull << (32 - prefixes[i].bits);
+	return sum;
+}
+
+// Of the tenant's networks, or of its resting blocks.
+static struct network_usage sum_usage(const struct network_facts *f, enum object_kind kind, const char *tenant)
+{
+	const bool is_network = kind == OBJECT_NETWORK;
+	const struct addr_index *index = is_network ? f->networks : f->block_rests;
+	const uint64_t key = addr_index_key_of_name(tenant);
+	struct network_usage usage = { 0 };
+	const struct ip_addr *addr;
+	for (uint32_t i = 0; (addr = addr_index_at(index, key, i)) != NULL; i++) {
+		const void *object = store_lookup(f->store, &(struct object_key){ .kind = kind, .addr = *addr });
+		const struct network *network = object;
+		const struct block_rest *rest = object;
+		if (strcmp(is_network ? network->tenant : rest->tenant, tenant) != 0)
+			continue;
+		usage.n_objects++;
+		usage.n_addresses +=
+			is_network ? count_addresses(network->subnets, network->n_subnets) : count_addresses(&rest->block, 1);
+	}
+	return usage;
+}
+
+// For a network that gets a new block. Only growth is refused. A tenant's resting blocks have a bound of the same
+// size, or it could use up networks.prefixes while one host is away.
+static int check_quota(const struct network_facts *f, const struct network *old, const struct network *network,
+                       bool is_by_tenant, struct error *err)
+{
+	const char *tenant = network->tenant;
+	const struct quota *quota = store_lookup_quota(f->store, tenant);
+	uint64_t max_networks = is_by_tenant ? QUOTA_NETWORKS_DEFAULT : UINT32_MAX;
+	uint64_t max_addresses = is_by_tenant ? QUOTA_ADDRESSES_DEFAULT : UINT32_MAX;
+	if (quota != NULL && quota->max_networks != 0)
+		max_networks = quota->max_networks;
+	if (quota != NULL && quota->max_addresses != 0)
+		max_addresses = quota->max_addresses;
+	if (max_networks == UINT32_MAX && max_addresses == UINT32_MAX)
+		return 0;
+	const struct network_usage used = sum_usage(f, OBJECT_NETWORK, tenant);
+	if (old == NULL && used.n_objects >= max_networks)
+		return error_set(
+			err, ERR_LIMIT,
+			"network: tenant \"%s\" would have %llu networks, and its quota is %llu; an operator raises it "
+			"with `anantactl tenant set --max-networks`",
+			tenant, (unsigned long long)used.n_objects + 1, (unsigned long long)max_networks);
+	const uint64_t n_addresses = used.n_addresses + count_addresses(network->subnets, network->n_subnets) -
+	                             (old != NULL ? count_addresses(old->subnets, old->n_subnets) : 0);
+	if (n_addresses > used.n_addresses && n_addresses > max_addresses)
+		return error_set(err, ERR_LIMIT,
+		                 "subnets: tenant \"%s\" would have %llu IPv4 addresses, and its quota is %llu; an operator "
+		                 "raises it with `anantactl tenant set --max-addresses`",
+		                 tenant, (unsigned long long)n_addresses, (unsigned long long)max_addresses);
+	if (!is_by_tenant)
+		return 0;
+	const struct network_usage resting = sum_usage(f, OBJECT_BLOCK_REST, tenant);
+	if (resting.n_addresses <= max_addresses && resting.n_objects <= max_networks * LIMIT_SUBNETS)
+		return 0;
+	return error_set(
+		err, ERR_LIMIT,
+		"subnets: tenant \"%s\" has removed %llu subnets, and not every host and mux has heard of that yet; "
+		"try again later",
+		tenant, (unsigned long long)resting.n_objects);
+}
+
+// ---- subnets that come ----
+
+// Replaces the blocks that the command brought. New subnets are left with a block that has no length.
+static int keep_blocks(const struct network *old, struct network *network, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	memset(network->blocks, 0, sizeof network->blocks);
+	network->n_blocks = network->n_subnets;
+	for (uint32_t i = 0; old != NULL && i < network->n_subnets; i++) {
+		for (uint32_t k = 0; k < old->n_blocks; k++) {
+			if (ip_prefix_compare(&network->subnets[i], &old->subnets[k]) == 0)
+				network->blocks[i] = old->blocks[k];
+			else if (ip_prefix_overlaps(&network->subnets[i], &old->subnets[k]))
+				return error_set(err, ERR_CONFLICT,
+				                 "subnets[%u]: the subnet %s cannot be resized; add another one, or remove it first", i,
+				                 ip_prefix_format(&old->subnets[k], text));
+		}
+	}
+	return 0;
+}
+
+static int refuse_block(const struct store *store, const struct ip_prefix *subnet, uint32_t i, struct error *err)
+{
+	const int family = ip_addr_is_v4(&subnet->addr) ? 4 : 6;
+	bool has_family = false;
+	for (uint32_t k = 0; k < store->settings.n_network_prefixes; k++)
+		has_family |= ip_addr_is_same_family(&store->settings.network_prefixes[k].addr, &subnet->addr);
+	if (!has_family)
+		return error_set(
+			err, ERR_CONFLICT,
+			"subnets[%u]: the cluster has no IPv%d addresses for networks yet; an operator sets some aside "
+			"with `anantactl settings set networks.prefixes=PREFIX`",
+			i, family);
+	return error_set(
+		err, ERR_LIMIT, "subnets[%u]: networks.prefixes has no room for another IPv%d /%u; %s", i, family, subnet->bits,
+		store->block_rests.n > 0
+			? "removed subnets make room when every host and mux has heard of their removal, or was removed"
+			: "an operator adds a prefix with `anantactl settings set`");
+}
+
+static int allocate_blocks(const struct network_facts *f, struct network *network, struct error *err)
+{
+	if (f->store->block_rests.n >= LIMIT_RESTING_BLOCKS)
+		return error_set(
+			err, ERR_LIMIT,
+			"subnets: %u removed subnets wait for a host or mux that is away, which is the limit; bring it "
+			"back, or remove it",
+			f->store->block_rests.n);
+	for (uint32_t i = 0; i < network->n_subnets; i++)
+		if (network->blocks[i].bits == 0 &&
+		    !block_index_find_free(f->blocks, &f->store->settings, network, i, &network->blocks[i]))
+			return refuse_block(f->store, &network->subnets[i], i, err);
+	return 0;
+}
+
+static int check_put(const struct network_facts *f, struct change *c, const struct network *old, bool is_by_tenant,
+                     struct error *err)
+{
+	struct network *network = c->network;
+	int code = network_validate(network, err);
+	if (code != 0)
+		return code;
+	if (old != NULL && (strcmp(old->name, network->name) != 0 || strcmp(old->tenant, network->tenant) != 0))
+		return error_set(err, ERR_CONFLICT, "network: \"%s\" has the same hash as another network; choose another name",
+		                 network->name);
+	if (old == NULL && f->store->networks.n >= LIMIT_NETWORKS)
+		return error_set(err, ERR_LIMIT, "the cluster holds %d networks already, which is the limit", LIMIT_NETWORKS);
+	code = prefix_rules_check_routes(&f->store->settings, network, err);
+	if (code == 0)
+		code = keep_blocks(old, network, err);
+	if (code == 0 && old != NULL)
+		code = check_freed_blocks(f, c, old, err);
+	if (code != 0 || find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){ 0 }) < 0)
+		return code;
+	code = check_quota(f, old, network, is_by_tenant, err);
+	return code != 0 ? code : allocate_blocks(f, network, err);
+}
+
+int network_rules_check(const struct network_facts *f, struct change *c, bool is_by_tenant, struct error *err)
+{
+	const struct network *old = store_lookup_network(f->store, &c->key.addr);
+	if (!c->is_delete)
+		return check_put(f, c, old, is_by_tenant, err);
+	if (old == NULL)
+		return error_set(err, ERR_NOT_FOUND, "network: there is no such network; `anantactl network list` shows them");
+	return check_freed_blocks(f, c, old, err);
+}

@@ -1,0 +1,23 @@
+// Keeps networks.prefixes for members and private VIPs alone. Isolation rests on that, since agents tell a packet's
+// network by its addresses. member_rules.h does this for DIPs and VIPs.
+//
+// Cost: a change of the setting itself reads all networks, and a new prefix reads everything that has an address.
+#pragma once
+
+#include "manager/core/networks/network_facts.h"
+
+// Checks a change of the settings, a pool, a mux, a host or a manager. It accepts all other kinds. ERR_CONFLICT.
+NODISCARD int prefix_rules_check(const struct store *store, const struct change *c, struct error *err);
+
+// ERR_CONFLICT: a route other than a default route overlaps networks.prefixes.
+NODISCARD int prefix_rules_check_routes(const struct cluster_settings *settings, const struct network *network,
+                                        struct error *err);
+
+// ERR_CONFLICT: these addresses overlap networks.prefixes.
+NODISCARD int prefix_rules_check_outside(const struct cluster_settings *settings, const struct ip_prefix *prefix,
+                                         const char *field, struct error *err);
+
+static inline struct ip_prefix prefix_of_one(const struct ip_addr *addr)
+{
+	return (struct ip_prefix){ *addr, ip_addr_is_v4(addr) ? 32 : 128 };
+}

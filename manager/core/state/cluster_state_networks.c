@@ -1,0 +1,217 @@
+// Changes of networks, and requests that name a network instead of a DIP. The rules are in manager/core/networks.
+#include "common/model/networks/network_map.h"
+#include "common/model/networks/network_text.h"
+#include "common/model/objects/plain_step.h"
+#include "manager/core/networks/member_rules.h"
+#include "manager/core/networks/network_rules.h"
+#include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/run_rules.h"
+#include "manager/core/trust/rights.h"
+
+int cluster_state_take_network(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	struct block_rest rests[LIMIT_SUBNETS];
+	int code = network_rules_check(&facts, c, p->author.role == IDENTITY_TENANT, err);
+	if (code != 0)
+		return code;
+	const uint32_t n = network_rules_list_freed(&s->store, c, rests);
+	code = cluster_state_put(s, c, p, err);
+	for (uint32_t i = 0; code == 0 && i < n; i++) {
+		struct change put = { .key = object_key_of(OBJECT_BLOCK_REST, &rests[i]), .block_rest = rests[i] };
+		code = cluster_state_put(s, &put, p, err);
+	}
+	return code;
+}
+
+int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_addr *dip, struct progress *p,
+                                    struct error *err)
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	const struct network *network = block_index_lookup(facts.blocks, dip);
+	struct change policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, dip), .is_delete = true };
+	if (network == NULL || strcmp(store_owner(&s->store, dip), network->tenant) == 0)
+		return 0;
+	int code = member_rules_complete_policy(&facts, &policy, err);
+	if (code == 0)
+		code = cluster_state_put(s, &policy, p, err);
+	change_fini(&policy);
+	return code;
+}
+
+// ---- requests that name a network ----
+
+// The DIPs that a request without an address means. A VM that starts gets one of each family.
+static int list_vm_members(const struct network_facts *f, const struct network *network, const struct dip_info *request,
+                           struct addr_list *dips, struct error *err)
+{
+	const enum move_step step = request->move.step;
+	const bool is_attachment = step == MOVE_NONE || step == MOVE_START;
+	const struct dip_info *member;
+	struct ip_addr dip = { { 0 } };
+	while (!is_attachment && (member = member_rules_next_of_vm(f, network, request, &dip)) != NULL)
+		if ((step == MOVE_STOP || !member->is_stopped) && addr_list_append(dips, &dip) != 0)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+	for (int family = 0; is_attachment && family < 2; family++) {
+		struct error why = { 0 };
+		member = member_rules_find(f, network, request, family == 0);
+		if (member != NULL)
+			dip = member->dip;
+		else if (member_rules_allocate(f, network, family == 0, &dip, &why) == ERR_LIMIT)
+			return error_copy(err, &why);
+		if (why.code == 0 && addr_list_append(dips, &dip) != 0)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
+	if (dips->n > 0 || step == MOVE_STOP)
+		return 0;
+	return error_set(err, ERR_NOT_FOUND, "network: no VM \"%s\"%s runs in network \"%s\", so it cannot move",
+	                 request->vm, dip_info_has_mac(request) ? " with this MAC" : "", network->name);
+}
+
+static int list_members(const struct network_facts *f, const struct network *network, const struct dip_info *request,
+                        struct addr_list *dips, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct ip_addr dip;
+	if (ip_addr_is_unspecified(&request->dip))
+		return list_vm_members(f, network, request, dips, err);
+	if (!network_to_dip(network, &request->dip, &dip))
+		return error_set(err, ERR_INVALID, "address: %s%%%s lies in none of the network's subnets",
+		                 ip_addr_format(&request->dip, text), network->name);
+	return addr_list_append(dips, &dip) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
+// Takes a copy of the request, and of its policy if that is not NULL, for one DIP.
+static int take_for_member(struct cluster_state *s, const struct change *request, const struct change *policy,
+                           const struct ip_addr *dip, struct progress *p, struct error *err)
+{
+	const struct dip_info *old = store_lookup_dip(&s->store, dip);
+	struct change copies[2] = { *request };
+	struct change_list list = { .n = policy != NULL ? 2 : 1, .items = copies };
+	struct dip_info *member = &copies[0].dip;
+	if (policy != NULL && change_copy(policy, &copies[1]) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	copies[0].key.addr = copies[1].key.addr = member->dip = *dip;
+	if (policy != NULL && !policy->is_delete)
+		copies[1].policy->dip = *dip;
+	member->move.network = (struct ip_addr){ { 0 } };
+	// A VM that is attached once more keeps the MAC that its host has seen. For plain DIPs, the clients do this.
+	if (old != NULL && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 &&
+	    strcmp(old->host, member->host) == 0 && strcmp(old->interface, member->interface) == 0)
+		memcpy(member->mac, old->mac, sizeof old->mac);
+	if (run_rules_stop_frees(&s->store, &p->author, &copies[0]))
+		change_make_plain(&copies[0]);
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < list.n; i++)
+		code = cluster_state_take_change(s, &list, i, p, err);
+	change_fini(&copies[1]);
+	if (code == 0 && change_list_append(&p->members, &copies[0]) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return code;
+}
+
+int cluster_state_take_members(struct cluster_state *s, const struct change *request, const struct change *policy,
+                               struct progress *p, struct error *err)
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	const struct network *network = store_lookup_network(&s->store, &request->dip.move.network);
+	const struct identity *author = &p->author;
+	// A host may stop the VMs that an operator has given it. Others must not learn which networks there are.
+	const bool is_own_stop = author->role == IDENTITY_AGENT && request->dip.move.step == MOVE_STOP;
+	const bool is_granted = network != NULL && rights_has_network(&s->store, author, network->tenant);
+	if (network == NULL && rights_has_network(&s->store, author, ""))
+		return error_set(err, ERR_NOT_FOUND, "network: the tenant has no such network; see `anantactl network list`");
+	if (network == NULL || (!is_granted && !is_own_stop))
+		return rights_deny_network(author, err);
+	struct addr_list dips = { 0 };
+	int code = list_members(&facts, network, &request->dip, &dips, err);
+	for (uint32_t i = 0; code == 0 && i < dips.n; i++)
+		code = take_for_member(s, request, policy, &dips.items[i], p, err);
+	addr_list_fini(&dips);
+	return code;
+}
+
+void cluster_state_get_members(const struct cluster_state *s, const struct identity *reader,
+                               const struct dip_info *request, struct member_address ret_members[2])
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	const struct network *network = store_lookup_network(&s->store, &request->move.network);
+	memset(ret_members, 0, 2 * sizeof *ret_members);
+	for (int family = 0; network != NULL && family < 2; family++) {
+		const struct dip_info *member = member_rules_find(&facts, network, request, family == 0);
+		if (member == NULL || !(rights_has_network(&s->store, reader, network->tenant) ||
+		                        (reader->role == IDENTITY_AGENT && dip_info_involves(member, reader->name))))
+			continue;
+		if (network_to_address(network, &member->dip, &ret_members[family].address))
+			ret_members[family].dip = member->dip;
+	}
+}
+
+// ---- private addresses in sentences ----
+
+struct refusal_reader {
+	const struct cluster_state *state;
+	const struct identity *who;
+};
+
+// An operator needs the tenant, too, if several have a network of this name.
+static bool format_member(const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES], void *user)
+{
+	const struct refusal_reader *r = user;
+	const struct network *network = block_index_lookup(&r->state->index.blocks, addr);
+	if (network == NULL || !rights_has_network(&r->state->store, r->who, network->tenant))
+		return false;
+	const struct ip_addr name = network_id("", network->name);
+	const bool is_ambiguous = addr_index_count(&r->state->index.named_networks, addr_index_key_of_addr(&name)) > 1;
+	network_format_dip(network, addr, is_ambiguous && rights_has_network(&r->state->store, r->who, ""), buf);
+	return true;
+}
+
+void cluster_state_name_members(const struct cluster_state *s, const struct identity *reader, struct error *err)
+{
+	char text[ERROR_TEXT_BYTES];
+	if (err == NULL || s->store.networks.n == 0)
+		return;
+	memcpy(text, err->text, sizeof text);
+	network_text_rewrite(text, err->text, sizeof err->text, format_member, &(struct refusal_reader){ s, reader });
+}
+
+struct freed_blocks {
+	const struct block_index *present;
+	struct network_map before;
+};
+
+static bool format_former_member(const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES], void *user)
+{
+	const struct freed_blocks *freed = user;
+	const struct network *network = network_map_lookup(&freed->before, addr);
+	if (network == NULL || block_index_lookup(freed->present, addr) != NULL)
+		return false;
+	network_format_dip(network, addr, true, buf);
+	return true;
+}
+
+int cluster_state_name_former_members(struct cluster_state *s, const struct progress *p)
+{
+	struct freed_blocks freed = { .present = &s->index.blocks };
+	struct paged_array networks = { 0 };
+	bool has_rest = false;
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++) {
+		const struct change *old = &p->undo.items[i];
+		has_rest |= old->key.kind == OBJECT_BLOCK_REST && old->is_delete;
+		if (old->key.kind == OBJECT_NETWORK && !old->is_delete)
+			code = paged_array_insert(&networks, networks.n, old->network);
+	}
+	if (code == 0 && has_rest)
+		code = network_map_fill(&freed.before, &networks);
+	for (uint32_t i = 0; code == 0 && has_rest && i < s->events.n; i++) {
+		struct cluster_event *e = &s->events.items[i];
+		const struct cluster_event old = *e;
+		network_text_rewrite(old.object, e->object, sizeof e->object, format_former_member, &freed);
+		network_text_rewrite(old.cause, e->cause, sizeof e->cause, format_former_member, &freed);
+	}
+	network_map_fini(&freed.before);
+	paged_array_fini(&networks);
+	return code;
+}
