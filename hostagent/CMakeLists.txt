@@ -130,6 +130,7 @@ ananta_library(agent_dpdk SOURCES
   dpdk/host_state.c
   dpdk/loop.c
   dpdk/loop_held.c
+  dpdk/loop_members.c
   dpdk/loop_run.c
   dpdk/loop_send.c
   dpdk/loop_tend.c

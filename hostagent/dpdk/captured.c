@@ -1,6 +1,7 @@
 #include "hostagent/dpdk/captured.h"
 
 #include "common/io/clock.h"
+#include "hostagent/core/path/network/port.h"
 #include "hostagent/core/path/output/egress.h"
 
 _Static_assert(CAPTURE_BURST >= AGENT_BURST, "a note for each");
@@ -35,6 +36,9 @@ void captured_begin(struct captured *c, const struct agent *a, const struct agen
 		capture_note(t, i, rte_pktmbuf_read(m, 0, n_bytes, capture_tap_copy(t, i)), n_bytes, m->pkt_len);
 		if (is_from_vms && (t->filter.conditions & CAPTURE_DIP) != 0 && is_sent_by(a, &packets[i], t->filter.dip))
 			t->notes[i].found |= CAPTURE_DIP;
+		if (t->notes[i].is_wanted && a->config != NULL)
+			network_port_show(a->config, is_from_vms ? packets[i].port : AGENT_NO_PORT, capture_tap_copy(t, i),
+			                  t->notes[i].n_bytes);
 	}
 }
 

@@ -204,6 +204,14 @@ void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t p
 		loop_settle(l, &packets[i], mbufs[i], l->agent.now, port);
 }
 
+void loop_submit_from_vm(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port)
+{
+	if (loop_is_member(l, port))
+		n = loop_swap_from_member(l, mbufs, n, port);
+	if (n > 0)
+		loop_submit(l, mbufs, n, port);
+}
+
 // Returns how many packets the frames stand for.
 static uint32_t note_received(struct loop *l, struct rte_mbuf *const *frames, uint16_t n)
 {
@@ -261,7 +269,7 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 	if (l->agent.cache != NULL && port == l->agent.config->machine_port)
 		show_cache(l, mbufs, n, CACHE_REPLY);
 	l->sender = (uint16_t)(1 + port);
-	loop_submit(l, mbufs, n, port);
+	loop_submit_from_vm(l, mbufs, n, port);
 	loop_send_all(l);
 	loop_submit_fragments(l);
 	l->sender = 0;

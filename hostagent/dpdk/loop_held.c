@@ -111,7 +111,7 @@ void loop_submit_first_frames(struct loop *l)
 		} else if (l->agent.config->is_standby[frame.port]) {
 			l->first_frames[n_kept++] = frame;
 		} else {
-			loop_submit(l, (struct rte_mbuf *[]){ frame.frame }, 1, frame.port);
+			loop_submit_from_vm(l, (struct rte_mbuf *[]){ frame.frame }, 1, frame.port);
 			loop_send_all(l);
 		}
 	}

@@ -28,6 +28,20 @@ static inline void loop_drop(struct loop *l, struct rte_mbuf *m, enum drop_reaso
 void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port);
 void loop_settle(struct loop *l, struct agent_packet *p, struct rte_mbuf *m, struct mono_time since, uint16_t port);
 
+// A burst as a VM has sent it. Frames that have passed its port before go to loop_submit.
+void loop_submit_from_vm(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t port);
+
+// ---- loop_members.c ----
+
+static inline bool loop_is_member(const struct loop *l, uint16_t port)
+{
+	return l->agent.config != NULL && l->agent.config->network_of_port[port] != NULL;
+}
+
+// They swap the frames in place, drop those that may not pass, and return how many are left.
+uint16_t loop_swap_from_member(struct loop *l, struct rte_mbuf **frames, uint16_t n, uint16_t port);
+uint16_t loop_swap_to_member(struct loop *l, struct rte_mbuf **frames, uint16_t n, uint16_t port);
+
 // ---- loop_held.c ----
 
 struct rte_mbuf *loop_keep(struct loop *l, struct rte_mbuf *m);

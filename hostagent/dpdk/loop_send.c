@@ -5,6 +5,7 @@
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
+#include "hostagent/dpdk/loop_parts.h"
 
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n)
 {
@@ -113,6 +114,8 @@ static void send_vm(struct loop *l, uint16_t number)
 		exchange_put_all(l, l->agent.config->shard_of_port[number], PARCEL_TO_VM, number, b);
 		return;
 	}
+	if (loop_is_member(l, number))
+		b->n = loop_swap_to_member(l, b->frames, b->n, number);
 	if (port->wants_large)
 		b->n = large_frames_merge(b->frames, b->n);
 	counter_add(&l->vms[number].tx_packets, send_frames(l, b, port));

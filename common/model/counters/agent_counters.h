@@ -30,6 +30,7 @@
 	X(move_received_packets, COUNTER, "Packets that a moved DIP's previous host forwarded to this one.") \
 	X(outbound_plain_packets, COUNTER, "Packets that DIPs sent without translation.") \
 	X(local_packets, COUNTER, "Packets from one DIP of the host to another.") \
+	X(member_frames, COUNTER, "Frames from and to the members of private networks that have passed their ports.") \
 	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \
 	X(nd_replies, COUNTER, "Replies to Neighbor and Router Solicitations, sent to VMs or on behalf of DIPs.") \
 	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 replies sent to VMs.") \

@@ -211,6 +211,7 @@ static void set_walls(struct config_build *b)
 		                                 .host = b->host,
 		                                 .dips = c->own.list,
 		                                 .n_dips = c->own.n,
+		                                 .has_members = c->n_networks > 0,
 		                                 .handles = b->handles,
 		                                 .previous = b->previous != NULL ? b->previous->walls : NULL };
 	config_note(b, walls_build(&source, &c->walls));
@@ -218,10 +219,12 @@ static void set_walls(struct config_build *b)
 	memset(c->has_walls, 0, sizeof c->has_walls);
 	memset(c->has_egress_limit, 0, sizeof c->has_egress_limit);
 	for (uint32_t i = 0; c->walls != NULL && i < c->n_dips; i++) {
-		const struct dip_wall *d = walls_find_dip(c->walls, config_handle(b, &c->dips[i].dip));
+		struct dip_wall *d = walls_find_dip(c->walls, config_handle(b, &c->dips[i].dip));
 		const uint16_t port = c->dips[i].port;
 		if (port == AGENT_NO_PORT)
 			continue;
+		if (c->network_of_port[port] != NULL)
+			d->to_vm = &c->network_of_port[port]->to_vm;
 		c->has_walls[port] |= d->has_lists || d->rules[RULE_IN] != NULL;
 		c->has_egress_limit[port] |= d->packet_price != 0 || d->bits_price != 0;
 	}

@@ -185,28 +185,29 @@ APART static bool enter_by_via(struct agent *a, struct whole_burst *wholes, stru
 	return is_outer6 ? enter_tunnelled(a, wholes, p, true, false) : enter_tunnelled(a, wholes, p, false, true);
 }
 
-FOR_EACH_FAMILY bool enter_family(struct agent *a, struct whole_burst *wholes, struct agent_packet *p, bool is_ip6)
+FOR_EACH_FAMILY bool enter_family(struct agent *a, struct whole_burst *wholes, bool has_members, struct agent_packet *p,
+                                  bool is_ip6)
 {
 	const uint8_t protocol = p->frame[ETH_BYTES + (is_ip6 ? 6 : 9)];
 	if (is_ip6 && protocol == IP_PROTO_IP6)
 		return enter_tunnelled(a, wholes, p, true, true);
 	return protocol == (is_ip6 ? IP_PROTO_IPIP : IP_PROTO_IP6) ? enter_by_via(a, wholes, p, is_ip6)
-	                                                           : plain_burst_enter(a, p, is_ip6);
+	                                                           : plain_burst_enter(a, p, has_members, is_ip6);
 }
 
-static HOT_PATH bool enter_other(struct agent *a, struct whole_burst *wholes, struct agent_packet *p)
+static HOT_PATH bool enter_other(struct agent *a, struct whole_burst *wholes, bool has_members, struct agent_packet *p)
 {
 	if (__builtin_expect(p->len < ETH_BYTES + IP4_BYTES || (p->len & AGENT_LARGE) != 0 ||
 	                         !mac_equal((const struct mac *)p->frame, &a->settings.uplink_mac),
 	                     0))
 		return false;
 	if (frame_ether_type(p->frame) == be16_from(ETHER_IP4))
-		return enter_family(a, wholes, p, false);
-	return frame_ether_type(p->frame) == be16_from(ETHER_IP6) && enter_family(a, wholes, p, true);
+		return enter_family(a, wholes, has_members, p, false);
+	return frame_ether_type(p->frame) == be16_from(ETHER_IP6) && enter_family(a, wholes, has_members, p, true);
 }
 
-static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, struct agent_packet *first,
-                                const struct agent_packet *end)
+static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, bool has_members,
+                                struct agent_packet *first, const struct agent_packet *end)
 {
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
@@ -214,7 +215,7 @@ static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, str
 	inbound_burst_usual(a, &usual);
 	for (struct agent_packet *p = first; p != end; p++) {
 		if (!(__builtin_expect(inbound_burst_is_usual(p, &usual), 1) ? enter_tunnelled(a, wholes, p, false, false)
-		                                                             : enter_other(a, wholes, p)))
+		                                                             : enter_other(a, wholes, has_members, p)))
 			enter_scalar(a, p);
 		if (p->wait != WAIT_NOTHING)
 			round_lines_add_bucket(&lines, a, p->in.hash);
@@ -224,19 +225,31 @@ static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, str
 
 APART static bool enter_group(struct agent *a, void *state, struct agent_packet *first, const struct agent_packet *end)
 {
-	return enter_each(a, NULL, first, end);
+	return enter_each(a, NULL, false, first, end);
 }
 
-// A copy of its own, so that hosts without whole VIPs pay nothing for them.
-APART static bool enter_group_with_wholes(struct agent *a, void *state, struct agent_packet *first,
-                                          const struct agent_packet *end)
+static HOT_PATH bool enter_with_wholes(struct agent *a, bool has_members, struct agent_packet *first,
+                                       const struct agent_packet *end)
 {
 	struct whole_burst wholes = { 0 };
-	const bool has_waiting = enter_each(a, &wholes, first, end);
+	const bool has_waiting = enter_each(a, &wholes, has_members, first, end);
 	counter_add(&a->counters.inbound_packets, wholes.n_packets);
 	counter_add(&a->counters.inbound_bytes, wholes.n_bytes);
 	counter_add(&a->counters.whole_inbound_packets, wholes.n_packets);
 	return has_waiting;
+}
+
+// Copies of their own, so that hosts without whole VIPs or members pay nothing for them.
+APART static bool enter_group_with_wholes(struct agent *a, void *state, struct agent_packet *first,
+                                          const struct agent_packet *end)
+{
+	return enter_with_wholes(a, false, first, end);
+}
+
+APART static bool enter_group_with_members(struct agent *a, void *state, struct agent_packet *first,
+                                           const struct agent_packet *end)
+{
+	return enter_with_wholes(a, true, first, end);
 }
 
 void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
@@ -249,12 +262,16 @@ void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 #endif
 	struct inbound_burst burst;
 	burst.n_syns = burst.n_followed = 0;
-	if (a->config == NULL)
+	if (a->config == NULL) {
 		agent_inbound_scalar(a, packets, n);
-	else
-		rounds_run(a, &burst, packets, n,
-		           (struct burst_rounds){ whole_any(a) ? enter_group_with_wholes : enter_group, prefetch_group,
-		                                  follow_group, deliver_group });
+		return;
+	}
+	struct burst_rounds rounds = { enter_group, prefetch_group, follow_group, deliver_group };
+	if (a->config->n_networks > 0)
+		rounds.enter = enter_group_with_members;
+	else if (whole_any(a))
+		rounds.enter = enter_group_with_wholes;
+	rounds_run(a, &burst, packets, n, rounds);
 }
 
 void agent_inbound_scalar(struct agent *a, struct agent_packet *packets, uint32_t n)

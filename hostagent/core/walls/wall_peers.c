@@ -69,9 +69,14 @@ static int count_address(struct walls *w, const struct ip_addr *addr, int by)
 	return 0;
 }
 
+static bool knows_machines(const struct walls *w)
+{
+	return w->closes_machines || w->has_members;
+}
+
 int wall_peers_count_node(struct walls *w, const struct node_info *node, int by)
 {
-	if (node == NULL || !w->closes_machines)
+	if (node == NULL || !knows_machines(w))
 		return 0;
 	const int code = count_address(w, &node->addr, by);
 	return code != 0 ? code : count_address(w, &node->addr6, by);
@@ -90,20 +95,34 @@ static struct rule close_prefix(struct walls *w, struct ip_prefix prefix)
 	return (struct rule){ { .peers = { prefix, true }, .protocol = TRAFFIC_ANY }, RULE_NO_GROUP };
 }
 
-static int close_prefixes(struct walls *w, const struct cluster_settings *s)
+// NULL: out of memory.
+static struct ruleset *close_prefixes(struct walls *w, const struct cluster_settings *s, bool closes_machines,
+                                      bool closes_link_local)
 {
 	struct rule closed[LIMIT_CLOSED_PREFIXES + LIMIT_HOST_PREFIXES + 1] = { 0 };
-	struct rule open[LIMIT_OPEN_SERVICES] = { 0 };
-	uint32_t n_closed = w->closes_machines ? s->n_closed + s->n_host_prefixes : 0;
+	uint32_t n_closed = closes_machines ? s->n_closed + s->n_host_prefixes : 0;
 	for (uint32_t i = 0; i < n_closed; i++)
 		closed[i] = close_prefix(w, i < s->n_closed ? s->closed[i] : s->host_prefixes[i - s->n_closed]);
-	if (s->link_local == WALL_CLOSED)
+	if (closes_link_local)
 		closed[n_closed++] = close_prefix(w, cluster_settings_link_local());
-	for (uint32_t i = 0; i < s->n_open; i++)
+	return ruleset_create(closed, n_closed, NULL);
+}
+
+static int add_prefixes(struct walls *w, const struct cluster_settings *s)
+{
+	struct rule open[LIMIT_OPEN_SERVICES] = { 0 };
+	for (uint32_t i = 0; i < s->n_open; i++) {
+		const struct ip_prefix *prefix = &s->open[i].traffic.peers.prefix;
 		open[i] = (struct rule){ s->open[i].traffic, RULE_NO_GROUP };
-	w->closed = ruleset_create(closed, n_closed, NULL);
+		if (w->has_members)
+			mark_networks(w, &prefix->addr, prefix->bits);
+	}
 	w->open = ruleset_create(open, s->n_open, NULL);
-	return w->closed != NULL && w->open != NULL ? 0 : ERR_NO_MEMORY;
+	w->closed = close_prefixes(w, s, w->closes_machines, s->link_local == WALL_CLOSED);
+	w->closed_to_members = w->has_members ? close_prefixes(w, s, true, true) : NULL;
+	if (w->open == NULL || w->closed == NULL || (w->has_members && w->closed_to_members == NULL))
+		return ERR_NO_MEMORY;
+	return 0;
 }
 
 static int close_machines(struct walls *w, const struct store *store)
@@ -124,7 +143,7 @@ static int close_machines(struct walls *w, const struct store *store)
 void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_t n)
 {
 	CHECK(n <= WALLS_GATEWAYS_MAX);
-	if (w == NULL || !w->closes_machines || w->has_gateways)
+	if (w == NULL || !knows_machines(w) || w->has_gateways)
 		return;
 	w->has_gateways = true;
 	for (uint32_t i = 0; i < n; i++) {
@@ -210,8 +229,9 @@ int wall_peers_set_policy(struct walls *w, const struct ip_addr *dip, const stru
 
 // ---- all of them ----
 
-int wall_peers_init(struct walls *w, const struct store *store)
+int wall_peers_init(struct walls *w, const struct store *store, bool has_members)
 {
+	w->has_members = has_members;
 	w->seed = store->cluster.hash_seed;
 	w->peers_mask = SLOTS_MIN - 1;
 	w->peers = memory_array(SLOTS_MIN, sizeof *w->peers);
@@ -219,9 +239,9 @@ int wall_peers_init(struct walls *w, const struct store *store)
 	for (uint32_t i = 0; code == 0 && i < store->policies.n; i++)
 		code = wall_peers_set_policy(w, &store_policy(store, i)->dip, store_policy(store, i));
 	w->closes_machines = store_wall_is_closed(store, store->settings.infrastructure);
-	if (code == 0 && (w->closes_machines || store->settings.link_local == WALL_CLOSED))
-		code = close_prefixes(w, &store->settings);
-	if (code == 0 && w->closes_machines)
+	if (code == 0 && (knows_machines(w) || store->settings.link_local == WALL_CLOSED))
+		code = add_prefixes(w, &store->settings);
+	if (code == 0 && knows_machines(w))
 		code = close_machines(w, store);
 	return code;
 }
@@ -233,5 +253,6 @@ void wall_peers_fini(struct walls *w)
 	memory_free(w->sets);
 	memory_free(w->peers);
 	ruleset_unref(w->closed);
+	ruleset_unref(w->closed_to_members);
 	ruleset_unref(w->open);
 }

@@ -15,7 +15,7 @@ struct group_set {
 };
 
 // Adds all peers of the store to empty walls.
-NODISCARD int wall_peers_init(struct walls *w, const struct store *store);
+NODISCARD int wall_peers_init(struct walls *w, const struct store *store, bool has_members);
 void wall_peers_fini(struct walls *w);
 
 // Adds (1) or removes (-1) the addresses of a mux or host. NULL is fine.

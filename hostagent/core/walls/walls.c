@@ -7,6 +7,14 @@ static inline struct peer_key remote_of(const struct flow_tuple *t)
 	return t->remote6 != NULL ? peer_key_of_ip6(t->remote6) : peer_key_of_ip4(addr_ref_ip4(t->remote));
 }
 
+// The block that holds the remote, if that is in the DIP's own network; else NULL.
+static inline const struct prefix_pair *find_block(const struct dip_wall *d, const struct flow_tuple *t)
+{
+	if (__builtin_expect(d->to_vm == NULL, 1))
+		return NULL;
+	return prefix_swap_lookup(d->to_vm, flow_tuple_remote_bytes(t), t->remote6 != NULL);
+}
+
 static HOT_PATH bool groups_allow(const struct walls *w, const struct dip_wall *d, enum rule_direction direction,
                                   const struct flow_tuple *t)
 {
@@ -16,7 +24,11 @@ static HOT_PATH bool groups_allow(const struct walls *w, const struct dip_wall *
 	const struct peer_key remote = remote_of(t);
 	const uint64_t *service =
 		ruleset_find_service(rules, t->protocol, be16_to(direction == RULE_IN ? t->dip_port : t->remote_port));
-	if (ruleset_matches_address(rules, service, remote))
+	const struct prefix_pair *block = find_block(d, t);
+	struct peer_key as_vm_sees = remote;
+	if (block != NULL)
+		as_vm_sees.high ^= __builtin_bswap64(block->flip);
+	if (ruleset_matches_address(rules, service, as_vm_sees))
 		return true;
 	const struct wall_peer *peer = walls_find_peer(w, remote);
 	return peer->groups != NULL && peer->tenant == d->tenant && ruleset_matches_groups(rules, service, peer->groups);
@@ -92,7 +104,7 @@ APART static bool lists_allow(const struct walls *w, const struct dip_wall *d, c
 enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints)
 {
 	const struct dip_wall *d = walls_find_dip(w, t->dip);
-	if (w->n_lists > 0 && !lists_allow(w, d, t, n_endpoints))
+	if (w->n_lists > 0 && find_block(d, t) == NULL && !lists_allow(w, d, t, n_endpoints))
 		return DROP_ACCESS_DENIED;
 	return groups_allow(w, d, RULE_IN, t) ? DROP_NONE : DROP_GROUP_IN;
 }
@@ -107,14 +119,23 @@ APART static bool matches(const struct ruleset *rules, const struct flow_tuple *
 
 bool walls_is_infrastructure(const struct walls *w, const struct flow_tuple *t)
 {
-	const bool is_ip6 = t->remote6 != NULL;
-	return walls_may_be_infrastructure(w, is_ip6 ? t->remote6 : (const uint8_t *)&t->remote, is_ip6) &&
-	       (walls_find_peer(w, remote_of(t))->n_closers > 0 || matches(w->closed, t));
+	if (!walls_may_be_infrastructure(w, flow_tuple_remote_bytes(t), t->remote6 != NULL))
+		return false;
+	const bool is_machine = walls_find_peer(w, remote_of(t))->n_closers > 0;
+	const struct dip_wall *d = w->has_members ? walls_find_dip(w, t->dip) : NULL;
+	if (d != NULL && d->to_vm != NULL)
+		return find_block(d, t) == NULL && (is_machine || matches(w->closed_to_members, t));
+	return (is_machine && w->closes_machines) || matches(w->closed, t);
+}
+
+bool walls_is_open(const struct walls *w, const struct flow_tuple *t)
+{
+	return matches(w->open, t);
 }
 
 enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t)
 {
-	if (walls_is_infrastructure(w, t) && !matches(w->open, t))
+	if (walls_is_infrastructure(w, t) && !walls_is_open(w, t))
 		return DROP_INFRASTRUCTURE;
 	return groups_allow(w, walls_find_dip(w, t->dip), RULE_OUT, t) ? DROP_NONE : DROP_GROUP_OUT;
 }
@@ -123,6 +144,10 @@ bool walls_need_flow(const struct walls *w, const struct flow_tuple *t)
 {
 	struct list_search search = search_port(t, t->vip_port);
 	const struct dip_wall *d = walls_find_dip(w, t->dip);
+	if (find_block(d, t) != NULL)
+		return d->rules[RULE_IN] != NULL;
+	if (d->to_vm != NULL && walls_is_open(w, t)) // only the flow lets the answers into the network
+		return true;
 	return d->rules[RULE_IN] != NULL || (d->has_vm_lists && !vm_lists_allow(w, d, t)) ||
 	       next_list(w, t, &search) != NULL || walls_is_infrastructure(w, t);
 }

@@ -7,6 +7,9 @@
 //                        or else of all its whole VIPs
 //                        the DIP's security groups                       -> DROP_GROUP_IN
 //
+// A member of a private network finds the infrastructure closed, whatever the settings say. Only groups stand between
+// the members of one network, and the prefixes in their rules are private ones. path/packet/networks.h has the rest.
+//
 // Other machines are changed in place (wall_peers.h). The rest is built anew for each change that concerns it.
 // Compiled rules and lists that have not changed are shared with the walls before.
 // Threads: made by the control thread, read by any. The worker writes the tallies.
@@ -17,6 +20,7 @@
 #include "common/model/objects/store.h"
 #include "common/model/walls/refusal.h"
 #include "common/packet/drop.h"
+#include "common/packet/prefix_swap.h"
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/walls/ruleset.h"
 
@@ -35,6 +39,7 @@ struct dip_wall {
 	bool has_vm_lists; // it has whole VIPs, each with lists that hold at the DIP
 	bool has_open_vip; // it has a whole VIP without lists
 	uint64_t tenant; // a seeded hash of the name; 0: none
+	const struct prefix_swap *to_vm; // of its network, which the snapshot owns and sets; NULL: it is no member
 	struct ruleset *rules[RULE_DIRECTIONS]; // NULL: it has no groups
 	uint32_t n_tallies;
 	struct group_tally **tallies;
@@ -69,12 +74,14 @@ struct walls {
 	struct wall_list *lists;
 	struct wall_peer *peers;
 	struct ruleset *closed; // further prefixes of the infrastructure, and the link-local one; NULL: all of that is open
+	struct ruleset *closed_to_members; // all of that; NULL without has_members
 	struct ruleset *open;
 	uint32_t n_tallies;
 	struct group_tally **tallies; // by id
 	bool has_limits;
 	bool has_ranges; // among the lists
 	bool closes_machines; // managers, muxes, hosts and gateways
+	bool has_members; // so it knows those machines in any case
 	bool has_gateways;
 	bool lacks_rows; // a set of groups is new, and its members are in no group until walls_build
 	uint32_t n_peers;
@@ -82,7 +89,7 @@ struct walls {
 	uint32_t sets_capacity;
 	struct group_set **sets; // by their groups
 	uint64_t seed; // of the names of tenants
-	// May an address be of the infrastructure? By two of its bytes, then by walls_network_bit.
+	// May an address be of the infrastructure, or with has_members that of an open service? By two of its bytes, then by walls_network_bit.
 	uint8_t networks[UINT16_MAX + 1];
 };
 
@@ -99,6 +106,7 @@ struct walls_source {
 	const char *host;
 	const struct ip_addr *dips; // among them all that are attached to the host
 	uint32_t n_dips;
+	bool has_members; // of private networks, among them
 	struct addr_handles *handles;
 	const struct walls *previous; // or NULL
 };
@@ -122,11 +130,20 @@ bool walls_need_flow(const struct walls *w, const struct flow_tuple *t);
 // Is the remote of a closed infrastructure?
 bool walls_is_infrastructure(const struct walls *w, const struct flow_tuple *t);
 
-// The same at a glance, of an address as a packet has it. False is certain.
+// Is the remote a service of `walls.open`? Only for walls that close something, or have members.
+bool walls_is_open(const struct walls *w, const struct flow_tuple *t);
+
+// walls_is_infrastructure at a glance, of an address as a packet has it. False is certain.
 static HOT_PATH bool walls_may_be_infrastructure(const struct walls *w, const uint8_t *addr, bool is_ip6)
 {
 	const uint32_t bits = w->networks[load16(addr + (is_ip6 ? WALLS_NETWORK_AT6 : WALLS_NETWORK_AT4))];
 	return bits != 0 && (bits >> walls_network_bit(addr, is_ip6) & 1) != 0;
+}
+
+// The 4 or 16 bytes of the remote's address.
+static inline const uint8_t *flow_tuple_remote_bytes(const struct flow_tuple *t)
+{
+	return t->remote6 != NULL ? t->remote6 : (const uint8_t *)&t->remote;
 }
 
 // ---- The tables: each search ends at the key's slot, or at a free one ----

@@ -364,6 +364,13 @@ static int fill(struct build *b, const struct walls_source *source, uint32_t n_l
 	return code != 0 || n_lists == 0 ? code : add_lists(b);
 }
 
+static bool asks_for_walls(const struct store *store)
+{
+	const struct cluster_settings *s = &store->settings;
+	return store_wall_is_closed(store, s->infrastructure) || s->link_local == WALL_CLOSED || store->policies.n > 0 ||
+	       s->egress_pps != 0 || s->egress_bps != 0;
+}
+
 int walls_build(const struct walls_source *source, struct walls **walls)
 {
 	const struct store *store = source->store;
@@ -373,14 +380,17 @@ int walls_build(const struct walls_source *source, struct walls **walls)
 	const uint32_t n_lists = count_lists(&b);
 	int code = 0;
 	*walls = NULL;
-	if (!store_wall_is_closed(store, store->settings.infrastructure) && store->settings.link_local != WALL_CLOSED &&
-	    n_lists == 0 && store->policies.n == 0 && store->settings.egress_pps == 0 && store->settings.egress_bps == 0) {
+	if (!source->has_members && n_lists == 0 && !asks_for_walls(store)) {
 		walls_destroy(b.walls);
 		return 0;
 	}
+	if (b.walls != NULL && b.walls->has_members != source->has_members) {
+		walls_destroy(b.walls);
+		b.walls = NULL;
+	}
 	if (b.walls == NULL) {
 		b.walls = memory_array(1, sizeof *b.walls);
-		code = b.walls != NULL ? wall_peers_init(b.walls, store) : ERR_NO_MEMORY;
+		code = b.walls != NULL ? wall_peers_init(b.walls, store, source->has_members) : ERR_NO_MEMORY;
 	}
 	if (code == 0)
 		code = fill(&b, source, n_lists);

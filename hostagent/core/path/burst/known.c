@@ -52,7 +52,7 @@ static bool deliver_whole(struct agent *a, struct agent_packet *io)
 	const struct flow_entry *tracked;
 	if (w == NULL || !addr_ref_equal(w->dip, p->dip) || !agent_owns_port(a, w->port) || packet_is_from_martian(p) ||
 	    packet_is_from_prober(a, p) || (w->rules != NULL && !whole_rules_pass(p, w)) || whole_needs_flow(a, p, w) ||
-	    !passes_walls(a, p, FLOW_INBOUND, &tracked))
+	    !network_allows_client(a, p, w->port) || !passes_walls(a, p, FLOW_INBOUND, &tracked))
 		return false;
 	if (tracked != NULL)
 		flow_entry_see(&a->flows, flow_to_change(a, tracked));
@@ -147,6 +147,7 @@ APART static bool send_whole_as_is(struct agent *a, struct agent_packet *io)
 	const struct packet *p = &io->in;
 	const struct flow_entry *tracked;
 	if (agent_config_lookup_dip(a->config, p->peer) != AGENT_NO_PORT ||
+	    !network_allows_destination(a, p, packet_src(p)) ||
 	    (a->flows.n_as_is != 0 && resolve_leased_flow(a, p) != NULL) || !passes_walls(a, p, FLOW_REPLY, &tracked) ||
 	    !known_burst_send_whole(a, io, p->as_is))
 		return false;

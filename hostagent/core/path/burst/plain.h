@@ -7,10 +7,11 @@
 #include "hostagent/core/path/burst/inbound.h"
 #include "hostagent/core/path/burst/known.h"
 #include "hostagent/core/path/burst/outbound.h"
+#include "hostagent/core/path/resolve/self_call.h"
 
 FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enum packet_origin origin, bool is_ip6)
 {
-	struct packet view = { .frame = p->frame, .origin = (uint8_t)origin };
+	struct packet view = { .frame = p->frame, .origin = (uint8_t)origin, .port = p->port };
 	if (is_ip6) {
 		view.ip.src = p->in.ip.src;
 		view.ip.dst = p->in.ip.dst;
@@ -72,7 +73,7 @@ FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct 
 }
 
 // Stage 1, of a frame of this family to the uplink's MAC address. One that needs no flow is delivered at once. False: it is not for the path.
-FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, bool is_ip6)
+FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, bool has_members, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + ETH_BYTES;
 	const uint32_t beyond_min = p->len - (ETH_BYTES + (is_ip6 ? BURST6_PACKET_BYTES_MIN : BURST_PACKET_BYTES_MIN));
@@ -87,6 +88,8 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 	const uint16_t port = agent_config_lookup_dip(a->config, view.ip.dst);
 	if (port == AGENT_NO_PORT || !burst_port_takes(a, port, view.ip.l3_bytes) ||
 	    addr_ref_is_handle(view.ip.dst) != is_ip6 || packet_is_to_host(a, &view) || packet_is_from_prober(a, &view))
+		return false;
+	if (has_members && packet_enters_network(a, &view, port))
 		return false;
 	p->in.port = port;
 	if (plain_burst_needs_flow(a, p, port, is_ip6)) {
@@ -137,16 +140,17 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 	for (uint32_t i = 0; i < n_services; i++)
 		if (services[i].follows_answers || services[i].endpoint.dip_port == view.ip.src_port)
 			return true;
-	if (a->has_self_calls && !packet_is_to_cluster(a, &view))
+	if (a->has_self_calls && self_call_flow_of_reply(a, &view) != NULL)
 		return true;
 	return agent_config_is_served(c, view.ip.src, view.ip.src_port, view.ip.protocol) &&
 	       (c->n_moves > 0 || p->port == c->machine_port || !packet_is_to_cluster(a, &view));
 }
 
+// This path leaves a member's DIP only in the packets to its own network, which are not asked.
 APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
-	return whole_of_sender(a, &view) != NULL ||
+	return packet_network(a, &view) != NULL || whole_of_sender(a, &view) != NULL ||
 	       (agent_config_lookup_snat(a->config, view.ip.src) != NULL && !packet_is_to_inside(a, &view));
 }
 
@@ -155,6 +159,9 @@ APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p
 {
 	struct packet *in = packet_reset(p, FROM_VM);
 	is_ip6 ? burst6_parse(in, ETH_BYTES) : burst_parse(in, ETH_BYTES);
+	in->port = p->port;
+	if (packet_network(a, in) != NULL && packet_is_to_open_service(a, in))
+		return false;
 	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, in->ip.src);
 	return w != NULL && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
 }
@@ -185,7 +192,8 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct age
 {
 	const bool needs_flow = plain_burst_is_to_local_service(a, p, is_ip6);
 	struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
-	if (!burst_port_takes(a, port, view.ip.l3_bytes) || port == a->config->machine_port)
+	if (!burst_port_takes(a, port, view.ip.l3_bytes) || port == a->config->machine_port ||
+	    a->config->network_of_port[port] != packet_network(a, &view))
 		return false;
 	if (!needs_flow && !a->config->has_walls[port])
 		return true;
@@ -214,14 +222,22 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 	if (e == NULL && p->in.candidate != FLOW_NO_CANDIDATE)
 		return false;
 	const uint16_t port = agent_config_lookup_dip(a->config, view.peer);
-	if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_prober(a, &view) || packet_is_dhcp_renewal(&view.ip))
+	if (packet_is_to_prober(a, &view) || packet_is_dhcp_renewal(&view.ip))
 		return false;
+	bool may_be_translated = (a->config->n_snats | a->config->wholes.n | a->config->n_networks) != 0;
+	if (a->config->is_unusual[is_ip6][packet_dst(&view)[0]]) {
+		const struct agent_network *network = packet_network(a, &view);
+		if (network != NULL && agent_network_has(network, packet_dst(&view), is_ip6))
+			may_be_translated = false;
+		else if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_networks(a, &view))
+			return false;
+	}
 	if (port != AGENT_NO_PORT) {
 		if (!plain_burst_reaches(a, p, port, is_ip6))
 			return false;
 		burst_give(a, p, p->frame + ETH_BYTES, plain_burst_view(p, FROM_VM, is_ip6).ip.l3_bytes, port, is_ip6);
 		counter_add(&a->counters.local_packets, 1);
-	} else if ((a->config->n_snats > 0 || whole_any(a)) && plain_burst_is_translated(a, p, is_ip6)) {
+	} else if (may_be_translated && plain_burst_is_translated(a, p, is_ip6)) {
 		if (!plain_burst_send_whole(a, p, is_ip6))
 			return false;
 	} else {

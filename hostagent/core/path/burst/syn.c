@@ -69,7 +69,7 @@ static HOT_PATH bool open_flow(struct agent *a, struct agent_packet *io, struct 
 static HOT_PATH bool has_usual_source(const struct agent *a, const struct packet *p)
 {
 	return !packet_is_from_martian(p) && p->ip.src_port != p->ip.dst_port && !packet_is_from_prober(a, p) &&
-	       !self_call_is_one(a, p, p->dip) &&
+	       network_allows_client(a, p, p->port) && !self_call_is_one(a, p, p->dip) &&
 	       (!a->has_self_calls || agent_config_lookup_dip(a->config, packet_sender(a, p)) == AGENT_NO_PORT);
 }
 
@@ -109,6 +109,8 @@ bool syn_burst_send(struct agent *a, struct agent_packet *io)
 	if (d.policy == NULL || gateway == NULL || !is_free(a, p->hash) || packet_is_to_martian(p) ||
 	    p->ip.l3_bytes > a->uplink_mtu || moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return false;
+	if (packet_network(a, p) != NULL && agent_config_lookup_dip(a->config, p->peer) != AGENT_NO_PORT)
+		return false; // a member reaches a plain VM of this host by SNAT, too
 	decision_begin(&d, p);
 	packet_put_tuple(p, FLOW_REPLY, &d.tuple);
 	if (walls_are_concerned(a, p, p->port) && walls_judge_out(a->config->walls, &d.tuple) != DROP_NONE)

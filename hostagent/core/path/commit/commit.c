@@ -149,7 +149,10 @@ void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
 	case OP_TRY_OPEN: open_flow(a, io, d); return;
 	case OP_OPEN_SNAT: (void)commit_open(a, io, d, true); break;
 	}
-	limit_answers(a->snat, d);
+	if (d->by != BY_NETWORK)
+		limit_answers(a->snat, d);
+	else if (d->rewrite == REWRITE_PROHIBITED)
+		(void)token_bucket_take(&a->error_limit[d->port], a->now);
 }
 
 COLD_PATH void commit_peek_snat(const struct agent *a, struct snat *snat, const struct agent_packet *io,

@@ -69,11 +69,22 @@ static bool meets_walls(const struct agent *a, const struct flow_entry *e)
 	return a->config->walls != NULL && !is_begun_by_server && !moves_is_away(a, e->dip);
 }
 
+// New prefixes or subnets may have put the remote of a translated flow across the border of a network. The other flows
+// meet that border with each packet.
+static bool crosses_border(const struct agent *a, const struct flow_entry *e, const struct flow_tuple *t)
+{
+	const struct agent_config *c = a->config;
+	if (addr_ref_equal(t->vip, t->dip) || self_call_is_flow(a, e) || moves_is_away(a, t->dip))
+		return false;
+	return !network_allows_vip(c, agent_config_network_of(c, t->dip), agent_addr_bytes(a, &t->vip),
+	                           flow_tuple_remote_bytes(t), t->remote6 != NULL);
+}
+
 bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
-	if (!holds(a, g, completed_handover(&a->review)))
+	if (!holds(a, g, completed_handover(&a->review)) || crosses_border(a, e, &tuple))
 		return true;
 	const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 	return meets_walls(a, e) && walls_judge(a->config, &admitted, flow_first_direction(e)) != DROP_NONE;
@@ -90,6 +101,11 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 		const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 		if (end_if_forbidden(a, e, &admitted))
 			return true;
+	}
+	if (has_its_vm && crosses_border(a, e, &tuple)) {
+		counter_add(&a->counters.flows_forbidden, 1);
+		agent_flow_remove(a, e);
+		return true;
 	}
 	if (!knows_grounds || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
 		return false;

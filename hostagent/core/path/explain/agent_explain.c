@@ -12,6 +12,7 @@
 #include "hostagent/core/path/ingress/ingress.h"
 #include "hostagent/core/path/local/local.h"
 #include "hostagent/core/path/lookup/lookup.h"
+#include "hostagent/core/path/network/port.h"
 #include "hostagent/core/path/output/output.h"
 #include "hostagent/core/path/output/rewrite.h"
 #include "common/packet/ethernet.h"
@@ -74,6 +75,15 @@ static void enter(const struct agent *a, struct agent_packet *io, bool is_from_v
 		eth_put(io->frame, &a->settings.uplink_mac, &gateway, is_ip6);
 		ingress_uplink(a, io);
 	}
+}
+
+// The query names DIPs, but a member sends private addresses.
+static enum drop_reason pass_port(const struct agent *a, struct agent_packet *io)
+{
+	static const struct mac none;
+	eth_put(io->frame, &none, &none, io->frame[ETH_BYTES] >> 4 == 6);
+	network_port_show(a->config, io->port, io->frame, io->len);
+	return network_port_from_vm(a->config, io->port, io->frame, io->len);
 }
 
 // ---- what comes of it ----
@@ -323,6 +333,10 @@ static uint32_t begin(struct agent_explainer *x, const struct agent *a, const st
 	x->io = make_packet(x->room, query);
 	x->io.port = vm_port;
 	note_interface(a, vm_port, r);
+	if (query->is_from_vm && pass_port(a, &x->io) != DROP_NONE) {
+		refuse(r, DROP_OUTSIDE_NETWORK);
+		return NO_SHARD;
+	}
 	enter(a, &x->io, query->is_from_vm);
 	const uint32_t shard =
 		query->is_from_vm ? a->config->shard_of_port[vm_port] : steering_find_shard(a, x->io.frame, x->io.len);

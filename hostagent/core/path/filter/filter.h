@@ -9,7 +9,7 @@
 // A large frame is cut, unless the decision holds for each of its packets alike, and they fit.
 void filter_large(const struct agent *a, const struct packet *p, struct decision *d);
 
-// WALLS_TRACK. It plans the connection's flow. A refused TCP segment may pass as an empty keep-alive.
+// WALLS_TRACK and WALLS_ANSWER. It plans the connection's flow. A refused TCP segment may pass as an empty keep-alive.
 void filter_plain(const struct agent *a, const struct packet *p, struct decision *d);
 
 // A refused packet opens no flow, and displaces none.
@@ -27,7 +27,7 @@ static HOT_PATH void filter(const struct agent *a, const struct packet *p, struc
 		filter_large(a, p, d);
 	if (d->walls == 0)
 		return;
-	if (d->walls == WALLS_TRACK) {
+	if (d->walls >= WALLS_TRACK) {
 		filter_plain(a, p, d);
 		return;
 	}

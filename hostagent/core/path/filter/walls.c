@@ -72,6 +72,19 @@ static bool quotes_sender(const struct packet *p)
 	                    : addr_ref_equal(p->error.dst, p->ip.src);
 }
 
+// The connection of the packet inside an error that is on its way to a VM.
+static struct flow_tuple quoted_tuple(const struct packet *p, struct addr_ref dip)
+{
+	return (struct flow_tuple){ .remote = p->error.dst,
+		                        .vip = dip,
+		                        .dip = dip,
+		                        .remote_port = p->error.dst_port,
+		                        .vip_port = p->error.src_port,
+		                        .dip_port = p->error.src_port,
+		                        .protocol = p->error.protocol,
+		                        .remote6 = p->ip.is_ip6 ? icmp_error_dst6(p->frame, &p->error) : NULL };
+}
+
 // An error may come from any router, also about a connection that needs no flow.
 static bool is_error_of_flow(const struct agent *a, const struct packet *p, const struct plain *x)
 {
@@ -80,18 +93,10 @@ static bool is_error_of_flow(const struct agent *a, const struct packet *p, cons
 		error.src = x->tuple.dip;
 	else if (quotes_sender(p))
 		error.dst = x->tuple.dip;
-	const struct flow_key key = error_key(p->frame, &error, x->direction);
-	const struct flow_entry *flow = flow_of_key(a, key);
+	const struct flow_entry *flow = flow_of_key(a, error_key(p->frame, &error, x->direction));
 	if (flow != NULL)
 		return !flow_entry_is_forbidden(flow);
-	const struct flow_tuple quoted = { .remote = error.dst,
-		                               .vip = error.src,
-		                               .dip = error.src,
-		                               .remote_port = error.dst_port,
-		                               .vip_port = error.src_port,
-		                               .dip_port = error.src_port,
-		                               .protocol = error.protocol,
-		                               .remote6 = key.remote6 };
+	const struct flow_tuple quoted = quoted_tuple(p, x->tuple.dip);
 	return x->direction == FLOW_INBOUND && !walls_want_flow(a, &quoted);
 }
 
@@ -186,10 +191,33 @@ static bool may_be_older_reply(const struct agent *a, const struct plain *x)
 	return first_by_ports(t) != x->direction && walls_judge(c, t, flow_opposite(x->direction)) == DROP_NONE;
 }
 
+// Has the member begun this connection to a service of `walls.open`?
+static bool is_open_connection(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct flow_entry *flow = walls_is_open(a->config->walls, t) ? flow_of_tuple(a, t, FLOW_INBOUND) : NULL;
+	return flow != NULL && flow_entry_is_begun_by_vm(flow);
+}
+
+// From outside its network, a member's DIP gets the answers of open services, and the errors of routers.
+static bool is_answer_to_member(const struct agent *a, const struct packet *p, const struct plain *x)
+{
+	if (p->origin != FROM_NETWORK || agent_config_is_in_networks(a->config, packet_src(p), p->ip.is_ip6))
+		return false;
+	if (p->kind != PACKET_ERROR)
+		return x->kind > PLAIN_OPENING && x->kind < PLAIN_ALONE && is_open_connection(a, &x->tuple);
+	const struct flow_tuple quoted = quoted_tuple(p, x->tuple.dip);
+	return agent_network_has(packet_network(a, p), flow_tuple_remote_bytes(&quoted), p->ip.is_ip6) ||
+	       is_open_connection(a, &quoted);
+}
+
 void filter_plain(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	struct plain x;
 	read_plain(p, d->dip, &x);
+	if (d->walls == WALLS_ANSWER && !is_answer_to_member(a, p, &x)) {
+		decide_drop(d, DROP_OUTSIDE_NETWORK);
+		return;
+	}
 	if (x.kind == PLAIN_LATER_FRAGMENT ? agent_tracks_fragments(a)
 	                                   : p->kind == PACKET_ERROR && is_error_of_flow(a, p, &x))
 		return;

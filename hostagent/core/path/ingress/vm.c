@@ -18,6 +18,8 @@ static bool has_own_source(const struct agent *a, struct packet *p)
 // Only hosts and muxes speak through tunnels inside the data centre. A VM's tunnel leaves with a whole VIP.
 static bool may_tunnel(const struct agent *a, const struct packet *p)
 {
+	if (packet_network(a, p) != NULL && packet_is_to_inside(a, p))
+		return false;
 	return p->as_is != NULL ? !packet_is_to_inside(a, p) : whole_of_sender(a, p) != NULL;
 }
 

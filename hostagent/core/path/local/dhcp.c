@@ -54,6 +54,9 @@ void dhcp_take(struct agent *a, struct agent_packet *io, struct decision *d)
 	}
 	memcpy(io->frame, answer.frame, answer.n);
 	io->len = answer.n;
+	const struct agent_network *network = packet_network(a, &io->in);
+	if (network != NULL) // the answer goes to the private address, and the port expects the DIP
+		(void)prefix_swap_frame(&network->from_vm, io->frame, io->len);
 	decide_as_is(d, AGENT_TO_VM);
 	counter_add(&a->counters.dhcp_replies, 1);
 }

@@ -33,12 +33,24 @@ static bool is_taken(const struct agent *a, const struct packet *p)
 	return agent_config_is_known(c, p->peer) || (c->walls != NULL && walls_find_peer(c->walls, key)->groups != NULL);
 }
 
+// Each subnet has its gateway at its first address.
+static bool is_to_subnet_gateway(const struct agent_network *n, const uint8_t *dst, bool is_ip6)
+{
+	const struct prefix_pair *block = prefix_swap_lookup(&n->to_vm, dst, is_ip6);
+	if (block == NULL)
+		return false;
+	return is_ip6 ? load32(dst + 8) == 0 && load32(dst + 12) == be32_from(1)
+	              : (load32(dst) & ~block->mask) == be32_from(1);
+}
+
 static bool is_to_gateway(const struct agent *a, const struct packet *p)
 {
 	static const uint8_t gateway6[IP6_ADDR_BYTES] = AGENT_GATEWAY_IP6;
 	const struct ip_addr dst = destination_of(p->frame, &p->ip);
 	if (p->ip.is_ip6 ? ip6_addr_equal(dst.bytes, gateway6) : p->ip.dst.value == be32_from(AGENT_DHCP_SERVER))
 		return true;
+	if (packet_network(a, p) != NULL)
+		return is_to_subnet_gateway(packet_network(a, p), packet_dst(p), p->ip.is_ip6);
 	const uint16_t number = a->config->dhcp_of_port[p->port][p->ip.is_ip6];
 	if (number == 0)
 		return false;

@@ -2,6 +2,7 @@
 
 #include "common/packet/arp.h"
 #include "common/packet/ip_layout.h"
+#include "common/packet/parse.h"
 
 #define ND_TARGET_OFF 8 // in a neighbor solicitation or advertisement
 
@@ -115,4 +116,33 @@ enum drop_reason network_port_to_vm(const struct agent_config *c, uint16_t port,
 {
 	const struct agent_network *n = c != NULL ? c->network_of_port[port] : NULL;
 	return n != NULL ? network_port_swap(c, n, PORT_TO_VM, frame, n_bytes) : DROP_NONE;
+}
+
+// ---- Captures ----
+
+// NULL: the frame is addressed to no member of the networks here.
+static const struct agent_network *find_receiver(const struct agent_config *c, const uint8_t *frame, uint32_t n_bytes)
+{
+	const bool is_ip6 = frame_ether_type(frame) == be16_from(ETHER_IP6);
+	for (uint32_t i = 0; i < c->n_networks && n_bytes >= ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES); i++)
+		if (agent_network_has(&c->networks[i], frame + ETH_BYTES + (is_ip6 ? 24 : 16), is_ip6))
+			return &c->networks[i];
+	return NULL;
+}
+
+void network_port_show(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes)
+{
+	if (n_bytes < ETH_BYTES)
+		return;
+	const struct agent_network *n =
+		port < AGENT_PORTS_MAX ? c->network_of_port[port] : find_receiver(c, frame, n_bytes);
+	if (n == NULL)
+		return;
+	const uint32_t swapped = prefix_swap_frame(&n->to_vm, frame, n_bytes);
+	(void)network_port_finish(c, n, PORT_TO_VM, frame, n_bytes, swapped);
+	if ((swapped & SWAP_NOT_IP) != 0)
+		return;
+	const struct ip_layout l = ip_layout_read(frame + ETH_BYTES, n_bytes - ETH_BYTES);
+	if (ip_protocol_is_tunnel(l.protocol))
+		(void)prefix_swap_packet(&n->to_vm, frame + ETH_BYTES + l.l4_off, n_bytes - ETH_BYTES - l.l4_off);
 }

@@ -38,3 +38,7 @@ static HOT_PATH enum drop_reason network_port_swap(const struct agent_config *c,
 // The same for any port. The frames of a plain VM stay as they are, as do all while `c` is NULL.
 enum drop_reason network_port_from_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);
 enum drop_reason network_port_to_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);
+
+// Gives a capture's copy of a frame the addresses that its VM sees, also inside a tunnel. That is the VM at `port`, or
+// with a number beyond all ports the one to which the frame is addressed.
+void network_port_show(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);

@@ -3,7 +3,7 @@
 
 #include "common/packet/dhcp/dhcp.h"
 #include "common/packet/martian.h"
-#include "hostagent/core/path/packet/keys.h"
+#include "hostagent/core/path/packet/networks.h"
 
 // ---- This host ----
 
@@ -101,6 +101,12 @@ static HOT_PATH bool packet_is_to_inside(const struct agent *a, const struct pac
 	return agent_is_inside(a, p->peer, packet_remote6(p->frame, &p->ip, FLOW_REPLY));
 }
 
+// Does a DIP's packet leave with neither SNAT nor a whole VIP? For a member, the rest of the data centre is outside.
+static HOT_PATH bool packet_keeps_dip(const struct agent *a, const struct packet *p)
+{
+	return __builtin_expect(packet_network(a, p) == NULL, 1) ? packet_is_to_inside(a, p) : member_keeps_dip(a, p);
+}
+
 // Does a VM's packet go to a mux, a host or a DIP that is known here?
 static HOT_PATH bool packet_is_to_cluster(const struct agent *a, const struct packet *p)
 {
@@ -138,13 +144,17 @@ static inline bool whole_is_called_by_its_vm(const struct agent *a, const struct
 static HOT_PATH const struct agent_whole *whole_of_sender(const struct agent *a, const struct packet *p)
 {
 	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.src) : NULL;
-	return w == NULL || (packet_is_to_inside(a, p) && !whole_is_called_by_its_vm(a, p, w)) ? NULL : w;
+	return w == NULL || (packet_keeps_dip(a, p) && !whole_is_called_by_its_vm(a, p, w)) ? NULL : w;
 }
 
 // Would the VM's reply to this packet to its VIP leave with the DIP, unless a flow remembers the request?
 static HOT_PATH bool whole_needs_flow(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
-	if (w->as_is || (!p->ip.is_ip6 && !a->config->may_be_inside[packet_src(p)[0]]))
+	if (w->as_is)
+		return false;
+	if (a->config->network_of_port[w->port] != NULL)
+		return packet_is_from_open_service(a, p);
+	if (!p->ip.is_ip6 && !a->config->may_be_inside[packet_src(p)[0]])
 		return false;
 	const struct addr_ref client = packet_sender(a, p);
 	return !addr_ref_equal(client, w->vip) &&
@@ -205,7 +215,7 @@ static inline struct addr_ref as_is_sender(const struct agent *a, uint16_t port,
 static HOT_PATH const struct agent_snat *packet_snat(const struct agent *a, const struct packet *p)
 {
 	const struct agent_snat *policy = agent_config_lookup_snat(a->config, p->ip.src);
-	return policy == NULL || packet_is_to_inside(a, p) || whole_of_sender(a, p) != NULL ? NULL : policy;
+	return policy == NULL || packet_keeps_dip(a, p) || whole_of_sender(a, p) != NULL ? NULL : policy;
 }
 
 // The identifier of an ICMP echo stands for a port: in a request that is SNATed, and in a reply to a VIP (RFC 5508 section 3.1). False: it is neither.

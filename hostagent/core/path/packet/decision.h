@@ -32,6 +32,7 @@ enum resolver {
 	BY_ADOPTION,
 	BY_SNAT,
 	BY_MTU,
+	BY_NETWORK,
 };
 
 enum flow_op {
@@ -68,6 +69,7 @@ enum walls_check {
 	WALLS_IN = 1, // may a remote begin the translated connection `tuple`?
 	WALLS_OUT = 2, // may the VM?
 	WALLS_TRACK = 4, // judge and track the packet as one to or from `dip` itself
+	WALLS_ANSWER = 8, // the same, if it is an answer that a member may get from outside its network
 };
 
 // The counters of a packet that gets through.
@@ -280,7 +282,8 @@ static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *
 	             traffic);
 	if (d->port == AGENT_NO_PORT || d->port == a->config->machine_port)
 		d->action = ACTION_TO_UPLINK;
-	else if (a->config->has_walls[d->port] ||
+	else if (a->config->has_walls[d->port] || packet_enters_network(a, p, d->port) ||
+	         (rewrite != REWRITE_NONE && a->config->network_of_port[d->port] != NULL) ||
 	         (rewrite == REWRITE_NONE && p->kind == PACKET_FLOW && packet_is_to_local_service(a, p)))
 		decide_again(d, FROM_NEIGHBOR, p->peer);
 	else

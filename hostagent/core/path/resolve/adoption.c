@@ -25,6 +25,11 @@ static bool is_known_inbound(const struct agent *a, const struct flow_tuple *tup
 	return flow_of_tuple(a, tuple, FLOW_INBOUND) != NULL;
 }
 
+static bool is_reachable(const struct agent *a, const struct packet *p, const struct agent_endpoint *e)
+{
+	return network_allows_destination(a, p, agent_addr_bytes(a, &e->vip));
+}
+
 // ---- A server without connections speaks first (SIP, games, WireGuard) ----
 //
 // Its flow has been forgotten, or there never was one, and the remote knows the server as VIP:port. From there the packet leaves when the
@@ -54,7 +59,7 @@ static uint32_t rank_of(const struct agent *a, const struct packet *p, const str
 {
 	const struct flow_tuple tuple = tuple_of_endpoint(p, &s->endpoint);
 	bool is_to_itself = addr_ref_equal(p->peer, s->endpoint.vip);
-	if (is_to_itself || !answers(s, p) || is_known_inbound(a, &tuple))
+	if (is_to_itself || !answers(s, p) || !is_reachable(a, p, &s->endpoint) || is_known_inbound(a, &tuple))
 		return 0;
 	const enum chain_way way = chain_way_back(a, &tuple);
 	return way == CHAIN_NOT_BACK ? 0 : 2 * (uint32_t)way + is_snat_vip(a->config, &s->endpoint);
@@ -100,7 +105,7 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 	if (packet_is_to_martian(p)) // to a group, say
 		return NULL;
 	find_speaker_at(a, p, p->ip.src_port, &best);
-	if (a->config->ranges.n > 0 && (packet_is_from_vip(p) || !packet_is_to_inside(a, p)))
+	if (a->config->ranges.n > 0 && (packet_is_from_vip(p) || !packet_keeps_dip(a, p)))
 		find_speaker_at(a, p, 0, &best);
 	return best.endpoint;
 }
@@ -114,7 +119,8 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 static const struct agent_endpoint *find_owner(const struct agent *a, const struct packet *p,
                                                struct agent_endpoint *room)
 {
-	if (agent_config_count_users(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, room) != 1)
+	if (agent_config_count_users(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, room) != 1 ||
+	    !is_reachable(a, p, room))
 		return NULL;
 	const struct flow_tuple tuple = tuple_of_endpoint(p, room);
 	// The client's connection to the VIP may be another VM's by now.

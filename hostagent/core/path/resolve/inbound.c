@@ -174,6 +174,8 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 	if (has_bad_source(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
 	const uint16_t port = addr_ref_equal(d->dip, p->dip) ? p->port : agent_config_lookup_dip(a->config, d->dip);
+	if (!network_allows_client(a, p, port))
+		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	packet_put_tuple(p, FLOW_INBOUND, &d->tuple);
 	d->tuple.dip = d->dip;
 	d->tuple.dip_port = target->dip_port;

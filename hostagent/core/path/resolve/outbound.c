@@ -215,6 +215,8 @@ APART static bool from_vip(const struct agent *a, const struct packet *p, struct
 			return true;
 	}
 	d->flow = NULL;
+	if (!network_allows_destination(a, p, packet_src(p)))
+		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	return whole_send_as_is(a, p, d) || adoption_resolve_as_is(a, p, d) || source_nat_as_is(a, p, d) ||
 	       decide_drop(d, DROP_SPOOFED_SOURCE);
 }

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/resolve/plain.h"
 
+#include "common/packet/icmp.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/resolve/whole.h"
 
@@ -31,6 +32,10 @@ bool plain_deliver(const struct agent *a, const struct packet *p, struct decisio
 	const bool is_local = p->origin == FROM_NEIGHBOR;
 	const bool has_walls = walls_are_concerned(a, p, p->port);
 	d->by = BY_PLAIN;
+	if (packet_enters_network(a, p, p->port)) {
+		d->walls = WALLS_ANSWER;
+		return decide_to_vm(d, p->port, REWRITE_NONE, COUNT_PLAIN_IN);
+	}
 	if (!is_local && has_walls && p->status != DROP_NONE && p->kind != PACKET_FLOW)
 		return decide_drop(d, p->status);
 	if (has_walls && is_settled(p, d->flow)) {
@@ -46,6 +51,32 @@ bool plain_deliver(const struct agent *a, const struct packet *p, struct decisio
 	return decide_to_vm(d, p->port, REWRITE_NONE, is_local ? COUNT_NOTHING : COUNT_PLAIN_IN);
 }
 
+// A member reaches its own network and the open services with its DIP. No other DIP reaches any network.
+static bool stays_within_network(const struct agent *a, const struct packet *p)
+{
+	const struct agent_network *n = packet_network(a, p);
+	if (packet_is_to_networks(a, p))
+		return n != NULL && agent_network_has(n, packet_dst(p), p->ip.is_ip6);
+	return n == NULL || member_keeps_dip(a, p);
+}
+
+// A member that has no way out hears so at once. A later segment gets no RST, since its client may yet restore the
+// lost flow of a VIP.
+COLD_PATH static bool refuse_at_border(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	d->by = BY_NETWORK;
+	d->walls = 0;
+	d->flow_op = OP_NONE;
+	decide_drop(d, DROP_OUTSIDE_NETWORK);
+	if (packet_is_to_networks(a, p) || p->status != DROP_NONE || packet_is_piece(p))
+		return true;
+	if (p->ip.protocol == IP_PROTO_TCP)
+		return !tcp_is_syn(p->ip.tcp_flags) || decide_to_vm(d, p->port, REWRITE_RESET, COUNT_NOTHING);
+	if (icmp_may_answer(p->frame, &p->ip) && token_bucket_has(&a->error_limit[p->port], a->now))
+		decide_to_vm(d, p->port, REWRITE_PROHIBITED, COUNT_NOTHING);
+	return true;
+}
+
 bool plain_send(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (whole_any(a) && whole_send_echo_reply(a, p, d))
@@ -55,5 +86,9 @@ bool plain_send(const struct agent *a, const struct packet *p, struct decision *
 	if (packet_is_to_martian(p))
 		return decide_drop(d, DROP_BAD_DESTINATION);
 	const struct agent_whole *w = whole_of_sender(a, p);
-	return w != NULL ? whole_send(a, p, d, w) : decide_forward(a, p, d, REWRITE_NONE, COUNT_PLAIN_OUT);
+	if (w != NULL)
+		return whole_send(a, p, d, w);
+	if (!stays_within_network(a, p))
+		return refuse_at_border(a, p, d);
+	return decide_forward(a, p, d, REWRITE_NONE, COUNT_PLAIN_OUT);
 }

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/resolve/whole.h"
 
 #include "common/packet/icmp.h"
+#include "common/packet/ip_layout.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 
@@ -33,6 +34,23 @@ static bool is_let_in(const struct packet *p, const struct agent_whole *w)
 	if (p->ip.is_ip6)
 		return access_list_allows6(w->rules->access, is_error ? icmp_error_dst6(p->frame, &p->error) : packet_src(p));
 	return access_list_allows4(w->rules->access, addr_ref_ip4(is_error ? p->error.dst : p->ip.src));
+}
+
+// An error counts as sent by the other end of the packet that it quotes, whether a flow could have that packet or not.
+// The Internet could otherwise forge errors about the connections between members. A subnet may hide the router.
+static bool passes_border(const struct agent *a, const struct packet *p, const struct agent_whole *w)
+{
+	const struct agent_network *n = a->config->network_of_port[w->port];
+	if (n == NULL || packet_has_ports(&p->ip))
+		return network_allows_client(a, p, w->port);
+	const uint8_t *packet = p->frame + p->ip.l3_off;
+	const struct ip_layout layout = ip_layout_read(packet, p->ip.l3_bytes);
+	const uint32_t quote_off = ip_layout_quote_off(&layout, packet, p->ip.l3_bytes);
+	if (quote_off == 0)
+		return network_allows_client(a, p, w->port);
+	const uint8_t *quoted_dst = packet + quote_off + layout.addrs_off + layout.addr_bytes;
+	return !agent_config_is_in_networks(a->config, packet_src(p), p->ip.is_ip6) &&
+	       network_allows_vip(a->config, n, packet_dst(p), quoted_dst, p->ip.is_ip6);
 }
 
 bool whole_rules_pass(const struct packet *p, const struct agent_whole *w)
@@ -97,6 +115,8 @@ bool whole_deliver(const struct agent *a, const struct packet *p, struct decisio
 		return decide_drop(d, DROP_BAD_SOURCE);
 	if (packet_is_from_prober(a, p)) // the VM's firewall lets that in
 		return decide_drop(d, DROP_PROBE_NOT_LOCAL);
+	if (!passes_border(a, p, w))
+		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	if (!is_let_in(p, w))
 		return decide_drop(d, DROP_ACCESS_DENIED);
 	if (whole_needs_flow(a, p, w) && remember_client(a, p, d, w))

@@ -1,0 +1,74 @@
+// Who may talk to whom across the border of a private network (docs/internals/networks.md). Both paths ask these.
+// The addresses are those behind the port, so a member is its DIP, and a private VIP lies in a block.
+#pragma once
+
+#include "hostagent/core/path/packet/keys.h"
+
+// The network of the VM that sends the packet, or to which it is addressed; NULL: that is a plain VM.
+static HOT_PATH const struct agent_network *packet_network(const struct agent *a, const struct packet *p)
+{
+	return a->config->network_of_port[p->port];
+}
+
+static HOT_PATH bool packet_is_to_networks(const struct agent *a, const struct packet *p)
+{
+	return agent_config_is_in_networks(a->config, packet_dst(p), p->ip.is_ip6);
+}
+
+// Does a member's packet go to a service of `walls.open`? An error counts as part of the connection that it quotes.
+static inline bool packet_is_to_open_service(const struct agent *a, const struct packet *p)
+{
+	if (!walls_may_be_infrastructure(a->config->walls, packet_dst(p), p->ip.is_ip6))
+		return false;
+	struct flow_tuple t = packet_tuple(p, FLOW_REPLY);
+	if (p->kind == PACKET_ERROR) {
+		t.protocol = p->error.protocol;
+		t.remote_port = ip_protocol_is_icmp(t.protocol) ? 0 : p->error.src_port;
+	}
+	return walls_is_open(a->config->walls, &t);
+}
+
+// Does a packet for a member come from such a service?
+static inline bool packet_is_from_open_service(const struct agent *a, const struct packet *p)
+{
+	const struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
+	return walls_may_be_infrastructure(a->config->walls, packet_src(p), p->ip.is_ip6) &&
+	       walls_is_open(a->config->walls, &t);
+}
+
+// Must a member's packet stay without translation? A later fragment is asked only if the first one has.
+static HOT_PATH bool member_keeps_dip(const struct agent *a, const struct packet *p)
+{
+	return packet_is_to_networks(a, p) || p->kind == PACKET_LATER_FRAGMENT || packet_is_to_open_service(a, p);
+}
+
+// May a VM of the network `n` (NULL: a plain VM) exchange packets with this remote through this VIP? A private VIP is
+// for the members of its network alone, and a public one is for no member's DIP.
+static HOT_PATH bool network_allows_vip(const struct agent_config *c, const struct agent_network *n, const uint8_t *vip,
+                                        const uint8_t *remote, bool is_ip6)
+{
+	if (n == NULL)
+		return !agent_config_is_in_networks(c, remote, is_ip6);
+	if (agent_network_has(n, vip, is_ip6))
+		return agent_network_has(n, remote, is_ip6);
+	return !agent_config_is_in_networks(c, remote, is_ip6) && !agent_network_hides(n, remote, is_ip6);
+}
+
+// The same of a packet to a VIP, for the VM at `port`.
+static HOT_PATH bool network_allows_client(const struct agent *a, const struct packet *p, uint16_t port)
+{
+	return network_allows_vip(a->config, a->config->network_of_port[port], packet_dst(p), packet_src(p), p->ip.is_ip6);
+}
+
+// The same of a VM's packet that is to leave with this VIP.
+static HOT_PATH bool network_allows_destination(const struct agent *a, const struct packet *p, const uint8_t *vip)
+{
+	return network_allows_vip(a->config, packet_network(a, p), vip, packet_dst(p), p->ip.is_ip6);
+}
+
+// Is it a packet to a member's DIP from outside its network?
+static HOT_PATH bool packet_enters_network(const struct agent *a, const struct packet *p, uint16_t port)
+{
+	const struct agent_network *n = a->config->network_of_port[port];
+	return n != NULL && !agent_network_has(n, packet_src(p), p->ip.is_ip6);
+}
