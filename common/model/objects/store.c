@@ -431,6 +431,16 @@ const struct node_info *store_lookup_host(const struct store *s, const char *nam
 	return lookup(s, &key);
 }
 
+bool store_concerns_sharing(const struct store *s, const struct change *c)
+{
+	if (c->key.kind != OBJECT_DIP || s->schema < SCHEMA_STAYS)
+		return false;
+	if (!c->is_delete && (dip_info_is_shared(&c->dip) || c->dip.sharing.step != SHARING_NONE))
+		return true;
+	const struct dip_info *old = store_lookup_address(s, &c->key.addr);
+	return old != NULL && dip_info_is_shared(old) && !change_names_network(c);
+}
+
 void store_complete_mac(const struct store *s, struct dip_info *dip)
 {
 	for (uint32_t i = 0; i < s->dips.n && !dip_info_has_mac(dip); i++) {

@@ -111,6 +111,9 @@ const char *store_document_tenant(const struct store *s, const struct ip_addr *i
 // The DIP's tenant; "": it has none.
 const char *store_owner(const struct store *s, const struct ip_addr *dip);
 
+// Does the change make a shared address (dip_sharing.h), claim one, or name one in any other way?
+bool store_concerns_sharing(const struct store *s, const struct change *c);
+
 // Has the DIP passed to an owner whose VMs this VIP may not use?
 bool store_is_disowned(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dip);
 

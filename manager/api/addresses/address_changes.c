@@ -42,7 +42,8 @@ static int ask_host(struct api_call *call, const struct dip_info *dip)
 // A VM that is attached once more keeps the MAC that its host has seen. The agent does this, too.
 static int fetch_place(struct api_call *call, struct dip_info *dip)
 {
-	if (ask_host(call, dip) != 0 || api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &dip->dip, WITH_POLICY)) != 0 ||
+	if (ask_host(call, dip) != 0 ||
+	    api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &dip->dip, WITH_POLICY | WITH_HOST)) != 0 ||
 	    (!dip_info_has_mac(dip) && api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, 0)) != 0))
 		return call->err.code;
 	store_complete_mac(&call->state, dip);
@@ -107,6 +108,8 @@ static int attach(struct api_call *call, const json_t *args, enum move_step step
 		warn_of_lost(&call->state, &a, *ret_result);
 		if (step == MOVE_NONE)
 			warn_of_omissions(&call->state, &a, args, *ret_result);
+		if (step != MOVE_PREPARE)
+			address_warn_of_route(call, store_lookup_address(&call->state, &dip->dip), dip->host, *ret_result);
 	}
 	attachment_fini(&a);
 	return code;
@@ -147,6 +150,9 @@ static int read_names(struct api_call *call, const json_t *args, struct dip_info
 static int check_stop(const json_t *args, const struct dip_info *dip, const struct dip_info *asked, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
+	if (dip_info_is_shared(dip))
+		return error_set(err, ERR_CONFLICT, "dip: %s is a shared address; stop the VM by its own address",
+		                 ip_addr_format(&dip->dip, text));
 	if (strcmp(dip->vm, asked->vm) != 0 || (dip->move.number == 0 && strcmp(dip->host, asked->host) != 0))
 		return error_set(err, ERR_CONFLICT, "dip: %s belongs to VM \"%s\" on host \"%s\"",
 		                 ip_addr_format(&dip->dip, text), dip->vm, dip->host);
@@ -206,7 +212,7 @@ static json_t *warn_of_vips(const char *dip, const json_t *vips)
 static int confine_to_host(const struct dip_info *dip, const char *host, struct change *delete, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (!dip->is_stopped && dip->move.number != 0)
+	if (!dip->is_stopped && dip->move.number != 0 && !dip_info_is_shared(dip))
 		*delete = change_of_step(dip, host, MOVE_LEAVE);
 	else if (strcmp(dip->host, host) != 0)
 		return error_set(err, ERR_CONFLICT, "dip: %s is attached on host \"%s\", not on \"%s\"",
@@ -214,8 +220,9 @@ static int confine_to_host(const struct dip_info *dip, const char *host, struct 
 	return 0;
 }
 
-static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
+static int delete_address(struct api_call *call, json_t *args, bool must_be_shared, json_t **ret_result)
 {
+	char text[IP_ADDR_TEXT_BYTES];
 	struct dip_info asked = { .dip = json_get_addr(args, "dip") };
 	struct change delete = { .key = object_key_of_addr(OBJECT_DIP, &asked.dip), .is_delete = true };
 	struct submission s = { .changes = { 1, 1, &delete } };
@@ -224,6 +231,9 @@ static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
 	    api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &asked.dip, 0)) != 0)
 		return call->err.code;
 	const struct dip_info *dip = store_lookup_address(&call->state, &asked.dip);
+	if (must_be_shared && (dip == NULL || !dip_info_is_shared(dip)))
+		return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not a shared address",
+		                 ip_addr_format(&asked.dip, text));
 	const char *host = asked.host[0] != '\0' ? asked.host : NULL;
 	if ((dip != NULL && host != NULL && confine_to_host(dip, host, &delete, &call->err) != 0) ||
 	    edit_submit(call, args, delete.key, &s) != 0)
@@ -238,9 +248,24 @@ static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
+static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return delete_address(call, args, false, ret_result);
+}
+
 int addresses_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	return edit_run(call, args, try_delete, ret_result);
+}
+
+static int try_unshare(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return delete_address(call, args, true, ret_result);
+}
+
+int addresses_unshare(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_unshare, ret_result);
 }
 
 // ---- policies ----

@@ -1,6 +1,9 @@
 #include "manager/api/addresses/address_fetch.h"
 
+#include <string.h>
+
 #include "common/model/schema.h"
+#include "manager/api/plan/body.h"
 
 int address_refuse_unknown(struct api_call *call, const struct ip_addr *dip)
 {
@@ -32,4 +35,34 @@ int address_fetch_holders(struct api_call *call, struct query holders, bool *is_
 			*is_cut = true;
 	}
 	return 0;
+}
+
+// Nobody remembers how a removed host was routed, so the new host stands for it. Without an answer there is no warning.
+static bool has_fixed_route(struct api_call *call, const char *first_host, const char *host)
+{
+	struct error err = { 0 };
+	const struct node_info *node = store_lookup_host(&call->state, first_host);
+	if (node == NULL &&
+	    client_query_more(call->client, query_name(OBJECT_HOST, QUERY_KEY, host, 0), &call->state, &err) == 0)
+		node = store_lookup_host(&call->state, host);
+	return node != NULL && !node->routes_follow;
+}
+
+void address_warn_of_route(struct api_call *call, const struct dip_info *before, const char *host, json_t *result)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (before == NULL)
+		return;
+	const struct ip_addr way = dip_info_has_via(before) ? before->via : before->dip;
+	const struct object_key gone = object_key_of_name(
+		OBJECT_HOST_GONE, before->move.first_host[0] != '\0' ? before->move.first_host : before->host);
+	const bool is_gone =
+		store_lookup_host(&call->state, gone.name) == NULL || store_lookup_mark(&call->state, &gone) != NULL;
+	if (!is_gone || strcmp(gone.name, host) == 0 || !has_fixed_route(call, gone.name, host))
+		return;
+	json_t *warnings = json_pack("[o]", json_sprintf("the network routes %s to host %s, which is gone, so no packet "
+	                                                 "reaches the VM; route that address to host %s",
+	                                                 ip_addr_format(&way, text), gone.name, host));
+	body_add_warnings(result, warnings);
+	json_decref(warnings);
 }

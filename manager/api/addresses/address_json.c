@@ -142,6 +142,15 @@ static void put_policy(json_t *row, const struct store *state, const struct ip_a
 	json_object_set_new(row, "groups", names);
 }
 
+static void put_sharing(json_t *row, const struct dip_sharing *sharing)
+{
+	json_t *between = json_array();
+	for (uint32_t i = 0; i < sharing->n_sharers; i++)
+		json_array_append_new(between, json_from_addr(&sharing->sharers[i]));
+	json_object_set_new(row, "between", between);
+	json_object_set_new(row, "claimed_by", sharing->is_claimed ? json_from_addr(&sharing->holder) : json_null());
+}
+
 json_t *address_json_make(const struct address_view *view, const struct dip_info *dip)
 {
 	const struct node_status *host = node_list_lookup(view->hosts, ROLE_AGENT, dip->host);
@@ -158,6 +167,8 @@ json_t *address_json_make(const struct address_view *view, const struct dip_info
 	put_dhcp(row, dip);
 	if (dip_info_moves_with(dip, dip->host))
 		json_object_set_new(row, "move", address_json_make_move(&dip->move));
+	if (dip_info_is_shared(dip))
+		put_sharing(row, &dip->sharing);
 	put_policy(row, view->state, &dip->dip);
 	return row;
 }

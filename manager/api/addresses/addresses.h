@@ -9,6 +9,8 @@ int addresses_list(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_set(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_delete(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_share(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_unshare(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show_attachment(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_attach(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_stop(struct api_call *call, json_t *args, json_t **ret_result);

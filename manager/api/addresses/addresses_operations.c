@@ -20,6 +20,8 @@ static const struct shape shapes[] = {
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|null, health_text: string, "
 	  "unhealthy: [AddressFailure], host_gone: HostGone|null, route_gone?: HostGone, "
 	  "server?: boolean (It is the host's own address), dns?: [address], gateway?: string, move?: AddressMove, "
+	  "between?: [address] (Of a shared address: the addresses of the VMs that may claim it), "
+	  "claimed_by?: address|null (The one of them that has it. Null: none has, and it waits at `vm`), "
 	  "tenant: string|null, groups: [string] (Those that the caller may see), traffic?: AddressTraffic|null (Null: its "
 	  "host does not answer)}",
 	  "The address of a VM: a DIP." },
@@ -61,12 +63,13 @@ static const struct shape shapes[] = {
 	  "{...Move, ready: boolean (It is prepared, and the VM can migrate without losing connections), "
 	  "obstacle: string|null (Why a prepared move is not ready)}",
 	  "A live move with the verdict of its new host." },
-	{ "ColdMove", "{vm: string, from: string, host: string, dips: [address], ...Change}",
+	{ "ColdMove", "{vm: string, from: string, host: string, dips: [address], ...Change, warnings?: [string]}",
 	  "The result of moving a powered-off VM." },
 	{ 0 },
 };
 
 #define ARG_DIP ARG("dip", ARG_ADDRESS, IN_PATH, "The VM's address.")
+#define ARG_SHARED ARG("dip", ARG_ADDRESS, IN_PATH, "The shared address.")
 #define ARG_OF_VIP ARG("vip", ARG_TEXT, IN_QUERY, "Only for this VIP: an address, a name or NAME@TENANT.")
 #define ARG_FILTER(name, text) ARG(name, ARG_TEXT, IN_QUERY, text, .most = NAME_BYTES - 1)
 #define ARGS_PLACE                                                                                            \
@@ -108,6 +111,16 @@ static const struct operation operations[] = {
 	                             "Delete it only if it is on this host. A DIP that moves only leaves this host."),
 	                         ARGS_EDIT),
 	  .result = "AddressChange", .run = addresses_delete },
+	{ "address.share", "PUT", "/v1/addresses/{dip}/sharers", "Share an address between VMs",
+	  "The VM that announces the address last gets it, so a keepalived pair can fail over. A new address starts with "
+	  "the tenant and the groups of the first VM. A later request replaces the list.",
+	  ARGUMENTS(ARG_SHARED,
+	            ARG("between", ARG_JSON, IN_BODY, "Up to four VMs, each by its name or its own address.",
+	                .is_required = true, .shape = "[string]"),
+	            ARGS_EDIT),
+	  "AddressChange", .may_create = true, .run = addresses_share },
+	{ "address.unshare", "DELETE", "/v1/addresses/{dip}/sharers", "Delete a shared address",
+	  .arguments = ARGUMENTS(ARG_SHARED, ARGS_EDIT), .result = "AddressChange", .run = addresses_unshare },
 	{ "attachment.show", "GET", "/v1/addresses/{dip}/attachment", "Show where a VM runs",
 	  "A stopped VM has no attachment.", ARGUMENTS(ARG_DIP), "Attachment", .has_etag = true,
 	  .run = addresses_show_attachment },

@@ -131,7 +131,7 @@ static int list_steps(const struct store *state, const struct dip_info *from, co
 {
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
-		if (!is_at_same_port(dip, from))
+		if (!is_at_same_port(dip, from) || dip_info_is_shared(dip)) // that follows its holder
 			continue;
 		struct change steps[] = { change_of_step(dip, to->host, MOVE_PREPARE),
 			                      change_of_step(dip, to->host, MOVE_SWITCH),
@@ -157,7 +157,7 @@ static int try_move_cold(struct api_call *call, json_t *args, json_t **ret_resul
 	if (!text_copy(to.host, sizeof to.host, host) || store_lookup_host(&call->state, host) == NULL)
 		return error_set(&call->err, ERR_NOT_FOUND, "host: no host \"%.80s\" is known", host);
 	const struct dip_info *from = find_vm(call, args);
-	if (from == NULL || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, from->host, 0)) != 0)
+	if (from == NULL || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, from->host, WITH_HOST)) != 0)
 		return call->err.code;
 	struct submission s = { 0 };
 	json_t *dips = json_array();
@@ -168,6 +168,11 @@ static int try_move_cold(struct api_call *call, json_t *args, json_t **ret_resul
 		*ret_result = submission_result(
 			&s, "moved",
 			json_pack("{s:s, s:s, s:s, s:O}", "vm", from->vm, "from", from->host, "host", host, "dips", dips));
+	for (uint32_t i = 0; code == 0 && i < s.changes.n; i++) {
+		const struct dip_info *step = &s.changes.items[i].dip;
+		if (step->move.step == MOVE_PREPARE)
+			address_warn_of_route(call, store_lookup_dip(&call->state, &step->dip), host, *ret_result);
+	}
 	json_decref(dips);
 	change_list_fini(&s.changes);
 	return code;

@@ -44,7 +44,7 @@ static int send_edit(struct api_call *call, const struct vip_edit *edit, struct 
 
 static bool leader_knows(const struct api_call *call, const struct vip_edit *edit)
 {
-	return call->state.schema >= (vip_edit_is_of_backend(edit) ? SCHEMA_STAYS : SCHEMA_CALLERS);
+	return call->state.schema >= (vip_edit_is_of_backend(edit) || edit->reserves ? SCHEMA_STAYS : SCHEMA_CALLERS);
 }
 
 // The leader's reason goes before the predicted one: the caller may lack the right to ask at all.
@@ -139,7 +139,8 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 
 int vip_editing_take(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return run(call, args, (struct vip_edit){ .kind = VIP_EDIT_TAKE }, "taken", ret_result);
+	const struct vip_edit edit = { .kind = VIP_EDIT_TAKE, .reserves = json_get_flag(args, "reserve") };
+	return run(call, args, edit, "taken", ret_result);
 }
 
 int vip_editing_set_policy(struct api_call *call, json_t *args, json_t **ret_result)

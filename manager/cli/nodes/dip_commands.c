@@ -47,6 +47,7 @@ static enum status call_for_dip(struct cli *cli, const char *operation, const ch
 {
 	json_t *args = json_object();
 	enum status status = node_put_addr(args, "dip", "DIP", operand);
+	node_put_list(args, "between", options_get(cli->options, OPTION_BETWEEN));
 	if (status == STATUS_DONE)
 		status = node_put_policy(cli, args);
 	if (status == STATUS_DONE)
@@ -63,7 +64,7 @@ static enum status show_dip(struct cli *cli, const char *operand)
 		return status;
 	if (strcmp(json_get_text(result, "state"), "stopped") != 0)
 		json_object_del(result, "state");
-	node_keep_fields(result, "dip vm host state tenant groups egress_pps egress_bps refused");
+	node_keep_fields(result, "dip vm host state between claimed_by tenant groups egress_pps egress_bps refused");
 	if (cli->options->is_json)
 		cli_print_json(json_incref(result));
 	else
@@ -72,15 +73,30 @@ static enum status show_dip(struct cli *cli, const char *operand)
 	return STATUS_DONE;
 }
 
-static enum status set_dip(struct cli *cli, const char *operand)
+static enum status change_dip(struct cli *cli, const char *operation, const char *operand)
 {
 	json_t *result = NULL;
+	const enum status status = call_for_dip(cli, operation, operand, &result);
+	return status != STATUS_DONE ? status : change_report(cli, "dip", result);
+}
+
+static enum status set_dip(struct cli *cli, const char *operand)
+{
 	if (!options_has(cli->options, POLICY_OPTIONS)) {
 		cli_complain("dip set: needs --tenant, --groups, --egress-pps or --egress-bps");
 		return STATUS_USAGE;
 	}
-	const enum status status = call_for_dip(cli, "address.set", operand, &result);
-	return status != STATUS_DONE ? status : change_report(cli, "dip", result);
+	return change_dip(cli, "address.set", operand);
+}
+
+static enum status share_dip(struct cli *cli, const char *operand)
+{
+	return change_dip(cli, "address.share", operand);
+}
+
+static enum status unshare_dip(struct cli *cli, const char *operand)
+{
+	return change_dip(cli, "address.unshare", operand);
 }
 
 const struct command dip_commands[] = {
@@ -90,6 +106,10 @@ const struct command dip_commands[] = {
 	  "dip show 10.1.1.11", show_dip },
 	{ "dip", "set", "DIP", 0, POLICY_OPTIONS | OPTION_WAIT, "change a DIP's tenant, security groups or egress limits",
 	  "dip set 10.1.1.11 --tenant shop --groups web,ssh", set_dip },
+	{ "dip", "share", "DIP", OPTION_BETWEEN, OPTION_WAIT,
+	  "let up to four VMs claim one address, as keepalived does, or replace that list",
+	  "dip share 10.1.1.100 --between db1,db2", share_dip },
+	{ "dip", "unshare", "DIP", 0, OPTION_WAIT, "delete a shared address", "dip unshare 10.1.1.100", unshare_dip },
 	{ "dip", "drain", "DIP", 0, OPTION_VIP | OPTION_WAIT, "stop sending new connections to a DIP",
 	  "dip drain 10.1.1.11 --wait", drain_dip },
 	{ "dip", "undrain", "DIP", 0, OPTION_VIP, "send new connections to a drained DIP again", "dip undrain 10.1.1.11",

@@ -60,6 +60,10 @@ void dip_view_add_row(struct table *t, json_t *address)
 {
 	if (dip_view_is_server(address))
 		json_object_del(address, "vm");
+	if (json_given(address, "between") != NULL) {
+		const char *note = json_given(address, "claimed_by") != NULL ? "shared" : "unclaimed";
+		json_object_set_new(address, "vm", json_sprintf("%s (%s)", json_get_text(address, "vm"), note));
+	}
 	json_object_set_new(address, "vips", format_vips(json_object_get(address, "vips")));
 	json_object_set_new(address, "drained", format_drains(json_object_get(address, "drains")));
 	json_object_set_new(address, "host", format_host(json_get_text(address, "host"), json_object_get(address, "move")));

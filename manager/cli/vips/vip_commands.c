@@ -96,6 +96,8 @@ static enum status take_vip(struct cli *cli, const char *operand)
 	struct api_call call;
 	json_t *result = NULL;
 	json_t *args = read_vip(operand, true);
+	if (args != NULL && options_has(cli->options, OPTION_RESERVE))
+		json_object_set_new(args, "reserve", json_true());
 	const enum status status = args != NULL ? try_change(cli, "vip.take", args, &call, &result) : STATUS_USAGE;
 	if (status != STATUS_DONE)
 		return status;
@@ -214,8 +216,9 @@ const struct command vip_commands[] = {
 	{ "vip", "give", "VIP DIP", 0, OPTION_AS_IS | OPTION_DIRECT | OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "assign a whole VIP to one VM (a floating IP), replacing its endpoints and SNAT",
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
-	{ "vip", "take", "VIP", 0, OPTION_IF_VERSION | OPTION_WAIT,
-	  "take a whole VIP from its VM, and delete it unless it has endpoints", "vip take 203.0.113.50", take_vip },
+	{ "vip", "take", "VIP", 0, OPTION_RESERVE | OPTION_IF_VERSION | OPTION_WAIT,
+	  "take a whole VIP from its VM, and delete it unless it has endpoints or is reserved. --reserve reserves it",
+	  "vip take 203.0.113.50", take_vip },
 	{ "vip", "list", NULL, 0, OPTION_OWNER | OPTION_SELECTOR | OPTION_VERBOSE,
 	  "list the VIPs. With -o json, --verbose marks those that have had no packet", "vip list", list_vips },
 	{ "vip", "show", "VIP", 0, OPTION_VERSION | OPTION_VERBOSE,

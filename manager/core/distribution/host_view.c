@@ -6,6 +6,7 @@
 #include "common/model/objects/covered.h"
 #include "common/model/objects/machine.h"
 #include "manager/core/joining/tenant_rules.h"
+#include "manager/core/state/sharing_rules.h"
 
 struct host_view host_view_of(const struct cluster_state *s, const char *host, uint32_t schema)
 {
@@ -124,6 +125,9 @@ static void add_host(struct listing *l, const char *host)
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(l->state, host, &i)) != NULL;) {
 		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
 		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip));
+		uint32_t k = 0;
+		for (const struct dip_info *shared; (shared = sharing_next_address(l->state, &dip->dip, &k)) != NULL;)
+			add(l, object_key_of(OBJECT_DIP, shared));
 	}
 }
 
@@ -304,7 +308,8 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	case OBJECT_HISTORY: return follows(v, topic_id_of_vip(&key->addr));
 	case OBJECT_DIP: {
 		const struct dip_info *dip = store_lookup_dip(store, &key->addr);
-		return dip != NULL && (dip_info_involves(dip, v->name) || (dip_info_has_via(dip) && needs_via(v, &key->addr)));
+		return dip != NULL && (dip_info_involves(dip, v->name) || sharing_involves(store, dip, v->name) ||
+		                       (dip_info_has_via(dip) && needs_via(v, &key->addr)));
 	}
 	case OBJECT_GROUP: {
 		const struct security_group *group = store_lookup_group(store, &key->addr);

@@ -108,7 +108,8 @@ static bool is_about_service(const struct cluster_event *e)
 {
 	static const enum event_type types[] = { EVENT_DIP_UNHEALTHY, EVENT_DIP_HEALTHY, EVENT_DIP_DRAINED,
 		                                     EVENT_DIP_UNDRAINED, EVENT_PORT_CLOSED, EVENT_PORT_OPEN,
-		                                     EVENT_DIP_STOPPED,   EVENT_DIP_STARTED, EVENT_DIP_DETACHED };
+		                                     EVENT_DIP_STOPPED,   EVENT_DIP_STARTED, EVENT_DIP_DETACHED,
+		                                     EVENT_DIP_SHARED,    EVENT_DIP_CLAIMED, EVENT_DIP_UNCLAIMED };
 	for (size_t i = 0; i < sizeof types / sizeof *types; i++)
 		if (event_is(e, types[i]))
 			return true;

@@ -21,6 +21,12 @@ static void give(const struct vip_edit *edit, struct vip_config *vip)
 	vip->vm.is_direct = edit->is_direct;
 }
 
+static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)
+{
+	vip->vm = (struct vip_vm){ 0 };
+	vip->is_reserved |= edit->reserves;
+}
+
 static void restore(const struct vip_config *now, const struct vip_config *then, struct vip_config *vip)
 {
 	*vip = *then;
@@ -142,13 +148,13 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
 	if (edit->kind == VIP_EDIT_GIVE)
 		give(edit, &draft);
 	else if (edit->kind == VIP_EDIT_TAKE)
-		draft.vm = (struct vip_vm){ 0 };
+		take_from_vm(edit, &draft);
 	else if (edit->kind == VIP_EDIT_POLICY)
 		draft.on_overload = (enum overload_policy)edit->on_overload;
 	else if (then != NULL)
 		restore(now, then, &draft);
-	c.is_delete =
-		edit->kind == VIP_EDIT_ROLLBACK ? then == NULL : edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0;
+	const bool is_unused = edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0 && !draft.is_reserved;
+	c.is_delete = edit->kind == VIP_EDIT_ROLLBACK ? then == NULL : is_unused;
 	if (!c.is_delete) {
 		c.vip = vip_config_clone(&draft);
 		if (c.vip == NULL)

@@ -42,7 +42,7 @@ static int check_interface(const struct network_facts *f, const struct network *
 	const struct ip_addr *addr;
 	for (uint32_t i = 0; (addr = addr_index_at(f->attached, key, i)) != NULL; i++) {
 		const struct dip_info *other = store_lookup_address(f->store, addr);
-		if (strcmp(dip_info_interface_on(other, dip->host), dip->interface) == 0 &&
+		if (strcmp(dip_info_interface_on(other, dip->host), dip->interface) == 0 && !dip_info_is_shared(other) &&
 		    block_index_lookup(f->blocks, addr) != network)
 			return error_set(
 				err, ERR_CONFLICT,

@@ -133,6 +133,8 @@ uint16_t address_rules_free_slot(const struct cluster_state *s, const struct dip
 	const struct node_info *host = store_lookup_host(&s->store, dip->host);
 	if (host == NULL || outside_addr_for(&host->outside, &dip->dip) == NULL || node_info_shares(host, &dip->dip))
 		return 0;
+	if (dip_info_is_shared(dip)) // tenants create these, and could use up the host's slots
+		return 0;
 	const uint64_t taken = UINT64_MAX;
 	// For each slot, `taken` or the number of the latest move that has left it behind; 0: it is free.
 	uint64_t used_until[OUTSIDE_SLOTS_MAX + 1] = { taken };

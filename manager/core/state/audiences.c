@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/objects/covered.h"
 #include "manager/core/state/cluster_state.h"
+#include "manager/core/state/sharing_rules.h"
 
 static void keep_code(struct audiences *a, int code)
 {
@@ -366,6 +367,24 @@ static void add_note(struct audiences *a, struct topic_id id, struct object_key 
 		notes[a->n_notes++] = (struct audiences_note){ .topic = t, .key = key };
 }
 
+static void note_hosts(struct audiences *a, const struct dip_info *dip, struct object_key key)
+{
+	uint32_t i = 0;
+	for (const char *host; (host = next_host(dip, &i)) != NULL;)
+		add_note(a, topic_id_of_name(TOPIC_HOST, host), key);
+}
+
+// The hosts of all sharers need a shared address.
+static void note_sharing(struct cluster_state *s, const struct dip_info *dip)
+{
+	uint32_t i = 0;
+	for (const struct dip_info *shared; (shared = sharing_next_address(s, &dip->dip, &i)) != NULL;)
+		note_hosts(&s->audiences, dip, object_key_of(OBJECT_DIP, shared));
+	for (i = 0; i < dip->sharing.n_sharers; i++)
+		note_hosts(&s->audiences, store_lookup_dip(&s->store, &dip->sharing.sharers[i]),
+		           object_key_of(OBJECT_DIP, dip));
+}
+
 // Notes the topics that a DIP, policy, group or network is in now. They depend on its content, so this runs before and
 // after a change.
 static void note_topics(struct cluster_state *s, const struct object_key *key)
@@ -382,6 +401,8 @@ static void note_topics(struct cluster_state *s, const struct object_key *key)
 	const struct dip_info *dip = store_lookup_dip(&s->store, &key->addr);
 	const struct dip_policy *policy = store_lookup_policy(&s->store, &key->addr);
 	uint32_t i = 0;
+	if (key->kind == OBJECT_DIP && dip != NULL)
+		note_sharing(s, dip);
 	if (key->kind == OBJECT_DIP_POLICY && policy != NULL && policy->tenant[0] != '\0')
 		add_note(a, topic_id_of_name(TOPIC_TENANT, policy->tenant), *key);
 	for (const char *host; (host = next_host(dip, &i)) != NULL;) {

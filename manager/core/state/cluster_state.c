@@ -238,7 +238,10 @@ static int apply_changes(struct cluster_state *s, struct change_list *changes, s
 {
 	int code = check_quotas_stand_alone(changes, err);
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
+		const uint32_t first_undo = p->undo.n;
 		code = cluster_state_take_change(s, changes, i, p, err);
+		if (code == 0)
+			code = cluster_state_follow_sharers(s, first_undo, p, err);
 		if (code != 0)
 			error_set_change(err, i, changes->n);
 	}

@@ -256,6 +256,8 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return 0; // it was taken with its request
 	if (drop_claims(s, c, p, err) != 0 || check_machines(s, c, p, err) != 0)
 		return err->code;
+	if (cluster_state_is_sharing(s, c))
+		return cluster_state_take_sharing(s, c, p, err);
 	if (s->store.schema < SCHEMA_OWNERS || c->key.kind != OBJECT_DIP || c->is_delete)
 		return take_other(s, c, p, err);
 	if (p->author.role == IDENTITY_PLACER && check_placer(s, c, p, err) != 0)

@@ -120,7 +120,8 @@ static bool has_returned(const struct cluster_state *s, const struct change *old
 static int end_evacuation(struct cluster_state *s, const struct change *old, struct progress *p)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &old->key.addr);
-	if (dip == NULL || cluster_state_host_drain(s, dip->host) != HOST_EVACUATED || !has_returned(s, old, dip))
+	if (dip == NULL || dip_info_is_shared(dip) || cluster_state_host_drain(s, dip->host) != HOST_EVACUATED ||
+	    !has_returned(s, old, dip))
 		return 0;
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != NULL;)

@@ -26,6 +26,15 @@ NODISCARD int cluster_state_take_change(struct cluster_state *s, struct change_l
 NODISCARD int cluster_state_check_rights(const struct cluster_state *s, const struct change *c,
                                          const struct progress *p, struct error *err);
 
+// A change of a shared address takes this way, unless it only ends the forwarding by an earlier host.
+bool cluster_state_is_sharing(const struct cluster_state *s, const struct change *c);
+NODISCARD int cluster_state_take_sharing(struct cluster_state *s, struct change *c, struct progress *p,
+                                         struct error *err);
+
+// Lets shared addresses follow the changes that p->undo lists from this index on. ERR_CONFLICT, ERR_NO_MEMORY.
+NODISCARD int cluster_state_follow_sharers(struct cluster_state *s, uint32_t first_undo, struct progress *p,
+                                           struct error *err);
+
 // Checks all rules for a change that the rights allow. Gives an unplaced VIP its address, and begins or ends the rests that follow.
 NODISCARD int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, struct progress *p,
                                              struct error *err);

@@ -10,6 +10,7 @@
 #include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/core/state/protections.h"
+#include "manager/core/state/sharing_rules.h"
 #include "manager/core/trust/share.h"
 
 // An object before and after a command.
@@ -132,6 +133,8 @@ static void list_parts(char list[EVENT_CAUSE_BYTES], const struct vip_config *vi
 	list_count(list, vip->n_endpoints, "endpoint");
 	list_count(list, n_dips_of(vip), "DIP");
 	list_count(list, vip->n_snat_dips, "SNAT DIP");
+	if (list[0] == '\0')
+		(void)text_copy(list, EVENT_CAUSE_BYTES, "only a reservation");
 }
 
 static void append_vip(const struct turn *t)
@@ -242,6 +245,12 @@ static void append_dip(const struct turn *t)
 	const struct dip_info *old = t->old->is_delete ? NULL : &t->old->dip;
 	const struct dip_info *dip = store_lookup_address(t->store, &t->old->key.addr);
 	ip_addr_format(&t->old->key.addr, text);
+	if (dip != NULL && dip_info_is_shared(dip)) {
+		struct cluster_event event;
+		if (sharing_make_event(old, dip, &event))
+			append(t, event);
+		return;
+	}
 	if (dip != NULL && old != NULL &&
 	    (dip_info_equal(old, dip) || append_run(t, text, old, dip) || append_move(t, text, old, dip)))
 		return;

@@ -53,7 +53,7 @@ int move_rules_check_interface(const struct cluster_state *s, const struct dip_i
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != NULL;)
 		if (is_same(other->move.other_host, dip->host) && is_same(other->move.other_interface, dip->interface) &&
-		    !is_same(other->vm, dip->vm))
+		    !is_same(other->vm, dip->vm) && !dip_info_is_shared(other))
 			return error_set(
 				err, ERR_CONFLICT,
 				"interface: \"%s\" of host \"%s\" is kept for VM \"%s\", which moves; detach %s there first",

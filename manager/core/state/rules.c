@@ -419,7 +419,8 @@ static int check_interface_free(const struct cluster_state *s, const struct dip_
 	const bool takes_more = feature_is_enabled(FEATURE_MORE_DIPS, s->store.schema);
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != NULL;) {
-		if (ip_addr_equal(&other->dip, &dip->dip) || strcmp(other->interface, dip->interface) != 0)
+		if (ip_addr_equal(&other->dip, &dip->dip) || strcmp(other->interface, dip->interface) != 0 ||
+		    dip_info_is_shared(other))
 			continue;
 		const bool is_same_vm = takes_more && strcmp(other->vm, dip->vm) == 0;
 		if (ip_addr_is_same_family(&other->dip, &dip->dip) && !is_same_vm)
@@ -477,13 +478,33 @@ static int check_dhcp(const struct dip_info *dip, struct error *err)
 	return 0;
 }
 
-static int check_dip_fields(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
+static int check_usable(const struct ip_addr *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const char *problem = ip_addr_problem(&dip->dip);
-	if (problem != NULL)
-		return error_set(err, ERR_INVALID, "dip: %s is not a usable VM address: %s", ip_addr_format(&dip->dip, text),
-		                 problem);
+	const char *problem = ip_addr_problem(dip);
+	if (problem == NULL)
+		return 0;
+	return error_set(err, ERR_INVALID, "dip: %s is not a usable VM address: %s", ip_addr_format(dip, text), problem);
+}
+
+int rules_check_unused(const struct cluster_state *s, const struct ip_addr *dip, struct error *err)
+{
+	int code = check_usable(dip, err);
+	if (code == 0)
+		code = check_not_attached(s, dip, "dip", err);
+	if (code == 0)
+		code = check_no_vip(s, dip, "dip", err);
+	if (code == 0)
+		code = check_no_node_has(s, dip, NULL, "dip", err);
+	if (code == 0)
+		code = check_no_via(s, dip, NULL, "dip", err);
+	return code != 0 ? code : rules_check_room(&s->store, OBJECT_DIP, err);
+}
+
+static int check_dip_fields(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
+{
+	if (check_usable(&dip->dip, err) != 0)
+		return ERR_INVALID;
 	if (!text_is_name(dip->vm))
 		return error_set(err, ERR_INVALID, "name: a VM's name must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	return check_dhcp(dip, err) != 0 ? ERR_INVALID : check_port(s, dip, err);
@@ -528,7 +549,7 @@ static int check_quota_of_host(const struct cluster_state *s, const struct dip_i
 		const bool is_expected =
 			s->store.schema >= SCHEMA_OWNERS && other->move.is_incoming && strcmp(other->move.other_host, host) == 0;
 		n += (is_expected || strcmp(other->host, host) == 0) && !ip_addr_equal(&other->dip, &dip->dip) &&
-		     store_lookup_machine(&s->store, &other->dip) == NULL;
+		     store_lookup_machine(&s->store, &other->dip) == NULL && !dip_info_is_shared(other);
 	}
 	if (n < g->max_dips)
 		return 0;

@@ -36,6 +36,9 @@ NODISCARD int rules_check_change(const struct cluster_state *s, struct change *c
 // May the DIP be attached so, whichever VM had it? Gives it its outside slot.
 NODISCARD int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, struct error *err);
 
+// Is the address free to become a new DIP?
+NODISCARD int rules_check_unused(const struct cluster_state *s, const struct ip_addr *dip, struct error *err);
+
 // ERR_CONFLICT: this VM has the DIP.
 int rules_refuse_attached(const struct dip_info *holder, struct error *err);
 

@@ -43,7 +43,7 @@ static bool has_no_vm(const struct store *store, const struct dip_info *dip)
 	return closed != NULL && released_read_mark(closed->info.cause) == MARK_CAUSE_NO_VM;
 }
 
-static bool is_stale(const struct store *store, const struct dip_info *dip)
+bool run_rules_is_stale(const struct store *store, const struct dip_info *dip)
 {
 	return has_no_vm(store, dip) || is_lost(store, dip->host);
 }
@@ -74,8 +74,8 @@ static int check_holder(const struct store *store, const struct dip_info *old, c
 		                 text, old->vm, old->host, text);
 	if (old->is_stopped || (is_same_vm && is_here))
 		return 0;
-	if (is_start ? is_same_vm && is_stale(store, old)
-	             : is_here && (is_same(old->interface, dip->interface) || is_stale(store, old)))
+	if (is_start ? is_same_vm && run_rules_is_stale(store, old)
+	             : is_here && (is_same(old->interface, dip->interface) || run_rules_is_stale(store, old)))
 		return 0;
 	return rules_refuse_attached(old, err);
 }
@@ -131,7 +131,7 @@ bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *
 	for (const struct dip_info *other; (other = cluster_state_next_involved(s, start->host, &i)) != NULL;) {
 		const char *interface = dip_info_interface_on(other, start->host);
 		if (interface[0] == '\0' || !is_same(interface, start->interface) || ip_addr_equal(&other->dip, &start->dip) ||
-		    dip_info_is_same_card(other, start))
+		    dip_info_is_same_card(other, start) || dip_info_is_shared(other))
 			continue;
 		if (start->move.takes_interface || (is_same(other->host, start->host) && has_no_vm(&s->store, other))) {
 			*ret_stop = change_of_step(other, start->host, MOVE_STOP);

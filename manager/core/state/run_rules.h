@@ -20,6 +20,9 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 // for good, or if an agent reports it in a cluster that behaves as 0.2.0 did.
 bool run_rules_stop_frees(const struct store *store, const struct identity *author, const struct change *c);
 
+// Has the attachment's port no VM, or does nothing reach its host?
+bool run_rules_is_stale(const struct store *store, const struct dip_info *dip);
+
 // The STOP of a stale attachment that holds the interface of this START or PREPARE. False: there is none.
 bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop);
 

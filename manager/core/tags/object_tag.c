@@ -57,6 +57,8 @@ static void add_dip(uint64_t *hash, const struct dip_info *dip)
 	add_addrs(hash, &dip->gateway, 1);
 	hash_add_number(hash, dip->subnet_bits);
 	hash_add_number(hash, dip->move.number);
+	if (dip_info_is_shared(dip))
+		add_addrs(hash, dip->sharing.sharers, dip->sharing.n_sharers);
 }
 
 static void add_policy(uint64_t *hash, const struct dip_policy *p)

@@ -54,7 +54,7 @@ int rights_check_member(const struct store *s, const struct identity *who, const
 		return 0;
 	if (who->role == IDENTITY_AGENT && c->key.kind == OBJECT_DIP) {
 		const struct dip_info *old = store_lookup_address(s, &c->key.addr);
-		if (c->is_delete || c->dip.move.step == MOVE_STOP)
+		if (c->is_delete || c->dip.move.step == MOVE_STOP || store_concerns_sharing(s, c))
 			return 0;
 		if (old != NULL && strcmp(old->host, who->name) == 0 && strcmp(old->vm, c->dip.vm) == 0)
 			return 0;
@@ -431,6 +431,47 @@ static int check_of_tenant(const struct author *a, const struct change *c, struc
 	return c->key.kind == OBJECT_DIP_POLICY ? check_members(a, c, err) : deny_kind(a, c, err);
 }
 
+// ---- shared addresses ----
+
+// A tenant's sharers must have a tenant, because the prefixes of grants can change, and part them.
+static int check_shared_dip(const struct author *a, const char *field, const struct ip_addr *dip, struct error *err)
+{
+	if (a->who->role == IDENTITY_PLACER)
+		return check_placer(a, &(struct change){ .key = object_key_of_addr(OBJECT_DIP, dip), .is_delete = true }, err);
+	const char *owner = store_owner(a->store, dip);
+	if (owner[0] == '\0' && rights_has_dip(a->store, a->grant, dip))
+		return error_set(err, ERR_DENIED,
+		                 "%s: a VM needs a tenant to share an address; run `anantactl dip set --tenant`", field);
+	return rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, field, dip, err);
+}
+
+// The rules keep a new address of a private network within the network of its sharers.
+static int check_shared_address(const struct author *a, const struct ip_addr *addr, struct error *err)
+{
+	const struct dip_info *old = store_lookup_address(a->store, addr);
+	if (old != NULL && dip_info_is_shared(old))
+		return check_shared_dip(a, "dip", addr, err);
+	const bool has_all = a->who->role == IDENTITY_PLACER && (a->grant == NULL || a->grant->n_dips == 0);
+	return has_all || may_attach(a->store, a->grant, addr) ? 0 : deny_addr(a, "dip", addr, err);
+}
+
+// A host needs no prefix for a claim: the sharing is its permission, and the rules ignore a claim without one.
+static int check_sharing(const struct author *a, const struct change *c, struct error *err)
+{
+	const enum sharing_step step = c->is_delete ? SHARING_SET : c->dip.sharing.step;
+	const enum identity_role role = a->who->role;
+	if (role == IDENTITY_AGENT && step != SHARING_SET && strcmp(c->dip.host, a->who->name) == 0)
+		return 0;
+	if (step > SHARING_SET || (role != IDENTITY_TENANT && role != IDENTITY_PLACER))
+		return error_set(err, ERR_DENIED, "%s may not change a shared address in this way", a->text);
+	int code = role == IDENTITY_TENANT ? check_verb(a, GRANT_NETWORKS, err) : 0;
+	if (code == 0)
+		code = check_shared_address(a, &c->key.addr, err);
+	for (uint32_t i = 0; code == 0 && !c->is_delete && i < c->dip.sharing.n_sharers; i++)
+		code = check_shared_dip(a, "between", &c->dip.sharing.sharers[i], err);
+	return code;
+}
+
 int rights_check_change(const struct store *s, const struct identity *who, const struct change *c, struct error *err)
 {
 	if (who->role == IDENTITY_OPERATOR)
@@ -439,6 +480,8 @@ int rights_check_change(const struct store *s, const struct identity *who, const
 		return access_rules_check_right(s, who, c, err);
 	struct author a = { .store = s, .who = who, .grant = store_lookup_grant(s, who) };
 	identity_format(who, a.text);
+	if (store_concerns_sharing(s, c))
+		return check_sharing(&a, c, err);
 	// Only an operator gives a machine to a tenant.
 	if (c->key.kind == OBJECT_DIP_POLICY && who->role != IDENTITY_TENANT &&
 	    store_lookup_machine(s, &c->key.addr) != NULL)

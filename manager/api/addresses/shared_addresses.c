@@ -1,0 +1,75 @@
+// Shares an address between VMs, and ends that (common/model/objects/dip_sharing.h).
+#include <string.h>
+
+#include "common/model/typed_addr.h"
+#include "manager/api/addresses/addresses.h"
+#include "manager/client/network_cache.h"
+
+static bool may_share(struct api_call *call, const struct dip_info *dip, const struct ip_addr *address)
+{
+	return !dip_info_is_shared(dip) && ip_addr_is_same_family(&dip->dip, address) &&
+	       network_cache_match(call->client, &dip->dip) == network_cache_match(call->client, address);
+}
+
+// Names of VMs need not be unique, and a VM may have several addresses.
+static int find_vm(struct api_call *call, const char *name, const struct ip_addr *address, struct ip_addr *ret_dip)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t n = 0;
+	if (!text_is_name(name))
+		return api_refuse(call, "between: \"%.80s\" is neither an address nor the name of a VM", name);
+	if (api_query_more(call, query_name(OBJECT_DIP, QUERY_VM, name, WITH_POLICY)) != 0)
+		return call->err.code;
+	for (uint32_t i = 0; i < call->state.dips.n; i++) {
+		const struct dip_info *dip = store_dip(&call->state, i);
+		if (strcmp(dip->vm, name) == 0 && may_share(call, dip, address) && n++ == 0)
+			*ret_dip = dip->dip;
+	}
+	if (n == 0)
+		return error_set(&call->err, ERR_NOT_FOUND,
+		                 "between: no running VM \"%s\" has an address of the same family and network as %s; name a "
+		                 "stopped VM by its address",
+		                 name, ip_addr_format(address, text));
+	if (n > 1)
+		return error_set(&call->err, ERR_CONFLICT,
+		                 "between: %u addresses belong to a VM \"%s\"; give the address instead, such as %s", n, name,
+		                 ip_addr_format(ret_dip, text));
+	return 0;
+}
+
+static int read_sharers(struct api_call *call, const json_t *between, struct dip_info *dip)
+{
+	int code = 0;
+	for (size_t i = 0; code == 0 && i < json_array_size(between); i++) {
+		const char *word = json_string_value(json_array_get(between, i));
+		struct ip_addr *sharer = &dip->sharing.sharers[dip->sharing.n_sharers++];
+		if (typed_addr_parse(word, sharer, NULL) != 0)
+			code = find_vm(call, word, &dip->dip, sharer);
+	}
+	return code;
+}
+
+static int try_share(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct ip_addr address = json_get_addr(args, "dip");
+	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &address),
+		                  .dip = { .dip = address, .sharing.step = SHARING_SET } };
+	struct submission s = { .changes = { 1, 1, &put } };
+	if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &address, WITH_POLICY)) != 0 ||
+	    read_sharers(call, json_object_get(args, "between"), &put.dip) != 0 ||
+	    edit_submit(call, args, put.key, &s) != 0)
+		return call->err.code;
+	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &address) == NULL;
+	*ret_result = submission_result(&s, "shared", json_pack("{s:o}", "dip", json_from_addr(&address)));
+	return 0;
+}
+
+int addresses_share(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const size_t n = json_array_size(json_object_get(args, "between"));
+	if (edit_check_words(args, "between", &call->err) != 0)
+		return api_bad_request(call);
+	if (n == 0 || n > LIMIT_SHARERS)
+		return api_refuse(call, "between: must name 1 to %d VMs, got %zu", LIMIT_SHARERS, n);
+	return edit_run(call, args, try_share, ret_result);
+}

@@ -1,0 +1,123 @@
+// Applies the changes of shared addresses, and keeps them with their holders (sharing_rules.h).
+#include <string.h>
+
+#include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/sharing_rules.h"
+
+static int put_dip(struct cluster_state *s, const struct dip_info *dip, struct progress *p, struct error *err)
+{
+	struct change c = { .key = object_key_of(OBJECT_DIP, dip), .is_delete = !dip_info_is_shared(dip), .dip = *dip };
+	return cluster_state_put(s, &c, p, err);
+}
+
+static const struct dip_policy *policy_or_none(const struct store *store, const struct ip_addr *dip)
+{
+	static const struct dip_policy none;
+	const struct dip_policy *policy = store_lookup_policy(store, dip);
+	return policy != NULL ? policy : &none;
+}
+
+static bool has_limits_of_holder(const struct store *store, const struct dip_info *dip)
+{
+	const struct dip_policy *own = policy_or_none(store, &dip->dip);
+	const struct dip_policy *of_holder = policy_or_none(store, &dip->sharing.holder);
+	return own->egress_pps == of_holder->egress_pps && own->egress_bps == of_holder->egress_bps;
+}
+
+// The address gets the tenant and the groups of `model`. It gets its holder's limits, which a VM could otherwise escape.
+static int put_policy(struct cluster_state *s, const struct dip_info *dip, const struct ip_addr *model,
+                      struct progress *p, struct error *err)
+{
+	const struct dip_policy *of_holder = policy_or_none(&s->store, &dip->sharing.holder);
+	struct dip_policy policy = *policy_or_none(&s->store, model);
+	policy.dip = dip->dip;
+	policy.egress_pps = of_holder->egress_pps;
+	policy.egress_bps = of_holder->egress_bps;
+	struct change borrowed = { .key = object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip), .policy = &policy };
+	struct change c;
+	borrowed.is_delete = fields_equal(&dip_policy_record, &policy, &(struct dip_policy){ .dip = dip->dip });
+	if (change_copy(&borrowed, &c) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const int code = cluster_state_put(s, &c, p, err);
+	change_fini(&c);
+	return code;
+}
+
+// ---- changes of a shared address ----
+
+// A new address starts with the groups of the first sharer, or it would open a VM that they protect.
+static int take_set(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
+{
+	const bool is_new = store_lookup_address(&s->store, &dip.dip) == NULL;
+	int code = sharing_resolve_set(s, &dip, err);
+	if (code == 0)
+		code = put_dip(s, &dip, p, err);
+	return code != 0 ? code : put_policy(s, &dip, is_new ? dip.sharing.sharers : &dip.dip, p, err);
+}
+
+bool cluster_state_is_sharing(const struct cluster_state *s, const struct change *c)
+{
+	return store_concerns_sharing(&s->store, c) && (c->is_delete || c->dip.move.step != MOVE_DONE_ALL);
+}
+
+int cluster_state_take_sharing(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (cluster_state_check_rights(s, c, p, err) != 0)
+		return ERR_DENIED;
+	if (c->is_delete)
+		return cluster_state_put(s, c, p, err);
+	struct dip_info dip = c->dip;
+	if (dip.sharing.step == SHARING_SET)
+		return take_set(s, dip, p, err);
+	if (dip.sharing.step != SHARING_NONE)
+		return sharing_resolve_claim(&s->store, p->now_ms, &dip) ? put_dip(s, &dip, p, err) : 0;
+	if (dip.move.step != MOVE_NONE && dip.move.step != MOVE_START) // it takes these steps together with its holder
+		return 0;
+	return error_set(err, ERR_CONFLICT, "dip: %s is a shared address, which only its sharers can claim",
+	                 ip_addr_format(&dip.dip, text));
+}
+
+// ---- changes of its sharers ----
+
+static int follow_address(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
+{
+	int code = sharing_follow_sharers(&s->store, &dip, err);
+	if (code == 0)
+		code = put_dip(s, &dip, p, err);
+	if (code != 0 || !dip_info_is_shared(&dip) || has_limits_of_holder(&s->store, &dip))
+		return code;
+	return put_policy(s, &dip, &dip.dip, p, err);
+}
+
+// An address leaves the index when the sharer leaves its list, so the walk needs a copy.
+static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, struct progress *p, struct error *err)
+{
+	struct ip_addr addrs[LIMIT_SHARED_PER_DIP];
+	uint32_t n = 0;
+	uint32_t at = 0;
+	int code = 0;
+	for (const struct dip_info *dip; n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(s, sharer, &at)) != NULL;)
+		addrs[n++] = dip->dip;
+	for (uint32_t i = 0; code == 0 && i < n; i++)
+		code = follow_address(s, *store_lookup_address(&s->store, &addrs[i]), p, err);
+	return code;
+}
+
+int cluster_state_follow_sharers(struct cluster_state *s, uint32_t first_undo, struct progress *p, struct error *err)
+{
+	int code = 0;
+	for (uint32_t i = first_undo, end = p->undo.n; code == 0 && i < end; i++) {
+		const struct object_key key = p->undo.items[i].key;
+		if (key.kind != OBJECT_DIP && key.kind != OBJECT_DIP_POLICY)
+			continue;
+		const struct dip_info *dip = store_lookup_address(&s->store, &key.addr);
+		if (dip == NULL || !dip_info_is_shared(dip))
+			code = follow_sharer(s, &key.addr, p, err);
+		else if (key.kind == OBJECT_DIP_POLICY && !has_limits_of_holder(&s->store, dip))
+			code = error_set(err, ERR_CONFLICT, "dip: a shared address has the egress limits of the VM that holds it");
+		else
+			code = follow_address(s, *dip, p, err);
+	}
+	return code;
+}
