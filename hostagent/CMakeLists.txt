@@ -2,6 +2,7 @@ ananta_pure_library(agent_core SOURCES
   core/chain/chain.c
   core/chain/pin_reports.c
   core/chain/strays.c
+  core/claims.c
   core/config/config.c
   core/config/config_addresses.c
   core/config/config_change.c
@@ -11,6 +12,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/config_networks.c
   core/config/config_owners.c
   core/config/config_services.c
+  core/config/config_shares.c
   core/config/config_snat.c
   core/config/config_vips.c
   core/config/config_wholes.c
@@ -65,6 +67,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/local/nd.c
   core/path/local/own_frames.c
   core/path/local/segment.c
+  core/path/local/vrrp.c
   core/path/lookup/lookup.c
   core/path/moves/flow_copy.c
   core/path/moves/move_wire.c
@@ -141,6 +144,7 @@ ananta_library(agent_dpdk SOURCES
 ananta_library(agent_io SOURCES
   io/announcer.c
   io/attach_guard.c
+  io/claim_control.c
   io/config.c
   io/control.c
   io/control_alarms.c

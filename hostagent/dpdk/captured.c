@@ -64,6 +64,7 @@ static struct capture_outcome outcome_of(const struct agent_packet *p, const str
 		if (p->reason == DROP_OVER_DIP_PPS || p->reason == DROP_OVER_DIP_BPS)
 			put_frame(&o, p, m); // it is translated already, so a filter on its VIP finds it
 		break;
+	case AGENT_RELAY:
 	case AGENT_HAND_OVER:
 	case AGENT_TO_UPLINK:
 		o.verdict = p->reason != DROP_NONE ? CAPTURE_ANSWERED : CAPTURE_SENT;

@@ -164,6 +164,10 @@ void loop_settle(struct loop *l, struct agent_packet *p, struct rte_mbuf *m, str
 		else
 			exchange_put(l, p->port, PARCEL_HANDED_OVER, m);
 		return;
+	case AGENT_RELAY:
+		loop_relay(l, p);
+		rte_pktmbuf_free(m);
+		return;
 	case AGENT_TO_TAP:
 		follow(m, p);
 		loop_put_tap(l, m);

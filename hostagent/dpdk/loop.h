@@ -59,6 +59,7 @@ struct loop {
 	_Atomic(struct capture_tap *) capture_tap; // NULL: no capture is on
 	struct watchdog_counter *iterations; // NULL: no watchdog
 	uint32_t idle_sleep_us; // as in struct data_plane_config
+	bool has_sharers; // their probes must be on time, so the worker does not sleep that long
 	struct dpdk_poller poller;
 	struct dpdk_rcu *rcu; // of all workers
 	struct shards *shards; // NULL: this is the only one

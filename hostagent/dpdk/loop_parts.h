@@ -60,5 +60,6 @@ void loop_free_orphans(struct loop *l, bool is_all);
 
 uint32_t loop_take_orders(struct loop *l);
 void loop_send_reports(struct loop *l);
+void loop_relay(struct loop *l, const struct agent_packet *p); // sends the copies of a frame with AGENT_RELAY
 void loop_send_pins(struct loop *l);
 void loop_tend(struct loop *l, struct mono_time now);

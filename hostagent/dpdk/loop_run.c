@@ -26,7 +26,7 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
 	const bool has_cached = l->agent.cache != NULL && flow_cache_totals(l->agent.cache)->n_used > 0;
 	const bool is_idle = !has_cached && l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
-	return is_idle && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
+	return is_idle && !l->has_sharers && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
 }
 
 // Waits for packets, when there have been none for a while. The next turn wakes the VM ports that have some.

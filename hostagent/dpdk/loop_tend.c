@@ -110,6 +110,15 @@ static bool write_own(struct loop *l, const struct agent_packet *p)
 	                                 : loop_write_uplink(l, p->frame, p->len);
 }
 
+void loop_relay(struct loop *l, const struct agent_packet *p)
+{
+	uint8_t room[VRRP_ROOM_BYTES];
+	struct agent_packet copy;
+	for (uint32_t cursor = 0; agent_next_copy(&l->agent, p, &cursor, room, &copy);)
+		if (!write_own(l, &copy))
+			counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
+}
+
 // Both ends of connections that were silent for too long.
 static void send_idle_frames(struct loop *l)
 {
@@ -120,6 +129,19 @@ static void send_idle_frames(struct loop *l)
 			break; // the flow is forgotten all the same
 	}
 	loop_send_all(l);
+}
+
+// Asks each VM whether it has the addresses that it shares (hostagent/core/claims.h).
+static void probe_sharers(struct loop *l)
+{
+	const struct share_list *shares = &l->agent.config->shares.addresses;
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	l->has_sharers = shares->n > 0;
+	for (uint32_t i = 0; i < shares->n; i++) {
+		const struct share_key *key = &shares->items[i].key;
+		if (l->agent.port_is_open[key->port] && agent_owns_port(&l->agent, key->port))
+			(void)!loop_write_vm(l, key->port, frame, vm_macs_write_probe(&key->addr, frame));
+	}
 }
 
 // Asks the VMs that vm_macs.h wants asked, for each of their DIPs.
@@ -140,6 +162,7 @@ static void ask_macs(struct loop *l, struct mono_time now)
 		const uint32_t n = vm_macs_write_question(macs, dip, &config->ports[dip->port].mac, frame);
 		n_asked[dip->port] += n > 0 && loop_write_vm(l, dip->port, frame, n);
 	}
+	probe_sharers(l);
 	loop_send_all(l);
 	for (uint16_t i = 0; i < l->view_now->n_open; i++) {
 		const uint16_t port = l->view_now->open[i];

@@ -102,7 +102,7 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
 		const struct change *c = &changes->items[i];
 		if (c->key.kind != OBJECT_DIP || c->is_delete || strcmp(c->dip.host, g->host) != 0)
 			continue;
-		if (dip_info_is_machine(&c->dip)) // it takes no interface from the host
+		if (dip_info_is_machine(&c->dip) || dip_info_is_shared(&c->dip)) // it takes no interface from the host
 			continue;
 		const struct dip_info *before = store_lookup_dip(store, &c->key.addr);
 		const bool was_here = before != NULL && strcmp(before->host, g->host) == 0;

@@ -110,6 +110,7 @@ static int use_store(struct control *c, const struct config_change *change)
 	struct agent_config *before = data_plane_get_config(c->dp) == NULL && c->shared != NULL
 	                                  ? begin_sharing(c, config)
 	                                  : data_plane_set_config(c->dp, config);
+	claim_control_on_config(&c->claims, before);
 	if (before != NULL && has_vms)
 		flow_transfer_follow(c->dp, before, c->handles);
 	if (bring_up(c, before, change, config, &c->spare, &err) != 0)
@@ -579,6 +580,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	ejections_forget(&c->ejections, false);
 	prober_on_link(c->prober, is_up);
 	vm_runs_on_link(&c->runs, is_up);
+	c->claims.has_leader = is_up;
 	if (!is_up)
 		capture_node_on_link_down(c->capture);
 	if (!is_up && c->snat.leases.n > 0)
@@ -748,12 +750,14 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);
 	uv_timer_init(loop, &c->orders);
-	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c;
+	c->claims = (struct claim_control){ .dp = dp, .store = &c->store };
+	uv_timer_init(loop, &c->claims.timer);
+	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c->claims.timer.data = c;
 	CHECK(uv_poll_init(loop, &c->reports, data_plane_report_fd(c->dp)) == 0); // an eventfd can be polled
 	uv_poll_start(&c->reports, UV_READABLE, on_reports);
 	CHECK(uv_poll_init(loop, &c->vm_events, data_plane_vm_events_fd(c->dp)) == 0);
 	uv_poll_start(&c->vm_events, UV_READABLE, on_vm_events);
-	c->n_open_handles = 4;
+	c->n_open_handles = 5;
 	if (link_watch_open(&c->links, loop, on_links, c, err) == 0)
 		c->n_open_handles++;
 	else
@@ -774,7 +778,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	}
 	if (code == 0) {
 		manager_link_learn(c->link, &c->store); // that was kept
-		c->runs.link = c->link;
+		c->runs.link = c->claims.link = c->link;
 		c->macs = (struct mac_learner){ .dp = dp, .link = c->link };
 		c->attachments = (struct attach_guard){ .link = c->link, .troubles = &c->troubles, .host = config->node.name };
 		code = start_socket(c, loop, err);
@@ -827,6 +831,7 @@ void control_destroy(struct control *c)
 	c->capture = NULL;
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);
 	uv_close((uv_handle_t *)&c->orders, on_handle_closed);
+	uv_close((uv_handle_t *)&c->claims.timer, on_handle_closed);
 	uv_close((uv_handle_t *)&c->reports, on_handle_closed);
 	uv_close((uv_handle_t *)&c->vm_events, on_handle_closed);
 	link_watch_close(&c->links, on_handle_closed);

@@ -15,6 +15,7 @@
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/announcer.h"
 #include "hostagent/io/attach_guard.h"
+#include "hostagent/io/claim_control.h"
 #include "hostagent/io/config.h"
 #include "hostagent/io/flow_files.h"
 #include "hostagent/io/link_watch.h"
@@ -52,6 +53,7 @@ struct control {
 	uv_poll_t reports;
 	uv_poll_t vm_events;
 	struct mac_learner macs;
+	struct claim_control claims;
 	struct attach_guard attachments;
 	struct vm_runs runs;
 	struct node_troubles troubles;

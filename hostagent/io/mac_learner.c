@@ -32,7 +32,7 @@ void mac_learner_tend(struct mac_learner *l, const struct store *store)
 		const struct dip_info *info = dip->port == AGENT_NO_PORT ? NULL : store_lookup_dip(store, &dip->dip);
 		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip) };
 		char text[MAC_TEXT_BYTES];
-		if (info == NULL || dip_info_has_mac(info) || dip->port == config->machine_port)
+		if (info == NULL || dip_info_has_mac(info) || dip_info_is_shared(info) || dip->port == config->machine_port)
 			continue;
 		put.dip = *info;
 		if (!find_mac(l, store, dip, &put.dip))

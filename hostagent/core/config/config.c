@@ -290,6 +290,7 @@ static void fill(struct config_build *b)
 	add_local_dips(b);
 	add_moves(b);
 	add_muxes(b);
+	config_add_shares(b);
 	config_add_settings(b);
 	follow_previous(b);
 	config_set_dip_grounds(b);
@@ -339,6 +340,8 @@ bool agent_config_concerns_vms(const struct agent_config *c, const struct store 
 		const struct dip_info *before = &change->dips[i].before;
 		const struct dip_info *now = store_lookup_dip(store, &before->dip);
 		if (dip_info_involves(before, host) || (now != NULL && dip_info_involves(now, host)))
+			return true;
+		if (dip_info_is_shared(before) || (now != NULL && dip_info_is_shared(now)))
 			return true;
 	}
 	for (uint32_t i = 0; i < change->n_hosts; i++)
@@ -430,6 +433,7 @@ void agent_config_destroy(struct agent_config *c)
 	walls_destroy(c->walls);
 	config_fini_addresses(c);
 	config_fini_owners(c);
+	config_fini_shares(c);
 	config_fini_vips(c);
 	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
 		memory_free(parts[i]);

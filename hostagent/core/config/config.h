@@ -32,6 +32,7 @@
 #include "hostagent/core/config/grounds.h"
 #include "hostagent/core/config/networks.h"
 #include "hostagent/core/config/owners.h"
+#include "hostagent/core/config/shares.h"
 #include "hostagent/core/config/wholes.h"
 #include "hostagent/core/flows/flow_state.h"
 #include "hostagent/core/walls/walls.h"
@@ -331,6 +332,7 @@ struct agent_config {
 	uint32_t n_as_is; // such entries of by_vip, and all of as_is_sources
 	struct source_map as_is_sources;
 	struct own_dips own;
+	struct agent_shares shares;
 	struct agent_prefixes hosts; // they stand for hosts that the store need not have
 	uint32_t n_networks;
 	struct agent_network *networks; // those with a port here

@@ -86,3 +86,6 @@ void config_put_member_lease(const struct config_build *b, struct agent_dhcp *dh
 bool config_may_use_outside(const struct config_build *b, const struct ip_addr *dip);
 
 void config_add_move(struct config_build *b, const struct dip_info *info); // config_moves.c
+
+void config_add_shares(struct config_build *b); // config_shares.c
+void config_fini_shares(struct agent_config *c);

@@ -34,6 +34,7 @@ void agent_init(struct agent *a, const struct agent_settings *settings, const st
 	for (uint32_t i = 0; i < AGENT_PORTS_MAX; i++) {
 		token_bucket_init(&a->probe_limit[i], AGENT_PROBE_PPS, AGENT_PROBE_PPS, mono_from_us(0));
 		token_bucket_init(&a->error_limit[i], AGENT_ERROR_PPS, AGENT_ERROR_PPS, mono_from_us(0));
+		token_bucket_init(&a->vrrp_limit[i], AGENT_VRRP_PPS, AGENT_VRRP_PPS, mono_from_us(0));
 	}
 	a->uplink_mtu = settings->mtu == 0 ? UINT16_MAX : settings->mtu;
 	a->least_vm_mtu = UINT16_MAX;
@@ -233,6 +234,18 @@ bool agent_next_idle_frame(struct agent *a, uint8_t *frame, struct agent_packet 
 {
 	struct decision d;
 	while (own_next_idle_frame(a, frame, ret_packet, &d)) {
+		pipeline_send(a, ret_packet, &d);
+		if (ret_packet->verdict != AGENT_DROP)
+			return true;
+	}
+	return false;
+}
+
+bool agent_next_copy(struct agent *a, const struct agent_packet *relayed, uint32_t *cursor, uint8_t *room,
+                     struct agent_packet *ret_packet)
+{
+	struct decision d;
+	while (vrrp_next_copy(a, &relayed->in, cursor, room, ret_packet, &d)) {
 		pipeline_send(a, ret_packet, &d);
 		if (ret_packet->verdict != AGENT_DROP)
 			return true;

@@ -51,6 +51,7 @@
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/ingress/steering.h"
 #include "hostagent/core/path/local/nd.h"
+#include "hostagent/core/path/local/vrrp.h"
 #include "hostagent/core/path/local/own_frames.h"
 #include "hostagent/core/path/packet/frame.h"
 #include "hostagent/core/path/packet/handover.h"
@@ -126,6 +127,10 @@ void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_
 // What the ends of connections are told that were silent for too long (idle_resets.h): writes the next frame (AGENT_FRAME_BYTES_MAX), whose
 // verdict, AGENT_TO_VM, AGENT_TO_UPLINK or AGENT_HAND_OVER, port and length are in *ret_packet. False: there is none. As often as agent_expire_flows.
 bool agent_next_idle_frame(struct agent *a, uint8_t *frame, struct agent_packet *ret_packet);
+
+// The next copy of a frame with the verdict AGENT_RELAY, written into VRRP_ROOM_BYTES. *cursor is 0 at first.
+bool agent_next_copy(struct agent *a, const struct agent_packet *relayed, uint32_t *cursor, uint8_t *room,
+                     struct agent_packet *ret_packet);
 
 // The verdict of a fragment that waits no more (agent_next_fragment). `p` is as agent_inbound or agent_outbound left it.
 void agent_release_fragment(struct agent *a, const struct agent_released *released, struct agent_packet *p);

@@ -326,6 +326,7 @@ const char *fixture_text(const struct agent_packet *p, char *buf, size_t size)
 	case AGENT_HOLD_FRAGMENT: text_format(buf, size, "hold fragment"); return buf;
 	case AGENT_HOLD_STREAM:
 	case AGENT_HOLD: text_format(buf, size, "hold"); return buf;
+	case AGENT_RELAY: return "relay";
 	case AGENT_HAND_OVER: text_format(buf, size, "shard%u", p->port); return buf;
 	case AGENT_CUT: text_format(buf, size, "cut"); return buf;
 	}

@@ -111,6 +111,7 @@ static uint8_t verdict_of(const struct agent_packet *p, char *ret_reason)
 	switch (p->verdict) {
 	case AGENT_TO_UPLINK: return p->reason != DROP_NONE ? EXPLAIN_ANSWERED : EXPLAIN_SENT;
 	case AGENT_TO_VM: return p->reason != DROP_NONE ? EXPLAIN_ANSWERED : EXPLAIN_DELIVERED;
+	case AGENT_RELAY:
 	case AGENT_TO_TAP: return EXPLAIN_OWN;
 	case AGENT_HOLD:
 	case AGENT_HOLD_STREAM:

@@ -2,6 +2,7 @@
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
 #include "hostagent/core/path/local/nd.h"
+#include "hostagent/core/path/local/vrrp.h"
 
 // ---- To a VIP ----
 
@@ -61,7 +62,10 @@ static void leave_tunnel(const struct agent *a, struct agent_packet *io)
 		return;
 	}
 	p->trailer_bytes = (uint16_t)(end - packet_end(p));
-	to_vip(a, p);
+	if (p->trailer_bytes == sizeof(struct ip_addr) && vrrp_is_relayed(a, p))
+		p->kind = PACKET_VRRP;
+	else
+		to_vip(a, p);
 }
 
 static bool is_for_dip(const struct agent *a, struct packet *p, struct addr_ref dip)

@@ -3,6 +3,7 @@
 #include "hostagent/core/path/ingress/ingress.h"
 #include "hostagent/core/path/ingress/source_route.h"
 #include "hostagent/core/path/local/gateway_echo.h"
+#include "hostagent/core/path/local/vrrp.h"
 
 // From one of its DIPs, or from a VIP on its interface. An IPv4 packet from 0.0.0.0/8 would have the handle of an IPv6 DIP (common/packet/addr_ref.h).
 static bool has_own_source(const struct agent *a, struct packet *p)
@@ -82,6 +83,8 @@ static void on_ip(const struct agent *a, struct agent_packet *io, bool is_ip6)
 		classify_invalid(p, is_to_group && !is_ip6 ? DROP_NOT_FOR_US : p->status);
 	else if (is_ip6 && p->status == DROP_NONE && nd_is_nd(p->frame, &p->ip))
 		p->kind = PACKET_ND;
+	else if (__builtin_expect(a->config->shares.peers.n > 0, 0) && vrrp_is_for_peers(a, p))
+		p->kind = PACKET_VRRP;
 	else if (is_to_group)
 		p->kind = PACKET_DHCP;
 	else

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/local/arp.h"
 
 #include "hostagent/core/path/local/segment.h"
+#include "hostagent/core/path/local/shared_address.h"
 #include "common/packet/ethernet.h"
 
 static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
@@ -41,14 +42,23 @@ static bool may_be_sender(const struct agent *a, uint16_t port, be32 addr)
 }
 
 // The VM's whole world is behind the gateway: whatever it asks for, the answer is the gateway's MAC. Not for its own
-// address, so that its duplicate address detection (RFC 5227) finds no duplicate.
+// address, so that its duplicate address detection (RFC 5227) finds no duplicate. The same holds for an address that
+// it shares, but an ordinary request for that is answered, since a backup may well connect to its master.
 static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)
 {
 	const bool is_probe = arp->sender_ip == 0;
-	const bool is_own = arp->sender_ip == arp->target_ip || has_address(a, io->port, arp->target_ip);
+	const bool is_gratuitous = arp->sender_ip == arp->target_ip;
+	const struct ip_addr sender = ip_addr_from_v4(arp->sender_ip);
+	const struct ip_addr target = ip_addr_from_v4(arp->target_ip);
+	const bool is_own = is_gratuitous || has_address(a, io->port, arp->target_ip) ||
+	                    (is_probe && shared_address_is_at(a, io->port, &target));
 	if (!mac_equal(&arp->sender_mac, &a->config->ports[io->port].mac)) {
 		decide_drop(d, DROP_SPOOFED_MAC);
-	} else if (!is_probe && !may_be_sender(a, io->port, arp->sender_ip)) {
+		return;
+	}
+	if ((is_gratuitous || arp->operation == ARP_REPLY) && shared_address_take(a, io->port, &sender, is_gratuitous, d))
+		return;
+	if (!is_probe && !may_be_sender(a, io->port, arp->sender_ip)) {
 		decide_drop(d, DROP_SPOOFED_SOURCE);
 	} else if (arp->operation != ARP_REQUEST || is_own) {
 		decide_drop(d, DROP_NOT_FOR_US);

@@ -7,6 +7,7 @@
 #include "hostagent/core/path/local/health_probe.h"
 #include "hostagent/core/path/local/mux_probe.h"
 #include "hostagent/core/path/local/nd.h"
+#include "hostagent/core/path/local/vrrp.h"
 
 bool local_take(struct agent *a, struct agent_packet *io, struct decision *d)
 {
@@ -17,6 +18,7 @@ bool local_take(struct agent *a, struct agent_packet *io, struct decision *d)
 	case PACKET_GATEWAY_ECHO: gateway_echo_take(a, io, d); break;
 	case PACKET_HEALTH_PROBE: health_probe_take(a, io, d); break;
 	case PACKET_MUX_PROBE: mux_probe_take(a, io, d); break;
+	case PACKET_VRRP: vrrp_take(a, io, d); break;
 	case PACKET_FASTPATH: return fastpath_take_message(a, &io->in, d);
 	default: decide_as_is(d, io->in.origin == FROM_HOST ? AGENT_TO_UPLINK : AGENT_TO_TAP); break;
 	}

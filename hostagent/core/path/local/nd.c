@@ -2,6 +2,7 @@
 
 #include "hostagent/core/path/local/health_probe.h"
 #include "hostagent/core/path/local/segment.h"
+#include "hostagent/core/path/local/shared_address.h"
 #include "common/packet/ethernet.h"
 
 static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
@@ -96,9 +97,15 @@ static void answer_router(struct agent *a, struct agent_packet *io, struct decis
 
 static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d, const struct nd_info *nd)
 {
-	if (nd->has_mac && !mac_equal(&nd->mac, &a->config->ports[io->port].mac))
+	struct ip_addr target;
+	memcpy(target.bytes, nd->target, sizeof target.bytes);
+	if (nd->has_mac && !mac_equal(&nd->mac, &a->config->ports[io->port].mac)) {
 		decide_drop(d, DROP_SPOOFED_MAC);
-	else if (!may_be_source(a, io->port, nd->src))
+		return;
+	}
+	if (nd->type == ICMP6_NEIGHBOR_ADVERTISEMENT && shared_address_take(a, io->port, &target, !nd->is_solicited, d))
+		return;
+	if (!may_be_source(a, io->port, nd->src))
 		decide_drop(d, DROP_SPOOFED_SOURCE);
 	else if (nd->type == ICMP6_NEIGHBOR_SOLICITATION)
 		answer_neighbor(a, io, d, nd);

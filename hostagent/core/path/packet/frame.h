@@ -23,6 +23,7 @@ enum agent_verdict {
 	AGENT_HOLD_STREAM, // unchanged, to be submitted again, behind those before it, when agent_release_stream says so
 	AGENT_CUT, // unchanged: the ordinary frames that a large one stands for, or its fragments by part_bytes, are to be submitted instead, as port says
 	AGENT_HAND_OVER, // to the shard `port`, which goes on with it (packet/handover.h)
+	AGENT_RELAY, // unchanged: the copies that agent_next_copy makes of it are to be sent instead
 };
 
 // The path on which a frame waits for its flow, within a burst.

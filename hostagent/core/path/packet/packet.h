@@ -33,6 +33,7 @@ enum packet_kind {
 	PACKET_HEALTH_PROBE,
 	PACKET_MUX_PROBE,
 	PACKET_FASTPATH,
+	PACKET_VRRP,
 };
 
 // Where a new flow to a VIP goes.

@@ -35,6 +35,8 @@
 #define AGENT_ERROR_PPS 100u
 // Probes of muxes that are answered: LIMIT_MUXES that all ask every 100 ms have room in it.
 #define AGENT_MUX_PROBE_PPS 5000u
+// Copies of one VM's VRRP packets: three peers for each of 32 instances that advertise every 100 ms.
+#define AGENT_VRRP_PPS 1000u
 
 struct agent_settings {
 	struct mac uplink_mac; // of the uplink port; the tap has the same
@@ -89,6 +91,7 @@ struct agent {
 	bool has_self_calls; // a VM has had a flow to itself (resolve/self_call.h)
 	struct token_bucket error_limit[AGENT_PORTS_MAX];
 	struct vm_macs vm_macs;
+	struct token_bucket vrrp_limit[AGENT_PORTS_MAX];
 	struct duplicates duplicates;
 	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
 	struct flow_review review;

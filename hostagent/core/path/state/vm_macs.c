@@ -5,23 +5,28 @@
 #include "common/packet/nd.h"
 #include "hostagent/core/path/state/gateway.h"
 
+uint32_t vm_macs_write_probe(const struct ip_addr *addr, uint8_t *frame)
+{
+	static const uint8_t gateway6[IP6_ADDR_BYTES] = AGENT_GATEWAY_IP6;
+	static const struct mac gateway = AGENT_GATEWAY_MAC;
+	if (ip_addr_is_v4(addr)) {
+		arp_write_request(frame, &gateway, 0, ip_addr_to_v4(addr), NULL);
+		return ARP_FRAME_BYTES;
+	}
+	nd_write_solicitation(frame, &gateway, gateway6, addr->bytes, NULL);
+	return ND_SOLICITATION_BYTES;
+}
+
 // A VM of IPv6 tells an unknown MAC by itself when it starts.
 uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_dip *dip, const struct mac *configured,
                                 uint8_t *frame)
 {
-	static const uint8_t gateway6[IP6_ADDR_BYTES] = AGENT_GATEWAY_IP6;
-	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	static const struct mac none;
 	const bool is_ip4 = ip_addr_is_v4(&dip->dip);
 	const bool may_have_changed = vm_macs_is_doubtful(m, dip->port) || m->traffic[dip->port].n_deaf >= VM_MACS_DEAF;
 	if (mac_equal(configured, &none) ? !is_ip4 : !may_have_changed)
 		return 0;
-	if (is_ip4) {
-		arp_write_request(frame, &gateway, 0, ip_addr_to_v4(&dip->dip), NULL);
-		return ARP_FRAME_BYTES;
-	}
-	nd_write_solicitation(frame, &gateway, gateway6, dip->dip.bytes, NULL);
-	return ND_SOLICITATION_BYTES;
+	return vm_macs_write_probe(&dip->dip, frame);
 }
 
 void vm_macs_end_round(struct vm_macs *m, uint16_t port, uint32_t n_questions, uint64_t rx_packets, uint64_t tx_packets)

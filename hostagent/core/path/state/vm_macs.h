@@ -30,6 +30,9 @@ struct vm_macs {
 #define VM_MACS_ASKED 3
 #define VM_MACS_DEAF 3
 
+// Writes an ARP probe or a neighbor solicitation, which a VM answers if it has the address. Returns its bytes.
+uint32_t vm_macs_write_probe(const struct ip_addr *addr, uint8_t *frame);
+
 // Writes this round's ARP request or neighbor solicitation for the DIP (ND_FRAME_BYTES_MAX), and returns its bytes; 0: none is due.
 uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_dip *dip, const struct mac *configured,
                                 uint8_t *frame);

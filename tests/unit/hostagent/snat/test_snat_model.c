@@ -325,6 +325,7 @@ static void submit(struct model *m, struct test_frame *frame, uint16_t port, boo
 		break;
 	case AGENT_DROP: break;
 	case AGENT_HOLD_STREAM:
+	case AGENT_RELAY:
 	case AGENT_HAND_OVER:
 	case AGENT_CUT:
 	case AGENT_HOLD_FRAGMENT:

@@ -1,0 +1,22 @@
+// Sends the claims of hostagent/core/claims.h to the leader, one command at a time. It polls, and only on a host with
+// sharers, so no VM can make the control thread or the leader work more often than that.
+//
+// Threads: the control thread.
+#pragma once
+
+#include "common/io/manager_link.h"
+#include "hostagent/dpdk/data_plane.h"
+
+#define CLAIM_POLL_MS 50
+
+struct claim_control {
+	uv_timer_t timer; // its owner initialises and closes it
+	struct data_plane *dp;
+	const struct store *store;
+	struct manager_link *link;
+	bool has_leader;
+	bool is_asking;
+};
+
+// To be called when the workers have a new configuration. `before` is the one that they had, or NULL.
+void claim_control_on_config(struct claim_control *c, const struct agent_config *before);
