@@ -19,6 +19,7 @@ struct request {
 	struct change_list changes;
 	bool is_decided; // the leader has answered
 	uint64_t version;
+	struct member_address members[2]; // of the leader's answer
 	uint64_t deadline_ms;
 };
 
@@ -104,9 +105,10 @@ static void request_fini(struct request *r)
 
 static void reply_version(struct request *r)
 {
+	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = r->id, .version = r->version };
+	memcpy(reply.members, r->members, sizeof reply.members);
 	if (r->conn != NULL)
-		(void)conn_send(r->conn,
-		                &(struct message){ .type = MESSAGE_COMMAND_REPLY, .request_id = r->id, .version = r->version });
+		(void)conn_send(r->conn, &reply);
 	request_fini(r);
 }
 
@@ -160,11 +162,11 @@ static bool store_shows(const struct store *store, const struct change_list *cha
 	return true;
 }
 
-// The managers decide what a start or stop comes to, so only the version tells.
+// The managers decide what a start, a stop or a request with a network comes to, so only the version tells.
 static bool is_applied(const struct local_socket *s, const struct request *r)
 {
 	const struct change *first = &r->changes.items[0];
-	if (!first->is_delete && move_is_start_or_stop(&first->dip.move))
+	if (change_names_network(first) || (!first->is_delete && move_is_start_or_stop(&first->dip.move)))
 		return s->config.store->version >= r->version;
 	return store_shows(s->config.store, &r->changes, s->config.host);
 }
@@ -206,6 +208,8 @@ static void on_leader_reply(struct message *reply, const struct error *err, void
 	}
 	r->is_decided = true;
 	r->version = reply->type == MESSAGE_COMMAND_REPLY ? reply->version : 0;
+	if (reply->type == MESSAGE_COMMAND_REPLY)
+		memcpy(r->members, reply->members, sizeof r->members);
 	r->deadline_ms = uv_now(s->loop) + LOCAL_APPLY_MS;
 	if (answer_decided(s))
 		uv_timer_start(&s->tick, on_tick, TICK_MS, TICK_MS);

@@ -5,6 +5,7 @@
 #include "common/io/log.h"
 #include "common/io/store_file.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/objects/feature.h"
 #include "common/model/objects/plain_step.h"
 #include "common/model/schema.h"
 #include "hostagent/core/config/deferred.h"
@@ -48,15 +49,21 @@ int vm_runs_correct_store(struct vm_runs *r)
 
 // ---- to the leader ----
 
-static void end_trouble(struct vm_runs *r, const struct ip_addr *dip)
+// The DIP of a start or stop, or its VM if it names a network instead.
+static const char *format_subject(const struct dip_info *step, char buf[IP_ADDR_TEXT_BYTES])
+{
+	return ip_addr_is_unspecified(&step->move.network) ? ip_addr_format(&step->dip, buf) : step->vm;
+}
+
+static void end_trouble(struct vm_runs *r, const struct dip_info *step)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	node_trouble_end(r->troubles, TROUBLE_START_REFUSED, ip_addr_format(dip, text));
+	node_trouble_end(r->troubles, TROUBLE_START_REFUSED, format_subject(step, text));
 }
 
 static void forget(struct vm_runs *r, uint32_t i)
 {
-	end_trouble(r, &r->deferred.items[i].key.addr);
+	end_trouble(r, &r->deferred.items[i].dip);
 	if (i < r->next)
 		r->next -= deferred_entry(&r->deferred, i).n;
 	deferred_remove(&r->deferred, i);
@@ -67,6 +74,10 @@ static void forget(struct vm_runs *r, uint32_t i)
 static int fit_to_schema(const struct vm_runs *r, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
+	if (change_names_network(c) && r->defer_ms == 0)
+		return error_set(err, ERR_UNAVAILABLE, "it has no leader yet, and does not know VM \"%s\"", c->dip.vm);
+	if (change_names_network(c)) // an older leader would take the private address for a DIP
+		return feature_require(FEATURE_NETWORKS, manager_link_schema(r->link), err);
 	if (c->key.kind != OBJECT_DIP || c->is_delete || !move_is_start_or_stop(&c->dip.move) ||
 	    manager_link_schema(r->link) >= SCHEMA_OWNERS)
 		return 0;
@@ -120,7 +131,7 @@ static bool take_answer(struct vm_runs *r, int code, const struct error *err)
 		return true;
 	}
 	if (asked->move.step == MOVE_START)
-		node_trouble_begin(r->troubles, TROUBLE_START_REFUSED, ip_addr_format(&asked->dip, text), "VM %s: %s",
+		node_trouble_begin(r->troubles, TROUBLE_START_REFUSED, format_subject(asked, text), "VM %s: %s",
 		                   asked->vm, err->text);
 	r->next = i + deferred_entry(&r->deferred, i).n;
 	r->repeat_ms = uv_now(r->loop) + VM_RUNS_REPEAT_MS;
@@ -173,7 +184,7 @@ static int defer(struct vm_runs *r, struct change_list *command, struct error *e
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	log_info(step.move.step == MOVE_START ? "start-deferred" : "stop-deferred", "vm=%s dip=%s", step.vm,
 	         ip_addr_format(&step.dip, text));
-	end_trouble(r, &step.dip);
+	end_trouble(r, &step);
 	save(r);
 	r->on_store(r->user);
 	return 0;

@@ -2,11 +2,38 @@
 
 #include <string.h>
 
-// The store's address, if it is this VM's on this host.
-static const struct dip_info *find_own(const struct store *store, const struct dip_info *step)
+static bool is_own(const struct dip_info *dip, const struct dip_info *step)
 {
-	const struct dip_info *dip = store_lookup_address(store, &step->dip);
-	return dip != NULL && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0 ? dip : NULL;
+	return dip != NULL && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0;
+}
+
+static bool is_meant_member(const struct network *network, const struct dip_info *dip, const struct dip_info *step)
+{
+	struct ip_addr address;
+	if (!is_own(dip, step) || dip_info_is_shared(dip) || !network_to_address(network, &dip->dip, &address))
+		return false;
+	return ip_addr_is_unspecified(&step->dip) ? dip_info_is_same_card(dip, step) : ip_addr_equal(&address, &step->dip);
+}
+
+// The store's lowest address above *after that the step means and that is its VM's on this host. NULL: there is none.
+// Only a step that names a network can mean several. *after begins as all 0.
+static const struct dip_info *next_own(const struct store *store, const struct dip_info *step, struct ip_addr *after)
+{
+	const struct network *network = store_lookup_network(store, &step->move.network);
+	const struct dip_info *own = NULL;
+	if (ip_addr_is_unspecified(&step->move.network) && ip_addr_is_unspecified(after))
+		own = store_lookup_address(store, &step->dip);
+	for (uint32_t i = 0; network != NULL && i < store_n_addresses(store); i++) {
+		const struct dip_info *dip = store_address(store, i);
+		if (ip_addr_compare(&dip->dip, after) <= 0 || !is_meant_member(network, dip, step))
+			continue;
+		if (own == NULL || ip_addr_compare(&dip->dip, &own->dip) < 0)
+			own = dip;
+	}
+	if (!is_own(own, step))
+		return NULL;
+	*after = own->dip;
+	return own;
 }
 
 static bool is_step(const struct change *c)
@@ -28,18 +55,31 @@ bool deferred_admits(const struct store *store, const struct change_list *comman
 	const struct dip_info *step = &command->items[0].dip;
 	if (step->move.step == MOVE_STOP)
 		return true;
-	if (find_own(store, step) == NULL)
-		return step->move.may_defer && !is_taken(store, &step->dip);
-	const struct dip_policy *policy = store_lookup_policy(store, &step->dip);
-	return step->move.may_defer || command->n == 1 || command->items[1].is_delete ||
-	       (policy != NULL && fields_equal(&dip_policy_record, policy, command->items[1].policy));
+	const struct dip_info *own = next_own(store, step, &(struct ip_addr){ { 0 } });
+	if (own == NULL)
+		return step->move.may_defer && (change_names_network(command->items) || !is_taken(store, &step->dip));
+	const struct dip_policy *policy = store_lookup_policy(store, &own->dip);
+	if (step->move.may_defer || command->n == 1 || command->items[1].is_delete)
+		return true;
+	struct dip_policy wanted = *command->items[1].policy;
+	wanted.dip = own->dip;
+	return policy != NULL && fields_equal(&dip_policy_record, policy, &wanted);
+}
+
+// In a network, each NIC of a VM has steps of its own.
+static bool has_same_subject(const struct change *step, const struct change *c)
+{
+	if (!object_key_equal(&step->key, &c->key) || change_names_network(step) != change_names_network(c))
+		return false;
+	if (!change_names_network(c))
+		return c->is_delete || strcmp(step->dip.vm, c->dip.vm) == 0;
+	return ip_addr_equal(&step->dip.move.network, &c->dip.move.network) && dip_info_is_same_card(&step->dip, &c->dip);
 }
 
 uint32_t deferred_find(const struct change_list *list, const struct change *c)
 {
 	uint32_t i = 0;
-	while (i < list->n && !(is_step(&list->items[i]) && object_key_equal(&list->items[i].key, &c->key) &&
-	                        (c->is_delete || strcmp(list->items[i].dip.vm, c->dip.vm) == 0)))
+	while (i < list->n && !(is_step(&list->items[i]) && has_same_subject(&list->items[i], c)))
 		i++;
 	return i;
 }
@@ -103,15 +143,17 @@ static int place(struct change_list *list, struct store *store, struct dip_info 
 		if (set_aside(store, stale) != 0 || (needs_stop && change_list_append(list, &stop) != 0))
 			return ERR_NO_MEMORY;
 	}
-	const struct dip_info *own = find_own(store, &start);
-	if (own == NULL)
-		return 0;
-	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &own->dip), .dip = *own };
-	put.dip.is_stopped = false;
-	memcpy(put.dip.interface, start.interface, sizeof start.interface);
-	if (dip_info_has_mac(&start))
-		memcpy(put.dip.mac, start.mac, sizeof start.mac);
-	return store_apply(store, &put);
+	struct ip_addr after = { { 0 } };
+	for (const struct dip_info *own; (own = next_own(store, &start, &after)) != NULL;) {
+		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &own->dip), .dip = *own };
+		put.dip.is_stopped = false;
+		memcpy(put.dip.interface, start.interface, sizeof start.interface);
+		if (dip_info_has_mac(&start))
+			memcpy(put.dip.mac, start.mac, sizeof start.mac);
+		if (store_apply(store, &put) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
 }
 
 // All leave their interfaces first, since VMs may have swapped theirs. A VM that is expected elsewhere still has flows to hand over.
@@ -119,9 +161,10 @@ int deferred_apply(struct change_list *list, struct store *store)
 {
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < list->n; i++) {
-		const struct dip_info *own = is_step(&list->items[i]) ? find_own(store, &list->items[i].dip) : NULL;
-		if (own != NULL && !own->move.is_incoming)
-			code = set_aside(store, own);
+		struct ip_addr after = { { 0 } };
+		const struct dip_info *own;
+		while (code == 0 && is_step(&list->items[i]) && (own = next_own(store, &list->items[i].dip, &after)) != NULL)
+			code = own->move.is_incoming ? 0 : set_aside(store, own);
 	}
 	for (uint32_t i = 0; code == 0 && i < list->n; i++)
 		if (is_step(&list->items[i]) && list->items[i].dip.move.step == MOVE_START)

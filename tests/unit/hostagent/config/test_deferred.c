@@ -128,7 +128,39 @@ START_TEST(a_full_list_takes_only_changes_of_its_vms)
 }
 END_TEST
 
+// A step of vm1 that names a network instead of an address.
+static struct change member_step_of(enum move_step step, const char *network, uint32_t interface)
+{
+	struct change c = step_of(step, 1, interface);
+	c.key.addr = c.dip.dip = (struct ip_addr){ { 0 } };
+	c.dip.move.network = network_id("shop", network);
+	return c;
+}
+
+START_TEST(a_step_that_names_a_network_means_all_addresses_of_the_vm_there)
+{
+	struct network prod = { .id = network_id("shop", "prod"), .n_subnets = 1, .n_blocks = 1 };
+	ck_assert(ip_prefix_parse("192.168.0.0/24", prod.subnets, NULL) == 0 &&
+	          ip_prefix_parse("10.1.0.0/24", prod.blocks, NULL) == 0);
+	struct change network = { .key = object_key_of(OBJECT_NETWORK, &prod), .network = network_clone(&prod) };
+	struct change second = step_of(MOVE_NONE, 3, 1);
+	struct change start = member_step_of(MOVE_START, "prod", 5);
+	struct change other = member_step_of(MOVE_START, "test", 6);
+	memcpy(second.dip.vm, "vm1", sizeof "vm1");
+	receive_snapshot();
+	ck_assert(store_apply(&store, &network) == 0 && store_apply(&store, &second) == 0);
+	ck_assert(deferred_admits(&store, &(struct change_list){ 1, 1, &start }));
+	ck_assert(!deferred_admits(&store, &(struct change_list){ 1, 1, &other }));
+	ck_assert_int_eq(add(member_step_of(MOVE_STOP, "prod", 0)), 0);
+	assert_attached("vm2@vnet2 ");
+	ck_assert(add(start) == 0 && add(other) == 0 && list.n == 2);
+	assert_attached("vm1@vnet5 vm2@vnet2 vm1@vnet5 ");
+	end();
+}
+END_TEST
+
 SUITE_MAIN("deferred", only_a_known_vm_starts_without_a_leader,
            vms_that_swapped_their_interfaces_never_get_each_others_packets,
            an_attachment_yields_only_to_a_vm_that_has_its_interface_for_certain,
-           a_vm_comes_back_as_it_was_and_its_clone_cannot_stop_it, a_full_list_takes_only_changes_of_its_vms)
+           a_vm_comes_back_as_it_was_and_its_clone_cannot_stop_it, a_full_list_takes_only_changes_of_its_vms,
+           a_step_that_names_a_network_means_all_addresses_of_the_vm_there)
