@@ -587,6 +587,7 @@ ROWS(announce_status) = {
 	{ NUMBER(announce_status, routing), 0, ROUTING_BGP, ROUTING_UNKNOWN },
 	{ .type = FIELD_PREFIX, AT(announce_status, subnet), .record = &prefix_record },
 	{ .type = FIELD_PREFIX, AT(announce_status, subnet6), .record = &prefix_record },
+	{ LIST(FIELD_ARRAY, announce_status, network_prefixes), .most = LIMIT_NETWORK_PREFIXES, .is_closed = true, .record = &prefix_record },
 	{ NUMBER(announce_status, segment_vips) },
 	{ NUMBER(announce_status, held_vips) },
 	{ LIST(FIELD_ADDRS, announce_status, held), .most = ANNOUNCE_HELD_MAX },

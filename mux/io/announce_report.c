@@ -116,6 +116,8 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 	a->routing = (uint8_t)(status->n_sessions > 0 ? ROUTING_BGP : f->routing);
 	a->subnet = f->segments[0].config.subnet;
 	a->subnet6 = f->segments[1].config.subnet;
+	a->n_network_prefixes = f->store->settings.n_network_prefixes;
+	memcpy(a->network_prefixes, f->store->settings.network_prefixes, sizeof a->network_prefixes);
 	a->unheard = memory_array(ANNOUNCE_UNHEARD_MAX, sizeof *a->unheard);
 	if (status->detail != DETAIL_BRIEF)
 		a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/ip_addr.h"
+#include "common/model/settings.h"
 
 // Who passes a mux's routes on.
 enum routing {
@@ -27,6 +28,8 @@ struct announce_status {
 	uint8_t routing; // enum routing
 	struct optional_prefix subnet; // the mux's address with its prefix length
 	struct optional_prefix subnet6;
+	uint32_t n_network_prefixes; // of its settings: it answers for private VIPs, too
+	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES];
 	uint32_t segment_vips; // that it could hold
 	uint32_t held_vips;
 	uint32_t n_held;
@@ -57,9 +60,13 @@ static inline bool announce_is_on_link(const struct optional_prefix *subnet, con
 static inline bool announce_is_possible(const struct announce_status *mux, const struct ip_addr *vip,
                                         bool is_on_segment)
 {
-	const bool is_on_link = announce_is_on_link(ip_addr_is_v4(vip) ? &mux->subnet : &mux->subnet6, vip);
+	const struct optional_prefix *subnet = ip_addr_is_v4(vip) ? &mux->subnet : &mux->subnet6;
+	const bool is_on_link = announce_is_on_link(subnet, vip);
 	if (mux->routing == ROUTING_UNKNOWN)
 		return true;
+	for (uint32_t i = 0; is_on_segment && i < mux->n_network_prefixes; i++)
+		if (ip_prefix_contains(&mux->network_prefixes[i], vip))
+			return subnet->is_set;
 	if (is_on_segment)
 		return is_on_link;
 	return mux->routing == ROUTING_BGP || (mux->routing == ROUTING_OTHER && !is_on_link);

@@ -1,6 +1,7 @@
 #include "mux/core/segment/segment.h"
 
 #include "common/base/hash.h"
+#include "common/model/objects/covered.h"
 #include "common/model/routes/announce.h"
 #include "common/packet/arp.h"
 #include "common/packet/martian.h"
@@ -28,9 +29,18 @@ static bool is_ip4(const struct segment *s)
 
 // ---- configuration ----
 
+// The machines of a segment have an on-link route for networks.prefixes, so they also ask for private VIPs.
+static bool is_on_link(const struct segment *s, const struct ip_addr *vip)
+{
+	const struct cluster_settings *settings = s->config.settings;
+	if (ip_prefixes_contain(settings->network_prefixes, settings->n_network_prefixes, vip))
+		return s->config.subnet.is_set && ip_addr_is_v4(vip) == is_ip4(s);
+	return announce_is_on_link(&s->config.subnet, vip);
+}
+
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new)
 {
-	const bool is_here = vip != NULL && announce_is_on_link(&s->config.subnet, vip);
+	const bool is_here = vip != NULL && is_on_link(s, vip);
 	s->has_new_vips |= claims_set(&s->claims, slot, is_here ? vip : NULL, is_new, s->election.edition + 1);
 }
 

@@ -13,6 +13,7 @@ struct segment_config {
 	struct mac mac;
 	const struct mac *next_hop; // takes all hellos; NULL: the segment resolves its peers itself
 	uint64_t random;
+	const struct cluster_settings *settings;
 	const struct vip_slots *slots;
 	struct segment_ring *out;
 };
@@ -38,7 +39,7 @@ struct segment {
 // `s` is all 0. It borrows what the configuration points to.
 void segment_init(struct segment *s, const struct segment_config *config, struct mono_time now);
 
-// Says which VIP the mux could hold in this slot. NULL, or a VIP outside the subnet, stands for none.
+// Says which VIP the mux could hold in this slot. NULL, or a public VIP outside the subnet, stands for none.
 // `is_new`: it has not been in service, so it is announced only after all probes of RFC 5227.
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new);
 

@@ -188,6 +188,7 @@ static void init_segment(struct segment_speaker *s, bool is_ip6, uint64_t random
 	struct segment_config config = { .mac = s->parts.workers->loops[0]->worker.settings.mac,
 		                             .next_hop = node->uplink_is_shared ? &kernel : NULL,
 		                             .random = random,
+		                             .settings = &s->parts.store->settings,
 		                             .slots = s->parts.slots,
 		                             .out = &s->port.out };
 	if (address != NULL && node->n_links == 0) // routed links have no segment

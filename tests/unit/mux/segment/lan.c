@@ -78,6 +78,7 @@ void lan_start(struct lan *l, uint32_t mux)
 	const struct segment_config config = { .subnet = { { addr_of(l, mux), l->is_ip6 ? 64 : 16 }, true },
 		                                   .mac = mac_of(mux),
 		                                   .random = (uint64_t)rand_r(&l->seed) << 33,
+		                                   .settings = &m->store.settings,
 		                                   .slots = &l->slots,
 		                                   .out = &m->out };
 	free(m->segment);

@@ -1,6 +1,7 @@
 // Muxes that share the VIPs of a segment.
 #include "tests/support/suite.h"
 
+#include "common/model/routes/announce.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/mux/segment/lan.h"
 
@@ -486,6 +487,30 @@ START_TEST(the_most_muxes_agree_on_one_holder)
 }
 END_TEST
 
+START_TEST(a_private_vip_is_held_although_it_lies_outside_the_subnet)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct lan *l = lan_create(is_ip6, 1, 0, 1);
+		struct cluster_settings *settings = &l->muxes[0].store.settings;
+		struct announce_status status = { .routing = ROUTING_NONE, .n_network_prefixes = 2 };
+		const struct ip_addr vips[] = { test_addr("198.18.0.5"), test_addr("fd00:a::5") };
+		ck_assert(ip_prefix_parse("198.18.0.0/15", &status.network_prefixes[0], NULL) == 0 &&
+		          ip_prefix_parse("fd00:a::/40", &status.network_prefixes[1], NULL) == 0);
+		settings->n_network_prefixes = 2;
+		memcpy(settings->network_prefixes, status.network_prefixes, sizeof settings->network_prefixes);
+		*(is_ip6 ? &status.subnet6 : &status.subnet) = l->muxes[0].segment->config.subnet;
+		for (uint32_t i = 0; i < 2; i++)
+			segment_set_vip(l->muxes[0].segment, i, &vips[i], false);
+		lan_commit(l, 0);
+		lan_run(l, 2000);
+		ck_assert(count_held(l, 0) == 1 && claim_is_held(&l->muxes[0].segment->claims.items[is_ip6]));
+		ck_assert(announce_is_possible(&status, &vips[is_ip6], true));
+		ck_assert(!announce_is_possible(&status, &vips[!is_ip6], true));
+		lan_destroy(l);
+	}
+}
+END_TEST
+
 SUITE_MAIN("segment", the_most_muxes_agree_on_one_holder, a_mux_that_starts_takes_no_unknown_mux_for_a_foreign_machine,
            vips_spread_and_their_holder_answers_defends_and_announces_them,
            only_the_vips_of_a_dead_mux_move_although_its_hellos_are_replayed,
@@ -508,4 +533,5 @@ SUITE_MAIN("segment", the_most_muxes_agree_on_one_holder, a_mux_that_starts_take
            a_mux_that_cannot_receive_keeps_no_neighbor,
            muxes_that_refuse_each_others_hellos_do_not_answer_each_other_for_ever,
            a_mux_without_vips_in_its_subnet_sends_nothing,
-           the_most_vips_are_announced_at_a_pace_and_those_that_moved_come_first)
+           the_most_vips_are_announced_at_a_pace_and_those_that_moved_come_first,
+           a_private_vip_is_held_although_it_lies_outside_the_subnet)
