@@ -121,7 +121,7 @@ ananta_pure_library(agent_core SOURCES
 ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c core/walls/walls.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
             known_burst_send_whole syn_burst_deliver syn_burst_prefetch_items syn_burst_prefetch_slots syn_burst_send
-            walls_is_infrastructure walls_judge_in walls_judge_out walls_need_flow)
+            walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow)
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c
   dpdk/data_plane.c

@@ -302,7 +302,9 @@ START_TEST(walls_that_find_no_memory_leave_nothing_behind)
 	fixture_add_access(&f, "203.0.113.10", 80, "192.0.2.0/24", true);
 	fixture_change(&f, test_put_group("shop", "a", "in tcp 80 from group a, out udp to 10.0.0.0/8"));
 	fixture_change(&f, test_put_policy("10.1.1.11", "shop", "a"));
-	const struct walls_source source = { &f.store, f.host, f.config->own.list, f.config->own.n, f.handles, NULL };
+	const struct walls_source source = {
+		.store = &f.store, .host = f.host, .dips = f.config->own.list, .n_dips = f.config->own.n, .handles = f.handles
+	};
 	for (; w == NULL; n++) {
 		memory_fail_after(n);
 		const int code = walls_build(&source, &w);
