@@ -129,6 +129,7 @@ static void read_mapping(struct json_reader *r, struct kube_config *c)
 {
 	read_classes(r, c);
 	read_pool_rules(r, &c->mapping);
+	read_name(r, "network", c->mapping.network);
 	json_reader_bool_or(r, "default_class", &c->is_default_class);
 	c->mapping.max_nodes = read_number(r, "max_nodes", 1, LIMIT_DIPS_PER_ENDPOINT, KUBE_MAX_NODES_DEFAULT);
 	c->mapping.proxy_health_port = (uint16_t)read_number(r, "proxy_health_port", 0, UINT16_MAX, KUBE_PROXY_HEALTH_PORT);

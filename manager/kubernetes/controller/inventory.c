@@ -11,14 +11,26 @@ static const struct grant *grant_of(const struct inventory *v)
 	return v->grants.n > 0 ? v->grants.items[0].grant : NULL;
 }
 
+static bool has_network(const struct inventory *v)
+{
+	return v->context->config.mapping.network[0] != '\0';
+}
+
+// In a private network a node knows only its private address, and a VIP cannot list VMs outside the network.
 static int add_dip(struct inventory *v, const struct dip_info *dip)
 {
+	struct kube_dip added = { .addr = dip->dip, .is_server = dip_info_is_machine(dip) };
+	memcpy(added.host, dip->host, sizeof dip->host);
+	if (has_network(v)) {
+		added.member_dip = dip->dip;
+		if (!network_to_address(v->networks.items[0].network, &dip->dip, &added.addr))
+			return 0;
+	}
 	struct kube_dip *dips = memory_grow(v->dips, v->n_dips, &v->dips_capacity, sizeof *dips);
 	if (dips == NULL)
 		return ERR_NO_MEMORY;
 	v->dips = dips;
-	dips[v->n_dips] = (struct kube_dip){ .addr = dip->dip, .is_server = dip_info_is_machine(dip) };
-	memcpy(dips[v->n_dips++].host, dip->host, sizeof dip->host);
+	dips[v->n_dips++] = added;
 	return 0;
 }
 
@@ -37,6 +49,8 @@ static int on_object(struct change *object, uint64_t version, void *user)
 		return is_usable(v, &object->dip) ? add_dip(v, &object->dip) : 0;
 	if (object->key.kind == OBJECT_GRANT)
 		return paged_query_keep(object, &v->grants);
+	if (object->key.kind == OBJECT_NETWORK)
+		return paged_query_keep(object, &v->networks);
 	const char *tenant = v->context->config.mapping.tenant;
 	if (object->key.kind == OBJECT_POOL)
 		return pool_lists_tenant(object->pool, tenant) ? paged_query_keep(object, &v->pools) : 0;
@@ -59,6 +73,9 @@ static bool choose_query(const struct inventory *v, struct query *q)
 	switch (v->stage) {
 	case INVENTORY_GRANT: *q = query_all(OBJECT_GRANT, 0); return true;
 	case INVENTORY_POOLS: *q = query_all(OBJECT_POOL, 0); return reads_pools(v);
+	case INVENTORY_NETWORK:
+		*q = query_addr(OBJECT_NETWORK, QUERY_KEY, &v->network_id, 0);
+		return v->reads_dips && has_network(v);
 	case INVENTORY_OWN_DIPS: *q = query_name(OBJECT_DIP, QUERY_TENANT, m->tenant, 0); return v->reads_dips;
 	case INVENTORY_GRANTED_DIPS: *q = query_all(OBJECT_DIP, 0); return v->reads_dips && grant_of(v)->n_dips > 0;
 	case INVENTORY_VIPS: *q = query_name(OBJECT_VIP, QUERY_OWNER, m->owner, 0); return v->is_whole;
@@ -108,6 +125,7 @@ static void end_round(struct inventory *v, const struct error *err)
 		give_up(v, err);
 	change_list_fini(&v->grants);
 	change_list_fini(&v->pools);
+	change_list_fini(&v->networks);
 	memory_free(v->dips);
 	v->dips = NULL;
 	v->n_dips = v->dips_capacity = 0;
@@ -124,6 +142,7 @@ static int plan_round(struct inventory *v, struct error *err)
 	if (!grant_has_tenant(grant_of(v), x->config.mapping.tenant))
 		return error_set(err, ERR_DENIED, "the certificate's grant lacks the tenant %s; see `anantactl grant list`",
 		                 x->config.mapping.tenant);
+	v->network_id = network_id(x->config.mapping.tenant, x->config.mapping.network);
 	v->version = v->query.version;
 	v->reads_dips =
 		v->is_whole || (v->dips_version != v->version && (x->doubts_dips || kube_sync_n_unknown_nodes(x->sync) > 0));
@@ -132,12 +151,24 @@ static int plan_round(struct inventory *v, struct error *err)
 	return 0;
 }
 
+// Without its network, the controller would find no node and empty every VIP.
+static int check_network(const struct inventory *v, struct error *err)
+{
+	const struct kube_mapping_config *m = &v->context->config.mapping;
+	if (v->networks.n > 0)
+		return 0;
+	return error_set(err, ERR_NOT_FOUND, "network: tenant %s has no network %s; see `anantactl network list`",
+	                 m->tenant, m->network);
+}
+
 static void advance(const struct error *err, void *user)
 {
 	struct inventory *v = user;
 	struct error denied;
 	struct query q;
 	if (err == NULL && v->stage == INVENTORY_GRANT && plan_round(v, &denied) != 0)
+		err = &denied;
+	if (err == NULL && v->stage == INVENTORY_NETWORK && check_network(v, &denied) != 0)
 		err = &denied;
 	while (err == NULL && ++v->stage != INVENTORY_END) {
 		if (!choose_query(v, &q))

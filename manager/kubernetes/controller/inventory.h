@@ -1,6 +1,6 @@
 // Reads what the managers hold for this cluster. Tenants cannot subscribe, so it polls, in rounds:
 //
-//   grant --> pools --> the tenant's DIPs --> those in the grant's prefixes --> the owner's VIPs
+//   grant --> pools --> network --> the tenant's DIPs --> those in the grant's prefixes --> the owner's VIPs
 //
 // A whole round is a list for kube_sync. Between those, a round each second reads the grant, and goes on only if the state's version has
 // changed. It reads DIPs only while one may be missing, and no VIPs.
@@ -12,6 +12,7 @@ enum inventory_stage {
 	INVENTORY_IDLE,
 	INVENTORY_GRANT,
 	INVENTORY_POOLS,
+	INVENTORY_NETWORK,
 	INVENTORY_OWN_DIPS,
 	INVENTORY_GRANTED_DIPS,
 	INVENTORY_VIPS,
@@ -34,6 +35,8 @@ struct inventory {
 	struct mono_time relist; // when an extra whole round is due; 0: never
 	struct change_list grants;
 	struct change_list pools;
+	struct ip_addr network_id;
+	struct change_list networks; // the nodes' network, if the configuration names one
 	uint32_t n_dips;
 	uint32_t dips_capacity;
 	struct kube_dip *dips;

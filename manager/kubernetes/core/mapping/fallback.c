@@ -3,6 +3,7 @@
 // The lists are swapped, so that each still has one owner.
 static void take_lists(struct vip_config *vip, struct vip_config *from)
 {
+	memcpy(vip->network, from->network, sizeof vip->network);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint old = vip->endpoints[i];
 		const struct endpoint *wanted = vip_config_lookup_endpoint(from, old.protocol, old.port);

@@ -23,6 +23,7 @@ struct kube_mapping_config {
 	char owner[NAME_BYTES];
 	char cluster_uid[LABEL_VALUE_BYTES];
 	char pool[NAME_BYTES]; // "": the pool "default"
+	char network[NAME_BYTES]; // the private network whose members the nodes are; "": none
 	uint32_t n_pool_rules;
 	struct kube_pool_rule pool_rules[KUBE_POOL_RULES_MAX];
 	uint32_t max_nodes; // at least 1

@@ -68,7 +68,7 @@ static struct kube_backend backend_of(const struct kube_node *node, const struct
 		const struct kube_dip *dip = find_dip(node, f, in);
 		if (dip == NULL)
 			continue;
-		b.dips[f] = dip->addr;
+		b.dips[f] = ip_addr_is_unspecified(&dip->member_dip) ? dip->addr : dip->member_dip;
 		b.is_vm |= !dip->is_server;
 		b.is_candidate[f] = !b.is_excluded && node->rank <= in->last_ranks[f];
 	}

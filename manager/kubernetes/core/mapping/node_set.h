@@ -8,7 +8,8 @@
 
 // An address that Ananta knows, and that the tenant may list.
 struct kube_dip {
-	struct ip_addr addr;
+	struct ip_addr addr; // as its node knows it
+	struct ip_addr member_dip; // the DIP, if `addr` is a private address; else all 0
 	char host[NAME_BYTES];
 	bool is_server; // and no VM
 	bool is_gone; // its host

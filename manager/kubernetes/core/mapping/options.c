@@ -110,6 +110,7 @@ int kube_options_add(const struct kube_draft *d)
 	struct vip_config *vip = d->vip;
 	if (set_naming(d->group, vip) != 0)
 		return ERR_NO_MEMORY;
+	memcpy(vip->network, d->group->config->network, sizeof vip->network);
 	vip->when_all_down = ALL_DOWN_SEND;
 	vip->limits.pps = choose_limit(d, now, KUBE_OPTION_MAX_PPS, now->limits.pps);
 	vip->limits.bps = choose_limit(d, now, KUBE_OPTION_MAX_BPS, now->limits.bps);
