@@ -55,7 +55,6 @@ struct argument {
 	enum argument_place place;
 	const char *text; // one sentence
 	bool is_required;
-	bool is_verbatim; // operation_run leaves ADDRESS%NETWORK in it as it is, instead of putting the DIP there
 	uint64_t least;
 	uint64_t most;
 	const char *shape;

@@ -7,6 +7,7 @@
 #include "common/model/typed_port.h"
 #include "common/packet/headers.h"
 #include "manager/api/facts/vip_find.h"
+#include "manager/client/network_cache.h"
 
 #define EXAMPLE_PORT 49152 // the first one that clients choose from (RFC 6335 section 6)
 
@@ -45,6 +46,15 @@ static int read_destination(struct api_call *call, const char *text, struct expl
 	if (code != 0 && strcmp(call->err.field, "vip") == 0)
 		error_rename_field(&call->err, "destination");
 	return code;
+}
+
+// A member's packet to an address of its own subnets goes to its own network, even if the fabric has that address too.
+static void keep_in_network(struct api_call *call, struct explain_query *q)
+{
+	struct ip_addr dip;
+	const struct network *network = network_cache_match(call->client, &q->src);
+	if (network != NULL && network_find_block(network, &q->dst) < 0 && network_to_dip(network, &q->dst, &dip))
+		q->dst = dip;
 }
 
 // Leaves 0 if none is given.
@@ -106,11 +116,13 @@ static int complete_ports(struct api_call *call, struct explain_trace *t, const 
 }
 
 // The trace fetches the other objects as it meets them.
-static int get_ends(struct api_call *call, const struct explain_query *q)
+static int get_ends(struct api_call *call, struct explain_query *q)
 {
-	int code = api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &q->dst, WITH_HISTORY));
-	if (code == 0)
-		code = api_query_more(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->src, 0));
+	int code = api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->src, 0));
+	if (code != 0)
+		return code;
+	keep_in_network(call, q);
+	code = api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &q->dst, WITH_HISTORY));
 	return code != 0 ? code : api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &q->dst, 0));
 }
 

@@ -1,3 +1,4 @@
+#include "manager/api/base/private_addresses.h"
 #include "manager/api/metrics/cluster_metrics.h"
 
 #include <string.h>
@@ -308,10 +309,18 @@ static int add_all(struct api_call *call, struct metrics *m, bool *ret_has_no_le
 	return code;
 }
 
+static char *show_label(void *client, const char *value)
+{
+	return private_show_text_in_full(client, value);
+}
+
 int cluster_metrics_gather(struct api_call *call, const char *tenant, struct metrics *m, bool *ret_has_no_leader)
 {
 	*ret_has_no_leader = false;
+	network_cache_expire(call->client);
+	metrics_rewrite_labels(m, show_label, call->client);
 	const int code = tenant != NULL ? add_tenant(call, m, tenant) : add_all(call, m, ret_has_no_leader);
+	metrics_rewrite_labels(m, NULL, NULL);
 	api_call_clear(call);
 	return code;
 }

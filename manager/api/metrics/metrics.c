@@ -21,6 +21,8 @@ struct metrics {
 	char *text;
 	size_t n_text;
 	bool is_short; // of memory
+	char *(*rewrite)(void *user, const char *value);
+	void *user;
 };
 
 struct metrics *metrics_create(void)
@@ -45,6 +47,12 @@ void metrics_destroy(struct metrics *m)
 	memory_free(m);
 }
 
+void metrics_rewrite_labels(struct metrics *m, char *(*rewrite)(void *user, const char *value), void *user)
+{
+	m->rewrite = rewrite;
+	m->user = user;
+}
+
 static void put_escaped(FILE *to, const char *value)
 {
 	for (; *value != '\0'; value++) {
@@ -58,14 +66,17 @@ static void put_escaped(FILE *to, const char *value)
 	}
 }
 
-static void put_labels(FILE *to, const struct metric_label *labels)
+static void put_labels(const struct metrics *m, const struct metric_label *labels)
 {
+	FILE *to = m->lines;
 	bool is_first = true;
 	for (uint32_t i = 0; i < METRIC_LABELS_MAX; i++) {
 		if (labels[i].name == NULL)
 			continue;
 		fprintf(to, "%s%s=\"", is_first ? "{" : ",", labels[i].name);
-		put_escaped(to, labels[i].value);
+		char *rewritten = m->rewrite != NULL ? m->rewrite(m->user, labels[i].value) : NULL;
+		put_escaped(to, rewritten != NULL ? rewritten : labels[i].value);
+		memory_free(rewritten);
 		fputc('"', to);
 		is_first = false;
 	}
@@ -86,7 +97,7 @@ void metrics_add_part(struct metrics *m, const char *name, const char *part, con
 	};
 	fputs(name, m->lines);
 	fputs(part, m->lines);
-	put_labels(m->lines, labels);
+	put_labels(m, labels);
 	fprintf(m->lines, " %.15g\n", value);
 }
 

@@ -31,6 +31,10 @@ void metrics_add_part(struct metrics *m, const char *name, const char *part, con
 
 struct metrics *metrics_create(void); // NULL when memory is short
 
+// From now on each label's value passes through `rewrite`, which returns a text for memory_free, or NULL to keep it.
+// NULL ends this.
+void metrics_rewrite_labels(struct metrics *m, char *(*rewrite)(void *user, const char *value), void *user);
+
 // Writes all. ERR_NO_MEMORY: not all samples found room, and nothing is written. ERR_IO.
 NODISCARD int metrics_write(struct metrics *m, FILE *to);
 

@@ -8,11 +8,10 @@ static const struct operation operations[] = {
 	  .text = "Exact matches come first. A whole address, also with a port or in a URL, finds its object and the VIPs "
 	          "that use it as a DIP. "
 	          "The search for a part of a name stops after about 60,000 objects of a kind.",
-	  .arguments =
-	      ARGUMENTS(ARG("q", ARG_TEXT, IN_QUERY, "A name or an address, or a part of one, in any case.",
-	                    .is_required = true, .is_verbatim = true),
-	                ARG("per_kind", ARG_NUMBER, IN_QUERY,
-	                    "The largest number of matches of each kind. The default is 8.", .least = 1, .most = 100)),
+	  .arguments = ARGUMENTS(
+		  ARG("q", ARG_TEXT, IN_QUERY, "A name or an address, or a part of one, in any case.", .is_required = true),
+		  ARG("per_kind", ARG_NUMBER, IN_QUERY, "The largest number of matches of each kind. The default is 8.",
+	          .least = 1, .most = 100)),
 	  .result = "{items: [SearchMatch], complete: boolean (false: there may be further matches)}",
 	  .is_shared = true,
 	  .run = search_run },

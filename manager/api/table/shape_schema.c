@@ -90,6 +90,19 @@ static void read_spread(struct parser *p, json_t *object)
 	json_decref(other);
 }
 
+// private_show_json adds these behind every field `dip`.
+static void add_private_address(struct parser *p, json_t *object)
+{
+	static const char *const fields[][2] = {
+		{ "address", "address (Of a member of a private network: the address that its VM has)" },
+		{ "network", "string (Of a member: the name of its network)" },
+		{ "reference", "string (Of a member: ADDRESS%NETWORK, with @TENANT if needed. Requests take it for the DIP)" },
+	};
+	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+		json_object_set_new(json_object_get(object, "properties"), fields[i][0],
+		                    shape_schema(fields[i][1], p->names, p->err));
+}
+
 static void read_field(struct parser *p, json_t *object)
 {
 	char name[NAME_BYTES];
@@ -102,6 +115,8 @@ static void read_field(struct parser *p, json_t *object)
 		set_required(object, name, !skip(p, "?"));
 		expect(p, ":");
 		json_object_set_new(json_object_get(object, "properties"), name, read_shape(p));
+		if (strcmp(name, "dip") == 0)
+			add_private_address(p, object);
 	}
 }
 

@@ -2,10 +2,14 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
+#include "manager/api/base/private_addresses.h"
 #include "manager/cli/shell/dispatch.h"
+#include "manager/core/query/query_filter.h"
 
 #define TIMEOUT_MS 1000
 #define OFFERS_MAX 1000
+#define MEMBER_PAGES_MAX 8
 
 static void offer(const char *typed, const char *candidate)
 {
@@ -42,13 +46,21 @@ static void offer_options(const char *typed, const struct command *c)
 			offer(typed, option_name(option_usage(bit), name));
 }
 
-static void offer_objects(const char *typed, const struct store *state, const char *kind)
+static void offer_addr(const char *typed, struct cli *cli, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
+	char *member = private_show_text(cli->client, ip_addr_format(addr, text));
+	offer(typed, member != NULL ? member : text);
+	memory_free(member);
+}
+
+static void offer_objects(const char *typed, struct cli *cli, const char *kind)
+{
+	const struct store *state = &cli->state;
 	for (uint32_t i = 0; strcmp(kind, "vip") == 0 && i < state->vips.n; i++)
-		offer(typed, ip_addr_format(&store_vip(state, i)->vip, text));
+		offer_addr(typed, cli, &store_vip(state, i)->vip);
 	for (uint32_t i = 0; strcmp(kind, "dip") == 0 && i < store_n_addresses(state); i++)
-		offer(typed, ip_addr_format(&store_address(state, i)->dip, text));
+		offer_addr(typed, cli, &store_address(state, i)->dip);
 	for (uint32_t i = 0; strcmp(kind, "mux") == 0 && i < state->muxes.n; i++)
 		offer(typed, store_mux(state, i)->name);
 	for (uint32_t i = 0; strcmp(kind, "host") == 0 && i < state->hosts.n; i++)
@@ -83,10 +95,15 @@ static void ask_for_objects(const char *typed, struct options *o, const char *no
 		query.limit = OFFERS_MAX;
 		if (strcmp(noun, object_type_of(kinds[i])->name) != 0 || cli_query(&cli, query) != STATUS_DONE)
 			continue;
-		offer_objects(typed, &cli.state, noun);
+		// A private address is no key, so only the filter finds it.
+		struct query members = { .kind = kinds[i], .limit = OFFERS_MAX, .max_pages = MEMBER_PAGES_MAX };
+		query_filter_set_text(members.filter.text, sizeof members.filter.text, typed);
+		if (typed[0] != '\0' && client_has_networks(cli.client) && cli_query_more(&cli, members) != STATUS_DONE)
+			continue;
+		offer_objects(typed, &cli, noun);
 		// The shell would complete what these have in common, and the others may not have it.
 		if (typed[0] != '\0' && !client_has_everything(cli.client) &&
-		    store_objects(&cli.state, kinds[i])->n + cli.state.stopped.n == OFFERS_MAX)
+		    store_objects(&cli.state, kinds[i])->n + cli.state.stopped.n >= OFFERS_MAX)
 			puts(typed);
 		if (kinds[i] == OBJECT_VIP && (typed[0] == '\0' || vip_name_is_valid(typed)))
 			ask_for_names(typed, &cli, OBJECT_VIP);

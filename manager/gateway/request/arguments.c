@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/model/networks/member_name.h"
 #include "manager/documents/yaml_tree.h"
 #include "manager/gateway/request/route.h"
 #include "manager/http/server.h"
@@ -33,14 +34,40 @@ static json_t *make_value(const struct argument *a, const char *text)
 	return json_string(text);
 }
 
-static bool put_encoded(const struct argument *a, struct span encoded, json_t *args, struct problem *p)
+// NULL: it is not percent-encoded UTF-8.
+static json_t *decode_value(const struct argument *a, struct span encoded)
 {
 	char text[HTTP_HEAD_MAX_BYTES];
-	if (json_object_get(args, a->name) != NULL)
-		return problem_set_field(p, 400, a->name, "is given twice");
 	const bool is_decoded =
 		a->place == IN_PATH ? route_decode(encoded, text, sizeof text) : http_decode(encoded, true, text, sizeof text);
-	json_t *value = is_decoded ? make_value(a, text) : NULL;
+	return is_decoded ? make_value(a, text) : NULL;
+}
+
+// People paste 10.0.0.2%prod into a URL, and some proxies decode %25 without encoding it again.
+static json_t *read_unencoded_member(const struct argument *a, struct span encoded)
+{
+	char text[ARG_TEXT_MAX];
+	struct text_part part;
+	struct member_name name;
+	const char *percent = memchr(encoded.at, '%', encoded.n);
+	const int n_before = percent != NULL ? (int)(percent - encoded.at) : 0;
+	if (percent == NULL || !text_format(text, sizeof text, "%.*s%%25%.*s", n_before, encoded.at,
+	                                    (int)encoded.n - n_before - 1, percent + 1))
+		return NULL;
+	json_t *value = decode_value(a, span_of(text));
+	if (json_is_string(value) && member_name_find(json_string_value(value), &part, &name))
+		return value;
+	json_decref(value);
+	return NULL;
+}
+
+static bool put_encoded(const struct argument *a, struct span encoded, json_t *args, struct problem *p)
+{
+	if (json_object_get(args, a->name) != NULL)
+		return problem_set_field(p, 400, a->name, "is given twice");
+	json_t *value = decode_value(a, encoded);
+	if (value == NULL)
+		value = read_unencoded_member(a, encoded);
 	if (value == NULL)
 		return problem_set_field(p, 400, a->name, "must be percent-encoded UTF-8 without a zero byte");
 	return put(args, a->name, value, p);

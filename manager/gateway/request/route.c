@@ -64,6 +64,9 @@ bool route_locate(const struct api_area *const *areas, const struct operation *o
 	if (item == NULL || !route_parse_placeholder(span_of(item->path + strlen(op->path) + 1), name))
 		return false;
 	const char *key = json_get_text(result, name);
+	const char *percent = strchr(key, '%'); // of ADDRESS%NETWORK
+	if (percent != NULL)
+		return text_format(buf, size, "%s/%.*s%%25%s", op->path, (int)(percent - key), key, percent + 1);
 	return key[0] != '\0' && text_format(buf, size, "%s/%s", op->path, key);
 }
 
