@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/memory.h"
+#include "manager/api/base/private_addresses.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/tenants/tenants.h"
 #include "manager/core/query/query_filter.h"
@@ -157,7 +159,7 @@ static void find_addresses(struct search *s, enum object_kind kind)
 		ask(s, query_addr(kind, QUERY_DIP, &s->words.addr, 0));
 	if (prefix.name[strspn(prefix.name, "0123456789abcdef.:")] == '\0')
 		ask(s, prefix);
-	if (!s->words.is_addr)
+	if (!s->words.is_addr || client_has_networks(s->call->client)) // a private address is no key
 		scan(s, kind);
 }
 
@@ -231,11 +233,22 @@ static void find_tenants(struct search *s)
 	ask_for_tenants(s, "");
 }
 
+// Text that names no member may still be a part of a member's name.
+static struct search_words read_words(struct client *client, const char *typed)
+{
+	struct error err = { 0 };
+	char *resolved = NULL;
+	const bool is_member = private_resolve_text(client, typed, "", &resolved, &err) == 0 && resolved != NULL;
+	const struct search_words words = search_words_parse(is_member ? resolved : typed);
+	memory_free(resolved);
+	return words;
+}
+
 int search_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	static void (*const finders[])(struct search * s) = { find_vips,  find_dips,   find_hosts,
 		                                                  find_muxes, find_groups, find_tenants };
-	struct search s = { .call = call, .words = search_words_parse(json_get_text(args, "q")), .is_complete = true };
+	struct search s = { .call = call, .words = read_words(call->client, json_get_text(args, "q")), .is_complete = true };
 	if (s.words.text[0] == '\0')
 		return api_refuse(call, "q: must be a name or an address, or a part of one");
 	s.per_kind = json_given(args, "per_kind") != NULL ? (uint32_t)json_get_number(args, "per_kind") : PER_KIND_DEFAULT;

@@ -8,6 +8,7 @@ int query_matcher_init(struct query_matcher *m, const struct query_filter *filte
 {
 	m->filter = filter;
 	m->selector.n = 0;
+	m->blocks = NULL;
 	m->may_be_address = filter->text[strspn(filter->text, "0123456789abcdefABCDEF.:")] == '\0';
 	return filter->labels[0] != '\0' ? selector_parse(filter->labels, &m->selector, err) : 0;
 }
@@ -45,6 +46,15 @@ static bool is_in_addr(const struct query_matcher *m, const struct ip_addr *addr
 	       query_text_is_in(m->filter->text, ip_addr_format(addr, text));
 }
 
+static bool is_in_private_address(const struct query_matcher *m, const struct ip_addr *dip)
+{
+	char text[MEMBER_TEXT_BYTES];
+	if (m->blocks == NULL)
+		return true;
+	const struct network *network = block_index_lookup(m->blocks, dip);
+	return network != NULL && query_text_is_in(m->filter->text, network_format_dip(network, dip, true, text));
+}
+
 static bool is_in_pair(const char *text, const char *first, char between, const char *second)
 {
 	char both[VIP_NAME_BYTES + NAME_BYTES];
@@ -62,6 +72,10 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	const struct node_info *node = object;
 	const struct security_group *group = object;
 	const struct network *network = object;
+	if (kind == OBJECT_VIP && vip->is_private && is_in_private_address(m, &vip->vip))
+		return true;
+	if (kind == OBJECT_DIP && m->blocks != NULL && is_in_private_address(m, &dip->dip))
+		return true;
 	if (kind == OBJECT_VIP)
 		return is_in_pair(text, vip->name, '@', vip->tenant) || is_in_addr(m, &vip->vip);
 	if (kind == OBJECT_DIP)

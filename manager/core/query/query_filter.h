@@ -6,14 +6,17 @@
 //   host, mux  name, addresses
 //   group      TENANT/NAME
 //   others     the name in their key
+// The address of a member or a private VIP is ADDRESS%NETWORK@TENANT, or its DIP.
 #pragma once
 
 #include "common/model/objects/query.h"
+#include "manager/core/networks/block_index.h"
 
 struct query_matcher {
 	const struct query_filter *filter;
 	struct selector selector;
 	bool may_be_address; // the text
+	const struct block_index *blocks; // the leader sets it. Without it, any text passes a private VIP
 };
 
 // Borrows the filter. ERR_INVALID: its labels are no selector.

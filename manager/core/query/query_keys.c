@@ -251,6 +251,7 @@ int query_keys_init(struct query_keys *k, const struct sight *sight, const struc
 	*k = (struct query_keys){ .sight = sight, .query = q, .is_over = has_none(sight, q) };
 	if (query_matcher_init(&k->matcher, &q->filter, err) != 0)
 		return error_prefix(err, "selector: ");
+	k->matcher.blocks = &sight->state->index.blocks;
 	if (!has_addr_key(q->kind)) {
 		const struct node_info *host =
 			q->by == QUERY_OUTSIDE ? object_index_lookup(&sight->state->index.hosts, q->addrs) : NULL;
