@@ -4,8 +4,26 @@
 #include "common/base/check.h"
 #include "common/base/list_reader.h"
 #include "common/base/quantity.h"
+#include "common/model/networks/member_name.h"
 #include "common/model/typed_port.h"
 #include "tests/fuzz/reached.h"
+
+static void try_member(const char *text)
+{
+	char copy[MEMBER_TEXT_BYTES];
+	struct text_part part;
+	struct member_name name;
+	struct member_name again;
+	struct ip_addr addr;
+	if (text_find_plain_addr(text, &part, &addr))
+		CHECK(part.n > 0 && part.at + part.n <= strlen(text) && text[part.at + part.n] != '%');
+	if (!member_name_find(text, &part, &name))
+		return;
+	REACHED("a member");
+	CHECK(text_format(copy, sizeof copy, "%.*s", (int)part.n, text + part.at) && member_name_parse(copy, &again));
+	CHECK(ip_addr_equal(&again.address, &name.address) && strcmp(again.network, name.network) == 0);
+	CHECK(strcmp(again.tenant, name.tenant) == 0 && text_is_name(name.network));
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -68,6 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_list(text);
 	try_ports(text);
 	try_host(text);
+	try_member(text);
 	free(text);
 	return 0;
 }
