@@ -30,6 +30,18 @@ static bool is_at_service_port(const struct endpoint *e, uint16_t port)
 	return port == e->port || (port > e->port && port <= e->last_port);
 }
 
+// All 0 unless the VIP is in a network.
+static struct ip_addr private_address_of(const struct store *store, const struct vip_config *vip,
+                                         const struct ip_addr *dip)
+{
+	struct ip_addr address = { 0 };
+	if (vip->network[0] == '\0')
+		return address;
+	const struct ip_addr id = network_id(vip->tenant, vip->network);
+	const struct network *network = store_lookup_network(store, &id);
+	return network != NULL && network_to_address(network, dip, &address) ? address : (struct ip_addr){ 0 };
+}
+
 static struct wish make_wish(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                              const struct endpoint_dip *d)
 {
@@ -38,6 +50,7 @@ static struct wish make_wish(const struct store *store, const struct vip_config 
 		.endpoint = { .dip = d->dip, .vip = vip->vip, .protocol = e->protocol, .port = e->port },
 		.probe = &e->probe,
 	};
+	w.what.private_address = private_address_of(store, vip, &d->dip);
 	w.what.is_machine = dip_info_is_machine(store_lookup_dip(store, &d->dip));
 	if (w.what.is_machine && e->as_is && is_at_service_port(e, w.what.port))
 		w.what.vip = vip->vip;

@@ -53,7 +53,8 @@ void probe_what_authority(const struct probe_what *what, char ret_authority[PROB
 		(void)text_copy(ret_authority, PROBE_AUTHORITY_BYTES, what->name);
 		return;
 	}
-	ip_endpoint_format(&what->dip, what->port, ret_authority);
+	const bool is_member = !ip_addr_is_unspecified(&what->private_address);
+	ip_endpoint_format(is_member ? &what->private_address : &what->dip, what->port, ret_authority);
 	if (what->port == (probe_what_is_tls(what) ? 443 : 80)) // RFC 9110 section 7.2
 		*strrchr(ret_authority, ':') = '\0';
 }

@@ -9,6 +9,7 @@
 // The members are those of struct probe; those of other types are empty.
 struct probe_what {
 	struct ip_addr dip;
+	struct ip_addr private_address; // of a member of a network; else all 0
 	bool is_machine; // the DIP is this host's own address, so the probe stays in the kernel
 	struct ip_addr vip; // of an as_is endpoint: the probe goes there while the machine has that address; else all 0
 	enum probe_type type;
@@ -32,7 +33,8 @@ static inline bool probe_what_is_tls(const struct probe_what *what)
 	return what->type == PROBE_TLS || what->type == PROBE_HTTPS || what->type == PROBE_GRPCS;
 }
 
-// The Host of HTTP/1.1 and the :authority of HTTP/2: `name`, or else the DIP, with its port unless that is the scheme's own.
+// The Host of HTTP/1.1 and the :authority of HTTP/2: `name`, or else the address that the VM knows, with its port
+// unless that is the scheme's own.
 #define PROBE_AUTHORITY_BYTES PROBE_NAME_BYTES
 void probe_what_authority(const struct probe_what *what, char ret_authority[PROBE_AUTHORITY_BYTES]);
 

@@ -103,6 +103,10 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 		decide_drop(d, DROP_SPOOFED_MAC);
 		return;
 	}
+	if (packet_network(a, &io->in) != NULL && io->in.ip.l4_off != ETH_BYTES + IP6_BYTES) {
+		decide_drop(d, DROP_ND_MALFORMED); // the port swaps no target behind an extension header
+		return;
+	}
 	if (nd->type == ICMP6_NEIGHBOR_ADVERTISEMENT && shared_address_take(a, io->port, &target, !nd->is_solicited, d))
 		return;
 	if (!may_be_source(a, io->port, nd->src))

@@ -6,6 +6,7 @@
 #include "common/packet/icmp.h"
 #include "hostagent/core/path/explain/agent_explain.h"
 #include "hostagent/core/path/network/port.h"
+#include "hostagent/core/probes/probes.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/members.h"
 
@@ -176,6 +177,40 @@ START_TEST(nobody_else_reaches_a_members_dip)
 		EXPECT_STOPPED(PLAIN, error(PLAIN, PLAIN_DIP, FAR_DIP, udp(UPLINK, FAR_DIP, 1, DB_DIP, 2)));
 		ck_assert_uint_eq(f.agent.flows.n_flows, 0);
 	}
+}
+END_TEST
+
+START_TEST(a_plain_vm_cannot_pass_for_a_member)
+{
+	for (int family = 0; begin(family); family++) {
+		for (int as_is = 0; as_is <= 1; as_is++) {
+			struct vip_config *vip = test_empty_vip(addr("203.0.113.51"));
+			vip->vm = (struct vip_vm){ .dip = test_addr(addr(PLAIN_DIP)), .as_is = as_is };
+			fixture_change(&f, test_put_vip(vip));
+			const char *own = as_is ? "203.0.113.51" : PLAIN_DIP;
+			const struct test_frame forged = udp(PLAIN, FAR_DIP, 1, DB_DIP, 2);
+			EXPECT_DROP(PLAIN, forged, DROP_SPOOFED_SOURCE);
+			EXPECT_DROP(PLAIN, udp(PLAIN, WEB_DIP, 1, FAR_DIP, 2), DROP_SPOOFED_SOURCE);
+			EXPECT_STOPPED(PLAIN, udp(PLAIN, own, 1, FAR_DIP, 2));
+			const struct test_tuple tunnel = members_tuple(PLAIN, addr(own), 0, addr(DB_DIP), 0);
+			EXPECT_DROP(PLAIN, test_ipip(&tunnel, &forged), DROP_VM_ENCAP);
+			EXPECT_DROP(UPLINK, fixture_encapsulate(addr(own), addr(DB_DIP), &forged), DROP_ENCAP_SOURCE);
+		}
+	}
+}
+END_TEST
+
+// The managers refuse such a prefix. The agent does not rely on that.
+START_TEST(a_floating_prefix_opens_no_network_to_its_vm)
+{
+	members_init(&f, 16);
+	is_ip6 = true;
+	struct vip_config *vip = test_empty_vip("fd00:a::");
+	vip->vm = (struct vip_vm){ .dip = test_addr(addr(PLAIN_DIP)), .as_is = true, .prefix_bits = 48 };
+	fixture_change(&f, test_put_vip(vip));
+	EXPECT_STOPPED(PLAIN, udp(PLAIN, FAR_DIP, 1, DB_DIP, 2));
+	EXPECT_STOPPED(PLAIN, udp(PLAIN, WEB_DIP, 1, FAR_DIP, 2));
+	fixture_fini(&f);
 }
 END_TEST
 
@@ -456,6 +491,25 @@ START_TEST(each_subnet_has_a_gateway_and_probes_pass)
 }
 END_TEST
 
+START_TEST(an_http_probe_names_the_private_address)
+{
+	for (int family = 0; begin(family); family++) {
+		const struct ip_addr vip_addr = test_addr(addr(PUBLIC_VIP));
+		struct vip_config *vip = vip_config_clone(store_lookup_vip(&f.store, &vip_addr));
+		vip->endpoints[0].probe = (struct probe){
+			.type = PROBE_HTTP, .path = "/", .interval_ms = 1000, .timeout_ms = 500, .up = 1, .down = 1
+		};
+		fixture_change(&f, test_put_vip(vip));
+		struct probes probes = { 0 };
+		char host[PROBE_AUTHORITY_BYTES];
+		ck_assert(probes_configure(&probes, &f.store, f.host, f.agent.now) == 0 && probes.n_targets == 1);
+		probe_what_authority(&probes.targets[0].what, host);
+		ck_assert_str_eq(host, is_ip6 ? "[fd12::5]:8081" : "10.0.0.5:8081");
+		probes_fini(&probes);
+	}
+}
+END_TEST
+
 static const struct mac *web_mac(void)
 {
 	return &f.config->ports[WEB].mac;
@@ -490,6 +544,11 @@ START_TEST(arp_and_neighbor_discovery_speak_private_addresses)
 		ck_assert(ip6_addr_equal(nd.target, test_ip6("fd12::6")) && ip6_addr_equal(nd.dst, test_ip6("fd12::5")));
 	}
 	ck_assert_int_eq(solicit("fd12::5", false).reason, DROP_NOT_FOR_US);
+	struct test_tuple t = members_tuple(WEB, "fd12::5", 0, "fd12::6", 0);
+	t.ttl = 255;
+	t.ip_options_bytes = 8;
+	EXPECT_DROP(WEB, test_icmp(&t, ICMP6_NEIGHBOR_SOLICITATION, 0, 0, 0, test_ip6("fd00:a:0:7::6"), IP6_ADDR_BYTES),
+	            DROP_ND_MALFORMED);
 	fixture_fini(&f);
 }
 END_TEST
@@ -578,9 +637,11 @@ START_TEST(explain_follows_a_packet_through_the_port)
 }
 END_TEST
 
-SUITE_MAIN("agent members", members_of_one_network_see_private_addresses, a_member_cannot_name_a_dip,
-           nobody_else_reaches_a_members_dip, a_private_vip_serves_only_the_members_of_its_network,
-           a_backend_may_call_its_own_private_vip, a_public_vip_serves_no_dip_of_a_network_and_no_hidden_client,
+SUITE_MAIN("agent members", a_plain_vm_cannot_pass_for_a_member, a_floating_prefix_opens_no_network_to_its_vm,
+           an_http_probe_names_the_private_address, members_of_one_network_see_private_addresses,
+           a_member_cannot_name_a_dip, nobody_else_reaches_a_members_dip,
+           a_private_vip_serves_only_the_members_of_its_network, a_backend_may_call_its_own_private_vip,
+           a_public_vip_serves_no_dip_of_a_network_and_no_hidden_client,
            a_member_leaves_by_a_vip_even_towards_the_data_centre, a_member_without_a_way_out_is_refused,
            the_outside_address_serves_only_networks_that_ask_for_it,
            the_infrastructure_is_closed_to_members_whatever_the_settings_say,
