@@ -15,6 +15,7 @@
 #include "tests/unit/dpdk/ring_port.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
+#include "tests/unit/hostagent/members.h"
 
 #define N_BUFFERS 2047
 #define N_FLOWS 256
@@ -200,6 +201,50 @@ START_TEST(packets_go_between_clients_and_vms_and_are_counted)
 	ck_assert_uint_eq(l->vms[1].rx_packets, 0);
 	ck_assert_uint_eq(l->vms[1].tx_packets, 1);
 	ck_assert_uint_eq(pass(1), 0);
+}
+END_TEST
+
+static void member_sends(const char *to, uint16_t port)
+{
+	const struct test_tuple t = members_tuple(WEB, "10.0.0.5", port, to, 443);
+	const struct test_frame frame = test_tcp(&t, TCP_SYN, NULL, 0);
+	ring_port_put(from_vms[WEB], pool, &frame);
+}
+
+// The second VM is a member here. Its ninth connection waits for a port, and so passes the core twice.
+START_TEST(a_members_frames_pass_its_port_once_each_way)
+{
+	const struct test_tuple t = { .src = "198.18.7.7", .dst = "198.18.7.5", .src_port = 443, .dst_port = 1 };
+	const struct test_frame answer = test_tcp(&t, TCP_SYN | TCP_ACK, NULL, 0);
+	struct test_frame frame;
+	char text[TEXT_BYTES];
+	members_init(&f, N_FLOWS);
+	start();
+	member_sends("198.18.7.7", 1);
+	member_sends("10.0.0.7", 1);
+	ring_port_put(to_uplink, pool, &answer);
+	pass(1);
+	EXPECT_NEXT("198.18.7.5:1 > 198.18.7.7:443");
+	EXPECT_NOTHING();
+	ck_assert(ring_port_take(sent_vm2, &frame));
+	ck_assert_ptr_nonnull(
+		strstr(test_format(test_data(&frame), frame.len, text, sizeof text), "10.0.0.7:443 > 10.0.0.5:1"));
+	ck_assert(dropped(DROP_OUTSIDE_NETWORK) == 1 && l->agent.counters.member_frames == 2);
+	for (uint16_t port = 1; port <= 9; port++)
+		member_sends(SERVER, port);
+	pass(1);
+	ck_assert_uint_eq(l->held.n, 1);
+	drop_all(sent);
+	const struct snat_order lease = { .kind = SNAT_ORDER_LEASE,
+		                              .vip = test_ref4("203.0.113.40"),
+		                              .dip = test_ref4("198.18.7.5"),
+		                              .first_port = 4096,
+		                              .n_ports = 8,
+		                              .epoch = 2 };
+	agent_snat_order(&l->agent, &lease);
+	pass(1);
+	EXPECT_NEXT("ip4 203.0.113.40:");
+	ck_assert_uint_eq(dropped(DROP_OUTSIDE_NETWORK), 1);
 }
 END_TEST
 
@@ -983,6 +1028,7 @@ int main(void)
 		vms_share_a_full_uplink_by_bytes_and_a_modest_one_loses_nothing,
 		a_connection_that_new_walls_forbid_ends_without_a_packet,
 		a_view_is_published_with_a_grace_period,
+		a_members_frames_pass_its_port_once_each_way,
 		a_large_frame_passes_whole_between_vms_and_counts_as_its_packets,
 		the_uplink_gets_the_packets_of_a_large_frame,
 		packets_of_a_connection_reach_a_vm_that_takes_large_frames_as_one,
