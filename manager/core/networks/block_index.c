@@ -49,6 +49,8 @@ static int update_gap(struct block_index *x, struct ip_addr addr)
 static int link_block(struct block_index *x, const struct ip_prefix *block, const struct network *network, int sign)
 {
 	const struct ip_addr last = addr_range_of_prefix(block).last;
+	if (block->bits == 0) // the rest after a restore (network_rules.h)
+		return 0;
 	if (network != NULL && object_index_link(&x->networks, &last, network, sign) != 0)
 		return ERR_NO_MEMORY;
 	if (object_index_link(&x->taken, &last, block, sign) != 0 || update_gap(x, block->addr) != 0)

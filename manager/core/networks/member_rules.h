@@ -1,4 +1,4 @@
-// What a command may do with the addresses of networks (docs/internals/networks.md).
+// What a command may do with the addresses of networks (docs/internals/network-state.md).
 //
 //   member   a DIP in a block. It has its network's tenant, and runs on a host whose routes follow it. All DIPs of an
 //            interface are in one network, or in none. No other DIP lies in networks.prefixes

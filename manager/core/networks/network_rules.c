@@ -219,7 +219,7 @@ static int refuse_block(const struct store *store, const struct ip_prefix *subne
 		return error_set(
 			err, ERR_CONFLICT,
 			"subnets[%u]: the cluster has no IPv%d addresses for networks yet; an operator sets some aside "
-			"with `anantactl settings set networks.prefixes=PREFIX`",
+			"with `anantactl settings set networks.prefixes=198.18.0.0/15,fd00:a::/40`",
 			i, family);
 	return error_set(
 		err, ERR_LIMIT, "subnets[%u]: networks.prefixes has no room for another IPv%d /%u; %s", i, family, subnet->bits,
@@ -230,6 +230,11 @@ static int refuse_block(const struct store *store, const struct ip_prefix *subne
 
 static int allocate_blocks(const struct network_facts *f, struct network *network, struct error *err)
 {
+	if (store_lookup(f->store, &(struct object_key){ .kind = OBJECT_BLOCK_REST }) != NULL)
+		return error_set(
+			err, ERR_CONFLICT,
+			"subnets: the cluster was restored, and new subnets must wait until each host and mux is back; "
+			"an operator removes those that are lost");
 	if (f->store->block_rests.n >= LIMIT_RESTING_BLOCKS)
 		return error_set(
 			err, ERR_LIMIT,

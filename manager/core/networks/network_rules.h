@@ -1,10 +1,12 @@
-// What a command may do to networks and their blocks (docs/internals/networks.md).
+// What a command may do to networks and their blocks (docs/internals/network-state.md).
 //
 //   put      a subnet keeps its block, and a new one gets the lowest free block. A subnet cannot be resized, and goes
 //            only when no member or VIP uses it
 //   delete   only when no member or VIP uses the network
 //   rest     a freed block rests until every mux and host has acknowledged that. One that is cut off could otherwise
 //            speak in the next owner's network
+//   restore  a backup lacks the blocks that were given out after it, so all free ones rest likewise. One rest, whose
+//            block is all 0, stands for them
 //
 // Cost: the network's VIPs if it loses a subnet, and the tenant's networks if a quota applies.
 #pragma once

@@ -45,7 +45,7 @@ int prefix_rules_check_routes(const struct cluster_settings *settings, const str
 	return 0;
 }
 
-static int check_pool(const struct cluster_settings *settings, const struct pool *pool, struct error *err)
+int prefix_rules_check_pool(const struct cluster_settings *settings, const struct pool *pool, struct error *err)
 {
 	char text[ADDR_RANGE_TEXT_BYTES];
 	for (uint32_t i = 0; i < pool->n_ranges; i++)
@@ -98,7 +98,6 @@ static int check_plain_vip(const struct cluster_settings *settings, const struct
 static int check_object(const struct cluster_settings *settings, const struct change *c, struct error *err)
 {
 	switch ((int)c->key.kind) {
-	case OBJECT_POOL: return check_pool(settings, c->pool, err);
 	case OBJECT_MUX:
 	case OBJECT_HOST: return check_node(settings, &c->node, err);
 	case OBJECT_MANAGER: return check_manager(settings, &c->manager, err);
@@ -161,6 +160,11 @@ static int check_prefixes_are_free(const struct store *store, const struct clust
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	struct store_cursor cursor = { 0 };
+	for (uint32_t i = 0; i < store->pools.n; i++) {
+		const struct pool *pool = store_at(&store->pools, i);
+		if (prefix_rules_check_pool(next, pool, NULL) != 0)
+			return error_set(err, ERR_CONFLICT, "networks.prefixes: they overlap pool %s; choose others", pool->name);
+	}
 	for (struct change c; store_walk(store, &cursor, &c);) {
 		if (!is_in_the_way(store, next, &c))
 			continue;

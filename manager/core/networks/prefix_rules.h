@@ -6,7 +6,7 @@
 
 #include "manager/core/networks/network_facts.h"
 
-// Checks a change of the settings, a pool, a mux, a host or a manager. It accepts all other kinds. ERR_CONFLICT.
+// Checks a change of the settings, a mux, a host or a manager. It accepts all other kinds. ERR_CONFLICT.
 NODISCARD int prefix_rules_check(const struct store *store, const struct change *c, struct error *err);
 
 // ERR_CONFLICT: a route other than a default route overlaps networks.prefixes.
@@ -14,6 +14,8 @@ NODISCARD int prefix_rules_check_routes(const struct cluster_settings *settings,
                                         struct error *err);
 
 // ERR_CONFLICT: these addresses overlap networks.prefixes.
+NODISCARD int prefix_rules_check_pool(const struct cluster_settings *settings, const struct pool *pool,
+                                      struct error *err);
 NODISCARD int prefix_rules_check_outside(const struct cluster_settings *settings, const struct ip_prefix *prefix,
                                          const char *field, struct error *err);
 

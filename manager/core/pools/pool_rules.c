@@ -4,6 +4,7 @@
 #include "common/base/sorted.h"
 #include "common/model/objects/feature.h"
 #include "manager/core/index/owned_array.h"
+#include "manager/core/networks/prefix_rules.h"
 
 // ---- pools ----
 
@@ -59,7 +60,7 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 	const int code = pool_validate(c->pool, err);
 	if (code != 0)
 		return code;
-	if (settle_revision(old, c->pool, err) != 0)
+	if (prefix_rules_check_pool(&store->settings, c->pool, err) != 0 || settle_revision(old, c->pool, err) != 0)
 		return ERR_CONFLICT;
 	if (old == NULL && store->pools.n >= LIMIT_POOLS)
 		return error_set(err, ERR_LIMIT, "the cluster holds %d pools already, which is the limit", LIMIT_POOLS);

@@ -90,6 +90,10 @@ static int succeed(struct cluster_state *fresh, const struct cluster_state *old,
 		fresh->last_manager = old->last_manager;
 	fresh->store.version = later(fresh->store.version, old->store.version, elapsed_ms);
 	fresh->snat.version = later(fresh->snat.version, old->snat.version, elapsed_ms);
+	struct change rest = { .key.kind = OBJECT_BLOCK_REST,
+		                   .block_rest.version = fresh->store.version }; // network_rules.h
+	if (fresh->store.settings.n_network_prefixes > 0 && cluster_state_replace(fresh, &rest) != 0)
+		return ERR_NO_MEMORY;
 	change_log_reset(&fresh->log, fresh->store.version);
 	audiences_skip_to(&fresh->audiences, fresh->store.version);
 	snat_changes_reset(&fresh->snat.changes, fresh->snat.version);

@@ -51,6 +51,8 @@ uint32_t share_document_bytes(const struct vip_config *vip, const struct securit
 	// A VIP without these fields must count as it does in old logs. SHARE_VIP_BYTES covers their unused room.
 	if (vip_has_naming(vip))
 		n += NAMING + LABEL * vip->n_labels;
+	if (vip->network[0] != '\0')
+		n += sizeof vip->network;
 	return n + VIP + SHARE_ENTRY_BYTES * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
 }
 

@@ -112,6 +112,8 @@ static bool node_wants(const struct node *n, const struct change *c)
 	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:
 	case OBJECT_GROUP:
+	case OBJECT_NETWORK:
+	case OBJECT_BLOCK_REST:
 	case OBJECT_ACCESS:
 	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:

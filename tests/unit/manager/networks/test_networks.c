@@ -155,6 +155,10 @@ START_TEST(a_freed_block_rests_until_its_version_is_acknowledged)
 	ALLOWED(put(OPERATOR, put_network("bank", "b", "10.0.0.0/24")));
 	ck_assert_str_eq(block_of("bank", "b", 0), "198.18.2.0/24");
 	REFUSED(say(OPERATOR, "dip 198.18.0.5 host1 vm if1 02:00:00:00:00:01"), ERR_CONFLICT, "networks.prefixes");
+	// A prefix that has only resting blocks may go. They still rest if it comes back.
+	ALLOWED(put_both(OPERATOR, put_prefixes("198.18.0.0/15"), put_prefixes(PREFIXES)));
+	ALLOWED(put(OPERATOR, put_network("bank", "d", "fd12::/64")));
+	ck_assert_str_eq(block_of("bank", "d", 0), "fd00:a:0:1::/64");
 	struct change early = { .key = object_key_of(OBJECT_BLOCK_REST, store_at(&state.store.block_rests, 0)),
 		                    .is_delete = true };
 	ck_assert_int_eq(rules_check_operators(&state, &(struct change_list){ 1, 1, &early }, 0, &err), ERR_INVALID);
@@ -426,8 +430,12 @@ START_TEST(a_member_comes_only_to_a_host_whose_routes_follow)
 	REFUSED(put(OPERATOR, start_of("db1", "host3")), ERR_CONFLICT, "\"proxy_arp\"");
 	start(start_of("db1", "host1"));
 	REFUSED(put(OPERATOR, request_member(MOVE_PREPARE, "shop", "prod", "db1", "host3")), ERR_CONFLICT, "host: ");
-	ALLOWED(put(OPERATOR, stop_of("db1", "host1")));
-	REFUSED(put(OPERATOR, start_of("db1", "host3")), ERR_CONFLICT, "host: ");
+	ALLOWED(say("agent/host1", "host host1 10.0.0.21")); // its agent restarts without "bgp"
+	ck_assert_str_eq(start(with_nic(start_of("db1", "host1"), 1, "db1")), "10.0.0.2 fd12::2");
+	REFUSED(put(OPERATOR, start_of("db2", "host1")), ERR_CONFLICT, "host: ");
+	ALLOWED(put(OPERATOR, request_member(MOVE_PREPARE, "shop", "prod", "db1", "host2")));
+	ALLOWED(put_both(OPERATOR, stop_of("db1", "host2"), stop_of("db1", "host1")));
+	REFUSED(put(OPERATOR, start_of("db1", "host1")), ERR_CONFLICT, "host: ");
 	end();
 }
 END_TEST
@@ -780,7 +788,7 @@ START_TEST(only_the_hosts_of_a_tenant_hear_of_its_networks_and_members)
 }
 END_TEST
 
-START_TEST(a_backup_restores_networks_members_and_resting_blocks)
+START_TEST(after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes)
 {
 	struct state_snapshot backup;
 	begin();
@@ -792,9 +800,15 @@ START_TEST(a_backup_restores_networks_members_and_resting_blocks)
 	ALLOWED(say("", "schema 13 ; cluster 8"));
 	ALLOWED(cluster_state_adopt(&state, &backup, now_ms, &err));
 	state_snapshot_fini(&backup);
+	const uint64_t restored = state.store.version;
 	ck_assert_str_eq(start(start_of("db2", "host1")), "10.0.0.3 fd12::3");
+	ck_assert_uint_eq(state.store.block_rests.n, 2);
+	end_rests(restored - 1); // as far as the lost cluster can have come
+	replace_by_snapshot(&state);
+	ALLOWED(put(OPERATOR, put_network("shop", "prod", "fd12::/64 10.0.0.0/24")));
+	REFUSED(put(OPERATOR, put_network("bank", "a", "10.0.0.0/24")), ERR_CONFLICT, "the cluster was restored");
+	end_rests(restored);
 	ALLOWED(put(OPERATOR, put_network("bank", "a", "10.0.0.0/24")));
-	ck_assert_str_eq(block_of("bank", "a", 0), "198.18.2.0/24");
 	end();
 }
 END_TEST
@@ -817,4 +831,4 @@ SUITE_MAIN("manager-networks", a_subnet_gets_the_lowest_aligned_block_and_keeps_
            a_change_can_be_bound_to_the_version_of_a_network, readers_find_the_networks_of_their_tenants_and_no_others,
            events_keep_their_private_addresses_when_the_block_goes_to_another_network,
            only_the_hosts_of_a_tenant_hear_of_its_networks_and_members,
-           a_backup_restores_networks_members_and_resting_blocks)
+           after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes)
