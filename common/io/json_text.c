@@ -25,7 +25,7 @@ struct size {
 
 bool json_text_is_bundle_list(const char *key)
 {
-	return strcmp(key, "vips") == 0 || strcmp(key, "groups") == 0;
+	return strcmp(key, "vips") == 0 || strcmp(key, "groups") == 0 || strcmp(key, "networks") == 0;
 }
 
 bool json_text_is_bundle_key(const char *key)

@@ -275,6 +275,8 @@ static int check_field(const struct field *f, const void *object, struct error *
 	switch (f->type) {
 	case FIELD_NUMBER: return f->name == NULL ? 0 : check_number(f, field_number(f, object), err);
 	case FIELD_WORD:
+		if (f->otherwise != NULL && field_number(f, object) == f->standard) // this default needs no word
+			return 0;
 		if (field_word_of(f->words, field_number(f, object)) != NULL || field_takes_number(f, field_number(f, object)))
 			return 0;
 		return error_set(err, ERR_INVALID, "%s: must be %s", f->name, field_words_format(f->words, words));

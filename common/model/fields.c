@@ -259,6 +259,8 @@ const struct record label_record = { "a label", RECORD(label_fields) };
 
 static const struct field_word families[] = { { "auto", 0 }, { "ipv4", 4 }, { "ipv6", 6 }, { NULL, 0 } };
 
+static const struct field_word private_words[] = { { "auto", true }, { NULL, 0 } }; // vip_json.c reads addresses, too
+
 static const struct field vip_fields[] = {
 	{ "vip", .type = FIELD_ADDR, AT(vip_config, vip), .is_required = true, .example = "\"203.0.113.10\"",
 	  .since = "0.1.0", .otherwise = "an address of `pool`",
@@ -286,7 +288,10 @@ static const struct field vip_fields[] = {
 	{ "in", .type = FIELD_TEXT, AT(vip_config, network), .is_alternative = true, .example = "\"prod\"",
 	  .since = "0.4.0", .feature = FEATURE_NETWORKS,
 	  .text = "the private network of the VIP's VMs. The document then lists their private addresses" },
-	{ .type = FIELD_FLAG, AT(vip_config, is_private), .feature = FEATURE_NETWORKS },
+	{ "private", .type = FIELD_WORD, AT(vip_config, is_private), .words = private_words, .is_alternative = true,
+	  .example = "\"auto\"", .since = "0.4.0", .feature = FEATURE_NETWORKS, .otherwise = "a public VIP",
+	  .text = "instead of `vip` and `pool`: an address of the network `in`, which only its members reach. `auto` "
+	          "takes a free one, and needs `name`" },
 	{ "reserved", .type = FIELD_FLAG, AT(vip_config, is_reserved), .example = "true", .since = "0.4.0",
 	  .feature = FEATURE_RESERVED,
 	  .text = "the tenant keeps the address while nothing uses it, so `endpoints`, `snat` and `vm` may all be absent" },
@@ -321,7 +326,8 @@ static const struct field vip_fields[] = {
 	  .text = "the load-balanced services. Optional with `snat`, `vm` or `reserved`" },
 	{ "dips", LIST(FIELD_ADDRS, vip_config, snat_dips), 1, LIMIT_SNAT_DIPS_PER_VIP, .unit = "DIP", .group = "snat",
 	  .is_required = true, .example = "[\"10.1.1.11\"]", .since = "0.1.0",
-	  .text = "the VMs whose outbound connections leave with the VIP" },
+	  .text = "the VMs whose outbound connections leave with the VIP. With `in`, an IPv4 subnet of up to /20 stands "
+	          "for all its addresses" },
 	{ "snat", .type = FIELD_BLOCK, AT(vip_config, snat), .record = &snat_policy_record, .since = "0.1.0",
 	  .text = "outbound NAT and its port leases" },
 	{ "vm", .type = FIELD_BLOCK, AT(vip_config, vm), .record = &vip_vm_record, .is_alternative = true, .since = "0.2.0",

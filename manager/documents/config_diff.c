@@ -6,6 +6,7 @@
 #include "common/base/reason.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/vip_version.h"
+#include "manager/documents/network_json.h"
 
 void config_diff_fini(struct config_diff *d)
 {
@@ -106,9 +107,14 @@ static bool is_in_scope(const struct security_group *g, const struct config_scop
 	return scope->tenant == NULL || strcmp(g->tenant, scope->tenant) == 0;
 }
 
+static bool prunes_beyond_vips(const struct config_scope *scope)
+{
+	return scope->prunes && scope->owner == NULL && scope->selector.n == 0;
+}
+
 static bool prunes_groups(const struct config_set *set, const struct config_scope *scope)
 {
-	return scope->prunes && scope->owner == NULL && scope->selector.n == 0 && set->has_groups;
+	return prunes_beyond_vips(scope) && set->has_groups;
 }
 
 static int append_groups(const struct store *state, const struct config_set *set, const struct config_scope *scope,
@@ -143,6 +149,58 @@ static int append_settings(const struct store *state, const struct config_set *s
 	if (cluster_settings_equal(&state->settings, &set->settings))
 		return addr_list_append(&d->unchanged, &vip_version_settings_id);
 	return change_list_append(&d->changes, &put);
+}
+
+static int append_pruned_networks(const struct store *state, const struct config_set *set,
+                                  const struct config_scope *scope, struct change_list *changes)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && prunes_beyond_vips(scope) && set->has_networks && i < state->networks.n; i++) {
+		const struct network *n = store_at(&state->networks, i);
+		struct change delete = { .key = object_key_of(OBJECT_NETWORK, n), .is_delete = true };
+		if (fits(scope->tenant, n->tenant) && !has(&scope->deleted_networks, &n->id) &&
+		    store_lookup_network(&set->networks, &n->id) == NULL)
+			code = change_list_append(changes, &delete);
+	}
+	return code;
+}
+
+// The settings come first, since the blocks are taken from their prefixes.
+static int append_settings_and_networks(const struct store *state, const struct config_set *set, struct config_diff *d)
+{
+	int code = append_settings(state, set, d);
+	for (uint32_t i = 0; code == 0 && i < set->networks.networks.n; i++) {
+		const struct network *n = store_at(&set->networks.networks, i);
+		if (network_json_equal(n, store_lookup_network(state, &n->id))) {
+			d->n_unchanged++;
+			code = addr_list_append(&d->unchanged, &n->id);
+		} else {
+			code = change_list_append_copy(&d->changes, OBJECT_NETWORK, n);
+		}
+	}
+	return code;
+}
+
+static int check_networks(const struct store *state, const struct config_set *set, const struct config_scope *scope,
+                          struct error *err)
+{
+	char text[NETWORK_TEXT_BYTES];
+	for (uint32_t i = 0; i < set->networks.networks.n; i++) {
+		const struct network *n = store_at(&set->networks.networks, i);
+		if (!fits(scope->tenant, n->tenant))
+			return error_set(err, ERR_INVALID, "network %s belongs to tenant \"%s\", not to \"%.63s\"", n->name,
+			                 n->tenant, scope->tenant);
+		if (has(&scope->deleted_networks, &n->id))
+			return error_set(err, ERR_INVALID, "delete.networks: %s also has a document",
+			                 network_json_format_name(n, text));
+	}
+	for (uint32_t i = 0; i < scope->deleted_networks.n; i++) {
+		const struct network *old = store_lookup_network(state, &scope->deleted_networks.items[i]);
+		if (old != NULL && !fits(scope->tenant, old->tenant))
+			return error_set(err, ERR_INVALID, "delete.networks: %s does not match the tenant",
+			                 network_json_format_name(old, text));
+	}
+	return 0;
 }
 
 static int check_named_deletes(const struct store *state, const struct config_set *set,
@@ -185,6 +243,8 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 {
 	struct config_diff d = { .borrows = scope->borrows };
 	int code = check_named_deletes(state, set, scope, err);
+	if (code == 0)
+		code = check_networks(state, set, scope, err);
 	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
 		code = check_scope(set, i, scope, err);
 	for (uint32_t i = 0; code == 0 && i < set->groups.groups.n; i++) {
@@ -198,6 +258,8 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	code = append_named_deletes(OBJECT_VIP, &scope->deleted_vips, &d.changes);
 	if (code == 0 && scope->prunes)
 		code = append_deletes(state, set, scope, &d.changes);
+	if (code == 0 && scope->puts_networks_first)
+		code = append_settings_and_networks(state, set, &d);
 	// Pools choose last, so that they take no address that a document names.
 	for (int unplaced = 0; unplaced < 2; unplaced++)
 		for (uint32_t i = 0; code == 0 && i < set->n_vips; i++)
@@ -208,7 +270,11 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 	if (code == 0)
 		code = append_groups(state, set, scope, &d);
 	if (code == 0)
-		code = append_settings(state, set, &d);
+		code = append_named_deletes(OBJECT_NETWORK, &scope->deleted_networks, &d.changes);
+	if (code == 0)
+		code = append_pruned_networks(state, set, scope, &d.changes);
+	if (code == 0 && !scope->puts_networks_first)
+		code = append_settings_and_networks(state, set, &d);
 	if (code != 0) {
 		config_diff_fini(&d);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -222,7 +288,7 @@ int config_diff_list_reads(const struct config_diff *d, const struct config_set 
 {
 	struct read_set *r = ret_reads;
 	*r = (struct read_set){ .extent = READ_VISIBLE };
-	if (d->unchanged.n > READ_SET_IDS_MAX)
+	if (d->unchanged.n > READ_SET_IDS_MAX || (prunes_beyond_vips(scope) && set->has_networks))
 		return 0;
 	r->extent = READ_LISTED;
 	if (scope->prunes)

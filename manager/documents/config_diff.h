@@ -7,18 +7,20 @@
 
 struct config_scope {
 	const char *tenant; // NULL: all
-	bool prunes; // VIPs (of the tenant) that are in no document are deleted; groups, too, if a document speaks of any
+	bool prunes; // VIPs (of the tenant) that are in no document are deleted; groups and networks, if one speaks of any
 	bool borrows; // the changes point to the VIPs of the set, which must outlast them, instead of copies
-	// With either of these, no group is deleted.
+	bool puts_networks_first; // the settings and the networks come before the VIPs, which need their new blocks
+	// With either of these, no group or network is deleted.
 	const char *owner; // NULL: documents may have any, and only VIPs without one are deleted
 	struct selector selector;
 	// Sets of objects that are deleted by name:
 	struct addr_list deleted_vips;
 	struct addr_list deleted_groups;
+	struct addr_list deleted_networks;
 };
 
 struct config_diff {
-	struct change_list changes; // of VIPs: deletions, puts, unplaced ones; then of groups and of settings
+	struct change_list changes; // of VIPs: deletions, puts, unplaced ones; then of groups, settings and networks
 	bool borrows;
 	uint32_t n_unchanged;
 	struct addr_list unchanged; // their ids, and that of settings that stay as they are

@@ -9,8 +9,9 @@
 #include "manager/documents/config_files.h"
 #include "manager/documents/document_dir.h"
 #include "manager/documents/group_json.h"
+#include "manager/documents/network_json.h"
 #include "manager/documents/settings_json.h"
-#include "manager/documents/vip_json.h"
+#include "manager/documents/vip_network.h"
 
 static bool is_of(const struct vip_config *vip, const char *tenant)
 {
@@ -31,6 +32,34 @@ static json_t *make_groups(const struct store *state, const char *tenant)
 	return groups;
 }
 
+static json_t *make_networks(const struct store *state, const char *tenant)
+{
+	char name[NETWORK_TEXT_BYTES + 16];
+	json_t *networks = json_object();
+	for (uint32_t i = 0; i < state->networks.n; i++) {
+		const struct network *n = store_at(&state->networks, i);
+		(void)text_format(name, sizeof name, "network-%s@%s.json", n->name, n->tenant);
+		if (tenant == NULL || strcmp(n->tenant, tenant) == 0)
+			json_object_set_new(networks, name, network_json_make(n));
+	}
+	return networks;
+}
+
+static json_t *make_vip(const struct store *state, const struct vip_config *vip)
+{
+	return vip_network_make_document(vip_network_lookup(state, vip), vip);
+}
+
+// Takes the documents by their files. An empty list is omitted, so that `apply --prune` leaves its kind alone.
+static void put_list(json_t *document, const char *key, json_t *files)
+{
+	if (json_object_size(files) > 0)
+		json_object_set_new(document, key, json_array());
+	for (void *at = json_object_iter(files); at != NULL; at = json_object_iter_next(files, at))
+		json_array_append(json_object_get(document, key), json_object_iter_value(at));
+	json_decref(files);
+}
+
 json_t *config_set_make(const struct store *state, const char *tenant)
 {
 	json_t *document = json_object();
@@ -39,14 +68,10 @@ json_t *config_set_make(const struct store *state, const char *tenant)
 		json_object_set_new(document, "settings", settings_json_make(&state->settings));
 	for (uint32_t i = 0; i < state->vips.n; i++)
 		if (is_of(store_vip(state, i), tenant))
-			json_array_append_new(vips, vip_json_make(store_vip(state, i)));
+			json_array_append_new(vips, make_vip(state, store_vip(state, i)));
 	json_object_set_new(document, "vips", vips);
-	json_t *groups = make_groups(state, tenant);
-	if (json_object_size(groups) > 0)
-		json_object_set_new(document, "groups", json_array());
-	for (void *at = json_object_iter(groups); at != NULL; at = json_object_iter_next(groups, at))
-		json_array_append(json_object_get(document, "groups"), json_object_iter_value(at));
-	json_decref(groups);
+	put_list(document, "groups", make_groups(state, tenant));
+	put_list(document, "networks", make_networks(state, tenant));
 	return document;
 }
 
@@ -95,19 +120,22 @@ static int write_hidden(const struct export *e, const char *name, json_t *docume
 
 static int write_all_hidden(const struct export *e, const struct store *state, const char *tenant)
 {
-	char text[IP_ADDR_TEXT_BYTES];
+	char text[MEMBER_TEXT_BYTES];
 	char name[FILE_NAME_BYTES];
 	int code = 0;
-	json_t *groups = make_groups(state, tenant);
-	for (void *at = json_object_iter(groups); code == 0 && at != NULL; at = json_object_iter_next(groups, at))
+	json_t *files = make_groups(state, tenant);
+	json_object_update_new(files, make_networks(state, tenant));
+	for (void *at = json_object_iter(files); code == 0 && at != NULL; at = json_object_iter_next(files, at))
 		code = write_hidden(e, json_object_iter_key(at), json_incref(json_object_iter_value(at)));
-	json_decref(groups);
+	json_decref(files);
 	if (code == 0 && state->has_settings && tenant == NULL)
 		code = write_hidden(e, "settings.json", json_pack("{s:o}", "settings", settings_json_make(&state->settings)));
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
-		(void)text_format(name, sizeof name, "vip-%s.json", ip_addr_format(&vip->vip, text));
-		code = is_of(vip, tenant) ? write_hidden(e, name, vip_json_make(vip)) : 0;
+		const struct network *n = vip_network_lookup(state, vip);
+		(void)text_format(name, sizeof name, "vip-%s.json",
+		                  n != NULL ? network_format_dip(n, &vip->vip, true, text) : ip_addr_format(&vip->vip, text));
+		code = is_of(vip, tenant) ? write_hidden(e, name, make_vip(state, vip)) : 0;
 	}
 	return code;
 }

@@ -7,6 +7,7 @@
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/state_index.h"
 #include "manager/core/trust/share.h"
+#include "manager/documents/vip_network.h"
 
 // After the first failure nothing more is asked.
 struct fetch {
@@ -17,9 +18,25 @@ struct fetch {
 	struct error *err;
 };
 
+int config_fetch_networks(struct client *c, struct query query, struct store *state, struct error *err)
+{
+	return state->schema >= SCHEMA_STAYS ? client_query_more(c, query, state, err) : 0;
+}
+
+int config_fetch_network_of(struct client *c, const struct vip_config *vip, struct store *state, struct error *err)
+{
+	if (vip == NULL || vip->network[0] == '\0' || vip_network_lookup(state, vip) != NULL)
+		return 0;
+	const struct ip_addr id = network_id(vip->tenant, vip->network);
+	const bool may_exist = !state->has_cluster || state->schema >= SCHEMA_STAYS; // an empty store has no schema
+	return may_exist ? client_query_more(c, query_addr(OBJECT_NETWORK, QUERY_KEY, &id, 0), state, err) : 0;
+}
+
 static void ask(struct fetch *f, struct query query)
 {
-	if (f->code == 0)
+	if (f->code == 0 && query.kind == OBJECT_NETWORK)
+		f->code = config_fetch_networks(f->client, query, f->state, f->err);
+	else if (f->code == 0)
 		f->code = client_query_more(f->client, query, f->state, f->err);
 }
 
@@ -37,6 +54,14 @@ static void add_dips(struct fetch *f, const struct vip_config *vip)
 	for (uint32_t i = 0; i < dips.n; i++)
 		add_key(f, &dips.items[i]);
 	addr_list_fini(&dips);
+}
+
+static void add_network(struct fetch *f, const struct vip_config *vip)
+{
+	if (vip == NULL || vip->network[0] == '\0')
+		return;
+	const struct ip_addr id = network_id(vip->tenant, vip->network);
+	add_key(f, &id);
 }
 
 static void ask_keys(struct fetch *f, enum object_kind kind, uint32_t with)
@@ -79,6 +104,14 @@ int config_fetch_documents(struct client *c, const struct config_set *set, const
 		add_key(&f, &scope->deleted_groups.items[i]);
 	if (set->has_groups || scope->deleted_groups.n > 0)
 		ask_documents(&f, OBJECT_GROUP, scope);
+	for (uint32_t i = 0; i < set->networks.networks.n; i++)
+		add_key(&f, &((const struct network *)store_at(&set->networks.networks, i))->id);
+	for (uint32_t i = 0; i < scope->deleted_networks.n; i++)
+		add_key(&f, &scope->deleted_networks.items[i]);
+	for (uint32_t i = 0; i < set->n_vips; i++)
+		add_network(&f, set->vips[i].config);
+	if (set->has_networks || f.keys.n > 0)
+		ask_documents(&f, OBJECT_NETWORK, scope);
 	return f.code;
 }
 
@@ -108,6 +141,13 @@ int config_fetch_effects(struct client *c, const struct change_list *changes, st
 		}
 	}
 	ask_keys(&f, OBJECT_GROUP, 0);
+	for (const struct change *change = changes->items; change < changes->items + changes->n; change++) {
+		if (change->key.kind != OBJECT_VIP)
+			continue;
+		add_network(&f, store_lookup_vip(state, &change->key.addr));
+		add_network(&f, change->is_delete ? NULL : change->vip);
+	}
+	ask_keys(&f, OBJECT_NETWORK, 0);
 	return f.code;
 }
 

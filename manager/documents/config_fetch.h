@@ -12,6 +12,13 @@
 NODISCARD int config_fetch_documents(struct client *c, const struct config_set *set, const struct config_scope *scope,
                                      struct store *state, struct error *err);
 
+// Adds the networks that a query finds. A cluster whose schema knows none is not asked.
+NODISCARD int config_fetch_networks(struct client *c, struct query query, struct store *state, struct error *err);
+
+// Adds the network of one VIP, if it has one and the store lacks it.
+NODISCARD int config_fetch_network_of(struct client *c, const struct vip_config *vip, struct store *state,
+                                      struct error *err);
+
 // What plan_warnings needs for these changes.
 NODISCARD int config_fetch_effects(struct client *c, const struct change_list *changes, struct store *state,
                                    struct error *err);

@@ -14,8 +14,10 @@
 #include "manager/documents/document.h"
 #include "manager/documents/document_dir.h"
 #include "manager/documents/group_json.h"
+#include "manager/documents/network_json.h"
 #include "manager/documents/settings_json.h"
 #include "manager/documents/vip_json.h"
+#include "manager/documents/vip_network.h"
 #include "manager/core/trust/share.h"
 
 #define FILE_PARTS_MAX 150000 // each VIP and group in a list of its own
@@ -48,6 +50,7 @@ void config_set_fini(struct config_set *set)
 	for (uint32_t i = 0; i < set->n_files; i++)
 		memory_free(set->files[i]);
 	store_fini(&set->groups);
+	store_fini(&set->networks);
 	json_decref(set->ignored);
 	json_decref(set->warnings);
 	memory_free(set->vips);
@@ -59,6 +62,24 @@ const struct vip_config *config_set_lookup(const struct config_set *set, const s
 {
 	const struct config_vip *found = sorted_lookup(vip, set->vips, set->n_vips, sizeof *found, ip_addr_compare_pointed);
 	return found != NULL ? found->config : NULL;
+}
+
+int config_set_blame(const struct config_set *set, uint32_t i, struct error *err)
+{
+	return error_prefix(err, "%.200s%s", set->files[set->vips[i].file], set->is_of_request ? "." : ": ");
+}
+
+int config_set_check_networks(const struct config_set *set, const struct store *state, struct error *err)
+{
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		const struct vip_config *vip = set->vips[i].config;
+		const struct network *n = vip_network_lookup(&set->networks, vip);
+		if (vip->network[0] == '\0' || (n == NULL && state == NULL))
+			continue;
+		if (vip_network_check(n != NULL ? n : vip_network_lookup(state, vip), vip, err) != 0)
+			return config_set_blame(set, i, err);
+	}
+	return 0;
 }
 
 // ---- documents ----
@@ -162,6 +183,41 @@ static bool is_group(const json_t *root)
 	       (json_object_get(root, "group") != NULL || json_object_get(root, "rules") != NULL);
 }
 
+static int add_network(struct intake *in, json_t *root, const char *path, struct error *err)
+{
+	struct config_set *set = in->set;
+	char name[NETWORK_TEXT_BYTES];
+	struct change put = { .key.kind = OBJECT_NETWORK };
+	int code = network_json_read(root, path, &put.network, err);
+	if (code != 0)
+		return code;
+	put.key.addr = put.network->id;
+	set->has_networks = true;
+	in->n_document_bytes += sizeof *put.network + put.network->n_routes * sizeof *put.network->routes;
+	if (store_lookup_network(&set->networks, &put.key.addr) != NULL)
+		code = error_set(err, ERR_INVALID, "%snetwork: %s is defined twice", path,
+		                 network_json_format_name(put.network, name));
+	else if (set->networks.networks.n == LIMIT_NETWORKS)
+		code =
+			error_set(err, ERR_LIMIT, "a cluster has at most %d networks, and the documents hold more", LIMIT_NETWORKS);
+	else
+		code = check_room(in, &in->census, err);
+	if (code == 0 && store_apply(&set->networks, &put) != 0)
+		code = no_memory(err);
+	change_fini(&put);
+	return code;
+}
+
+// A VIP's document may have "network" by mistake, for "in".
+static bool is_network(const json_t *root)
+{
+	static const char *const of_vips[] = { "vip", "private", "endpoints", "snat", "vm" };
+	for (size_t i = 0; i < sizeof of_vips / sizeof *of_vips; i++)
+		if (json_object_get(root, of_vips[i]) != NULL)
+			return false;
+	return json_object_get(root, "network") != NULL || json_object_get(root, "subnets") != NULL;
+}
+
 static int add_part(const struct document_part *part, void *user, struct error *err);
 
 // The readers split most lists themselves, and leave them empty. `name` is the list's key in a bundle, or "".
@@ -214,22 +270,26 @@ static int add_bundle(struct intake *in, json_t *root, const char *path, struct 
 	json_t *settings = json_reader_object(&r, "settings", false);
 	json_t *vips = json_reader_array(&r, "vips", false);
 	json_t *groups = json_reader_array(&r, "groups", false);
+	json_t *networks = json_reader_array(&r, "networks", false);
 	set->has_groups = set->has_groups || groups != NULL;
+	set->has_networks = set->has_networks || networks != NULL;
 	set->has_null_vips = set->has_null_vips || json_is_null(json_object_get(root, "vips"));
 	int code = json_reader_finish(&r);
-	if (code == 0 && settings == NULL && vips == NULL && groups == NULL)
+	if (code == 0 && settings == NULL && vips == NULL && groups == NULL && networks == NULL)
 		code = fail_kind(path, json_object_size(root) == 0 ? "an empty object" : "only null", err);
 	if (code == 0 && settings != NULL)
 		code = add_settings(set, settings, json_reader_path(&r, "settings", -1, inner), err);
 	if (code == 0)
 		code = add_list(in, groups, path, "groups", err);
+	if (code == 0)
+		code = add_list(in, networks, path, "networks", err);
 	return code != 0 ? code : add_list(in, vips, path, "vips", err);
 }
 
 static bool is_bundle(const json_t *root)
 {
 	return json_object_get(root, "settings") != NULL || json_object_get(root, "vips") != NULL ||
-	       json_object_get(root, "groups") != NULL;
+	       json_object_get(root, "groups") != NULL || json_is_array(json_object_get(root, "networks"));
 }
 
 static int add_part(const struct document_part *part, void *user, struct error *err)
@@ -245,6 +305,8 @@ static int add_part(const struct document_part *part, void *user, struct error *
 		return error_set(err, ERR_LIMIT, "the file has more than %d documents and lists", FILE_PARTS_MAX);
 	if (is_group(root))
 		return add_group(in, root, path, err);
+	if (is_network(root))
+		return add_network(in, root, path, err);
 	if (part->is_in_bundle || json_object_get(root, "vip") != NULL)
 		return add_vip(in, root, path, err);
 	if (json_is_array(root))
@@ -291,7 +353,13 @@ static int begin_file(struct config_set *set, const char *name, struct error *er
 
 static int compare_places(const struct vip_config *a, const struct vip_config *b)
 {
-	const int order = ip_addr_compare(&a->vip, &b->vip);
+	int order = ip_addr_compare(&a->vip, &b->vip);
+	if (order == 0)
+		order = (int)a->is_private - (int)b->is_private;
+	if (order == 0 && a->is_private) // the same private address may be in many networks
+		order = strcmp(a->tenant, b->tenant);
+	if (order == 0 && a->is_private && !vip_is_unplaced(a))
+		order = strcmp(a->network, b->network);
 	return order != 0 || !vip_is_unplaced(a) ? order : vip_name_compare(a, b);
 }
 
@@ -359,14 +427,17 @@ int config_set_read(json_t *body, struct config_set *set, struct error *err)
 	json_reader_init(&r, body, "", err);
 	const json_t *vips = json_reader_array(&r, "vips", false);
 	const json_t *groups = json_reader_array(&r, "groups", false);
+	const json_t *networks = json_reader_array(&r, "networks", false);
 	json_t *settings = json_reader_object(&r, "settings", false);
 	struct intake in = { .set = set, .groups_by_tenant = json_object() };
-	*set = (struct config_set){ .is_of_request = true, .has_groups = groups != NULL };
+	*set = (struct config_set){ .is_of_request = true, .has_groups = groups != NULL, .has_networks = networks != NULL };
 	int code = err->code != 0 ? (int)err->code : begin_file(set, "", err);
 	if (code == 0 && settings != NULL)
 		code = add_settings(set, settings, "settings.", err);
 	for (size_t i = 0; code == 0 && i < json_array_size(groups); i++)
 		code = add_group(&in, json_array_get(groups, i), json_reader_path(&r, "groups", (int)i, path), err);
+	for (size_t i = 0; code == 0 && i < json_array_size(networks); i++)
+		code = add_network(&in, json_array_get(networks, i), json_reader_path(&r, "networks", (int)i, path), err);
 	for (size_t i = 0; code == 0 && i < json_array_size(vips); i++) {
 		(void)text_format(path, sizeof path, "vips[%zu]", i);
 		code = begin_file(set, path, err);

@@ -21,6 +21,11 @@ static const char *const telling_keys[] = { "vip", "vips", "tenant",    "endpoin
 static const char *const top_keys[] = { "vip",    "vips",  "tenant",   "endpoints", "group",
 	                                    "groups", "rules", "settings", NULL };
 
+// The first key within "networks", in the settings or in a list of networks.
+static const char *const network_keys[] = {
+	"prefixes", "network", "tenant", "subnets", "dns", "routes", "outside", NULL
+};
+
 // Keys at the top of a play of Ansible.
 static const char *const play_keys[] = { "hosts", "import_playbook", "ansible.builtin.import_playbook", NULL };
 
@@ -45,6 +50,7 @@ struct signs {
 	bool has_top_key;
 	bool is_play;
 	bool is_after_hosts; // the settings have "hosts" too, with "prefixes" inside
+	bool is_after_networks; // Docker Compose has "networks" too
 	bool has_expr; // Prometheus' rules have "groups" at the top, too
 };
 
@@ -63,9 +69,15 @@ static bool note_key(const char *key, bool is_top, void *user)
 	s->telling |= bit_of(telling_keys, key);
 	s->has_keys = true;
 	const bool is_hosts = is_top && strcasecmp(key, "hosts") == 0;
-	s->has_top_key = s->has_top_key ||
-	                 (is_top ? !is_hosts && is_top_key(key) : s->is_after_hosts && strcasecmp(key, "prefixes") == 0);
+	const bool is_networks = is_top && strcasecmp(key, "networks") == 0;
+	if (is_top)
+		s->has_top_key |= !is_hosts && !is_networks && is_top_key(key);
+	else if (s->is_after_hosts)
+		s->has_top_key |= strcasecmp(key, "prefixes") == 0;
+	else if (s->is_after_networks)
+		s->has_top_key |= bit_of(network_keys, key) != 0;
 	s->is_after_hosts = is_hosts;
+	s->is_after_networks = is_networks;
 	s->is_play = s->is_play || (is_top && bit_of(play_keys, key) != 0);
 	s->has_expr = s->has_expr || strcmp(key, "expr") == 0;
 	return !s->has_top_key || s->telling == 0;

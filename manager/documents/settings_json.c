@@ -48,9 +48,13 @@ bool settings_json_is_document(json_t *root)
 	json_object_foreach(root, key, value)
 	{
 		const bool is_vips = strcmp(key, "vips") == 0;
-		if (!is_group_name(key) || (is_vips && json_is_array(value)))
+		const bool may_be_list = is_vips || strcmp(key, "networks") == 0;
+		if (!is_group_name(key) || (may_be_list && json_is_array(value)))
 			return false;
-		has_value = has_value || (is_vips ? json_given(value, "announce") != NULL : !json_is_null(value));
+		if (may_be_list)
+			has_value = has_value || json_given(value, is_vips ? "announce" : "prefixes") != NULL;
+		else
+			has_value = has_value || !json_is_null(value);
 	}
 	return has_value && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
 }
@@ -75,6 +79,8 @@ static bool holds_objects(json_t *root)
 {
 	const json_t *vips = json_object_get(root, "vips");
 	if (json_object_get(root, "vip") != NULL || json_object_get(root, "groups") != NULL)
+		return true;
+	if (json_object_get(root, "network") != NULL || json_is_array(json_object_get(root, "networks")))
 		return true;
 	return vips != NULL && !json_is_object(vips) && !settings_json_is_document(root);
 }

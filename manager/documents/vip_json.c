@@ -4,10 +4,11 @@
 
 #include "common/base/memory.h"
 #include "common/io/fields_json.h"
+#include "common/model/limits.h"
 #include "common/model/pools/pool.h"
 #include "common/model/typed_addr.h"
 
-// { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a document to be released.
+// { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a copy of the document.
 static json_t *split_prefix(json_t *root)
 {
 	const char *text = json_string_value(json_object_get(root, "vip"));
@@ -16,7 +17,7 @@ static json_t *split_prefix(json_t *root)
 	char addr[IP_ADDR_TEXT_BYTES];
 	if (text == NULL || !json_is_object(vm) || json_given(vm, "prefix_length") != NULL ||
 	    typed_prefix_parse_any(text, &prefix, NULL) != 0 || ip_addr_is_v4(&prefix.addr) || prefix.bits == 128)
-		return json_incref(root);
+		return json_copy(root);
 	json_t *copy = json_deep_copy(root);
 	json_object_set_new(copy, "vip", json_string(ip_addr_format(&prefix.addr, addr)));
 	json_object_set_new(json_object_get(copy, "vm"), "prefix_length", json_integer(prefix.bits));
@@ -39,8 +40,84 @@ static int family_of_dips(const struct vip_config *vip)
 	return vip_config_has_vm(vip) ? family_of(&vip->vm.dip) : 0;
 }
 
+// ---- private networks ----
+
+static bool is_auto(const json_t *value)
+{
+	return json_is_string(value) && strcasecmp(json_string_value(value), "auto") == 0;
+}
+
+// The row of "private" knows only the word "auto", so an address moves to "vip".
+static int move_private_address(json_t *document, struct error *err)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	json_t *address = json_given(document, "private");
+	if (address == NULL)
+		return 0;
+	if (!json_is_string(address))
+		return error_set(err, ERR_INVALID, "private: must be \"auto\" or an address of the network, got %s",
+		                 json_describe(address, got));
+	if (json_given(document, "vip") != NULL || json_given(document, "pool") != NULL)
+		return error_set(err, ERR_INVALID, "private: replaces \"vip\" and \"pool\"; omit those");
+	if (json_given(document, "in") == NULL)
+		return error_set(err, ERR_INVALID, "in: is missing; a private VIP needs the name of its network");
+	if (is_auto(address) && json_given(document, "name") == NULL)
+		return error_set(err, ERR_INVALID, "name: is missing; with \"private\": \"auto\", the name keeps the address");
+	if (!is_auto(address))
+		json_object_set(document, "vip", address);
+	json_object_set_new(document, "private", json_string("auto"));
+	return 0;
+}
+
+// The first address takes the prefix's place, so that errors still name the right index.
+static int expand_prefix(json_t *list, size_t i, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	struct ip_prefix prefix;
+	const char *given = json_string_value(json_array_get(list, i));
+	if (given == NULL || strchr(given, '/') == NULL)
+		return 0;
+	if (typed_prefix_parse(given, &prefix, err) != 0)
+		return ERR_INVALID;
+	const struct addr_range range = addr_range_of_prefix(&prefix);
+	const uint64_t n = addr_range_size(&range);
+	if (!ip_prefix_is_clean(&prefix))
+		return error_set(err, ERR_INVALID, "%s has bits beyond its length", ip_prefix_format(&prefix, text));
+	if (n > 1 && !ip_addr_is_v4(&prefix.addr))
+		return error_set(err, ERR_INVALID, "an IPv6 subnet cannot be listed; list the addresses of its VMs");
+	if (json_array_size(list) + n - 1 > LIMIT_SNAT_DIPS_PER_VIP)
+		return error_set(err, ERR_LIMIT, "with %s the list passes %d addresses, which is the size of a /20",
+		                 ip_prefix_format(&prefix, text), LIMIT_SNAT_DIPS_PER_VIP);
+	json_array_set_new(list, i, json_string(ip_addr_format(&range.first, text)));
+	for (uint64_t k = 1; k < n; k++) {
+		const struct ip_addr addr = addr_range_at(&range, k);
+		json_array_append_new(list, json_string(ip_addr_format(&addr, text)));
+	}
+	return 0;
+}
+
+// Rewrites a shallow copy of a document into the form that the rows describe.
+static int rewrite_for_network(json_t *document, struct error *err)
+{
+	const json_t *given = json_object_get(json_object_get(document, "snat"), "dips");
+	if (json_object_get(document, "network") != NULL)
+		return error_set(err, ERR_INVALID, "network: a VIP's document names its network with \"in\"");
+	if (json_given(document, "in") != NULL && json_is_array(given)) {
+		const size_t n_given = json_array_size(given);
+		json_object_set_new(document, "snat", json_deep_copy(json_object_get(document, "snat")));
+		for (size_t i = 0; i < n_given; i++)
+			if (expand_prefix(json_object_get(json_object_get(document, "snat"), "dips"), i, err) != 0)
+				return error_prefix(err, "snat.dips[%zu]: ", i);
+	}
+	return move_private_address(document, err);
+}
+
+// ---- reading ----
+
 static bool asks_pool(const json_t *root)
 {
+	if (json_given(root, "private") != NULL)
+		return is_auto(json_object_get(root, "private"));
 	return json_given(root, "vip") == NULL && (json_given(root, "name") != NULL || json_given(root, "pool") != NULL);
 }
 
@@ -59,7 +136,7 @@ static int settle_family(struct vip_config *vip, bool is_unplaced, struct error 
 	if (family == 0 && vip->n_endpoints > 0)
 		return error_set(err, ERR_INVALID,
 		                 "family: must be \"ipv4\" or \"ipv6\" in a document without \"vip\" and DIPs");
-	if (vip->pool[0] == '\0')
+	if (vip->pool[0] == '\0' && !vip->is_private)
 		(void)text_copy(vip->pool, sizeof vip->pool, POOL_DEFAULT);
 	vip_unplace(vip, family != 6);
 	return 0;
@@ -70,10 +147,14 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 	struct json_reader r;
 	const bool is_unplaced = asks_pool(root);
 	// A template leaves it blank when its variable is unset.
-	if (!is_unplaced && json_is_null(json_object_get(root, "vip")))
+	if (!is_unplaced && json_is_null(json_object_get(root, "vip")) && json_given(root, "private") == NULL)
 		return error_set(err, ERR_INVALID, "%svip: is blank; give an address, or a \"name\" to get one from a pool",
 		                 path);
 	root = is_unplaced ? json_copy(root) : split_prefix(root);
+	if (rewrite_for_network(root, err) != 0) {
+		json_decref(root);
+		return error_prefix(err, "%s", path);
+	}
 	if (is_unplaced)
 		json_object_set_new(root, "vip", json_string("::"));
 	json_reader_init(&r, root, path, err);
@@ -86,6 +167,15 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 	return code;
 }
 
+// The address of "private" was read as "vip".
+static void blame_private(const char *path, struct error *err)
+{
+	char field[ERROR_FIELD_BYTES];
+	(void)text_format(field, sizeof field, "%svip", path);
+	if (strcmp(err->field, field) == 0 && text_format(field, sizeof field, "%sprivate", path))
+		error_rename_field(err, field);
+}
+
 int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, struct error *err)
 {
 	memset(err, 0, sizeof *err);
@@ -94,6 +184,8 @@ int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, s
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = read_document(root, path, vip, err);
 	if (code != 0) {
+		if (json_given(root, "private") != NULL)
+			blame_private(path, err);
 		vip_config_destroy(vip);
 		return code;
 	}
@@ -104,6 +196,7 @@ int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, s
 bool vip_json_lacks_address(const json_t *root)
 {
 	return json_object_get(root, "vip") == NULL && !asks_pool(root) && json_object_get(root, "tenant") != NULL &&
+	       json_given(root, "private") == NULL &&
 	       !json_is_number(json_object_get(json_object_get(root, "vm"), "prefix_length"));
 }
 
@@ -119,7 +212,7 @@ int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct vi
 	json_object_set_new(copy, "vip", json_sprintf("198.19.%u.%u", number / 256u, number % 256u));
 	memset(err, 0, sizeof *err);
 	json_reader_init(&r, copy, path, err);
-	fields_json_read(&r, &vip_record, draft);
+	fields_json_read(&r, &vip_record, draft); // an IPv4 subnet in "snat.dips" fails here, but not below
 	if (err->code == 0 && (draft->family != 0 ? draft->family : family_of_dips(draft)) == 6)
 		json_object_set_new(copy, "vip", json_sprintf("2001:2:0:ffff::%x", number));
 	vip_config_destroy(draft);
@@ -146,6 +239,10 @@ json_t *vip_json_make(const struct vip_config *vip)
 	if (vip_is_unplaced(vip)) {
 		json_object_del(document, "vip");
 		json_object_set_new(document, "family", json_sprintf("ipv%d", family_of(&vip->vip)));
+	}
+	if (vip->is_private && !vip_is_unplaced(vip)) {
+		json_object_set(document, "private", json_object_get(document, "vip"));
+		json_object_del(document, "vip");
 	}
 	if (vip->snat.prealloc_grows) // what nobody set stays so when the document is applied again
 		json_object_del(json_object_get(document, "snat"), "prealloc_ports");

@@ -27,9 +27,9 @@ static bool may_ask(const struct api_call *call)
 // ---- attaching ----
 
 // The host knows which of its interfaces it needs itself. One that is not connected judges when it gets the attachment.
-static int ask_host(struct api_call *call, const struct dip_info *dip)
+int addresses_check_interface(struct api_call *call, const struct dip_info *dip)
 {
-	if (dip_info_is_vhost_user(dip))
+	if (dip_info_is_vhost_user(dip) || !may_ask(call))
 		return 0;
 	const int code = client_ask_interface(call->client, dip->host, dip->interface, &call->nodes, &call->err);
 	if (code != 0 && code != ERR_LIMIT) // the leader has more such questions than it answers at a time
@@ -42,7 +42,7 @@ static int ask_host(struct api_call *call, const struct dip_info *dip)
 // A VM that is attached once more keeps the MAC that its host has seen. The agent does this, too.
 static int fetch_place(struct api_call *call, struct dip_info *dip)
 {
-	if (ask_host(call, dip) != 0 ||
+	if (addresses_check_interface(call, dip) != 0 ||
 	    api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &dip->dip, WITH_POLICY | WITH_HOST)) != 0 ||
 	    (!dip_info_has_mac(dip) && api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, 0)) != 0))
 		return call->err.code;

@@ -72,19 +72,8 @@ static const struct shape shapes[] = {
 #define ARG_SHARED ARG("dip", ARG_ADDRESS, IN_PATH, "The shared address.")
 #define ARG_OF_VIP ARG("vip", ARG_TEXT, IN_QUERY, "Only for this VIP: an address, a name or NAME@TENANT.")
 #define ARG_FILTER(name, text) ARG(name, ARG_TEXT, IN_QUERY, text, .most = NAME_BYTES - 1)
-#define ARGS_PLACE                                                                                            \
-	ARG("host", ARG_TEXT, IN_BODY, "The host on which the VM is to run.", .is_required = true),               \
-		ARG("interface", ARG_TEXT, IN_BODY,                                                                   \
-	        "The VM's interface there, or the absolute path of its vhost-user socket.", .is_required = true), \
-		ARG("vm", ARG_TEXT, IN_BODY, "The VM's name.", .is_required = true)
-#define ARGS_CARD                                                                           \
-	ARG("mac", ARG_TEXT, IN_BODY, "The VM's MAC address. Without it, the host learns it."), \
-		ARG("take_interface", ARG_FLAG, IN_BODY, "Stop other VMs that are still attached to this interface.")
-#define ARGS_POLICY                                                                                 \
-	ARG("tenant", ARG_TEXT, IN_BODY, "The DIP's tenant."),                                          \
-		ARG("groups", ARG_JSON, IN_BODY, "The names of its security groups.", .shape = "[string]"), \
-		ARG("egress_pps", ARG_NUMBER, IN_BODY, "The packets a second that it may send."),           \
-		ARG("egress_bps", ARG_NUMBER, IN_BODY, "The bits a second that it may send.")
+#define ARGS_PLACE ARGS_PORT, ARG("vm", ARG_TEXT, IN_BODY, "The VM's name.", .is_required = true)
+#define ARGS_POLICY ARG("tenant", ARG_TEXT, IN_BODY, "The DIP's tenant."), ARGS_PROTECTIONS
 
 static const struct operation operations[] = {
 	{ "address.list", "GET", "/v1/addresses", "List the DIPs",
@@ -160,7 +149,8 @@ static const struct operation operations[] = {
 	{ "move.cold", "POST", "/v1/moves", "Move a powered-off VM",
 	  "All attached DIPs of its interface move at once, with their leases, groups and endpoints.",
 	  ARGUMENTS(ARGS_PLACE, ARG("dip", ARG_ADDRESS, IN_BODY, "One of its DIPs, if the name has several interfaces."),
-	            ARG_DRY_RUN, ARG_WAIT),
+	            ARG("network", ARG_TEXT, IN_BODY, "Only its interface in this network: NAME@TENANT."), ARG_DRY_RUN,
+	            ARG_WAIT),
 	  "ColdMove", .run = addresses_move_cold },
 	{ "move.prepare", "PUT", "/v1/moves/{dip}", "Prepare a live move",
 	  "Prepare each DIP of the VM, and migrate it when all are `ready`. Its first frame on the new host switches them.",

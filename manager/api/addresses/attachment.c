@@ -10,8 +10,9 @@
 
 bool attachment_has_policy(const json_t *args)
 {
-	return json_given(args, "tenant") != NULL || json_given(args, "groups") != NULL ||
-	       json_given(args, "egress_pps") != NULL || json_given(args, "egress_bps") != NULL;
+	const bool sets_tenant = json_given(args, "tenant") != NULL && json_given(args, "network") == NULL;
+	return sets_tenant || json_given(args, "groups") != NULL || json_given(args, "egress_pps") != NULL ||
+	       json_given(args, "egress_bps") != NULL;
 }
 
 static int read_groups(const json_t *names, struct dip_policy *p, struct error *err)
@@ -53,10 +54,10 @@ static int read_policy(const json_t *args, struct dip_policy *p, struct error *e
 	return code;
 }
 
-int attachment_read_policy(const json_t *args, const struct dip_policy *old, struct change *ret_change,
-                           struct error *err)
+static int read_policy_of(const struct ip_addr *dip, const json_t *args, const struct dip_policy *old,
+                          struct change *ret_change, struct error *err)
 {
-	const struct dip_policy none = { .dip = json_get_addr(args, "dip") };
+	const struct dip_policy none = { .dip = *dip };
 	struct dip_policy *p = fields_clone(&dip_policy_record, old != NULL ? old : &none, sizeof *p);
 	*ret_change = (struct change){ .key = object_key_of_addr(OBJECT_DIP_POLICY, &none.dip), .policy = p };
 	if (p == NULL)
@@ -68,6 +69,13 @@ int attachment_read_policy(const json_t *args, const struct dip_policy *old, str
 		ret_change->is_delete = true;
 	}
 	return code;
+}
+
+int attachment_read_policy(const json_t *args, const struct dip_policy *old, struct change *ret_change,
+                           struct error *err)
+{
+	const struct ip_addr dip = json_get_addr(args, "dip");
+	return read_policy_of(&dip, args, old, ret_change, err);
 }
 
 // ---- attachments ----
@@ -110,6 +118,33 @@ static int read_port(const json_t *args, struct dip_info *dip, struct error *err
 	return 0;
 }
 
+static int read_membership(const json_t *args, struct dip_info *dip, struct error *err)
+{
+	char name[NAME_BYTES];
+	char tenant[NAME_BYTES];
+	if (edit_read_name(args, "network", name, err) != 0 || edit_read_name(args, "tenant", tenant, err) != 0)
+		return ERR_INVALID;
+	dip->move.network = network_id(tenant, name);
+	if (json_given(args, "address") == NULL)
+		return 0;
+	if (typed_addr_parse(json_get_text(args, "address"), &dip->dip, err) != 0)
+		return error_prefix(err, "address: ");
+	if (!ip_addr_is_usable(&dip->dip))
+		return error_set(err, ERR_INVALID, "address: cannot be used: %s", ip_addr_problem(&dip->dip));
+	return 0;
+}
+
+json_t *attachment_make_member(const json_t *args, const struct member_address members[2])
+{
+	json_t *addresses = json_array();
+	for (int i = 0; i < 2; i++)
+		if (!ip_addr_is_unspecified(&members[i].address))
+			json_array_append_new(addresses, json_from_addr(&members[i].address));
+	return json_pack("{s:s, s:s, s:s, s:s, s:o}", "vm", json_get_text(args, "vm"), "host", json_get_text(args, "host"),
+	                 "network", json_get_text(args, "network"), "tenant", json_get_text(args, "tenant"), "addresses",
+	                 addresses);
+}
+
 int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment, struct error *err)
 {
 	struct attachment *a = ret_attachment;
@@ -117,11 +152,13 @@ int attachment_read(const json_t *args, enum move_step step, struct attachment *
 	memset(a, 0, sizeof *a);
 	dip->dip = json_get_addr(args, "dip");
 	dip->move.step = (uint8_t)step;
+	if (json_given(args, "network") != NULL && read_membership(args, dip, err) != 0)
+		return ERR_INVALID;
 	a->changes[a->n++].key = object_key_of_addr(OBJECT_DIP, &dip->dip);
 	if ((json_given(args, "host") != NULL && edit_read_name(args, "host", dip->host, err) != 0) ||
 	    edit_read_name(args, "vm", dip->vm, err) != 0 || (step != MOVE_STOP && read_port(args, dip, err) != 0))
 		return ERR_INVALID;
-	return attachment_has_policy(args) ? attachment_read_policy(args, NULL, &a->changes[a->n++], err) : 0;
+	return attachment_has_policy(args) ? read_policy_of(&dip->dip, args, NULL, &a->changes[a->n++], err) : 0;
 }
 
 void attachment_fini(struct attachment *a)

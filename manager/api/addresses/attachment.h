@@ -13,9 +13,13 @@ struct attachment {
 };
 
 // For attachment_fini in any case. MOVE_STOP reads only "dip", "host" and "vm". An agent needs no "host".
+// With "network" and "tenant", an optional "address" of that network takes the place of "dip".
 NODISCARD int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment,
                               struct error *err);
 void attachment_fini(struct attachment *a);
+
+// The fields of the shape MemberChange that the arguments and the managers' answer give.
+json_t *attachment_make_member(const json_t *args, const struct member_address members[2]);
 
 NODISCARD int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES], struct error *err);
 

@@ -6,6 +6,7 @@
 #include "manager/api/addresses/attachment.h"
 #include "manager/api/base/page.h"
 #include "manager/api/facts/host_nodes.h"
+#include "manager/documents/network_json.h"
 
 // ---- live moves ----
 
@@ -96,19 +97,35 @@ static bool is_at_same_port(const struct dip_info *a, const struct dip_info *b)
 	return strcmp(a->host, b->host) == 0 && strcmp(a->interface, b->interface) == 0;
 }
 
-// Names of VMs need not be unique, and a VM may have several interfaces: "dip" tells them apart. NULL after a failure.
+static bool is_in_network(const struct store *state, const struct network_name *name, const struct ip_addr *dip)
+{
+	const struct ip_addr id = network_id(name->tenant, name->name);
+	const struct network *n = store_lookup_network(state, &id);
+	return n != NULL && network_find_block(n, dip) >= 0;
+}
+
+// Names of VMs need not be unique, and a VM may have several interfaces: "dip" or "network" tells them apart. NULL
+// after a failure.
 static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 {
 	const char *vm = json_get_text(args, "vm");
 	const bool has_dip = json_given(args, "dip") != NULL;
 	const struct ip_addr addr = json_get_addr(args, "dip");
 	const struct dip_info *found = NULL;
-	if (api_query_more(call, has_dip ? query_addr(OBJECT_DIP, QUERY_KEY, &addr, WITH_POLICY)
-	                                 : query_name(OBJECT_DIP, QUERY_VM, vm, WITH_POLICY)) != 0)
+	const bool has_network = json_given(args, "network") != NULL;
+	struct network_name network = { 0 };
+	if (has_network && network_json_parse_full_name(json_get_text(args, "network"), &network, &call->err) != 0) {
+		api_bad_request(call);
+		return NULL;
+	}
+	if (api_query_more(call, has_dip ? query_addr(OBJECT_DIP, QUERY_KEY, &addr, WITH_POLICY | WITH_NETWORK)
+	                                 : query_name(OBJECT_DIP, QUERY_VM, vm, WITH_POLICY | WITH_NETWORK)) != 0)
 		return NULL;
 	for (uint32_t i = 0; i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
 		if (strcmp(dip->vm, vm) != 0 || (has_dip && !ip_addr_equal(&dip->dip, &addr)))
+			continue;
+		if (has_network && !is_in_network(&call->state, &network, &dip->dip))
 			continue;
 		if (found != NULL && !is_at_same_port(dip, found)) {
 			error_advise(&call->err, ERR_CONFLICT, ERROR_OPTION_DIP,
@@ -120,8 +137,8 @@ static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 	}
 	if (found == NULL)
 		error_set(&call->err, ERR_NOT_FOUND,
-		          "vm: no VM \"%.80s\" is attached%s; a stopped one moves with `anantactl vm start`", vm,
-		          has_dip ? " with that DIP" : "");
+		          "vm: no VM \"%.80s\" is attached%s%s; a stopped one moves with `anantactl vm start`", vm,
+		          has_dip ? " with that DIP" : "", has_network ? " in that network" : "");
 	return found;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/schema.h"
+#include "manager/api/changes/network_step.h"
 #include "manager/api/changes/vip_change.h"
 #include "manager/api/changes/vip_choice.h"
 #include "manager/api/plan/blocked_endpoints.h"
@@ -11,17 +12,20 @@
 #include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
+#include "manager/client/network_cache.h"
 #include "manager/client/transaction.h"
 #include "manager/documents/config_fetch.h"
 #include "manager/documents/document_dir.h"
 #include "manager/documents/named_vips.h"
+#include "manager/documents/network_json.h"
 #include "manager/documents/settings_edit.h"
 
 #define APPLY_ATTEMPTS_MAX 5 // when others change the configuration at the same time
 
 struct apply {
 	struct api_call *call; // its state has as much as the documents concern
-	const struct apply_request *request;
+	struct apply_request *request; // a copy, whose versions follow the step
+	struct network_step step;
 	struct vip_choice choice;
 	struct config_diff diff;
 	struct submission submission; // it owns its terms
@@ -34,19 +38,19 @@ struct apply {
 
 // ---- the result ----
 
-static const char *kind_of(const struct apply *a, const struct change *c)
+static const char *kind_of(const struct store *before, const struct change *c)
 {
 	if (c->is_delete)
 		return "deleted";
-	const bool is_new = store_lookup_vip(&a->call->state, &c->key.addr) == NULL &&
-	                    store_lookup_group(&a->call->state, &c->key.addr) == NULL;
-	return is_new ? "created" : "changed";
+	return store_lookup(before, &c->key) == NULL ? "created" : "changed";
 }
 
-static const char *name_group(const struct apply *a, const struct change *c, char buf[GROUP_TEXT_BYTES])
+static const char *name_object(const struct store *before, const struct change *c, char buf[NETWORK_TEXT_BYTES])
 {
-	const struct security_group *g = c->is_delete ? store_lookup_group(&a->call->state, &c->key.addr) : c->group;
-	return g != NULL ? security_group_format(g, buf) : ip_addr_format(&c->key.addr, buf); // newer than the comparison
+	const void *object = c->is_delete ? store_lookup(before, &c->key) : c->owned;
+	if (object == NULL || c->key.kind == OBJECT_VIP) // a deleted object may be newer than the comparison
+		return ip_addr_format(&c->key.addr, buf);
+	return c->key.kind == OBJECT_GROUP ? security_group_format(object, buf) : network_json_format_name(object, buf);
 }
 
 static void add_names(const struct config_set *set, json_t *result)
@@ -63,18 +67,42 @@ static void add_names(const struct config_set *set, json_t *result)
 	json_decref(names);
 }
 
-static void add_change(const struct apply *a, const struct change *c, json_t *result)
+static void add_change(const struct apply *a, const struct store *before, const struct change *c, json_t *result)
 {
-	char name[GROUP_TEXT_BYTES];
+	char name[NETWORK_TEXT_BYTES];
 	if (c->key.kind == OBJECT_SETTINGS) {
+		const struct store *first = a->step.is_committed ? &a->step.before : before;
 		json_object_set_new(result, "settings", json_true());
-		json_object_set_new(result, "settings_changes", settings_edit_diff(&a->call->state.settings, &c->settings));
-	} else if (c->key.kind == OBJECT_GROUP) {
-		json_object_set_new(json_object_get(result, "groups"), name_group(a, c, name), json_string(kind_of(a, c)));
+		json_object_set_new(result, "settings_changes", settings_edit_diff(&first->settings, &c->settings));
+	} else if (c->key.kind == OBJECT_VIP) {
+		const bool lacks_address = a->request->is_dry_run && change_is_unplaced(c);
+		json_array_append_new(json_object_get(result, kind_of(before, c)),
+		                      lacks_address ? json_null() : json_from_addr(&c->key.addr));
 	} else {
-		json_array_append_new(json_object_get(result, kind_of(a, c)), a->request->is_dry_run && change_is_unplaced(c)
-		                                                                  ? json_null()
-		                                                                  : json_from_addr(&c->key.addr));
+		json_object_set_new(json_object_get(result, c->key.kind == OBJECT_GROUP ? "groups" : "networks"),
+		                    name_object(before, c, name), json_string(kind_of(before, c)));
+	}
+	if (c->key.kind != OBJECT_NETWORK || a->request->is_dry_run)
+		return;
+	const struct network *old = store_lookup(before, &c->key);
+	struct error ignored;
+	if (old != NULL && before != &a->step.before) // the result may have DIPs of a block that is gone now
+		(void)!network_cache_put(a->call->client, old, &ignored);
+	if (c->is_delete)
+		return;
+	const struct config_set *set = a->request->set;
+	plan_add_warnings(a->pool_warnings, name,
+	                  network_json_warnings(set->has_settings ? &set->settings : &before->settings, c->network));
+}
+
+// The comparison came after the step, so it has counted the step's networks as unchanged.
+static void add_step(const struct apply *a, json_t *result)
+{
+	json_t *n_unchanged = json_object_get(result, "unchanged");
+	for (uint32_t i = 0; a->step.is_committed && i < a->step.diff.changes.n; i++) {
+		const struct change *c = &a->step.diff.changes.items[i];
+		add_change(a, &a->step.before, c, result);
+		json_integer_set(n_unchanged, json_integer_value(n_unchanged) - (c->key.kind == OBJECT_NETWORK));
 	}
 }
 
@@ -82,7 +110,9 @@ static void add_change(const struct apply *a, const struct change *c, json_t *re
 static json_t *make_result(struct apply *a, json_t *plan)
 {
 	const struct apply_request *r = a->request;
-	a->submission.is_unchanged = a->diff.changes.n == 0;
+	a->submission.is_unchanged = a->diff.changes.n == 0 && !a->step.is_committed;
+	if (a->step.submission.schema.to != 0)
+		a->submission.schema = a->step.submission.schema;
 	json_t *result = submission_result(&a->submission, "applied", json_object());
 	json_object_update_new(result, json_pack("{s:[], s:[], s:[], s:i, s:b}", "created", "changed", "deleted",
 	                                         "unchanged", (int)a->diff.n_unchanged, "settings", 0));
@@ -90,8 +120,11 @@ static json_t *make_result(struct apply *a, json_t *plan)
 		add_names(r->set, result);
 	if (r->set->has_groups || r->scope.deleted_groups.n > 0)
 		json_object_set_new(result, "groups", json_object());
+	if (r->set->has_networks || r->scope.deleted_networks.n > 0)
+		json_object_set_new(result, "networks", json_object());
+	add_step(a, result);
 	for (uint32_t i = 0; i < a->diff.changes.n; i++)
-		add_change(a, &a->diff.changes.items[i], result);
+		add_change(a, &a->call->state, &a->diff.changes.items[i], result);
 	if (plan == NULL)
 		json_object_set_new(result, "warnings", a->warnings != NULL ? json_incref(a->warnings) : json_array());
 	body_add_warnings(plan != NULL ? plan : result, a->pool_warnings);
@@ -103,23 +136,21 @@ static json_t *make_result(struct apply *a, json_t *plan)
 
 // ---- comparing ----
 
-// A VIP or group is not deleted for lack of a document while a file that was not read may be that document.
+// An object is not deleted for lack of a document while a file that was not read may be that document.
 static int check_deletions(const struct apply *a, struct error *err)
 {
-	char text[GROUP_TEXT_BYTES];
+	char text[NETWORK_TEXT_BYTES];
 	const struct change *c = NULL;
 	for (uint32_t i = 0; c == NULL && i < a->diff.changes.n; i++)
 		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : NULL;
 	for (size_t i = 0; c != NULL && i < json_array_size(a->request->set->ignored); i++) {
 		const char *path = json_string_value(json_array_get(a->request->set->ignored, i));
-		const bool is_group = c->key.kind == OBJECT_GROUP;
 		if (document_dir_may_hold_document(path))
 			return error_advise(
 				err, ERR_INVALID, ERROR_OPTION_PRUNE,
 				"--prune would delete %s %s, and %.200s may hold its document; rename or move that, or name "
 				"each document by -f",
-				is_group ? "group" : "vip", is_group ? name_group(a, c, text) : ip_addr_format(&c->key.addr, text),
-				path);
+				object_type_of(c->key.kind)->name, name_object(&a->call->state, c, text), path);
 	}
 	return 0;
 }
@@ -147,6 +178,7 @@ static int fetch_everything(struct apply *a)
 	struct api_call *call = a->call;
 	store_fini(&call->state);
 	if (client_get_state(call->client, &call->state, &call->err) != 0 ||
+	    config_fetch_networks(call->client, query_all(OBJECT_NETWORK, 0), &call->state, &call->err) != 0 ||
 	    (a->asks_leader && api_query_more(call, query_all(OBJECT_QUOTA, 0)) != 0))
 		return call->err.code;
 	return make_diff(a);
@@ -159,8 +191,11 @@ static int fetch_context(struct apply *a)
 	const struct apply_request *r = a->request;
 	const struct change_list *changes = &a->diff.changes;
 	a->asks_leader = !r->is_dry_run || (!r->is_preview && call->state.schema >= SCHEMA_CALLERS);
+	if (r->scope.puts_networks_first) // the leader would choose other blocks
+		a->asks_leader = false;
 	a->predicts = r->is_dry_run && (!a->asks_leader || transaction_needs_parts(changes, &a->submission.terms));
-	if (a->predicts && (a->asks_leader || config_fetch_needs_all(call->client, changes, &call->state)))
+	if (a->predicts &&
+	    (a->asks_leader || r->scope.puts_networks_first || config_fetch_needs_all(call->client, changes, &call->state)))
 		return fetch_everything(a);
 	const int code = config_fetch_effects(call->client, changes, &call->state, &call->err);
 	if (code != 0 || !r->is_dry_run)
@@ -312,14 +347,49 @@ static int submit(struct apply *a)
 	return a->is_refused ? refuse(a, &a->diff.changes) : code;
 }
 
+// The step has checked the caller's versions. From here on, its own changes must not count against them.
+static void follow_step(struct apply *a)
+{
+	struct apply_request *r = a->request;
+	const uint64_t version = a->step.submission.version;
+	r->scope.puts_networks_first = r->is_dry_run && a->step.diff.changes.n > 0;
+	if (r->expects_only_vip)
+		r->expects.items->vip = r->set->vips[0].config->vip;
+	if (!a->step.is_committed)
+		return;
+	if (r->if_version != 0)
+		r->if_version = version;
+	if (r->free_version != 0)
+		r->free_version = version;
+	for (struct vip_expect *e = r->expects.items; e < r->expects.items + r->expects.n; e++)
+		for (uint32_t i = 0; i < a->step.diff.changes.n; i++) {
+			const struct object_key *key = &a->step.diff.changes.items[i].key;
+			if (ip_addr_equal(&e->vip, key->kind == OBJECT_SETTINGS ? &vip_version_settings_id : &key->addr))
+				e->version = version;
+		}
+}
+
+static int submit_all(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	if (network_step_run(&a->step, call, r) != 0)
+		return a->step.diff.changes.n > 0 ? refuse(a, &a->step.diff.changes) : (int)call->err.code;
+	follow_step(a);
+	if (vip_choice_begin(&a->choice, call, r->set, r->scope.prunes) != 0 || fetch_documents(a, &call->err) != 0)
+		return call->err.code;
+	return submit(a);
+}
+
 static int run(struct apply *a, json_t **ret_result)
 {
 	struct api_call *call = a->call;
 	const struct apply_request *r = a->request;
 	json_t *plan = NULL;
-	if (vip_choice_begin(&a->choice, call, r->set, r->scope.prunes) != 0 || fetch_documents(a, &call->err) != 0 ||
-	    submit(a) != 0)
+	if (submit_all(a) != 0) {
+		network_step_undo(&a->step, call);
 		return call->err.code;
+	}
 	if (!r->is_dry_run) { // only now, because a caller without the right must not cause this work
 		schema_step_ask_nodes(call->client, &call->state);
 		client_work(call->client, find_warnings, a);
@@ -335,12 +405,14 @@ static int run(struct apply *a, json_t **ret_result)
 
 int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result)
 {
-	struct apply a = { .call = call, .request = request, .pool_warnings = json_array() };
+	struct apply_request own = *request;
+	struct apply a = { .call = call, .request = &own, .pool_warnings = json_array() };
 	const struct config_set *set = request->set;
 	for (uint32_t i = 0; request->scope.owner != NULL && i < set->n_vips; i++)
 		if (set->vips[i].config->owner[0] == '\0')
 			(void)text_copy(set->vips[i].config->owner, NAME_BYTES, request->scope.owner);
 	const int code = run(&a, ret_result);
+	network_step_fini(&a.step);
 	vip_choice_fini(&a.choice);
 	config_diff_fini(&a.diff);
 	command_terms_fini(&a.submission.terms);

@@ -10,6 +10,7 @@ struct apply_request {
 	struct config_scope scope;
 	uint64_t if_version; // of the cluster; 0: any
 	struct vip_expect_list expects;
+	bool expects_only_vip; // the one expectation is that of the set's one VIP, whatever its address comes to
 	struct addr_list free_names; // vip_name_id of names that must stay free
 	uint64_t free_version; // of the cluster when they were; 0: there are none
 	bool takes_over;

@@ -74,28 +74,33 @@ static const struct operation operations[] = {
 	{ "vip.rollback", "POST", "/v1/vips/{vip}/rollback", "Restore an earlier version of a VIP",
 	  "This makes a new version. Name, pool and owner stay as they are.",
 	  ARGUMENTS(ARG_VIP, ARG_ROLLBACK_TO, ARGS_CHANGE), "VipChange", .has_etag = true, .run = vip_editing_roll_back },
-	{ "transaction.apply", "POST", "/v1/transactions", "Change VIPs, groups and settings at once",
-	  "All changes take effect, or none. The output of `anantactl export` is a valid body.",
-	  ARGUMENTS(ARG("vips", ARG_JSON, IN_BODY, "VIPs to create or replace.", .shape = "[VipDocument]"),
-	            ARG("groups", ARG_JSON, IN_BODY, "Security groups to create or replace.", .shape = "[GroupDocument]"),
-	            ARG("settings", ARG_JSON, IN_BODY, "Replaces all settings.", .shape = "SettingsDocument"),
-	            ARG("delete", ARG_JSON, IN_BODY, "Up to 4,096 VIPs and as many groups to delete. They must exist.",
-	                .shape = "{vips?: [string] (addresses or names), groups?: [string] (TENANT/NAME)}"),
-	            ARG("if_versions", ARG_JSON, IN_BODY,
-	                "The ETag that each of up to 4,096 objects must have, whether it changes or not. 0 means that it "
-	                "must not exist.",
-	                .shape = "{vips?: {*: integer}, groups?: {*: integer}, settings?: integer}"),
-	            ARG("prune", ARG_FLAG, IN_BODY,
-	                "Delete the VIPs that `vips` lacks, and the groups that `groups` lacks, if it is given."),
-	            ARG("tenant", ARG_TEXT, IN_BODY, "Confine the documents and the pruning to this tenant."),
-	            ARG("owner", ARG_TEXT, IN_BODY, "Confine them to this owner, which documents without one get."),
-	            ARG("selector", ARG_TEXT, IN_BODY, "Confine them to VIPs with these labels."),
-	            ARG("take_over", ARG_FLAG, IN_BODY, TAKE_OVER_TEXT),
-	            ARG("if_version", ARG_NUMBER, IN_IF_MATCH,
-	                "Make the changes only if no VIP, group or setting that the caller may see has changed "
-	                "after this version of the cluster.",
-	                .least = 1),
-	            ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
+	{ "transaction.apply", "POST", "/v1/transactions", "Change VIPs, groups, networks and settings at once",
+	  "All changes take effect, or none. The output of `anantactl export` is a valid body. Networks whose new subnets "
+	  "the VIPs use are committed first, and are removed again if the rest is refused.",
+	  ARGUMENTS(
+		  ARG("vips", ARG_JSON, IN_BODY, "VIPs to create or replace.", .shape = "[VipDocument]"),
+		  ARG("groups", ARG_JSON, IN_BODY, "Security groups to create or replace.", .shape = "[GroupDocument]"),
+		  ARG("networks", ARG_JSON, IN_BODY, "Private networks to create or replace.", .shape = "[NetworkDocument]"),
+		  ARG("settings", ARG_JSON, IN_BODY, "Replaces all settings.", .shape = "SettingsDocument"),
+		  ARG("delete", ARG_JSON, IN_BODY, "Up to 4,096 objects of each kind to delete. They must exist.",
+	          .shape = "{vips?: [string] (addresses or names), groups?: [string] (TENANT/NAME), "
+	                   "networks?: [string] (NAME@TENANT)}"),
+		  ARG("if_versions", ARG_JSON, IN_BODY,
+	          "The ETag that each of up to 4,096 objects must have, whether it changes or not. 0 means that it "
+	          "must not exist.",
+	          .shape = "{vips?: {*: integer}, groups?: {*: integer}, networks?: {*: integer}, "
+	                   "settings?: integer}"),
+		  ARG("prune", ARG_FLAG, IN_BODY,
+	          "Delete the VIPs that `vips` lacks, and likewise groups and networks, if their list is given."),
+		  ARG("tenant", ARG_TEXT, IN_BODY, "Confine the documents and the pruning to this tenant."),
+		  ARG("owner", ARG_TEXT, IN_BODY, "Confine them to this owner, which documents without one get."),
+		  ARG("selector", ARG_TEXT, IN_BODY, "Confine them to VIPs with these labels."),
+		  ARG("take_over", ARG_FLAG, IN_BODY, TAKE_OVER_TEXT),
+		  ARG("if_version", ARG_NUMBER, IN_IF_MATCH,
+	          "Make the changes only if no VIP, group or setting that the caller may see has changed "
+	          "after this version of the cluster.",
+	          .least = 1),
+		  ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
 	  "Transaction", .run = transactions_apply },
 	{ 0 },
 };
@@ -119,6 +124,7 @@ static const struct shape shapes[] = {
 	  "{...Change, created: [address|null] (null in a dry run that leaves the choice to a pool), changed: [address], "
 	  "deleted: [address], unchanged: integer, settings: boolean (they changed), settings_changes?: [FieldChange], "
 	  "names?: [{name: string, tenant: string, vip: address|null}], groups?: {*: 'created'|'changed'|'deleted'}, "
+	  "networks?: {*: 'created'|'changed'|'deleted'} (by NAME@TENANT), "
 	  "chosen?: [{file: string (the document), vip: address}] (from a tenant's grant), vip?: address, ...Advice, "
 	  "plan?: Plan (of a dry run)}",
 	  "The outcome of a transaction." },
@@ -134,7 +140,8 @@ static const struct shape shapes[] = {
 	  "connections: {leaving: integer (an upper bound), moved: integer (an estimate)}|null}",
 	  "The effect of a change on an endpoint." },
 	{ "VipPlan",
-	  "{vip: address|null, tenant: string, name?: string, pool?: string, action: 'create'|'change'|'delete', fields: "
+	  "{vip: address|null, tenant: string, name?: string, pool?: string, network?: string, "
+	  "action: 'create'|'change'|'delete', fields: "
 	  "[FieldChange], endpoints: [EndpointPlan], "
 	  "snat: {add: [address], remove: [address]}, warnings: [string]}",
 	  "The effect of a change on a VIP." },
@@ -142,9 +149,13 @@ static const struct shape shapes[] = {
 	  "{group: string, action: 'create'|'change'|'delete', members: integer, add: [string], remove: [string], "
 	  "warnings: [string]}",
 	  "The rules that a security group would gain and lose." },
+	{ "NetworkPlan",
+	  "{network: string, tenant: string, action: 'create'|'change'|'delete', fields: [FieldChange], "
+	  "warnings: [string]}",
+	  "The effect of a change on a private network." },
 	{ "Plan",
 	  "{version: integer, create: integer, change: integer, delete: integer, unchanged: integer, vips: [VipPlan], "
-	  "groups?: [GroupPlan], settings?: [FieldChange], "
+	  "groups?: [GroupPlan], networks?: [NetworkPlan], settings?: [FieldChange], "
 	  "settings_warnings?: [string], schema?: SchemaStep, ...Advice}",
 	  "The effect of a change." },
 	{ 0 },

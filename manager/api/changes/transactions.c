@@ -9,45 +9,62 @@
 #include "manager/api/plan/submit.h"
 #include "manager/client/transaction.h"
 #include "manager/documents/group_json.h"
+#include "manager/documents/network_json.h"
 
 #define ATTEMPTS_MAX 8
+
+enum list { VIPS, GROUPS, NETWORKS, LISTS };
 
 struct transaction {
 	struct api_call *call;
 	json_t *args;
 	struct config_set set;
 	struct apply_request request;
-	struct addr_list deleted[2]; // VIPs and groups, in the order of the body
+	struct addr_list deleted[LISTS]; // in the order of the body
 };
 
-static const char *const list_names[] = { "vips", "groups" };
+static const char *const list_names[LISTS] = { "vips", "groups", "networks" };
 
 // ---- the body ----
 
-// A failure begins with `path`.
-static int find_object(struct api_call *call, bool is_group, const char *text, const char *path, struct ip_addr *ret_id)
+static int find_id(struct api_call *call, enum list kind, const char *text, struct ip_addr *ret_id)
 {
-	const int code = is_group ? group_json_parse_name(text, ret_id, &call->err) : vip_find_addr(call, text, ret_id);
+	struct network_name network;
+	if (kind == VIPS)
+		return vip_find_addr(call, text, ret_id);
+	if (kind == GROUPS)
+		return group_json_parse_name(text, ret_id, &call->err);
+	const int code = network_json_parse_full_name(text, &network, &call->err);
+	if (code == 0)
+		*ret_id = network_id(network.tenant, network.name);
+	return code;
+}
+
+// A failure begins with `path`.
+static int find_object(struct api_call *call, enum list kind, const char *text, const char *path,
+                       struct ip_addr *ret_id)
+{
+	const int code = find_id(call, kind, text, ret_id);
 	if (code != ERR_INVALID && code != ERR_NOT_FOUND && code != ERR_CONFLICT)
 		return code;
-	if (strcmp(call->err.field, "vip") == 0)
+	if (strcmp(call->err.field, "vip") == 0 || strcmp(call->err.field, "network") == 0)
 		return error_rename_field(&call->err, path);
 	return error_prefix(&call->err, "%s: ", path);
 }
 
-static void read_deleted(struct transaction *t, struct json_reader *r, bool is_group, struct addr_list *set)
+static void read_deleted(struct transaction *t, struct json_reader *r, enum list kind, struct addr_list *set)
 {
 	char path[JSON_PATH_BYTES];
 	struct ip_addr id;
-	const json_t *list = json_reader_array(r, list_names[is_group], false);
+	const json_t *list = json_reader_array(r, list_names[kind], false);
 	if (json_array_size(list) > TRANSACTION_DELETIONS_MAX)
-		json_reader_fail(r, list_names[is_group], "must have at most %d items; prune can delete more",
+		json_reader_fail(r, list_names[kind], "must have at most %d items; prune can delete more",
 		                 TRANSACTION_DELETIONS_MAX);
 	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
-		const char *text = json_reader_element(r, list_names[is_group], list, i);
-		(void)text_format(path, sizeof path, "delete.%s[%zu]", list_names[is_group], i);
-		if (text != NULL && find_object(t->call, is_group, text, path, &id) == 0 &&
-		    (addr_list_append(&t->deleted[is_group], &id) != 0 || addr_list_append(set, &id) != 0))
+		const char *text = json_reader_element(r, list_names[kind], list, i);
+		(void)text_format(path, sizeof path, "delete.%s[%zu]", list_names[kind], i);
+		if (text != NULL && find_object(t->call, kind, text, path, &id) == 0 &&
+		    (addr_list_append(&t->deleted[kind], &id) != 0 || addr_list_append(set, &id) != 0))
 			error_set(r->err, ERR_NO_MEMORY, "out of memory");
 	}
 	addr_list_make_set(set);
@@ -59,8 +76,9 @@ static int read_deletions(struct transaction *t)
 	if (json_given(t->args, "delete") == NULL)
 		return 0;
 	json_reader_init(&r, json_object_get(t->args, "delete"), "delete.", &t->call->err);
-	read_deleted(t, &r, false, &t->request.scope.deleted_vips);
-	read_deleted(t, &r, true, &t->request.scope.deleted_groups);
+	read_deleted(t, &r, VIPS, &t->request.scope.deleted_vips);
+	read_deleted(t, &r, GROUPS, &t->request.scope.deleted_groups);
+	read_deleted(t, &r, NETWORKS, &t->request.scope.deleted_networks);
 	return json_reader_finish(&r);
 }
 
@@ -78,16 +96,18 @@ static int expect_free_name(struct transaction *t, const char *text)
 	                                                          : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 }
 
-static int read_expect(struct transaction *t, bool is_group, json_t *versions, const char *name)
+static int read_expect(struct transaction *t, enum list kind, json_t *versions, const char *name)
 {
 	char path[JSON_PATH_BYTES];
+	char list[JSON_PATH_BYTES];
 	struct api_call *call = t->call;
 	struct vip_expect e = { 0 };
 	struct json_reader r;
-	json_reader_init(&r, versions, is_group ? "if_versions.groups." : "if_versions.vips.", &call->err);
+	(void)text_format(list, sizeof list, "if_versions.%s.", list_names[kind]);
+	json_reader_init(&r, versions, list, &call->err);
 	json_reader_u64(&r, name, 0, INT64_MAX, &e.version);
 	(void)text_format(path, sizeof path, "%s%s", r.path, name);
-	if (call->err.code == 0 && find_object(call, is_group, name, path, &e.vip) == 0)
+	if (call->err.code == 0 && find_object(call, kind, name, path, &e.vip) == 0)
 		t->request.expects.items[t->request.expects.n++] = e;
 	if (call->err.code == ERR_NOT_FOUND && e.version != 0) {
 		call->err.code = ERR_CONFLICT;
@@ -106,11 +126,13 @@ static int read_expects(struct transaction *t)
 	if (json_given(t->args, "if_versions") == NULL)
 		return 0;
 	json_reader_init(&r, json_object_get(t->args, "if_versions"), "if_versions.", &t->call->err);
-	json_t *const versions[] = { json_reader_object(&r, "vips", false), json_reader_object(&r, "groups", false) };
+	json_t *const versions[] = { json_reader_object(&r, "vips", false), json_reader_object(&r, "groups", false),
+		                         json_reader_object(&r, "networks", false) };
 	json_reader_u64_or(&r, "settings", 1, INT64_MAX, &settings.version);
 	if (json_is_null(json_object_get(r.object, "settings")))
 		json_reader_fail(&r, "settings", "is null, which would accept any version; give the ETag, or leave it out");
-	const size_t n = json_object_size(versions[0]) + json_object_size(versions[1]) + (settings.version != 0);
+	const size_t n = json_object_size(versions[VIPS]) + json_object_size(versions[GROUPS]) +
+	                 json_object_size(versions[NETWORKS]) + (settings.version != 0);
 	if (json_reader_finish(&r) != 0)
 		return r.err->code;
 	if (n > TRANSACTION_VERSIONS_MAX)
@@ -121,9 +143,9 @@ static int read_expects(struct transaction *t)
 		return error_set(r.err, ERR_NO_MEMORY, "out of memory");
 	if (settings.version != 0)
 		expects->items[expects->n++] = settings;
-	for (int i = 0; i < 2; i++)
+	for (enum list i = 0; i < LISTS; i++)
 		for (void *at = json_object_iter(versions[i]); at != NULL; at = json_object_iter_next(versions[i], at))
-			if (read_expect(t, i == 1, versions[i], json_object_iter_key(at)) != 0)
+			if (read_expect(t, i, versions[i], json_object_iter_key(at)) != 0)
 				return r.err->code;
 	return 0;
 }
@@ -160,23 +182,33 @@ static int read_body(struct transaction *t)
 
 // ---- refusals ----
 
-static bool is_document_of(const json_t *document, const struct security_group *g)
+static enum list list_of(const struct change *c)
 {
-	return strcmp(json_get_text(document, "tenant"), g->tenant) == 0 &&
-	       strcmp(json_get_text(document, "group"), g->name) == 0;
+	if (c->key.kind == OBJECT_NETWORK)
+		return NETWORKS;
+	return c->key.kind == OBJECT_GROUP ? GROUPS : VIPS;
+}
+
+// Of a group or a network.
+static bool is_document_of(const json_t *document, const struct change *c)
+{
+	const char *tenant = json_get_text(document, "tenant");
+	const struct ip_addr id = c->key.kind == OBJECT_GROUP ? security_group_id(tenant, json_get_text(document, "group"))
+	                                                      : network_id(tenant, json_get_text(document, "network"));
+	return ip_addr_equal(&id, &c->key.addr);
 }
 
 static void format_place(const struct transaction *t, const struct change *c, char buf[JSON_PATH_BYTES])
 {
-	const bool is_group = c->key.kind == OBJECT_GROUP;
-	const json_t *groups = json_object_get(t->args, "groups");
+	const enum list kind = list_of(c);
+	const json_t *documents = json_object_get(t->args, list_names[kind]);
 	(void)text_copy(buf, JSON_PATH_BYTES, c->is_delete ? "prune" : "settings");
-	for (uint32_t i = 0; c->is_delete && i < t->deleted[is_group].n; i++)
-		if (ip_addr_equal(&t->deleted[is_group].items[i], &c->key.addr))
-			(void)text_format(buf, JSON_PATH_BYTES, "delete.%s[%u]", list_names[is_group], i);
-	for (size_t i = 0; !c->is_delete && is_group && i < json_array_size(groups); i++)
-		if (is_document_of(json_array_get(groups, i), c->group))
-			(void)text_format(buf, JSON_PATH_BYTES, "groups[%zu]", i);
+	for (uint32_t i = 0; c->is_delete && i < t->deleted[kind].n; i++)
+		if (ip_addr_equal(&t->deleted[kind].items[i], &c->key.addr))
+			(void)text_format(buf, JSON_PATH_BYTES, "delete.%s[%u]", list_names[kind], i);
+	for (size_t i = 0; !c->is_delete && kind != VIPS && i < json_array_size(documents); i++)
+		if (is_document_of(json_array_get(documents, i), c))
+			(void)text_format(buf, JSON_PATH_BYTES, "%s[%zu]", list_names[kind], i);
 	for (uint32_t i = 0; !c->is_delete && c->key.kind == OBJECT_VIP && i < t->set.n_vips; i++)
 		if (vip_config_equal(t->set.vips[i].config, c->vip))
 			(void)text_copy(buf, JSON_PATH_BYTES, t->set.files[t->set.vips[i].file]);
@@ -235,9 +267,10 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 	memory_free(t.request.expects.items);
 	addr_list_fini(&t.request.scope.deleted_vips);
 	addr_list_fini(&t.request.scope.deleted_groups);
+	addr_list_fini(&t.request.scope.deleted_networks);
 	addr_list_fini(&t.request.free_names);
-	addr_list_fini(&t.deleted[0]);
-	addr_list_fini(&t.deleted[1]);
+	for (enum list i = 0; i < LISTS; i++)
+		addr_list_fini(&t.deleted[i]);
 	return code;
 }
 

@@ -7,6 +7,7 @@
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
 #include "manager/api/plan/versions.h"
+#include "manager/documents/config_fetch.h"
 #include "manager/documents/named_vips.h"
 
 // It borrows the change's lists.
@@ -27,8 +28,9 @@ static int fetch_context(struct api_call *call, const struct vip_change *c, stru
 {
 	const struct vip_config vip = place(c);
 	store_fini(&call->state);
-	return has_address(c) ? client_get_vip_context(call->client, &vip, &call->state, err)
-	                      : client_query(call->client, query_all(OBJECT_CLUSTER, 0), &call->state, err);
+	const int code = has_address(c) ? client_get_vip_context(call->client, &vip, &call->state, err)
+	                                : client_query(call->client, query_all(OBJECT_CLUSTER, 0), &call->state, err);
+	return code != 0 ? code : config_fetch_network_of(call->client, &vip, &call->state, err);
 }
 
 static void find_warnings(struct api_call *call, struct vip_change *c)

@@ -105,7 +105,7 @@ static int refuse_lack_of_address(struct api_call *call, const struct config_set
 		error_set(&call->err, ERR_INVALID,
 		          "vip: is missing; only a tenant's certificate has a grant to take an address from; "
 		          "give a \"name\" to get one from a pool");
-	error_prefix(&call->err, "%s%s", set->files[set->vips[i].file], set->is_of_request ? "." : ": ");
+	config_set_blame(set, i, &call->err);
 	return api_bad_request(call);
 }
 

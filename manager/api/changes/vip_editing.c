@@ -13,6 +13,7 @@
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/versions.h"
 #include "manager/core/edits/vip_edits.h"
+#include "manager/documents/vip_network.h"
 
 static int predict(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
 {
@@ -58,12 +59,24 @@ static int refuse(struct api_call *call, struct vip_edit edit)
 	return call->err.code;
 }
 
+// The backend of a VIP with "in" may be named by its private address alone, as in the document.
+static void map_backend(const struct store *state, struct vip_edit *edit)
+{
+	const struct vip_config *vip = store_lookup_vip(state, &edit->vip);
+	const struct network *n = vip != NULL ? vip_network_lookup(state, vip) : NULL;
+	struct ip_addr dip;
+	if (n != NULL && network_find_block(n, &edit->dip) < 0 && network_to_dip(n, &edit->dip, &dip))
+		edit->dip = dip;
+}
+
 static int submit(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
-	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, 0)) != 0)
+	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, WITH_NETWORK)) != 0)
 		return call->err.code;
 	const bool is_of_backend = vip_edit_is_of_backend(&edit);
+	if (is_of_backend)
+		map_backend(&call->state, &edit);
 	const bool knows_edit = leader_knows(call, &edit);
 	if (!edit.has_expect && !(is_of_backend && knows_edit)) {
 		if (versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0)

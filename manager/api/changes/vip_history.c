@@ -2,7 +2,6 @@
 
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/plan/versions.h"
-#include "manager/documents/vip_json.h"
 
 int vip_history_list(struct api_call *call, json_t *args, json_t **ret_result)
 {
@@ -25,7 +24,7 @@ int vip_history_show(struct api_call *call, json_t *args, json_t **ret_result)
 	    versions_get(call->client, &addr, json_get_number(args, "version"), &v, &call->err) != 0)
 		return call->err.code;
 	if (v.config != NULL)
-		*ret_result = vip_json_make(v.config);
+		*ret_result = vip_find_document(call, v.config);
 	else
 		error_set(&call->err, ERR_NOT_FOUND, "vip: %s was deleted at version %llu", ip_addr_format(&addr, text),
 		          (unsigned long long)v.version);

@@ -8,11 +8,24 @@
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/versions.h"
+#include "manager/documents/config_fetch.h"
+#include "manager/documents/named_vips.h"
 #include "manager/documents/vip_json.h"
+#include "manager/documents/vip_network.h"
+
+static int map_to_dips(struct api_call *call, struct vip_config *vip)
+{
+	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 ||
+	    config_fetch_network_of(call->client, vip, &call->state, &call->err) != 0)
+		return call->err.code;
+	return vip_network_to_dips(vip_network_lookup(&call->state, vip), vip, &call->err);
+}
 
 static int read_document(struct api_call *call, json_t *document, struct vip_change *c)
 {
-	const int code = vip_json_read(document, "", &c->change.vip, &call->err);
+	int code = vip_json_read(document, "", &c->change.vip, &call->err);
+	if (code == 0 && c->change.vip->network[0] != '\0')
+		code = map_to_dips(call, c->change.vip);
 	if (code == 0)
 		c->change.key = object_key_of(OBJECT_VIP, c->change.vip);
 	return code;
@@ -65,10 +78,10 @@ int vip_writes_create(struct api_call *call, json_t *args, json_t **ret_result)
 	json_t *document = json_object_get(args, "document");
 	if (vip_json_lacks_address(document))
 		return create_in_grant(call, args, ret_result);
-	if (read_document(call, document, &c) != 0)
-		return call->err.code;
-	const int code = put(call, args, &c, "created", ret_result);
-	if (error_row(&call->err)->retry == RETRY_AFRESH)
+	int code = read_document(call, document, &c);
+	if (code == 0)
+		code = put(call, args, &c, "created", ret_result);
+	if (code != 0 && c.change.vip != NULL && error_row(&call->err)->retry == RETRY_AFRESH)
 		error_set(&call->err, ERR_CONFLICT, "%s: %s exists with another configuration",
 		          change_is_unplaced(&c.change) ? "name" : "vip", vip_title(c.change.vip, text));
 	vip_change_fini(&c);
@@ -86,14 +99,15 @@ static int inherit_place(struct api_call *call, const char *name, json_t *docume
 	struct vip_config *draft = NULL;
 	struct error err = { 0 };
 	uint32_t n = 0;
-	if (tenant[0] == '\0' || json_given(document, "vip") != NULL || json_given(document, "pool") != NULL)
+	if (tenant[0] == '\0' || json_given(document, "vip") != NULL || json_given(document, "pool") != NULL ||
+	    json_given(document, "private") != NULL)
 		return 0;
 	if (api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0)) != 0)
 		return call->err.code;
 	const bool has_family = vip_json_read(document, "", &draft, &err) == 0;
 	for (uint32_t i = 0; i < call->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&call->state, i);
-		if (strcmp(vip->name, name) == 0 && strcmp(vip->tenant, tenant) == 0 &&
+		if (strcmp(vip->name, name) == 0 && strcmp(vip->tenant, tenant) == 0 && !vip->is_private &&
 		    (!has_family || ip_addr_is_same_family(&vip->vip, &draft->vip)))
 			old = n++ == 0 ? vip : NULL;
 	}
@@ -115,9 +129,11 @@ static int read_at(struct api_call *call, const struct vip_reference *path, json
 			return call->err.code;
 		return read_document(call, document, c);
 	}
-	if (json_given(document, "vip") == NULL)
+	if (json_given(document, "vip") == NULL && json_given(document, "private") == NULL)
 		json_object_set_new(document, "vip", json_from_addr(&path->addr));
-	const int code = read_document(call, document, c);
+	int code = read_document(call, document, c);
+	if (code == 0 && change_is_unplaced(&c->change))
+		code = named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err);
 	if (code != 0 || ip_addr_equal(&c->change.key.addr, &path->addr))
 		return code;
 	return error_set(&call->err, ERR_INVALID, "vip: is %s, but the path says %s",

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/model/typed_addr.h"
+#include "manager/documents/config_fetch.h"
+#include "manager/documents/vip_network.h"
 
 #define MATCHES_SHOWN 4
 
@@ -131,4 +133,11 @@ int vip_find(struct api_call *call, const char *text, uint32_t with, struct foun
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s is not configured", text);
 	*ret_found = (struct found_vip){ vip, client_last_page(call->client)->found_version };
 	return 0;
+}
+
+json_t *vip_find_document(struct api_call *call, const struct vip_config *vip)
+{
+	if (config_fetch_network_of(call->client, vip, &call->state, &call->err) != 0)
+		return NULL;
+	return vip_network_make_document(vip_network_lookup(&call->state, vip), vip);
 }

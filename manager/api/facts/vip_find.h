@@ -34,3 +34,7 @@ NODISCARD int vip_find_name(struct api_call *call, const char *name, const char 
 
 // The name of a VIP that has this one as its alias (vip_name.h), or "". It leaves call->state alone.
 NODISCARD int vip_find_alias(struct api_call *call, const struct vip_reference *r, char ret_name[VIP_NAME_BYTES]);
+
+// The document of a stored VIP, with private addresses if it has a network. That network is added to call->state.
+// NULL: see call->err.
+json_t *vip_find_document(struct api_call *call, const struct vip_config *vip);

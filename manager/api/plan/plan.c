@@ -7,9 +7,11 @@
 #include "common/model/fields.h"
 #include "common/io/fields_json.h"
 #include "manager/documents/group_json.h"
+#include "manager/documents/network_json.h"
 #include "manager/api/plan/plan_parts.h"
 #include "manager/documents/settings_json.h"
 #include "manager/documents/vip_json.h"
+#include "manager/documents/vip_network.h"
 #include "manager/client/client.h"
 #include "manager/documents/json_values.h"
 #include "manager/core/state/bucket_moves.h"
@@ -67,6 +69,20 @@ static int apply_range(struct cluster_state *s, const struct change_list *change
 	return code;
 }
 
+// Tenants are not sent the settings. The blocks that a plan predicts for them come from the ranges for benchmarks.
+static void assume_network_prefixes(const struct change_list *changes, struct store *s)
+{
+	static const struct ip_prefix v4 = { { { [10] = 0xff, 0xff, 198, 18 } }, 15 };
+	static const struct ip_prefix v6 = { { { 0x20, 0x01, 0, 2 } }, 48 };
+	for (uint32_t i = 0; !s->has_settings && i < changes->n; i++) {
+		if (changes->items[i].key.kind != OBJECT_NETWORK)
+			continue;
+		s->settings.n_network_prefixes = 2;
+		s->settings.network_prefixes[0] = v4;
+		s->settings.network_prefixes[1] = v6;
+	}
+}
+
 // A command holds two copies of each change, so a long list is applied in parts. Some rules concern only the end of a
 // command. If a part breaks one of those, it is tried again together with the rest.
 static int apply_to(struct cluster_state *s, const struct store *before, const struct change_list *changes,
@@ -75,6 +91,7 @@ static int apply_to(struct cluster_state *s, const struct store *before, const s
 	struct error why = { 0 };
 	uint32_t first = 0;
 	int code = plan_copy_objects(before, s) == 0 ? 0 : error_set(&why, ERR_NO_MEMORY, "out of memory");
+	assume_network_prefixes(changes, &s->store);
 	while (code == 0 && changes->n - first >= 2 * PLAN_PART_CHANGES) {
 		code = apply_range(s, changes, first, PLAN_PART_CHANGES, command, &why);
 		first += code == 0 ? PLAN_PART_CHANGES : 0;
@@ -391,8 +408,44 @@ static void add_missing(json_t *list, const struct vip_config *from, const struc
 	}
 }
 
+// The SNAT list of a VIP's document, as the keys of an object.
+static json_t *make_snat_keys(const struct store *s, const struct vip_config *vip)
+{
+	json_t *keys = json_object();
+	json_t *document = vip != NULL ? vip_network_make_document(vip_network_lookup(s, vip), vip) : NULL;
+	const json_t *list = json_object_get(json_object_get(document, "snat"), "dips");
+	for (size_t i = 0; i < json_array_size(list); i++)
+		json_object_set_new(keys, json_string_value(json_array_get(list, i)), json_true());
+	json_decref(document);
+	return keys;
+}
+
+static json_t *list_missing_keys(json_t *from, const json_t *in)
+{
+	json_t *list = json_array();
+	for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at))
+		if (json_object_get(in, json_object_iter_key(at)) == NULL)
+			json_array_append_new(list, json_string(json_object_iter_key(at)));
+	return list;
+}
+
+// Within one network it compares the documents, in which a subnet is one item.
+static json_t *make_snat_of_network(const struct plan_sides *sides)
+{
+	json_t *from = make_snat_keys(sides->before, sides->old);
+	json_t *to = make_snat_keys(sides->after, sides->new);
+	json_t *snat = json_pack("{s:o, s:o}", "add", list_missing_keys(to, from), "remove", list_missing_keys(from, to));
+	json_decref(from);
+	json_decref(to);
+	return snat;
+}
+
 static json_t *make_snat(const struct plan_sides *sides)
 {
+	const char *from = (sides->old != NULL ? sides->old : sides->new)->network;
+	const char *to = (sides->new != NULL ? sides->new : sides->old)->network;
+	if (from[0] != '\0' && strcmp(from, to) == 0)
+		return make_snat_of_network(sides);
 	json_t *add = json_array();
 	json_t *remove = json_array();
 	add_missing(add, sides->new, sides->old);
@@ -439,6 +492,14 @@ static json_t *make_vip(const struct plan_sides *sides)
 	return document;
 }
 
+// It says where the address will come from.
+static json_t *make_unplaced(const struct vip_config *vip)
+{
+	if (vip->is_private)
+		return json_pack("{s:n, s:s}", "vip", "network", vip->network);
+	return json_pack("{s:n, s:s}", "vip", "pool", vip->pool);
+}
+
 static json_t *make_settings(const struct store *before, const struct store *after)
 {
 	json_t *fields = json_array();
@@ -455,12 +516,53 @@ static void count_up(json_t *plan, const char *what)
 	json_object_set_new(plan, what, json_integer(json_integer_value(json_object_get(plan, what)) + 1));
 }
 
-static void add_group(json_t *plan, json_t *group)
+static void add_item(json_t *plan, const char *list, json_t *item)
 {
-	if (json_object_get(plan, "groups") == NULL)
-		json_object_set_new(plan, "groups", json_array());
-	count_up(plan, json_string_value(json_object_get(group, "action")));
-	json_array_append_new(json_object_get(plan, "groups"), group);
+	if (json_object_get(plan, list) == NULL)
+		json_object_set_new(plan, list, json_array());
+	count_up(plan, json_string_value(json_object_get(item, "action")));
+	json_array_append_new(json_object_get(plan, list), item);
+}
+
+static json_t *make_network_body(const struct network *n)
+{
+	json_t *document = n != NULL ? network_json_make(n) : json_object();
+	json_object_del(document, "network");
+	json_object_del(document, "tenant");
+	return document;
+}
+
+static void add_network(json_t *plan, const struct cluster_settings *settings, const struct network *old,
+                        const struct network *now)
+{
+	const struct network *n = now != NULL ? now : old;
+	const char *action = now != NULL ? "change" : "delete";
+	json_t *fields = json_array();
+	json_t *from = make_network_body(old);
+	json_t *to = make_network_body(now);
+	add_differences(fields, "", from, to);
+	json_decref(from);
+	json_decref(to);
+	add_item(plan, "networks",
+	         json_pack("{s:s, s:s, s:s, s:o, s:o}", "network", n->name, "tenant", n->tenant, "action",
+	                   old == NULL ? "create" : action, "fields", fields, "warnings",
+	                   network_json_warnings(settings, now)));
+}
+
+static json_t *make_totals(uint64_t version, uint32_t n_unchanged)
+{
+	return json_pack("{s:I, s:i, s:i, s:i, s:i}", "version", (json_int_t)version, "create", 0, "change", 0, "delete", 0,
+	                 "unchanged", (int)n_unchanged);
+}
+
+json_t *plan_make_of_network(const struct store *state, const struct network *old, const struct network *now,
+                             bool is_unchanged)
+{
+	json_t *plan = make_totals(state->version, is_unchanged);
+	json_object_set_new(plan, "vips", json_array());
+	if (!is_unchanged)
+		add_network(plan, &state->settings, old, now);
+	return plan;
 }
 
 // The members of each group, in the order of s->groups; for memory_free. NULL: out of memory.
@@ -493,8 +595,7 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
                      uint32_t n_unchanged, const struct node_list *hosts, plan_take_fn *take, void *user)
 {
-	json_t *plan = json_pack("{s:I, s:i, s:i, s:i, s:i}", "version", (json_int_t)before->version, "create", 0, "change",
-	                         0, "delete", 0, "unchanged", (int)n_unchanged);
+	json_t *plan = make_totals(before->version, n_unchanged);
 	json_t *vips = json_array();
 	struct plan_sides sides = { .before = before, .after = after };
 	uint32_t *members = count_members(after);
@@ -509,8 +610,10 @@ json_t *plan_make_by(const struct store *before, const struct store *after, cons
 			json_t *group = group_json_plan(before, after, &key->addr,
 			                                changes->items[i].is_delete ? 0 : members[store_seek(&after->groups, key)]);
 			add_lost_of(json_object_get(group, "warnings"), before, after, key);
-			add_group(plan, group);
+			add_item(plan, "groups", group);
 		}
+		if (key->kind == OBJECT_NETWORK)
+			add_network(plan, &after->settings, store_lookup(before, key), store_lookup(after, key));
 		if (key->kind != OBJECT_VIP)
 			continue;
 		sides.vip = &key->addr;
@@ -520,7 +623,7 @@ json_t *plan_make_by(const struct store *before, const struct store *after, cons
 		ok = vip != NULL;
 		if (ok) {
 			if (change_is_unplaced(&changes->items[i]))
-				json_object_update_new(vip, json_pack("{s:n, s:s}", "vip", "pool", changes->items[i].vip->pool));
+				json_object_update_new(vip, make_unplaced(changes->items[i].vip));
 			add_lost_of(json_object_get(vip, "warnings"), before, after, key);
 			count_up(plan, json_string_value(json_object_get(vip, "action")));
 			ok = take(vip, vips, user);
@@ -536,8 +639,7 @@ json_t *plan_make_by(const struct store *before, const struct store *after, cons
 	return NULL;
 }
 
-// Frees the warnings.
-static void add_warnings(json_t *list, const char *of, json_t *warnings)
+void plan_add_warnings(json_t *list, const char *of, json_t *warnings)
 {
 	for (size_t k = 0; k < json_array_size(warnings); k++)
 		json_array_append_new(list, json_sprintf("%s: %s", of, json_string_value(json_array_get(warnings, k))));
@@ -553,11 +655,11 @@ static json_t *list_lost(const struct store *before, const struct store *after, 
 		const struct change *c = &changes->items[i];
 		if (c->key.kind == OBJECT_SETTINGS)
 			add_lost_of(list, before, after, &c->key);
-		else if (!c->is_delete)
-			add_warnings(list,
-			             c->key.kind == OBJECT_GROUP ? security_group_format(c->group, name)
-			                                         : ip_addr_format(&c->key.addr, name),
-			             add_lost_of(json_array(), before, after, &c->key));
+		else if (!c->is_delete && c->key.kind != OBJECT_NETWORK)
+			plan_add_warnings(list,
+			                  c->key.kind == OBJECT_GROUP ? security_group_format(c->group, name)
+			                                              : ip_addr_format(&c->key.addr, name),
+			                  add_lost_of(json_array(), before, after, &c->key));
 	}
 	return list;
 }
@@ -581,14 +683,14 @@ json_t *plan_warnings(struct store *before, const struct change_list *changes, u
 		char name[GROUP_TEXT_BYTES];
 		const struct security_group *group = store_lookup_group(&after, &key->addr);
 		if (group != NULL)
-			add_warnings(list, security_group_format(group, name), group_json_warnings(&after, group));
+			plan_add_warnings(list, security_group_format(group, name), group_json_warnings(&after, group));
 		if (key->kind != OBJECT_VIP ||
 		    (sides.old != NULL && sides.new != NULL &&vip_config_equal(sides.old, sides.new)))
 			continue;
-		add_warnings(list,
-		             change_is_unplaced(&changes->items[i]) ? changes->items[i].vip->name
-		                                                    : ip_addr_format(sides.vip, name),
-		             plan_make_warnings(&sides));
+		plan_add_warnings(list,
+		                  change_is_unplaced(&changes->items[i]) ? changes->items[i].vip->name
+		                                                         : ip_addr_format(sides.vip, name),
+		                  plan_make_warnings(&sides));
 	}
 	store_fini(&after);
 	return list;
@@ -597,5 +699,5 @@ json_t *plan_warnings(struct store *before, const struct change_list *changes, u
 bool plan_has_change(const json_t *plan)
 {
 	return json_array_size(json_object_get(plan, "vips")) > 0 || json_object_get(plan, "settings") != NULL ||
-	       json_object_get(plan, "groups") != NULL;
+	       json_object_get(plan, "groups") != NULL || json_object_get(plan, "networks") != NULL;
 }

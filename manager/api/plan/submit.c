@@ -23,12 +23,13 @@ static int send_once(struct api_call *call, struct submission *s)
 		return error_set(&call->err, ERR_VERSION, "nothing was changed");
 	if (s->schema.to != 0)
 		m.terms.schema = s->schema.to;
-	if (s->ops.n == 0)
+	if (s->ops.n == 0 && !s->wants_members)
 		return transaction_submit(call->client, &s->changes, &m.terms, &s->version, &s->is_unchanged, &call->err);
 	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
 		return call->err.code;
 	s->version = reply.version;
 	s->is_unchanged = reply.is_unchanged;
+	memcpy(s->members, reply.members, sizeof s->members);
 	return 0;
 }
 

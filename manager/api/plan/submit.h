@@ -12,7 +12,9 @@ struct submission {
 	struct change_list changes;
 	struct snat_op_list ops;
 	struct command_terms terms;
+	bool wants_members; // the changes attach or stop a VM in a network
 	// After a success:
+	struct member_address members[2]; // if they are wanted
 	uint64_t version; // of a dry run: the present one
 	bool is_unchanged;
 	struct schema_step schema;

@@ -187,6 +187,8 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	change.quota = old != NULL ? *old : (struct quota){ 0 };
 	memcpy(change.quota.tenant, change.key.name, sizeof change.quota.tenant);
 	change.is_delete = !read_limit(args, "mb", &change.quota.max_mb);
+	change.is_delete &= !read_limit(args, "networks", &change.quota.max_networks);
+	change.is_delete &= !read_limit(args, "addresses", &change.quota.max_addresses);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		change.is_delete &= !read_limit(args, quota_kind_name(k), &change.quota.most[k]);
 	// Older managers would keep the field without enforcing it.

@@ -28,9 +28,11 @@ static const struct operation operations[] = {
 	  .path = "/v1/tenants/{tenant}",
 	  .summary = "Set a tenant's quotas",
 	  .text = "A quota that is absent stays, and null removes one.",
-	  .arguments = ARGUMENTS(ARG_TENANT, ARG_QUOTA("max_vips", "VIPs"), ARG_QUOTA("max_endpoints", "endpoints"),
-	                         ARG_QUOTA("max_ports", "SNAT ports"), ARG_QUOTA("max_groups", "security groups"),
-	                         ARG_QUOTA("max_mb", "megabytes of documents"), ARG_IF_VERSION, ARG_DRY_RUN),
+	  .arguments =
+	      ARGUMENTS(ARG_TENANT, ARG_QUOTA("max_vips", "VIPs"), ARG_QUOTA("max_endpoints", "endpoints"),
+	                ARG_QUOTA("max_ports", "SNAT ports"), ARG_QUOTA("max_groups", "security groups"),
+	                ARG_QUOTA("max_mb", "megabytes of documents"), ARG_QUOTA("max_networks", "private networks"),
+	                ARG_QUOTA("max_addresses", "IPv4 addresses in their subnets"), ARG_IF_VERSION, ARG_DRY_RUN),
 	  .result = "{tenant: string, ...Change}",
 	  .run = tenants_set },
 	{ .name = "tenant.traffic",
@@ -48,7 +50,7 @@ static const struct operation operations[] = {
 static const struct shape shapes[] = {
 	{ "Tenant",
 	  "{tenant: string, max_vips: integer|null, max_endpoints: integer|null, max_ports: integer|null, max_groups: "
-	  "integer|null, max_mb: integer|null, "
+	  "integer|null, max_mb: integer|null, max_networks?: integer|null, max_addresses?: integer|null, "
 	  "vips: integer, endpoints: integer, ports: integer, groups: integer, bytes: integer, history_bytes: "
 	  "integer|null, events: integer|null, connections: integer|null, requests: integer|null, delayed: integer|null}",
 	  "A tenant's quotas, and what it uses of the cluster and of the leader." },

@@ -4,10 +4,10 @@
 
 #include "manager/api/base/page.h"
 #include "manager/api/facts/vip_arrivals.h"
+#include "manager/api/facts/vip_find.h"
 #include "manager/client/traffic_fetch.h"
 #include "manager/core/query/query_filter.h"
 #include "manager/core/state/vip_health.h"
-#include "manager/documents/vip_json.h"
 
 #define LEADER_PAGES_MAX 8 // enough to scan LIMIT_VIPS, or for about 4 MB of documents
 
@@ -88,7 +88,7 @@ static void append_item(const struct listing *l, const struct vip_config *vip, c
                         json_t *items)
 {
 	const bool is_brief = json_get_flag(l->args, "brief");
-	json_t *item = is_brief ? make_brief(vip) : vip_json_make(vip);
+	json_t *item = is_brief ? make_brief(vip) : vip_find_document(l->call, vip);
 	if (!is_brief)
 		json_object_set_new(item, "status", json_object());
 	json_t *status = is_brief ? item : json_object_get(item, "status");

@@ -14,7 +14,6 @@
 #include "manager/api/vips/vip_list.h"
 #include "manager/client/traffic_fetch.h"
 #include "manager/core/query/query_filter.h"
-#include "manager/documents/vip_json.h"
 
 #define DIPS_DEFAULT 512
 
@@ -185,7 +184,7 @@ static json_t *make_status(const struct report *r, uint64_t version)
 		vip_list_put_health(status, r->state, &r->call->failing, vip);
 	put_lists(r, status);
 	if (json_get_flag(r->args, "document"))
-		json_object_set_new(status, "document", vip_json_make(vip));
+		json_object_set_new(status, "document", vip_find_document(r->call, vip));
 	return status;
 }
 

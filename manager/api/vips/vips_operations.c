@@ -2,7 +2,6 @@
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/vips/vip_list.h"
 #include "manager/api/vips/vip_report.h"
-#include "manager/documents/vip_json.h"
 
 static int show(struct api_call *call, json_t *args, json_t **ret_result)
 {
@@ -11,8 +10,8 @@ static int show(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	call->has_etag = found.version != 0;
 	call->etag = found.version;
-	*ret_result = vip_json_make(found.config);
-	return 0;
+	*ret_result = vip_find_document(call, found.config);
+	return call->err.code;
 }
 
 static int resolve(struct api_call *call, json_t *args, json_t **ret_result)

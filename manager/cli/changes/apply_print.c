@@ -65,7 +65,10 @@ void apply_print(const json_t *result, const struct config_set *set)
 {
 	const json_t *deleted = json_object_get(result, "deleted");
 	json_t *groups = json_object_get(result, "groups");
+	json_t *networks = json_object_get(result, "networks");
 	size_t n = json_array_size(deleted) + json_object_size(groups) + json_get_flag(result, "settings");
+	for (void *at = json_object_iter(networks); at != NULL; at = json_object_iter_next(networks, at), n++)
+		printf("network %s %s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
 	for (size_t i = 0; i < json_array_size(deleted); i++)
 		printf("vip %s deleted\n", json_string_value(json_array_get(deleted, i)));
 	n += print_puts(json_object_get(result, "created"), json_object_get(result, "changed"), set);

@@ -111,7 +111,7 @@ bool cli_only_previews(const struct cli *cli)
 	if (client_query(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &own, &err) != 0)
 		return false; // the plan's own query reports the cause
 	const struct grant *g = store_lookup_grant(&own, who);
-	const bool is_reader = g != NULL && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS)) == 0;
+	const bool is_reader = g != NULL && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS | GRANT_NETWORKS)) == 0;
 	store_fini(&own);
 	return is_reader;
 }

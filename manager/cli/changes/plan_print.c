@@ -107,12 +107,21 @@ static void print_group(const json_t *group)
 	print_lines(group, "warnings", "warning:");
 }
 
+static void print_network(const json_t *network)
+{
+	printf("network %s of tenant %s: %s\n", text_of(network, "network"), text_of(network, "tenant"),
+	       text_of(network, "action"));
+	print_fields(json_object_get(network, "fields"), "  ");
+	print_lines(network, "warnings", "warning:");
+}
+
 static void print_vip(const json_t *vip)
 {
 	const json_t *list = json_object_get(vip, "endpoints");
+	const char *source = json_object_get(vip, "pool") != NULL ? "pool" : "network";
 	if (json_is_null(json_object_get(vip, "vip")))
-		printf("vip %s of tenant %s: create, with an address of pool %s\n", text_of(vip, "name"),
-		       text_of(vip, "tenant"), text_of(vip, "pool"));
+		printf("vip %s of tenant %s: create, with an address of %s %s\n", text_of(vip, "name"), text_of(vip, "tenant"),
+		       source, text_of(vip, source));
 	else
 		printf("vip %s of tenant %s: %s\n", text_of(vip, "vip"), text_of(vip, "tenant"), text_of(vip, "action"));
 	print_fields(json_object_get(vip, "fields"), "  ");
@@ -131,6 +140,9 @@ void plan_print_lost(const struct lost_protections *lost)
 
 void plan_print(const json_t *plan)
 {
+	const json_t *networks = json_object_get(plan, "networks");
+	for (size_t i = 0; i < json_array_size(networks); i++)
+		print_network(json_array_get(networks, i));
 	const json_t *vips = json_object_get(plan, "vips");
 	for (size_t i = 0; i < json_array_size(vips); i++)
 		print_vip(json_array_get(vips, i));

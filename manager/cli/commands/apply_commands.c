@@ -6,6 +6,7 @@
 #include "manager/cli/changes/apply_print.h"
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
+#include "manager/documents/config_fetch.h"
 #include "manager/documents/document.h"
 #include "manager/documents/document_dir.h"
 
@@ -104,7 +105,23 @@ static enum status run_request(struct cli *cli, struct apply_request *r)
 	return change_report_end(cli, result);
 }
 
-static enum status run_set(struct cli *cli, const struct config_set *taken, bool is_plan, bool takes_groups_only)
+enum accepted { ALL_KINDS, ONLY_GROUPS, ONLY_NETWORKS };
+
+static enum status check_kinds(const struct config_set *set, enum accepted accepted)
+{
+	const bool has_vips_or_settings = set->n_vips > 0 || set->has_settings;
+	if (accepted == ONLY_GROUPS && has_vips_or_settings)
+		cli_complain("the documents hold VIPs or settings; `anantactl apply` takes those together with groups");
+	else if (accepted == ONLY_GROUPS && set->networks.networks.n > 0)
+		cli_complain("the documents hold networks; `anantactl apply` takes those together with groups");
+	else if (accepted == ONLY_NETWORKS && (has_vips_or_settings || set->groups.groups.n > 0))
+		cli_complain("the documents hold VIPs, groups or settings; `anantactl apply` takes those with networks");
+	else
+		return STATUS_DONE;
+	return STATUS_USAGE;
+}
+
+static enum status run_set(struct cli *cli, const struct config_set *taken, bool is_plan, enum accepted accepted)
 {
 	struct config_set set = *taken;
 	struct apply_request r = { .set = &set, .is_dry_run = is_plan };
@@ -118,12 +135,11 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, bool
 	    strcmp(cli->options->operands[0], "vip") == 0) { // for `vip apply --dry-run` it is the version of one VIP
 		expect = (struct vip_expect){ set.vips[0].config->vip, r.if_version };
 		r.expects = (struct vip_expect_list){ options_has(cli->options, OPTION_IF_VERSION), 1, &expect };
+		r.expects_only_vip = true;
 		r.if_version = 0;
 	}
-	if (status == STATUS_DONE && takes_groups_only && (set.n_vips > 0 || set.has_settings)) {
-		cli_complain("the documents hold VIPs or settings; `anantactl apply` takes those together with groups");
-		status = STATUS_USAGE;
-	}
+	if (status == STATUS_DONE)
+		status = check_kinds(&set, accepted);
 	if (status == STATUS_DONE)
 		status = cli_connect(cli);
 	if (status == STATUS_DONE)
@@ -134,39 +150,49 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, bool
 
 enum status apply_set(struct cli *cli, const struct config_set *set)
 {
-	return run_set(cli, set, false, false);
+	return run_set(cli, set, false, ALL_KINDS);
 }
 
 enum status plan_set(struct cli *cli, const struct config_set *set)
 {
-	return run_set(cli, set, true, false);
+	return run_set(cli, set, true, ALL_KINDS);
 }
 
-static enum status run(struct cli *cli, bool is_plan, bool takes_groups_only)
+static enum status run(struct cli *cli, bool is_plan, enum accepted accepted)
 {
 	struct config_set set;
 	const enum status status = read_documents(cli, &set);
-	return status != STATUS_DONE ? status : run_set(cli, &set, is_plan, takes_groups_only);
+	return status != STATUS_DONE ? status : run_set(cli, &set, is_plan, accepted);
 }
 
 static enum status apply_all(struct cli *cli, const char *operand)
 {
-	return run(cli, options_has(cli->options, OPTION_DRY_RUN), false);
+	return run(cli, options_has(cli->options, OPTION_DRY_RUN), ALL_KINDS);
 }
 
 enum status plan_vip(struct cli *cli, const char *operand)
 {
-	return run(cli, true, false);
+	return run(cli, true, ALL_KINDS);
 }
 
 enum status apply_groups(struct cli *cli, const char *operand)
 {
-	return run(cli, false, true);
+	return run(cli, false, ONLY_GROUPS);
 }
 
 enum status plan_groups(struct cli *cli, const char *operand)
 {
-	return run(cli, true, true);
+	return run(cli, true, ONLY_GROUPS);
+}
+
+enum status apply_networks(struct cli *cli, const char *operand)
+{
+	return run(cli, false, ONLY_NETWORKS);
+}
+
+enum status plan_networks(struct cli *cli, const char *operand)
+{
+	return run(cli, true, ONLY_NETWORKS);
 }
 
 // ---- export ----
@@ -187,6 +213,8 @@ static enum status export_all(struct cli *cli, const char *operand)
 	enum status status = cli_get_state(cli, &state);
 	if (status != STATUS_DONE)
 		return status;
+	if (config_fetch_networks(cli->client, query_all(OBJECT_NETWORK, 0), &cli->state, &err) != 0)
+		return cli_report(&err);
 	if (operand == NULL || strcmp(operand, "-") == 0) {
 		cli_print_json(config_set_make(state, tenant));
 	} else if (config_files_write(state, tenant, operand, &n_files, &err) != 0 ||
@@ -206,14 +234,15 @@ const struct command apply_commands[] = {
 	{ "apply", NULL, NULL, OPTION_FILE,
 	  OPTION_PRUNE | OPTION_TENANT | OPTION_OWNER | OPTION_SELECTOR | OPTION_TAKE_OVER | OPTION_IF_VERSION |
 	      OPTION_DRY_RUN | OPTION_WAIT,
-	  "apply VIPs, groups and settings from documents, in one atomic change", "apply -f vips/ --prune --dry-run",
-	  apply_all },
+	  "apply VIPs, groups, networks and settings from documents, in one atomic change",
+	  "apply -f vips/ --prune --dry-run", apply_all },
 	{ 0 },
 };
 
 const struct command export_commands[] = {
 	{ "export", NULL, "[DIR]", 0, OPTION_TENANT,
-	  "write all VIPs, groups and settings as files for `apply`. Without DIR, or with \"-\", print one document",
+	  "write all VIPs, groups, networks and settings as files for `apply`. Without DIR, or with \"-\", print one "
+	  "document",
 	  "export vips/", export_all },
 	{ 0 },
 };

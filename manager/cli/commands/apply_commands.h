@@ -1,4 +1,4 @@
-// What `anantactl vip` and `group` have of documents.
+// What `anantactl vip`, `group` and `network` have of documents.
 #pragma once
 
 #include "manager/documents/config_diff.h"
@@ -7,6 +7,8 @@
 enum status plan_vip(struct cli *cli, const char *operand);
 enum status apply_groups(struct cli *cli, const char *operand);
 enum status plan_groups(struct cli *cli, const char *operand);
+enum status apply_networks(struct cli *cli, const char *operand);
+enum status plan_networks(struct cli *cli, const char *operand);
 enum status check_documents(struct cli *cli, const char *operand);
 
 NODISCARD enum status read_scope(const struct cli *cli,

@@ -6,13 +6,14 @@
 #include "manager/documents/config_diff.h"
 #include "manager/api/plan/plan.h"
 
-// Only the real cluster has them.
-static void leave_out_pools(struct change_list *changes)
+// Only the real cluster has pools and blocks.
+static void leave_out_pools_and_networks(struct change_list *changes)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < changes->n; i++) {
 		struct change c = changes->items[i];
-		if (change_is_unplaced(&c)) {
+		const bool has_members = c.key.kind == OBJECT_VIP && c.vip->network[0] != '\0';
+		if (change_is_unplaced(&c) || has_members || c.key.kind == OBJECT_NETWORK) {
 			change_fini(&c);
 			continue;
 		}
@@ -33,8 +34,10 @@ static int check_together(struct config_set *set, struct error *err)
 	empty.schema = SCHEMA_KNOWN;
 	store_fini(&set->groups);
 	store_init(&set->groups);
-	int code = config_diff_make(&empty, set, &(struct config_scope){ 0 }, &diff, err);
-	leave_out_pools(&diff.changes);
+	int code = config_set_check_networks(set, NULL, err);
+	if (code == 0)
+		code = config_diff_make(&empty, set, &(struct config_scope){ 0 }, &diff, err);
+	leave_out_pools_and_networks(&diff.changes);
 	if (code == 0 && diff.changes.n > 0) {
 		code = plan_apply(&empty, &diff.changes, (uint64_t)time(NULL) * 1000, &after, err);
 		if (code == 0)
@@ -74,15 +77,20 @@ enum status check_documents(struct cli *cli, const char *operand)
 		if (set.vips[i].lacks_address)
 			cli_complain("warning: %s: vip: is missing, so only a tenant can apply it, with an address of its grant",
 			             set.files[set.vips[i].file]);
+	char networks[NAME_BYTES] = "";
+	const uint32_t n_networks = set.networks.networks.n;
+	if (n_networks > 0)
+		(void)text_format(networks, sizeof networks, ", %u network%s", n_networks, n_networks == 1 ? "" : "s");
 	const bool is_right = json_array_size(faults) == 0;
 	for (size_t i = 0; !o->is_json && i < json_array_size(faults); i++)
 		cli_complain("%s", json_string_value(json_array_get(faults, i)));
 	if (o->is_json)
-		cli_print_json(json_pack("{s:b, s:i, s:i, s:i, s:O}", "right", is_right, "files", (int)set.n_files, "vips",
-		                         (int)set.n_vips, "groups", (int)n_groups, "faults", faults));
+		cli_print_json(json_pack("{s:b, s:i, s:i, s:i, s:o*, s:O}", "right", is_right, "files", (int)set.n_files,
+		                         "vips", (int)set.n_vips, "groups", (int)n_groups, "networks",
+		                         n_networks > 0 ? json_integer(n_networks) : NULL, "faults", faults));
 	else if (is_right)
-		printf("no fault in %u file%s: %u VIP%s, %u group%s%s\n", set.n_files, set.n_files == 1 ? "" : "s", set.n_vips,
-		       set.n_vips == 1 ? "" : "s", n_groups, n_groups == 1 ? "" : "s",
+		printf("no fault in %u file%s: %u VIP%s, %u group%s%s%s\n", set.n_files, set.n_files == 1 ? "" : "s",
+		       set.n_vips, set.n_vips == 1 ? "" : "s", n_groups, n_groups == 1 ? "" : "s", networks,
 		       set.has_settings ? ", the settings" : "");
 	json_decref(faults);
 	config_set_fini(&set);

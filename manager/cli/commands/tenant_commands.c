@@ -21,7 +21,7 @@ enum status tenant_list_show(struct cli *cli, const char *operand)
 {
 	return show_rows(cli, "tenant.list", json_object(),
 	                 "TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS <BYTES "
-	                 "<MAX-MB <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED");
+	                 "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED");
 }
 
 enum status tenant_traffic_show(struct cli *cli, const char *tenant)
@@ -39,10 +39,13 @@ enum status tenant_quotas_set(struct cli *cli, const char *tenant)
 		           { OPTION_MAX_ENDPOINTS, "max_endpoints" },
 		           { OPTION_MAX_PORTS, "max_ports" },
 		           { OPTION_MAX_GROUPS, "max_groups" },
-		           { OPTION_MAX_MB, "max_mb" } };
+		           { OPTION_MAX_MB, "max_mb" },
+		           { OPTION_MAX_NETWORKS, "max_networks" },
+		           { OPTION_MAX_ADDRESSES, "max_addresses" } };
 	if (!text_is_name(tenant) || !options_has(cli->options, QUOTA_OPTIONS)) {
 		cli_complain(text_is_name(tenant)
-		                 ? "tenant set: needs --max-vips, --max-endpoints, --max-ports, --max-groups or --max-mb"
+		                 ? "tenant set: needs --max-vips, --max-endpoints, --max-ports, --max-groups, --max-mb, "
+		                   "--max-networks or --max-addresses"
 		                 : "tenant: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
 	}

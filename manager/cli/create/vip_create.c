@@ -11,23 +11,38 @@
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
+#include "manager/cli/networks/network_names.h"
 #include "manager/cli/vips/vip_commands.h"
 #include "manager/client/access_client.h"
+#include "manager/client/network_cache.h"
 #include "manager/documents/vip_json.h"
+#include "manager/documents/vip_network.h"
 
-#define TENANT_DEFAULT "default"
 #define HOW_TO_ADD                                                                                                \
 	"see `anantactl dip list`, and add a server with `anantactl join`. If it cannot run the agent, relay to it: " \
 	"/usr/share/doc/anantactl/guides/relays.md"
 
 // ---- completing the document ----
 
+// With --network, the addresses of the command line are private ones. They are DIPs from here on.
+static int enter_network(const struct network *n, struct vip_line *line, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		const struct ip_addr typed = s->addr;
+		if (s->name[0] == '\0' && !network_to_dip(n, &typed, &s->addr) && network_find_block(n, &typed) < 0)
+			return error_set(err, ERR_INVALID, "--to: %s lies in none of the subnets of network %s",
+			                 ip_addr_format(&typed, text), n->name);
+	}
+	return 0;
+}
+
 static int fetch(struct cli *cli, const char *name, const struct vip_line *line, struct error *err)
 {
 	struct ip_addr addrs[LIMIT_DIPS_PER_ENDPOINT];
-	struct query by_addr = { .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_POLICY, .addrs = addrs };
+	struct query by_addr = { .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_POLICY | WITH_NETWORK, .addrs = addrs };
 	const struct ip_addr id = vip_name_id("", name);
-	int code = client_query(cli->client, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0), &cli->state, err);
+	int code = client_query(cli->client, query_addr(OBJECT_VIP, QUERY_NAMED, &id, WITH_NETWORK), &cli->state, err);
 	if (code == 0 && client_has_everything(cli->client))
 		return error_set(err, ERR_VERSION,
 		                 "the leader does not know names of VIPs; upgrade all managers, or use `anantactl vip apply`");
@@ -35,13 +50,11 @@ static int fetch(struct cli *cli, const char *name, const struct vip_line *line,
 		if (s->name[0] == '\0')
 			addrs[by_addr.n_addrs++] = s->addr;
 		else
-			code = client_query_more(cli->client, query_name(OBJECT_DIP, QUERY_VM, s->name, WITH_POLICY), &cli->state,
-			                         err);
+			code = client_query_more(cli->client, query_name(OBJECT_DIP, QUERY_VM, s->name, WITH_POLICY | WITH_NETWORK),
+			                         &cli->state, err);
 	}
 	if (code == 0 && by_addr.n_addrs > 0)
 		code = client_query_more(cli->client, by_addr, &cli->state, err);
-	if (code == 0 && !ip_addr_is_unspecified(&line->vip))
-		code = client_query_more(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, &line->vip, 0), &cli->state, err);
 	return code != 0 ? code : client_query_more(cli->client, query_all(OBJECT_POOL, 0), &cli->state, err);
 }
 
@@ -63,12 +76,20 @@ static int choose_pool(const struct store *state, const char *name, const struct
 	                 "`anantactl pool create default FIRST-LAST`");
 }
 
+// Where the servers are looked for.
+struct search {
+	const struct store *state;
+	const struct network *network; // NULL: anywhere
+};
+
 // Counts the DIPs of a family that bear the name. A server's own DIP bears that of its host.
-static uint32_t find_named(const struct store *state, const char *name, bool is_v4, struct ip_addr *ret_addr)
+static uint32_t find_named(struct search in, const char *name, bool is_v4, struct ip_addr *ret_addr)
 {
 	uint32_t n = 0;
-	for (uint32_t i = 0; i < state->dips.n; i++) {
-		const struct dip_info *dip = store_dip(state, i);
+	for (uint32_t i = 0; i < in.state->dips.n; i++) {
+		const struct dip_info *dip = store_dip(in.state, i);
+		if (in.network != NULL && network_find_block(in.network, &dip->dip) < 0)
+			continue;
 		if (strcmp(dip->vm, name) == 0 && ip_addr_is_v4(&dip->dip) == is_v4 && n++ == 0)
 			*ret_addr = dip->dip;
 	}
@@ -76,35 +97,41 @@ static uint32_t find_named(const struct store *state, const char *name, bool is_
 }
 
 // Any address on the command line decides. Otherwise IPv4 is preferred.
-static bool wants_v4(const struct store *state, const struct vip_line *line, const struct pool *pool)
+static bool wants_v4(struct search in, const struct vip_line *line, const struct pool *pool)
 {
 	struct ip_addr addr;
 	bool has_ip6_only = false;
-	if (pool == NULL)
+	if (!ip_addr_is_unspecified(&line->vip))
 		return ip_addr_is_v4(&line->vip);
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		if (s->name[0] == '\0')
 			return ip_addr_is_v4(&s->addr);
-		has_ip6_only |= find_named(state, s->name, true, &addr) == 0 && find_named(state, s->name, false, &addr) > 0;
+		has_ip6_only |= find_named(in, s->name, true, &addr) == 0 && find_named(in, s->name, false, &addr) > 0;
 	}
+	if (pool == NULL)
+		return !has_ip6_only;
 	return pool->usage[0].n_addrs > 0 && !(has_ip6_only && pool->usage[1].n_addrs > 0);
 }
 
-static int resolve_server(const struct store *state, struct line_server *s, bool is_v4, struct error *err)
+static int resolve_server(struct search in, struct line_server *s, bool is_v4, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (s->name[0] == '\0' && store_lookup_address(state, &s->addr) == NULL)
+	if (s->name[0] == '\0' && store_lookup_address(in.state, &s->addr) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "no backend has the address %s; " HOW_TO_ADD,
 		                 ip_addr_format(&s->addr, text));
-	const uint32_t n = s->name[0] != '\0' ? find_named(state, s->name, is_v4, &s->addr) : 1;
+	const uint32_t n = s->name[0] != '\0' ? find_named(in, s->name, is_v4, &s->addr) : 1;
 	if (n == 1)
 		return 0;
 	if (n > 1)
 		return error_set(err, ERR_CONFLICT, "%u DIPs have the name \"%s\"; give the address instead, such as %s", n,
 		                 s->name, ip_addr_format(&s->addr, text));
-	if (find_named(state, s->name, !is_v4, &s->addr) > 0)
+	if (find_named(in, s->name, !is_v4, &s->addr) > 0)
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" has no IPv%d address; a VIP and its servers need the same family",
 		                 s->name, is_v4 ? 4 : 6);
+	if (in.network != NULL)
+		return error_set(err, ERR_NOT_FOUND,
+		                 "no running VM of network %s is called \"%s\"; see `anantactl network show %s`",
+		                 in.network->name, s->name, in.network->name);
 	return error_set(err, ERR_NOT_FOUND, "no running backend is called \"%s\"; " HOW_TO_ADD, s->name);
 }
 
@@ -124,38 +151,62 @@ static int check_repetition(const struct vip_line *line, const struct line_serve
 // A VIP can use only its own tenant's DIPs, and those without a tenant.
 static int choose_tenant(struct cli *cli, const struct vip_line *line, const char **ret_tenant, struct error *err)
 {
-	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
 	for (uint32_t i = 0; i < line->n_servers; i++) {
 		*ret_tenant = store_owner(&cli->state, &line->servers[i].addr);
 		if (**ret_tenant != '\0')
 			return 0;
 	}
-	*ret_tenant = TENANT_DEFAULT;
-	if (who->role != IDENTITY_TENANT)
-		return 0;
-	const struct ip_addr id = identity_id(who);
-	const int code = client_query_more(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &cli->state, err);
-	const struct grant *g = store_lookup_grant(&cli->state, who);
-	*ret_tenant = g != NULL && g->n_tenants == 1 && !grant_has_tenant(g, who->name) ? g->tenants[0].name : who->name;
-	return code;
+	return cli_default_tenant(cli, ret_tenant, err);
 }
 
-static int complete(struct cli *cli, struct vip_line *line, struct error *err)
+static const struct network *find_network_of(const struct store *state, const struct ip_addr *dip)
 {
+	for (uint32_t i = 0; i < state->networks.n; i++)
+		if (network_find_block(store_at(&state->networks, i), dip) >= 0)
+			return store_at(&state->networks, i);
+	return NULL;
+}
+
+// If the servers are members, the document names their network, and lists their private addresses.
+static int name_network(const struct cli *cli, struct vip_line *line, struct error *err)
+{
+	const struct network *n = find_network_of(&cli->state, &line->servers[0].addr);
+	if (n == NULL && options_has(cli->options, OPTION_PRIVATE))
+		return error_set(err, ERR_INVALID, "--private: the backends are in no private network");
+	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		const struct ip_addr dip = s->addr;
+		if (find_network_of(&cli->state, &dip) != n || (n != NULL && !network_to_address(n, &dip, &s->addr)))
+			return error_set(err, ERR_INVALID, "--to: all backends must be in the same private network, or in none");
+	}
+	if (n == NULL)
+		return 0;
+	json_object_set_new(line->document, "in", json_string(n->name));
+	struct ip_addr address; // --address ADDRESS%NETWORK has become a DIP
+	if (options_has(cli->options, OPTION_PRIVATE) && network_find_subnet(n, &line->vip) < 0 &&
+	    network_to_address(n, &line->vip, &address))
+		json_object_set_new(line->document, "private", json_from_addr(&address));
+	return 0;
+}
+
+static int complete(struct cli *cli, const struct network *network, struct vip_line *line, struct error *err)
+{
+	const struct search in = { &cli->state, network };
 	const struct pool *pool = NULL;
 	const char *tenant = options_get(cli->options, OPTION_TENANT);
-	if (!options_has(cli->options, OPTION_ADDRESS) &&
+	if (!options_has(cli->options, OPTION_ADDRESS | OPTION_PRIVATE) &&
 	    choose_pool(&cli->state, options_get(cli->options, OPTION_POOL), &pool, err) != 0)
 		return err->code;
 	if (pool != NULL)
 		json_object_set_new(line->document, "pool", json_string(pool->name));
-	const bool is_v4 = wants_v4(&cli->state, line, pool);
+	const bool is_v4 = wants_v4(in, line, pool);
 	for (uint32_t i = 0; i < line->n_servers; i++)
-		if (resolve_server(&cli->state, &line->servers[i], is_v4, err) != 0)
+		if (resolve_server(in, &line->servers[i], is_v4, err) != 0)
 			return error_prefix(err, "--to: ");
 	if (tenant == NULL && choose_tenant(cli, line, &tenant, err) != 0)
 		return err->code;
 	json_object_set_new(line->document, "tenant", json_string(tenant));
+	if (name_network(cli, line, err) != 0)
+		return err->code;
 	vip_line_add_dips(line);
 	return 0;
 }
@@ -171,9 +222,12 @@ static const struct vip_config *find_namesake(const struct store *state, const s
 }
 
 // The managers refuse these, too, but they can speak only of versions.
-static int check_conflicts(const struct cli *cli, struct vip_config vip, struct error *err)
+static int check_conflicts(struct cli *cli, struct vip_config vip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
+	if (!vip_is_unplaced(&vip) &&
+	    client_query_more(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, &vip.vip, 0), &cli->state, err) != 0)
+		return err->code;
 	const struct vip_config *old = find_namesake(&cli->state, &vip);
 	const struct vip_config *holder = store_lookup_vip(&cli->state, &vip.vip);
 	if (holder != NULL && holder != old)
@@ -195,7 +249,7 @@ static int check_conflicts(const struct cli *cli, struct vip_config vip, struct 
 static void keep_pool(const struct cli *cli, json_t *document, struct vip_config *vip)
 {
 	const struct vip_config *old = find_namesake(&cli->state, vip);
-	if (old == NULL || old->pool[0] == '\0' || options_has(cli->options, OPTION_POOL))
+	if (old == NULL || old->pool[0] == '\0' || options_has(cli->options, OPTION_POOL | OPTION_PRIVATE))
 		return;
 	memcpy(vip->pool, old->pool, sizeof vip->pool);
 	json_object_set_new(document, "pool", json_string(old->pool));
@@ -226,7 +280,7 @@ static void warn_of_omissions(const struct cli *cli, json_t *document, const str
 	const struct vip_config *old = find_namesake(&cli->state, vip);
 	if (old == NULL)
 		return;
-	json_t *before = vip_json_make(old);
+	json_t *before = vip_network_make_document(vip_network_lookup(&cli->state, old), old);
 	json_t *after = vip_json_make(vip);
 	const json_t *old_endpoints = json_object_get(before, "endpoints");
 	const json_t *endpoints = json_object_get(after, "endpoints");
@@ -329,14 +383,39 @@ static enum status complain(const struct error *err)
 	return STATUS_USAGE;
 }
 
+// The VIP has private addresses, as its document does, and is compared with stored ones.
+static int review(struct cli *cli, const struct vip_config *vip, struct error *err)
+{
+	struct vip_config *stored = vip_config_clone(vip);
+	if (stored == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	int code = vip_network_to_dips(vip_network_lookup(&cli->state, vip), stored, err);
+	if (code != 0 && strcmp(err->field, "private") == 0)
+		error_rename_field(err, "--address");
+	if (code == 0)
+		code = check_conflicts(cli, *stored, err);
+	vip_config_destroy(stored);
+	return code;
+}
+
 static enum status create(struct cli *cli, const char *name, struct vip_line *line)
 {
 	struct error err = { 0 };
 	struct vip_config *vip;
-	const enum status status = cli_connect(cli);
+	struct network_name in;
+	const struct network *network = NULL;
+	const bool has_network = options_has(cli->options, OPTION_NETWORK);
+	enum status status =
+		has_network ? cli_parse_network(cli, options_get(cli->options, OPTION_NETWORK), &in) : STATUS_DONE;
+	if (status == STATUS_DONE)
+		status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
-	if (fetch(cli, name, line, &err) != 0 || complete(cli, line, &err) != 0)
+	if (has_network && network_cache_find(cli->client, in.name, in.tenant, &network, &err) != 0)
+		return cli_report(&err);
+	if (has_network && enter_network(network, line, &err) != 0)
+		return complain(&err);
+	if (fetch(cli, name, line, &err) != 0 || complete(cli, network, line, &err) != 0)
 		return cli_report(&err);
 	for (uint32_t i = 0; i < line->n_servers; i++)
 		if (check_repetition(line, &line->servers[i], &err) != 0)
@@ -344,7 +423,7 @@ static enum status create(struct cli *cli, const char *name, struct vip_line *li
 	if (vip_json_read(line->document, "", &vip, &err) != 0)
 		return complain(&err);
 	keep_pool(cli, line->document, vip);
-	const int code = check_conflicts(cli, *vip, &err);
+	const int code = review(cli, vip, &err);
 	if (code == 0 && !options_has(cli->options, OPTION_DRY_RUN))
 		return submit(cli, name, line->document, vip);
 	vip_config_destroy(vip);
@@ -363,8 +442,8 @@ static enum status vip_create(struct cli *cli, const char *name)
 
 const struct command vip_create_commands[] = {
 	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
-	  OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS | OPTION_LABELS | OPTION_PROBE |
-	      OPTION_WHEN_ALL_DOWN | OPTION_REPLACE | OPTION_WAIT | OPTION_DRY_RUN,
+	  OPTION_NETWORK | OPTION_PRIVATE | OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS |
+	      OPTION_LABELS | OPTION_PROBE | OPTION_WHEN_ALL_DOWN | OPTION_REPLACE | OPTION_WAIT | OPTION_DRY_RUN,
 	  "create a VIP without a document, wait until it is served, and print its address",
 	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
 	{ 0 },

@@ -259,7 +259,10 @@ static int take_fields(struct parser *p)
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		const char *text = options_get(p->options, rows[i].bit);
-		if (text != NULL && set_text(p->line->document, rows[i].field, text, p->err) != 0)
+		const bool is_private = rows[i].bit == OPTION_ADDRESS && options_has(p->options, OPTION_PRIVATE);
+		if (is_private && text == NULL)
+			text = "auto";
+		if (text != NULL && set_text(p->line->document, is_private ? "private" : rows[i].field, text, p->err) != 0)
 			return name_option(p, rows[i].bit);
 	}
 	return 0;
@@ -274,6 +277,9 @@ int vip_line_parse(struct vip_line *line, const char *name, const struct options
 		return error_set(
 			err, ERR_INVALID,
 			"NAME: " LABEL_WORD_RULE " with at least one letter, got \"%.60s\"; --address sets the address", name);
+	if (options_has(o, OPTION_PRIVATE) && options_has(o, OPTION_POOL))
+		return error_set(err, ERR_INVALID,
+		                 "--pool: cannot be combined with --private, which uses the network's addresses");
 	line->document = json_pack("{s:s, s:[], s:{}}", "name", name, "endpoints", "labels");
 	if (take_list(&p, OPTION_PORT, take_endpoint) != 0 || take_list(&p, OPTION_TO, take_server) != 0 ||
 	    take_list(&p, OPTION_LABELS, take_label) != 0)

@@ -14,7 +14,8 @@ struct line_server {
 };
 
 struct vip_line {
-	json_t *document; // its endpoints have no DIPs, and it has "tenant", "pool" and "vip" only if they were given
+	json_t *
+		document; // its endpoints have no DIPs, and it has "tenant", "pool", "vip" and "private" only if they were given
 	struct ip_addr vip; // of --address, or unspecified
 	uint16_t targets[LIMIT_ENDPOINTS_PER_VIP]; // the servers' port for each endpoint; 0: the endpoint's own
 	uint32_t n_servers;

@@ -5,19 +5,26 @@
 #include "common/model/objects/plain_step.h"
 #include "manager/api/facts/host_nodes.h"
 
-// Agents of 0.1.0 and 0.2.0 would not read a start or stop. One that does not answer fails the command itself.
-static void fit_to_agent(const struct cli *cli, const char *socket, struct change *c)
+// Agents of 0.1.0 and 0.2.0 would not read a start or stop, and those up to 0.3.0 would take a private address for a
+// DIP. For other changes, an agent that does not answer fails the command itself.
+static int fit_to_agent(const struct cli *cli, const char *socket, struct change *c, struct error *err)
 {
-	struct error err = { 0 };
+	const struct message request = { .type = MESSAGE_STATUS_REQUEST };
+	const bool is_member = change_names_network(c);
+	struct error why = { 0 };
 	struct message reply = { 0 };
-	if (c->is_delete || !move_is_start_or_stop(&c->dip.move) ||
-	    client_ask(NULL, socket, cli->options->timeout_ms, &(struct message){ .type = MESSAGE_STATUS_REQUEST }, &reply,
-	               &err) != 0)
-		return;
+	if (c->is_delete || !(is_member || move_is_start_or_stop(&c->dip.move)))
+		return 0;
+	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, &why) != 0)
+		return is_member ? error_copy(err, &why) : 0;
 	const char *version = reply.type == MESSAGE_STATUS_REPLY ? reply.status.program_version : "";
-	if (strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0)
+	const bool lacks_starts = strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0;
+	if (is_member && (lacks_starts || strcmp(version, "0.3.0") == 0))
+		error_set(err, ERR_VERSION, "its version %s has no private networks; upgrade it", version);
+	else if (lacks_starts)
 		change_make_plain(c);
 	message_fini(&reply);
+	return err->code;
 }
 
 static enum status check_options(const struct options *o, const char *socket)
@@ -31,7 +38,7 @@ static enum status check_options(const struct options *o, const char *socket)
 	return STATUS_USAGE;
 }
 
-enum status agent_socket_send(const struct cli *cli, const char *host, struct attachment *a, json_t **ret_result,
+enum status agent_socket_send(const struct cli *cli, const json_t *args, struct attachment *a, json_t **ret_result,
                               struct error *err)
 {
 	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
@@ -43,15 +50,20 @@ enum status agent_socket_send(const struct cli *cli, const char *host, struct at
 	c->dip.move.may_defer = options_has(cli->options, OPTION_MAY_DEFER);
 	c->dip.move.clears_omitted = options_has(cli->options, OPTION_CLEAR_OMITTED);
 	c->dip.move.frees_address = options_has(cli->options, OPTION_FREE);
-	fit_to_agent(cli, socket, c);
-	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
+	if (fit_to_agent(cli, socket, c, err) != 0 ||
+	    client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
-	if (is_done)
-		*ret_result = json_pack("{s:o, s:s, s:I}", "dip", json_from_addr(&c->key.addr), "host",
-		                        host[0] != '\0' ? host : ".", "version", (json_int_t)reply.version);
-	else
+	const char *host = json_get_text(args, "host");
+	if (!is_done)
 		cli_complain("agent at %s: gave an invalid answer", socket);
+	else if (change_names_network(c))
+		*ret_result = attachment_make_member(args, reply.members);
+	else
+		*ret_result = json_pack("{s:o}", "dip", json_from_addr(&c->key.addr));
+	if (is_done)
+		json_object_update_new(*ret_result, json_pack("{s:s, s:I}", "host", host[0] != '\0' ? host : ".", "version",
+		                                              (json_int_t)reply.version));
 	message_fini(&reply);
 	return is_done ? STATUS_DONE : STATUS_UNREACHABLE;
 }

@@ -6,7 +6,7 @@
 
 // The result has "dip", "host" and "version", which is 0 if the managers have not been told yet.
 // A refusal or a missing answer is left in `err`, with STATUS_DONE.
-NODISCARD enum status agent_socket_send(const struct cli *cli, const char *host, struct attachment *a,
+NODISCARD enum status agent_socket_send(const struct cli *cli, const json_t *args, struct attachment *a,
                                         json_t **ret_result, struct error *err);
 
 // 0 if nothing keeps a VM from moving to this interface. `version` is that of the preparation.

@@ -4,6 +4,7 @@
 #include "manager/cli/changes/change_report.h"
 
 #define HOST_GRANT_OPTIONS (OPTION_PREFIXES | OPTION_TENANTS | OPTION_MAX_DIPS)
+#define DIP_OR_NETWORK (OPTION_DIP | OPTION_NETWORK | OPTION_ADDRESS) // one of the first two is needed
 #define POLICY_OPTIONS (OPTION_TENANT | OPTION_GROUPS | OPTION_EGRESS_PPS | OPTION_EGRESS_BPS)
 
 // Each sets an argument, unless `text` is NULL. A list is "a,b", and "" is the empty one.

@@ -158,8 +158,8 @@ const struct command host_commands[] = {
 	  "host set host1 --prefixes 10.1.1.0/24,2001:db8:1:1::/64", set_host },
 	{ "host", "remove", "NAME", 0, 0, "remove a decommissioned host, and lock it out", "host remove host1",
 	  remove_host },
-	{ "host", "attach", "HOST", OPTION_NAME | OPTION_DIP,
-	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
+	{ "host", "attach", "HOST", OPTION_NAME,
+	  DIP_OR_NETWORK | OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
 	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_INCOMING | OPTION_TAKE_INTERFACE | OPTION_WAIT,
 	  "attach a VM to a host, or change its attachment",
 	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00", attach_vm },

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "manager/api/networks/networks.h"
+#include "manager/cli/networks/network_names.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/polling.h"
@@ -14,12 +16,13 @@ static const struct step {
 	const char *command;
 	const char *vm; // where the command line has the VM's name
 	const char *operation;
+	const char *member_operation; // with --network
 	const char *what;
 } steps[] = {
-	[MOVE_NONE] = { "host attach", "--name", "attachment.put", "attached on" },
-	[MOVE_PREPARE] = { "host attach", "--name", "move.prepare", "expected on" },
-	[MOVE_START] = { "vm start", "VM", "attachment.put", "attached on" },
-	[MOVE_STOP] = { "vm stop", "VM", "attachment.delete", "stopped on" },
+	[MOVE_NONE] = { "host attach", "--name", "attachment.put", "member.put", "attached on" },
+	[MOVE_PREPARE] = { "host attach", "--name", "move.prepare", "member.prepare", "expected on" },
+	[MOVE_START] = { "vm start", "VM", "attachment.put", "member.put", "attached on" },
+	[MOVE_STOP] = { "vm stop", "VM", "attachment.delete", "member.stop", "stopped on" },
 };
 
 // ---- arguments ----
@@ -57,6 +60,36 @@ static enum status put_interface(const struct options *o, const char *command, j
 	return STATUS_USAGE;
 }
 
+static enum status check_address_options(const struct options *o, enum move_step step)
+{
+	const bool is_member = options_has(o, OPTION_NETWORK);
+	const char *problem = NULL;
+	if (!options_has(o, OPTION_DIP | OPTION_NETWORK))
+		problem = "--dip ADDRESS is missing; give it, or --network NAME";
+	else if (is_member && options_has(o, OPTION_DIP))
+		problem = "--dip cannot be combined with --network; --address chooses an address of the network";
+	else if (!is_member && options_has(o, OPTION_ADDRESS))
+		problem = "--address needs --network; outside a private network, use --dip";
+	else if (!is_member && step == MOVE_STOP && options_has(o, OPTION_TENANT))
+		problem = "--tenant needs --network";
+	else if (is_member && options_has(o, OPTION_VIA | OPTION_DNS | OPTION_GATEWAY))
+		problem = "--via, --dns and --gateway cannot be combined with --network, which sets the DHCP options itself";
+	if (problem != NULL)
+		cli_complain("%s: %s", steps[step].command, problem);
+	return problem != NULL ? STATUS_USAGE : STATUS_DONE;
+}
+
+static enum status put_network(struct cli *cli, json_t *args)
+{
+	struct network_name n;
+	if (node_put_addr(args, "address", "--address", options_get(cli->options, OPTION_ADDRESS)) != STATUS_DONE)
+		return STATUS_USAGE;
+	const enum status status = cli_find_network(cli, options_get(cli->options, OPTION_NETWORK), &n);
+	if (status == STATUS_DONE)
+		json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
+	return status;
+}
+
 static enum status put_options(const struct cli *cli, enum move_step step, json_t *args)
 {
 	const struct options *o = cli->options;
@@ -64,7 +97,8 @@ static enum status put_options(const struct cli *cli, enum move_step step, json_
 	    node_put_addr(args, "dip", "--dip", options_get(o, OPTION_DIP)) != STATUS_DONE ||
 	    node_put_addr(args, "via", "--via", options_get(o, OPTION_VIA)) != STATUS_DONE)
 		return STATUS_USAGE;
-	if (step == MOVE_PREPARE && options_has(o, POLICY_OPTIONS | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY)) {
+	const option_set policy = options_has(o, OPTION_NETWORK) ? POLICY_OPTIONS & ~OPTION_TENANT : POLICY_OPTIONS;
+	if (step == MOVE_PREPARE && options_has(o, policy | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY)) {
 		cli_complain(
 			"--incoming: a VM keeps its tenant, groups, limits, via and DHCP options when it moves; leave them out");
 		return STATUS_USAGE;
@@ -83,19 +117,36 @@ static enum status put_options(const struct cli *cli, enum move_step step, json_
 
 // ---- attaching and detaching ----
 
+// "vm db1 attached on host host1 with 10.0.0.2 and fd12::2"
+static void print_member(const char *what, const json_t *result)
+{
+	const json_t *addresses = json_object_get(result, "addresses");
+	printf("vm %s %s host %s", json_get_text(result, "vm"), what, json_get_text(result, "host"));
+	for (size_t i = 0; i < json_array_size(addresses); i++)
+		printf(" %s %s", i == 0 ? "with" : "and", json_string_value(json_array_get(addresses, i)));
+}
+
+static void print_result(const char *what, const json_t *result)
+{
+	const uint64_t version = json_get_number(result, "version");
+	if (json_object_get(result, "addresses") != NULL)
+		print_member(what, result);
+	else
+		printf("dip %s %s host %s", json_get_text(result, "dip"), what, json_get_text(result, "host"));
+	if (version == 0)
+		puts(" (the managers have not been told yet)");
+	else
+		printf(" (version %" PRIu64 ")\n", version);
+}
+
 // Frees the result.
 static enum status report(struct cli *cli, const char *what, json_t *result)
 {
-	const uint64_t version = json_get_number(result, "version");
-	const char *dip = json_get_text(result, "dip");
-	const char *host = json_get_text(result, "host");
 	print_warnings(json_object_get(result, "warnings"));
-	if (!cli->options->is_json && version == 0)
-		printf("dip %s %s host %s (the managers have not been told yet)\n", dip, what, host);
-	else if (!cli->options->is_json)
-		printf("dip %s %s host %s (version %" PRIu64 ")\n", dip, what, host, version);
+	if (!cli->options->is_json)
+		print_result(what, result);
 	json_object_set_new(result, "result", json_string(what));
-	node_keep_fields(result, "dip host result version vips schema");
+	node_keep_fields(result, "dip vm address addresses network tenant host result version vips schema");
 	if (!options_has(cli->options, OPTION_AGENT_SOCKET))
 		return change_report_end(cli, result);
 	if (cli->options->is_json)
@@ -151,15 +202,18 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 		call = (struct api_call){ 0 };
 		is_read = attachment_read(args, step, &a, &call.err) == 0;
 		if (is_read && socket != NULL)
-			status = agent_socket_send(cli, json_get_text(args, "host"), &a, ret_result, &call.err);
+			status = agent_socket_send(cli, args, &a, ret_result, &call.err);
 		attachment_fini(&a);
 	} while (node_clear_groups(cli, args, &call.err));
 	if (!is_read) {
 		api_bad_request(&call);
 		return node_report(&call.err);
 	}
+	const bool is_member = options_has(cli->options, OPTION_NETWORK);
 	if (socket == NULL)
-		return node_call(cli, steps[step].operation, args, ret_result);
+		return node_call(cli, is_member ? steps[step].member_operation : steps[step].operation, args, ret_result);
+	if (is_member && call.err.code == ERR_NOT_FOUND && strcmp(call.err.field, "network") == 0)
+		networks_refuse_unknown(args, &call.err);
 	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
 }
 
@@ -168,10 +222,19 @@ static enum status take_step(struct cli *cli, enum move_step step, const char *h
 	json_t *args = json_object();
 	json_t *result = NULL;
 	enum status status = STATUS_USAGE;
-	if (put_host(cli->options, host, args) == STATUS_DONE && put_name(args, "vm", steps[step].vm, vm) == STATUS_DONE &&
-	    put_options(cli, step, args) == STATUS_DONE)
+	if (check_address_options(cli->options, step) == STATUS_DONE && put_host(cli->options, host, args) == STATUS_DONE &&
+	    put_name(args, "vm", steps[step].vm, vm) == STATUS_DONE)
+		status = put_options(cli, step, args);
+	if (status == STATUS_DONE && options_has(cli->options, OPTION_NETWORK))
+		status = put_network(cli, args);
+	if (status == STATUS_DONE)
 		status = send_step(cli, step, args, &result);
 	const uint64_t version = json_get_number(result, "version");
+	const char *address = json_string_value(json_array_get(json_object_get(result, "addresses"), 0));
+	if (address != NULL) // for the wait: all addresses of an interface become ready together
+		json_object_set_new(
+			args, "dip",
+			json_sprintf("%s%%%s@%s", address, json_get_text(args, "network"), json_get_text(args, "tenant")));
 	if (status == STATUS_DONE)
 		status = report(cli, steps[step].what, result);
 	if (status == STATUS_DONE && step == MOVE_PREPARE && options_has(cli->options, OPTION_WAIT))
@@ -221,7 +284,7 @@ enum status detach_vm(struct cli *cli, const char *host)
 	};
 	if (status == STATUS_DONE)
 		status = options_has(cli->options, OPTION_AGENT_SOCKET)
-		             ? agent_socket_send(cli, host, &delete, &result, &refusal)
+		             ? agent_socket_send(cli, args, &delete, &result, &refusal)
 		             : node_call(cli, "address.delete", args, &result);
 	if (refusal.code != 0)
 		status = report_agent_failure(cli, &refusal);
@@ -232,6 +295,15 @@ enum status detach_vm(struct cli *cli, const char *host)
 	return report(cli, "detached from", result);
 }
 
+static enum status put_moved_network(struct cli *cli, json_t *args)
+{
+	struct network_name n;
+	const enum status status = cli_find_network(cli, options_get(cli->options, OPTION_NETWORK), &n);
+	if (status == STATUS_DONE)
+		json_object_set_new(args, "network", json_sprintf("%s@%s", n.name, n.tenant));
+	return status;
+}
+
 static enum status move_vm(struct cli *cli, const char *vm)
 {
 	const char *host = cli->options->operands[3];
@@ -240,6 +312,8 @@ static enum status move_vm(struct cli *cli, const char *vm)
 	enum status status = put_interface(cli->options, "vm move", args);
 	if (status == STATUS_DONE)
 		status = node_put_addr(args, "dip", "--dip", options_get(cli->options, OPTION_DIP));
+	if (status == STATUS_DONE && options_has(cli->options, OPTION_NETWORK))
+		status = put_moved_network(cli, args);
 	if (status == STATUS_DONE)
 		status = node_call(cli, "move.cold", args, &result);
 	json_decref(args);
@@ -252,16 +326,16 @@ static enum status move_vm(struct cli *cli, const char *vm)
 }
 
 const struct command vm_commands[] = {
-	{ "vm", "start", "VM HOST", OPTION_DIP,
-	  OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
+	{ "vm", "start", "VM HOST", 0,
+	  DIP_OR_NETWORK | OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
 	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_TAKE_INTERFACE | OPTION_MAY_DEFER | OPTION_CLEAR_OMITTED |
 	      OPTION_WAIT,
-	  "attach a starting VM on any host. Omitted options keep their values",
+	  "attach a starting VM on any host, by --dip or --network. Omitted options keep their values",
 	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", start_vm },
-	{ "vm", "stop", "VM HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_FREE | OPTION_WAIT,
+	{ "vm", "stop", "VM HOST", 0, DIP_OR_NETWORK | OPTION_TENANT | OPTION_AGENT_SOCKET | OPTION_FREE | OPTION_WAIT,
 	  "detach a stopped VM. It keeps its address, tenant, groups and leases", "vm stop vm1-1 host1 --dip 10.1.1.11",
 	  stop_vm },
-	{ "vm", "move", "VM HOST", 0, OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_DIP | OPTION_WAIT,
+	{ "vm", "move", "VM HOST", 0, OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_DIP | OPTION_NETWORK | OPTION_WAIT,
 	  "move the attached DIPs of a powered-off VM to another host, with their leases, groups and endpoints",
 	  "vm move vm1-1 host2 --interface vnet3", move_vm },
 	{ 0 },

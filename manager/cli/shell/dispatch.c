@@ -25,24 +25,51 @@ static const struct command version_commands[] = {
 	{ 0 },
 };
 
-const struct command *const dispatch_table[] = {
-	status_commands,     doctor_commands,     site_commands,       server_commands,
-	context_commands,    vip_create_commands, vip_commands,        pool_commands,
-	snat_commands,       mux_commands,        host_commands,       dip_commands,
-	vm_commands,         group_commands,      cluster_commands,    settings_commands,
-	event_commands,      top_commands,        apply_commands,      export_commands,
-	token_commands,      access_commands,     kubernetes_commands, kubernetes_node_commands,
-	pki_commands,        standing_commands,   issuer_commands,     grant_commands,
-	audit_commands,      fastpath_commands,   metrics_commands,    capture_commands,
-	connection_commands, explain_commands,    version_commands,    NULL
-};
+const struct command *const dispatch_table[] = { status_commands,
+	                                             doctor_commands,
+	                                             site_commands,
+	                                             server_commands,
+	                                             context_commands,
+	                                             vip_create_commands,
+	                                             vip_commands,
+	                                             pool_commands,
+	                                             snat_commands,
+	                                             mux_commands,
+	                                             host_commands,
+	                                             dip_commands,
+	                                             vm_commands,
+	                                             network_commands,
+	                                             group_commands,
+	                                             cluster_commands,
+	                                             settings_commands,
+	                                             event_commands,
+	                                             top_commands,
+	                                             apply_commands,
+	                                             export_commands,
+	                                             token_commands,
+	                                             access_commands,
+	                                             kubernetes_commands,
+	                                             kubernetes_node_commands,
+	                                             pki_commands,
+	                                             standing_commands,
+	                                             issuer_commands,
+	                                             grant_commands,
+	                                             audit_commands,
+	                                             fastpath_commands,
+	                                             metrics_commands,
+	                                             capture_commands,
+	                                             connection_commands,
+	                                             explain_commands,
+	                                             version_commands,
+	                                             NULL };
 
 // ---- finding ----
 
 // Alone, each is its noun's `list`.
 static const char *const plurals[][2] = { { "vips", "vip" },     { "muxes", "mux" },    { "hosts", "host" },
 	                                      { "dips", "dip" },     { "groups", "group" }, { "tenants", "tenant" },
-	                                      { "grants", "grant" }, { "pools", "pool" },   { NULL, NULL } };
+	                                      { "grants", "grant" }, { "pools", "pool" },   { "networks", "network" },
+	                                      { NULL, NULL } };
 
 // The first that the noun has is meant.
 static const char *const synonyms[][2] = { { "ls", "list" },    { "get", "show" },      { "describe", "show" },

@@ -11,7 +11,7 @@
 #include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/terminal.h"
 
-#define COLUMNS_MAX 16
+#define COLUMNS_MAX 20
 
 struct table {
 	uint32_t n_columns;

@@ -18,12 +18,20 @@ static enum status try_change(struct cli *cli, const char *operation, json_t *ar
 	return status != STATUS_DONE ? status : cli_try(cli, operation, args, ret_call, ret_result);
 }
 
-enum status vip_submit(struct cli *cli, struct vip_config *vip, bool must_be_new, json_t **ret_result)
+// A private address means nothing without its network.
+static json_t *make_path(const struct vip_config *vip)
 {
 	char text[VIP_NAME_BYTES];
+	if (vip->is_private && !vip_is_unplaced(vip))
+		return json_sprintf("%s%%%s@%s", vip_title(vip, text), vip->network, vip->tenant);
+	return json_string(vip_title(vip, text));
+}
+
+enum status vip_submit(struct cli *cli, struct vip_config *vip, bool must_be_new, json_t **ret_result)
+{
 	struct api_call call;
 	json_t *args =
-		json_pack("{s:s, s:o, s:b, s:o*}", "vip", vip_title(vip, text), "document", vip_json_make(vip), "take_over",
+		json_pack("{s:o, s:o, s:b, s:o*}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",
 	              (int)options_has(cli->options, OPTION_TAKE_OVER), "if_version", must_be_new ? json_integer(0) : NULL);
 	vip_config_destroy(vip);
 	const enum status status = try_change(cli, "vip.put", args, &call, ret_result);
@@ -40,7 +48,8 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 	enum status status = read_documents(cli, &set);
 	if (status != STATUS_DONE)
 		return status;
-	const bool is_one = set.n_vips == 1 && !set.vips[0].lacks_address && !set.has_groups && !set.has_settings;
+	const bool is_one =
+		set.n_vips == 1 && !set.vips[0].lacks_address && !set.has_groups && !set.has_networks && !set.has_settings;
 	if (!is_one && !options_has(cli->options, OPTION_IF_VERSION))
 		return apply_set(cli, &set);
 	struct vip_config *vip = is_one ? set.vips[--set.n_vips].config : NULL;

@@ -74,8 +74,10 @@ static bool is_one_of(const char *text, const char *const *list)
 
 static void check_repetition(struct row *r)
 {
-	static const char *const lists[] = { "--selector", "--groups",       "--prefixes", "--tenants", "--verbs", "--dns",
-		                                 "--outside",  "--vip-prefixes", "--roles",    "--labels",  NULL };
+	static const char *const lists[] = { "--selector", "--groups", "--prefixes", "--tenants",
+		                                 "--verbs",    "--dns",    "--outside",  "--vip-prefixes",
+		                                 "--roles",    "--labels", "--subnet",   "--between",
+		                                 NULL };
 	static const char *const own_lists[] = { "init --pool",
 		                                     "init --address",
 		                                     "join --address",

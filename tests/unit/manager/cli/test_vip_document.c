@@ -10,6 +10,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/limits.h"
+#include "common/model/networks/network.h"
 #include "common/wire/changes.h"
 #include "common/io/fields_json.h"
 #include "manager/documents/settings_json.h"
@@ -28,6 +29,8 @@ static void print_type(FILE *out, const struct field *f)
 		break;
 	case FIELD_WORD:
 		fprintf(out, "text%s | %s", f->unit != NULL ? " or number" : "", field_words_format(f->words, words));
+		if (strcmp(f->name, "private") == 0)
+			fputs(", or an address", out);
 		if (f->unit != NULL)
 			fprintf(out, "; %llu to %llu", (unsigned long long)f->least, (unsigned long long)f->most);
 		break;
@@ -166,6 +169,12 @@ static void print_page(FILE *out)
 	            &security_group_record);
 	print_table(out, "Rules of a security group", "A rule allows the connections that match all of its fields.",
 	            &group_rule_record);
+	print_table(out, "Private networks",
+	            "`anantactl network apply -f FILE` takes these documents, and [Private networks](networks.md) has the "
+	            "rules for changing them.",
+	            &network_record);
+	print_table(out, "Routes of a private network", "A route sends the packets for a prefix to a member.",
+	            &network_route_record);
 	print_table(out, "Settings of the cluster",
 	            "`anantactl settings set KEY=VALUE` changes them, and `anantactl settings show` prints them.",
 	            &settings_record);

@@ -1,0 +1,49 @@
+#include "manager/cli/networks/network_names.h"
+
+#include "common/tls/credentials.h"
+#include "manager/client/network_cache.h"
+
+#define TENANT_DEFAULT "default"
+
+enum status cli_parse_network(const struct cli *cli, const char *text, struct network_name *ret_name)
+{
+	struct error err = { 0 };
+	if (network_json_parse_name(text, options_get(cli->options, OPTION_TENANT), ret_name, &err) == 0)
+		return STATUS_DONE;
+	const bool is_option = strcmp(err.field, "tenant") == 0 || options_has(cli->options, OPTION_NETWORK);
+	cli_complain("%s%s", is_option ? "--" : "", err.text);
+	return STATUS_USAGE;
+}
+
+enum status cli_find_network(struct cli *cli, const char *text, struct network_name *ret_name)
+{
+	const struct network *n;
+	struct error err = { 0 };
+	enum status status = cli_parse_network(cli, text, ret_name);
+	if (status != STATUS_DONE || ret_name->tenant[0] != '\0')
+		return status;
+	if (options_has(cli->options, OPTION_AGENT_SOCKET)) {
+		cli_complain("--network: an agent cannot look up a network's tenant; add --tenant");
+		return STATUS_USAGE;
+	}
+	status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	if (network_cache_find(cli->client, ret_name->name, "", &n, &err) != 0)
+		return cli_report(&err);
+	memcpy(ret_name->tenant, n->tenant, sizeof ret_name->tenant);
+	return STATUS_DONE;
+}
+
+int cli_default_tenant(struct cli *cli, const char **ret_tenant, struct error *err)
+{
+	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
+	*ret_tenant = TENANT_DEFAULT;
+	if (who->role != IDENTITY_TENANT)
+		return 0;
+	const struct ip_addr id = identity_id(who);
+	const int code = client_query_more(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &cli->state, err);
+	const struct grant *g = store_lookup_grant(&cli->state, who);
+	*ret_tenant = g != NULL && g->n_tenants == 1 && !grant_has_tenant(g, who->name) ? g->tenants[0].name : who->name;
+	return code;
+}

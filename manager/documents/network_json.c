@@ -1,0 +1,97 @@
+#include "manager/documents/network_json.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/fields_json.h"
+
+int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err)
+{
+	struct json_reader r;
+	memset(err, 0, sizeof *err);
+	struct network *n = memory_array(1, sizeof *n);
+	if (n == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	json_reader_init(&r, root, path, err);
+	(void)json_reader_object(&r, "status", false);
+	fields_json_read(&r, &network_record, n);
+	int code = json_reader_finish(&r);
+	if (code == 0 && network_validate(n, err) != 0)
+		code = error_prefix(err, "%s", path);
+	if (code == 0)
+		*ret_network = n;
+	else
+		network_destroy(n);
+	return code;
+}
+
+json_t *network_json_make(const struct network *n)
+{
+	json_t *document = json_object();
+	fields_json_put(document, &network_record, n);
+	return document;
+}
+
+bool network_json_equal(const struct network *document, const struct network *stored)
+{
+	if (stored == NULL)
+		return false;
+	struct network bare = *stored;
+	bare.n_blocks = 0;
+	return fields_equal(&network_record, document, &bare);
+}
+
+json_t *network_json_warnings(const struct cluster_settings *settings, const struct network *n)
+{
+	char subnet[IP_PREFIX_TEXT_BYTES];
+	char hidden[IP_PREFIX_TEXT_BYTES];
+	char service[TRAFFIC_TEXT_BYTES];
+	json_t *list = json_array();
+	for (uint32_t i = 0; n != NULL && i < n->n_subnets; i++) {
+		ip_prefix_format(&n->subnets[i], subnet);
+		for (const struct open_service *s = settings->open; s < settings->open + settings->n_open; s++)
+			if (ip_prefix_overlaps(&n->subnets[i], &s->traffic.peers.prefix))
+				json_array_append_new(list, json_sprintf("subnets[%u]: %s hides the service %s at %s of walls.open", i,
+				                                         subnet, traffic_format_service(&s->traffic, service),
+				                                         ip_prefix_format(&s->traffic.peers.prefix, hidden)));
+		for (uint32_t k = 0; k < n->n_dns; k++)
+			if (ip_prefix_contains(&n->subnets[i], &n->dns[k]))
+				json_array_append_new(list, json_sprintf("subnets[%u]: %s hides the resolver %s, unless that is a VM "
+				                                         "or a private VIP of this network",
+				                                         i, subnet, ip_addr_format(&n->dns[k], hidden)));
+	}
+	return list;
+}
+
+int network_json_parse_name(const char *text, const char *tenant, struct network_name *ret_name, struct error *err)
+{
+	struct network_name n = { 0 };
+	const size_t length = strcspn(text, "@/");
+	const bool has_tenant = text[length] != '\0';
+	char *first = text[length] == '/' ? n.tenant : n.name;
+	char *second = text[length] == '/' ? n.name : n.tenant;
+	const bool is_short = length < NAME_BYTES && text_format(first, NAME_BYTES, "%.*s", (int)length, text) &&
+	                      text_copy(second, NAME_BYTES, text + length + has_tenant);
+	if (!is_short || !text_is_name(n.name) || (has_tenant && !text_is_name(n.tenant)))
+		return error_set(err, ERR_INVALID,
+		                 "network: must be NAME or NAME@TENANT, each of 1 to 63 characters from A-Z a-z 0-9 . _ -");
+	if (tenant != NULL && has_tenant && strcmp(tenant, n.tenant) != 0)
+		return error_set(err, ERR_INVALID, "tenant: differs from that of the network %s@%s", n.name, n.tenant);
+	if (tenant != NULL && (!text_copy(n.tenant, sizeof n.tenant, tenant) || !text_is_name(tenant)))
+		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
+	*ret_name = n;
+	return 0;
+}
+
+int network_json_parse_full_name(const char *text, struct network_name *ret_name, struct error *err)
+{
+	if (strpbrk(text, "@/") == NULL)
+		return error_set(err, ERR_INVALID, "network: must be NAME@TENANT, like prod@shop");
+	return network_json_parse_name(text, NULL, ret_name, err);
+}
+
+const char *network_json_format_name(const struct network *n, char buf[NETWORK_TEXT_BYTES])
+{
+	(void)text_format(buf, NETWORK_TEXT_BYTES, "%s@%s", n->name, n->tenant);
+	return buf;
+}
