@@ -449,6 +449,58 @@ START_TEST(a_flow_ends_when_a_new_subnet_hides_its_client)
 }
 END_TEST
 
+// The shop's second subnet has the addresses of the bank's block, and its own block those of a third subnet.
+START_TEST(a_subnet_may_have_the_addresses_of_any_block)
+{
+	for (int family = 0; begin(family); family++) {
+		struct change c = members_network("shop");
+		c.network->subnets[2 + is_ip6].addr = test_addr(addr("198.18.8.0"));
+		c.network->subnets[c.network->n_subnets++] = c.network->blocks[2 + is_ip6];
+		c.network->blocks[c.network->n_blocks++] =
+			(struct ip_prefix){ test_addr(addr("198.18.10.0")), is_ip6 ? 64 : 24 };
+		fixture_change(&f, c);
+		EXPECT(WEB, udp(WEB, "10.0.0.5", 1, "198.18.8.5", 2), UPLINK, WEB_DIP, "198.18.9.5");
+		EXPECT(WEB, udp(WEB, "10.0.0.5", 1, "198.18.9.5", 2), UPLINK, WEB_DIP, "198.18.10.5");
+		EXPECT(UPLINK, udp(UPLINK, "198.18.9.5", 2, WEB_DIP, 1), WEB, "198.18.8.5", "10.0.0.5");
+		EXPECT_STOPPED(UPLINK, udp(UPLINK, FAR_BANK_DIP, 2, WEB_DIP, 1));
+	}
+}
+END_TEST
+
+// As the control thread does it: the snapshot is brought up to the store, and keeps what it can.
+static void update(struct change c)
+{
+	struct config_change change;
+	ck_assert_int_eq(config_change_init(&change, &f.store, &(struct change_list){ .n = 1, .items = &c }, false), 0);
+	struct agent_config *spare;
+	ck_assert_int_eq(agent_config_create(&f.store, f.host, MEMBERS_PORTS, f.handles, f.config, &spare, NULL), 0);
+	ck_assert(!change.is_all && store_apply(&f.store, &c) == 0);
+	ck_assert_int_eq(agent_config_update(spare, &f.store, f.host, f.handles, &change, f.config), 0);
+	agent_config_destroy(f.config);
+	f.agent.config = f.config = spare;
+	config_change_fini(&change);
+	change_fini(&c);
+}
+
+START_TEST(the_walls_of_members_come_with_the_first_one_and_outlast_updates)
+{
+	static const char *const dips[] = { WEB_DIP, DB_DIP, "198.18.8.5" };
+	members_init(&f, 16);
+	is_ip6 = false;
+	update(test_put_policy(PLAIN_DIP, "shop", "")); // so that there are walls without members, too
+	for (int i = 0; i < 6; i++)
+		update(test_delete(OBJECT_DIP, members_addr(dips[i / 2], i % 2 == 1)));
+	ck_assert(f.config->n_networks == 0 && !f.config->walls->has_members);
+	update(members_put_dip(DB_DIP, WEB));
+	update(test_put_node(OBJECT_HOST, "host3", "10.2.0.23"));
+	update(test_put_group("shop", "a", ""));
+	EXPECT_DROP(WEB, udp(WEB, "10.0.0.6", 1, "10.2.0.23", 2), DROP_INFRASTRUCTURE);
+	EXPECT_DROP(WEB, udp(WEB, "10.0.0.6", 1, "169.254.169.254", 2), DROP_INFRASTRUCTURE);
+	EXPECT(WEB, udp(WEB, "10.0.0.6", 1, "10.0.0.7", 2), UPLINK, DB_DIP, FAR_DIP);
+	fixture_fini(&f);
+}
+END_TEST
+
 static enum dip_problem problem_of(const char *dip)
 {
 	const struct ip_addr wanted = test_addr(addr(dip));
@@ -637,9 +689,10 @@ START_TEST(explain_follows_a_packet_through_the_port)
 }
 END_TEST
 
-SUITE_MAIN("agent members", a_plain_vm_cannot_pass_for_a_member, a_floating_prefix_opens_no_network_to_its_vm,
-           an_http_probe_names_the_private_address, members_of_one_network_see_private_addresses,
-           a_member_cannot_name_a_dip, nobody_else_reaches_a_members_dip,
+SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
+           the_walls_of_members_come_with_the_first_one_and_outlast_updates, a_plain_vm_cannot_pass_for_a_member,
+           a_floating_prefix_opens_no_network_to_its_vm, an_http_probe_names_the_private_address,
+           members_of_one_network_see_private_addresses, a_member_cannot_name_a_dip, nobody_else_reaches_a_members_dip,
            a_private_vip_serves_only_the_members_of_its_network, a_backend_may_call_its_own_private_vip,
            a_public_vip_serves_no_dip_of_a_network_and_no_hidden_client,
            a_member_leaves_by_a_vip_even_towards_the_data_centre, a_member_without_a_way_out_is_refused,
