@@ -42,7 +42,14 @@ static struct test_frame packet(const struct test_tuple *t, uint32_t protocol)
 		return test_udp(t, NULL, 30);
 	if (protocol == (is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP))
 		return test_icmp(t, is_ip6 ? ICMP6_ECHO : ICMP_ECHO, 0, 7, 1, NULL, 30);
-	return test_ip_proto(t, (uint8_t)protocol, payload, sizeof payload);
+	struct test_frame frame = test_ip_proto(t, (uint8_t)protocol, payload, sizeof payload);
+	if (is_ip6 && protocol == 112) { // VRRP has a pseudo-header there
+		uint8_t *ip = test_data(&frame) + ETH_BYTES;
+		const uint32_t pseudo = checksum_pseudo_ip6(ip + 8, sizeof payload, 112);
+		store16(ip + IP6_BYTES + 6, 0);
+		store16(ip + IP6_BYTES + 6, (be16)~checksum_fold(checksum_add(ip + IP6_BYTES, sizeof payload, pseudo)));
+	}
+	return frame;
 }
 
 static struct test_frame from_client(const char *to, uint32_t protocol)
