@@ -21,6 +21,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/owners.c
   core/config/placement.c
   core/config/port_guard.c
+  core/config/route_table.c
   core/counters.c
   core/duplicates.c
   core/flows/dip_flows.c
@@ -78,6 +79,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/output/egress.c
   core/path/output/output.c
   core/path/output/rewrite.c
+  core/path/packet/routes.c
   core/path/resolve/adoption.c
   core/path/resolve/affinity.c
   core/path/resolve/chain.c
@@ -86,6 +88,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/resolve/other_port.c
   core/path/resolve/outbound.c
   core/path/resolve/plain.c
+  core/path/resolve/routed.c
   core/path/resolve/self_call.c
   core/path/resolve/special.c
   core/path/resolve/stand_in_search.c
@@ -121,7 +124,7 @@ ananta_pure_library(agent_core SOURCES
 ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c core/walls/walls.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
             known_burst_send_whole syn_burst_deliver syn_burst_prefetch_items syn_burst_prefetch_slots syn_burst_send
-            walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow)
+            walls_check_routed walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow)
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c
   dpdk/data_plane.c

@@ -93,7 +93,9 @@
 	X(OWN_LIMITED, "own_limited", "traffic to the mux's own address exceeds its rate limit") \
 	X(SOURCE_ROUTE, "source_route", "a backend sent an IPv4 source route, or malformed options that could hide one") \
 	X(VRRP_LIMITED, "vrrp_limited", "a VM's VRRP packets to the other sharers of an address exceed their rate limit") \
-	X(OUTSIDE_NETWORK, "outside_network", "the packet may not enter or leave a private network")
+	X(OUTSIDE_NETWORK, "outside_network", "the packet may not enter or leave a private network") \
+	X(NO_ROUTE, "no_route", "no route of the private network leads to the destination from here") \
+	X(ROUTE_SOURCE, "route_source", "a member tunnelled a packet from an address that no route gives it")
 // clang-format on
 
 enum drop_reason {

@@ -16,6 +16,7 @@ ananta_test(property-pools PURE SOURCES test_pools.c DEPENDS test_objects test_v
 ananta_test(property-fastpath PURE SOURCES test_fastpath.c DEPENDS agent_fixture)
 ananta_test(property-agent-bursts PURE SOURCES test_agent_bursts.c agent_twins.c DEPENDS agent_fixture)
 ananta_test(property-agent-members PURE SOURCES test_agent_members.c agent_twins.c DEPENDS agent_fixture)
+ananta_test(property-agent-routes PURE SOURCES test_agent_routes.c DEPENDS agent_fixture)
 ananta_test(property-agent-stages PURE SOURCES test_agent_stages.c agent_twins.c DEPENDS agent_fixture)
 ananta_test(property-agent-shards PURE SOURCES shards/test_agent_shards.c shards/sharded_host.c DEPENDS agent_fixture)
 ananta_test(property-large-frames PURE SOURCES test_large_frames.c agent_twins.c DEPENDS agent_fixture)

@@ -29,6 +29,8 @@
 	X(move_forwarded_packets, COUNTER, "Packets forwarded to the new host of a moved DIP.") \
 	X(move_received_packets, COUNTER, "Packets that a moved DIP's previous host forwarded to this one.") \
 	X(outbound_plain_packets, COUNTER, "Packets that DIPs sent without translation.") \
+	X(routed_out_packets, COUNTER, "Packets that members sent through a tunnel to another member.") \
+	X(routed_in_packets, COUNTER, "Packets from the tunnels between members, including those that groups refuse.") \
 	X(local_packets, COUNTER, "Packets from one DIP of the host to another.") \
 	X(member_frames, COUNTER, "Frames from and to the members of private networks that have passed their ports.") \
 	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \

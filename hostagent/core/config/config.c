@@ -430,6 +430,8 @@ void agent_config_destroy(struct agent_config *c)
 		                    c->fastpath_vips.slots,
 		                    c->local_vias.slots,
 		                    c->grounds.slots };
+	for (uint32_t i = 0; i < c->n_networks; i++)
+		route_table_destroy(c->networks[i].routes);
 	walls_destroy(c->walls);
 	config_fini_addresses(c);
 	config_fini_owners(c);

@@ -463,6 +463,15 @@ static inline const struct agent_network *agent_config_network_of(const struct a
 	return port == AGENT_NO_PORT ? NULL : c->network_of_port[port];
 }
 
+// The longest route of a network to an address. NULL: `n` is NULL, it has no such route, or no route may lead there.
+const struct agent_route *agent_config_lookup_route(const struct agent_config *c, const struct agent_network *n,
+                                                    const uint8_t *addr, bool is_ip6);
+
+// The route that a local DIP takes to a remote of its family, or NULL. The default route is only for DIPs without SNAT,
+// a whole VIP or the outside address.
+const struct agent_route *agent_config_route_of_dip(const struct agent_config *c, struct addr_ref dip,
+                                                    const uint8_t *remote);
+
 // Does an object of the store name the address?
 static inline bool agent_config_is_known(const struct agent_config *c, struct addr_ref addr)
 {

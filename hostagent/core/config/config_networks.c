@@ -56,13 +56,17 @@ static const struct network *find_network(const struct config_build *b, const st
 }
 
 // Adds the network if it is new.
-static const struct agent_network *take_network(struct agent_config *c, const struct network *network)
+static const struct agent_network *take_network(struct config_build *b, const struct network *network)
 {
+	struct agent_config *c = b->config;
 	for (uint32_t i = 0; i < c->n_networks; i++)
 		if (ip_addr_equal(&c->networks[i].id, &network->id))
 			return &c->networks[i];
 	struct agent_network *n = &c->networks[c->n_networks++];
 	n->id = network->id;
+	n->routes = network->n_routes > 0 ? route_table_create(network) : NULL;
+	if (network->n_routes > 0 && n->routes == NULL)
+		config_note(b, ERR_NO_MEMORY);
 	for (uint32_t i = 0; i < network->n_blocks; i++) {
 		const struct ip_prefix *subnet = &network->subnets[i];
 		prefix_swap_add(&n->from_vm, subnet->addr.bytes, network->blocks[i].addr.bytes, subnet->bits);
@@ -78,7 +82,7 @@ enum dip_problem config_join_network(struct config_build *b, const struct ip_add
 	const struct network *network = find_network(b, dip);
 	if (network == NULL && is_member(c, dip))
 		return DIP_UNKNOWN_NETWORK;
-	const struct agent_network *n = network != NULL ? take_network(c, network) : NULL;
+	const struct agent_network *n = network != NULL ? take_network(b, network) : NULL;
 	if (!is_first && c->network_of_port[port] != n)
 		return DIP_NETWORK_CONFLICT;
 	c->network_of_port[port] = n;
@@ -105,4 +109,39 @@ bool config_may_use_outside(const struct config_build *b, const struct ip_addr *
 {
 	const struct network *network = find_network(b, dip);
 	return network != NULL ? network->has_outside : !is_member(b->config, dip);
+}
+
+// ---- Routes ----
+
+static bool is_link_local4(const uint8_t *addr)
+{
+	return addr[0] == 169 && addr[1] == 254;
+}
+
+// A default route covers all of these, and any route may cover a prefix that was added to the settings later.
+static bool may_be_foreign(const struct agent_config *c, const struct agent_network *n, const uint8_t *addr,
+                           bool is_ip6)
+{
+	if (is_ip6 ? ip6_is_martian(addr) : ip4_is_martian(load32(addr)) || is_link_local4(addr))
+		return false;
+	return !agent_config_is_in_networks(c, addr, is_ip6) && !agent_network_hides(n, addr, is_ip6);
+}
+
+const struct agent_route *agent_config_lookup_route(const struct agent_config *c, const struct agent_network *n,
+                                                    const uint8_t *addr, bool is_ip6)
+{
+	if (n == NULL || n->routes == NULL || !may_be_foreign(c, n, addr, is_ip6))
+		return NULL;
+	return route_table_lookup(n->routes, addr, is_ip6);
+}
+
+const struct agent_route *agent_config_route_of_dip(const struct agent_config *c, struct addr_ref dip,
+                                                    const uint8_t *remote)
+{
+	const struct agent_network *n = agent_config_network_of(c, dip);
+	const struct agent_route *route = agent_config_lookup_route(c, n, remote, addr_ref_is_ip6(dip));
+	if (route == NULL || !route->is_default)
+		return route;
+	const bool has_way_out = agent_config_lookup_snat(c, dip) != NULL || whole_map_lookup(&c->wholes, dip) != NULL;
+	return has_way_out ? NULL : route;
 }

@@ -7,10 +7,12 @@
 
 #include "common/model/ip_addr.h"
 #include "common/packet/prefix_swap.h"
+#include "hostagent/core/config/route_table.h"
 
 struct agent_network {
 	struct prefix_swap to_vm; // from blocks to subnets
 	struct prefix_swap from_vm;
+	struct route_table *routes; // NULL: it has none
 	struct ip_addr id; // in the store
 };
 

@@ -140,6 +140,18 @@ enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple 
 	return groups_allow(w, walls_find_dip(w, t->dip), RULE_OUT, t) ? DROP_NONE : DROP_GROUP_OUT;
 }
 
+enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first)
+{
+	const bool is_in = first == FLOW_INBOUND;
+	const struct ruleset *rules = walls_find_dip(w, t->dip)->rules[is_in ? RULE_IN : RULE_OUT];
+	if (rules == NULL)
+		return DROP_NONE;
+	const uint64_t *service = ruleset_find_service(rules, t->protocol, be16_to(is_in ? t->dip_port : t->remote_port));
+	if (ruleset_matches_address(rules, service, remote_of(t)))
+		return DROP_NONE;
+	return is_in ? DROP_GROUP_IN : DROP_GROUP_OUT;
+}
+
 bool walls_need_flow(const struct walls *w, const struct flow_tuple *t)
 {
 	struct list_search search = search_port(t, t->vip_port);

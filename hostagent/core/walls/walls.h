@@ -124,6 +124,10 @@ void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_
 enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints);
 enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t);
 
+// The same for a remote behind a route of the DIP's network. It is neither the machine nor the DIP that may have the
+// same address in the fabric, so only the prefixes in the groups' rules apply.
+enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first);
+
 // Could a connection without translation be refused in either direction? Only then must it be remembered who began it.
 bool walls_need_flow(const struct walls *w, const struct flow_tuple *t);
 

@@ -1,4 +1,4 @@
-ananta_pure_library(agent_fixture SOURCES fixture.c members.c two_hosts.c DEPENDS agent_core test_support test_vips)
+ananta_pure_library(agent_fixture SOURCES fixture.c members.c routes/routed_site.c two_hosts.c DEPENDS agent_core test_support test_vips)
 ananta_test(agent-flow-table PURE SOURCES flows/test_flow_table.c DEPENDS agent_core)
 ananta_test(agent-rewrite PURE SOURCES flows/test_rewrite.c DEPENDS agent_core test_support)
 ananta_test(agent-config PURE SOURCES config/test_config.c DEPENDS agent_fixture)
@@ -80,6 +80,7 @@ ananta_test(agent-vm-edge PURE SOURCES path/test_vm_edge.c DEPENDS agent_fixture
 ananta_test(agent-shaper PURE SOURCES walls/test_shaper.c DEPENDS agent_core)
 ananta_test(agent-mux-probe PURE SOURCES path/test_mux_probe.c DEPENDS agent_fixture mux_core)
 ananta_test(agent-members PURE SOURCES path/test_members.c DEPENDS agent_fixture)
+ananta_test(agent-routes PURE SOURCES routes/test_routes.c DEPENDS agent_fixture)
 ananta_test(agent-walled PURE SOURCES path/test_walled.c DEPENDS agent_fixture)
 ananta_test(agent-as-is PURE SOURCES services/test_as_is.c DEPENDS agent_fixture)
 ananta_test(agent-whole PURE SOURCES path/test_whole.c DEPENDS agent_fixture)

@@ -160,7 +160,8 @@ APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p
 	struct packet *in = packet_reset(p, FROM_VM);
 	is_ip6 ? burst6_parse(in, ETH_BYTES) : burst_parse(in, ETH_BYTES);
 	in->port = p->port;
-	if (packet_network(a, in) != NULL && packet_is_to_open_service(a, in))
+	in->dip = in->ip.src;
+	if (packet_network(a, in) != NULL && (packet_is_to_open_service(a, in) || packet_is_routed(a, in)))
 		return false;
 	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, in->ip.src);
 	return w != NULL && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
@@ -227,7 +228,7 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 	bool may_be_translated = (a->config->n_snats | a->config->wholes.n | a->config->n_networks) != 0;
 	if (a->config->is_unusual[is_ip6][packet_dst(&view)[0]]) {
 		const struct agent_network *network = packet_network(a, &view);
-		if (network != NULL && agent_network_has(network, packet_dst(&view), is_ip6))
+		if (network != NULL && agent_network_has(network, packet_dst(&view), is_ip6) && !packet_must_keep_ttl(&view))
 			may_be_translated = false;
 		else if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_networks(a, &view))
 			return false;

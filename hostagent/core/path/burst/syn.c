@@ -111,6 +111,8 @@ bool syn_burst_send(struct agent *a, struct agent_packet *io)
 		return false;
 	if (packet_network(a, p) != NULL && agent_config_lookup_dip(a->config, p->peer) != AGENT_NO_PORT)
 		return false; // a member reaches a plain VM of this host by SNAT, too
+	if (packet_is_routed(a, p))
+		return false;
 	decision_begin(&d, p);
 	packet_put_tuple(p, FLOW_REPLY, &d.tuple);
 	if (walls_are_concerned(a, p, p->port) && walls_judge_out(a->config->walls, &d.tuple) != DROP_NONE)

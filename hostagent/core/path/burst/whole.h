@@ -17,8 +17,11 @@ struct whole_burst {
 
 static inline bool whole_burst_is_simple(const struct agent *a, const struct agent_whole *w)
 {
-	return w != NULL && w->port != AGENT_NO_PORT && !a->config->has_walls[w->port] &&
-	       !dip_flows_has_any(&a->dip_flows, w->dip);
+	if (w == NULL || w->port == AGENT_NO_PORT)
+		return false;
+	const struct agent_network *network = a->config->network_of_port[w->port];
+	return !a->config->has_walls[w->port] && !dip_flows_has_any(&a->dip_flows, w->dip) &&
+	       (network == NULL || network->routes == NULL);
 }
 
 // A remote that needs no closer look: no martian, no address of the infrastructure, not that of probes.

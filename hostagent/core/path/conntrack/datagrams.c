@@ -65,8 +65,8 @@ bool datagram_take(struct agent *a, struct packet *p, struct decision *d, struct
 	const enum drop_reason reason = fragment_parse(p->frame, &p->ip, &f);
 	if (reason != DROP_NONE)
 		return decide_drop(d, reason);
-	// Several VMs have this source, and each numbers its own datagrams.
-	if (direction == FLOW_REPLY && packet_is_from_vip(p))
+	// Several VMs or networks have this source, and each numbers its own datagrams.
+	if (direction == FLOW_REPLY ? packet_is_from_vip(p) : packet_is_from_tunnel(p))
 		*(p->ip.is_ip6 ? &f.id : &f.src) ^= (uint32_t)hash_mix64(p->dip.value ^ a->fragments->seed);
 	const struct fragment_step step = fragments_take(&a->fragments->tables[direction], &f, a->now);
 	switch (step.verdict) {
@@ -105,7 +105,9 @@ void datagram_keep(const struct agent *a, const struct packet *p, struct decisio
 	datagram->is_kept = true;
 	if (is_later_pass || d->reason != DROP_NONE || d->action == ACTION_AS_IS)
 		return;
-	if (d->action == ACTION_TUNNEL || d->action == ACTION_HAND_OVER) {
+	if (d->action == ACTION_ROUTE) {
+		stored->way = FRAGMENT_SENT_ON;
+	} else if (d->action == ACTION_TUNNEL || d->action == ACTION_HAND_OVER) {
 		*stored = (struct fragment_decision){ FRAGMENT_SENT_ON, d->next, d->mark };
 	} else if (p->origin != FROM_VM && d->flow != NULL && flow_entry_is_as_is(d->flow)) {
 		*stored = (struct fragment_decision){ .way = FRAGMENT_OF_AS_IS_FLOW, .addr = d->dip };

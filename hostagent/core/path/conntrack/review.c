@@ -69,6 +69,15 @@ static bool meets_walls(const struct agent *a, const struct flow_entry *e)
 	return a->config->walls != NULL && !is_begun_by_server && !moves_is_away(a, e->dip);
 }
 
+// A routed remote may have begun this flow, with an address that is the infrastructure's now that the route is gone.
+// The member's datagrams would pass for replies. If the machine itself began it, its next datagram begins it again.
+static bool may_outlive_route(const struct agent_config *c, const struct flow_entry *e, const struct flow_tuple *t)
+{
+	if (t->protocol == IP_PROTO_TCP || !addr_ref_equal(t->vip, t->dip) || flow_entry_is_begun_by_vm(e))
+		return false;
+	return agent_config_network_of(c, t->dip) != NULL && walls_judge(c, t, FLOW_REPLY) == DROP_INFRASTRUCTURE;
+}
+
 // New prefixes or subnets may have put the remote of a translated flow across the border of a network. The other flows
 // meet that border with each packet.
 static bool crosses_border(const struct agent *a, const struct flow_entry *e, const struct flow_tuple *t)
@@ -101,6 +110,10 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 		const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 		if (end_if_forbidden(a, e, &admitted))
 			return true;
+	}
+	if (has_its_vm && may_outlive_route(a->config, e, &tuple)) {
+		agent_flow_remove(a, e);
+		return true;
 	}
 	if (has_its_vm && crosses_border(a, e, &tuple)) {
 		counter_add(&a->counters.flows_forbidden, 1);

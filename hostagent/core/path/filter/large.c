@@ -14,7 +14,8 @@ static bool is_for_one_packet(const struct agent *a, const struct packet *p, con
 
 void filter_large(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	const bool is_for_vm = d->action == ACTION_TO_VM || (d->action == ACTION_AGAIN && d->again == FROM_NEIGHBOR);
+	const bool is_for_vm = d->action == ACTION_TO_VM || (d->action == ACTION_AGAIN && d->again == FROM_NEIGHBOR) ||
+	                       (d->action == ACTION_ROUTE && d->port != AGENT_NO_PORT);
 	if (!is_for_one_packet(a, p, d) && (!is_for_vm || packet_fits_port(a, p, d->port)))
 		return;
 	decision_begin(d, p);

@@ -65,11 +65,13 @@ static void read_plain(const struct packet *p, struct addr_ref dip, struct plain
 	x->tuple.vip = x->tuple.dip = dip;
 }
 
-// Was the packet inside a VM's error sent to the address that the error comes from?
-static bool quotes_sender(const struct packet *p)
+// Was the packet inside a VM's error sent to the address that the error comes from, or to one that the VM routes for?
+static bool quotes_sender(const struct agent *a, const struct packet *p)
 {
-	return p->ip.is_ip6 ? ip6_addr_equal(icmp_error_dst6(p->frame, &p->error), packet_src(p))
-	                    : addr_ref_equal(p->error.dst, p->ip.src);
+	const bool is_ip6 = p->ip.is_ip6;
+	const uint8_t *dst = is_ip6 ? icmp_error_dst6(p->frame, &p->error) : (const uint8_t *)&p->error.dst;
+	return memcmp(dst, packet_src(p), is_ip6 ? IP6_ADDR_BYTES : sizeof(be32)) == 0 ||
+	       !addr_ref_is_none(routes_find_router(a, p->port, dst, is_ip6));
 }
 
 // The connection of the packet inside an error that is on its way to a VM.
@@ -91,7 +93,7 @@ static bool is_error_of_flow(const struct agent *a, const struct packet *p, cons
 	struct icmp_error error = p->error;
 	if (x->direction == FLOW_INBOUND)
 		error.src = x->tuple.dip;
-	else if (quotes_sender(p))
+	else if (quotes_sender(a, p))
 		error.dst = x->tuple.dip;
 	const struct flow_entry *flow = flow_of_key(a, error_key(p->frame, &error, x->direction));
 	if (flow != NULL)

@@ -68,6 +68,36 @@ static void leave_tunnel(const struct agent *a, struct agent_packet *io)
 		to_vip(a, p);
 }
 
+// As an agent writes it for a member: whole, without options, and of one family.
+static bool is_bare_tunnel(const struct packet *p)
+{
+	return p->status == DROP_NONE && p->ip.protocol == encap_protocol(p->ip.is_ip6) &&
+	       p->ip.l4_off == ETH_BYTES + (p->ip.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
+}
+
+// A packet inside one from another member of the DIP's network. No VM can write the outer header (packet/routes.c).
+COLD_PATH static void leave_member_tunnel(const struct agent *a, struct agent_packet *io)
+{
+	struct packet *p = &io->in;
+	const uint8_t *sender = packet_src(p);
+	if (!is_bare_tunnel(p) || !classify_parse(p, packet_end(p), p->ip.l4_off, p->ip.is_ip6)) {
+		classify_invalid(p, DROP_ENCAP_MALFORMED);
+		return;
+	}
+	const enum drop_reason reason = routes_check_inner(a, p, sender);
+	if (reason != DROP_NONE) {
+		classify_invalid(p, reason);
+	} else if (packet_is_from_prober(a, p)) {
+		classify_invalid(p, DROP_PROBE_NOT_LOCAL);
+	} else if (!ecn_leave_tunnel(io->frame + p->ip.l3_off, ip_tos(io->frame + ETH_BYTES))) {
+		classify_invalid(p, DROP_ENCAP_ECN);
+	} else {
+		if (p->ip.is_ip6)
+			parsed_handle_inbound(a, p->frame, &p->ip);
+		classify_packet(a, p);
+	}
+}
+
 static bool is_for_dip(const struct agent *a, struct packet *p, struct addr_ref dip)
 {
 	p->dip = dip;
@@ -100,10 +130,12 @@ static bool has_moved_away(const struct agent *a, struct packet *p)
 	if (p->move == NULL || p->move->is_here)
 		return false;
 	p->kind = PACKET_MOVED_AWAY;
-	if (ip_protocol_is_tunnel(p->ip.protocol))
+	if (packet_is_nodes_tunnel(a, p))
 		(void)is_good_tunnel(a, p);
 	else if (!addr_ref_equal(p->ip.dst, p->move->dip))
 		classify_invalid(p, DROP_NOT_FOR_US);
+	else if (is_bare_tunnel(p) && p->segment_bytes == 0 && p->ip.l3_bytes > routes_mtu(a, p->ip.is_ip6))
+		(void)classify_parse(p, packet_end(p), p->ip.l4_off, p->ip.is_ip6); // the error must quote the packet inside
 	return true;
 }
 
@@ -181,7 +213,9 @@ static void to_tenant(const struct agent *a, struct agent_packet *io)
 			return;
 		}
 	}
-	if (is_tunnel)
+	if (is_tunnel && packet_network(a, p) != NULL && !packet_enters_network(a, p, p->port))
+		leave_member_tunnel(a, io);
+	else if (is_tunnel)
 		leave_tunnel(a, io);
 	else if (packet_is_from_prober(a, p)) // the VM's firewall lets that in
 		classify_invalid(p, DROP_PROBE_NOT_LOCAL);
@@ -266,6 +300,8 @@ void ingress_again(const struct agent *a, struct agent_packet *io, const struct 
 		ingress_vm(a, io);
 	else
 		enter_again(a, io, d->again, d->next);
+	if (d->again == FROM_NETWORK && d->by == BY_ROUTE) // the first pass has tracked its datagram
+		io->in.origin = FROM_NEIGHBOR;
 }
 
 // The sender may have had another configuration, in which the DIP was this shard's.

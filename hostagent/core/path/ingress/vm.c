@@ -5,7 +5,8 @@
 #include "hostagent/core/path/local/gateway_echo.h"
 #include "hostagent/core/path/local/vrrp.h"
 
-// From one of its DIPs, or from a VIP on its interface. An IPv4 packet from 0.0.0.0/8 would have the handle of an IPv6 DIP (common/packet/addr_ref.h).
+// From one of its DIPs, from a VIP on its interface, or from an address that it routes for.
+// An IPv4 packet from 0.0.0.0/8 would have the handle of an IPv6 DIP (common/packet/addr_ref.h).
 static bool has_own_source(const struct agent *a, struct packet *p)
 {
 	p->dip = p->ip.src;
@@ -13,12 +14,17 @@ static bool has_own_source(const struct agent *a, struct packet *p)
 		return true;
 	p->as_is = whole_on_interface(a, p->port, packet_src(p), p->ip.is_ip6);
 	p->dip = p->as_is != NULL ? p->as_is->dip : as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6);
+	if (addr_ref_is_none(p->dip))
+		p->dip = routes_find_router(a, p->port, packet_src(p), p->ip.is_ip6);
 	return !addr_ref_is_none(p->dip);
 }
 
 // Only hosts and muxes speak through tunnels inside the data centre. A VM's tunnel leaves with a whole VIP.
+// A member's may also travel inside a tunnel of ours.
 static bool may_tunnel(const struct agent *a, const struct packet *p)
 {
+	if (packet_is_forwarded(a, p) || packet_is_routed(a, p))
+		return true;
 	if (packet_network(a, p) != NULL && packet_is_to_inside(a, p))
 		return false;
 	return p->as_is != NULL ? !packet_is_to_inside(a, p) : whole_of_sender(a, p) != NULL;

@@ -16,6 +16,8 @@ static bool is_tracked(const struct agent *a, const struct packet *p)
 		return !whole_takes_any_fragment(a, p, whole_of_receiver(a, p));
 	if (p->origin != FROM_VM)
 		return (p->origin == FROM_NETWORK || a->shard.n_hops > 0) && walls_are_concerned(a, p, p->port);
+	if (packet_is_routed(a, p)) // a fragment that must be cut for the tunnel comes again, in pieces
+		return packet_fits(p, routes_mtu(a, p->ip.is_ip6)) || !packet_may_be_fragmented(p);
 	const uint16_t to = agent_config_lookup_dip(a->config, p->peer);
 	return walls_are_concerned(a, p, p->port) || (to != AGENT_NO_PORT && a->config->has_walls[to]) ||
 	       (p->as_is == NULL && (packet_is_from_vip(p) || may_have_flow(a, p)));

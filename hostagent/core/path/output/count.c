@@ -19,6 +19,7 @@ static uint64_t *counter_of(struct agent_counters *c, uint32_t bit)
 	case __builtin_ctz(NOTE_MTU_TOLD): return &c->mtu_told;
 	case __builtin_ctz(NOTE_LOCAL): return &c->local_packets;
 	case __builtin_ctz(NOTE_STAND_IN_SEARCH): return &c->stand_in_searches;
+	case __builtin_ctz(NOTE_ROUTED_IN): return &c->routed_in_packets;
 	default: return NULL;
 	}
 }

@@ -23,6 +23,7 @@ static HOT_PATH void count_packet(struct agent *a, const struct packet *p, const
 	case COUNT_NOTHING: break;
 	case COUNT_PLAIN_IN: counter_add(&c->inbound_plain_packets, n); break;
 	case COUNT_PLAIN_OUT: counter_add(&c->outbound_plain_packets, d->action == ACTION_TO_UPLINK ? n : 0); break;
+	case COUNT_ROUTED_OUT: counter_add(&c->routed_out_packets, n); break;
 	case COUNT_ERROR: counter_add(&c->icmp_errors, n); break;
 	case COUNT_CHAIN: counter_add(&c->chain_forwarded, n); break;
 	case COUNT_MOVED_AWAY: counter_add(&c->move_forwarded_packets, n); break;

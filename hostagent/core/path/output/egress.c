@@ -3,7 +3,7 @@
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/packet/addresses.h"
 
-// What a VM sends from a VIP on its interface counts for that VIP's DIP.
+// What a VM sends from a VIP on its interface counts for that VIP's DIP, and what it routes for the route's `via`.
 static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint32_t len, struct sender *sender)
 {
 	const bool is_ip6 = len >= ETH_BYTES + IP6_BYTES && frame_ether_type(frame) == be16_from(ETHER_IP6);
@@ -11,7 +11,9 @@ static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint3
 		return;
 	const uint8_t *src = frame + ETH_BYTES + (is_ip6 ? 8 : 12);
 	const struct agent_whole *w = whole_on_interface(a, sender->port, src, is_ip6);
-	const struct addr_ref dip = w != NULL ? w->dip : as_is_sender(a, sender->port, src, is_ip6);
+	struct addr_ref dip = w != NULL ? w->dip : as_is_sender(a, sender->port, src, is_ip6);
+	if (addr_ref_is_none(dip))
+		dip = routes_find_router(a, sender->port, src, is_ip6);
 	if (!addr_ref_is_none(dip))
 		sender->dip = dip;
 }
@@ -35,7 +37,8 @@ void egress_note_senders(const struct agent *a, const struct agent_packet *packe
 			ret_senders[i].dip = agent_lookup_handle(a, ((const struct ip6_header *)(p->frame + ETH_BYTES))->src);
 		else if (len >= ETH_BYTES + IP4_BYTES)
 			ret_senders[i].dip = addr_ref_of_ip4(((const struct ip4_header *)(p->frame + ETH_BYTES))->src);
-		if ((whole_any(a) || as_is_any(a)) && agent_config_lookup_dip(a->config, ret_senders[i].dip) != p->port)
+		if ((whole_any(a) || as_is_any(a) || a->config->n_networks > 0) &&
+		    agent_config_lookup_dip(a->config, ret_senders[i].dip) != p->port)
 			note_sender_as_is(a, p->frame, len, &ret_senders[i]);
 	}
 }

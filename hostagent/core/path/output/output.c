@@ -101,6 +101,9 @@ COLD_PATH static void to_next_hop(const struct agent *a, struct agent_packet *io
 {
 	const bool is_ip6 = addr_ref_is_ip6(d->dip);
 	const struct tunnel t = { agent_addr_bytes(a, &d->dip), d->next_hop, is_ip6, 0 };
+	if (d->traffic == COUNT_ROUTED_OUT && (io->in.ip.tcp_flags & TCP_SYN) != 0 &&
+	    nat_clamp_mss(io->frame, &io->in.ip, rewrite_mss(a, io->in.port, d->dip)))
+		d->notes |= NOTE_MSS_CLAMPED;
 	tunnel_enter(io, &t, 0);
 	if (d->port == AGENT_NO_PORT) {
 		to_gateway(a, io, d, is_ip6);

@@ -140,7 +140,7 @@ static void forward_moved(const struct agent *a, struct agent_packet *io)
 	const struct tunnel t = { agent_addr_bytes(a, &ip->dst), agent_addr_bytes(a, &io->in.move->host[ip->is_ip6]),
 		                      ip->is_ip6, FASTPATH_MARK };
 	count_hop(io->frame + ETH_BYTES, ip->is_ip6);
-	if (!ip_protocol_is_tunnel(ip->protocol)) {
+	if (!packet_is_nodes_tunnel(a, &io->in)) {
 		tunnel_enter(io, &t, 0);
 		return;
 	}

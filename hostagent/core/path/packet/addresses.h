@@ -3,7 +3,7 @@
 
 #include "common/packet/dhcp/dhcp.h"
 #include "common/packet/martian.h"
-#include "hostagent/core/path/packet/networks.h"
+#include "hostagent/core/path/packet/routes.h"
 
 // ---- This host ----
 
@@ -209,6 +209,20 @@ static inline struct addr_ref as_is_sender(const struct agent *a, uint16_t port,
 	return agent_config_member_at(a->config, port, is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr)));
 }
 
+// Does a member send the packet for a foreign address? Ingress has made sure that a route allows it.
+static HOT_PATH bool packet_is_forwarded(const struct agent *a, const struct packet *p)
+{
+	return packet_is_from_vip(p) && packet_network(a, p) != NULL && p->as_is == NULL &&
+	       addr_ref_is_none(as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6));
+}
+
+// Must a VM's packet take a tunnel to a member, unless it belongs to a translated flow?
+static HOT_PATH bool packet_is_routed(const struct agent *a, const struct packet *p)
+{
+	return __builtin_expect(packet_network(a, p) != NULL, 0) && (!packet_is_from_vip(p) || packet_is_forwarded(a, p)) &&
+	       routes_find_next_hop(a, p) != NULL;
+}
+
 // ---- SNAT and endpoints ----
 
 // How the sender is SNATed towards this destination; NULL: the packet leaves as it is, or with a whole VIP.
@@ -284,6 +298,9 @@ static inline bool walls_want_flow(const struct agent *a, const struct flow_tupl
 static inline enum drop_reason walls_judge(const struct agent_config *c, const struct flow_tuple *t,
                                            enum flow_direction first)
 {
+	if (c->n_networks > 0 && addr_ref_equal(t->vip, t->dip) &&
+	    agent_config_route_of_dip(c, t->dip, flow_tuple_remote_bytes(t)) != NULL)
+		return walls_check_routed(c->walls, t, first);
 	if (first == FLOW_REPLY)
 		return walls_judge_out(c->walls, t);
 	struct agent_endpoint ignored;

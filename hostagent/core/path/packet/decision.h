@@ -1,6 +1,7 @@
 // A decision says what is to happen to a packet and to the agent. Nothing has happened yet: commit changes the agent, and output the frame.
 #pragma once
 
+#include "common/packet/icmp.h"
 #include "hostagent/core/chain/chain.h"
 #include "hostagent/core/path/packet/addresses.h"
 #include "hostagent/core/path/packet/frame.h"
@@ -77,6 +78,7 @@ enum traffic_class {
 	COUNT_NOTHING,
 	COUNT_PLAIN_IN,
 	COUNT_PLAIN_OUT,
+	COUNT_ROUTED_OUT,
 	COUNT_ERROR,
 	COUNT_CHAIN,
 	COUNT_MOVED_AWAY,
@@ -131,6 +133,7 @@ enum decision_note {
 	NOTE_MTU_TOLD = 1 << 23,
 	NOTE_LOCAL = 1 << 24, // between two VMs of this host
 	NOTE_STAND_IN_SEARCH = 1 << 25,
+	NOTE_ROUTED_IN = 1 << 26,
 };
 
 #define DECISION_IN_WAY_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself
@@ -300,6 +303,18 @@ static inline bool decide_refusal(const struct packet *p, struct decision *d, en
 		return true;
 	return decide_to_vm(d, p->port, p->ip.protocol == IP_PROTO_TCP ? REWRITE_RESET : REWRITE_PROHIBITED,
 	                    COUNT_SNAT_ANSWER);
+}
+
+// A VM learns the MTU that its packet exceeds, AGENT_ERROR_PPS times a second.
+static inline bool decide_too_big(const struct agent *a, const struct packet *p, struct decision *d, uint16_t mtu)
+{
+	d->by = BY_MTU;
+	decide_drop(d, DROP_TOO_BIG);
+	if (!icmp_may_answer(p->frame, &p->ip) || !token_bucket_has(&a->error_limit[p->port], a->now))
+		return true;
+	d->mtu = mtu;
+	d->notes |= NOTE_MTU_TOLD;
+	return decide_to_vm(d, p->port, REWRITE_TOO_BIG, COUNT_NOTHING);
 }
 
 // The flow that lookup has found ends. `counter`: an enum decision_note, or 0.

@@ -61,9 +61,16 @@ static HOT_PATH bool network_allows_client(const struct agent *a, const struct p
 }
 
 // The same of a VM's packet that is to leave with this VIP.
+// A route hides the fabric's addresses in its prefix, and the walls do not take those for the infrastructure. So a VIP
+// may pass only a default route, and only towards other addresses.
 static HOT_PATH bool network_allows_destination(const struct agent *a, const struct packet *p, const uint8_t *vip)
 {
-	return network_allows_vip(a->config, packet_network(a, p), vip, packet_dst(p), p->ip.is_ip6);
+	const struct agent_config *c = a->config;
+	const struct agent_network *n = packet_network(a, p);
+	const struct agent_route *route = n != NULL ? agent_config_route_of_dip(c, p->dip, packet_dst(p)) : NULL;
+	if (route != NULL && (!route->is_default || walls_may_be_infrastructure(c->walls, packet_dst(p), p->ip.is_ip6)))
+		return false;
+	return network_allows_vip(c, n, vip, packet_dst(p), p->ip.is_ip6);
 }
 
 // Is it a packet to a member's DIP from outside its network?

@@ -46,7 +46,7 @@ struct packet_target {
 enum fragment_way {
 	FRAGMENT_AS_IT_IS, // outbound: no flow's; inbound: to a VM that has the VIP on its interface
 	FRAGMENT_TRANSLATED, // inbound: to the DIP `addr`; outbound: from the VIP `addr`, with the Identification `id`
-	FRAGMENT_SENT_ON, // inbound: to the owner `addr`, with the hop mark `id`
+	FRAGMENT_SENT_ON, // inbound: to the owner `addr`, with the hop mark `id`; outbound: through a tunnel to a member
 	FRAGMENT_OF_AS_IS_FLOW, // inbound: unchanged, to the VM of the DIP `addr`
 };
 

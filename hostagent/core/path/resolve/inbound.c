@@ -6,6 +6,7 @@
 #include "hostagent/core/path/resolve/moves.h"
 #include "hostagent/core/path/resolve/plain.h"
 #include "hostagent/core/path/resolve/resolve.h"
+#include "hostagent/core/path/resolve/routed.h"
 #include "hostagent/core/path/resolve/self_call.h"
 #include "hostagent/core/path/resolve/target.h"
 #include "hostagent/core/path/resolve/whole.h"
@@ -218,6 +219,8 @@ static HOT_PATH bool to_vip(const struct agent *a, const struct packet *p, struc
 
 void resolve_inbound(const struct agent *a, const struct packet *p, struct decision *d)
 {
+	if (packet_is_from_tunnel(p) && routed_deliver(a, p, d))
+		return;
 	if (p->origin != FROM_MUX)
 		plain_deliver(a, p, d);
 	else if (p->is_to_outside && ((d->flow == NULL && chain_ask_shards(a, p, d)) || moves_resolve_outside(a, p, d)))

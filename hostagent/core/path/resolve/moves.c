@@ -1,6 +1,7 @@
 #include "hostagent/core/path/resolve/moves.h"
 
 #include "hostagent/core/path/resolve/chain.h"
+#include "hostagent/core/path/resolve/routed.h"
 
 #include "hostagent/core/path/packet/read_only.h"
 
@@ -11,13 +12,15 @@ static uint8_t hops_left(const struct packet *p)
 
 void moves_send_on(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	const bool is_plain = !ip_protocol_is_tunnel(p->ip.protocol);
+	const bool is_plain = packet_has_outer(p) || !packet_is_nodes_tunnel(a, p);
 	const uint32_t most = a->uplink_mtu - (is_plain ? (p->ip.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES) : 0u);
 	const bool fits = p->ip.l3_bytes <= most;
 	d->by = BY_MOVE;
 	d->hash = packet_hash(a, p);
 	if (addr_ref_is_none(p->move->host[p->ip.is_ip6])) {
 		decide_drop(d, DROP_NO_NEXT_HOP);
+	} else if (packet_has_outer(p)) {
+		routed_refuse_moved(a, p, d, most);
 	} else if (p->segment_bytes != 0 || (!fits && is_plain && packet_may_be_fragmented(p))) {
 		decide_as_is(d, AGENT_CUT);
 		d->mtu = p->segment_bytes != 0 ? 0 : (uint16_t)most;

@@ -3,6 +3,7 @@
 //   encapsulated   mux -> DIP [client -> VIP]   ==>   DIP -> its host [client -> VIP]      no longer than it came
 //   plain          client -> DIP                ==>   DIP -> its host [client -> DIP]      with FASTPATH_MARK
 //
+// A tunnel between two members counts as a plain packet.
 // The outer source says whose packet it is; of a DIP with a via it is that. The host takes it only while the DIP's move names a host that
 // forwards. Each such hop counts in the packet's TTL.
 #pragma once

@@ -7,10 +7,16 @@
 #include "hostagent/core/path/resolve/other_port.h"
 #include "hostagent/core/path/resolve/plain.h"
 #include "hostagent/core/path/resolve/resolve.h"
+#include "hostagent/core/path/resolve/routed.h"
 #include "hostagent/core/path/resolve/self_call.h"
 #include "hostagent/core/path/resolve/whole.h"
 
 #include "hostagent/core/path/packet/read_only.h"
+
+static HOT_PATH bool route(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	return __builtin_expect(packet_network(a, p) != NULL, 0) && routed_send(a, p, d);
+}
 
 // ---- A known flow ----
 
@@ -24,6 +30,8 @@ static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, s
 	}
 	if (addr_ref_equal(flow->vip, flow->dip)) {
 		d->flow_op = OP_TOUCH;
+		if (route(a, p, d))
+			return true;
 		return packet_snat(a, p) != NULL ? decide_refusal(p, d, DROP_SNAT_NO_FLOW) : plain_send(a, p, d);
 	}
 	d->by = BY_FLOW;
@@ -201,12 +209,14 @@ static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p
 		return true;
 	if (a->has_self_calls && self_call_reply(p, d, self_call_flow_of_reply(a, p)))
 		return true;
-	return adoption_is_possible(a, p) && adoption_resolve(a, p, d);
+	return adoption_is_possible(a, p) && !packet_is_routed(a, p) && adoption_resolve(a, p, d);
 }
 
 // Unless the VM has the whole VIP, it may send from it only within an as_is flow.
 APART static bool from_vip(const struct agent *a, const struct packet *p, struct decision *d)
 {
+	if (packet_network(a, p) != NULL && routed_forward(a, p, d))
+		return true;
 	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0 && p->kind <= PACKET_ERROR)
 		d->flow = resolve_leased_flow(a, p);
 	if (is_own_flow(a, p, d->flow) && flow_entry_is_as_is(d->flow)) {
@@ -227,5 +237,5 @@ void resolve_outbound(const struct agent *a, const struct packet *p, struct deci
 		return;
 	if (p->kind == PACKET_FLOW ? of_connection(a, p, d) : p->kind == PACKET_ERROR && known_error(a, p, d))
 		return;
-	(void)(source_nat(a, p, d) || plain_send(a, p, d));
+	(void)(route(a, p, d) || source_nat(a, p, d) || plain_send(a, p, d));
 }

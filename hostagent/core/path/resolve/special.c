@@ -1,9 +1,9 @@
 // Packets that need no flow: later fragments, which follow a stored decision, and those that ingress has set aside.
-#include "common/packet/icmp.h"
 #include "hostagent/core/path/resolve/chain.h"
 #include "hostagent/core/path/resolve/moves.h"
 #include "hostagent/core/path/resolve/plain.h"
 #include "hostagent/core/path/resolve/resolve.h"
+#include "hostagent/core/path/resolve/routed.h"
 #include "hostagent/core/path/resolve/whole.h"
 
 #include "hostagent/core/path/packet/read_only.h"
@@ -31,6 +31,13 @@ static void follow_inbound(const struct agent *a, const struct packet *p, struct
 
 static void follow_outbound(const struct agent *a, const struct packet *p, struct decision *d)
 {
+	if (routed_forward(a, p, d))
+		return;
+	if (p->stored.way == FRAGMENT_SENT_ON) {
+		if (packet_network(a, p) == NULL || !routed_send(a, p, d))
+			decide_drop(d, DROP_FRAGMENT);
+		return;
+	}
 	if (p->stored.way == FRAGMENT_AS_IT_IS) {
 		(void)(whole_send_as_is(a, p, d) || plain_send(a, p, d));
 		return;
@@ -41,22 +48,12 @@ static void follow_outbound(const struct agent *a, const struct packet *p, struc
 	decide_forward(a, p, d, REWRITE_ADDRESS, COUNT_OUTBOUND);
 }
 
-// The VM learns the uplink's MTU, AGENT_ERROR_PPS times a second.
-static void refuse_too_big(const struct agent *a, const struct packet *p, struct decision *d)
-{
-	d->by = BY_MTU;
-	decide_drop(d, DROP_TOO_BIG);
-	if (!icmp_may_answer(p->frame, &p->ip) || !token_bucket_has(&a->error_limit[p->port], a->now))
-		return;
-	d->mtu = a->uplink_mtu;
-	d->notes |= NOTE_MTU_TOLD;
-	decide_to_vm(d, p->port, REWRITE_TOO_BIG, COUNT_NOTHING);
-}
-
 void resolve_special(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	switch (p->kind) {
 	case PACKET_LATER_FRAGMENT:
+		if (packet_is_from_tunnel(p) && routed_deliver(a, p, d))
+			break;
 		if (p->origin == FROM_NEIGHBOR) {
 			plain_deliver(a, p, d);
 			break;
@@ -67,7 +64,7 @@ void resolve_special(const struct agent *a, const struct packet *p, struct decis
 		break;
 	case PACKET_MOVED_AWAY: moves_send_on(a, p, d); break;
 	case PACKET_MOVED_HERE: moves_restore(p, d); break;
-	case PACKET_TOO_BIG: refuse_too_big(a, p, d); break;
+	case PACKET_TOO_BIG: decide_too_big(a, p, d, a->uplink_mtu); break;
 	case PACKET_UNCUT: decide_as_is(d, AGENT_CUT); break;
 	default: decide_drop(d, p->status); break;
 	}

@@ -1,0 +1,28 @@
+// The routes of a private network, for longest-prefix matches (docs/internals/routes.md).
+// A table is immutable and one allocation. A lookup is a binary search, followed by a step for each enclosing route.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/model/networks/network.h"
+
+struct agent_route {
+	unsigned __int128 first; // of its addresses; those of IPv4 are in the highest bits
+	unsigned __int128 last;
+	const struct agent_route *parent; // the longest route that encloses it, or NULL
+	bool is_default;
+	uint8_t via[16]; // the next hop's DIP, 4 or 16 bytes
+};
+
+struct route_table {
+	uint32_t begin[3]; // of the routes of IPv4, of those of IPv6, and the end
+	struct agent_route routes[];
+};
+
+// `network` is valid and has its blocks. NULL: out of memory.
+struct route_table *route_table_create(const struct network *network);
+void route_table_destroy(struct route_table *t); // NULL is fine
+
+// `addr` has 4 or 16 bytes. NULL: no route leads there.
+const struct agent_route *route_table_lookup(const struct route_table *t, const uint8_t *addr, bool is_ip6);
