@@ -151,7 +151,7 @@ static void start_vm(const char *tenant, const char *name, const char *vm)
 	if (!ip_addr_is_unspecified(&members[0].dip))
 		wanted = members[0].dip;
 	const int code = put("", c);
-	ck_assert(code != ERR_LIMIT || ip_addr_is_unspecified(&wanted));
+	ck_assert_msg(code == 0 || ip_addr_is_unspecified(&wanted) || strcmp(err.field, "interface") == 0, "%s", err.text);
 	if (code != 0)
 		return;
 	ck_assert_str_eq(store_lookup_dip(&state.store, &wanted)->vm, vm);

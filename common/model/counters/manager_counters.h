@@ -37,6 +37,7 @@
 	X(dips_unhealthy, GAUGE, "Endpoints' DIPs that are marked as unhealthy.") \
 	X(used_vips, GAUGE, "VIPs that count towards the cluster's limit.") \
 	X(used_dips, GAUGE, "DIPs that count towards the cluster's limit.") \
+	X(used_networks, GAUGE, "Private networks that count towards the cluster's limit.") \
 	X(used_groups, GAUGE, "Security groups that count towards the cluster's limit.") \
 	X(used_access_entries, GAUGE, "Prefixes of access lists that count towards the cluster's limit.") \
 	X(used_document_bytes, GAUGE, "Bytes of documents that count towards the cluster's limit.") \
@@ -49,7 +50,6 @@
 	X(agent_updates, COUNTER, "Updates sent to agents, snapshots included.") \
 	X(agent_snapshots, COUNTER, "Snapshots sent to agents.") \
 	X(agent_bookmarks, COUNTER, "Pings that announced a new version to an agent that it does not affect.") \
-	X(networks, GAUGE, "Private networks.") \
 	X(resting_blocks, GAUGE, "Blocks of removed subnets that wait until every host and mux has heard of that.") \
 	X(address_audience, GAUGE, "Hosts that are told of each new DIP, because snat.never lacks the DIPs' network.") \
 	X(agents_behind, GAUGE, "Connected agents whose update is queued or not acknowledged.") \

@@ -86,7 +86,7 @@ static void on_node_down(struct node *node, const char *why)
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
-	snat_stats_put(counters, n, "networks", s->machine.state.store.networks.n);
+	snat_stats_put(counters, n, "used_networks", s->machine.state.store.networks.n);
 	snat_stats_put(counters, n, "resting_blocks", s->machine.state.store.block_rests.n);
 }
 
