@@ -75,9 +75,10 @@ def missing_programs():
 def pause_image():
     """It contains only sleep. With the machine's /usr as a volume, it can run any program."""
     image = runpy.run_path(f"{REPOSITORY}/deploy/image")
-    root, archive, sleep = image["skeleton"](), image["Tree"](), pathlib.Path("/usr/bin/sleep")
-    for path in (sleep, *image["libraries_of"]([sleep])):
-        root.copy(path)
+    machine, sleep = pathlib.Path("/"), pathlib.Path("/usr/bin/sleep")
+    root, archive = image["skeleton"](machine), image["Tree"]()
+    for path in (sleep, *image["libraries_of"](machine, "amd64", [sleep])):
+        root.copy(machine, path)
     archive.add("layer", root.pack())
     archive.add("config", image["encode"]({"architecture": "amd64", "os": "linux", "config": {"Cmd": [str(sleep), "infinity"]},
                                            "rootfs": {"type": "layers", "diff_ids": [image["digest_of"](root.pack())]}}))
