@@ -132,6 +132,8 @@ class Chart(MetalTest):
         self.wait_answers(address, nodes)
         for command in commands_of_guide("The first Service")[1:] + commands_of_guide("Look inside"):
             self.assertEqual(missing_lines(command.shown, self.shell(command.script)), [])
+        for command in commands_of_guide("Monitor it"):
+            self.assertEqual(missing_lines(command.shown, self.shell(f"cd {self.scratch}", command.script)), [])
         link = self.ask("console")["url"]
         trust = nodes[0].disk / "ananta-site/etc/gateway-tls/ca.crt"
         self.assertIn("<html", self.segment.client.run("curl", "--fail", "--cacert", str(trust), link).stdout)
