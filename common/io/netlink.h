@@ -17,6 +17,7 @@
 #define NETLINK_TABLE_ANY 0 // likewise
 #define NETLINK_PROTOCOL_STATIC 4 // linux/rtnetlink.h: RTPROT_STATIC, RT_TABLE_MAIN
 #define NETLINK_TABLE_MAIN 254
+#define NETLINK_PROTOCOL_NETWORKS 204 // of the on-link routes for networks.prefixes
 #define NETLINK_PROTOCOL_ANANTA 200 // rtm_protocol of VIP routes; see rt_protos
 
 struct netlink;
