@@ -48,7 +48,8 @@ static int submit_step(struct api_call *call, const json_t *args, enum move_step
 	}
 	if (code == 0)
 		*ret_result = submission_result(&s, what, attachment_make_member(args, s.members));
-	if (code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0)
+	if (code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0 &&
+	    step != MOVE_PREPARE) // or the VM is missing
 		networks_refuse_unknown(args, &call->err);
 	attachment_fini(&a);
 	return code;

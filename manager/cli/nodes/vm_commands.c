@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
-#include "manager/api/networks/networks.h"
 #include "manager/cli/networks/network_names.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
@@ -212,8 +211,6 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 	const bool is_member = options_has(cli->options, OPTION_NETWORK);
 	if (socket == NULL)
 		return node_call(cli, is_member ? steps[step].member_operation : steps[step].operation, args, ret_result);
-	if (is_member && call.err.code == ERR_NOT_FOUND && strcmp(call.err.field, "network") == 0)
-		networks_refuse_unknown(args, &call.err);
 	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
 }
 

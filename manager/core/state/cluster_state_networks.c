@@ -119,6 +119,9 @@ int cluster_state_take_members(struct cluster_state *s, const struct change *req
 	// A host may stop the VMs that an operator has given it. Others must not learn which networks there are.
 	const bool is_own_stop = author->role == IDENTITY_AGENT && request->dip.move.step == MOVE_STOP;
 	const bool is_granted = network != NULL && rights_has_network(&s->store, author, network->tenant);
+	const bool has_address = !ip_addr_is_unspecified(&request->dip.dip);
+	if (is_own_stop && (network == NULL || (has_address && network_find_subnet(network, &request->dip.dip) < 0)))
+		return 0; // libvirt's hook remembers a VM for longer than its subnet may last
 	if (network == NULL && rights_has_network(&s->store, author, ""))
 		return error_set(err, ERR_NOT_FOUND, "network: the tenant has no such network; see `anantactl network list`");
 	if (network == NULL || (!is_granted && !is_own_stop))

@@ -140,6 +140,7 @@ START_TEST(a_member_starts_stops_and_moves_by_its_name)
 	RUN("ctl dip show 10.0.0.5%prod", 0, "web");
 	RUN("ctl vm start a host2 --interface b --dip 10.1.1.11 && ctl vm move a host1 --interface a", 1, "several");
 	RUN("ctl vm move a host1 --interface a --network prod && ctl network show prod", 0, "vm a is on host host1");
+	RUN("ctl host attach host2 --name z --interface c --network prod --incoming", 1, "no VM \"z\" runs in network");
 	RUN("ctl host attach host2 --name a --interface c --network prod --tenant shop --incoming", 0,
 	    "vm a expected on host host2 with 10.0.0.5");
 	cluster_end(&cluster);
