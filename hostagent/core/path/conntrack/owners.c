@@ -1,5 +1,7 @@
 #include "hostagent/core/path/conntrack/owners.h"
 
+#include "hostagent/core/path/conntrack/flows.h"
+
 #include "hostagent/core/path/packet/read_only.h"
 
 COLD_PATH struct bucket_owners chain_owners_by_client(const struct endpoint_owners *owners, const struct chain_flow *f,
@@ -69,6 +71,16 @@ bool chain_is_out(const struct agent *a, const struct flow_entry *flow)
 	return owners != NULL && !owners_is_present(owners, flow->dip);
 }
 
+struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry *flow)
+{
+	struct flow_tuple t = flow_entry_tuple(&a->flows, flow);
+	if (self_call_is_flow(a, flow)) {
+		t.remote = t.dip;
+		t.remote6 = t.remote6 != NULL ? agent_addr6(a, t.dip) : NULL;
+	}
+	return t;
+}
+
 enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
@@ -76,7 +88,7 @@ enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *
 		return CHAIN_HERE;
 	if (!owners_is_present(owners, flow->dip))
 		return CHAIN_OUT;
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
+	const struct flow_tuple tuple = chain_tuple_of(a, flow);
 	const struct chain_flow f = chain_flow_of(a, &tuple);
 	const struct bucket_owners bucket = chain_find_owners(a, owners, &f);
 	return addr_ref_equal(bucket.dips[0], flow->dip) ? CHAIN_HERE : CHAIN_ELSEWHERE;

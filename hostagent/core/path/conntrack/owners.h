@@ -70,6 +70,9 @@ enum chain_way chain_way_back(const struct agent *a, const struct flow_tuple *tu
 // Who owned the bucket of this flow, as far as they are known here: the present owner first. False: it is of no endpoint that this host serves.
 bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct bucket_owners *ret_owners);
 
+// The flow as the muxes see it. A VM's call to itself is stored without a remote, but comes from its DIP.
+struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry *flow);
+
 // Where the packets of a flow through an endpoint go by now, as far as this agent knows.
 enum chain_owner {
 	CHAIN_HERE, // to its own DIP

@@ -17,8 +17,9 @@ static void report(struct agent *a, const struct pin *pin, uint64_t hash)
 
 void pinning_report(struct agent *a, const struct flow_entry *flow, enum pin_kind kind, uint64_t hash)
 {
+	const struct flow_tuple tuple = chain_tuple_of(a, flow);
 	const struct pin pin = {
-		.remote = pin_addr(flow->remote, flow_table_addrs(&a->flows, flow)->remote),
+		.remote = pin_addr(tuple.remote, tuple.remote6),
 		.vip = pin_addr(flow->vip, flow_table_addrs(&a->flows, flow)->vip),
 		.dip = pin_addr(flow->dip, flow_table_addrs(&a->flows, flow)->dip),
 		.remote_port = flow->remote_port,
@@ -48,7 +49,7 @@ static enum chain_way way_to(const struct agent *a, const struct flow_entry *flo
 	if (flow->state == FLOW_FREE || !flow_entry_is_balanced(flow) || flow_state_is_over(flow_entry_state(flow)) ||
 	    !agent_owns_dip(a, flow->dip))
 		return CHAIN_FROM_MUXES;
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
+	const struct flow_tuple tuple = chain_tuple_of(a, flow);
 	struct bucket_owners bucket;
 	if (!chain_owners(a, &tuple, &bucket) || addr_ref_equal(bucket.dips[0], flow->dip))
 		return CHAIN_FROM_MUXES;
