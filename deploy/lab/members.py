@@ -14,14 +14,30 @@ def join(lab: lifecycle.Lab, vm: topology.Node, network: str, tenant: str, optio
     """Returns the VM with its new addresses. `options` are further ones of `anantactl vm start`, such as --address."""
     if vm.kind not in ("vm", "guest"):
         raise lifecycle.LabError(f"only a VM can join a network, and {vm.name} is none")
-    if not lab.topo.sizes.networks:
+    if lab.topo is None or not lab.topo.sizes.networks:
         raise lifecycle.LabError(f"the lab '{lab.prefix}' does not route private networks: make it with --networks")
-    operator, host = lab.control(vm.cluster), f"host{vm.host_number}"
-    subnets = [ipaddress.ip_network(subnet) for subnet in operator.subnets(network, tenant)]
+    operator = lab.control(vm.cluster)
+    operator.subnets(network, tenant)  # a wrong name must not cost the VM its DIPs
+    detach(lab, vm)
+    operator.anantactl(*start_command(lab, vm, network, tenant), "--mac", vm.interface.mac, "--wait", *options, timeout_s=30)
+    return take_addresses(lab, vm, network, tenant)
+
+
+def detach(lab: lifecycle.Lab, vm: topology.Node) -> None:
+    operator = lab.control(vm.cluster)
     for row in operator.dips_of(vm):
-        operator.anantactl("host", "detach", host, "--dip", row["dip"])
-    operator.anantactl("vm", "start", vm.name, host, "--network", network, "--tenant", tenant, *lab.port_options(vm), "--mac", vm.interface.mac,
-                       "--wait", *options, timeout_s=30)
+        operator.anantactl("host", "detach", f"host{vm.host_number}", "--dip", row["dip"])
+
+
+def start_command(lab: lifecycle.Lab, vm: topology.Node, network: str, tenant: str) -> list[str]:
+    """The arguments of anantactl."""
+    return ["vm", "start", vm.name, f"host{vm.host_number}", "--network", network, "--tenant", tenant, *lab.port_options(vm)]
+
+
+def take_addresses(lab: lifecycle.Lab, vm: topology.Node, network: str, tenant: str) -> topology.Node:
+    """Configures the addresses that the managers have given the VM, as its DHCP client would."""
+    operator = lab.control(vm.cluster)
+    subnets = [ipaddress.ip_network(subnet) for subnet in operator.subnets(network, tenant)]
     addresses = [ipaddress.ip_address(row["address"]) for row in operator.dips_of(vm)]
     cidrs = [f"{address}/{subnet.prefixlen}" for address in addresses for subnet in subnets if address in subnet]
     member = lab.enrol(vm, topology.Membership(network, tenant, cidrs))
