@@ -13,6 +13,7 @@ import time
 
 import control
 import lifecycle
+import members
 import migration
 import namespaces
 import places
@@ -24,6 +25,9 @@ VIP = "203.0.113.10"
 SECOND_VIP = "203.0.113.20"
 WHOLE_VIP = "203.0.113.50"
 WEIGHTS = {"vm1-1": 1, "vm2-1": 2, "vm3-1": 3}
+SUBNET = "10.0.0.0/24"  # of both tenants, and of the fabric
+PRIVATE_VIP = "10.0.0.200"
+TENANTS = {"shop": ("vm1-3", "vm2-3", "vm3-3"), "bank": ("vm1-4", "vm2-4", "vm3-4")}  # a client and two servers
 REQUESTS = 300
 # 300 draws by weight: the chance of a larger chi-square with two degrees of freedom is one in a million.
 CHI_SQUARE_LIMIT = 27.6
@@ -71,7 +75,8 @@ PICTURE = """\
     DPDK    DPDK    DPDK       DPDK       DPDK      Raft
     BIRD    BIRD     |          |          |
                     vm1-1      vm2-1      vm3-1     nginx in every VM;
-                    vm1-2      vm2-2      vm3-2     VM n of host h is 10.1.h.(10+n)
+                      to         to         to      VM n of host h is 10.1.h.(10+n)
+                    vm1-4      vm2-4      vm3-4
 """
 
 
@@ -172,7 +177,7 @@ class Story:
 
     def tell(self):
         for chapter in (self.vip, self.routes, self.spread, self.direct_return, self.four_shapes, self.outbound, self.mux_dies,
-                        self.dip_drained, self.leader_dies, self.address_changes_use, self.vm_moves):
+                        self.dip_drained, self.leader_dies, self.address_changes_use, self.vm_moves, self.private_networks):
             chapter()
             self.close()
 
@@ -445,6 +450,40 @@ class Story:
         self.show_lab(f"migrate {vm.name} {home}")
         migration.Migration(self.lab, self.lab.node(vm.name), self.lab.node(home)).run()
 
+    def private_networks(self):
+        heading("13. Two tenants use the same private addresses",
+                f"Each tenant creates a network with {SUBNET}, starts three VMs in it, and puts two of them behind a private load "
+                "balancer. The agents swap each subnet for a hidden block of DIPs, so the addresses cannot collide.")
+        for tenant, (_, *servers) in TENANTS.items():
+            self.show("mgr1", "anantactl", "network", "create", "prod", "--tenant", tenant, "--subnet", SUBNET)
+            for vm in map(self.lab.node, TENANTS[tenant]):
+                members.detach(self.lab, vm)
+                self.show("mgr1", "anantactl", *members.start_command(self.lab, vm, "prod", tenant))
+                members.take_addresses(self.lab, vm, "prod", tenant)
+            self.show("mgr1", "anantactl", "vip", "create", "web", "--network", "prod", "--tenant", tenant, "--private", "--address", PRIVATE_VIP,
+                      "--port", "80:8080", "--to", ",".join(servers))
+        hidden = {vm: self.lab.control().dips_of(self.lab.node(vm))[0]["dip"] for vms in TENANTS.values() for vm in vms}
+        eventually(lambda: all(self.next_hops(dip) for dip in hidden.values()), "the hosts announce all six VMs")
+        for tenant, (client, *servers) in TENANTS.items():
+            say(paint("1", f"{client}# curl http://{PRIVATE_VIP}/     (30 times)"))
+            answers = self.run(client, "sh", "-c", f"for i in $(seq 30); do curl -sS --max-time 10 http://{PRIVATE_VIP}/ || exit 1; done").split()
+            say("  " + ", ".join(f"{answers.count(vm)} from {vm}" for vm in sorted(set(answers))))
+            require(set(answers) == set(servers), f"the servers of {tenant} are {servers}")
+        self.try_hidden_dip(TENANTS["bank"][0], TENANTS["shop"][1], hidden)
+        good("  each tenant reaches its own VMs, and neither reaches the other's")
+
+    def try_hidden_dip(self, client: str, server: str, hidden: dict[str, str]) -> None:
+        def drops() -> int:
+            return int(self.lab.control().ask("host", "show", f"host{self.lab.node(client).host_number}")["counters"].get("drop_outside_network", 0))
+
+        say(f"The hidden DIP of shop's {server} is {hidden[server]}. It does not help bank to know that:")
+        arrived, before = self.watch(server, "icmp type echo-request"), drops()
+        say(paint("1", f"{client}# ping -c 1 {hidden[server]}"))
+        self.spawn(client, "ping", "-c", 1, hidden[server])
+        eventually(lambda: drops() > before, "the agent drops the ping")
+        require(arrived.packets() == 0, f"the ping has reached {server}")
+        say(f"  the agent on {client}'s host drops it, and counts it as drop_outside_network")
+
     def roles(self, node):
         try:
             return json.loads(self.run(node, "anantactl", "-o", "json", "cluster", "status"))["replicas"]
@@ -460,7 +499,7 @@ def bring_up(lab):
         say(f"(the lab '{lab.prefix}' of an earlier run was taken down)")
     say(PICTURE)
     began = time.monotonic()
-    lab.up(topology.Sizes(gateway=True), lifecycle.Options(), 60, lambda text: say(f"  {time.monotonic() - began:5.1f} s  {text}"))
+    lab.up(topology.Sizes(vms=4, gateway=True, networks="bgp"), lifecycle.Options(), 60, lambda text: say(f"  {time.monotonic() - began:5.1f} s  {text}"))
     if lab.topo.sizes.gateway:
         say(f"\nFollow the next steps in your browser: {paint('1', lab.sign_in_link())}")
 
