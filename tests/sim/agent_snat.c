@@ -9,6 +9,7 @@
 #include "hostagent/core/snat/hold_queue.h"
 #include "hostagent/io/snat_control.h"
 #include "tests/sim/explained.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define SAVE_US 200000 // from a change of the leases until it is in the file
@@ -48,7 +49,7 @@ static uint64_t now_ms(const struct sim *s)
 
 static uint32_t number_of(const struct sim *s, be32 dip)
 {
-	uint32_t i = be32_to(dip) - DIP_BASE;
+	uint32_t i = dip_number(s, dip);
 	CHECK(i < s->options.n_dips);
 	return i;
 }

@@ -4,6 +4,7 @@
 #include "common/base/check.h"
 #include "tests/sim/failover.h"
 #include "tests/sim/migrate.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
 
 #define RESTART_US 150000u // of an agent's process
@@ -253,7 +254,7 @@ static void cut_links(struct sim *s, uint32_t n)
 static void revoke(struct sim *s, uint32_t n)
 {
 	for (uint32_t i = 0; i < n && managers_lead(s); i++) {
-		struct ip_addr dip = ip_addr_from_v4(dip_address((uint32_t)random_below(&s->trouble, s->options.n_dips)));
+		struct ip_addr dip = ip_addr_from_v4(dip_address(s, (uint32_t)random_below(&s->trouble, s->options.n_dips)));
 		struct lease_list leases = { 0 };
 		CHECK(snat_state_list_of_dip(&s->state.snat, &dip, &leases) == 0);
 		CHECK(lease_list_convert(&leases, LEASE_RANGES) == 0);

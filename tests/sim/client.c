@@ -3,6 +3,7 @@
 
 #include "hostagent/core/path/agent.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define UDP_TIMEOUT_US 500000u
@@ -172,6 +173,7 @@ static void on_opened(struct sim *s, uint32_t connection, uint32_t vm)
 	s->stats.opened++;
 	s->stats.outbound += c->is_outbound && !c->is_inner;
 	s->stats.inner += c->is_inner;
+	s->stats.private_calls += c->is_private;
 	TRACE(s, connection, "open with VM %u", vm);
 	failover_on_opened(s, connection);
 }
@@ -190,8 +192,10 @@ static struct content content_of(const struct sim *s, uint32_t connection, uint3
 }
 
 // What a VM calls: an endpoint of a VIP, or a server outside.
-static be32 called_address(const struct connection *c)
+static be32 called_address(const struct sim *s, const struct connection *c)
 {
+	if (c->is_private)
+		return private_vip_address(s, c->vip);
 	return c->is_inner ? vip_address(c->vip) : server_address(c->vip);
 }
 
@@ -207,8 +211,8 @@ static struct datagram datagram_of(const struct sim *s, uint32_t connection)
 {
 	const struct connection *c = &s->connections[connection];
 	if (c->is_outbound)
-		return (struct datagram){ .src = dip_address(c->vm),
-			                      .dst = called_address(c),
+		return (struct datagram){ .src = vm_address(s, c->vm),
+			                      .dst = called_address(s, c),
 			                      .src_port = be16_from(c->port),
 			                      .dst_port = called_port(c),
 			                      .protocol = c->protocol };
@@ -387,6 +391,8 @@ static bool begin_at_vm(struct sim *s, uint32_t connection)
 		if (!s->vms[vm].is_alive)
 			continue;
 		c->vm = vm;
+		if (c->is_private)
+			c->vip = networks_draw_vip(s, vm, drawn >> 40);
 		c->port = (uint16_t)(VM_PORT_BASE + s->vms[vm].n_opened++ % VM_PORTS);
 		TRACE(s, connection, "VM %u opens it from port %u to %s %u", vm, c->port, c->is_inner ? "VIP" : "server",
 		      c->vip);
@@ -404,8 +410,9 @@ void client_begin_next(struct sim *s)
 	double lifetime = o->lifetime_min_s + (o->lifetime_max_s - o->lifetime_min_s) * square * square;
 	c->first_half = c->vm = c->target = c->called = NONE;
 	c->vip = (uint32_t)(draw(s, connection, 2) % o->n_vips);
-	c->is_outbound = draw(s, connection, 6) % 100 < o->snat_percent;
-	c->is_inner = c->is_outbound && draw(s, connection, 10) % 100 < o->inner_percent;
+	c->is_private = sim_has_networks(s) && draw(s, connection, 15) % 100 < o->private_percent;
+	c->is_outbound = c->is_private || draw(s, connection, 6) % 100 < o->snat_percent;
+	c->is_inner = c->is_private || (c->is_outbound && draw(s, connection, 10) % 100 < o->inner_percent);
 	c->protocol = draw(s, connection, 3) % 100 < o->udp_percent ? IP_PROTO_UDP : IP_PROTO_TCP;
 	c->n_requests = (uint16_t)(o->n_requests > 0 ? o->n_requests : 2 + draw(s, connection, 4) % 4);
 	c->think_us = (uint32_t)(us_of(lifetime) / (c->n_requests + 1u));
@@ -556,10 +563,10 @@ void client_on_packet(struct sim *s, struct sim_packet *p)
 	packet_give_back(s, p);
 }
 
-static bool is_of(const struct connection *c, uint32_t vm, const struct datagram *d)
+static bool is_of(const struct sim *s, const struct connection *c, uint32_t vm, const struct datagram *d)
 {
-	return c->vm == vm && d->src == called_address(c) && d->src_port == called_port(c) && d->dst == dip_address(vm) &&
-	       d->dst_port == be16_from(c->port) && d->protocol == c->protocol;
+	return c->vm == vm && d->src == called_address(s, c) && d->src_port == called_port(c) &&
+	       d->dst == vm_address(s, vm) && d->dst_port == be16_from(c->port) && d->protocol == c->protocol;
 }
 
 static void on_wrong_vm(struct sim *s, uint32_t connection, uint32_t vm)
@@ -579,7 +586,7 @@ void client_on_reply(struct sim *s, uint32_t vm, struct sim_packet *p)
 		inner_on_arrival(s, p);
 	if (!is_whole)
 		client_break(s, connection, CAUSE_DAMAGED);
-	else if (!is_of(c, vm, &d))
+	else if (!is_of(s, c, vm, &d))
 		on_wrong_vm(s, connection, vm);
 	else if (c->state <= CONN_FINISHED && d.protocol == IP_PROTO_TCP)
 		on_segment(s, connection, &d);

@@ -33,6 +33,7 @@ enum cause {
 	X(ORDER, "fastpath_order") /* a packet overtook one that was sent before it on the other way */                       \
 	X(EXPLAINED,                                                                                                          \
 	  "explained_wrongly") /* a packet went another way than a mux or an agent had said when it was asked */              \
+	X(NETWORK, "crossed_networks") /* a VM got a packet of another network, or with a wrong address */                    \
 	X(STUCK, "snat_stuck") /* something waits still, or differs from the managers' state, when all is quiet */
 
 enum violation {
@@ -88,6 +89,7 @@ struct sim_stats {
 	uint64_t inner_direct; // packets of them that came from host to host, or never left it
 	uint64_t inner_by_mux;
 	uint64_t inner_us; // that those took which finished, in sum
+	uint64_t private_calls; // connections to private VIPs that were opened
 	uint64_t fastpath_agreed;
 	uint64_t fastpath_held;
 	uint64_t fastpath_fallbacks;

@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
 #include "mux/core/hosts/avoidance.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define GONE_US 2000000U // health.host_gone_ms
@@ -244,7 +245,7 @@ static void report_failing(struct sim *s)
 	f->reported_us = s->now_us;
 	struct snat_order order = { .kind = SNAT_ORDER_FAILING,
 		                        .vip = addr_ref_of_ip4(vip_address(vm->vip)),
-		                        .dip = addr_ref_of_ip4(dip_address(f->failing_vm)),
+		                        .dip = addr_ref_of_ip4(dip_address(s, f->failing_vm)),
 		                        .first_port = VIP_TCP_PORT,
 		                        .protocol = IP_PROTO_TCP };
 	agent_set_now(host_agent(s, vm->host), sim_now(s));

@@ -5,9 +5,11 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/network/port.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
 #include "tests/sim/migrate.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define FLOW_OWNER 7
@@ -190,17 +192,23 @@ static void lose(struct sim *s, struct sim_packet *p)
 
 // ---- Packets ----
 
-// The VM of the packet's address; or, where that is broken on purpose, its neighbour.
-static uint32_t vm_of(const struct sim *s, const struct sim_packet *p, const uint8_t *frame)
+// The VM at the port; or, where that is broken on purpose, its neighbour, which is in the next network.
+static uint32_t vm_of(struct sim *s, uint32_t host, const struct sim_packet *p, uint16_t port)
 {
-	uint32_t vm = be32_to(load32(frame + ETH_BYTES + 16)) - DIP_BASE;
-	bool is_astray = p->outbound != NONE && sim_is_sabotaged(s, "wrong-vm") && p->idx % 64 == 0;
+	const char *interface = host_agent(s, host)->config->ports[port].interface;
+	const uint32_t vm = (uint32_t)strtoul(interface + strlen("if"), NULL, 10);
+	if (p->outbound == NONE || p->idx % 64 != 0)
+		return vm;
+	const bool is_astray = sim_is_sabotaged(s, s->connections[p->outbound].is_private ? "wrong-network" : "wrong-vm");
 	return is_astray ? (vm + 1) % s->options.n_dips : vm;
 }
 
-static void to_vm(struct sim *s, uint32_t host, uint32_t vm, struct sim_packet *p)
+static void to_vm(struct sim *s, uint32_t host, struct sim_packet *p, struct agent_packet ap)
 {
-	if (s->vms[vm].is_migrating && (s->vms[vm].is_paused || s->vms[vm].host != host))
+	const uint32_t vm = vm_of(s, host, p, ap.port);
+	if (network_port_to_vm(s->hosts[host].core->config, ap.port, ap.frame, ap.len) != DROP_NONE)
+		packet_give_back(s, p);
+	else if (s->vms[vm].is_migrating && (s->vms[vm].is_paused || s->vms[vm].host != host))
 		lose(s, p);
 	else
 		vm_on_packet(s, vm, p);
@@ -210,14 +218,14 @@ void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const stru
 {
 	p->offset = (uint16_t)(ap->frame - p->bytes);
 	p->len = (uint16_t)ap->len;
-	bool is_opener = p->outbound != NONE && p->answerer == NONE;
+	bool is_opener = p->outbound != NONE && p->answerer == NONE && !s->connections[p->outbound].is_private;
 	if (ap->verdict == AGENT_TO_UPLINK && is_opener &&
 	    (is_server(load32(ap->frame + ETH_BYTES + 16)) || s->connections[p->outbound].is_inner))
 		truth_on_leaving(s, p);
 	if (ap->verdict == AGENT_TO_UPLINK)
 		network_by_address(s, p);
 	else if (ap->verdict == AGENT_TO_VM)
-		to_vm(s, host, vm_of(s, p, ap->frame), p);
+		to_vm(s, host, p, *ap);
 	else
 		packet_give_back(s, p);
 }
@@ -231,7 +239,7 @@ static void note_detour(struct sim *s, struct sim_packet *p, uint32_t connection
 		s->stats.detours_moved += c->was_moved;
 	}
 	p->is_detoured = true;
-	TRACE(s, connection, "    sent on to DIP %u, mark %04x", be32_to(load32(ap->frame + ETH_BYTES + 16)) - DIP_BASE,
+	TRACE(s, connection, "    sent on to DIP %u, mark %04x", dip_number(s, load32(ap->frame + ETH_BYTES + 16)),
 	      be16_to(load16(ap->frame + ETH_BYTES + 4)));
 }
 
@@ -328,7 +336,7 @@ void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
 	struct host_core *core = s->hosts[host].core;
 	uint16_t port = AGENT_NO_PORT;
 	if (host_is_up(s, host) && core->config != NULL)
-		port = agent_config_lookup_dip(core->config, addr_ref_of_ip4(dip_address(vm)));
+		port = agent_config_lookup_dip(core->config, addr_ref_of_ip4(dip_address(s, vm)));
 	if (port == AGENT_NO_PORT && !s->vms[vm].is_paused)
 		migrate_on_frame(s, vm);
 	if (port == AGENT_NO_PORT || s->vms[vm].is_paused) {
@@ -336,11 +344,15 @@ void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
 		return;
 	}
 	agent_set_now(&core->agent, sim_now(s));
-	if (p->outbound != NONE) {
+	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len, .port = port };
+	if (network_port_from_vm(core->config, port, ap.frame, ap.len) != DROP_NONE) {
+		packet_give_back(s, p);
+		return;
+	}
+	if (p->outbound != NONE && sim_has_snat(s)) {
 		agent_side_outbound(s, host, port, p);
 		return;
 	}
-	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len, .port = port };
 	explained_ask_agent(s, &core->agent, &ap, true);
 	agent_outbound(&core->agent, &ap, 1);
 	explained_check_agent(s, &ap);
@@ -353,8 +365,8 @@ void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
 static void misdirect(const struct sim *s, struct agent *a)
 {
 	for (uint32_t i = 0; i < a->pin_reports.n; i++) {
-		uint32_t dip = be32_to(pin_addr_to_ip4(&a->pin_reports.items[i].dip)) - DIP_BASE;
-		be32 wrong = dip_address((dip + s->options.n_vips) % s->options.n_dips);
+		uint32_t dip = dip_number(s, pin_addr_to_ip4(&a->pin_reports.items[i].dip));
+		be32 wrong = dip_address(s, (dip + s->options.n_vips) % s->options.n_dips);
 		a->pin_reports.items[i].dip = pin_addr_from_ip4(wrong);
 	}
 }

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "manager/core/muxes/mux_watch.h"
 #include "manager/core/snat/snat_queue.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define BATCH_OPS_MAX 512 // of each kind
@@ -104,7 +105,7 @@ static void on_outcome(struct sim *s, const struct snat_outcome *o, uint64_t lea
 	if (o->kind != SNAT_REQUEST)
 		return;
 	(void)snat_queue_done(l->queue, &o->dip, sim_now(s));
-	const uint32_t vm = be32_to(ip_addr_to_v4(&o->dip)) - DIP_BASE;
+	const uint32_t vm = dip_number(s, ip_addr_to_v4(&o->dip));
 	if (o->result == SNAT_REPEATED && o->n_ports == 0 && o->seq == s->vms[vm].ask_seq)
 		truth_violated(s, VIOLATION_STUCK, "the new request of DIP %u was taken for a repetition", vm);
 	if (o->result == SNAT_DONE || o->result == SNAT_REPEATED)

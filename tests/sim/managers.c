@@ -8,6 +8,7 @@
 #include "manager/core/state/generations.h"
 #include "tests/sim/failover.h"
 #include "tests/sim/migrate.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define UPDATE_US 2000 // of the way to a node, at least
@@ -89,18 +90,19 @@ static void apply(struct sim *s, struct state_command *command)
 		leader_step(s);
 }
 
-static struct change put_node(enum object_kind kind, const char *name, be32 address)
+static struct change put_node(const struct sim *s, enum object_kind kind, const char *name, be32 address)
 {
 	struct change c = { .key = object_key_of_name(kind, name), .node = { .addr = ip_addr_from_v4(address) } };
 	CHECK(text_copy(c.node.name, sizeof c.node.name, name));
 	c.node.answers_probes = kind == OBJECT_HOST;
 	c.node.knows_stand_ins = true;
+	c.node.routes_follow = kind == OBJECT_HOST && sim_has_networks(s);
 	return c;
 }
 
 static struct change put_dip(const struct sim *s, uint32_t dip)
 {
-	struct ip_addr addr = ip_addr_from_v4(dip_address(dip));
+	struct ip_addr addr = ip_addr_from_v4(dip_address(s, dip));
 	struct change c = { .key = object_key_of_addr(OBJECT_DIP, &addr), .dip = { .dip = addr } };
 	CHECK(text_copy(c.dip.host, sizeof c.dip.host, s->hosts[s->vms[dip].host].name));
 	text_format(c.dip.vm, sizeof c.dip.vm, "vm%u", dip);
@@ -120,15 +122,15 @@ static void fill_endpoint(const struct sim *s, uint32_t vip, struct endpoint *e,
 	CHECK(e->dips != NULL);
 	for (uint32_t i = vip; i < s->options.n_dips; i += s->options.n_vips)
 		if (s->vms[i].is_in)
-			e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = ip_addr_from_v4(dip_address(i)),
+			e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = ip_addr_from_v4(dip_address(s, i)),
 				                                          .port = dip_port,
 				                                          .weight = s->vms[i].weight };
 }
 
-// DIPs in a second `snat` list, too: that of the next VIP.
+// DIPs in a second `snat` list, too: that of the network's next VIP.
 static bool spills_over(const struct sim *s, uint32_t dip)
 {
-	return s->options.n_vips > 1 && dip / s->options.n_vips % 2 == 1;
+	return dip / s->options.n_vips % 2 == 1;
 }
 
 static void fill_snat(const struct sim *s, uint32_t vip, struct vip_config *v)
@@ -136,8 +138,8 @@ static void fill_snat(const struct sim *s, uint32_t vip, struct vip_config *v)
 	v->snat_dips = memory_array(sim_has_snat(s) ? s->options.n_dips : 0, sizeof *v->snat_dips);
 	CHECK(v->snat_dips != NULL);
 	for (uint32_t i = 0; sim_has_snat(s) && i < s->options.n_dips; i++)
-		if (s->vms[i].vip == vip || (spills_over(s, i) && (s->vms[i].vip + 1) % s->options.n_vips == vip))
-			v->snat_dips[v->n_snat_dips++] = ip_addr_from_v4(dip_address(i));
+		if (s->vms[i].vip == vip || (spills_over(s, i) && networks_next_vip(s, s->vms[i].vip) == vip))
+			v->snat_dips[v->n_snat_dips++] = ip_addr_from_v4(dip_address(s, i));
 	if (v->n_snat_dips > 0)
 		v->snat = (struct snat_policy){ .range_size = SNAT_RANGE_PORTS,
 			                            .first_port = (uint16_t)(65536 - s->options.snat_ports),
@@ -146,27 +148,36 @@ static void fill_snat(const struct sim *s, uint32_t vip, struct vip_config *v)
 			                            .idle_s = SNAT_IDLE_S };
 }
 
-static struct change put_vip(const struct sim *s, uint32_t vip)
+static struct change put_vip(const struct sim *s, uint32_t vip, bool is_private)
 {
 	struct vip_config *v = memory_array(1, sizeof *v);
 	CHECK(v != NULL);
-	v->vip = ip_addr_from_v4(vip_address(vip));
-	CHECK(text_copy(v->tenant, sizeof v->tenant, "sim"));
+	v->vip = ip_addr_from_v4(is_private ? private_vip_dip(s, vip) : vip_address(vip));
+	v->is_private = is_private;
+	networks_fill_vip(s, vip, v);
 	v->drain_s = s->options.drain_s;
 	v->n_endpoints = 2;
 	v->endpoints = memory_array(2, sizeof *v->endpoints);
 	CHECK(v->endpoints != NULL);
-	fill_snat(s, vip, v);
+	if (!is_private)
+		fill_snat(s, vip, v);
 	fill_endpoint(s, vip, &v->endpoints[0], IP_PROTO_TCP, VIP_TCP_PORT, VM_TCP_PORT);
 	fill_endpoint(s, vip, &v->endpoints[1], IP_PROTO_UDP, VIP_UDP_PORT, VM_UDP_PORT);
 	return (struct change){ .key = object_key_of_addr(OBJECT_VIP, &v->vip), .vip = v };
+}
+
+static void append_vip(const struct sim *s, uint32_t vip, struct state_command *command)
+{
+	append(command, put_vip(s, vip, false));
+	if (sim_has_networks(s))
+		append(command, put_vip(s, vip, true));
 }
 
 static void append_drains(const struct sim *s, uint32_t vip, struct state_command *command)
 {
 	struct ip_addr vip_addr = ip_addr_from_v4(vip_address(vip));
 	for (uint32_t i = vip; i < s->options.n_dips; i += s->options.n_vips) {
-		struct ip_addr dip = ip_addr_from_v4(dip_address(i));
+		struct ip_addr dip = ip_addr_from_v4(dip_address(s, i));
 		bool is_drained = store_lookup_drain(&s->state.store, &dip, &vip_addr) != NULL;
 		bool wants = s->vms[i].is_in && s->vms[i].is_drained;
 		if (is_drained != wants)
@@ -177,7 +188,7 @@ static void append_drains(const struct sim *s, uint32_t vip, struct state_comman
 void managers_put_vip(struct sim *s, uint32_t vip)
 {
 	struct state_command command = { 0 };
-	append(&command, put_vip(s, vip));
+	append_vip(s, vip, &command);
 	append_drains(s, vip, &command);
 	apply(s, &command);
 }
@@ -185,7 +196,7 @@ void managers_put_vip(struct sim *s, uint32_t vip)
 void managers_detach(struct sim *s, uint32_t dip)
 {
 	struct state_command command = { 0 };
-	struct ip_addr addr = ip_addr_from_v4(dip_address(dip));
+	struct ip_addr addr = ip_addr_from_v4(dip_address(s, dip));
 	append(&command, (struct change){ .key = object_key_of_addr(OBJECT_DIP, &addr), .is_delete = true });
 	apply(s, &command);
 }
@@ -272,6 +283,8 @@ static struct change put_settings(const struct sim *s)
 	if (sim_is_sabotaged(s, "no-nat"))
 		c.settings.no_snat[c.settings.n_no_snat++] =
 			(struct ip_prefix){ .addr = ip_addr_from_v4(server_address(0)), .bits = 24 };
+	if (sim_has_networks(s))
+		networks_add_prefixes(&c.settings);
 	CHECK(cluster_settings_validate(&c.settings, NULL) == 0);
 	return c;
 }
@@ -280,6 +293,8 @@ static uint32_t choose_schema(const struct sim *s)
 {
 	if (sim_is_sabotaged(s, "no-merging"))
 		return SCHEMA_OWNERS;
+	if (sim_has_networks(s))
+		return SCHEMA_STAYS;
 	return sim_has_snat(s) && !sim_is_sabotaged(s, "ordered-requests") ? SCHEMA_STAYS : SCHEMA_SCALE;
 }
 
@@ -294,16 +309,18 @@ void managers_start(struct sim *s)
 	CHECK(cluster_state_init(&s->state) == 0);
 	append(&command, cluster);
 	append(&command, keys);
-	if (sim_has_snat(s))
+	if (sim_has_snat(s) || sim_has_networks(s))
 		append(&command, put_settings(s));
+	for (uint32_t i = 0; i < s->options.n_networks; i++)
+		append(&command, networks_put(s, i));
 	for (uint32_t i = 0; i < s->options.n_muxes; i++)
-		append(&command, put_node(OBJECT_MUX, s->muxes[i].name, s->muxes[i].address));
+		append(&command, put_node(s, OBJECT_MUX, s->muxes[i].name, s->muxes[i].address));
 	for (uint32_t i = 0; i < s->options.n_hosts; i++)
-		append(&command, put_node(OBJECT_HOST, s->hosts[i].name, s->hosts[i].address));
+		append(&command, put_node(s, OBJECT_HOST, s->hosts[i].name, s->hosts[i].address));
 	for (uint32_t i = 0; i < s->options.n_dips; i++)
 		append(&command, put_dip(s, i));
 	for (uint32_t i = 0; i < s->options.n_vips; i++)
-		append(&command, put_vip(s, i));
+		append_vip(s, i, &command);
 	if (s->leader != NULL)
 		leader_begin(s);
 	apply(s, &command);
@@ -530,7 +547,7 @@ bool managers_knows_owner(struct sim *s, uint32_t connection)
 {
 	const struct connection *c = &s->connections[connection];
 	struct ip_addr vip = ip_addr_from_v4(vip_address(c->vip));
-	struct ip_addr dip = ip_addr_from_v4(dip_address(c->vm));
+	struct ip_addr dip = ip_addr_from_v4(dip_address(s, c->vm));
 	const struct vip_history *v = store_lookup_history(&s->state.store, &vip);
 	bool is_tcp = c->protocol == IP_PROTO_TCP;
 	be16 port = be16_from(is_tcp ? VIP_TCP_PORT : VIP_UDP_PORT);

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/path/moves/moves.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define HANDSHAKE_US 2000u
@@ -23,7 +24,7 @@ struct link {
 	struct link *next;
 };
 
-enum happening { TEND, OPEN, BYTES, CLOSE, STEP, PREPARED, PAUSE, RESUME, ANNOUNCE, RELEASE };
+enum happening { TEND, OPEN, BYTES, CLOSE, STEP, ROUTE, PREPARED, PAUSE, RESUME, ANNOUNCE, RELEASE };
 
 struct note {
 	enum happening what;
@@ -143,8 +144,14 @@ static bool place(const struct dip_info *dip, void *user)
 	return true;
 }
 
+// The routes of members follow them, as fast as routers notice a dead mux.
 static void on_arrived(const struct dip_info *dip, void *user)
 {
+	const struct mover *v = user;
+	struct sim *s = v->s;
+	if (sim_has_networks(s))
+		plan(s, s->now_us + random_below(&s->trouble, us_of(s->options.detect_s) + 1),
+		     (struct note){ .what = ROUTE, .host = v->host, .vm = dip_number(s, ip_addr_to_v4(&dip->dip)) });
 }
 
 static void ask(const struct dip_info *step, void *user)
@@ -166,6 +173,7 @@ static struct moves *moves_of(struct sim *s, uint32_t host)
 			                  .store = &s->hosts[host].store,
 			                  .handles = s->handles,
 			                  .flow_capacity = host_agent(s, host)->flows.capacity,
+			                  .network_follows = sim_has_networks(s),
 			                  .io = { connect_to, send_bytes, is_busy, close_link, run, place, on_arrived, ask, v } } };
 	return &v->moves;
 }
@@ -225,7 +233,7 @@ static void on_link(struct sim *s, const struct note *note)
 
 static void take_step(struct sim *s, uint32_t vm, uint32_t host, enum move_step what)
 {
-	struct dip_info step = { .dip = ip_addr_from_v4(dip_address(vm)), .move.step = (uint8_t)what };
+	struct dip_info step = { .dip = ip_addr_from_v4(dip_address(s, vm)), .move.step = (uint8_t)what };
 	memcpy(step.host, s->hosts[host].name, sizeof step.host);
 	(void)text_format(step.vm, sizeof step.vm, "vm%u", vm);
 	(void)text_format(step.interface, sizeof step.interface, "if%u", vm);
@@ -248,7 +256,7 @@ void migrate_begin(struct sim *s, uint32_t n)
 // As `host attach --incoming --wait` has it.
 static bool all_know(const struct sim *s, uint32_t vm)
 {
-	const struct ip_addr addr = ip_addr_from_v4(dip_address(vm));
+	const struct ip_addr addr = ip_addr_from_v4(dip_address(s, vm));
 	const struct dip_info *truth = store_lookup_dip(&s->state.store, &addr);
 	for (uint32_t i = 0; truth != NULL && i < s->options.n_hosts; i++) {
 		const struct dip_info *known = store_lookup_dip(&s->hosts[i].store, &addr);
@@ -304,6 +312,8 @@ void migrate_on_event(struct sim *s, uint32_t idx)
 		orchestrate(s, note);
 		return;
 	}
+	if (note.what == ROUTE)
+		s->vms[note.vm].routed = s->vms[note.vm].host;
 	if (note.link != NULL)
 		on_link(s, &note);
 	if (note.what == STEP && managers_lead(s)) {

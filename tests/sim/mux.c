@@ -11,6 +11,7 @@
 #include "hostagent/core/path/agent.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 struct mux_core {
@@ -197,14 +198,15 @@ static void readdress(uint8_t *frame, be32 dst)
 }
 
 // The flow table of the Ananta paper (section 3.3.3): asked for all but TCP SYNs, and told what was chosen.
-static void ask_flow_table(struct mux_core *core, uint32_t connection, uint8_t *frame, const uint8_t *inner)
+static void ask_flow_table(const struct sim *s, struct mux_core *core, uint32_t connection, uint8_t *frame,
+                           const uint8_t *inner)
 {
 	bool is_syn = inner[9] == IP_PROTO_TCP && tcp_flags_begin(inner[IP4_BYTES + 13]);
 	uint16_t *chosen = &core->chosen[connection];
 	if (*chosen != 0 && !is_syn)
-		readdress(frame, dip_address(*chosen - 1u));
+		readdress(frame, dip_address(s, *chosen - 1u));
 	else
-		*chosen = (uint16_t)(be32_to(load32(frame + ETH_BYTES + 16)) - DIP_BASE + 1);
+		*chosen = (uint16_t)(dip_number(s, load32(frame + ETH_BYTES + 16)) + 1);
 }
 
 static void note_target(struct sim *s, uint32_t mux, uint32_t connection, const uint8_t *inner, uint32_t dip)
@@ -283,7 +285,7 @@ static void note_steered(struct sim *s, uint32_t mux, uint32_t connection, const
 	be32 dip = is_sent ? load32(ip + 16) : 0;
 	ip += is_sent ? IP4_BYTES : 0;
 	TRACE(s, connection, "mux %u %s %d", mux,
-	      is_sent ? "sends it to DIP" : "drops it:", is_sent ? (int)(be32_to(dip) - DIP_BASE) : (int)frame->reason);
+	      is_sent ? "sends it to DIP" : "drops it:", is_sent ? (int)dip_number(s, dip) : (int)frame->reason);
 	truth_on_steered(s, mux, connection, load32(ip + 16), be16_to(load16(ip + IP4_BYTES + 2)), dip);
 }
 
@@ -292,8 +294,8 @@ static void note_sent(struct sim *s, uint32_t mux, const struct mux_frame *frame
 	const uint8_t *inner = frame->data + ETH_BYTES + IP4_BYTES;
 	uint32_t connection = connection_of(load32(inner + 12), load16(inner + IP4_BYTES));
 	if (s->muxes[mux].core->chosen != NULL)
-		ask_flow_table(s->muxes[mux].core, connection, frame->data, inner);
-	note_target(s, mux, connection, inner, be32_to(load32(frame->data + ETH_BYTES + 16)) - DIP_BASE);
+		ask_flow_table(s, s->muxes[mux].core, connection, frame->data, inner);
+	note_target(s, mux, connection, inner, dip_number(s, load32(frame->data + ETH_BYTES + 16)));
 }
 
 // Of a VM that calls a VIP: which DIP it was sent to.
@@ -301,7 +303,7 @@ static void note_called(struct sim *s, uint32_t mux, uint32_t connection, const 
 {
 	if (frame->verdict != MUX_TO_UPLINK)
 		return;
-	s->connections[connection].target = be32_to(load32(frame->data + ETH_BYTES + 16)) - DIP_BASE;
+	s->connections[connection].target = dip_number(s, load32(frame->data + ETH_BYTES + 16));
 	TRACE(s, connection, "mux %u sends it to DIP %u", mux, s->connections[connection].target);
 }
 

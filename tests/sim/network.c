@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/flow_hash.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
 
 #define REORDER_JITTERS 20
@@ -82,15 +83,16 @@ void network_by_address(struct sim *s, struct sim_packet *p)
 		lose(s, p);
 		return;
 	}
-	if (dst - DIP_BASE < s->options.n_dips && failover_is_cut(s, p->to_idx, s->vms[dst - DIP_BASE].routed))
+	const uint32_t vm = dip_number(s, be32_from(dst));
+	if (vm != NONE && failover_is_cut(s, p->to_idx, s->vms[vm].routed))
 		lose(s, p);
-	else if (dst - DIP_BASE < s->options.n_dips)
-		network_to(s, p, AT_HOST, s->vms[dst - DIP_BASE].routed);
+	else if (vm != NONE)
+		network_to(s, p, AT_HOST, s->vms[vm].routed);
 	else if (dst - HOST_BASE < s->options.n_hosts)
 		network_to(s, p, AT_HOST, dst - HOST_BASE);
 	else if (dst - CLIENT_BASE < 1u << 22)
 		network_to(s, p, AT_CLIENT, 0);
-	else if (dst - VIP_BASE < s->options.n_vips)
+	else if (dst - VIP_BASE < s->options.n_vips || is_private_vip_dip(s, be32_from(dst)))
 		network_to_muxes(s, p);
 	else if (is_server(be32_from(dst)))
 		network_to(s, p, AT_SERVER, dst - SERVER_BASE); // host.c has looked at it

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/networks.h"
+
 static const char *const mode_names[] = {
 	[MODE_ANANTA] = "ananta", [MODE_MAGLEV] = "maglev", [MODE_FLOW_TABLE] = "flow-table"
 };
@@ -156,6 +158,7 @@ static const char help[] =
 	"The data centre:\n"
 	"  --muxes N, --hosts N, --dips N, --routers N  [8, 20, 80, 2]\n"
 	"  --vips N             each has a TCP and a UDP endpoint [DIPs / 20]\n"
+	"  --networks N         all VMs are members of N private networks on one prefix, at most one a VIP [0]\n"
 	"  --out PERCENT        DIPs that start in no VIP, if the plan has dips or roll [20]\n"
 	"  --skew S             the longest delay of an update [1]\n"
 	"  --detect S           routers notice a dead mux after 0.5 to 1.5 times this [0.3]\n"
@@ -178,6 +181,7 @@ static const char help[] =
 	"  --again PERCENT      clients that return from the same port after losing their VM [0]\n"
 	"  --snat PERCENT       connections that VMs open to outside servers [0]\n"
 	"  --inner PERCENT      the part of those that go to VIPs instead, with Fastpath [0]\n"
+	"  --private PERCENT    with --networks: connections that members open to private VIPs [25]\n"
 	"\n"
 	"PLAN is a list ACTION[=AMOUNT[%]][@PERIOD[+FIRST]],... For example, mux-kill=1@10+5 kills one mux\n"
 	"every 10 s, starting 5 s after the first connection.\n"
@@ -223,6 +227,7 @@ static const char help[] =
 	"  no-floor             agents get leases without waiting for the muxes\n"
 	"  shifted-leases       a worker uses the range next to its own\n"
 	"  wrong-vm             one packet in 64 reaches another VM\n"
+	"  wrong-network        one packet in 64 reaches the VM with the same address in another network\n"
 	"  no-nat               the servers are in snat.never\n"
 	"  no-quarantine        managers skip the quarantine\n"
 	"  lost-answers         agents get leases, but no answers\n"
@@ -319,6 +324,8 @@ enum option_id {
 	OPT_OUT,
 	OPT_SNAT,
 	OPT_INNER,
+	OPT_NETWORKS,
+	OPT_PRIVATE,
 	OPT_SNAT_PORTS,
 	OPT_SNAT_MAX_PORTS,
 	OPT_QUARANTINE,
@@ -360,6 +367,8 @@ static const struct option table[] = {
 	{ "out", required_argument, NULL, OPT_OUT },
 	{ "snat", required_argument, NULL, OPT_SNAT },
 	{ "inner", required_argument, NULL, OPT_INNER },
+	{ "networks", required_argument, NULL, OPT_NETWORKS },
+	{ "private", required_argument, NULL, OPT_PRIVATE },
 	{ "snat-ports", required_argument, NULL, OPT_SNAT_PORTS },
 	{ "snat-max-ports", required_argument, NULL, OPT_SNAT_MAX_PORTS },
 	{ "quarantine", required_argument, NULL, OPT_QUARANTINE },
@@ -404,6 +413,8 @@ static bool take_size(struct sim_options *o, int id, const char *text)
 	case OPT_OUT: o->out_percent = number("out", text, 0, 90); return true;
 	case OPT_SNAT: o->snat_percent = number("snat", text, 0, 100); return true;
 	case OPT_INNER: o->inner_percent = number("inner", text, 0, 100); return true;
+	case OPT_NETWORKS: o->n_networks = number("networks", text, 0, NETWORKS_MAX); return true;
+	case OPT_PRIVATE: o->private_percent = number("private", text, 0, 100); return true;
 	case OPT_SNAT_PORTS: o->snat_ports = number("snat-ports", text, 64, 64512) / 8 * 8; return true;
 	case OPT_SNAT_MAX_PORTS: o->snat_max_ports = number("snat-max-ports", text, 16, 65536); return true;
 	case OPT_QUARANTINE: o->quarantine_s = number("quarantine", text, 1, 86400); return true;
@@ -450,6 +461,15 @@ static void take_option(struct sim_options *o, int id, const char *text)
 	}
 }
 
+static void check_networks(const struct sim_options *o)
+{
+	if (o->n_networks == 0 || (o->n_vips >= o->n_networks && o->n_vips <= o->n_networks * NETWORK_VIPS_MAX))
+		return;
+	fprintf(stderr, "ananta-sim: --networks %u: each network needs 1 to %u VIPs, and --vips is %u\n%s", o->n_networks,
+	        NETWORK_VIPS_MAX, o->n_vips, see_help);
+	exit(2);
+}
+
 void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 {
 	*ret_options = (struct sim_options){
@@ -461,6 +481,7 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 		.n_connections = 20000,
 		.udp_percent = 10,
 		.out_percent = 20,
+		.private_percent = 25,
 		.snat_ports = 2048,
 		.snat_max_ports = 512,
 		.quarantine_s = 30,
@@ -487,4 +508,5 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 	}
 	if (ret_options->n_vips == 0)
 		ret_options->n_vips = ret_options->n_dips < 20 ? 1 : ret_options->n_dips / 20;
+	check_networks(ret_options);
 }

@@ -64,6 +64,8 @@ struct sim_options {
 	uint32_t again_percent; // of the clients whose VM is gone: they come again from the same port
 	uint32_t snat_percent; // of the connections: VMs open them, to servers outside
 	uint32_t inner_percent; // of those: they go to VIPs instead
+	uint32_t n_networks; // 0: the VMs have plain DIPs
+	uint32_t private_percent; // of the connections, with networks: members open them, to private VIPs
 	uint32_t snat_ports; // of a VIP, that can be leased
 	uint32_t snat_max_ports; // max_ports_per_dip
 	uint32_t quarantine_s;

@@ -70,6 +70,7 @@ uint64_t report_violations(const struct sim *s)
 	X(inner_direct, "packets of them that passed no mux")                                     \
 	X(inner_by_mux, "packets of them that did")                                               \
 	X(inner_us, "microseconds that those took which finished, in sum")                        \
+	X(private_calls, "connections to private VIPs that were opened")                          \
 	X(fastpath_agreed, "flows that began to go direct")                                       \
 	X(fastpath_held, "packets of streams that waited once, to go direct")                     \
 	X(fastpath_fallbacks, "flows that went back to the muxes")                                \

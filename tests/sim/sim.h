@@ -12,6 +12,7 @@
 //   client.c    connections from the side that opens them: clients, or VMs of outbound ones
 //   vm.c        from the side that answers: VMs, or servers outside (server.c)
 //   inner.c     what must hold of connections between VMs, with Fastpath
+//   networks.c  the addresses of VMs, and private networks
 //   overload.c  floods, and what a mux can do;   churn.c     the trouble;   report.c  what is said at the end;   trace.c  what happened to one connection
 //
 // One thread; the only clock is sim->now_us, the only randomness the streams below. A run is a function of its options.
@@ -125,6 +126,7 @@ struct connection {
 	bool is_followed;
 	bool is_outbound; // `vm` opens it, from `port`
 	bool is_inner; // to an endpoint of `vip`, in the data centre, and not to a server outside
+	bool is_private; // an inner one, to the private twin of `vip`
 	uint32_t called; // the VM that answers an inner one; NONE: none yet
 	uint32_t n_sent[2]; // packets of an inner one: of who opened it, of who was called
 	uint32_t n_arrived[2][2]; // the last that came, of those: straight, by a mux
@@ -341,11 +343,6 @@ static inline uint32_t connection_of(be32 address, be16 port)
 static inline be32 vip_address(uint32_t vip)
 {
 	return be32_from(VIP_BASE + vip);
-}
-
-static inline be32 dip_address(uint32_t dip)
-{
-	return be32_from(DIP_BASE + dip);
 }
 
 static inline be32 server_address(uint32_t server)

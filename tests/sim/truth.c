@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/snat/lease_set.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
 #define SETTLED_US 10000000u // what waits for longer, when nothing fails any more, waits for ever
@@ -50,11 +51,6 @@ static struct unit *unit_at(const struct sim *s, be32 vip, uint32_t port)
 	return i < s->options.n_vips ? &s->truth->units[i * SNAT_UNITS + port / SNAT_UNIT_PORTS] : NULL;
 }
 
-static uint32_t dip_number(be32 dip)
-{
-	return be32_to(dip) - DIP_BASE;
-}
-
 // ---- grants and ends ----
 
 static void on_grant(struct sim *s, const struct lease *lease, uint64_t version, uint32_t port)
@@ -64,10 +60,10 @@ static void on_grant(struct sim *s, const struct lease *lease, uint64_t version,
 	uint64_t free_ms = u->ended_ms + s->options.quarantine_s * 1000ull;
 	if (u->is_held)
 		truth_violated(s, VIOLATION_TWO_OWNERS, "port %u is granted to DIP %u, and DIP %u has it", port,
-		               dip_number(dip), dip_number(u->dip));
+		               dip_number(s, dip), dip_number(s, u->dip));
 	else if (u->dip != 0 && lease->granted_ms < free_ms)
-		truth_violated(s, VIOLATION_QUARANTINE, "port %u is granted to DIP %u %u ms too early", port, dip_number(dip),
-		               (uint32_t)(free_ms - lease->granted_ms));
+		truth_violated(s, VIOLATION_QUARANTINE, "port %u is granted to DIP %u %u ms too early", port,
+		               dip_number(s, dip), (uint32_t)(free_ms - lease->granted_ms));
 	u->dip = dip;
 	u->epoch = lease_range_of_port(lease, port).epoch;
 	u->is_held = true;
@@ -92,7 +88,7 @@ static void cut_connections(struct sim *s, const struct lease *lease)
 	for (uint32_t i = 0; i < s->n_begun; i++) {
 		const struct connection *c = &s->connections[i];
 		if (c->is_outbound && c->snat_vip == vip && lease_has_port(lease, be16_to(c->snat_port)) &&
-		    dip_address(c->vm) == ip_addr_to_v4(&lease->dip))
+		    dip_address(s, c->vm) == ip_addr_to_v4(&lease->dip))
 			client_cut(s, i);
 	}
 }
@@ -135,7 +131,8 @@ static void on_given(struct sim *s, uint32_t host, const struct snat_order *o, s
 		u->worker_host != NONE && u->worker_dip != addr_ref_ip4(o->dip) && is_usable(s, u->worker_host, u->worker_dip);
 	if (is_others)
 		truth_violated(s, VIOLATION_TWO_OWNERS, "host %u gives DIP %u port %u, which DIP %u on host %u has still", host,
-		               dip_number(addr_ref_ip4(o->dip)), o->first_port, dip_number(u->worker_dip), u->worker_host);
+		               dip_number(s, addr_ref_ip4(o->dip)), o->first_port, dip_number(s, u->worker_dip),
+		               u->worker_host);
 	u->worker_host = host;
 	u->worker_dip = addr_ref_ip4(o->dip);
 	u->worker_epoch = o->epoch;
@@ -174,7 +171,7 @@ void truth_on_process(struct sim *s, uint32_t host)
 static void check_use(struct sim *s, uint32_t connection, be32 vip, uint16_t port)
 {
 	const struct unit *u = unit_at(s, vip, port);
-	be32 dip = dip_address(s->connections[connection].vm);
+	be32 dip = dip_address(s, s->connections[connection].vm);
 	bool is_quarantined = sim_now_ms(s) < u->ended_ms + s->options.quarantine_s * 1000ull;
 	if (u->dip == dip && u->is_held)
 		return;
@@ -182,7 +179,7 @@ static void check_use(struct sim *s, uint32_t connection, be32 vip, uint16_t por
 		client_cut(s, connection);
 	else
 		truth_violated(s, VIOLATION_TWO_OWNERS, "connection %u of DIP %u begins on VIP %u port %u, which DIP %u %s",
-		               connection, dip_number(dip), be32_to(vip) - VIP_BASE, port, dip_number(u->dip),
+		               connection, dip_number(s, dip), be32_to(vip) - VIP_BASE, port, dip_number(s, u->dip),
 		               u->is_held ? "has" : "had last");
 }
 
@@ -211,7 +208,7 @@ void truth_on_steered(struct sim *s, uint32_t mux, uint32_t connection, be32 vip
 {
 	const struct sim_mux *m = &s->muxes[mux];
 	const struct unit *u = unit_at(s, vip, port);
-	be32 own = dip_address(s->connections[connection].vm);
+	be32 own = dip_address(s, s->connections[connection].vm);
 	if (u == NULL || !u->is_held || u->dip != own || dip == own)
 		return;
 	if (!m->has_tables || m->is_fenced || u->version <= m->excused_version) {
@@ -219,7 +216,7 @@ void truth_on_steered(struct sim *s, uint32_t mux, uint32_t connection, be32 vip
 		return;
 	}
 	truth_violated(s, VIOLATION_NO_LEASE, "mux %u does not know that DIP %u has port %u since version %u", mux,
-	               dip_number(own), port, (uint32_t)u->version);
+	               dip_number(s, own), port, (uint32_t)u->version);
 }
 
 // ---- at the end ----
@@ -234,20 +231,20 @@ static void check_muxes(struct sim *s, uint32_t vip, uint32_t port, const struct
 	for (uint32_t i = 0; i < s->options.n_muxes; i++) {
 		be32 has = s->muxes[i].has_tables ? mux_lessee(s, i, vip_address(vip), (uint16_t)port) : 0;
 		if (s->muxes[i].is_alive && has != (u->is_held ? u->dip : 0))
-			truth_violated(s, VIOLATION_STUCK, "mux %u has VIP %u port %u of DIP %u", i, vip, port, dip_number(has));
+			truth_violated(s, VIOLATION_STUCK, "mux %u has VIP %u port %u of DIP %u", i, vip, port, dip_number(s, has));
 	}
 }
 
 static void check_agent(struct sim *s, uint32_t vip, uint32_t port, const struct unit *u)
 {
-	const struct sim_vm *vm = &s->vms[dip_number(u->dip)];
+	const struct sim_vm *vm = &s->vms[dip_number(s, u->dip)];
 	if (!u->is_held || !vm->is_alive || !s->hosts[vm->host].is_alive)
 		return;
 	const struct held_lease *h =
 		lease_set_lookup(agent_side_leases(s, vm->host), addr_ref_of_ip4(vip_address(vip)), (uint16_t)port);
 	if (h == NULL || h->epoch != u->epoch)
 		truth_violated(s, VIOLATION_STUCK, "host %u does not have VIP %u port %u of DIP %u", vm->host, vip, port,
-		               dip_number(u->dip));
+		               dip_number(s, u->dip));
 }
 
 static void check_units(struct sim *s)
@@ -257,7 +254,7 @@ static void check_units(struct sim *s)
 			const struct unit *u = unit_at(s, vip_address(vip), port);
 			if (u->is_held && u->returned_us != 0 && s->now_us - u->returned_us > SETTLED_US)
 				truth_violated(s, VIOLATION_STUCK, "VIP %u port %u of DIP %u was given back, and is held still", vip,
-				               port, dip_number(u->dip));
+				               port, dip_number(s, u->dip));
 			if (u->dip == 0 || !is_settled(s, u))
 				continue;
 			check_muxes(s, vip, port, u);

@@ -4,6 +4,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
+#include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
 
 #define SYN_TIMEOUTS_MAX 6
@@ -54,11 +55,13 @@ void half_free(struct sim *s, uint32_t half)
 
 // ---- Sending ----
 
-static struct datagram answer_to(const struct datagram *d, uint32_t vm)
+static struct datagram answer_to(const struct sim *s, const struct datagram *d, uint32_t vm)
 {
-	return (struct datagram){
-		.src = dip_address(vm), .dst = d->src, .src_port = d->dst_port, .dst_port = d->src_port, .protocol = d->protocol
-	};
+	return (struct datagram){ .src = vm_address(s, vm),
+		                      .dst = d->src,
+		                      .src_port = d->dst_port,
+		                      .dst_port = d->src_port,
+		                      .protocol = d->protocol };
 }
 
 static void write_and_send(struct sim *s, uint32_t connection, uint32_t vm, const struct datagram *d,
@@ -86,7 +89,7 @@ static struct content content_of(uint32_t connection, uint32_t vm, uint32_t numb
 static struct datagram datagram_of(const struct sim *s, const struct half *h)
 {
 	bool is_inner = s->connections[h->connection].is_inner;
-	return (struct datagram){ .src = dip_address(h->vm),
+	return (struct datagram){ .src = vm_address(s, h->vm),
 		                      .dst = is_inner ? h->peer : connection_address(h->connection),
 		                      .src_port = be16_from(VM_TCP_PORT),
 		                      .dst_port = is_inner ? h->peer_port : connection_port(h->connection),
@@ -223,7 +226,7 @@ static void on_udp(struct sim *s, uint32_t connection, uint32_t vm, const struct
 	if (d->data == NULL)
 		return;
 	memcpy(&asked, d->data, sizeof asked);
-	struct datagram answer = answer_to(d, vm);
+	struct datagram answer = answer_to(s, d, vm);
 	struct content content = content_of(connection, vm, asked.number);
 	TRACE(s, connection, "        VM %u answers request %u", vm, asked.number);
 	if (asked.connection != connection)
@@ -240,6 +243,7 @@ void vm_on_packet(struct sim *s, uint32_t vm, struct sim_packet *p)
 		packet_give_back(s, p);
 		return;
 	}
+	networks_on_arrival(s, vm, p);
 	bool is_call = p->outbound != NONE && s->connections[p->outbound].is_inner && p->answerer == NONE;
 	if (p->outbound != NONE && !is_call) {
 		client_on_reply(s, vm, p);
