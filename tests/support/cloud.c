@@ -7,6 +7,8 @@
 
 #define GROUP_NAME "servers"
 #define SERVER_PORT 8080
+#define NETWORK_NAME "private"
+#define SUBNET_ADDRESSES 128
 
 struct address_plan {
 	uint32_t ip4;
@@ -16,6 +18,7 @@ struct address_plan {
 static const struct address_plan muxes = { 0x0a000000, 0xfd000000 };
 static const struct address_plan hosts = { 0x0a010000, 0xfd000001 };
 static const struct address_plan dips = { 0x0a400000, 0xfd000002 };
+static const struct address_plan subnets = { 0xc0a80000, 0xfd120000 }; // of every network
 static const struct address_plan vias = { 0x0a800000, 0 };
 static const struct address_plan vips = { 0xc6120000, 0x20010db8 };
 
@@ -88,6 +91,26 @@ struct ip_addr cloud_dip(uint32_t vm, bool is_ip6)
 	return address_in(dips, vm + 1, is_ip6);
 }
 
+static struct ip_prefix block_of(uint32_t tenant, bool is_ip6)
+{
+	struct ip_prefix block = { address_in(dips, is_ip6 ? 0 : tenant * SUBNET_ADDRESSES, is_ip6), is_ip6 ? 64 : 25 };
+	if (is_ip6)
+		store32(block.addr.bytes + 4, be32_from(tenant));
+	return block;
+}
+
+// In a network, further VMs follow those of the cloud.
+static struct ip_addr dip_of(const struct cloud *c, struct cloud_vm vm, bool is_ip6)
+{
+	if (!c->has_networks)
+		return cloud_dip(vm.number, is_ip6);
+	struct ip_addr dip = block_of(vm.tenant, is_ip6).addr;
+	const uint32_t offset = 2 + vm.number % c->vms_per_tenant + (vm.number < cloud_n_vms(c) ? 0 : c->vms_per_tenant);
+	CHECK(offset < SUBNET_ADDRESSES - 1);
+	dip.bytes[15] |= (uint8_t)offset;
+	return dip;
+}
+
 struct ip_addr cloud_vip(uint32_t vip, bool is_ip6)
 {
 	return address_in(vips, vip + 1, is_ip6);
@@ -102,6 +125,10 @@ struct change cloud_put_settings(const struct cloud *c)
 		s->host_prefixes[s->n_host_prefixes++] = (struct ip_prefix){ address_in(hosts, 0, true), 64 };
 		s->no_snat[s->n_no_snat++] = (struct ip_prefix){ address_in(dips, 0, true), 64 };
 	}
+	if (c->has_networks) {
+		s->network_prefixes[s->n_network_prefixes++] = (struct ip_prefix){ address_in(dips, 0, false), 10 };
+		s->network_prefixes[s->n_network_prefixes++] = (struct ip_prefix){ address_in(dips, 0, true), 48 };
+	}
 	return put;
 }
 
@@ -110,7 +137,8 @@ static struct change put_node(const struct cloud *c, enum object_kind kind, cons
 	const struct address_plan net = kind == OBJECT_MUX ? muxes : hosts;
 	struct change put = { .key = object_key_of_name(kind, name),
 		                  .node = { .addr = address_in(net, number + 1, false),
-		                            .answers_probes = kind == OBJECT_HOST } };
+		                            .answers_probes = kind == OBJECT_HOST,
+		                            .routes_follow = kind == OBJECT_HOST && c->has_networks } };
 	CHECK(text_copy(put.node.name, sizeof put.node.name, name));
 	if (c->has_ip6 && !c->has_vias)
 		put.node.addr6 = address_in(net, number + 1, true);
@@ -147,6 +175,20 @@ struct change cloud_put_group(uint32_t tenant)
 	return (struct change){ .key = object_key_of_addr(OBJECT_GROUP, &g->id), .group = g };
 }
 
+static struct change put_network(const struct cloud *c, uint32_t tenant)
+{
+	struct network *n = allocate(1, sizeof *n);
+	*n = (struct network){ .name = NETWORK_NAME };
+	name_tenant(n->tenant, tenant);
+	for (int is_ip6 = 0; is_ip6 <= c->has_ip6; is_ip6++) {
+		const struct ip_prefix block = block_of(tenant, is_ip6); // the one that the managers choose
+		n->blocks[n->n_blocks++] = block;
+		n->subnets[n->n_subnets++] = (struct ip_prefix){ address_in(subnets, 0, is_ip6), block.bits };
+	}
+	CHECK(network_validate(n, NULL) == 0);
+	return (struct change){ .key = object_key_of_addr(OBJECT_NETWORK, &n->id), .network = n };
+}
+
 struct change cloud_put_vip(const struct cloud *c, uint32_t vip, bool is_ip6, uint16_t weight)
 {
 	const uint32_t n = c->vms_per_vip;
@@ -157,10 +199,13 @@ struct change cloud_put_vip(const struct cloud *c, uint32_t vip, bool is_ip6, ui
 		.vip = cloud_vip(vip, is_ip6), .n_endpoints = 1, .endpoints = e, .n_snat_dips = c->has_snat ? n : 0
 	};
 	name_tenant(v->tenant, cloud_vm(c, vip * n).tenant);
+	if (c->has_networks)
+		CHECK(text_copy(v->network, sizeof v->network, NETWORK_NAME));
 	e->dips = allocate(n, sizeof *e->dips);
 	v->snat_dips = allocate(v->n_snat_dips, sizeof *v->snat_dips);
 	for (uint32_t i = 0; i < n; i++)
-		e->dips[i] = (struct endpoint_dip){ cloud_dip(vip * n + i, is_ip6), SERVER_PORT, i == 0 ? weight : 1 };
+		e->dips[i] =
+			(struct endpoint_dip){ dip_of(c, cloud_vm(c, vip * n + i), is_ip6), SERVER_PORT, i == 0 ? weight : 1 };
 	for (uint32_t i = 0; i < v->n_snat_dips; i++)
 		v->snat_dips[i] = e->dips[i].dip;
 	CHECK(vip_config_validate(v, NULL) == 0);
@@ -176,7 +221,7 @@ struct cloud_vm cloud_vm(const struct cloud *c, uint32_t number)
 
 static struct change put_dip(const struct cloud *c, struct cloud_vm vm, bool is_ip6)
 {
-	const struct ip_addr addr = cloud_dip(vm.number, is_ip6);
+	const struct ip_addr addr = dip_of(c, vm, is_ip6);
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &addr), .dip = { .dip = addr, .mac = { 2 } } };
 	store32(put.dip.mac + 2, be32_from(vm.number));
 	name_host(put.dip.host, vm.host);
@@ -187,12 +232,10 @@ static struct change put_dip(const struct cloud *c, struct cloud_vm vm, bool is_
 	return put;
 }
 
-static struct change put_policy(struct cloud_vm vm, bool is_ip6)
+static struct change put_policy(const struct cloud *c, struct cloud_vm vm, bool is_ip6)
 {
 	struct dip_policy *p = allocate(1, sizeof *p);
-	*p = (struct dip_policy){ .dip = cloud_dip(vm.number, is_ip6),
-		                      .n_groups = 1,
-		                      .groups = allocate(1, sizeof *p->groups) };
+	*p = (struct dip_policy){ .dip = dip_of(c, vm, is_ip6), .n_groups = 1, .groups = allocate(1, sizeof *p->groups) };
 	name_tenant(p->tenant, vm.tenant);
 	p->groups[0] = security_group_id(p->tenant, GROUP_NAME);
 	return (struct change){ .key = object_key_of_addr(OBJECT_DIP_POLICY, &p->dip), .policy = p };
@@ -210,7 +253,7 @@ void cloud_add_event(const struct cloud *c, struct cloud_vm vm, enum cloud_event
 			put.dip.move.step = event == CLOUD_START ? MOVE_START : MOVE_NONE;
 			add(list, put);
 			if (c->has_groups)
-				add(list, put_policy(vm, is_ip6));
+				add(list, put_policy(c, vm, is_ip6));
 		}
 	}
 }
@@ -234,6 +277,8 @@ static bool add_item(const struct cloud *c, uint32_t i, struct change_list *list
 		add(list, cloud_put_host(c, i));
 	else if (c->has_groups && is_among(&i, cloud_n_tenants(c)))
 		add(list, cloud_put_group(i));
+	else if (c->has_networks && is_among(&i, cloud_n_tenants(c)))
+		add(list, put_network(c, i));
 	else if (is_among(&i, cloud_n_vms(c)))
 		cloud_add_event(c, cloud_vm(c, i), CLOUD_ATTACH, list);
 	else if (is_among(&i, cloud_n_vips(c)))

@@ -24,6 +24,8 @@ struct cloud {
 	bool has_vias; // with has_ip6: muxes and hosts have IPv4 only
 	bool has_groups; // false: DIPs have no tenants either
 	bool has_snat;
+	bool
+		has_networks; // with has_groups: the VMs are members of their tenant's network, whose blocks lie among the DIPs
 	bool has_prefixes; // the settings name the prefixes of hosts and DIPs
 };
 
@@ -35,7 +37,7 @@ uint32_t cloud_n_tenants(const struct cloud *c);
 uint32_t cloud_n_vips(const struct cloud *c); // of one family
 
 uint32_t cloud_host_number(const char *name);
-struct ip_addr cloud_dip(uint32_t vm, bool is_ip6);
+struct ip_addr cloud_dip(uint32_t vm, bool is_ip6); // without networks
 struct ip_addr cloud_vip(uint32_t vip, bool is_ip6);
 
 struct change cloud_put_settings(const struct cloud *c);

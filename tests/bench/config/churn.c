@@ -40,6 +40,7 @@ struct churn {
 	struct agent_core *agents[N_ROLES];
 	struct encoded inbox[N_ROLES];
 	uint32_t round;
+	uint32_t new_vm; // of this round
 	uint64_t figures[N_EVENTS + 1][N_ROLES][N_FIGURES][N_ROUNDS]; // the last row takes the churn
 	double manager_mb;
 	double mux_mb;
@@ -125,10 +126,23 @@ static void deliver(struct churn *c, int role, struct message m)
 	message_fini(&m);
 }
 
+// The hosts of the new VM's tenant are its own and one block.
+static void check_host_of_tenant(const struct churn *c, uint32_t host)
+{
+	const struct cloud_vm vm = cloud_vm(&c->cloud, c->new_vm);
+	const uint32_t block = c->cloud.vms_per_tenant;
+	if (host == vm.host || host / block == cloud_vm(&c->cloud, vm.tenant * block).host / block)
+		return;
+	fprintf(stderr, "config-bench: host %u hears of a member of tenant %u, but has no VM of it\n", host, vm.tenant);
+	exit(1);
+}
+
 static void send_if_due(struct churn *c, int event, uint32_t subscriber)
 {
 	if (!distribution_is_due(&c->subscribers[subscriber], &c->state, LEASE_FLOOR_NONE))
 		return;
+	if (c->cloud.has_networks && (event == ATTACH || event == DETACH) && subscriber > 0)
+		check_host_of_tenant(c, subscriber - 1);
 	struct message m = take_update(c, subscriber);
 	struct encoded sent;
 	CHECK(message_encode(&m, &sent.bytes, &sent.n) == 0);
@@ -224,8 +238,9 @@ static void run_round(struct churn *c)
 {
 	const struct cloud *cloud = &c->cloud;
 	const uint32_t vm = c->round * cloud->n_hosts; // of host 0, as all below
-	run_vm(c, ATTACH, cloud_n_vms(cloud) + vm, CLOUD_ATTACH);
-	run_vm(c, DETACH, cloud_n_vms(cloud) + vm, CLOUD_DETACH);
+	c->new_vm = cloud_n_vms(cloud) + vm;
+	run_vm(c, ATTACH, c->new_vm, CLOUD_ATTACH);
+	run_vm(c, DETACH, c->new_vm, CLOUD_DETACH);
 	run_vm(c, STOP, vm, CLOUD_STOP);
 	run_vm(c, START, vm, CLOUD_START);
 	run_put(c, VIP_CHANGE,
