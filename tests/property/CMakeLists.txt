@@ -29,5 +29,8 @@ ananta_test(property-ranges PURE SOURCES test_ranges.c DEPENDS mux_fixture agent
 ananta_test(property-long-history PURE SOURCES test_long_history.c DEPENDS test_objects manager_core wire)
 ananta_test(property-slow-start PURE SOURCES test_slow_start.c DEPENDS test_objects manager_core)
 # Of agent_io only snat_control.c is linked, with the test as its data plane.
-ananta_test(property-ownership PURE SOURCES ownership/model.c ownership/site.c ownership/site_host.c ownership/steps.c ownership/test_ownership.c
-            ownership/traffic.c DEPENDS agent_io agent_core manager_core mux_fixture)
+set(OWNERSHIP_SITE ownership/sequence.c ownership/site.c ownership/site_host.c)
+ananta_test(property-ownership PURE SOURCES ${OWNERSHIP_SITE} ownership/model.c ownership/steps.c ownership/test_ownership.c ownership/traffic.c
+            DEPENDS agent_io agent_core manager_core mux_fixture)
+ananta_test(property-networks PURE SOURCES ${OWNERSHIP_SITE} ownership/networks/model.c ownership/networks/steps.c ownership/networks/test_networks.c
+            ownership/networks/traffic.c DEPENDS agent_io agent_core manager_core mux_fixture)

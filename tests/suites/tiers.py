@@ -10,15 +10,15 @@ from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import ALONE, CALCULATES, FILLS, LAB, WAITS, Job, programs_of
 
 DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "report", "mutate", "monitoring", "history", "pure", "virtual",
-                 "sim", "corpus", "growth", "growth-ip6", "tenant-memory", "openapi"]
+                 "sim", "corpus", "growth", "growth-ip6", "growth-networks", "tenant-memory", "openapi"]
 STEADY = ["real", "released", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "lab-lengthy", "lab-ci", "behaviour", "reasons", "kubernetes",
           "console-lint", "console-lab"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
-LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "fuzz-long", "asan-all", "tsan", "lint-all", "cards", "packages",
-        "distributions", "architectures", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long", "behaviour-long",
-        "opentofu", *PROXIED]
+LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "networks", "fuzz-long", "asan-all", "tsan", "lint-all", "cards",
+        "packages", "distributions", "architectures", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long",
+        "behaviour-long", "opentofu", *PROXIED]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -62,11 +62,13 @@ COMMANDS = {
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
     "ownership": ("tests/property/ownership/run", ALONE, ["test-property-ownership"]),
+    "networks": ("tests/property/ownership/run networks", ALONE, ["test-property-networks"]),
     "cards": ("tests/cards/check", ALONE, PROGRAMS),
     "bench": ("tests/bench/check-instructions", CALCULATES, ["mux-bench", "agent-bench"]),
     "pod-change": ("tests/bench/check-pod-change", CALCULATES, ["test-kubernetes-sync-size"]),
     "growth": ("tests/bench/check-growth", CALCULATES, ["config-bench"]),
     "growth-ip6": ("tests/bench/check-growth --ip6 --no-prefixes", CALCULATES, ["config-bench"]),
+    "growth-networks": ("tests/bench/check-growth --networks --ip6 --hosts 150 450", CALCULATES, ["config-bench"]),
     "tenant-cost": ("tests/bench/check-tenant-cost", CALCULATES, ["tenant-bench"]),
     "tenant-memory": ("tests/bench/check-tenant-memory", CALCULATES, ["tenant-memory"]),
     "manager-memory": ("tests/bench/check-manager-memory", CALCULATES, ["manager-memory"]),

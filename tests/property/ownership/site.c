@@ -6,6 +6,8 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/model/released_texts.h"
+#include "hostagent/core/path/network/port.h"
+#include "manager/core/networks/network_rules.h"
 #include "manager/core/state/generations.h"
 #include "tests/unit/mux/fixture.h"
 
@@ -25,7 +27,7 @@ bool site_apply(struct site *s, const char *author, struct change *changes, uint
 	struct state_command command = { .time_ms = wall_ms(s) };
 	struct apply_result result;
 	if (!s->state.store.has_cluster)
-		command.terms.schema = SCHEMA_OWNERS;
+		command.terms.schema = s->has_networks ? SCHEMA_STAYS : SCHEMA_OWNERS;
 	CHECK(text_copy(command.author, sizeof command.author, author));
 	for (uint32_t i = 0; i < n; i++)
 		CHECK(change_list_append(&command.changes, &changes[i]) == 0);
@@ -44,7 +46,7 @@ static void apply_as_leader(struct site *s, struct change c)
 
 static bool is_connected(const struct site_host *h)
 {
-	return h->is_on && !h->is_revoked;
+	return h->is_on && !h->is_revoked && !h->is_cut_off;
 }
 
 // Stands in for the leader's health service, which marks the DIPs whose interface an agent misses.
@@ -105,6 +107,21 @@ static void distribute(struct site *s)
 	s->lease_floor = s->state.snat.version;
 }
 
+// Stands in for the leader, which frees a resting block when all nodes have acknowledged its deletion.
+static void free_rested_blocks(struct site *s)
+{
+	struct change_list rested = { 0 };
+	uint64_t version = distribution_version(&s->mux_subscription, &s->state);
+	for (const struct site_host *h = s->hosts; h < s->hosts + N_HOSTS; h++) {
+		const uint64_t own = h->is_cut_off ? h->store.version : distribution_version(&h->subscription, &s->state);
+		version = own < version ? own : version;
+	}
+	CHECK(network_rules_list_rested(&s->state.store, version, &rested) == 0);
+	for (uint32_t i = 0; i < rested.n; i++)
+		apply_as_leader(s, rested.items[i]);
+	change_list_fini(&rested);
+}
+
 static void converge(struct site *s)
 {
 	do {
@@ -112,6 +129,7 @@ static void converge(struct site *s)
 			if (is_connected(&s->hosts[i]))
 				mark_closed_ports(s, &s->hosts[i]);
 		distribute(s);
+		free_rested_blocks(s);
 		site_exchange_messages(s);
 		for (int i = 0; i < N_HOSTS; i++)
 			while (s->hosts[i].is_on && agent_review_flows(&s->hosts[i].dp.agent))
@@ -130,6 +148,14 @@ void site_settle(struct site *s, uint32_t duration_s)
 		if (s->hosts[i].is_on)
 			site_host_tick(&s->hosts[i], elapsed_us);
 	converge(s);
+}
+
+void site_change_leader(struct site *s)
+{
+	struct state_snapshot snapshot;
+	CHECK(cluster_state_get_snapshot(&s->state, &snapshot) == 0);
+	CHECK(cluster_state_restore(&s->state, &snapshot) == 0);
+	state_snapshot_fini(&snapshot);
 }
 
 void site_resubscribe(struct site *s)
@@ -180,39 +206,72 @@ static void pass_mux(struct site *s, struct agent_packet *p)
 	p->reason = frame.reason;
 }
 
-static int route_of(const struct site *s, int dip)
+// The host that announces a DIP. If two do, the fabric prefers the one that is cut off.
+static int announcer_of(const struct site *s, const struct ip_addr *dip)
 {
-	for (int i = 0; s->routes[dip] == NONE && i < N_HOSTS; i++)
-		if (is_connected(&s->hosts[i]) &&
-		    agent_config_dip_is_local(&s->hosts[i].store, s->hosts[i].name, &s->addrs[dip]))
-			return i;
-	return s->routes[dip];
+	int host = NONE;
+	for (const struct site_host *h = s->hosts; h < s->hosts + N_HOSTS; h++)
+		if (h->is_on && !h->is_revoked && (host == NONE || h->is_cut_off) &&
+		    agent_config_dip_is_local(&h->store, h->name, dip))
+			host = (int)(h - s->hosts);
+	return host;
+}
+
+// Where the fabric sends a packet: to a host, to MUX, to another machine with that address, or nowhere (NONE).
+static int next_hop_of(const struct site *s, const uint8_t *frame)
+{
+	const struct cluster_settings *settings = &s->state.store.settings;
+	struct ip_addr dst = ip_addr_from_v4(load32(frame + ETH_BYTES + 16));
+	if (s->is_ip6)
+		memcpy(dst.bytes, frame + ETH_BYTES + 24, sizeof dst.bytes);
+	const bool is_hidden = s->has_networks && ip_prefix_contains(&settings->network_prefixes[0], &dst);
+	const int to = is_hidden ? HIDDEN : destination_of(s, frame);
+	CHECK(to != NONE);
+	if (!is_hidden && !is_dip(to))
+		return is_vip(to) ? MUX : to;
+	const int host = is_hidden || s->routes[to] == NONE ? announcer_of(s, &dst) : s->routes[to];
+	if (host != NONE)
+		return FIRST_HOST + host;
+	return store_lookup_vip(&s->mux->store, &dst) != NULL ? MUX : NONE;
+}
+
+static struct arrival deliver(const struct site *s, int host, const struct agent_packet *p)
+{
+	const struct agent_config *config = s->hosts[host].config;
+	const enum drop_reason reason = network_port_to_vm(config, p->port, p->frame, p->len);
+	if (reason != DROP_NONE)
+		return (struct arrival){ .loss = drop_reason_name(reason) };
+	CHECK(!s->has_networks || test_checksums_ok(p->frame, p->len, NULL));
+	return arrive(s, (struct place){ host, site_interface_number(config->ports[p->port].interface) }, p);
 }
 
 // Carries a packet from node to node. Its verdict is that of `host`.
 static struct arrival carry(struct site *s, int host, struct agent_packet p)
 {
 	for (int n_hops = 0; p.verdict == AGENT_TO_UPLINK; n_hops++) {
-		const int to = destination_of(s, p.frame);
-		CHECK(to != NONE);
+		const int to = next_hop_of(s, p.frame);
 		if (n_hops == HOPS_MAX)
 			return (struct arrival){ .loss = "loop" };
-		if (!is_dip(to) && to < FIRST_VIP)
+		if (to == NONE)
+			return (struct arrival){ .loss = "no route" };
+		if (to < FIRST_HOST || to > MUX)
 			return arrive(s, (struct place){ NONE, NONE }, &p);
+		if (p.frame[ETH_BYTES + (s->is_ip6 ? 7 : 8)] == 1)
+			return (struct arrival){ .loss = "its TTL ends at a router" };
 		p = (struct agent_packet){ .frame = p.frame, .len = p.len };
 		memcpy(p.frame, TEST_MAC_B.bytes, MAC_BYTES); // of every uplink
-		if (is_vip(to) || to == MUX) {
+		if (to == MUX) {
 			pass_mux(s, &p);
 			continue;
 		}
-		host = is_dip(to) ? route_of(s, to) : to - FIRST_HOST;
-		if (host == NONE || !s->hosts[host].is_on)
-			return (struct arrival){ .loss = "no route to a host that is on" };
+		host = to - FIRST_HOST;
+		if (!s->hosts[host].is_on)
+			return (struct arrival){ .loss = "the host is off" };
 		agent_inbound(&s->hosts[host].dp.agent, &p, 1);
 	}
 	if (p.verdict != AGENT_TO_VM || p.reason != DROP_NONE)
 		return (struct arrival){ .loss = p.verdict == AGENT_HOLD ? "no leased port" : drop_reason_name(p.reason) };
-	return arrive(s, (struct place){ host, site_interface_number(s->hosts[host].config->ports[p.port].interface) }, &p);
+	return deliver(s, host, &p);
 }
 
 static void carry_fastpath_messages(struct site *s)
@@ -235,7 +294,8 @@ static struct test_frame build(const struct site *s, const struct mac *mac, cons
 		                          .src_port = p->src.port,
 		                          .dst_port = p->dst.port,
 		                          .src_mac = mac,
-		                          .dst_mac = &gateway };
+		                          .dst_mac = &gateway,
+		                          .ttl = p->ttl };
 	if (!p->is_tcp)
 		return test_udp(&t, NULL, 4);
 	struct test_frame frame = test_tcp(&t, p->tcp_flags, NULL, p->tcp_flags == TCP_ACK ? 4 : 0);
@@ -255,6 +315,10 @@ struct arrival site_send(struct site *s, struct place from, const struct mac *ma
 		sent.port = site_host_port(&s->hosts[from.host], from.interface);
 		if (sent.port == AGENT_NO_PORT)
 			return (struct arrival){ .loss = "the agent does not serve the interface" };
+		const enum drop_reason reason =
+			network_port_from_vm(s->hosts[from.host].config, sent.port, sent.frame, sent.len);
+		if (reason != DROP_NONE)
+			return (struct arrival){ .loss = drop_reason_name(reason) };
 		agent_outbound(&s->hosts[from.host].dp.agent, &sent, 1);
 		if (sent.verdict == AGENT_TO_UPLINK)
 			left_as = arrive(s, from, &sent).packet.src;
@@ -276,6 +340,13 @@ struct arrival site_send_tunneled(struct site *s, int host, int dip, const struc
 
 // ---- A new cluster ----
 
+static int last_part_of(int address)
+{
+	if (address >= FIRST_LOW && address < ROUTED)
+		return 2 + address - FIRST_LOW;
+	return address == MUX ? 31 : 10 + address;
+}
+
 static void name_addresses(struct site *s)
 {
 	for (int i = 0; i < N_ADDRESSES; i++) {
@@ -284,14 +355,18 @@ static void name_addresses(struct site *s)
 			network = s->is_ip6 ? "2001:db8:1::" : "10.1.0.";
 		else if (is_vip(i))
 			network = s->is_ip6 ? "2001:db8:a::" : "203.0.113.";
+		else if (i == ROUTED)
+			network = s->is_ip6 ? "2001:db8:50::" : "192.168.50.";
+		else if (i == HIDDEN)
+			network = s->is_ip6 ? "fd00:a::" : "198.18.0.";
 		else if (i >= FIRST_HOST)
 			network = s->is_ip6 ? "2001:db8:f::" : "10.0.0.";
-		CHECK(text_format(s->texts[i], sizeof s->texts[i], "%s%d", network, i == MUX ? 31 : 10 + i));
+		CHECK(text_format(s->texts[i], sizeof s->texts[i], "%s%d", network, last_part_of(i)));
 		s->addrs[i] = test_addr(s->texts[i]);
 	}
 }
 
-static struct ip_prefix network_of(const struct site *s, int address)
+struct ip_prefix site_subnet_of(const struct site *s, int address)
 {
 	struct ip_prefix prefix = { .addr = s->addrs[address], .bits = s->is_ip6 ? 64 : 24 };
 	prefix.addr.bytes[15] = 0;
@@ -300,14 +375,14 @@ static struct ip_prefix network_of(const struct site *s, int address)
 
 static void add_grant(struct site *s, enum identity_role role, const char *name, const char *tenant)
 {
-	const struct ip_prefix dips = network_of(s, 0);
-	const struct ip_prefix vips = network_of(s, FIRST_VIP);
+	const struct ip_prefix dips = site_subnet_of(s, 0);
+	const struct ip_prefix vips = site_subnet_of(s, FIRST_VIP);
 	struct grant g = { .who.role = role, .n_tenants = 1, .n_dips = 1, .dips = memory_copy(&dips, sizeof dips) };
 	g.tenants = memory_array(1, sizeof *g.tenants);
 	CHECK(text_copy(g.who.name, NAME_BYTES, name) && text_copy(g.tenants[0].name, NAME_BYTES, tenant));
 	g.id = identity_id(&g.who);
 	if (role == IDENTITY_TENANT) {
-		g.verbs = GRANT_ALL_VERBS;
+		g.verbs = s->has_networks ? GRANT_STATE_VERBS : GRANT_ALL_VERBS;
 		g.n_vips = 1;
 		g.vips = memory_copy(&vips, sizeof vips);
 	}
@@ -323,9 +398,12 @@ static void begin_cluster(struct site *s)
 	};
 	struct cluster_settings settings = cluster_settings_default();
 	settings.n_fastpath = 1;
-	settings.fastpath[0] = network_of(s, FIRST_VIP);
+	settings.fastpath[0] = site_subnet_of(s, FIRST_VIP);
 	settings.n_no_snat = 1;
-	settings.no_snat[0] = network_of(s, NEIGHBOR);
+	settings.no_snat[0] = site_subnet_of(s, NEIGHBOR);
+	settings.n_network_prefixes = s->has_networks;
+	if (s->has_networks)
+		CHECK(ip_prefix_parse(s->is_ip6 ? "fd00:a::/40" : "198.18.0.0/15", &settings.network_prefixes[0], NULL) == 0);
 	CHECK(cluster_state_init(&s->state) == 0);
 	apply_as_leader(s, (struct change){ .key.kind = OBJECT_CLUSTER, .cluster = info });
 	apply_as_leader(s, (struct change){ .key.kind = OBJECT_KEYS, .keys = cluster_keys_begin(keys) });
@@ -337,14 +415,15 @@ static void begin_cluster(struct site *s)
 	}
 }
 
-struct site *site_create(uint64_t seed, bool is_ip6, bool network_follows)
+struct site *site_create(uint64_t seed, bool is_ip6, enum site_kind kind)
 {
 	static const char *const names[N_HOSTS] = { "host0", "host1", "host2" };
 	struct site *s = memory_aligned(64, sizeof *s);
 	CHECK(s != NULL);
 	log_set_level(LOG_ERROR);
 	s->is_ip6 = is_ip6;
-	s->network_follows = network_follows;
+	s->network_follows = kind != SITE_ROUTES_STAY;
+	s->has_networks = kind == SITE_NETWORKS;
 	s->seed = seed;
 	s->now = mono_from_us(1000000000);
 	s->mux = fixture_create(MUX_ADDRESS);
@@ -357,7 +436,7 @@ struct site *site_create(uint64_t seed, bool is_ip6, bool network_follows)
 		h->handles = addr_handles_create();
 		store_init(&h->store);
 		struct change host = test_put_node(OBJECT_HOST, h->name, s->texts[FIRST_HOST + i]);
-		host.node.routes_follow = network_follows;
+		host.node.routes_follow = s->network_follows;
 		apply_as_leader(s, host);
 		add_grant(s, IDENTITY_AGENT, h->name, GRANT_ALL_TENANTS);
 		site_host_start(h, false);

@@ -20,6 +20,7 @@ struct site_host {
 	const char *name;
 	bool is_on;
 	bool is_revoked; // its agent runs on with the configuration that it has
+	bool is_cut_off; // likewise, and the fabric still takes its routes
 	unsigned interfaces; // that exist, as bits
 	struct distribution subscription;
 	struct store store;
@@ -48,9 +49,16 @@ struct site_message {
 	size_t n_bytes;
 };
 
+enum site_kind {
+	SITE_ROUTES_STAY, // with a VM's first host
+	SITE_ROUTES_FOLLOW,
+	SITE_NETWORKS, // routes follow, and tenants may have private networks
+};
+
 struct site {
 	bool is_ip6;
 	bool network_follows; // a DIP's route follows its VM
+	bool has_networks;
 	uint64_t seed;
 	struct mono_time now;
 	char texts[N_ADDRESSES][IP_ADDR_TEXT_BYTES];
@@ -80,14 +88,25 @@ struct arrival {
 extern const char *const site_tenants[N_TENANTS];
 
 // A new cluster with its nodes and grants. Each tenant has the certificates tenant/NAME and placer/NAME.
-struct site *site_create(uint64_t seed, bool is_ip6, bool network_follows);
+struct site *site_create(uint64_t seed, bool is_ip6, enum site_kind kind);
 void site_destroy(struct site *s);
+
+// The /24 or /64 of an address.
+struct ip_prefix site_subnet_of(const struct site *s, int address);
+
+static inline struct mac site_mac(unsigned number)
+{
+	return (struct mac){ { 2, 0, 0, 1, (uint8_t)(number >> 8), (uint8_t)number } };
+}
 
 // Applies the changes as one command, and takes them. The author "" is the leader. False: it was refused.
 bool site_apply(struct site *s, const char *author, struct change *changes, uint32_t n);
 
 // Brings all nodes up to date, and lets time pass.
 void site_settle(struct site *s, uint32_t duration_s);
+
+// The new leader has the state from a snapshot.
+void site_change_leader(struct site *s);
 
 // The next update of each node is a snapshot.
 void site_resubscribe(struct site *s);

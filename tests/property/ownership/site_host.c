@@ -205,7 +205,7 @@ static void commit_step(struct site_host *h, const struct dip_info *step)
 	char author[IDENTITY_TEXT_BYTES];
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &step->dip), .dip = *step };
 	CHECK(text_format(author, sizeof author, "agent/%s", h->name));
-	if (site_apply(h->site, author, &put, 1))
+	if (!h->is_cut_off && site_apply(h->site, author, &put, 1))
 		moves_on_answer(&h->moves, step);
 }
 

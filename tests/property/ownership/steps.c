@@ -44,7 +44,7 @@ static struct change put_dip(struct trial *t, int dip, const struct model_dip *d
 	struct change c = test_put_dip(t->site->texts[dip], t->site->hosts[at.host].name, "");
 	CHECK(text_format(c.dip.vm, sizeof c.dip.vm, "vm%u", d->vm));
 	CHECK(text_format(c.dip.interface, sizeof c.dip.interface, "vnet%d", at.interface));
-	memcpy(c.dip.mac, trial_mac(d->mac).bytes, sizeof c.dip.mac);
+	memcpy(c.dip.mac, site_mac(d->mac).bytes, sizeof c.dip.mac);
 	c.dip.move.step = (uint8_t)step;
 	c.dip.move.takes_interface = step == MOVE_START || step == MOVE_PREPARE;
 	note(t, " %s %s mac=%u %s/%s", t->site->texts[dip], c.dip.vm, d->mac, c.dip.host, c.dip.interface);
@@ -565,15 +565,11 @@ static bool change_policy(struct trial *t, const struct step *s)
 	return true;
 }
 
-// A new leader has the state from a snapshot.
 static bool change_leader(struct trial *t, const struct step *s)
 {
-	struct state_snapshot snapshot;
 	if (s->host != 0) // it takes as long as ten other steps
 		return false;
-	CHECK(cluster_state_get_snapshot(&t->site->state, &snapshot) == 0);
-	CHECK(cluster_state_restore(&t->site->state, &snapshot) == 0);
-	state_snapshot_fini(&snapshot);
+	site_change_leader(t->site);
 	return true;
 }
 

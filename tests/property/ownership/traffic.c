@@ -91,9 +91,9 @@ static const char *send_packet(struct trial *t, const struct connection *c, enum
 {
 	const struct model *m = &t->model;
 	const struct leg *own = &c->ends[from].leg;
-	const struct site_packet sent = { own->local, own->remote, own->is_tcp, tcp_flags };
+	const struct site_packet sent = { own->local, own->remote, own->is_tcp, tcp_flags, 0 };
 	const struct model_dip *vm = is_dip(sent.src.address) ? &m->dips[sent.src.address] : NULL;
-	const struct mac mac = trial_mac(vm != NULL ? vm->mac : 0);
+	const struct mac mac = site_mac(vm != NULL ? vm->mac : 0);
 	if (t->violation[0] != '\0') // the sender may be a VM that the model does not have
 		return not_judged;
 	const struct arrival a = site_send(t->site, vm != NULL ? vm->place : (struct place){ NONE, NONE }, &mac, &sent);
@@ -300,7 +300,7 @@ static void check_revoked_tunnels(struct trial *t, int host)
 		if (users == 0 || !model_is_reachable(m, dip))
 			continue;
 		const struct site_packet p = {
-			{ FRIEND, FIRST_CLIENT_PORT - 1 }, { FIRST_VIP + __builtin_ctz(users), ENDPOINT_PORT }, true, TCP_SYN
+			{ FRIEND, FIRST_CLIENT_PORT - 1 }, { FIRST_VIP + __builtin_ctz(users), ENDPOINT_PORT }, true, TCP_SYN, 0
 		};
 		t->coverage->revoked_tunnels++;
 		if (site_send_tunneled(t->site, host, dip, &p).loss == NULL)

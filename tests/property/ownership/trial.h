@@ -1,26 +1,13 @@
 // One sequence of steps, taken in a new site and in the model alike.
 #pragma once
 
-#include <stdio.h>
-
 #include "tests/property/ownership/model.h"
+#include "tests/property/ownership/sequence.h"
 #include "tests/property/ownership/site.h"
 #include "tests/sim/random.h"
 
 #define N_STEP_KINDS 23
 #define N_CONNECTIONS 24
-
-// Every step has all arguments, so it means the same when earlier steps are left out.
-struct step {
-	int kind; // NONE: only time passes
-	int dip;
-	int vip;
-	int host;
-	int tenant;
-	uint64_t seed; // of its other choices, and of the packets after it
-	bool is_batched; // the nodes learn of it together with the next step
-	bool is_snapshot;
-};
 
 // PATH_CALL: from a VM to a VIP, which may take Fastpath.
 enum path { PATH_ENDPOINT, PATH_WHOLE, PATH_SNAT, PATH_DIRECT, PATH_CALL, N_PATHS };
@@ -76,11 +63,6 @@ __attribute__((format(printf, 2, 3))) void trial_fail(struct trial *t, const cha
 static inline int trial_pick(struct trial *t, int n)
 {
 	return (int)random_below(&t->random, (uint64_t)n);
-}
-
-static inline struct mac trial_mac(unsigned number)
-{
-	return (struct mac){ { 2, 0, 0, 1, (uint8_t)(number >> 8), (uint8_t)number } };
 }
 
 // ---- steps.c ----

@@ -14,6 +14,10 @@ enum {
 	FIRST_VIP,
 	FIRST_HOST = FIRST_VIP + N_VIPS,
 	MUX = FIRST_HOST + N_HOSTS,
+	// Only the test of networks uses the others.
+	FIRST_LOW, // the three addresses that follow the gateway of the hosts' subnet
+	ROUTED = FIRST_LOW + 3, // behind a VM that routes
+	HIDDEN, // stands for any one DIP of a block
 	N_ADDRESSES
 };
 
@@ -38,6 +42,7 @@ struct site_packet {
 	struct socket dst;
 	bool is_tcp;
 	uint8_t tcp_flags;
+	uint8_t ttl; // 0: 64
 };
 
 // The interface "vnetN" of a host. The host NONE stands for the network.
