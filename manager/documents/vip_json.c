@@ -133,7 +133,7 @@ static int settle_family(struct vip_config *vip, bool is_unplaced, struct error 
 		return given == 0 || given == family_of(&vip->vip)
 		           ? 0
 		           : error_set(err, ERR_INVALID, "family: does not match \"vip\"");
-	if (family == 0 && vip->n_endpoints > 0)
+	if (family == 0 && (vip->n_endpoints > 0 || vip->is_reserved))
 		return error_set(err, ERR_INVALID,
 		                 "family: must be \"ipv4\" or \"ipv6\" in a document without \"vip\" and DIPs");
 	if (vip->pool[0] == '\0' && !vip->is_private)

@@ -7,7 +7,7 @@ import time
 import unittest
 
 from classes import in_ci, long_tier
-from harness import TOOLS, Labs, dip, dip6, eventually, in_url
+from harness import TOOLS, Labs, dip, dip6, document, eventually, in_url
 
 SHARED, SHARED6 = "10.1.9.100", "2001:db8:1:9::100"
 PRIVATE, PRIVATE6 = "10.0.0.100", "2001:db8:f::100"
@@ -124,7 +124,7 @@ class Situations(SharingTest):
     def test_a_master_that_migrates_keeps_the_address_and_its_connections(self):
         self.up("--host-bgp", hosts=3, vms=1)
         self.lab.anantactl("dip", "share", SHARED, "--between", "vm2-1,vm1-1", "--wait")
-        self.lab.apply({"vip": FLOATING, "tenant": "test", "endpoints": [{"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": SHARED, "port": 8080}]}]})
+        self.lab.apply(document(FLOATING, {"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": SHARED, "port": 8080}]}))
         self.keepalived("vm1-1", 150, SHARED, options="")
         eventually(lambda: self.lab.http(FLOATING, timeout=1)["answers"] == {"vm1-1": 1}, "vm1-1 is the master")
         download = self.lab.start_download(FLOATING)

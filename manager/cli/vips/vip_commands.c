@@ -100,6 +100,17 @@ static enum status give_vip(struct cli *cli, const char *operand)
 	return result != NULL ? change_report(cli, "vip", result) : cli_report(&call.err);
 }
 
+static enum status reserve_vip(struct cli *cli, const char *name)
+{
+	const struct options *o = cli->options;
+	const char *address = options_get(o, OPTION_ADDRESS);
+	json_t *document =
+		json_pack("{s:o, s:o, s:b, s:o}", "name", cli_word(name), "tenant", cli_word(options_get(o, OPTION_TENANT)),
+	              "reserved", true, "pool", cli_word(options_get(o, OPTION_POOL)));
+	json_object_set_new(document, address != NULL ? "vip" : "family", cli_word(address != NULL ? address : "ipv4"));
+	return cli_change(cli, "vip.create", json_pack("{s:o}", "document", document), "vip");
+}
+
 static enum status take_vip(struct cli *cli, const char *operand)
 {
 	struct api_call call;
@@ -225,6 +236,9 @@ const struct command vip_commands[] = {
 	{ "vip", "give", "VIP DIP", 0, OPTION_AS_IS | OPTION_DIRECT | OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "assign a whole VIP to one VM (a floating IP), replacing its endpoints and SNAT",
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
+	{ "vip", "reserve", "NAME", OPTION_TENANT, OPTION_POOL | OPTION_ADDRESS | OPTION_WAIT,
+	  "keep an address for a tenant, to be given to a VM later. A pool gives one of IPv4",
+	  "vip reserve mail --tenant shop", reserve_vip },
 	{ "vip", "take", "VIP", 0, OPTION_RESERVE | OPTION_IF_VERSION | OPTION_WAIT,
 	  "take a whole VIP from its VM, and delete it unless it has endpoints or is reserved. --reserve reserves it",
 	  "vip take 203.0.113.50", take_vip },

@@ -225,6 +225,8 @@ void vip_view_print(const json_t *status)
 	print_away(json_object_get(status, "away"));
 	if (json_is_false(json_object_get(document, "fastpath")))
 		puts("fastpath off");
+	if (json_get_flag(document, "reserved"))
+		puts("reserved yes: the tenant keeps the address while nothing uses it");
 	if (json_given(status, "vm") != NULL)
 		print_vm(document, json_object_get(status, "vm"));
 	if (json_array_size(endpoints) > 0) {

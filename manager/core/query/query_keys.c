@@ -412,7 +412,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 		return strcmp(store_document_tenant(&k->sight->state->store, &key->addr), q->name) == 0;
 	case QUERY_DIP: return is_holder(k, vip);
 	case QUERY_HOST: return dip_info_involves(dip, q->name);
-	case QUERY_VM: return !dip->is_stopped && strcmp(dip->vm, q->name) == 0;
+	case QUERY_VM: return !dip->is_stopped && !dip_info_is_shared(dip) && strcmp(dip->vm, q->name) == 0;
 	case QUERY_GROUP: return is_meant_by_policy(k, &key->addr);
 	case QUERY_OUTSIDE: return object == object_index_lookup(&k->sight->state->index.hosts, q->addrs);
 	case QUERY_TROUBLE: return addr_index_has(k->index, k->index_key, &key->addr);

@@ -120,6 +120,7 @@ ananta_test(manager-cluster-issuers VIRTUAL SOURCES trust/test_cluster_issuers.c
 ananta_test(manager-join-rules PURE SOURCES joining/test_join_rules.c DEPENDS test_objects test_vips tls wire)
 ananta_test(manager-cluster-join VIRTUAL SOURCES joining/test_cluster_join.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-tenants VIRTUAL SOURCES trust/test_cluster_tenants.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cli-floating VIRTUAL SOURCES cli/test_cli_floating.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-vip-create VIRTUAL SOURCES cli/test_vip_create.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-pools VIRTUAL SOURCES pools/test_cluster_pools.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-reasons VIRTUAL SOURCES cluster/test_reasons.c DEPENDS test_cluster test_ctl kube_identity)

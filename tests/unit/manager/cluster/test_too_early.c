@@ -24,6 +24,8 @@
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
 	[FEATURE_COMPATIBILITY] = "ctl settings set compatibility.release=0.2.0",
+	[FEATURE_SHARING] = "ctl dip share 10.1.1.100 --between vm1",
+	[FEATURE_RESERVED] = VIP("reserved: true"),
 	[FEATURE_SNAT_AS_IS] = VIP("snat: {as_is: true, dips: [10.1.1.11]}"),
 	[FEATURE_ENDPOINT_AS_IS] = ENDPOINT("port: 80, as_is: true, dips: [{dip: 10.1.1.11}]"),
 	[FEATURE_WITHDRAW] = VIP("when_all_down: withdraw, " WEB),

@@ -1,0 +1,82 @@
+// The real anantactl against a real manager: shared addresses, reserved VIPs, and VMs that their route cannot follow.
+#include "tests/support/suite.h"
+
+#include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
+
+#define START "ctl vm start --interface "
+
+static struct cluster cluster;
+
+// No host has an agent, so all of them count as gone, and no route follows a VM.
+static void begin(void)
+{
+	cluster_begin(&cluster, 1);
+	(void)cluster_leader(&cluster);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	CHECK_RUN("for i in 1 2 3; do ctl host set host$i --address 10.0.0.2$i || exit; done", 0, "");
+	CHECK_RUN(START "if1 db1 host1 --dip 10.1.1.11 --tenant shop && " START
+	                "if2 db2 host1 --dip 10.1.1.12 --tenant shop",
+	          0, "");
+}
+
+static bool has_warned(void)
+{
+	return strstr(ctl_output, "warning") != NULL;
+}
+
+START_TEST(an_address_is_shared_by_names_and_shown_and_ended)
+{
+	begin();
+	CHECK_RUN("ctl dip share 10.1.1.100", 2, "--between");
+	CHECK_RUN("ctl dip share 10.1.1.100 --between a,b,c,d,e", 2, "--between: must name 1 to 4 VMs");
+	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,db3", 1, "no running VM \"db3\"");
+	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,10.1.1.12", 0, "dip 10.1.1.100 shared");
+	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,db2", 0, "unchanged");
+	CHECK_RUN("ctl dip list", 0, "db1 (unclaimed)");
+	CHECK_RUN("ctl dip show 10.1.1.100", 0, "between     10.1.1.11, 10.1.1.12\nclaimed_by  -\ntenant      shop\n");
+	CHECK_RUN("ctl vip create db --address 203.0.113.10 --port 80 --to db1 --dry-run", 4, "10.1.1.11");
+	CHECK_RUN("ctl vm stop db1 host1 --dip 10.1.1.100", 1, "is a shared address");
+	CHECK_RUN("ctl vm move db1 host2 --interface if9 && ctl dip show 10.1.1.100", 0, "host        host2\n");
+	CHECK_RUN("ctl dip unshare 10.1.1.11", 1, "is not a shared address");
+	CHECK_RUN("ctl dip unshare 10.1.1.100", 0, "deleted");
+	CHECK_RUN("ctl dip show 10.1.1.100", 1, "is not attached");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_reserved_vip_outlasts_its_vms)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 203.0.113.64/30 && ctl vip reserve mail --tenant shop", 0, "vip 203.0.113.64");
+	CHECK_RUN("ctl vip give mail 10.1.1.11 && ctl vip take mail", 0, "given", "taken");
+	CHECK_RUN("ctl -o json vip show mail | ctl vip apply -f -", 0, "unchanged");
+	CHECK_RUN("ctl vip reserve other --tenant bank", 0, "vip 203.0.113.65");
+	CHECK_RUN("ctl vip reserve six --tenant shop --address 2001:db8:5::1", 0, "vip 2001:db8:5::1");
+	CHECK_RUN("ctl vip give 203.0.113.9 10.1.1.11 --tenant shop && ctl vip take 203.0.113.9", 0, "deleted");
+	CHECK_RUN("ctl vip give 203.0.113.9 10.1.1.11 --tenant shop && ctl vip take 203.0.113.9 --reserve", 0, "taken");
+	CHECK_RUN("ctl vip show 203.0.113.9", 0, "reserved");
+	CHECK_RUN("echo '--- {name: x, tenant: shop, reserved: true}' | ctl vip apply -f -", 2, "family: must be");
+	CHECK_RUN("echo '--- {vip: 203.0.113.8, tenant: shop}' | ctl vip apply -f -", 2, "endpoints: must contain");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
+{
+	static const char warning[] = "warning: the network routes 10.1.1.11 to host host1, which is gone";
+	begin();
+	ck_assert(!has_warned());
+	CHECK_RUN(START "if1 db1 host2 --dip 10.1.1.11", 0, warning, "route that address to host host2");
+	CHECK_RUN("ctl vm move db1 host3 --interface if1", 0, warning, "route that address to host host3");
+	CHECK_RUN("ctl -o json vm start db1 host3 --dip 10.1.1.11 --interface if1", 0, warning);
+	CHECK_RUN("ctl vm move db1 host1 --interface if1", 0, "is on host host1");
+	ck_assert(!has_warned());
+	CHECK_RUN("for i in 1 2; do ctl vm stop db$i host1 --dip 10.1.1.1$i; done; ctl host remove host1", 0, "");
+	CHECK_RUN(START "if1 db1 host2 --dip 10.1.1.11", 0, warning);
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("floating addresses", an_address_is_shared_by_names_and_shown_and_ended, a_reserved_vip_outlasts_its_vms,
+           a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
