@@ -95,7 +95,7 @@ class Situations(SharingTest):
         """They run before the addresses are shared, so each is a master at first, and nobody announces anything afterwards."""
         self.up("--networks", "proxy_arp")
         self.lab.create_network("prod", "shop")
-        web = {"group": "web", "tenant": "shop", "rules": [{"direction": "in", "protocol": "tcp", "port": 8080}]}
+        web = {"group": "web", "tenant": "shop", "rules": [{"direction": "in", "protocol": "tcp", "ports": 8080}]}
         self.lab.anantactl("group", "apply", "-f", "-", stdin=json.dumps(web))
         vms, addresses, children = ["vm2-1", "vm1-1", "vm1-2"], {PRIVATE: OF_NETWORK, PRIVATE6: OF_NETWORK6}, []
         for i, vm in enumerate(vms):

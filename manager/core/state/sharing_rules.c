@@ -43,7 +43,7 @@ static struct dip_move choose_move(const struct store *store, const struct dip_i
 {
 	const bool is_in_move = ip_addr_equal(&dip->sharing.holder, &holder->dip) &&
 	                        move_is_same_preparation(dip->move.number, holder->move.number);
-	const char *route = dip->move.first_host[0] != '\0' ? dip->move.first_host : dip->host;
+	const char *routed_to = dip->move.first_host[0] != '\0' ? dip->move.first_host : dip->host;
 	struct dip_move move = { 0 };
 	if (is_in_move || holder->move.is_incoming) {
 		move.number = holder->move.number;
@@ -51,9 +51,9 @@ static struct dip_move choose_move(const struct store *store, const struct dip_i
 		memcpy(move.other_host, holder->move.other_host, sizeof move.other_host);
 		memcpy(move.other_interface, holder->move.other_interface, sizeof move.other_interface);
 	}
-	const bool has_switched = is_in_move && strcmp(route, move.other_host) == 0;
-	if (strcmp(route, holder->host) != 0 && (has_switched || !do_routes_follow(store, route)))
-		memcpy(move.first_host, route, sizeof move.first_host);
+	const bool has_switched = is_in_move && strcmp(routed_to, move.other_host) == 0;
+	if (strcmp(routed_to, holder->host) != 0 && (has_switched || !do_routes_follow(store, routed_to)))
+		memcpy(move.first_host, routed_to, sizeof move.first_host);
 	return move;
 }
 
