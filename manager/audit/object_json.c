@@ -78,10 +78,13 @@ static json_t *make_document(const struct record *record, const void *object)
 static json_t *make_dip(const struct dip_info *dip)
 {
 	char mac[MAC_TEXT_BYTES];
-	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*, s:o*}", "host", dip->host, "vm", dip->vm, "interface",
+	json_t *between = dip_info_is_shared(dip) ? json_array() : NULL;
+	for (uint32_t i = 0; i < dip->sharing.n_sharers; i++)
+		json_array_append_new(between, make_addr(&dip->sharing.sharers[i]));
+	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*, s:o*, s:o*}", "host", dip->host, "vm", dip->vm, "interface",
 	                 dip->interface, "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via",
 	                 make_addr(&dip->via), "incoming", dip->move.is_incoming ? dip->move.other_host : NULL, "stopped",
-	                 dip->is_stopped ? json_true() : NULL);
+	                 dip->is_stopped ? json_true() : NULL, "between", between);
 }
 
 static json_t *make_policy(const struct dip_policy *p)

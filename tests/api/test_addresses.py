@@ -69,6 +69,24 @@ class Addresses(ApiTest):
         self.assertTrue(placer.delete(ADDRESS, wait=30)["wait"]["done"])
         placer.delete(ADDRESS, expect=404)
 
+    def test_a_placer_shares_an_address_between_vms(self):
+        sharers, body = f"{ADDRESS}/sharers", {"between": ["vm1-1", dip("vm1-2")]}
+        self.addCleanup(self.operator.delete, ADDRESS, expect=(200, 404))
+        for caller in (self.viewer, self.tenant()):
+            caller.put(sharers, {"between": [dip("vm1-1")]}, expect=403)
+        for between in ([], [1], "vm1-1", ["a b"], ["vm1-1"] * 5):
+            self.placer.put(sharers, {"between": between}, expect=400)
+        self.placer.put(sharers, {"between": ["vm1-1", "nobody"]}, expect=404)
+        self.assertIn("routes do not follow", self.placer.put(sharers, {"between": ["vm1-1", "vm2-1"]}, expect=409)["detail"])
+        self.placer.put(sharers, body, dry_run=True)
+        self.placer.put(sharers, body, headers={"If-None-Match": "*"}, expect=201)
+        shown = self.viewer.get(ADDRESS)
+        self.assertEqual((shown["between"], shown["claimed_by"], shown["vm"]), ([dip("vm1-1"), dip("vm1-2")], None, "vm1-1"))
+        self.placer.put(sharers, {"between": ["vm1-1"]}, expect=200)
+        self.placer.delete(sharers, if_match=shown.etag, expect=412)
+        self.placer.delete(f"/v1/addresses/{dip('vm1-1')}/sharers", expect=404)
+        self.assertEqual(self.placer.delete(sharers)["result"], "deleted")
+
     @long_tier
     def test_a_placer_migrates_a_running_vm(self):
         lab = Labs.make("m", has_gateway=True, managers=1, muxes=1, hosts=2, vms=1).up()

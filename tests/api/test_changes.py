@@ -52,6 +52,7 @@ class Changes(ApiTest):
         self.both(tenant.delete, f"{path}/vm", expect=404)
         self.both(self.viewer.delete, f"{path}/vm", expect=403)
         self.assertEqual(self.both(tenant.put, f"{path}/vm", {"dip": dip("vm1-1")}).plan["vips"][0]["endpoints"][0]["action"], "remove")
+        self.assertEqual(tenant.delete(f"{path}/vm", reserve=True, dry_run=True).json["plan"]["delete"], 0)
         self.assertEqual(self.both(tenant.delete, f"{path}/vm")["result"], "deleted")
         self.assertEqual(self.both(tenant.post, f"{path}/rollback", {"to": made["version"]}).plan["create"], 1)
         self.assertEqual(tenant.get(f"{path}/versions/{made['version']}")["endpoints"], tenant.get(path)["endpoints"])
