@@ -30,7 +30,7 @@ static const struct endpoint *find_endpoint(enum feature f, const struct vip_con
 static bool vip_uses(enum feature f, const struct vip_config *vip)
 {
 	switch ((int)f) {
-	case FEATURE_NETWORKS: return vip->network[0] != '\0';
+	case FEATURE_NETWORKS: return vip->network[0] != '\0' || vip->is_private;
 	case FEATURE_SNAT_AS_IS: return vip->snat.as_is;
 	case FEATURE_WITHDRAW: return vip->when_all_down == ALL_DOWN_WITHDRAW;
 	case FEATURE_RESERVED: return vip->is_reserved;

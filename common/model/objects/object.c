@@ -95,16 +95,21 @@ static const struct field move_fields[] = {
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
 static const struct field sharer_fields[] = {
-	{ .type = FIELD_ADDR, .member = "dip", .size = sizeof(struct ip_addr), .is_required = true },
+	{ .type = FIELD_ADDR,
+	  .member = "dip",
+	  .size = sizeof(struct ip_addr),
+	  .is_required = true,
+	  .feature = FEATURE_SHARING },
 };
 static const struct record sharer_record = { "a sharer", RECORD(sharer_fields) };
 
 static const struct field sharing_fields[] = {
-	{ LIST(FIELD_ARRAY, dip_sharing, sharers), .most = LIMIT_SHARERS, .is_closed = true, .record = &sharer_record },
-	{ .type = FIELD_ADDR, AT(dip_sharing, holder) },
-	{ .type = FIELD_FLAG, AT(dip_sharing, is_claimed) },
-	{ NUMBER(dip_sharing, claimed_ms) },
-	{ NUMBER(dip_sharing, step), .most = SHARING_ABSENT, .is_closed = true },
+	{ LIST(FIELD_ARRAY, dip_sharing, sharers), .most = LIMIT_SHARERS, .is_closed = true, .record = &sharer_record,
+	  .feature = FEATURE_SHARING },
+	{ .type = FIELD_ADDR, AT(dip_sharing, holder), .feature = FEATURE_SHARING },
+	{ .type = FIELD_FLAG, AT(dip_sharing, is_claimed), .feature = FEATURE_SHARING },
+	{ NUMBER(dip_sharing, claimed_ms), .feature = FEATURE_SHARING },
+	{ NUMBER(dip_sharing, step), .most = SHARING_ABSENT, .is_closed = true, .feature = FEATURE_SHARING },
 };
 static const struct record sharing_record = { "a shared address", RECORD(sharing_fields) };
 

@@ -39,12 +39,17 @@ static int find_vm(struct api_call *call, const char *name, const struct ip_addr
 
 static int read_sharers(struct api_call *call, const json_t *between, struct dip_info *dip)
 {
+	struct ip_addr mapped;
 	int code = 0;
 	for (size_t i = 0; code == 0 && i < json_array_size(between); i++) {
 		const char *word = json_string_value(json_array_get(between, i));
 		struct ip_addr *sharer = &dip->sharing.sharers[dip->sharing.n_sharers++];
 		if (typed_addr_parse(word, sharer, NULL) != 0)
 			code = find_vm(call, word, &dip->dip, sharer);
+		// A member may be named by its private address alone.
+		const struct network *n = network_cache_match(call->client, &dip->dip);
+		if (n != NULL && network_find_block(n, sharer) < 0 && network_to_dip(n, sharer, &mapped))
+			*sharer = mapped;
 	}
 	return code;
 }

@@ -127,11 +127,12 @@ static json_t *list_members(const struct store *state, const struct network *n)
 	json_t *members = json_array();
 	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
 		const struct dip_info *dip = store_address(state, i);
+		const char *own_state = dip->is_stopped ? "stopped" : "attached";
 		if (network_to_address(n, &dip->dip, &address))
 			json_array_append_new(members, json_pack("{s:o, s:s, s:s, s:s?, s:s}", "address", json_from_addr(&address),
 			                                         "vm", dip->vm, "host", dip->host, "mac",
 			                                         dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "state",
-			                                         dip->is_stopped ? "stopped" : "attached"));
+			                                         dip_info_is_shared(dip) ? "shared" : own_state));
 	}
 	return members;
 }

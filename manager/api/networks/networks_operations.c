@@ -54,7 +54,8 @@ static const struct shape shapes[] = {
 	  "A private network. PUT ignores `status`." },
 	{ "Network",
 	  "{...NetworkDocument, status?: {version: integer (its ETag), members: [{address: address, vm: string, host: "
-	  "string, mac: string|null, state: 'attached'|'stopped'}], vips: [{address: address, name: string|null, private: "
+	  "string, mac: string|null, state: 'attached'|'stopped'|'shared'}], vips: [{address: address, name: string|null, "
+	  "private: "
 	  "boolean}], blocks?: [string] (one for each subnet)}}",
 	  "A private network with its members and VIPs. PUT ignores `status`." },
 	{ "NetworkChange", "{network: string, tenant: string, ...Change, ...Advice, plan?: Plan (of a dry run)}",

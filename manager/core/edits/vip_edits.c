@@ -25,6 +25,8 @@ static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)
 {
 	vip->vm = (struct vip_vm){ 0 };
 	vip->is_reserved |= edit->reserves;
+	if (vip->n_endpoints == 0 && !vip->is_private)
+		vip->network[0] = '\0'; // so that a reserved address does not keep the network from being deleted
 }
 
 static void restore(const struct vip_config *now, const struct vip_config *then, struct vip_config *vip)

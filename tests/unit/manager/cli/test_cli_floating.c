@@ -1,10 +1,13 @@
 // The real anantactl against a real manager: shared addresses, reserved VIPs, and VMs that their route cannot follow.
 #include "tests/support/suite.h"
 
+#include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
+#include "tests/unit/manager/objects.h"
 
 #define START "ctl vm start --interface "
+#define AS_SHOP "export ANANTA_TLS=$DIR/shop; "
 
 static struct cluster cluster;
 
@@ -62,6 +65,56 @@ START_TEST(a_reserved_vip_outlasts_its_vms)
 }
 END_TEST
 
+// The networks `prod` and `test` of tenant shop have the same subnet. The tenant has a certificate, but no grant.
+static void begin_with_networks(void)
+{
+	char path[96];
+	begin();
+	setenv("DIR", cluster.dir, 1);
+	(void)text_format(path, sizeof path, "%s/shop", cluster.dir);
+	test_pki_write(path, "tenant/shop");
+	uint64_t version;
+	struct change_list changes = changes_of("host host1 10.0.0.21");
+	changes.items[0].node.routes_follow = true;
+	ck_assert_int_eq(client_command(cluster.client, &changes, &version, &(struct error){ 0 }), 0);
+	change_list_fini(&changes);
+	CHECK_RUN("ctl settings set networks.prefixes=198.18.0.0/15 && for n in prod test; do ctl network create $n "
+	          "--tenant shop --subnet 10.0.0.0/24 && for vm in a b; do " START
+	          "$n$vm $vm host1 --network $n; done; done",
+	          0, "with 10.0.0.3");
+}
+
+START_TEST(a_tenant_shares_an_address_within_one_network)
+{
+	begin_with_networks();
+	CHECK_RUN("ctl grant set tenant/shop --verbs read,apply", 0, "set");
+	CHECK_RUN(AS_SHOP "ctl dip share 10.0.0.100%prod --between a,b", 1, "networks");
+	CHECK_RUN("ctl grant set tenant/shop --verbs read,apply,networks", 0, "set");
+	CHECK_RUN(AS_SHOP "ctl dip share 10.0.0.1%prod --between a,b", 1, "gateway");
+	CHECK_RUN(AS_SHOP "ctl dip share 10.0.0.2%prod --between a,b", 1, "10.0.0.2%prod");
+	CHECK_RUN(AS_SHOP "ctl dip share 10.0.0.100%prod --between a,10.0.0.3%test", 1,
+	          "10.0.0.3%test and 10.0.0.100%prod must be in the same network");
+	CHECK_RUN(AS_SHOP "ctl dip share 10.0.0.100%prod --between a,b", 0, "dip 10.0.0.100%prod shared");
+	CHECK_RUN(AS_SHOP "ctl dip share 10.0.0.100%prod --between 10.0.0.2%prod,10.0.0.3", 0, "unchanged");
+	CHECK_RUN(AS_SHOP "ctl dip show 10.0.0.100%prod", 0, "10.0.0.2%prod, 10.0.0.3%prod");
+	CHECK_RUN(AS_SHOP "ctl network show prod", 0, "10.0.0.100", "shared");
+	CHECK_RUN("ctl vm stop a host1 --network prod && ctl dip show 10.0.0.100%prod", 0, "vm          b\n");
+	CHECK_RUN(AS_SHOP "ctl dip unshare 10.0.0.100%prod", 0, "deleted");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_reserved_vip_leaves_the_network_of_its_last_vm)
+{
+	begin_with_networks();
+	CHECK_RUN("ctl vip give 203.0.113.9 10.0.0.2%test --tenant shop && ctl vip take 203.0.113.9 --reserve", 0, "taken");
+	CHECK_RUN("for i in 2 3; do ctl host detach host1 --dip 10.0.0.$i%test; done; ctl network delete test", 0,
+	          "network test deleted");
+	CHECK_RUN("ctl vip give 203.0.113.9 10.0.0.2%prod", 0, "given");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
 {
 	static const char warning[] = "warning: the network routes 10.1.1.11 to host host1, which is gone";
@@ -79,4 +132,5 @@ START_TEST(a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
 END_TEST
 
 SUITE_MAIN("floating addresses", an_address_is_shared_by_names_and_shown_and_ended, a_reserved_vip_outlasts_its_vms,
+           a_tenant_shares_an_address_within_one_network, a_reserved_vip_leaves_the_network_of_its_last_vm,
            a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
