@@ -181,6 +181,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_SETTINGS: return make_document(&settings_record, &c->settings);
 	case OBJECT_GROUP: return make_group(c->group);
 	case OBJECT_NETWORK: return make_network(c->network);
+	case OBJECT_BLOCK_REST: return json_pack("{s:o}", "blocks", make_prefixes(&c->block_rest.block, 1));
 	case OBJECT_DIP: return make_dip(&c->dip);
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_POOL: return object_json_of_pool(c->pool);
@@ -206,7 +207,6 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE:
-	case OBJECT_BLOCK_REST:
 	case OBJECT_CLUSTER:
 	case OBJECT_HISTORY: break;
 	}

@@ -20,10 +20,8 @@ int member_rules_check_address(const struct network_facts *f, const struct dip_i
 {
 	const struct network *network = block_index_lookup(f->blocks, &dip->dip);
 	if (network == NULL) {
-		const struct ip_prefix own = prefix_of_one(&dip->dip);
-		const struct ip_prefix via = prefix_of_one(&dip->via);
-		const int code = prefix_rules_check_outside(&f->store->settings, &own, "dip", err);
-		return code != 0 ? code : prefix_rules_check_outside(&f->store->settings, &via, "via", err);
+		const int code = prefix_rules_check_addr(&f->store->settings, &dip->dip, "dip", err);
+		return code != 0 ? code : prefix_rules_check_addr(&f->store->settings, &dip->via, "via", err);
 	}
 	if (dip_info_has_via(dip))
 		return error_set(err, ERR_INVALID, "via: a member of a network cannot have one; leave it out");

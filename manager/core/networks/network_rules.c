@@ -21,18 +21,6 @@ static const struct ip_addr *find_in_block(const struct paged_array *objects, co
 	return addr != NULL && ip_prefix_contains(block, addr) ? addr : NULL;
 }
 
-static bool vip_uses_block(const struct vip_config *vip, const struct ip_prefix *block)
-{
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
-			if (ip_prefix_contains(block, &vip->endpoints[i].dips[k].dip))
-				return true;
-	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
-		if (ip_prefix_contains(block, &vip->snat_dips[i]))
-			return true;
-	return ip_prefix_contains(block, &vip->vip) || ip_prefix_contains(block, &vip->vm.dip);
-}
-
 // A VIP of the network that uses the block, or any of its VIPs if `block` is NULL.
 static const struct vip_config *find_vip(const struct network_facts *f, const struct network *network,
                                          const struct ip_prefix *block)
@@ -43,7 +31,7 @@ static const struct vip_config *find_vip(const struct network_facts *f, const st
 		const struct vip_config *vip = store_lookup_vip(f->store, addr);
 		if (strcmp(vip->tenant, network->tenant) != 0 || strcmp(vip->network, network->name) != 0)
 			continue;
-		if (block == NULL || vip_uses_block(vip, block))
+		if (block == NULL || ip_prefix_contains(block, &vip->vip) || prefix_rules_is_listed(vip, block))
 			return vip;
 	}
 	return NULL;

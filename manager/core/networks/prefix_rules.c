@@ -26,10 +26,10 @@ int prefix_rules_check_outside(const struct cluster_settings *settings, const st
 	return overlaps_prefixes(settings, &range) ? refuse_reserved(field, ip_prefix_format(prefix, text), err) : 0;
 }
 
-static int check_addr(const struct cluster_settings *settings, const struct ip_addr *addr, const char *field,
-                      struct error *err)
+int prefix_rules_check_addr(const struct cluster_settings *settings, const struct ip_addr *addr, const char *field,
+                            struct error *err)
 {
-	const struct ip_prefix prefix = prefix_of_one(addr);
+	const struct ip_prefix prefix = { *addr, ip_addr_is_v4(addr) ? 32 : 128 };
 	return prefix_rules_check_outside(settings, &prefix, field, err);
 }
 
@@ -57,11 +57,11 @@ int prefix_rules_check_pool(const struct cluster_settings *settings, const struc
 // Agents accept encapsulated packets from a mux's further sources, so a member must not have one either.
 static int check_node(const struct cluster_settings *settings, const struct node_info *node, struct error *err)
 {
-	int code = check_addr(settings, &node->addr, "address", err);
+	int code = prefix_rules_check_addr(settings, &node->addr, "address", err);
 	if (code == 0)
-		code = check_addr(settings, &node->addr6, "address6", err);
+		code = prefix_rules_check_addr(settings, &node->addr6, "address6", err);
 	for (uint32_t i = 0; code == 0 && i < 2; i++)
-		code = check_addr(settings, &node->outside.addrs[i], "outside", err);
+		code = prefix_rules_check_addr(settings, &node->outside.addrs[i], "outside", err);
 	for (uint32_t i = 0; code == 0 && i < node->n_encap_sources; i++)
 		code = prefix_rules_check_outside(settings, &node->encap_sources[i], "encap_sources", err);
 	return code;
@@ -74,24 +74,22 @@ static int check_manager(const struct cluster_settings *settings, const struct m
 		struct ip_addr addr;
 		uint16_t port;
 		if (ip_endpoint_parse(endpoints[i], &addr, &port, NULL) == 0 &&
-		    check_addr(settings, &addr, i == 0 ? "manager.api" : "manager.raft", err) != 0)
+		    prefix_rules_check_addr(settings, &addr, i == 0 ? "manager.api" : "manager.raft", err) != 0)
 			return ERR_CONFLICT;
 	}
 	return 0;
 }
 
-static int check_plain_vip(const struct cluster_settings *settings, const struct vip_config *vip, struct error *err)
+bool prefix_rules_is_listed(const struct vip_config *vip, const struct ip_prefix *prefix)
 {
-	const struct ip_prefix own = vip_config_prefix(vip);
-	int code = vip->is_private ? 0 : prefix_rules_check_outside(settings, &own, "vip", err);
-	if (code != 0 || vip->network[0] != '\0')
-		return code;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		for (uint32_t k = 0; code == 0 && k < vip->endpoints[i].n_dips; k++)
-			code = check_addr(settings, &vip->endpoints[i].dips[k].dip, "dips", err);
-	for (uint32_t i = 0; code == 0 && i < vip->n_snat_dips; i++)
-		code = check_addr(settings, &vip->snat_dips[i], "snat.dips", err);
-	return code != 0 ? code : check_addr(settings, &vip->vm.dip, "vm.dip", err);
+		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
+			if (ip_prefix_contains(prefix, &vip->endpoints[i].dips[k].dip))
+				return true;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		if (ip_prefix_contains(prefix, &vip->snat_dips[i]))
+			return true;
+	return ip_prefix_contains(prefix, &vip->vm.dip);
 }
 
 // The put of an object that must stay outside the prefixes of `settings`.
@@ -107,8 +105,7 @@ static int check_object(const struct cluster_settings *settings, const struct ch
 
 // ---- the setting ----
 
-// Does one prefix of the settings contain all of this one?
-static bool covers(const struct cluster_settings *settings, const struct ip_prefix *prefix)
+bool prefix_rules_cover(const struct cluster_settings *settings, const struct ip_prefix *prefix)
 {
 	for (uint32_t i = 0; i < settings->n_network_prefixes; i++) {
 		const struct ip_prefix *outer = &settings->network_prefixes[i];
@@ -121,7 +118,7 @@ static bool covers(const struct cluster_settings *settings, const struct ip_pref
 static bool covers_all(const struct cluster_settings *settings, const struct cluster_settings *other)
 {
 	for (uint32_t i = 0; i < other->n_network_prefixes; i++)
-		if (!covers(settings, &other->network_prefixes[i]))
+		if (!prefix_rules_cover(settings, &other->network_prefixes[i]))
 			return false;
 	return true;
 }
@@ -132,7 +129,7 @@ static int check_blocks_stay(const struct store *store, const struct cluster_set
 	for (uint32_t i = 0; i < store->networks.n; i++) {
 		const struct network *network = store_at(&store->networks, i);
 		for (uint32_t k = 0; k < network->n_blocks; k++)
-			if (!covers(next, &network->blocks[k]))
+			if (!prefix_rules_cover(next, &network->blocks[k]))
 				return error_set(err, ERR_CONFLICT,
 				                 "networks.prefixes: network \"%s\" of tenant \"%s\" uses %s; keep that, or delete the "
 				                 "network first",
@@ -144,8 +141,13 @@ static int check_blocks_stay(const struct store *store, const struct cluster_set
 // Would the new prefixes take an address of this object? A DIP inside the old prefixes is a member.
 static bool is_in_the_way(const struct store *store, const struct cluster_settings *next, const struct change *c)
 {
-	if (c->key.kind == OBJECT_VIP)
-		return check_plain_vip(next, c->vip, NULL) != 0;
+	if (c->key.kind == OBJECT_VIP) {
+		const struct ip_prefix own = vip_config_prefix(c->vip);
+		for (uint32_t i = 0; c->vip->network[0] == '\0' && i < next->n_network_prefixes; i++)
+			if (prefix_rules_is_listed(c->vip, &next->network_prefixes[i]))
+				return true;
+		return !c->vip->is_private && prefix_rules_check_outside(next, &own, "vip", NULL) != 0;
+	}
 	if (c->key.kind == OBJECT_NETWORK)
 		return prefix_rules_check_routes(next, c->network, NULL) != 0;
 	if (c->key.kind != OBJECT_DIP)

@@ -16,10 +16,13 @@ NODISCARD int prefix_rules_check_routes(const struct cluster_settings *settings,
 // ERR_CONFLICT: these addresses overlap networks.prefixes.
 NODISCARD int prefix_rules_check_pool(const struct cluster_settings *settings, const struct pool *pool,
                                       struct error *err);
+NODISCARD int prefix_rules_check_addr(const struct cluster_settings *settings, const struct ip_addr *addr,
+                                      const char *field, struct error *err);
 NODISCARD int prefix_rules_check_outside(const struct cluster_settings *settings, const struct ip_prefix *prefix,
                                          const char *field, struct error *err);
 
-static inline struct ip_prefix prefix_of_one(const struct ip_addr *addr)
-{
-	return (struct ip_prefix){ *addr, ip_addr_is_v4(addr) ? 32 : 128 };
-}
+// Does one of networks.prefixes contain all of this prefix?
+bool prefix_rules_cover(const struct cluster_settings *settings, const struct ip_prefix *prefix);
+
+// Does the VIP list a DIP inside the prefix?
+bool prefix_rules_is_listed(const struct vip_config *vip, const struct ip_prefix *prefix);

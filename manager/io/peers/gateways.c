@@ -1,13 +1,16 @@
 // Routers' addresses, as muxes and agents name them when they subscribe: a VIP or DIP that has one would take the network apart.
 #include "manager/io/peers/gateways.h"
 
+#include "manager/core/networks/prefix_rules.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/roster.h"
 
 static bool is_new(const struct store *store, const struct change *c)
 {
-	return !c->is_delete && ((c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == NULL) ||
-	                         (c->key.kind == OBJECT_DIP && store_lookup_dip(store, &c->key.addr) == NULL));
+	if (c->is_delete || change_names_network(c)) // a private address may be a router's, too
+		return false;
+	return (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == NULL) ||
+	       (c->key.kind == OBJECT_DIP && store_lookup_dip(store, &c->key.addr) == NULL);
 }
 
 // The state machine knows no gateways, so it could not skip them when it allocates.
@@ -25,12 +28,29 @@ static int check_pool(const struct roster *roster, const struct pool *pool, stru
 	return 0;
 }
 
+// Likewise. Only a new prefix counts, so that a router which came later does not block other settings.
+static int check_prefixes(const struct server *s, const struct cluster_settings *next, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	for (uint32_t i = 0; i < next->n_network_prefixes; i++) {
+		const struct ip_prefix *prefix = &next->network_prefixes[i];
+		struct object_walk walk = object_index_within(&s->roster->gateways, prefix);
+		const struct node *node = object_walk_next(&walk);
+		if (node != NULL && !prefix_rules_cover(&s->machine.state.store.settings, prefix))
+			return error_set(err, ERR_CONFLICT, "networks.prefixes: %s contains a gateway of %s \"%s\"; choose another",
+			                 ip_prefix_format(prefix, text), node->role == ROLE_MUX ? "mux" : "host", node->name);
+	}
+	return 0;
+}
+
 int gateways_check(const struct server *s, const struct change_list *changes, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		if (c->key.kind == OBJECT_POOL && !c->is_delete && check_pool(s->roster, c->pool, err) != 0)
+			return ERR_CONFLICT;
+		if (c->key.kind == OBJECT_SETTINGS && !c->is_delete && check_prefixes(s, &c->settings, err) != 0)
 			return ERR_CONFLICT;
 		if (!is_new(&s->machine.state.store, c))
 			continue;

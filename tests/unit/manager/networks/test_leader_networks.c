@@ -15,10 +15,15 @@ static const struct store *store(void)
 	return &m.server->machine.state.store;
 }
 
-static void ask(struct message request)
+static void try_request(struct message request)
 {
 	inner_manager_ask(&m, &request, &answer);
 	RUN_UNTIL(&m.loop, answer.n > 0);
+}
+
+static void ask(struct message request)
+{
+	try_request(request);
 	ck_assert_msg(answer.err.code == 0, "%s", answer.err.text);
 }
 
@@ -51,6 +56,24 @@ START_TEST(the_answer_to_a_start_has_the_addresses_of_both_families)
 	assert_addr(&answer.reply.members[0].address, "10.0.0.2");
 	assert_addr(&answer.reply.members[1].dip, "fd00:a::2");
 	assert_addr(&answer.reply.members[1].address, "fd12::2");
+	inner_manager_end(&m);
+}
+END_TEST
+
+// The gateway of a test's node is 10.0.0.1.
+START_TEST(a_routers_address_may_be_a_private_one_but_never_a_members_dip)
+{
+	static struct test_node node;
+	struct change prefixes = put_prefixes("198.18.0.0/15 fd00:a::/40 10.0.0.0/28");
+	begin();
+	test_node_begin(&node, &m.loop, &m.cluster, ROLE_MUX, "mux1", "10.0.0.31");
+	RUN_UNTIL(&m.loop, m.server->roster->n == 1);
+	try_request((struct message){ .type = MESSAGE_COMMAND_REQUEST, .changes = { 1, 1, &prefixes } });
+	ck_assert_str_eq(answer.err.field, "networks.prefixes");
+	struct change start = with_address(request_member(MOVE_START, "shop", "prod", "db1", "host1"), "10.0.0.1");
+	try_request((struct message){ .type = MESSAGE_COMMAND_REQUEST, .changes = { 1, 1, &start } });
+	ck_assert_str_eq(answer.err.text, "address: 10.0.0.1%prod cannot be used: it is the subnet's gateway");
+	test_node_end(&node);
 	inner_manager_end(&m);
 }
 END_TEST
@@ -125,7 +148,8 @@ START_TEST(a_block_rests_until_each_host_and_mux_has_acknowledged_or_is_removed)
 }
 END_TEST
 
-SUITE_MAIN("leader-networks", the_answer_to_a_start_has_the_addresses_of_both_families,
+SUITE_MAIN("leader-networks", a_routers_address_may_be_a_private_one_but_never_a_members_dip,
+           the_answer_to_a_start_has_the_addresses_of_both_families,
            a_floating_ip_follows_its_vm_into_a_network_and_out_of_it,
            a_rollback_accepts_the_unused_addresses_of_a_subnet_under_snat,
            a_block_rests_until_each_host_and_mux_has_acknowledged_or_is_removed)
