@@ -7,7 +7,7 @@ import { gateway } from "./data/api.js";
 import { closeStream } from "./data/events.js";
 import { Poll, refreshPolls, stopPolls } from "./data/poll.js";
 import { forgetBefore, KEPT_MS } from "./data/series.js";
-import { session } from "./data/session.js";
+import { seesVips, session } from "./data/session.js";
 import { frame } from "./shell/frame.js";
 import { openView, titleOf } from "./shell/sections.js";
 import { enter, onSessionChange, sessionEnded, setCaller, signInPage } from "./shell/sign-in.js";
@@ -18,11 +18,20 @@ const SESSION_POLL_MS = 10_000;
 /** @type {{key: string, title: string, describe: () => import("./base/dom.js").Child} | undefined} */
 let view;
 
+function lookForNetworks() {
+  new Poll("/v1/networks", () => ({ brief: true, limit: 1 }), {
+    once: true,
+    isExtra: true,
+    onData: ({ items }) => (session.hasNetworks = items.length > 0),
+  });
+}
+
 function reopen() {
   closeDialog();
   stopPolls();
   closeStream();
   if (session.caller) watchSite();
+  if (session.caller && seesVips() && !session.hasNetworks) lookForNetworks();
   const { path } = route();
   view = session.caller && { key: path.join("/"), title: titleOf(path), describe: openView(path) };
   // This poll notices a lost gateway or a revoked token in views that poll nothing else.
@@ -47,6 +56,7 @@ function onRoute() {
 onSessionChange(() => {
   forgetBefore(Infinity);
   forgetSite();
+  session.hasNetworks = false;
   reopen();
 });
 gateway.addEventListener("unauthorized", sessionEnded);

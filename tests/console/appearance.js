@@ -2,16 +2,11 @@
 
 import assert from "node:assert/strict";
 import { axeViolations, browser, visit } from "./browser.js";
-import { forEachView, setScreen } from "./views.js";
+import { forEachView, overflowing, setScreen } from "./views.js";
 
 const THEMES = ["light", "dark"];
 const WIDTHS = [360, 2560, 1280];
 const isThorough = process.argv[2] === "all";
-
-const overflowing = () =>
-  [...document.querySelectorAll("html, dialog[open], .card, .node")]
-    .filter((element) => element.scrollWidth > element.clientWidth + 1)
-    .map((element) => `${element.localName}.${element.className} overflows`);
 
 await visit("operator", async (page) => {
   const faults = [];

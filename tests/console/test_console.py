@@ -1,5 +1,6 @@
 import unittest
 
+from api import network_scene
 from api.case import ApiTest
 from classes import elects, long_tier
 from console import scene
@@ -58,6 +59,12 @@ class Browser(ApiTest):
     @long_tier
     def test_axe_accepts_every_combination_of_view_theme_and_width(self):
         scene.run_script("appearance.js", "all", lab=self.lab)
+
+
+@long_tier
+class Networks(unittest.TestCase):
+    def test_a_tenant_makes_a_private_vip_and_no_page_shows_a_dip(self):
+        scene.run_script("networks.js", lab=network_scene.get().lab)
 
 
 @long_tier

@@ -74,6 +74,12 @@ export async function forEachView(page, look) {
   }
 }
 
+/** It runs in the page. */
+export const overflowing = () =>
+  [...document.querySelectorAll("html, dialog[open], .card, .node")]
+    .filter((element) => element.scrollWidth > element.clientWidth + 1)
+    .map((element) => `${element.localName}.${element.className} overflows`);
+
 export async function setScreen(page, width, colorScheme) {
   await page.setViewportSize({ width, height: 800 });
   await page.emulateMedia({ colorScheme });

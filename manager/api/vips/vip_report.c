@@ -12,6 +12,7 @@
 #include "manager/api/facts/vip_traffic.h"
 #include "manager/api/facts/vm_address.h"
 #include "manager/api/vips/vip_list.h"
+#include "manager/client/network_cache.h"
 #include "manager/client/traffic_fetch.h"
 #include "manager/core/query/query_filter.h"
 
@@ -42,8 +43,11 @@ struct report {
 
 static bool has_text(const struct report *r, const struct ip_addr *dip)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
+	char addr[MEMBER_TEXT_BYTES];
 	const struct dip_info *info = store_lookup_dip(r->state, dip);
+	const struct network *network = r->text[0] != '\0' ? network_cache_match(r->call->client, dip) : NULL;
+	if (network != NULL && query_text_is_in(r->text, network_format_dip(network, dip, true, addr)))
+		return true;
 	return query_text_is_in(r->text, ip_addr_format(dip, addr)) ||
 	       (info != NULL && (query_text_is_in(r->text, info->vm) || query_text_is_in(r->text, info->host)));
 }
@@ -180,6 +184,8 @@ static json_t *make_status(const struct report *r, uint64_t version)
 	              vip->tenant, "name", or_null(vip->name), "pool", or_null(vip->pool), "owner", or_null(vip->owner),
 	              "labels", labels, "version", version != 0 ? json_integer((json_int_t)version) : json_null(), "away",
 	              vip_status_make_away(r->state, &vip->vip));
+	if (vip->network[0] != '\0')
+		json_object_set_new(status, "network", json_string(vip->network));
 	if (r->state->has_cluster)
 		vip_list_put_health(status, r->state, &r->call->failing, vip);
 	put_lists(r, status);

@@ -103,7 +103,7 @@ static const struct shape shapes[] = {
 	  "A summary of a VIP." },
 	{ "VipStatus",
 	  "{vip: address, tenant: string, name: string|null, pool: string|null, owner: string|null, labels: {*: string}, "
-	  "version: integer|null (the document's ETag), "
+	  "network?: string (the document's `in`), version: integer|null (the document's ETag), "
 	  "state?: VipState, health?: VipHealth, away: [VipAway], endpoints: [VipEndpoint], vm?: VipVm, snat?: {n_dips: "
 	  "integer, prealloc_ports: integer, dips: [VipMember]}, "
 	  "segment?: {held_by: [string], text: string}, traffic?: VipTraffic, totals?: {inbound: VipInbound, snat: "

@@ -52,6 +52,15 @@ export function urlOf(path, args) {
 }
 
 /**
+ * Puts a member's ADDRESS%NETWORK in the place of its DIP. Requests take either, so no view needs to know the DIP.
+ * @param {string} _ @param {any} value
+ */
+const hideDip = (_, value) => (value?.dip && value.reference ? { ...value, dip: value.reference } : value);
+
+/** @param {string} text */
+const parseAnswer = (text) => JSON.parse(text, text.includes('"reference"') ? hideDip : undefined);
+
+/**
  * @template {keyof Paths} P
  * @template {Method} M
  * @param {M} method
@@ -69,7 +78,7 @@ export async function request(method, path, args, { body, headers } = {}) {
     headers: { Accept: "application/json", ...(body && { "Content-Type": "application/json" }), ...headers },
     signal: AbortSignal.timeout(method === "get" ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS),
   }).catch(() => undefined);
-  const data = await response?.json().catch(() => undefined);
+  const data = await response?.text().then(parseAnswer).catch(() => undefined);
   if (isChange) gateway.dispatchEvent(new Event("changed"));
   if (response?.type === "opaqueredirect") {
     gateway.dispatchEvent(new Event("unauthorized"));

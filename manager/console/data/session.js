@@ -1,6 +1,6 @@
 // Who is signed in. The token is in a cookie that scripts cannot read. Rights only hide controls here: the managers enforce them.
 
-/** @type {{caller?: import("./api.js").Result<"/v1/session">}} */
+/** @type {{caller?: import("./api.js").Result<"/v1/session">, hasNetworks?: boolean}} */
 export const session = {};
 
 export const isOperator = () => session.caller?.role === "operator" && session.caller.may_change;

@@ -11,7 +11,7 @@ import { icon } from "../widgets/icons.js";
 import { overlays } from "../widgets/overlay.js";
 import { notice, state } from "../widgets/parts.js";
 import { openSearch } from "./search.js";
-import { SECTIONS } from "./sections.js";
+import { isListed, SECTIONS } from "./sections.js";
 import { brand, maySignOut, signOut } from "./sign-in.js";
 
 const LIVE_MS = 5000;
@@ -48,7 +48,7 @@ function signedIn({ who, person, tenant, name, role }) {
 }
 
 const navigation = () =>
-  h("nav", { "aria-label": "Sections" }, [...SECTIONS].map(([path, section]) => section.icon && section.isAllowed() &&
+  h("nav", { "aria-label": "Sections" }, [...SECTIONS].map(([path, section]) => section.icon && isListed(section) &&
     h("a", { href: `#/${path}`, "aria-current": path === (route().path[0] ?? "") && "page" }, icon(section.icon), section.title)));
 
 /** @param {{key: string, title: string}} view @param {import("../base/dom.js").Child} content */

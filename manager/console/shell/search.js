@@ -8,7 +8,7 @@ import { session } from "../data/session.js";
 import { hrefOf } from "../views/links.js";
 import { icon } from "../widgets/icons.js";
 import { closeDialog, openDialog } from "../widgets/overlay.js";
-import { SECTIONS } from "./sections.js";
+import { isListed, SECTIONS } from "./sections.js";
 
 /** @typedef {{symbol: import("../widgets/icons.js").Icon, title: string, detail?: string, kind: string, target: string}} Match */
 
@@ -18,7 +18,7 @@ const ICONS = /** @type {const} */ ({ vip: "vip", dip: "vm", vm: "vm", host: "ho
 /** @param {string} text @returns {Match[]} */
 const pages = (text) =>
   [...SECTIONS]
-    .filter(([, section]) => section.index && section.isAllowed() && section.title.toLowerCase().includes(text.toLowerCase()))
+    .filter(([, section]) => section.index && isListed(section) && section.title.toLowerCase().includes(text.toLowerCase()))
     .map(([path, section]) => ({ symbol: section.icon ?? "plus", title: section.title, kind: "page", target: href([path]) }));
 
 /** @param {string} q @returns {Promise<{matches: Match[], summary: string}>} */

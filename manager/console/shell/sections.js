@@ -1,10 +1,11 @@
 // The console's routes. A view is a function that starts its polls, and returns the function that describes it.
 
 import { h } from "../base/dom.js";
-import { isTenant, may, seesNodes, seesVips } from "../data/session.js";
+import { isTenant, may, seesNodes, seesVips, session } from "../data/session.js";
 import { backendList } from "../views/backends/list.js";
 import { eventsView } from "../views/events.js";
 import { explainView } from "../views/explain.js";
+import { networkList, networkView } from "../views/networks.js";
 import { dipView } from "../views/nodes/dips.js";
 import { hostList, hostView } from "../views/nodes/hosts.js";
 import { muxList, muxView } from "../views/nodes/muxes.js";
@@ -19,6 +20,7 @@ import { empty, heading } from "../widgets/parts.js";
  * @property {string} title
  * @property {import("../widgets/icons.js").Icon} [icon] puts it into the navigation
  * @property {() => boolean} isAllowed
+ * @property {() => boolean} [isUnused] leaves it out of the navigation and the search
  * @property {() => () => import("../base/dom.js").Child} [index]
  * @property {(...path: string[]) => () => import("../base/dom.js").Child} [item]
  */
@@ -28,6 +30,8 @@ export const SECTIONS = new Map([
   ["", { title: "Overview", icon: "overview", isAllowed: () => true, index: overview }],
   ["vips", { title: "VIPs", icon: "vip", isAllowed: seesVips, index: vipList, item: vipView }],
   ["backends", { title: "Backends", icon: "vm", isAllowed: () => true, index: backendList }],
+  ["networks", { title: "Networks", icon: "router", isAllowed: seesVips, isUnused: () => !session.hasNetworks,
+    index: networkList, item: networkView }],
   ["tenant", { title: "Tenant", icon: "client", isAllowed: isTenant, index: tenantView }],
   ["hosts", { title: "Hosts", icon: "host", isAllowed: seesNodes, index: hostList, item: hostView }],
   ["muxes", { title: "Muxes", icon: "mux", isAllowed: seesNodes, index: muxList, item: muxView }],
@@ -37,6 +41,9 @@ export const SECTIONS = new Map([
   ["dips", { title: "DIPs", isAllowed: () => true, item: dipView }],
   ["new-vip", { title: "New VIP", isAllowed: () => may("apply"), index: newVipView, item: newVipView }],
 ]);
+
+/** @param {Section} section */
+export const isListed = (section) => section.isAllowed() && !section.isUnused?.();
 
 /** @param {string} title @param {string} text */
 const deadEnd = (title, text) => () =>

@@ -24,6 +24,7 @@ const TONES = [
 const KINDS = [
   [/^(vip-(?!conflict)|all-|clients-|snat-pool-|history-|fail-static-endpoint|dip-disowned)/, "vip"],
   [/^(dip|port)-/, "dip"],
+  [/^network-applied/, "network"],
   [/^host-/, "host"],
   [/^(mux|paths?|bgp|bfd|bird)-/, "mux"],
 ];

@@ -5,11 +5,12 @@ import { UNKNOWN, withPort } from "../base/format.js";
 import { href } from "../base/route.js";
 import { seesNodes, seesVips } from "../data/session.js";
 
-/** @param {string} kind @param {string} name */
+/** @param {string} kind @param {string} name of a network: TENANT/NAME */
 export function hrefOf(kind, name) {
   if (kind === "dip" || kind === "vm") return href(["dips", name]);
   if (kind === "vip" && seesVips()) return href(["vips", name]);
   if (kind === "tenant" && seesVips()) return href(["tenants", name]);
+  if (kind === "network" && seesVips()) return href(["networks", ...name.split("/")]);
   if (kind === "pool" && seesVips()) return href(["vips"], { pool: name });
   if (kind === "host" && seesNodes()) return href(["hosts", name]);
   if (kind === "mux" && seesNodes()) return href(["muxes", name]);

@@ -1,4 +1,4 @@
-// What a tenant has to build with: its quota, the pools that it may use, and its VMs and servers.
+// What a tenant has to build with: its quota, the pools that it may use, its networks, and its VMs and servers.
 
 import { h } from "../base/dom.js";
 import { count, scaled } from "../base/format.js";
@@ -11,6 +11,7 @@ import { card, empty, heading, loaded, tiles } from "../widgets/parts.js";
 import { table } from "../widgets/table.js";
 import { backendCard } from "./backends/list.js";
 import { link } from "./links.js";
+import { networkTable } from "./networks.js";
 
 /** @import {Shapes} from "../data/api.js" */
 
@@ -59,6 +60,7 @@ export function tenantView(name = session.caller?.tenants[0] ?? "") {
   const isOwn = isTenant();
   const usage = new Poll("/v1/tenants/{tenant}", () => ({ tenant: name }), { everyMs: EVERY_MS });
   const pools = new Poll("/v1/pools", () => ({ limit: 1000 }), { everyMs: EVERY_MS });
+  const networks = new Poll("/v1/networks", () => ({ tenant: name, limit: 1000 }), { everyMs: EVERY_MS });
   // A tenant may also use the addresses of its grant's prefixes, which have no tenant. Its own list includes those.
   const backends = backendCard(isOwn ? undefined : name);
   const others = (isOwn && session.caller?.tenants.filter((other) => other !== name)) || [];
@@ -73,6 +75,7 @@ export function tenantView(name = session.caller?.tenants[0] ?? "") {
     loaded(usage, (tenant) => [
       quotas(tenant),
       card("Pools", null, loaded(pools, ({ items }) => poolTable(items, name))),
+      Boolean(networks.data?.items.length) && card("Networks", null, networkTable(networks.data?.items ?? [], false)),
       h("h2", {}, "VMs and servers"),
       backends(),
     ]),

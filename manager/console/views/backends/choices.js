@@ -17,9 +17,12 @@ export class Choices {
   #timer = 0;
   /**
    * All that were offered, so that a picked backend keeps its name under another filter.
+   * A member of a network is also there as ADDRESS%NETWORK@TENANT.
    * @type {Map<string, Address>}
    */
-  known = new Map();
+  #known = new Map();
+  /** "%NETWORK@TENANT" while only that network's members are offered, by their private addresses. */
+  #suffix = "";
 
   /** @type {string | undefined} */
   #tenant;
@@ -29,11 +32,27 @@ export class Choices {
 
   /** @param {() => {tenant?: string} | null} filter */
   #follow(filter) {
-    return new Poll("/v1/addresses", () => filter() && { ...filter(), q: this.#query, limit: ROWS_MAX }, {
+    return new Poll("/v1/addresses", () => filter() && { ...filter(), q: this.#query || this.#suffix, limit: ROWS_MAX }, {
       everyMs: 10_000,
       keep: true,
-      onData: ({ items }) => items.forEach((address) => this.known.set(address.dip, address)),
+      onData: ({ items }) => items.forEach((address) => this.#remember(address)),
     });
+  }
+
+  /** @param {Address} address */
+  #remember(address) {
+    this.#known.set(address.dip, address);
+    if (address.network) this.#known.set(`${address.address}%${address.network}@${address.tenant}`, address);
+  }
+
+  /** How a request names a backend of the last description. @param {string} dip */
+  referenceOf(dip) {
+    return dip + this.#suffix;
+  }
+
+  /** @param {string} dip */
+  lookup(dip) {
+    return this.#known.get(this.referenceOf(dip));
   }
 
   stop() {
@@ -54,24 +73,28 @@ export class Choices {
 
   /**
    * @param {string[]} listed backends that are shown even if the gateway does not offer them
-   * @param {{family?: string, tenant?: string, without?: Set<string>}} vip `family` is any address of its family
+   * @param {{family?: string, tenant?: string, network?: string, without?: Set<string>}} vip `family` is any address of
+   *   its family. `network` is "" if the VIP has none, and undefined if the first backend decides that
    * @param {(dip: string, name: import("../../base/dom.js").Child) => import("../../base/dom.js").Child} row
    */
-  describe(listed, { family, tenant, without }, row) {
+  describe(listed, { family, tenant, network, without }, row) {
     this.#tenant = tenant;
+    this.#suffix = network ? `%${network}@${tenant}` : "";
+    this.#all.refresh(false);
     this.#owned.refresh(false);
     const { data, problem } = this.#all;
     const text = this.text.trim().toLowerCase();
     const offered = [this.#owned.data, data].flatMap((page) => page?.items ?? [])
       .filter((address) => !family || address.dip.includes(":") === family.includes(":"))
       .filter((address) => !tenant || !address.tenant || address.tenant === tenant)
-      .map(({ dip }) => dip)
+      .filter((address) => network === undefined || (address.network ?? "") === network)
+      .map(({ dip, address }) => (network && address) || dip)
       .filter((dip) => !without?.has(dip));
     // An offered backend stays in its place when it is picked.
     const inPlace = new Set(offered);
     const typed = ADDRESS.test(text) ? [text] : [];
     const dips = [...new Set([...listed.filter((dip) => !inPlace.has(dip)), ...offered, ...typed])]
-      .filter((dip) => `${dip} ${this.known.get(dip)?.vm ?? ""}`.toLowerCase().includes(text));
+      .filter((dip) => `${dip} ${this.lookup(dip)?.vm ?? ""}`.toLowerCase().includes(text));
     const none = text ? "No VM or server matches." : "No VM or server is available. An operator can assign one.";
     return [
       h("input", {
@@ -90,7 +113,7 @@ export class Choices {
 
   /** @param {string} dip */
   #name(dip) {
-    const address = this.known.get(dip);
+    const address = this.lookup(dip);
     if (!address) return h("strong", {}, dip);
     const remarks = [dip, address.server ? "server" : address.host, address.tenant,
       address.state !== "attached" && label(address.state)];

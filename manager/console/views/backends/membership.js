@@ -28,9 +28,9 @@ function confirmAddition(vip, endpoint, { dip, name, port }) {
 }
 
 /** @param {Status} status @param {Endpoint} endpoint */
-export function openAddition({ vip, tenant }, { name: endpoint, dips, n_dips: total, ports, port: front, protocol }) {
+export function openAddition({ vip, tenant, network }, { name: endpoint, dips, n_dips: total, ports, port: front, protocol }) {
   const choices = new Choices();
-  const present = new Set(dips.map(({ dip }) => dip));
+  const present = new Set(dips.map(({ dip, address }) => address ?? dip));
   const hasPort = protocol !== "any" && ports === String(front);
   let picked = "";
   /** @param {string} dip */
@@ -42,13 +42,14 @@ export function openAddition({ vip, tenant }, { name: endpoint, dips, n_dips: to
   const implied = dips.length === total ? sharedPort(dips) : undefined;
   const onsubmit = submitted((values) => {
     const port = Number(values.port) === implied ? undefined : Number(values.port) || undefined;
-    if (picked) confirmAddition(vip, endpoint, { dip: picked, name: choices.known.get(picked)?.vm ?? picked, port });
+    const name = choices.lookup(picked)?.vm ?? picked;
+    if (picked) confirmAddition(vip, endpoint, { dip: choices.referenceOf(picked), name, port });
   });
   openDialog("Add a backend", () =>
     h("form.stack", { onsubmit },
       h("h2", {}, `Add a backend to ${endpoint}`),
       h("fieldset.picker", {}, h("legend", {}, "VM or server"),
-        choices.describe([], { family: vip, tenant, without: present }, (dip, name) =>
+        choices.describe([], { family: vip, tenant, network: network ?? "", without: present }, (dip, name) =>
           h("label.choice", {},
             h("input", { type: "radio", name: "dip", checked: dip === picked, onchange: () => pick(dip) }), name))),
       hasPort && field("Backend port", h("input",

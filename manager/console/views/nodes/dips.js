@@ -83,6 +83,7 @@ const details = (address) =>
     ["Health", h("div.row", {}, addressHealth(address))],
     ["Connections", count(address.flows)],
     ["Tenant", link("tenant", address.tenant)],
+    ["Network", address.network && link("network", `${address.tenant}/${address.network}`, address.network)],
     ["Interface", address.interface],
     ["MAC", address.mac],
     ["Moving to", address.move?.to],
@@ -94,7 +95,7 @@ const details = (address) =>
 export function dipView(dip) {
   const address = new Poll("/v1/addresses/{dip}", () => ({ dip }));
   return () => [
-    heading(`DIP ${dip}`, address.data && {
+    heading(address.data?.reference ?? (dip.includes("%") ? dip : `DIP ${dip}`), address.data && {
       text: [h("span", {}, `${address.data.vm} on`), link("host", address.data.host)],
       actions: may("drain") && dipDrainButton(dip, address.data.drains),
     }),

@@ -15,7 +15,8 @@
  * @property {Backend[]} dips
  */
 /**
- * @typedef {{vip?: string, name?: string, pool?: string, tenant?: string, owner?: string, endpoints?: Endpoint[]}} Vip
+ * @typedef {{vip?: string, name?: string, pool?: string, tenant?: string, owner?: string, in?: string, private?: string,
+ *   endpoints?: Endpoint[]}} Vip
  */
 
 /** The types of probes, each with the fields that not all types accept. @type {Record<string, string[] | undefined>} */
@@ -74,6 +75,22 @@ export function preferredPool(pools) {
  */
 export const withPool = (vip, pool) =>
   (pool ? withFields(vip, { pool, vip: undefined }) : { ...withFields(vip, { pool: undefined }), vip: "" });
+
+/** A private VIP takes its address from its network. @param {Vip} vip @param {string} address "" for a free one */
+export const withPrivateAddress = (vip, address) => withFields(vip, { private: address || "auto", pool: "", vip: "" });
+
+/** @param {Vip} vip @param {string | undefined} pool @returns {Vip} */
+export const withPublicAddress = (vip, pool) =>
+  (vip.private === undefined ? vip : withPool(withFields(vip, { private: "" }), pool));
+
+/**
+ * An address means something else in another network, so the backends go.
+ * @param {Vip} vip @param {string} network "" for none @param {string | undefined} pool for a VIP that was private
+ */
+export function withNetwork(vip, network, pool) {
+  const endpoints = vip.endpoints?.map((endpoint) => ({ ...endpoint, dips: [] }));
+  return withFields(network ? vip : withPublicAddress(vip, pool), { in: network, endpoints });
+}
 
 /** @param {string} tenant @param {string | undefined} pool */
 export const newVip = (tenant, pool) => addEndpoint(withPool({ name: "web", tenant }, pool));

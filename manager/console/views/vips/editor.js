@@ -4,7 +4,7 @@
 import { drawAndFind, h, redraw } from "../../base/dom.js";
 import { capital } from "../../base/format.js";
 import { findField, formatJson, scanJson } from "../../base/json.js";
-import { href } from "../../base/route.js";
+import { href, route } from "../../base/route.js";
 import { Problem, request } from "../../data/api.js";
 import { Poll } from "../../data/poll.js";
 import { isTenant, may, session } from "../../data/session.js";
@@ -14,7 +14,7 @@ import { diffView } from "../../widgets/diff.js";
 import { confirmChange, toast } from "../../widgets/overlay.js";
 import { card, empty, loaded, notice, prose, state } from "../../widgets/parts.js";
 import { conflictCard } from "./conflict.js";
-import { newVip, parseVip, preferredPool, withFields } from "./document.js";
+import { newVip, parseVip, preferredPool, withFields, withPrivateAddress } from "./document.js";
 import { draftOf, keepDraft } from "./drafts.js";
 import { Form } from "./form.js";
 import { planView } from "./plan.js";
@@ -34,6 +34,8 @@ class Editor {
   planned;
   /** @type {number | undefined} */
   badLine;
+  /** A network's page links to a new private VIP of its own. */
+  linked = route().query;
 
   /** @param {string} vip empty for a new one @param {boolean} hasForm */
   constructor(vip, hasForm) {
@@ -47,8 +49,10 @@ class Editor {
 
   get template() {
     const { data, problem } = this.pools;
-    return (data || problem?.isTransient === false) &&
-      newVip(session.caller?.tenants[0] ?? "default", preferredPool(data?.items ?? []));
+    if (!data && problem?.isTransient !== false) return undefined;
+    const { tenant, in: network } = this.linked;
+    const vip = newVip(tenant ?? session.caller?.tenants[0] ?? "default", preferredPool(data?.items ?? []));
+    return network ? withPrivateAddress({ ...vip, in: network }, "") : vip;
   }
 
   /** The stored document, as a draft without changes. @returns {Draft | undefined} */

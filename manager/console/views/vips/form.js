@@ -3,12 +3,14 @@
 
 import { drawAndFind, h } from "../../base/dom.js";
 import { capital, count } from "../../base/format.js";
+import { Poll } from "../../data/poll.js";
 import { isTenant, session } from "../../data/session.js";
 import { icon } from "../../widgets/icons.js";
 import { Choices } from "../backends/choices.js";
 import {
-  addEndpoint, endpointIndexOf, numberOf, PROBE_FIELDS, sharedPort, toggleBackend, translatesPort, withBackend,
-  withBackendPort, withEndpoint, withFields, withPool, withPorts, withProbeType, withProtocol,
+  addEndpoint, endpointIndexOf, numberOf, preferredPool, PROBE_FIELDS, sharedPort, toggleBackend, translatesPort,
+  withBackend, withBackendPort, withEndpoint, withFields, withNetwork, withPool, withPorts, withPrivateAddress,
+  withProbeType, withProtocol, withPublicAddress,
 } from "./document.js";
 
 /** @import {Child, Props} from "../../base/dom.js" */
@@ -18,6 +20,7 @@ import {
 /** @typedef {(text: string) => void} Change */
 
 const PROTOCOLS = { tcp: "TCP", udp: "UDP", any: "Other protocols" };
+const CLIENTS = { public: "Anybody", private: "Members only" };
 const PROBES = {
   "": "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
   dns: "DNS", ntp: "NTP",
@@ -41,6 +44,10 @@ export class Form {
   showsProblem = false;
   /** @type {Subject["problem"]} */
   #problem;
+  /** The tenant of a new VIP. */
+  #tenant = "";
+  #networks = new Poll("/v1/networks", () => (this.#tenant ? { tenant: this.#tenant, brief: true, limit: 1000 } : null),
+    { once: true });
 
   /** @param {(vip: Vip) => void} change */
   constructor(change) {
@@ -103,25 +110,54 @@ export class Form {
       this.#error(path));
   }
 
-  /** A VIP keeps its tenant and its address, so only a new one has those fields. @param {Subject} subject */
-  #identity({ vip, stored, pools }) {
-    const tenants = Object.fromEntries((session.caller?.tenants ?? []).map((name) => [name, name]));
+  /** A tenant without networks gets neither field. @param {Subject} subject */
+  #network({ vip, pools }) {
+    this.#tenant = vip.tenant ?? "";
+    this.#networks.refresh(false);
+    const names = (this.#networks.data?.items ?? []).map(({ network }) => [network, network]);
+    const pool = preferredPool(pools);
+    return [
+      (names.length > 0 || vip.in !== undefined) &&
+        this.#select("Network", "in", vip.in ?? "", { "": "None", ...Object.fromEntries(names) }, (name) =>
+          this.change(withNetwork(vip, name, pool))),
+      vip.in !== undefined &&
+        this.#select("Clients", "clients", vip.private === undefined ? "public" : "private", CLIENTS, (clients) =>
+          this.change(clients === "private" ? withPrivateAddress(vip, "") : withPublicAddress(vip, pool))),
+    ];
+  }
+
+  /** @param {Subject} subject */
+  #address({ vip, pools }) {
+    if (vip.private !== undefined) {
+      return this.#input("Private address", "private", vip.private === "auto" ? "" : vip.private,
+        (text) => this.change(withPrivateAddress(vip, text)), { placeholder: "The next free one" });
+    }
     const options = Object.fromEntries(pools.map(({ pool, usage }) => {
       const free = usage.reduce((sum, family) => sum + family.free, 0);
       return [pool, `${pool} (${free > 1e6 ? "many" : count(free)} free)`];
     }));
+    const pool = vip.pool ?? (vip.vip === undefined ? "default" : "");
+    return [
+      this.#select("Pool", "pool", pool, { ...options, "": "No pool" }, (name) => this.change(withPool(vip, name))),
+      vip.vip !== undefined && this.#input("Address", "vip", vip.vip, (text) => this.change({ ...vip, vip: text }),
+        { placeholder: isTenant() && "The next free one" }),
+    ];
+  }
+
+  /** A VIP keeps its tenant and its address, so only a new one has those fields. @param {Subject} subject */
+  #identity(subject) {
+    const { vip, stored } = subject;
+    const tenants = Object.fromEntries((session.caller?.tenants ?? []).map((name) => [name, name]));
     /** @param {"name" | "tenant"} name @returns {Change} */
     const set = (name) => (text) => this.change(withFields(vip, { [name]: text }));
-    const pool = vip.pool ?? (vip.vip === undefined ? "default" : "");
     return h("div.inputs.roomy", {},
       this.#input("Name", "name", vip.name, set("name")),
       !stored && [
         isTenant()
           ? this.#select("Tenant", "tenant", vip.tenant ?? "", tenants, set("tenant"))
           : this.#input("Tenant", "tenant", vip.tenant, set("tenant")),
-        this.#select("Pool", "pool", pool, { ...options, "": "No pool" }, (name) => this.change(withPool(vip, name))),
-        vip.vip !== undefined && this.#input("Address", "vip", vip.vip, (text) => this.change({ ...vip, vip: text }),
-          { placeholder: isTenant() && "The next free one" }),
+        this.#network(subject),
+        this.#address(subject),
       ]);
   }
 
@@ -192,16 +228,19 @@ export class Form {
   #backends({ vip, stored, pools }, endpoint, path, storedEndpoint) {
     const picked = (vip.endpoints ?? []).flatMap(({ dips }) => dips);
     // Until an operator names a tenant, the first backend decides it.
-    const isTenantOpen = !stored && !picked.length && vip.tenant === "default" && !isTenant();
+    const isTenantOpen = !stored && !picked.length && !vip.in && vip.tenant === "default" && !isTenant();
+    // So does it decide the network, until one is chosen.
+    const network = vip.in ?? (stored || picked.length ? "" : undefined);
     const indexes = new Map(endpoint.dips.map(({ dip }, i) => [dip, i]));
     const isShared = endpoint.dips.every(({ port }) => port === endpoint.dips[0].port);
 
     /** @param {string} dip */
     const toggle = (dip) => {
-      const tenant = (isTenantOpen && this.choices.known.get(dip)?.tenant) || vip.tenant;
-      const changed = toggleBackend(endpoint, dip, storedEndpoint, numberOf(this.firstPort));
+      const known = this.choices.lookup(dip);
+      const tenant = (isTenantOpen && known?.tenant) || vip.tenant;
+      const changed = toggleBackend(endpoint, known?.address ?? dip, storedEndpoint, numberOf(this.firstPort));
       this.firstPort = String(sharedPort(endpoint.dips) ?? this.firstPort);
-      this.change(withEndpoint(withFields(vip, { tenant }), this.index, changed));
+      this.change(withEndpoint(withFields(vip, { tenant, in: vip.in ?? known?.network }), this.index, changed));
     };
 
     /** @param {string} dip @param {Child} name */
@@ -215,7 +254,7 @@ export class Form {
       const ownsPortError = i > 0 || !isShared;
       /** @param {"port" | "weight"} field @param {Props} props */
       const input = (field, props) => h("label.brief", {}, h("small", {}, capital(field)), h("input", {
-        ...props, "aria-label": `${capital(field)} of ${this.choices.known.get(dip)?.vm ?? dip}`, inputmode: "numeric",
+        ...props, "aria-label": `${capital(field)} of ${this.choices.lookup(dip)?.vm ?? dip}`, inputmode: "numeric",
         value: endpoint.dips[i][field] ?? "",
         oninput: ({ target }) => this.change(withEndpoint(vip, this.index,
           withBackend(endpoint, i, { [field]: numberOf(target.value.trim()) }))),
@@ -230,10 +269,10 @@ export class Form {
 
     const listed = [...(storedEndpoint?.dips ?? []), ...endpoint.dips].map(({ dip }) => dip);
     const pool = pools.find((other) => other.pool === vip.pool && other.usage.length === 1);
-    const family = String(vip.vip || picked.at(0)?.dip || pool?.addresses[0] || "");
+    const family = String(vip.vip || (vip.private !== "auto" && vip.private) || picked.at(0)?.dip || pool?.addresses[0] || "");
     return h("fieldset.picker", { ...this.#marks(`${path}.dips`), "aria-invalid": false, tabindex: -1 },
       h("legend", {}, "Backends ", h("small", {}, `${count(endpoint.dips.length)} picked`)),
-      this.choices.describe(listed, { family, tenant: isTenantOpen ? undefined : vip.tenant }, row),
+      this.choices.describe(listed, { family, tenant: isTenantOpen ? undefined : vip.tenant, network }, row),
       this.#error(`${path}.dips`));
   }
 

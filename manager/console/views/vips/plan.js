@@ -31,7 +31,7 @@ function endpointPlan({ name, protocol, port, ports, action, fields, dips, moved
     list([
       ...(action === "add" || action === "remove" ? [row(action, "the endpoint")] : []),
       ...fields.map(fieldRow),
-      ...dips.map((dip) => row(dip.action, `DIP ${dip.dip}`, dip.action !== "remove" && dip.fields.length > 0 && `: ${dip.fields.map(fieldText).join(", ")}`)),
+      ...dips.map((dip) => row(dip.action, dip.reference ?? `DIP ${dip.dip}`, dip.action !== "remove" && dip.fields.length > 0 && `: ${dip.fields.map(fieldText).join(", ")}`)),
     ]),
     h("p.muted", {},
       action === "change" && moved > 0 && `${percent(moved / 100)} of new connections go to another DIP than before. `,
@@ -42,8 +42,9 @@ function endpointPlan({ name, protocol, port, ports, action, fields, dips, moved
 export function planView({ plan, schema, warnings = [], blocked_endpoints: blocked = [] }) {
   const vip = plan?.vips.at(0);
   if (!vip) return notice("info", "Nothing would change.");
+  const source = vip.pool ? `the pool ${vip.pool}` : "its network";
   const rows = [
-    ...(vip.action === "change" ? [] : [row(vip.action, vip.vip ?? `${vip.name}, with an address from the pool ${vip.pool}`)]),
+    ...(vip.action === "change" ? [] : [row(vip.action, vip.vip ?? `${vip.name}, with an address from ${source}`)]),
     ...vip.fields.map(fieldRow),
     ...vip.snat.add.map((dip) => row("add", `SNAT for ${dip}`)),
     ...vip.snat.remove.map((dip) => row("remove", `SNAT for ${dip}`)),

@@ -62,6 +62,7 @@ const vipHeading = (status) =>
     text: [
       status.name && h("span", {}, `${status.vip} ·`),
       "Tenant", link("tenant", status.tenant),
+      status.network && ["· Network", link("network", `${status.tenant}/${status.network}`, status.network)],
       status.pool && ["· Pool", link("pool", status.pool)],
       status.owner && h("span", {}, `· Managed by ${status.owner}`),
       Object.entries(status.labels).map((pair) => h("a.chip", { href: href(["vips"], { selector: pair.join("=") }) }, pair.join("="))),
