@@ -54,6 +54,27 @@ class ControllerTest(KubernetesTest):
         self.lab.anantactl("vip", "apply", "--take-over", "-f", "-", stdin=json.dumps({**document, **fields}))
 
 
+@long_tier
+class PrivateNetwork(KubernetesTest):
+    spoils_site = True
+
+    def test_nodes_that_report_private_addresses_become_members_of_the_vip(self):
+        lab = self.lab
+        lab.apply_settings(networks={"prefixes": ["198.18.0.0/15"]})
+        lab.configure("host1", "agent", proxy_arp=True)
+        self.add_service("web")
+        self.api.create("nodes", {"metadata": {"name": "member"}, "status": {"addresses": [{"type": "InternalIP", "address": "192.168.7.9"}],
+                                                                             "conditions": [{"type": "Ready", "status": "True"}]}})
+        controller = self.start_controller(network="nodes", wait=False)
+        controller.wait_until(lambda: "tenant prod has no network nodes" in controller.log(), "says that the network is missing")
+        for network in ("other", "nodes"):  # the same address in another network must not count
+            lab.create_network(network, "prod", ["192.168.7.0/24"])
+            eventually(lambda: lab.anantactl("vm", "start", f"in-{network}", "host1", "--network", network, "--tenant", "prod", "--address", "192.168.7.9",
+                                             "--interface", f"tap-{network}"), "routes follow the VMs of host1")
+        document = lab.ask("vip", "show", self.addresses("web")[0])
+        self.assertEqual((document["in"], [row["dip"] for row in document["endpoints"][0]["dips"]]), ("nodes", ["192.168.7.9"]))
+
+
 class Writes(ControllerTest):
     def test_the_finalizers_and_conditions_of_others_stay_and_kubectl_shows_the_event(self):
         other = {"type": "example.com/Checked", "status": "True", "reason": "Checked", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}
