@@ -112,6 +112,13 @@ static bool operate(struct call *c, struct problem *p)
 	return true;
 }
 
+// The client for private_show_json. The operations of networks return private addresses themselves, and those must not
+// be taken for DIPs if a subnet overlaps `networks.prefixes`.
+static struct client *translator_of(const struct call *c)
+{
+	return strncmp(c->op->path, "/v1/networks", strlen("/v1/networks")) == 0 ? NULL : c->api.client;
+}
+
 struct printed_list {
 	struct list_printer printer; // first
 	const struct call *call;
@@ -121,7 +128,7 @@ struct printed_list {
 static bool print_item(struct list_printer *printer, json_t *item)
 {
 	struct printed_list *list = (struct printed_list *)printer;
-	json_t *shown = private_show_json(list->call->api.client, json_incref(item));
+	json_t *shown = private_show_json(translator_of(list->call), json_incref(item));
 	const bool is_printed = reply_print_item(&list->text, shown);
 	json_decref(shown);
 	return is_printed;
@@ -150,9 +157,9 @@ static bool produce(struct call *c, struct problem *p)
 		return false;
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
 		return fail(&c->api, p);
-	c->result = private_show_json(c->api.client, c->result);
+	c->result = private_show_json(translator_of(c), c->result);
 	if (c->op->is_stream && c->filter == NULL)
-		c->filter = private_show_json(c->api.client, json_copy(c->args));
+		c->filter = private_show_json(translator_of(c), json_copy(c->args));
 	json_object_clear(c->args);
 	if (c->sign_out_url != NULL)
 		json_object_set_new(c->result, "sign_on",
@@ -183,7 +190,7 @@ static void run(struct job *job, struct client *client)
 	const bool is_done = produce(c, &p);
 	client_limit_input(client, NULL, NULL);
 	if (!is_done) {
-		private_show_error(c->api.client, &p.err);
+		private_show_error(translator_of(c), &p.err);
 		c->reply = reply_from_problem(&p);
 		http_body_unref(list.text);
 	} else if (list.text != NULL) {

@@ -174,14 +174,12 @@ static bool is_among(const char *key, const char *const *keys)
 // A subnet may overlap `networks.prefixes`, so a field that holds private addresses already must not be translated.
 static bool is_verbatim(const json_t *object, const char *key)
 {
-	static const char *const always[] = { "next", "labels", NULL };
-	static const char *const of_vips[] = { "private", "endpoints", "snat", "vm", NULL };
-	static const char *const of_networks[] = { "dns", "routes", NULL };
-	if (json_given(object, "in") != NULL && is_among(key, of_vips))
+	static const char *const always[] = { "next", "labels", "networks", NULL };
+	static const char *const of_documents[] = { "private", "endpoints", "snat", "vm", NULL };
+	static const char *const of_members[] = { "address", "addresses", NULL };
+	if (json_given(object, "in") != NULL && is_among(key, of_documents))
 		return true;
-	if (json_given(object, "subnets") != NULL && is_among(key, of_networks))
-		return true;
-	return is_among(key, always) || (strcmp(key, "address") == 0 && json_given(object, "network") != NULL);
+	return is_among(key, always) || (json_given(object, "network") != NULL && is_among(key, of_members));
 }
 
 static void collect_json_addrs(json_t *value, struct addr_list *addrs)

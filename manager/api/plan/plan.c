@@ -414,8 +414,12 @@ static json_t *make_snat_keys(const struct store *s, const struct vip_config *vi
 	json_t *keys = json_object();
 	json_t *document = vip != NULL ? vip_network_make_document(vip_network_lookup(s, vip), vip) : NULL;
 	const json_t *list = json_object_get(json_object_get(document, "snat"), "dips");
-	for (size_t i = 0; i < json_array_size(list); i++)
-		json_object_set_new(keys, json_string_value(json_array_get(list, i)), json_true());
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		char member[MEMBER_TEXT_BYTES];
+		const char *item = json_string_value(json_array_get(list, i));
+		(void)text_format(member, sizeof member, "%s%%%s", item, vip->network);
+		json_object_set_new(keys, strchr(item, '/') != NULL ? item : member, json_true());
+	}
 	json_decref(document);
 	return keys;
 }

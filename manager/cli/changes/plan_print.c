@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "manager/cli/changes/apply_print.h"
+#include "manager/cli/shell/private_io.h"
 
 static const char *text_of(const json_t *object, const char *field)
 {
@@ -142,7 +143,7 @@ void plan_print(const json_t *plan)
 {
 	const json_t *networks = json_object_get(plan, "networks");
 	for (size_t i = 0; i < json_array_size(networks); i++)
-		print_network(json_array_get(networks, i));
+		private_io_print_verbatim(print_network, json_array_get(networks, i));
 	const json_t *vips = json_object_get(plan, "vips");
 	for (size_t i = 0; i < json_array_size(vips); i++)
 		print_vip(json_array_get(vips, i));

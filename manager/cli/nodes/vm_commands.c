@@ -7,6 +7,7 @@
 #include "manager/cli/networks/network_names.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
+#include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/polling.h"
 
 enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000, READY_MS = 10000 };
@@ -117,34 +118,36 @@ static enum status put_options(const struct cli *cli, enum move_step step, json_
 // ---- attaching and detaching ----
 
 // "vm db1 attached on host host1 with 10.0.0.2 and fd12::2"
-static void print_member(const char *what, const json_t *result)
+static void print_member(const json_t *result)
 {
 	const json_t *addresses = json_object_get(result, "addresses");
-	printf("vm %s %s host %s", json_get_text(result, "vm"), what, json_get_text(result, "host"));
+	printf("vm %s %s host %s", json_get_text(result, "vm"), json_get_text(result, "result"),
+	       json_get_text(result, "host"));
 	for (size_t i = 0; i < json_array_size(addresses); i++)
 		printf(" %s %s", i == 0 ? "with" : "and", json_string_value(json_array_get(addresses, i)));
+	putchar(' ');
 }
 
 static void print_result(const char *what, const json_t *result)
 {
 	const uint64_t version = json_get_number(result, "version");
 	if (json_object_get(result, "addresses") != NULL)
-		print_member(what, result);
+		private_io_print_verbatim(print_member, result);
 	else
-		printf("dip %s %s host %s", json_get_text(result, "dip"), what, json_get_text(result, "host"));
+		printf("dip %s %s host %s ", json_get_text(result, "dip"), what, json_get_text(result, "host"));
 	if (version == 0)
-		puts(" (the managers have not been told yet)");
+		puts("(the managers have not been told yet)");
 	else
-		printf(" (version %" PRIu64 ")\n", version);
+		printf("(version %" PRIu64 ")\n", version);
 }
 
 // Frees the result.
 static enum status report(struct cli *cli, const char *what, json_t *result)
 {
 	print_warnings(json_object_get(result, "warnings"));
+	json_object_set_new(result, "result", json_string(what));
 	if (!cli->options->is_json)
 		print_result(what, result);
-	json_object_set_new(result, "result", json_string(what));
 	node_keep_fields(result, "dip vm address addresses network tenant host result version vips schema");
 	if (!options_has(cli->options, OPTION_AGENT_SOCKET))
 		return change_report_end(cli, result);

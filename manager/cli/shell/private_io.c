@@ -21,6 +21,7 @@ struct filter {
 static struct {
 	struct cli *cli;
 	bool is_stdout_raw;
+	bool is_paused;
 	struct filter out;
 	struct filter err;
 	uint32_t n_resolved;
@@ -31,7 +32,7 @@ static struct {
 
 static struct client *running_client(void)
 {
-	return running.cli != NULL ? running.cli->client : NULL;
+	return running.cli != NULL && !running.is_paused ? running.cli->client : NULL;
 }
 
 char *private_io_show_text(const char *text)
@@ -117,6 +118,16 @@ FILE *private_io_raw_stdout(void)
 	return stdout;
 }
 
+void private_io_print_verbatim(void (*print)(const json_t *value), const json_t *value)
+{
+	const bool was_paused = running.is_paused;
+	(void)fflush(stdout);
+	running.is_paused = true;
+	print(value);
+	(void)fflush(stdout);
+	running.is_paused = was_paused;
+}
+
 // ---- input ----
 
 static enum status resolve_word(struct cli *cli, const char **word)
@@ -148,6 +159,7 @@ enum status private_io_begin(struct cli *cli, const struct command *c, int n_wor
 	enum status status = STATUS_DONE;
 	running.cli = cli;
 	running.is_stdout_raw = o->is_json;
+	running.is_paused = strcmp(c->noun, "network") == 0;
 	for (int i = 0; status == STATUS_DONE && i < OPTION_BITS; i++)
 		if ((ADDRESS_OPTIONS & OPTION_BIT(i)) != 0)
 			status = resolve_word(cli, &o->values[i]);

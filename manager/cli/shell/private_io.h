@@ -19,6 +19,10 @@ void private_io_on_networks(const void *cli);
 // From now on the standard output is not text for people, and stays as it is written. Returns it.
 FILE *private_io_raw_stdout(void);
 
+// For lines with bare private addresses, which look like DIPs if their subnet overlaps `networks.prefixes`. All output
+// of the `network` commands is verbatim.
+void private_io_print_verbatim(void (*print)(const json_t *value), const json_t *value);
+
 // private_show_text and private_show_json for the running command.
 char *private_io_show_text(const char *text);
 json_t *private_io_show_json(json_t *value);

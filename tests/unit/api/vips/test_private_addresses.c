@@ -150,7 +150,7 @@ START_TEST(a_document_stays_as_it_is_although_its_subnet_overlaps_a_block)
 {
 	static const char *const result =
 		"{\"dip\":\"198.18.0.7\",\"next\":\"198.18.0.7\",\"path\":\"/v1/vips/"
-	    "198.18.0.7\",\"198.18.0.7\":[\"198.18.0.7\"],"
+		"198.18.0.7\",\"198.18.0.7\":[\"198.18.0.7\"],"
 		"\"document\":{\"in\":\"prod\",\"labels\":{\"a\":\"198.18.0.7\"},\"endpoints\":[{\"dip\":\"198.18.1.7\"}]}}";
 	begin();
 	add_networks(2, "198.18.1.0/24");
@@ -175,7 +175,7 @@ static const char *print_in_two_parts(const char *text, size_t n_first)
 	struct cli cli = { .options = &options, .client = cluster.client };
 	FILE *const original = stdout;
 	stdout = fmemopen(printed, sizeof printed, "w");
-	CHECK(private_io_begin(&cli, &(struct command){ 0 }, 1, &options) == STATUS_DONE);
+	CHECK(private_io_begin(&cli, &(struct command){ .noun = "events" }, 1, &options) == STATUS_DONE);
 	private_io_on_networks(&cli);
 	CHECK(fwrite(text, 1, n_first, stdout) == n_first && fflush(stdout) == 0 && fputs(text + n_first, stdout) >= 0);
 	private_io_end();

@@ -284,10 +284,40 @@ START_TEST(a_tenant_needs_the_verb_and_stays_within_its_quota)
 }
 END_TEST
 
+// The subnet of `prod` is the block of `other`, so each of its addresses is also the DIP of another member.
+START_TEST(a_subnet_inside_the_prefixes_is_not_taken_for_a_block)
+{
+#define ROUTED NETWORK("prod", "`198.18.0.0/24`],`routes`:[{`prefix`:`192.168.0.0/24`,`via`:`198.18.0.2`}]")
+#define PRIVATE_DB VIP("`private`:`198.18.0.200`", "198.18.0.2")
+#define ALL_THREE JSON("[" ROUTED "," PRIVATE_DB "," SNAT("`198.18.0.2`") "]")
+	static const char *const steps[][2] = {
+		{ "ctl network create prod --tenant shop --subnet 198.18.0.0/24", "created" },
+		{ "ctl vm start db1 host1 --network prod --tenant shop --interface v0", "with 198.18.0.2 (" },
+		{ "ctl vm start db1 host1 --network prod --tenant shop --interface v0 -o json", "\"198.18.0.2\"\n" },
+		{ ALL_THREE "ctl apply -f - --dry-run; true", "snat: + 198.18.0.2%prod" },
+		{ ALL_THREE "ctl apply -f - --dry-run -o json; true", "\"via\": \"198.18.0.2\"" },
+		{ ALL_THREE "ctl apply -f -", "198.18.0.200%prod" },
+		{ "ctl network show prod", "via 198.18.0.2\n" },
+		{ "ctl network show prod -o json", "\"address\": \"198.18.0.200\"" },
+		{ "ctl dip list", "198.18.0.2%prod " },
+		{ "ctl vip show 198.18.0.200%prod", "198.18.0.2%prod" },
+		{ "ctl vip show 198.18.0.200%prod -o json", "\"private\": \"198.18.0.200\"" },
+		{ "ctl export | ctl apply -f - --dry-run", "" },
+	};
+	begin();
+	CHECK_RUN("ctl network create other --tenant shop --subnet 10.0.0.0/24", 0, "created");
+	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+		CHECK_RUN(steps[i][0], 0, steps[i][1]);
+		ck_assert_msg(strstr(ctl_output, "%other") == NULL, "%s: %s", steps[i][0], ctl_output);
+	}
+	cluster_end(&cluster);
+}
+END_TEST
+
 SUITE_MAIN("cli networks", three_commands_put_a_vm_behind_a_private_vip,
            vip_create_checks_its_backends_against_the_network, a_member_starts_stops_and_moves_by_its_name,
            a_wrong_document_is_refused_with_its_field,
            a_new_network_and_its_vips_are_planned_applied_exported_and_pruned_together,
            a_refused_vip_takes_its_new_network_back, the_version_of_the_caller_covers_both_steps,
            two_networks_have_vips_at_the_same_private_address, a_plan_warns_of_what_a_subnet_hides,
-           a_tenant_needs_the_verb_and_stays_within_its_quota)
+           a_tenant_needs_the_verb_and_stays_within_its_quota, a_subnet_inside_the_prefixes_is_not_taken_for_a_block)
