@@ -139,6 +139,22 @@ class PrivateAddresses(unittest.TestCase):
             self.tenant.delete(made.headers["Location"])
             self.assertEqual(next(event.data["object"] for event in events if event.data.get("what") == "vip-deleted"), "10.0.0.201%prod")
 
+    def test_explain_follows_a_members_packet_to_its_receiver(self):
+        other = self.scene.second.address
+        for destination, places, outcome, words in (
+            (f"{PRIVATE}:80", "vm host router mux host vm", "delivered", "%prod:8080"),
+            (f"{PRIVATE}:81", "vm host router mux", "dropped", "endpoint"),
+            (f"{other}:8080", "vm host host vm", "delivered", f"{self.other}:8080"),
+            (f"{other}:22", "vm host host", "dropped", "security group"),
+            ("10.0.0.99:22", "vm host host", "dropped", "no running VM has 10.0.0.99%prod"),
+            ("10.0.0.255:22", "vm host host", "dropped", "has no broadcast"),
+        ):
+            with self.subTest(destination):
+                steps = self.tenant.get("/v1/explain", source=self.member, destination=destination)["steps"]
+                self.assertEqual((" ".join(step["place"] for step in steps), steps[-1]["outcome"]), (places, outcome))
+                self.assertIn(words, steps[-1]["text"])
+        self.assertIn("only members of its network reach", self.scene.ctl("check", "db:80", check=False).stderr)
+
     def test_filters_and_the_search_find_private_addresses(self):
         address = self.scene.second.address
         for q in (address, f"{address}%pr", f"{address}%prod@shop"):

@@ -49,12 +49,15 @@ static int read_destination(struct api_call *call, const char *text, struct expl
 }
 
 // A member's packet to an address of its own subnets goes to its own network, even if the fabric has that address too.
-static void keep_in_network(struct api_call *call, struct explain_query *q)
+static void keep_in_network(struct api_call *call, struct explain_trace *t)
 {
+	struct explain_query *q = &t->query;
 	struct ip_addr dip;
 	const struct network *network = network_cache_match(call->client, &q->src);
 	if (network != NULL && network_find_block(network, &q->dst) < 0 && network_to_dip(network, &q->dst, &dip))
 		q->dst = dip;
+	if (network != NULL && network_find_block(network, &q->dst) >= 0)
+		t->network = network;
 }
 
 // Leaves 0 if none is given.
@@ -111,17 +114,18 @@ static int complete_ports(struct api_call *call, struct explain_trace *t, const 
 	t->is_example = q->src_port == 0;
 	if (t->is_example)
 		q->src_port = EXAMPLE_PORT;
-	q->wants_shares = t->is_example && !t->is_outbound;
+	q->wants_shares = t->is_example && (!t->is_outbound || t->network != NULL);
 	return 0;
 }
 
 // The trace fetches the other objects as it meets them.
-static int get_ends(struct api_call *call, struct explain_query *q)
+static int get_ends(struct api_call *call, struct explain_trace *t)
 {
+	const struct explain_query *q = &t->query;
 	int code = api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &q->src, 0));
 	if (code != 0)
 		return code;
-	keep_in_network(call, q);
+	keep_in_network(call, t);
 	code = api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &q->dst, WITH_HISTORY));
 	return code != 0 ? code : api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &q->dst, 0));
 }
@@ -136,6 +140,8 @@ static int find_direction(struct api_call *call, struct explain_trace *t, const 
 		                 "address: needs an attached DIP of the same family as the sender, got %s", source);
 	// With its own address, a server is a client like any other.
 	t->is_outbound = is_from_vip || (sender != NULL && !dip_info_is_machine(sender));
+	if (!t->is_outbound)
+		t->network = NULL;
 	t->vip = store_match_vip(t->state, &t->query.dst);
 	if (t->vip == NULL && !t->is_outbound)
 		return error_set(&call->err, ERR_NOT_FOUND,
@@ -158,7 +164,7 @@ int explain_packet_read(struct api_call *call, const json_t *args, struct explai
 	q->source = json_get_addr(args, "address");
 	t->state = &call->state;
 	if (read_protocol(call, json_string_value(json_object_get(args, "protocol")), &q->protocol) != 0 ||
-	    read_destination(call, destination, q) != 0 || get_ends(call, q) != 0 ||
+	    read_destination(call, destination, q) != 0 || get_ends(call, t) != 0 ||
 	    find_direction(call, t, source, destination) != 0)
 		return call->err.code;
 	return complete_ports(call, t, destination);

@@ -502,31 +502,68 @@ static void say_reply(json_t *steps, const struct explain_trace *t)
 	conclude(steps, a->verdict == EXPLAIN_SENT ? "passed" : "dropped", "%s", last_text(steps));
 }
 
+static void say_receiver(json_t *steps, const struct explain_trace *t, const struct explain_hop *h)
+{
+	char place[IP_ENDPOINT_TEXT_BYTES];
+	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.dst);
+	const struct explain_answer *a = &h->answer;
+	begin_step(steps, "host", h->host);
+	say(steps, "host", "%s", h->host);
+	if (a->verdict != EXPLAIN_DELIVERED) {
+		say(steps, "dropped", "by the agent: %s (drop_%s)", explain_reason_text(a->reason), a->reason);
+		conclude(steps, "dropped", "%s", explain_reason_text(a->reason));
+		return;
+	}
+	conclude(steps, "passed", "the agent delivers the packet");
+	begin_step_at(steps, dip);
+	explain_place_format(&t->query.dst, t->query.dst_port, place);
+	say(steps, "VM", "%s gets it at %s, interface %s", dip->vm, place, a->interface);
+	conclude(steps, "delivered", "the packet arrives at %s", place);
+}
+
+// The hops from `first` on follow the mux.
+static void say_way_to_vip(json_t *steps, const struct explain_trace *t, uint32_t first)
+{
+	say_route(steps, t);
+	if (t->has_mux)
+		say_mux(steps, t);
+	for (uint32_t i = first; t->has_mux && i < t->n_hops; i++)
+		say_hop(steps, t, &t->hops[i]);
+}
+
+static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
+{
+	const struct explain_answer *first = &t->hops[0].answer;
+	say_sender(steps, t, t->hops);
+	if (t->n_hops == 0 || !say_first_host(steps, t, t->hops))
+		return;
+	if (t->network == NULL || first->verdict != EXPLAIN_SENT) {
+		say_onward(steps, t, first);
+		if (t->has_mux)
+			say_reply(steps, t);
+	} else if (t->vip != NULL) {
+		say_way_to_vip(steps, t, 1);
+	} else if (t->n_hops > 1) {
+		say_receiver(steps, t, &t->hops[1]);
+	}
+}
+
 static void say_error(json_t *steps, const struct explain_trace *t)
 {
-	const bool is_mux = !t->has_mux && t->silent_host[0] == '\0';
+	const bool is_mux = !t->has_mux && !t->is_unattached && t->silent_host[0] == '\0';
 	const char *name = is_mux ? t->mux : t->silent_host;
 	begin_step(steps, is_mux ? "mux" : "host", name[0] != '\0' ? name : NULL);
-	json_object_set_new(last_of(steps), "reply", json_boolean(is_mux && t->is_outbound));
+	json_object_set_new(last_of(steps), "reply", json_boolean(is_mux && t->is_outbound && t->network == NULL));
 	conclude(steps, t->is_unattached ? "dropped" : "unknown", "%s", t->err.text);
 }
 
 json_t *explain_steps_make(const struct explain_trace *t)
 {
 	json_t *steps = json_array();
-	if (t->is_outbound) {
-		say_sender(steps, t, t->hops);
-		if (t->n_hops > 0 && say_first_host(steps, t, t->hops))
-			say_onward(steps, t, &t->hops[0].answer);
-		if (t->has_mux)
-			say_reply(steps, t);
-	} else {
-		say_route(steps, t);
-		if (t->has_mux)
-			say_mux(steps, t);
-		for (uint32_t i = 0; t->has_mux && i < t->n_hops; i++)
-			say_hop(steps, t, &t->hops[i]);
-	}
+	if (t->is_outbound)
+		say_way_from_vm(steps, t);
+	else
+		say_way_to_vip(steps, t, 0);
 	if (t->err.code != 0)
 		say_error(steps, t);
 	return steps;

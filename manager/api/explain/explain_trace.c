@@ -8,6 +8,8 @@
 
 const struct explain_answer *explain_trace_end(const struct explain_trace *t)
 {
+	if (t->network != NULL && t->has_mux && t->n_hops == 1)
+		return &t->at_mux;
 	if (t->n_hops > 0)
 		return &t->hops[t->n_hops - 1].answer;
 	return t->has_mux ? &t->at_mux : NULL;
@@ -76,7 +78,6 @@ static int ask_host(struct client *c, struct explain_trace *t, const char *host,
 static void follow_tunnel(struct client *c, struct explain_trace *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	t->n_hops = 0;
 	uint32_t n_asked = 0;
 	for (const struct explain_answer *last = &t->at_mux;
 	     last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP; last = explain_trace_end(t)) {
@@ -116,13 +117,42 @@ static void ask_about_answer(struct client *c, struct explain_trace *t)
 		(void)ask_mux(c, t, &answer);
 }
 
+// Both ends are the tenant's own, so the trace goes on to the receiver.
+static void follow_in_network(struct client *c, struct explain_trace *t)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr *dst = &t->query.dst;
+	if (t->vip != NULL) {
+		run_inbound(c, t);
+		return;
+	}
+	if (fetch(c, t, OBJECT_DIP, dst) != 0)
+		return;
+	const struct dip_info *receiver = store_lookup_dip(t->state, dst);
+	if (receiver != NULL) {
+		(void)ask_host(c, t, receiver->host, &t->query);
+		return;
+	}
+	const char *problem = subnet_address_problem(&t->network->blocks[network_find_block(t->network, dst)], dst);
+	t->is_unattached = true;
+	ip_addr_format(dst, text);
+	if (problem != NULL)
+		error_set(&t->err, ERR_NOT_FOUND, "no VM gets packets to %s: %s. A network is routed, and has no broadcast",
+		          text, problem);
+	else
+		error_set(&t->err, ERR_NOT_FOUND, "no running VM has %s, so packets to it are lost", text);
+}
+
 static void run_outbound(struct client *c, struct explain_trace *t)
 {
 	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
 	struct explain_query query = t->query;
 	query.is_from_vm = true;
-	t->n_hops = 0;
-	if (ask_host(c, t, dip->host, &query) == 0 && fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
+	if (ask_host(c, t, dip->host, &query) != 0)
+		return;
+	if (t->network != NULL && t->hops[0].answer.verdict == EXPLAIN_SENT)
+		follow_in_network(c, t);
+	else if (fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
 		ask_about_answer(c, t);
 }
 
@@ -130,6 +160,8 @@ static void run(struct client *c, struct explain_trace *t, bool is_first)
 {
 	t->query.is_first = is_first;
 	t->err = (struct error){ 0 };
+	t->n_hops = 0;
+	t->has_mux = false;
 	if (t->is_outbound)
 		run_outbound(c, t);
 	else

@@ -2,11 +2,13 @@
 //
 //   from outside:  mux --its packet--> agent of the DIP's host --its packet, if the connection is another DIP's--> the next agent ...
 //   from a VM:     agent of its host, then a mux about the answer
+//   in a network:  agent of the sender's host, then the receiver's agent, or as from outside if it calls a private VIP
 //
 // Of TCP they are asked about a packet in the middle of the connection first. If nobody knows that, they are asked about a SYN: the connection
 // would begin.
 #pragma once
 
+#include "common/model/networks/network.h"
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/client/client.h"
 
@@ -20,6 +22,7 @@ struct explain_hop {
 struct explain_trace {
 	struct explain_query query; // of the packet
 	bool is_outbound; // a VM sends it
+	const struct network *network; // the one that holds both ends, or NULL; borrowed from the client's cache
 	bool is_example; // its source port is one of many
 	struct store *state; // the trace adds the objects that it meets
 	const struct vip_config *vip; // of a packet from outside

@@ -85,6 +85,12 @@ static enum status check_vip(struct cli *cli, const char *operand)
 		             ip_addr_format(&c.vip, text));
 		return STATUS_REFUSED;
 	}
+	if (c.config != NULL && c.config->is_private) {
+		cli_complain(
+			"check: only members of its network reach %s; `anantactl explain MEMBER VIP:PORT` traces their packets",
+			ip_addr_format(&c.vip, text));
+		return STATUS_REFUSED;
+	}
 	choose_defaults(&c);
 	check_follow(cli, &c, &client);
 	check_judge(&c, &verdict);

@@ -23,6 +23,15 @@ static bool leads_to(const struct sight *sight, const struct explain_trail *trai
 	return dip != NULL && strcmp(dip->host, host) == 0 && sight_has_dip(sight, &dip->dip);
 }
 
+bool explain_sight_is_for_receiver(const struct sight *sight, const struct explain_query *query)
+{
+	const struct network *network = block_index_lookup(&sight->state->index.blocks, &query->src);
+	const struct dip_info *receiver = store_lookup_dip(&sight->state->store, &query->dst);
+	if (network == NULL || receiver == NULL || strcmp(receiver->host, query->name) != 0)
+		return false;
+	return network_find_block(network, &query->dst) >= 0 && owns_dip(sight, &query->src);
+}
+
 int explain_sight_admit(const struct sight *sight, const struct explain_trail *trail, struct explain_query *query,
                         struct error *err)
 {
@@ -33,8 +42,10 @@ int explain_sight_admit(const struct sight *sight, const struct explain_trail *t
 		is_own = !query->is_from_vm && has_vip_at(sight, &trail->vip) && leads_to(sight, trail, query->name);
 		query->dst = trail->vip;
 		query->inner = trail->packet;
+	} else if (query->is_from_vm) {
+		is_own = owns_dip(sight, &query->src);
 	} else {
-		is_own = query->is_from_vm ? owns_dip(sight, &query->src) : has_vip_at(sight, &query->dst);
+		is_own = has_vip_at(sight, &query->dst) || explain_sight_is_for_receiver(sight, query);
 	}
 	return is_own ? 0
 	              : error_set(err, ERR_DENIED,

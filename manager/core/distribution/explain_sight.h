@@ -21,3 +21,6 @@ NODISCARD int explain_sight_admit(const struct sight *sight, const struct explai
 // Removes from the answer to an admitted query what the reader may not see, and moves the trail on.
 void explain_sight_filter(const struct sight *sight, const struct explain_query *query, struct explain_answer *answer,
                           struct explain_trail *trail);
+
+// Does it ask a member's host about a packet from one of the reader's own members of the same network?
+bool explain_sight_is_for_receiver(const struct sight *sight, const struct explain_query *query);
