@@ -452,7 +452,7 @@ static const struct field settings_fields[] = {
 	{ "release", .type = FIELD_WORD, AS("compatibility", cluster_settings, compatibility), .words = compatibilities,
 	  .group = "compatibility", .example = "\"current\"", .since = "0.4.0", .feature = FEATURE_COMPATIBILITY,
 	  .otherwise = "`default`: current, but 0.2.0 after an upgrade from 0.2.0 or 0.1.0, and with `defaults`",
-	  .text = "`0.2.0`: [scripts written for that release](../guides/old-scripts.md) "
+	  .text = "`0.2.0`: [scripts written for that release](../guides/upgrading.md#from-020) "
 	          "keep working" },
 	{ UNKNOWN(cluster_settings) },
 };

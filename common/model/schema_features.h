@@ -1,5 +1,5 @@
 // The one table that says which schema (schema.h) a change needs. common/model/objects/feature.c recognises the
-// features in a change, and docs/guides/upgrading.md has the table as it is printed from these rows.
+// features in a change, and docs/reference/compatibility.md has the table as it is printed from these rows.
 //
 //   X(ID, schema, node schema, gate, name for people, refusal)
 //

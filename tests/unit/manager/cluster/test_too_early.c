@@ -1,5 +1,5 @@
 // anantactl uses each feature of common/model/schema_features.h at a real manager, one schema too early. The outcome
-// must be what the feature's line in docs/guides/upgrading.md says.
+// must be what the feature's line in docs/reference/compatibility.md says.
 #include "tests/support/suite.h"
 
 #include <signal.h>
@@ -85,7 +85,7 @@ static struct promise read_promise(enum feature f)
 	char schema[8] = "";
 	char nodes[32] = "";
 	char outcome[32] = "";
-	FILE *page = fopen(REPOSITORY "/docs/guides/upgrading.md", "r");
+	FILE *page = fopen(REPOSITORY "/docs/reference/compatibility.md", "r");
 	ck_assert_ptr_nonnull(page);
 	ck_assert(text_format(head, sizeof head, "| %s | ", features[f].name));
 	while (fgets(line, sizeof line, page) != NULL)

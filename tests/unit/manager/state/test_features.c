@@ -1,5 +1,5 @@
 // The rows of common/model/schema_features.h, against the manual, the fields and the releases. This prints the table
-// for docs/guides/upgrading.md:
+// for docs/reference/compatibility.md:
 //
 //   build/release/bin/test-manager-features --print
 #include "tests/support/suite.h"
@@ -65,9 +65,9 @@ START_TEST(the_table_of_the_manual_is_printed_from_the_rows)
 	FILE *out = open_memstream(&table, &n);
 	print_table(out);
 	fclose(out);
-	char *page = read_file(REPOSITORY "/docs/guides/upgrading.md", &n);
+	char *page = read_file(REPOSITORY "/docs/reference/compatibility.md", &n);
 	ck_assert_msg(strstr(page, table) != NULL,
-	              "docs/guides/upgrading.md is outdated: replace its table with `test-manager-features --print`");
+	              "docs/reference/compatibility.md is outdated: replace its table with `test-manager-features --print`");
 	free(page);
 	free(table);
 }
