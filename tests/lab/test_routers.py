@@ -1,4 +1,4 @@
-"""The routers' and BIRD's configurations of docs/guides/routers.md, run as they stand there: only the password is filled in."""
+"""The routers' and BIRD's configurations of docs/guides/routers.md and docs/reference/routing.md, run as they stand there: only the password is filled in."""
 
 import os
 import re
@@ -6,16 +6,12 @@ import shutil
 import tempfile
 import unittest
 
-from harness import REPOSITORY, Labs, document, endpoint, eventually
+from guide import blocks
+from harness import Labs, document, endpoint, eventually
 
 import topology  # of deploy/lab, which harness has made known
 
-
-def block_of(language, beginning):
-    """The block of docs/guides/routers.md in this language that has this in it."""
-    with open(f"{REPOSITORY}/docs/guides/routers.md", encoding="utf-8") as file:
-        blocks = re.findall(rf"^```{language}\n(.*?)^```", file.read(), flags=re.S | re.M)
-    return next(block for block in blocks if beginning in block)
+GUIDE, REFERENCE = "docs/guides/routers.md", "docs/reference/routing.md"
 
 
 class Routers(unittest.TestCase):
@@ -60,15 +56,15 @@ class Routers(unittest.TestCase):
         self.lab.wait_announced(self.vip)
 
     def test_bird_on_the_router_and_on_a_mux(self):
-        self.start_bird("router1", block_of("bird", "protocol bgp mux1 from mux"))
+        self.start_bird("router1", blocks(GUIDE, "Configure the router", "bird")[0])
         self.assert_serves()
-        self.start_bird("mux1", block_of("bird", "protocol bgp router1"))
+        self.start_bird("mux1", blocks(REFERENCE, "Write it yourself", "bird")[0])
         self.assert_serves()
 
     def test_frr_on_the_router(self):
         self.end_bird("router1")
         shutil.chown(self.directory, "frr", "frr")
-        path = self.write("frr.conf", block_of("frr", "router bgp"))
+        path = self.write("frr.conf", blocks(GUIDE, "Configure the router", "frr")[0])
         for daemon in "zebra", "bfdd", "bgpd":
             self.lab.spawn("router1", f"/usr/lib/frr/{daemon}", "--config_file", path, "--pid_file", f"{self.directory}/{daemon}.pid", "--vty_socket",
                            self.directory, "--socket", f"{self.directory}/zserv", "--log", "stdout")

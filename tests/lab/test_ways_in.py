@@ -304,6 +304,17 @@ class Cloud(InLab):
             page.run("--if-version", replace={"25": first})
             page.run("editor", replace={"editor": "sed -i s/3600/7200/"})
 
+    def test_probes(self):
+        with self.page("probes") as page:
+            page.run_until("vip show")
+            self.lab.wait_announced(VIP)
+            self.lab.kill("vm2-1", "TERM")
+            page.run("vip show")
+            eventually(lambda: list(self.lab.http(VIP, 20)["answers"]) == ["vm1-1"] and not self.lab.http(VIP, 20)["errors"], "the muxes avoid the VM")
+            page.run("curl")
+            self.lab.start("vm2-1")
+            eventually(lambda: "dip-healthy" in self.lab.anantactl("events", "--vip", VIP).stdout, "the VM is back")
+
     def test_maintenance(self):
         self.publish("vm1-1", "vm2-1")
         with self.page("maintenance") as page:
