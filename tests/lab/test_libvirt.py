@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import shlex
 import shutil
 import signal
@@ -12,6 +13,7 @@ import unittest
 import uuid
 
 from classes import long_tier
+from guide import Reader, blocks, on_terminal
 from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 
 VM, VIP, CLIENT, PORT = "vm1-1", "203.0.113.10", "198.51.100.11", 7000
@@ -182,3 +184,21 @@ class Libvirt(unittest.TestCase):
         self.virsh(uri, "create", domain)
         self.assertEqual(self.lab.ask("dip", "show", dip(VM))["vm"], "successor")
         self.virsh(uri, "destroy", "successor")
+
+    def test_the_commands_of_the_guide_print_what_it_shows(self):
+        def shell(_, script):
+            environment = {**self.nodes.environment(), "LIBVIRT_DEFAULT_URI": uri}
+            return on_terminal(namespaces.inside(self.nodes.node("mgr1").namespace, "bash", "-ec", script), environment)
+
+        self.up(managers=1, guests=1)
+        self.lab.anantactl("apply", "-f", "-", stdin=json.dumps({"group": "web", "tenant": "shop", "rules": [{"direction": "out"}]}))
+        uri, domain = self.start_daemon("host1"), pathlib.Path(self.write_domain(more=""))
+        with Reader("docs/guides/libvirt.md", shell, "mgr1") as page:
+            metadata = blocks(page.page, "Give a domain its addresses", "xml")[0].partition("<devices>")[0]
+            text = re.sub("<metadata>.*", metadata, domain.read_text())
+            for name in ("web1", "web2"):
+                domain.write_text(text.replace(f"<name>{VM}<", f"<name>{name}<"))
+                self.virsh(uri, "define", domain)
+            page.take("apt install")  # start_daemon() has installed the hook
+        self.virsh(uri, "start", "web2")
+        self.virsh(uri, "destroy", "web2")

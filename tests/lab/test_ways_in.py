@@ -12,7 +12,7 @@ import shutil
 import tempfile
 import unittest
 
-from bare_machines import PACKAGES, Segment
+from bare_machines import PACKAGES, POOL, Segment
 from classes import long_tier
 from guide import Command, Reader, blocks, commands_of, on_terminal, read
 from harness import REPOSITORY, Labs, dip, document, endpoint, eventually, lifecycle, namespaces
@@ -20,6 +20,7 @@ from machine import BUILD, ENVIRONMENT, System, package_of
 from test_routed_links import Site as RoutedSite
 
 VIP = "203.0.113.10"
+FOR_SERVERS = "server2|anantactl status|systemctl"  # the commands of the page on maintenance that need a site of servers
 
 
 def in_home(machine, script):
@@ -61,7 +62,7 @@ class FewServers(unittest.TestCase):
     def test_the_pages_lead_from_bare_machines_to_a_site_with_metrics_and_backups(self):
         with self.page("installing") as installing:
             self.install(installing)
-            for follow in (self.segment_vips, self.servers, self.monitoring, self.backups, self.hardening):
+            for follow in (self.segment_vips, self.servers, self.maintenance, self.monitoring, self.backups, self.hardening):
                 with self.subTest(follow.__name__):
                     follow()
             self.assertIn("kind: Secret", self.first.anantactl("kubernetes", "add", "prod").stdout, "the Kubernetes guide works with the pool of init")
@@ -69,6 +70,26 @@ class FewServers(unittest.TestCase):
             self.assertIn("operator/alice", self.first.anantactl("context", "show").stdout)
             installing.run("anantactl reset", "server3", replace={"reset": "reset --yes"})
         self.assertEqual([row["name"] for row in self.first.ask("host", "list")], ["server1", "server2"])
+
+    def test_other_software_and_interfaces(self):
+        for server in self.segment.servers:
+            server.install()
+        self.first.anantactl("init", "--pool", POOL)
+        self.second.join(self.first)
+        self.first.anantactl("vip", "create", "web", "--port", "80", "--to", "server2:8080")
+        with self.page("other-software") as page:
+            page.run_until("vip create")
+            eventually(lambda: "already has this address" in in_home(self.first, page.commands[0].script + " --dry-run")[1], "the managers know of it")
+        self.segment.router.ip(f"link add back up type veth peer name eth1 netns {self.second.namespace}", "address add 10.9.0.1/24 dev back")
+        self.segment.router.run("sysctl", "-qw", "net.ipv4.conf.all.rp_filter=1")  # it drops replies that come from the VIP by eth1
+        self.second.ip("link set eth1 up", "address add 10.9.0.12/24 dev eth1", "route replace default via 10.9.0.1")
+        self.assertEqual(self.segment.remote.run("curl", "-s", "-m", "1", "http://192.0.2.240/", check=False).stdout, "")
+        with self.page("interfaces") as page:
+            page.run("metric 2000", "server2")
+            self.assertEqual(self.segment.remote.run("curl", "-fsS", "-m", "30", "http://192.0.2.240/").stdout, "server2\n")
+            self.second.ip("route flush exact 0.0.0.0/0")
+            self.segment.remote.run("curl", "-m", "2.5", "http://192.0.2.240/", check=False)
+            page.run("vmbr0", "server2")
 
     def install(self, page):
         install, *overview = page.take("apt install").script.splitlines()
@@ -85,8 +106,18 @@ class FewServers(unittest.TestCase):
         self.assertRegex(self.segment.remote.run("curl", "-fsS", "-m", "10", "http://192.0.2.240/").stdout, r"^server\d$")
 
     def servers(self):
-        self.first.anantactl("vip", "delete", "web")
         self.page("servers").finish()
+
+    def maintenance(self):
+        """Cloud runs the rest of the page."""
+        page = self.page("maintenance")
+        page.commands = [command for command in page.commands if re.search(FOR_SERVERS, command.script)]
+        page.run("host drain")
+        self.second.power_off()
+        self.second.power_on()
+        page.run("systemctl disable", "server2")
+        self.assertEqual(self.second.systemctl("is-active", "ananta-mux", "ananta-agent", check=False).stdout.split(), ["inactive"] * 2)
+        self.second.systemctl("enable", "--now", "ananta-mux", "ananta-agent")
 
     def segment_vips(self):
         self.first.anantactl("vip", "delete", "web")
@@ -163,8 +194,9 @@ class ByHand(unittest.TestCase):
             page.run("bird.conf", *self.MUXES)
             page.run("agent.json", *self.HOSTS)
             eventually(lambda: in_home(self.workstation, page.exports + "anantactl host list")[1].count(" ready ") == 2, "the agents have connected")
+            self.start_gateway(page)
         self.exports = page.exports
-        for follow in (self.choose_a_driver, self.export_metrics, self.replace_and_restore_managers):
+        for follow in (self.choose_a_driver, self.export_metrics, self.export_the_audit_record, self.replace_and_restore_managers):
             with self.subTest(follow.__name__):
                 follow()
 
@@ -184,6 +216,15 @@ class ByHand(unittest.TestCase):
             shutil.copytree(self.workstation.path(f"/root/{source}/{name}"), self.machines[node].path("/tmp/tls"))
             self.machines[node].run("cp", "-r", "/tmp/tls", target)
 
+    def start_gateway(self, page):
+        manager = self.machines["mgr1"]
+        page.run("pki issue gateway", replace={"scp -r authority/gateway-gw1 root@mgr1:/etc/ananta/gateway-tls": ""})
+        shutil.copytree(self.workstation.path("/root/authority/gateway-gw1"), manager.path("/etc/ananta/gateway-tls"))
+        copy_packages(manager, "ananta-gateway")
+        page.run("gateway.json", "mgr1")
+        link = re.search(r"https://\S+", page.run("anantactl console"))[0]
+        self.assertIn("<html", self.workstation.run("curl", "-fsS", "--cacert", "/root/authority/ca.crt", link).stdout)
+
     def export_metrics(self):
         """Cloud runs the rest of the page."""
         page = self.page("monitoring")
@@ -193,6 +234,12 @@ class ByHand(unittest.TestCase):
         shutil.copytree(self.workstation.path("/root/authority/viewer-prometheus"), self.machines["mgr1"].path("/etc/ananta/viewer"))
         page.run("ananta-metrics.service", "mgr1")
         page.run("curl")
+
+    def export_the_audit_record(self):
+        set_editor(self.machines["mgr1"], '1s,{,{ "audit": { "file": "/var/log/ananta/audit.jsonl" }\\,,')
+        with self.page("audit") as page:
+            page.commands = [command for command in page.commands if not command.script.startswith("anantactl audit")]  # Cloud runs those
+            page.run("editor", "mgr1")
 
     def start_empty_manager(self, number, members):
         machine = self.machines[f"mgr{number}"]
@@ -318,6 +365,7 @@ class Cloud(InLab):
     def test_maintenance(self):
         self.publish("vm1-1", "vm2-1")
         with self.page("maintenance") as page:
+            page.commands = [command for command in page.commands if not re.search(FOR_SERVERS, command.script)]  # FewServers runs those
             page.run("dip drain 10.1.1.11", n_lines=2)  # there are no connections to wait for
             page.run_until("dip drain 10.1.2.11")
             self.lab.anantactl("dip", "drain", dip("vm1-1"))
@@ -341,6 +389,10 @@ class Cloud(InLab):
             self.lab.detach("vm2-1")
             page.run_until("--dns")
             self.lab.detach("vm1-1")
+
+    def test_stopping_and_starting_vms(self):
+        self.publish("vm1-1", "vm2-1", probe={"type": "tcp"})
+        self.page("owners").finish()
 
     def test_snat_and_floating_ips(self):
         self.publish("vm2-1")
@@ -368,6 +420,7 @@ class Cloud(InLab):
         self.derive("other.yaml", "blog.yaml", ("10.1.1.11", "10.1.3.11"))
         self.derive("blog.yaml", "second.yaml", ("name: www", "name: second"))
         self.page("tenants").finish()
+        self.page("audit").run_until("editor")  # ByHand runs the rest
 
     def test_routers_and_monitoring(self):
         self.publish("vm1-1", "vm2-1")
@@ -404,6 +457,7 @@ class Cloud(InLab):
             for manager in ("mgr1", "mgr2", "mgr3"):
                 self.lab.exec(manager, "ip", "route", "replace", "198.51.100.0/24", "via", "10.0.0.1")
             page.run("check", "client1")
+            page.run("capture", replace={"--seconds 5": "--seconds 1"})
 
     def test_clusters_inside_vms(self):
         for vm, is_primary in (("vm2-2", True), ("vm3-2", False)):
