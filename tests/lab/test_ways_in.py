@@ -106,6 +106,8 @@ class FewServers(unittest.TestCase):
         self.assertRegex(self.segment.remote.run("curl", "-fsS", "-m", "10", "http://192.0.2.240/").stdout, r"^server\d$")
 
     def servers(self):
+        for server in self.segment.servers:
+            server.run("sh", "-ec", "sed -i 's/listen 8080/listen 9443; &/' /etc/nginx/nginx.conf; systemctl restart nginx")
         self.page("servers").finish()
 
     def maintenance(self):
