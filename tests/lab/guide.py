@@ -15,7 +15,8 @@ from harness import REPOSITORY, STEADY_DEADLINE_S, eventually
 BLOCK = re.compile(r"(?ms)^ *```(\w*)\n(.*?)^ *```")
 SAVED_AS = re.compile(r"Save\s+(?:it|this)\s+as\s+`([^`]+)`:\s*$")
 PROMPT = re.compile(r"(?m)^([\w-]*)\$ (.*)\n")
-ONLY_READS = re.compile(r"(anantactl (\w+ (show|list|status|lookup)|status|doctor|events|explain|check|top|metrics)|curl|dig|tail|ip route show|ip neighbour show|kubectl get)\b")
+ONLY_READS = re.compile(r"(anantactl (\w+ (show|list|status|lookup)|status|doctor|events|explain|check|top|metrics)"
+                        r"|curl|dig|tail|ip route show|ip neighbour show|kubectl get)\b")
 NUMBER = re.compile(r"\b[0-9a-f]*\d[0-9a-f]*\b|\d+")
 
 Shell = Callable[[str, str], tuple[int, str]]  # takes a machine's name and a script, and returns the exit code and the output

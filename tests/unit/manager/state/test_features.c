@@ -66,8 +66,9 @@ START_TEST(the_table_of_the_manual_is_printed_from_the_rows)
 	print_table(out);
 	fclose(out);
 	char *page = read_file(REPOSITORY "/docs/reference/compatibility.md", &n);
-	ck_assert_msg(strstr(page, table) != NULL,
-	              "docs/reference/compatibility.md is outdated: replace its table with `test-manager-features --print`");
+	ck_assert_msg(
+		strstr(page, table) != NULL,
+		"docs/reference/compatibility.md is outdated: replace its table with `test-manager-features --print`");
 	free(page);
 	free(table);
 }
