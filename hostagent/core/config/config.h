@@ -339,7 +339,7 @@ struct agent_config {
 	const struct agent_network *network_of_port[AGENT_PORTS_MAX]; // NULL: its DIPs are plain ones
 	struct agent_prefixes network_prefixes; // all blocks lie in them
 	// By family and first byte: may an address lie in network_prefixes, or in a subnet of `networks`? False is certain.
-	// It is also true of IPv4's martians, so that the burst path asks once for both.
+	// It is also true of martians, so that the burst path asks once for both.
 	bool is_unusual[2][256];
 	// agent_config_place fills these (placement.h). They are all 0 with one shard.
 	uint8_t shard_of_port[AGENT_PORTS_MAX];
@@ -589,9 +589,9 @@ static inline uint32_t config_service_start(struct addr_ref addr, be16 port, uin
 }
 
 // The endpoint of one port that uses DIP:port, or NULL; n_users says when there are several.
-static inline const struct agent_endpoint *agent_config_lookup_service(const struct agent_config *c,
-                                                                       struct addr_ref dip, be16 dip_port,
-                                                                       uint8_t protocol)
+static HOT_PATH const struct agent_endpoint *agent_config_lookup_service(const struct agent_config *c,
+                                                                         struct addr_ref dip, be16 dip_port,
+                                                                         uint8_t protocol)
 {
 	const struct endpoint_map *m = &c->by_dip;
 	for (uint32_t i = config_service_start(dip, dip_port, protocol) & m->mask; m->slots[i].n_users != 0;

@@ -28,6 +28,7 @@ void config_begin_networks(struct config_build *b)
 	const struct cluster_settings *settings = &b->store->settings;
 	for (uint32_t first = 0; first < 256; first++)
 		c->is_unusual[false][first] = ip4_is_martian(be32_from(first << 24));
+	c->is_unusual[true][0] = c->is_unusual[true][0xfe] = c->is_unusual[true][0xff] = true;
 	config_add_prefixes(&c->network_prefixes, settings->network_prefixes, settings->n_network_prefixes);
 	for (uint32_t i = 0; i < settings->n_network_prefixes; i++)
 		mark_prefix(c, &settings->network_prefixes[i]);

@@ -249,6 +249,12 @@ APART static bool enter_group_with_wholes(struct agent *a, void *state, struct a
 APART static bool enter_group_with_members(struct agent *a, void *state, struct agent_packet *first,
                                            const struct agent_packet *end)
 {
+	return enter_each(a, NULL, true, first, end);
+}
+
+APART static bool enter_group_with_both(struct agent *a, void *state, struct agent_packet *first,
+                                        const struct agent_packet *end)
+{
 	return enter_with_wholes(a, true, first, end);
 }
 
@@ -268,7 +274,7 @@ void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 	}
 	struct burst_rounds rounds = { enter_group, prefetch_group, follow_group, deliver_group };
 	if (a->config->n_networks > 0)
-		rounds.enter = enter_group_with_members;
+		rounds.enter = whole_any(a) ? enter_group_with_both : enter_group_with_members;
 	else if (whole_any(a))
 		rounds.enter = enter_group_with_wholes;
 	rounds_run(a, &burst, packets, n, rounds);

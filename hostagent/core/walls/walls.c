@@ -21,16 +21,15 @@ static HOT_PATH bool groups_allow(const struct walls *w, const struct dip_wall *
 	const struct ruleset *rules = d->rules[direction];
 	if (rules == NULL)
 		return true;
-	const struct peer_key remote = remote_of(t);
 	const uint64_t *service =
 		ruleset_find_service(rules, t->protocol, be16_to(direction == RULE_IN ? t->dip_port : t->remote_port));
 	const struct prefix_pair *block = find_block(d, t);
-	struct peer_key as_vm_sees = remote;
+	struct peer_key as_vm_sees = remote_of(t);
 	if (block != NULL)
 		as_vm_sees.high ^= __builtin_bswap64(block->flip);
 	if (ruleset_matches_address(rules, service, as_vm_sees))
 		return true;
-	const struct wall_peer *peer = walls_find_peer(w, remote);
+	const struct wall_peer *peer = walls_find_peer(w, remote_of(t));
 	return peer->groups != NULL && peer->tenant == d->tenant && ruleset_matches_groups(rules, service, peer->groups);
 }
 

@@ -89,7 +89,8 @@ struct walls {
 	uint32_t sets_capacity;
 	struct group_set **sets; // by their groups
 	uint64_t seed; // of the names of tenants
-	// May an address be of the infrastructure, or with has_members that of an open service? By two of its bytes, then by walls_network_bit.
+	// May an address be of the infrastructure, or with has_members that of an open service?
+	// By two of its bytes, then by walls_network_bit.
 	uint8_t networks[UINT16_MAX + 1];
 };
 

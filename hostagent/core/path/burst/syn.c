@@ -65,11 +65,34 @@ static HOT_PATH bool open_flow(struct agent *a, struct agent_packet *io, struct 
 	return true;
 }
 
+// The one question that most packets ask about martians and private networks. False: neither is concerned.
+static HOT_PATH bool is_unusual(const struct agent *a, const struct packet *p, bool is_inbound)
+{
+	if (__builtin_expect(packet_network(a, p) != NULL, 0))
+		return true;
+	if (p->ip.is_ip6)
+		return a->config->is_unusual[true][(is_inbound ? packet_src(p) : packet_dst(p))[0]];
+	return a->config->is_unusual[false][be32_to(addr_ref_ip4(is_inbound ? p->ip.src : p->ip.dst)) >> 24];
+}
+
+APART static bool may_come(const struct agent *a, const struct packet *p)
+{
+	return !packet_is_from_martian(p) && network_allows_client(a, p, p->port);
+}
+
+// A member also uses SNAT towards the plain VMs of this host.
+APART static bool may_leave(const struct agent *a, const struct packet *p)
+{
+	return !packet_is_to_martian(p) && agent_config_lookup_dip(a->config, p->peer) == AGENT_NO_PORT &&
+	       !packet_is_routed(a, p);
+}
+
 // Equal ports may be those of a "land" packet, and a local DIP may repeat a call to itself.
 static HOT_PATH bool has_usual_source(const struct agent *a, const struct packet *p)
 {
-	return !packet_is_from_martian(p) && p->ip.src_port != p->ip.dst_port && !packet_is_from_prober(a, p) &&
-	       network_allows_client(a, p, p->port) && !self_call_is_one(a, p, p->dip) &&
+	if (__builtin_expect(is_unusual(a, p, true), 0) && !may_come(a, p))
+		return false;
+	return p->ip.src_port != p->ip.dst_port && !packet_is_from_prober(a, p) && !self_call_is_one(a, p, p->dip) &&
 	       (!a->has_self_calls || agent_config_lookup_dip(a->config, packet_sender(a, p)) == AGENT_NO_PORT);
 }
 
@@ -106,12 +129,10 @@ bool syn_burst_send(struct agent *a, struct agent_packet *io)
 		neighbor_table_select(p->ip.is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->hash >> 32));
 	struct decision d;
 	d.policy = a->snat != NULL && !packet_is_from_vip(p) ? packet_snat(a, p) : NULL;
-	if (d.policy == NULL || gateway == NULL || !is_free(a, p->hash) || packet_is_to_martian(p) ||
-	    p->ip.l3_bytes > a->uplink_mtu || moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
+	if (d.policy == NULL || gateway == NULL || !is_free(a, p->hash) || p->ip.l3_bytes > a->uplink_mtu ||
+	    moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return false;
-	if (packet_network(a, p) != NULL && agent_config_lookup_dip(a->config, p->peer) != AGENT_NO_PORT)
-		return false; // a member reaches a plain VM of this host by SNAT, too
-	if (packet_is_routed(a, p))
+	if (__builtin_expect(is_unusual(a, p, false), 0) && !may_leave(a, p))
 		return false;
 	decision_begin(&d, p);
 	packet_put_tuple(p, FLOW_REPLY, &d.tuple);

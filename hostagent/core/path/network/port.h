@@ -24,13 +24,13 @@ static HOT_PATH enum drop_reason network_port_swap(const struct agent_config *c,
 	const bool is_to_vm = direction == PORT_TO_VM;
 	const uint32_t swapped = prefix_swap_frame(is_to_vm ? &n->to_vm : &n->from_vm, frame, n_bytes);
 	const uint8_t *ip = frame + ETH_BYTES;
-	if (swapped == SWAPPED_BOTH) {
-		if (ip[6] != IP_PROTO_ICMP6) // an IPv4 header seldom has this byte, and then only takes longer
+	if (swapped == (is_to_vm ? SWAPPED_DESTINATION : SWAPPED_SOURCE)) {
+		if (ip[0] == 0x45 && !c->is_unusual[false][ip[is_to_vm ? 12 : 16]])
 			return DROP_NONE;
-	} else if (swapped == (is_to_vm ? SWAPPED_DESTINATION : SWAPPED_SOURCE)) {
-		if (ip[0] >> 4 == 4 ? !c->is_unusual[false][ip[is_to_vm ? 12 : 16]]
-		                    : !c->is_unusual[true][ip[is_to_vm ? 8 : 24]] && ip[6] != IP_PROTO_ICMP6)
+		if (ip[0] >> 4 == 6 && !c->is_unusual[true][ip[is_to_vm ? 8 : 24]] && ip[6] != IP_PROTO_ICMP6)
 			return DROP_NONE;
+	} else if (swapped == SWAPPED_BOTH && ip[6] != IP_PROTO_ICMP6) { // IPv4 seldom has this byte, and then takes longer
+		return DROP_NONE;
 	}
 	return network_port_finish(c, n, direction, frame, n_bytes, swapped);
 }
