@@ -10,6 +10,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/packet/ethernet.h"
+#include "hostagent/core/path/network/port.h"
 #include "tests/bench/agent/large.h"
 #include "tests/bench/agent/report.h"
 #include "tests/bench/agent/site.h"
@@ -40,13 +41,35 @@ static HOT_PATH uint32_t swap_macs(struct agent_packet *packets, uint32_t n, boo
 	return sum;
 }
 
+// As hostagent/dpdk/loop_members.c does it. All VMs are in one network.
+static HOT_PATH void pass_ports(const struct agent_config *c, const struct agent_packet *packets, uint32_t n,
+                                enum port_direction direction)
+{
+	const struct agent_network *network = c->network_of_port[0];
+	for (const struct agent_packet *p = packets; p != packets + n; p++)
+		CHECK(network_port_swap(c, network, direction, p->frame, p->len) == DROP_NONE);
+}
+
+APART static void measure_members(struct agent *a, enum bench_path path, struct agent_packet *packets, uint32_t n)
+{
+	if (bench_is_outbound(path)) {
+		pass_ports(a->config, packets, n, PORT_FROM_VM);
+		agent_outbound(a, packets, n);
+	} else {
+		agent_inbound(a, packets, n);
+		pass_ports(a->config, packets, path == BENCH_CHAIN ? 0 : n, PORT_TO_VM);
+	}
+}
+
 void bench_measured(struct bench_world *w, enum bench_path path, struct agent_packet *packets, uint32_t n);
 
 // What is measured; callgrind finds it by its name (tests/bench/check-instructions).
 __attribute__((noipa)) void bench_measured(struct bench_world *w, enum bench_path path, struct agent_packet *packets,
                                            uint32_t n)
 {
-	if (bench_is_outbound(path))
+	if (w->has_members)
+		measure_members(&w->agent, path, packets, n);
+	else if (bench_is_outbound(path))
 		agent_outbound(&w->agent, packets, n);
 	else
 		agent_inbound(&w->agent, packets, n);
@@ -114,6 +137,8 @@ static uint64_t measure_path(struct bench_world *w, const struct bench_options *
 	if (w->site != NULL)
 		return measure_site(w, o->burst, false);
 	bench_world_fill(w, path, packets, o->burst);
+	for (uint32_t i = 0; w->has_members && bench_is_outbound(path) && i < o->burst; i++)
+		network_port_show(w->config, packets[i].port, packets[i].frame, packets[i].len); // as a member sends it
 	uint64_t began = cycles_now();
 	bench_measured(w, path, packets, o->burst);
 	uint64_t took = cycles_now() - began;

@@ -53,6 +53,8 @@ static void print_help(void)
 	       "  --plain         with inbound, reply, new: connections to the DIPs themselves\n"
 	       "  --unserved      with inbound, reply: the same at a port of no endpoint, without flows\n"
 	       "  --as-is         with inbound, reply: the endpoints keep the VIP\n"
+	       "  --members       the VMs are members of a private network, and their ports are measured, too\n"
+	       "  --networks      the cluster has private networks, but this host has no members\n"
 	       "  --family F      4 or 6: of all addresses                               (4)\n"
 	       "  --expiry        time passes, flows expire, and what that takes is measured, too: with --path new and "
 	       "snat-new\n"
@@ -97,7 +99,7 @@ static bool read_is_ip6(void)
 static struct bench_options site_options(struct bench_options o)
 {
 	if (o.n_vms != VMS_DEFAULT || o.n_rules > 0 || o.is_plain || o.as_is || o.is_ip6 || o.has_expiry ||
-	    o.frame_bytes > 0) {
+	    o.has_networks || o.frame_bytes > 0) {
 		fputs("agent-bench: --path site has its own VMs, features and frames; only --flows changes its size\n", stderr);
 		exit(2);
 	}
@@ -115,6 +117,8 @@ struct bench_options bench_options_read(int argc, char **argv)
 		{ "plain", no_argument, NULL, 'd' },
 		{ "unserved", no_argument, NULL, 'u' },
 		{ "as-is", no_argument, NULL, 'A' },
+		{ "members", no_argument, NULL, 'm' },
+		{ "networks", no_argument, NULL, 'N' },
 		{ "family", required_argument, NULL, '6' },
 		{ "expiry", no_argument, NULL, 'e' },
 		{ "small-pages", no_argument, NULL, 's' },
@@ -141,6 +145,8 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'd': o.is_plain = true; break;
 		case 'A': o.as_is = true; break;
 		case 'u': o.is_plain = o.is_unserved = true; break;
+		case 'm': o.has_networks = o.has_members = true; break;
+		case 'N': o.has_networks = true; break;
 		case '6': o.is_ip6 = read_is_ip6(); break;
 		case 'e': o.has_expiry = true; break;
 		case 's': o.huge = false; break;
@@ -152,6 +158,10 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'h': print_help(); exit(0);
 		default: fputs("agent-bench: see --help\n", stderr); exit(2);
 		}
+	}
+	if (o.has_members && (o.frame_bytes > 0 || o.n_rules > 0)) {
+		fputs("agent-bench: --members: not with --frame or --rules\n", stderr);
+		exit(2);
 	}
 	if (o.path == BENCH_SITE)
 		return site_options(o);

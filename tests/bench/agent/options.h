@@ -37,6 +37,8 @@ struct bench_options {
 	bool is_plain; // clients speak to the DIPs themselves
 	bool as_is;
 	bool is_unserved; // at a port that no endpoint uses
+	bool has_networks; // the cluster has `networks.prefixes`
+	bool has_members; // and the VMs are members of one network
 	bool has_expiry;
 	bool is_json;
 	bool counts_instructions; // under callgrind: no cycles, no warming up

@@ -8,6 +8,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/pages.h"
+#include "common/model/networks/network.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "tests/support/packet_builder.h"
@@ -18,12 +19,16 @@ static const be32 mux_address = 0x1f00000a; // 10.0.0.31
 
 // ---- Addresses: of IPv6 2001:db8:: and the four bytes of IPv4 ----
 
+#define BLOCK 0x0a010000u // the /16 of the DIPs. If they are members, it is fd00:a::/64 over IPv6
+
 static struct ip_addr addr_of(const struct bench_world *w, be32 addr)
 {
 	struct ip_addr a = { { 0x20, 0x01, 0x0d, 0xb8 } };
 	if (!w->is_ip6)
 		return ip_addr_from_v4(addr);
 	store32(a.bytes + 12, addr);
+	if (w->has_members && (be32_to(addr) & 0xffff0000u) == BLOCK)
+		store32(a.bytes, be32_from(0xfd00000a));
 	return a;
 }
 
@@ -46,7 +51,7 @@ uint64_t bench_random(struct bench_world *w)
 
 static be32 dip_of(uint32_t vm)
 {
-	return be32_from(0x0a01000bu + vm);
+	return be32_from(BLOCK + 11 + vm);
 }
 
 static be32 vip_of(uint32_t vm)
@@ -152,8 +157,27 @@ static void put_groups(struct bench_world *w)
 	}
 }
 
+static void put_networks(struct bench_world *w)
+{
+	struct cluster_settings *s = &w->store.settings;
+	s->n_network_prefixes = 2;
+	s->network_prefixes[0] = (struct ip_prefix){ test_addr(w->has_members ? "10.1.0.0" : "198.18.0.0"), 16 };
+	s->network_prefixes[1] = (struct ip_prefix){ test_addr("fd00:a::"), 40 };
+	struct network *n = memory_array(1, sizeof *n);
+	*n = (struct network){ .name = "bench",
+		                   .tenant = "bench",
+		                   .n_subnets = 2,
+		                   .subnets = { { test_addr("172.16.0.0"), 16 }, { test_addr("fd12::"), 64 } },
+		                   .n_blocks = 2,
+		                   .blocks = { s->network_prefixes[0], { test_addr("fd00:a::"), 64 } } };
+	CHECK(network_validate(n, NULL) == 0);
+	bench_put(&w->store, (struct change){ .key = object_key_of_addr(OBJECT_NETWORK, &n->id), .network = n });
+}
+
 static void put_all(struct bench_world *w)
 {
+	if (w->has_networks)
+		put_networks(w);
 	put_node(w, OBJECT_MUX, "mux1", mux_address);
 	put_node(w, OBJECT_HOST, "host1", test_ip4("10.0.0.21"));
 	for (uint32_t vm = 0; vm < w->n_vms; vm++)
@@ -190,7 +214,9 @@ struct bench_flow {
 
 static struct bench_flow flow_number(const struct bench_world *w, uint32_t n)
 {
-	const uint32_t first = w->is_whole ? 0x08000000u : 0x64400000u; // to the inside, a VM sends from its DIP
+	uint32_t first = w->is_whole ? 0x08000000u : 0x64400000u; // to the inside, a VM sends from its DIP
+	if (w->has_members && w->is_plain)
+		first = BLOCK + 0x8000;
 	return (struct bench_flow){ .client = be32_from(first + n / 32768),
 		                        .client_port = be16_from((uint16_t)(1024 + n % 32768)),
 		                        .vm = n % w->n_vms };
@@ -579,6 +605,8 @@ void bench_world_init(struct bench_world *w, const struct bench_options *o, void
 	w->is_plain = o->is_plain;
 	w->vm_port = o->is_unserved ? 9090 : o->as_is ? 80 : 8080;
 	w->as_is = o->as_is;
+	w->has_networks = o->has_networks;
+	w->has_members = o->has_members;
 	w->random = 88172645463325252ULL;
 	w->frames = aligned_alloc(4096, BENCH_FRAMES * BENCH_FRAME_BYTES);
 	CHECK(w->frames != NULL);

@@ -28,6 +28,8 @@ struct bench_world {
 	uint32_t n_rules;
 	bool is_plain;
 	bool as_is;
+	bool has_networks;
+	bool has_members;
 	uint16_t vm_port;
 	bool is_whole; // VMs have their VIPs
 	bool is_snat;

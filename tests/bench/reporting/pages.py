@@ -23,6 +23,7 @@ INSTRUCTIONS = {
     "SNAT reply": "mux snat-reply",
     "agent: site": "agent site",
     "known flow": "agent inbound",
+    "known flow of a network's member": "agent inbound, member",
     "its reply": "agent reply",
     "new flow": "agent new connection",
     "known SNAT flow": "agent snat",
