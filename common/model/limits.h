@@ -19,6 +19,11 @@
 #define LIMIT_DIPS_BEFORE_SCALE 100000
 #define LIMIT_CONFIG_FILE_BYTES (8u << 20)
 
+// The subnets of private networks.
+#define SUBNET4_BITS_MIN 16
+#define SUBNET4_BITS_MAX 29
+#define SUBNET6_BITS 64
+
 // What a DIP may be limited to send.
 #define LIMIT_EGRESS_PPS 1000000000ull
 #define LIMIT_EGRESS_BPS_MIN 64000ull

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/model/fields.h"
-#include "common/model/networks/network.h"
+#include "common/model/limits.h"
 
 struct cluster_settings cluster_settings_default(void)
 {

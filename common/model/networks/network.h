@@ -4,15 +4,13 @@
 
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
+#include "common/model/limits.h"
 #include "common/model/unknown.h"
 
 #define LIMIT_NETWORKS 20000
 #define LIMIT_SUBNETS 8 // of one network, like the next two
 #define LIMIT_NETWORK_ROUTES 256
 #define LIMIT_NETWORK_DNS 4 // at most two of each family
-#define SUBNET4_BITS_MIN 16
-#define SUBNET4_BITS_MAX 29
-#define SUBNET6_BITS 64
 
 struct network_route {
 	struct optional_prefix destination; // always set

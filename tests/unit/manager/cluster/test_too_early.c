@@ -23,6 +23,8 @@
 
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
+	[FEATURE_NETWORKS] = "ctl settings set networks.prefixes=198.18.0.0/15",
+	[FEATURE_NETWORK_QUOTAS] = "ctl tenant set shop --max-networks 4",
 	[FEATURE_COMPATIBILITY] = "ctl settings set compatibility.release=0.2.0",
 	[FEATURE_SHARING] = "ctl dip share 10.1.1.100 --between vm1",
 	[FEATURE_RESERVED] = VIP("reserved: true"),
