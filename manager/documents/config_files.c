@@ -257,7 +257,9 @@ static int add_settings(struct config_set *set, json_t *root, const char *path, 
 static int fail_kind(const char *path, const char *got, struct error *err)
 {
 	error_set(err, ERR_INVALID,
-	          "expected a VIP, a group, settings, or an object with \"vips\", \"groups\" or \"settings\", got %s", got);
+	          "expected a VIP, a group, a network, settings, or an object with \"vips\", \"groups\", \"networks\" or "
+	          "\"settings\", got %s",
+	          got);
 	return path[0] != '\0' ? error_prefix(err, "%.*s: ", (int)strlen(path) - 1, path) : ERR_INVALID;
 }
 

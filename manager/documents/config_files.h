@@ -70,7 +70,7 @@ void config_set_fini(struct config_set *set);
 // Restores the order after addresses have changed. ERR_INVALID: two documents have one address or one name.
 NODISCARD int config_set_sort(struct config_set *set, struct error *err);
 
-// Puts the file of the i-th VIP, or its path in the request, in front of an error of one of its fields. Returns the code.
+// Puts the file of the i-th VIP, or its path in the request, before an error of one of its fields. Returns the code.
 int config_set_blame(const struct config_set *set, uint32_t i, struct error *err);
 
 // Checks each VIP against its network: that of the set, or else that of `state`. Without a state, the other networks

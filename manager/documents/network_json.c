@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/fields_json.h"
+#include "manager/documents/json_values.h"
 
 int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err)
 {
@@ -94,4 +95,10 @@ const char *network_json_format_name(const struct network *n, char buf[NETWORK_T
 {
 	(void)text_format(buf, NETWORK_TEXT_BYTES, "%s@%s", n->name, n->tenant);
 	return buf;
+}
+
+int network_json_refuse_unknown(const json_t *args, struct error *err)
+{
+	return error_set(err, ERR_NOT_FOUND, "network: tenant %s has no network \"%s\"; see `anantactl network list`",
+	                 json_get_text(args, "tenant"), json_get_text(args, "network"));
 }

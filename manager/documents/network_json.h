@@ -29,3 +29,6 @@ NODISCARD int network_json_parse_name(const char *text, const char *tenant, stru
                                       struct error *err);
 NODISCARD int network_json_parse_full_name(const char *text, struct network_name *ret_name, struct error *err);
 const char *network_json_format_name(const struct network *n, char buf[NETWORK_TEXT_BYTES]); // NAME@TENANT
+
+// ERR_NOT_FOUND for the fields "network" and "tenant" of the arguments. The managers get only a hash of these names.
+int network_json_refuse_unknown(const json_t *args, struct error *err);

@@ -8,7 +8,7 @@
 #include "common/model/pools/pool.h"
 #include "common/model/typed_addr.h"
 
-// { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a copy of the document.
+// { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a copy.
 static json_t *split_prefix(json_t *root)
 {
 	const char *text = json_string_value(json_object_get(root, "vip"));
@@ -212,7 +212,7 @@ int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct vi
 	json_object_set_new(copy, "vip", json_sprintf("198.19.%u.%u", number / 256u, number % 256u));
 	memset(err, 0, sizeof *err);
 	json_reader_init(&r, copy, path, err);
-	fields_json_read(&r, &vip_record, draft); // an IPv4 subnet in "snat.dips" fails here, but not below
+	fields_json_read(&r, &vip_record, draft); // it may fail at a subnet in "snat.dips", which is IPv4
 	if (err->code == 0 && (draft->family != 0 ? draft->family : family_of_dips(draft)) == 6)
 		json_object_set_new(copy, "vip", json_sprintf("2001:2:0:ffff::%x", number));
 	vip_config_destroy(draft);

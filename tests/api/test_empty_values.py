@@ -11,13 +11,15 @@ POLICY = "tenant groups egress_pps egress_bps"
 # A null counts as an absent field here, which keeps a value, or chooses a default that allows no more than a value would.
 MAY_BE_NULL = {
     "vip.give": "tenant as_is direct",
-    "transaction.apply": "groups settings delete if_versions prune take_over",
+    "transaction.apply": "groups networks settings delete if_versions prune take_over",
     "address.set": POLICY,
     "attachment.put": f"mac take_interface via dns gateway {POLICY}",
-    "move.cold": "dip",
+    "member.put": "mac take_interface address groups egress_pps egress_bps",
+    "member.prepare": "mac take_interface address",
+    "move.cold": "dip network",
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",
-    "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb",  # a merge patch, in which null removes a quota
+    "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb max_networks max_addresses",  # a merge patch, in which null removes a quota
     "vip.add_backend": "port weight",
     "grant.put": "who max_dips",
     "grant.set": "who max_dips",

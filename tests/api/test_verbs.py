@@ -38,7 +38,7 @@ class Verbs(ApiTest):
     def succeeds(self, caller, method, template, name):
         """Changes are dry runs, and count only if they would change something."""
         version = self.group_version if name.startswith("group.") else self.vip_version
-        path = template.format(vip=self.vip, tenant="test", name="verbs", role="tenant", id="0" * 8, version=version,
+        path = template.format(vip=self.vip, tenant="test", name="verbs", role="tenant", id="0" * 8, version=version, network="none", vm="none",
                                dip=dip("vm1-2" if name == "address.undrain" else "vm1-1"))
         bodies = {"vip.put": self.first, "vip.give": {"dip": dip("vm1-1")}, "vip.rollback": {"to": version}, "group.rollback": {"to": version},
                   "transaction.apply": {"vips": [self.first]}, "group.put": self.group, "address.set": {"groups": ["verbs"]},

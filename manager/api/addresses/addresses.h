@@ -5,18 +5,6 @@
 #include "manager/api/addresses/drain_progress.h"
 #include "manager/api/plan/edit.h"
 
-#define ARGS_PORT                                                                               \
-	ARG("host", ARG_TEXT, IN_BODY, "The host on which the VM is to run.", .is_required = true), \
-		ARG("interface", ARG_TEXT, IN_BODY,                                                     \
-	        "The VM's interface there, or the absolute path of its vhost-user socket.", .is_required = true)
-#define ARGS_CARD                                                                           \
-	ARG("mac", ARG_TEXT, IN_BODY, "The VM's MAC address. Without it, the host learns it."), \
-		ARG("take_interface", ARG_FLAG, IN_BODY, "Stop other VMs that are still attached to this interface.")
-#define ARGS_PROTECTIONS                                                                        \
-	ARG("groups", ARG_JSON, IN_BODY, "The names of its security groups.", .shape = "[string]"), \
-		ARG("egress_pps", ARG_NUMBER, IN_BODY, "The packets a second that it may send."),       \
-		ARG("egress_bps", ARG_NUMBER, IN_BODY, "The bits a second that it may send.")
-
 int addresses_list(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_set(struct api_call *call, json_t *args, json_t **ret_result);
@@ -34,6 +22,9 @@ int addresses_move_cold(struct api_call *call, json_t *args, json_t **ret_result
 int addresses_prepare_move(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_cancel_move(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_start_member(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_prepare_member(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_stop_member(struct api_call *call, json_t *args, json_t **ret_result);
 
 // Asks the host whether a VM may have the interface. ERR_CONFLICT: it refuses.
 NODISCARD int addresses_check_interface(struct api_call *call, const struct dip_info *dip);

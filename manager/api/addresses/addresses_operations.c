@@ -63,6 +63,10 @@ static const struct shape shapes[] = {
 	  "{...Move, ready: boolean (It is prepared, and the VM can migrate without losing connections), "
 	  "obstacle: string|null (Why a prepared move is not ready)}",
 	  "A live move with the verdict of its new host." },
+	{ "MemberChange",
+	  "{vm: string, host: string, network: string, tenant: string, addresses: [address] (private ones, IPv4 first; a "
+	  "dry run allocates none), ...Change}",
+	  "The outcome of a member's start, move or stop." },
 	{ "ColdMove", "{vm: string, from: string, host: string, dips: [address], ...Change, warnings?: [string]}",
 	  "The result of moving a powered-off VM." },
 	{ 0 },
@@ -72,6 +76,23 @@ static const struct shape shapes[] = {
 #define ARG_SHARED ARG("dip", ARG_ADDRESS, IN_PATH, "The shared address.")
 #define ARG_OF_VIP ARG("vip", ARG_TEXT, IN_QUERY, "Only for this VIP: an address, a name or NAME@TENANT.")
 #define ARG_FILTER(name, text) ARG(name, ARG_TEXT, IN_QUERY, text, .most = NAME_BYTES - 1)
+#define ARGS_PORT                                                                               \
+	ARG("host", ARG_TEXT, IN_BODY, "The host on which the VM is to run.", .is_required = true), \
+		ARG("interface", ARG_TEXT, IN_BODY,                                                     \
+	        "The VM's interface there, or the absolute path of its vhost-user socket.", .is_required = true)
+#define ARGS_CARD                                                                           \
+	ARG("mac", ARG_TEXT, IN_BODY, "The VM's MAC address. Without it, the host learns it."), \
+		ARG("take_interface", ARG_FLAG, IN_BODY, "Stop other VMs that are still attached to this interface.")
+#define ARGS_PROTECTIONS                                                                        \
+	ARG("groups", ARG_JSON, IN_BODY, "The names of its security groups.", .shape = "[string]"), \
+		ARG("egress_pps", ARG_NUMBER, IN_BODY, "The packets a second that it may send."),       \
+		ARG("egress_bps", ARG_NUMBER, IN_BODY, "The bits a second that it may send.")
+#define MEMBER_PATH "/v1/networks/{tenant}/{network}/members/{vm}"
+#define ARGS_MEMBER                                            \
+	ARG("tenant", ARG_TEXT, IN_PATH, "The network's tenant."), \
+		ARG("network", ARG_TEXT, IN_PATH, "The network's name."), ARG("vm", ARG_TEXT, IN_PATH, "The VM's name.")
+#define ARG_ONE_ADDRESS(place) \
+	ARG("address", ARG_TEXT, place, "One private address. The default is the VM's addresses of both families.")
 #define ARGS_PLACE ARGS_PORT, ARG("vm", ARG_TEXT, IN_BODY, "The VM's name.", .is_required = true)
 #define ARGS_POLICY ARG("tenant", ARG_TEXT, IN_BODY, "The DIP's tenant."), ARGS_PROTECTIONS
 
@@ -139,6 +160,23 @@ static const struct operation operations[] = {
 	{ "address.undrain", "DELETE", "/v1/addresses/{dip}/drain", "Send new connections to a drained DIP again",
 	  "Without `vip`, all drains of the DIP end.", ARGUMENTS(ARG_DIP, ARG_OF_VIP, ARG_DRY_RUN, ARG_WAIT),
 	  "DipDrainChange", .run = addresses_undrain },
+	{ "member.put", "PUT", MEMBER_PATH, "Attach a starting VM to a network",
+	  "The first start allocates the VM's addresses. It keeps them until they are deleted, and may start on any host. "
+	  "Omitted fields keep their values.",
+	  ARGUMENTS(ARGS_MEMBER, ARGS_PORT, ARGS_CARD, ARG_ONE_ADDRESS(IN_BODY), ARGS_PROTECTIONS,
+	            ARG("replace", ARG_FLAG, IN_QUERY, "Replace groups and limits together, if one of them is given."),
+	            ARG_DRY_RUN, ARG_WAIT),
+	  "MemberChange", .run = addresses_start_member },
+	{ "member.prepare", "PUT", MEMBER_PATH "/move", "Prepare the live move of a member",
+	  "Migrate the VM when the moves of all its addresses are `ready`.",
+	  ARGUMENTS(ARGS_MEMBER, ARGS_PORT, ARGS_CARD, ARG_ONE_ADDRESS(IN_BODY), ARG_DRY_RUN, ARG_WAIT), "MemberChange",
+	  .run = addresses_prepare_member },
+	{ "member.stop", "DELETE", MEMBER_PATH, "Detach a stopped member",
+	  "It keeps its addresses, groups and leases. After a live move, call this with the old host.",
+	  ARGUMENTS(ARGS_MEMBER,
+	            ARG("host", ARG_TEXT, IN_QUERY, "The host on which the VM has ended.", .is_required = true),
+	            ARG_ONE_ADDRESS(IN_QUERY), ARG_DRY_RUN, ARG_WAIT),
+	  "MemberChange", .run = addresses_stop_member },
 	{ "move.list", "GET", "/v1/moves", "List the moves that have not settled",
 	  "With a filter, a page may be short or empty although `next` is set.",
 	  ARGUMENTS(

@@ -7,6 +7,7 @@
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/submit.h"
+#include "manager/client/network_cache.h"
 #include "manager/client/transaction.h"
 #include "manager/documents/group_json.h"
 #include "manager/documents/network_json.h"
@@ -30,6 +31,9 @@ static const char *const list_names[LISTS] = { "vips", "groups", "networks" };
 static int find_id(struct api_call *call, enum list kind, const char *text, struct ip_addr *ret_id)
 {
 	struct network_name network;
+	struct member_name member;
+	if (kind == VIPS && member_name_parse(text, &member))
+		return network_cache_resolve(call->client, &member, ret_id, &call->err);
 	if (kind == VIPS)
 		return vip_find_addr(call, text, ret_id);
 	if (kind == GROUPS)

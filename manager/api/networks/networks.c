@@ -9,8 +9,8 @@
 #include "common/model/schema.h"
 #include "manager/api/base/page.h"
 #include "manager/api/plan/body.h"
+#include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/edit.h"
-#include "manager/api/plan/plan.h"
 #include "manager/documents/config_fetch.h"
 #include "manager/documents/network_json.h"
 
@@ -33,12 +33,6 @@ static int fetch_network(struct api_call *call, const json_t *args, struct ip_ad
 	*ret_network = store_lookup_network(&call->state, ret_id);
 	call->etag = *ret_network != NULL ? client_last_page(call->client)->found_version : 0;
 	return 0;
-}
-
-int networks_refuse_unknown(const json_t *args, struct error *err)
-{
-	return error_set(err, ERR_NOT_FOUND, "network: tenant %s has no network \"%s\"; see `anantactl network list`",
-	                 json_get_text(args, "tenant"), json_get_text(args, "network"));
 }
 
 // ---- reading ----
@@ -168,7 +162,7 @@ int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
 	if (fetch_network(call, args, &id, &n) != 0)
 		return call->err.code;
 	if (n == NULL)
-		return networks_refuse_unknown(args, &call->err);
+		return network_json_refuse_unknown(args, &call->err);
 	call->has_etag = true;
 	*ret_result = network_json_make(n);
 	if (json_get_flag(args, "brief"))
@@ -192,7 +186,7 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 	if (fetch_network(call, args, &expect.vip, &old) != 0)
 		return call->err.code;
 	if (n == NULL && old == NULL)
-		return networks_refuse_unknown(args, &call->err);
+		return network_json_refuse_unknown(args, &call->err);
 	if (feature_require(FEATURE_NETWORKS, call->state.schema, &call->err) != 0)
 		return call->err.code;
 	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &expect.vip),
@@ -210,9 +204,11 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 	                                json_pack("{s:s, s:s, s:o}", "network", json_get_text(args, "network"), "tenant",
 	                                          json_get_text(args, "tenant"), "warnings",
 	                                          network_json_warnings(&call->state.settings, n)));
-	if (s.terms.is_dry_run)
-		json_object_set_new(*ret_result, "plan", plan_make_of_network(&call->state, old, n, s.is_unchanged));
-	return 0;
+	json_t *plan = NULL;
+	s.changes.n = !s.is_unchanged;
+	if (s.terms.is_dry_run && dry_run_plan(call, &s, s.is_unchanged, true, &plan) == 0)
+		json_object_set_new(*ret_result, "plan", plan);
+	return call->err.code;
 }
 
 int networks_put(struct api_call *call, json_t *args, json_t **ret_result)

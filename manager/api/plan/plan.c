@@ -396,23 +396,13 @@ static json_t *make_endpoints(const struct plan_sides *sides)
 
 // ---- SNAT ----
 
-static void add_missing(json_t *list, const struct vip_config *from, const struct vip_config *in)
-{
-	uint32_t k = 0;
-	uint32_t n_in = in != NULL ? in->n_snat_dips : 0;
-	for (uint32_t i = 0; from != NULL && i < from->n_snat_dips; i++) {
-		while (k < n_in && ip_addr_compare(&in->snat_dips[k], &from->snat_dips[i]) < 0)
-			k++;
-		if (k == n_in || !ip_addr_equal(&in->snat_dips[k], &from->snat_dips[i]))
-			json_array_append_new(list, json_from_addr(&from->snat_dips[i]));
-	}
-}
-
 // The SNAT list of a VIP's document, as the keys of an object.
 static json_t *make_snat_keys(const struct store *s, const struct vip_config *vip)
 {
 	json_t *keys = json_object();
-	json_t *document = vip != NULL ? vip_network_make_document(vip_network_lookup(s, vip), vip) : NULL;
+	if (vip == NULL || vip->n_snat_dips == 0)
+		return keys;
+	json_t *document = vip_network_make_document(vip_network_lookup(s, vip), vip);
 	const json_t *list = json_object_get(json_object_get(document, "snat"), "dips");
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		char member[MEMBER_TEXT_BYTES];
@@ -433,8 +423,8 @@ static json_t *list_missing_keys(json_t *from, const json_t *in)
 	return list;
 }
 
-// Within one network it compares the documents, in which a subnet is one item.
-static json_t *make_snat_of_network(const struct plan_sides *sides)
+// It compares the documents, in which a subnet is one item.
+static json_t *make_snat(const struct plan_sides *sides)
 {
 	json_t *from = make_snat_keys(sides->before, sides->old);
 	json_t *to = make_snat_keys(sides->after, sides->new);
@@ -442,19 +432,6 @@ static json_t *make_snat_of_network(const struct plan_sides *sides)
 	json_decref(from);
 	json_decref(to);
 	return snat;
-}
-
-static json_t *make_snat(const struct plan_sides *sides)
-{
-	const char *from = (sides->old != NULL ? sides->old : sides->new)->network;
-	const char *to = (sides->new != NULL ? sides->new : sides->old)->network;
-	if (from[0] != '\0' && strcmp(from, to) == 0)
-		return make_snat_of_network(sides);
-	json_t *add = json_array();
-	json_t *remove = json_array();
-	add_missing(add, sides->new, sides->old);
-	add_missing(remove, sides->old, sides->new);
-	return json_pack("{s:o, s:o}", "add", add, "remove", remove);
 }
 
 // ---- the plan ----
@@ -553,22 +530,6 @@ static void add_network(json_t *plan, const struct cluster_settings *settings, c
 	                   network_json_warnings(settings, now)));
 }
 
-static json_t *make_totals(uint64_t version, uint32_t n_unchanged)
-{
-	return json_pack("{s:I, s:i, s:i, s:i, s:i}", "version", (json_int_t)version, "create", 0, "change", 0, "delete", 0,
-	                 "unchanged", (int)n_unchanged);
-}
-
-json_t *plan_make_of_network(const struct store *state, const struct network *old, const struct network *now,
-                             bool is_unchanged)
-{
-	json_t *plan = make_totals(state->version, is_unchanged);
-	json_object_set_new(plan, "vips", json_array());
-	if (!is_unchanged)
-		add_network(plan, &state->settings, old, now);
-	return plan;
-}
-
 // The members of each group, in the order of s->groups; for memory_free. NULL: out of memory.
 static uint32_t *count_members(const struct store *s)
 {
@@ -599,7 +560,8 @@ json_t *plan_make(const struct store *before, const struct store *after, const s
 json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
                      uint32_t n_unchanged, const struct node_list *hosts, plan_take_fn *take, void *user)
 {
-	json_t *plan = make_totals(before->version, n_unchanged);
+	json_t *plan = json_pack("{s:I, s:i, s:i, s:i, s:i}", "version", (json_int_t)before->version, "create", 0, "change",
+	                         0, "delete", 0, "unchanged", (int)n_unchanged);
 	json_t *vips = json_array();
 	struct plan_sides sides = { .before = before, .after = after };
 	uint32_t *members = count_members(after);

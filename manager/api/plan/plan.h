@@ -41,10 +41,6 @@ typedef bool plan_take_fn(json_t *vip, json_t *list, void *user);
 json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
                      uint32_t n_unchanged, const struct node_list *hosts, plan_take_fn *take, void *user);
 
-// The plan of one network's change, which needs no copy of the state. Either network may be NULL.
-json_t *plan_make_of_network(const struct store *state, const struct network *old, const struct network *now,
-                             bool is_unchanged);
-
 // The warnings alone, of all VIPs that change, as an array of strings that begin with the VIP: what `apply` says. `schema`: to which the cluster is raised with the
 // changes; 0: to none. NULL when the managers would refuse the changes, which they say themselves, or memory is short.
 json_t *plan_warnings(struct store *before, const struct change_list *changes, uint32_t schema, uint64_t now_ms);

@@ -11,7 +11,7 @@
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
-#include "manager/cli/networks/network_names.h"
+#include "manager/cli/shell/network_names.h"
 #include "manager/cli/vips/vip_commands.h"
 #include "manager/client/access_client.h"
 #include "manager/client/network_cache.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
-#include "manager/cli/networks/network_names.h"
+#include "manager/cli/shell/network_names.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/private_io.h"

@@ -18,6 +18,8 @@ static void send_and_receive(struct attachment *a)
 	CHECK(received.changes.n == a->n && dip_info_equal(&received.changes.items[0].dip, &a->changes[0].dip));
 	if (a->n == 2)
 		REACHED("a policy");
+	if (change_names_network(&received.changes.items[0]))
+		REACHED("a member");
 	message_fini(&received);
 	memory_free(bytes);
 }
@@ -29,7 +31,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	json_t *args = json_loadb((const char *)data, size, 0, NULL);
 	if (args == NULL)
 		return 0;
-	if (operation_check(operation_lookup("attachment.put"), args, &err) == 0 &&
+	const char *operation = json_object_get(args, "network") != NULL ? "member.put" : "attachment.put";
+	if (operation_check(operation_lookup(operation), args, &err) == 0 &&
 	    attachment_read(args, MOVE_START, &a, &err) == 0)
 		send_and_receive(&a);
 	else

@@ -1,14 +1,16 @@
-// Any bytes as a VIP document, as one of the cluster's settings, and as a file of many: refused with a sentence, or a configuration that prints
-// and parses back to itself.
+// Any bytes as a VIP document, as one of the cluster's settings, and as a file of many with groups and networks:
+// refused with a sentence, or a configuration that prints and parses back to itself.
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/check.h"
 #include "common/io/json_reader.h"
 #include "manager/documents/config_diff.h"
+#include "manager/documents/network_json.h"
 #include "manager/documents/settings_edit.h"
 #include "manager/documents/settings_json.h"
 #include "manager/documents/vip_json.h"
+#include "manager/documents/vip_network.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -70,6 +72,43 @@ static void try_assignment(const char *text, size_t n)
 	free(assignment);
 }
 
+// The blocks are in the opposite order of the subnets, so that the lists must be sorted again.
+static void try_network(struct network n, const struct vip_config *typed)
+{
+	struct error err = { 0 };
+	struct vip_config *again;
+	struct vip_config *stored = vip_config_clone(typed);
+	CHECK(stored != NULL);
+	n.n_blocks = n.n_subnets;
+	for (uint32_t i = 0; i < n.n_subnets; i++) {
+		const uint8_t number = (uint8_t)(100 - i);
+		const struct ip_addr v4 = { { [10] = 0xff, 0xff, 100, number } };
+		const struct ip_addr v6 = { { 0xfd, 0, 0, number } };
+		n.blocks[i] = (struct ip_prefix){ ip_addr_is_v4(&n.subnets[i].addr) ? v4 : v6, n.subnets[i].bits };
+	}
+	if (vip_network_to_dips(&n, stored, &err) == 0) {
+		REACHED("a VIP in a network");
+		char *printed = print(vip_network_make_document(&n, stored));
+		CHECK(vip_json_parse(printed, strlen(printed), &again, &err) == 0);
+		CHECK(vip_network_to_dips(&n, again, &err) == 0 && vip_config_equal(stored, again));
+		vip_config_destroy(again);
+		free(printed);
+	} else {
+		CHECK(err.field[0] != '\0');
+	}
+	vip_config_destroy(stored);
+}
+
+static void try_network_name(const char *text, size_t n)
+{
+	struct error err = { 0 };
+	struct network_name name;
+	char *word = strndup(text, n);
+	if (network_json_parse_name(word, NULL, &name, &err) == 0)
+		CHECK(text_is_name(name.name) && (name.tenant[0] == '\0' || text_is_name(name.tenant)));
+	free(word);
+}
+
 static void try_file(const char *text, size_t n)
 {
 	struct error err = { 0 };
@@ -85,6 +124,9 @@ static void try_file(const char *text, size_t n)
 	REACHED("a file of many");
 	if (set.groups.groups.n > 0)
 		REACHED("a security group");
+	for (uint32_t i = 0; i < set.n_vips; i++)
+		if (vip_network_lookup(&set.networks, set.vips[i].config) != NULL)
+			try_network(*vip_network_lookup(&set.networks, set.vips[i].config), set.vips[i].config);
 	store_init(&s);
 	CHECK(config_diff_make(&s, &set, &scope, &d, &err) == 0);
 	for (uint32_t i = 0; i < d.changes.n; i++)
@@ -127,6 +169,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	try_body((const char *)data, n);
 	try_file((const char *)data, n);
 	try_assignment((const char *)data, n);
+	try_network_name((const char *)data, n);
 	try_vip((const char *)data, n);
 	try_settings((const char *)data, n);
 	return 0;

@@ -68,7 +68,7 @@ static void begin(void)
 START_TEST(three_commands_put_a_vm_behind_a_private_vip)
 {
 	begin_without_prefixes();
-	RUN(CREATE, 1, "`anantactl settings set networks.prefixes=");
+	CHECK_RUN(CREATE, 1, "`anantactl settings set networks.prefixes=");
 	CHECK_RUN("ctl settings set networks.prefixes=" PREFIXES, 0, "networks.prefixes");
 	RUN(CREATE, 0, "network prod created");
 	RUN("ctl vm start db1 host1 --network prod --interface vnet0", 0, "vm db1 attached on host host1 with 10.0.0.2 (");

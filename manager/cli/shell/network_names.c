@@ -1,4 +1,4 @@
-#include "manager/cli/networks/network_names.h"
+#include "manager/cli/shell/network_names.h"
 
 #include "common/tls/credentials.h"
 #include "manager/client/network_cache.h"

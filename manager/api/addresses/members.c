@@ -1,8 +1,8 @@
 // Starts, moves and stops a VM by its name and network. The managers find or allocate its addresses.
 #include "manager/api/addresses/addresses.h"
 #include "manager/api/addresses/attachment.h"
-#include "manager/api/networks/networks.h"
 #include "manager/client/network_cache.h"
+#include "manager/documents/network_json.h"
 
 // A leader of 0.3.0 would ignore the network, and attach a private address as a DIP.
 static int check_leader(struct api_call *call, const json_t *args)
@@ -14,7 +14,7 @@ static int check_leader(struct api_call *call, const json_t *args)
 	if (client_request(call->client, &request, MESSAGE_CLUSTER_REPLY, &reply, &call->err) != 0)
 		return call->err.code;
 	message_fini(&reply);
-	return client_has_networks(call->client) ? 0 : networks_refuse_unknown(args, &call->err);
+	return client_has_networks(call->client) ? 0 : network_json_refuse_unknown(args, &call->err);
 }
 
 // An address that was typed as ADDRESS%NETWORK has arrived as its DIP.
@@ -48,24 +48,24 @@ static int submit_step(struct api_call *call, const json_t *args, enum move_step
 	}
 	if (code == 0)
 		*ret_result = submission_result(&s, what, attachment_make_member(args, s.members));
-	if (code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0 &&
-	    step != MOVE_PREPARE) // or the VM is missing
-		networks_refuse_unknown(args, &call->err);
+	const bool is_unknown = code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0;
+	if (is_unknown && step != MOVE_PREPARE) // a move gets the same error for a VM that does not run
+		network_json_refuse_unknown(args, &call->err);
 	attachment_fini(&a);
 	return code;
 }
 
-int networks_start_member(struct api_call *call, json_t *args, json_t **ret_result)
+int addresses_start_member(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	return submit_step(call, args, json_get_flag(args, "replace") ? MOVE_NONE : MOVE_START, "attached", ret_result);
 }
 
-int networks_prepare_member(struct api_call *call, json_t *args, json_t **ret_result)
+int addresses_prepare_member(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	return submit_step(call, args, MOVE_PREPARE, "prepared", ret_result);
 }
 
-int networks_stop_member(struct api_call *call, json_t *args, json_t **ret_result)
+int addresses_stop_member(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	return submit_step(call, args, MOVE_STOP, "stopped", ret_result);
 }

@@ -1,6 +1,6 @@
 // anantactl network ...: private networks.
 #include "manager/cli/commands/apply_commands.h"
-#include "manager/cli/networks/network_names.h"
+#include "manager/cli/shell/network_names.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/table.h"
 
