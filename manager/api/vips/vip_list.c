@@ -153,6 +153,8 @@ static int read_filters(struct listing *l)
 	query_filter_set_text(f.text, sizeof f.text, json_get_text(l->args, "q"));
 	l->query = choose_index(l, &f);
 	l->query.filter = f;
+	if (!json_get_flag(l->args, "brief"))
+		l->query.with |= WITH_NETWORK; // for the documents
 	l->query.limit = (uint32_t)json_get_number(l->args, "limit");
 	l->query.max_pages = l->query.limit != 0 ? LEADER_PAGES_MAX : 0;
 	l->query.from.addr = json_get_addr(l->args, "cursor");
