@@ -3,6 +3,7 @@
 import ipaddress
 import itertools
 import json
+import pathlib
 import re
 import unittest
 import urllib.parse
@@ -10,7 +11,8 @@ import urllib.parse
 from api import network_scene
 from api.case import caller_of
 from api.network_scene import FLOATING, PRIVATE, PUBLIC
-from classes import in_ci
+from classes import in_ci, long_tier
+from harness import eventually
 
 PREFIXES = [ipaddress.ip_network(prefix) for prefix in ("198.18.0.0/15", "fd00:a::/40")]
 MAY_HOLD_A_DIP = ("dip", "next")  # docs/reference/values.md
@@ -154,6 +156,15 @@ class PrivateAddresses(unittest.TestCase):
                 self.assertEqual((" ".join(step["place"] for step in steps), steps[-1]["outcome"]), (places, outcome))
                 self.assertIn(words, steps[-1]["text"])
         self.assertIn("only members of its network reach", self.scene.ctl("check", "db:80", check=False).stderr)
+
+    @long_tier
+    def test_the_comments_of_a_capture_name_members(self):
+        path = f"{self.lab.directory}/members.pcapng"
+        capture = self.lab.spawn("mgr1", "anantactl", "capture", "--vip", PUBLIC, "--packets", 1, "--node", "mux1", path)
+        eventually(lambda: self.lab.http(PUBLIC) and capture.poll() == 0, "the capture has a packet")
+        content = pathlib.Path(path).read_bytes().decode("latin-1")
+        self.assertIn("%prod@shop", content)
+        self.assertEqual(list(dips_in(content)), [])
 
     def test_filters_and_the_search_find_private_addresses(self):
         address = self.scene.second.address

@@ -15,6 +15,7 @@
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/table.h"
+#include "manager/client/network_cache.h"
 
 #define HELD_BYTES_MAX (64u << 20) // of packets that wait for older ones
 #define HELD_LIVE_US 1000000 // likewise, when another program reads along
@@ -322,6 +323,17 @@ static enum status open_file(struct capture_view *v)
 	return STATUS_USAGE;
 }
 
+// The client can ask nothing during a capture, so it fetches the networks for the packets' comments before.
+static enum status fetch_networks(struct cli *cli, const struct capture_request *r)
+{
+	struct ip_addr addrs[] = { r->vip, r->dip, r->client };
+	const enum status status = cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &r->vip, WITH_NETWORK));
+	if (cli->state.networks.n > 0)
+		addrs[0] = ((const struct network *)store_at(&cli->state.networks, 0))->blocks[0].addr;
+	network_cache_prefetch(cli->client, addrs, sizeof addrs / sizeof *addrs);
+	return status;
+}
+
 static enum status run_capture(struct cli *cli, struct capture_view *v, const struct capture_request *r)
 {
 	const struct client_capture capture = { .on_reply = on_reply, .on_tick = on_tick, .user = v };
@@ -351,6 +363,8 @@ static enum status capture(struct cli *cli, const char *operand)
 		status = cli_connect(cli);
 	if (status == STATUS_DONE)
 		status = open_file(&v);
+	if (status == STATUS_DONE)
+		status = fetch_networks(cli, &r);
 	if (status == STATUS_DONE)
 		status = run_capture(cli, &v, &r);
 	pcapng_fini(&v.writer);
