@@ -1,7 +1,7 @@
 // The private networks of tenants, and a network's page with its members and VIPs.
 
 import { h } from "../base/dom.js";
-import { count, counted, UNKNOWN } from "../base/format.js";
+import { count, counted, label, UNKNOWN } from "../base/format.js";
 import { href, route } from "../base/route.js";
 import { Poll } from "../data/poll.js";
 import { isTenant, may } from "../data/session.js";
@@ -53,7 +53,7 @@ function memberTable(members, addressLink) {
       ["Address", (row) => addressLink("dip", row.address), "breakable"],
       ["VM", (row) => row.vm, "breakable"],
       ["Host", (row) => link("host", row.host), "minor"],
-      ["State", (row) => (row.state === "stopped" ? state("idle", "Stopped") : state("ok", "Attached"))],
+      ["State", (row) => state(row.state === "stopped" ? "idle" : "ok", label(row.state))],
     ]),
     pager(counted(rows.length, "address", "addresses"),
       first + PAGE_ROWS < members.length ? String(first + PAGE_ROWS) : null),

@@ -84,6 +84,7 @@ const details = (address) =>
     ["Connections", count(address.flows)],
     ["Tenant", link("tenant", address.tenant)],
     ["Network", address.network && link("network", `${address.tenant}/${address.network}`, address.network)],
+    ["Shared between", address.between?.map((dip) => h("div", {}, link("dip", dip)))],
     ["Interface", address.interface],
     ["MAC", address.mac],
     ["Moving to", address.move?.to],
