@@ -78,6 +78,7 @@ struct explain_answer {
 	uint16_t shown_port; // that the VM sees in the place of the client's; 0: the client's own
 	struct ip_addr vip; // which the VM's packets leave with; unspecified: with the DIP
 	uint16_t vip_port;
+	struct ip_addr next_hop; // the member to which a VM's packet is tunnelled; unspecified: none
 	uint8_t back; // enum explain_verdict of the VM's answer
 	char back_reason[EXPLAIN_WORD_BYTES];
 	struct explain_packet outer;

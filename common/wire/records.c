@@ -1004,6 +1004,7 @@ ROWS(explain_answer) = {
 	{ FLAG(explain_answer, is_direct) },
 	{ FLAG(explain_answer, is_whole) },
 	{ FLAG(explain_answer, is_cached) },
+	{ ADDR_OR_NONE(explain_answer, next_hop) },
 	{ NUMBER(explain_answer, silent_s) },
 	{ TEXT(explain_answer, interface) },
 	{ NUMBER(explain_answer, shown_port) },

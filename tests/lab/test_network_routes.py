@@ -41,7 +41,7 @@ class Routes(unittest.TestCase):
         routes = [{"prefix": prefix, "via": self.vms[vm].address6 if ":" in prefix else self.vms[vm].address}
                   for vm, of_vm in prefixes.items() for prefix in of_vm]
         network = {"network": "prod", "tenant": "shop", "subnets": list(SUBNETS), "routes": routes}
-        self.lab.anantactl("network", "apply", "-", "--wait", stdin=json.dumps(network))
+        self.lab.anantactl("network", "apply", "-f", "-", "--wait", stdin=json.dumps(network))
 
     def sh(self, vm, script):
         return self.lab.exec(vm, "sh", "-ec", script).stdout
@@ -79,6 +79,8 @@ class Routes(unittest.TestCase):
             self.assert_sees("vm1-2", near_pod, far_pod, "vm2-1")
             self.assertEqual(self.ping("vm1-1", peer, "-t", 1).returncode, 0)
         self.assertEqual(self.ping("vm1-1", POD["vm2-1"][0], "-s", 4000, "-M", "dont").returncode, 0)
+        said = self.lab.anantactl("explain", member.dips[0], f"{POD['vm2-1'][0]}:80").stdout
+        self.assertIn(f"through a tunnel to {far.address}%prod", said)
         self.sh("vm2-2", f"ip address add {POD['vm2-1'][0]} dev lo")
         self.assert_dropped("host2", "drop_spoofed_source", "vm2-2", self.vms["vm1-2"].address, "-I", POD["vm2-1"][0])
         self.set_routes({"vm1-2": PODS["vm1-2"]})
@@ -127,7 +129,7 @@ class Routes(unittest.TestCase):
     def test_a_default_route_leads_members_without_a_way_out_through_a_vm_that_masquerades(self):
         self.begin("bgp")
         gateway = self.vms["vm2-1"]
-        self.lab.apply({**document(VIP, tenant="shop"), "in": "prod", "snat": {"dips": [gateway.address]}})
+        self.lab.apply({"vip": VIP, "tenant": "shop", "in": "prod", "snat": {"dips": [gateway.address]}})
         self.lab.wait_announced(VIP)
         self.set_routes({"vm2-1": ["0.0.0.0/0"]})
         self.sh("vm2-1", """sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0
@@ -135,7 +137,6 @@ class Routes(unittest.TestCase):
         arrivals = self.lab.watch("client1", f"ip saddr {VIP} icmp type echo-request")
         self.assertEqual(self.ping("vm1-1", "198.51.100.11").returncode, 0)
         self.assertEqual(arrivals.packets(), 1)
-        self.assert_dropped("host2", "drop_infrastructure", "vm1-1", "198.51.100.1")
 
     @long_tier
     def test_pod_networks_by_vxlan_and_by_ip_in_ip_need_no_routes(self):

@@ -109,6 +109,7 @@ static json_t *make_host(const struct explain_hop *h)
 	put_number(host, "vip_port", a->vip_port);
 	json_object_set_new(host, "owners", make_dips(a));
 	put_addr(host, "sent_to", &a->to);
+	put_addr(host, "next_hop", &a->next_hop);
 	const bool has_back = a->verdict == EXPLAIN_DELIVERED;
 	put_text(host, "answer_verdict", has_back ? verdict_name(a->back) : "");
 	put_text(host, "answer_reason", a->back_reason);

@@ -52,6 +52,7 @@ static const struct shape shapes[] = {
 	  "begins: boolean, direct: boolean, whole: boolean, as_is: boolean, dip: address|null, dip_port: integer, "
 	  "interface: string|null, client_port_at_vm: integer, vip: address|null, vip_port: integer, owners: [address], "
 	  "sent_to: address|null, answer_verdict: ExplainVerdict|null, answer_reason: string|null, "
+	  "next_hop: address|null (the member that a route of the private network leads to), "
 	  "cached: boolean (the kernel carries the flow)}",
 	  "The answer of a host's agent." },
 	{ "Explanation",
@@ -73,7 +74,7 @@ static const struct operation operations[] = {
 	                "In the same form, or a VIP's name. A VIP with one endpoint needs no port.", .is_required = true),
 	            ARG("protocol", ARG_TEXT, IN_QUERY,
 	                "tcp, udp, icmp or a number. The default is tcp, or udp if the port serves only that."),
-	            ARG("address", ARG_ADDRESS, IN_QUERY, "The VIP from which the DIP sends.")),
+	            ARG("address", ARG_ADDRESS, IN_QUERY, "The VIP from which the DIP sends, or an address that it routes for.")),
 	  .result = "Explanation", .run = explain },
 	{ 0 },
 };

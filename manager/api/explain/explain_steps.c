@@ -459,6 +459,8 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 	} else if (is_translated(t, a)) {
 		say(steps, "source", "it leaves as %s", explain_place_format(&a->vip, a->vip_port, place));
 		conclude(steps, "passed", "the packet leaves with the source %s", place);
+	} else if (!ip_addr_is_unspecified(&a->next_hop)) {
+		conclude(steps, "passed", "the agent puts the packet into a tunnel");
 	} else {
 		say(steps, "source", "it leaves with the sender's own address");
 		conclude(steps, "passed", "the agent does not change the source");
@@ -470,6 +472,12 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 static void say_onward(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
+	if (!ip_addr_is_unspecified(&a->next_hop)) {
+		begin_step(steps, "vm", NULL);
+		say(steps, "route", "it goes unchanged through a tunnel to %s", ip_addr_format(&a->next_hop, addr));
+		conclude(steps, a->verdict == EXPLAIN_DELIVERED ? "delivered" : "passed", "a route leads to %s", addr);
+		return;
+	}
 	if (a->verdict == EXPLAIN_DELIVERED) {
 		begin_step(steps, "vm", NULL);
 		say(steps, "way", "to another DIP on the same host");

@@ -85,6 +85,7 @@ void explain_sight_filter(const struct sight *sight, const struct explain_query 
 	*trail = goes_on ? (struct explain_trail){ query->dst, answer->to, answer->outer } : (struct explain_trail){ 0 };
 	answer->outer = (struct explain_packet){ .n_packet = goes_on };
 	answer->is_overloaded = false;
-	if (query->is_from_vm && !owns_dip(sight, &query->dst) && !has_vip_at(sight, &query->dst))
+	const bool stays_in_network = !ip_addr_is_unspecified(&answer->next_hop);
+	if (query->is_from_vm && !stays_in_network && !owns_dip(sight, &query->dst) && !has_vip_at(sight, &query->dst))
 		hide_receiver(query, answer);
 }

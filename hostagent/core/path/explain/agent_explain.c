@@ -185,6 +185,10 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 		note_flow(a, flow, r);
 	if (p->origin == FROM_MUX)
 		note_owners(a, &tuple, r);
+	if (d->action == ACTION_ROUTE && p->ip.is_ip6)
+		memcpy(r->next_hop.bytes, d->next_hop, sizeof r->next_hop.bytes);
+	else if (d->action == ACTION_ROUTE)
+		r->next_hop = ip_addr_from_v4(load32(d->next_hop));
 	r->is_whole = d->by == BY_WHOLE && d->reason == DROP_NONE;
 	if (r->is_whole) {
 		tuple.vip = d->vip;

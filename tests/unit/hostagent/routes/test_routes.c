@@ -543,7 +543,7 @@ START_TEST(explain_follows_a_route_to_its_next_hop_and_back)
 			                           .protocol = IP_PROTO_TCP };
 		const struct explain_answer sent = explain(0, &query);
 		const struct ip_addr next_hop = test_addr(site_addr(&s, site_vms[VPN].dip));
-		ck_assert(sent.verdict == EXPLAIN_SENT && ip_addr_equal(&sent.to, &next_hop));
+		ck_assert(sent.verdict == EXPLAIN_SENT && ip_addr_equal(&sent.next_hop, &next_hop));
 		query.is_from_vm = false;
 		query.inner = sent.outer;
 		const struct explain_answer received = explain(1, &query);
