@@ -59,6 +59,10 @@ static inline void check_verdict(const struct agent *a, const struct agent_packe
 		CHECK(p->hold_slot < snat_slots(a->snat) && p->frame == frame && p->len == len);
 		return;
 	}
+	if (p->verdict == AGENT_CUT && p->part_bytes != 0) { // into fragments that fit a tunnel
+		CHECK(p->segment_bytes == 0 && p->frame == frame && p->len == len);
+		return;
+	}
 	if (p->verdict == AGENT_CUT) {
 		REACHED("a large frame that is cut");
 		CHECK(p->segment_bytes != 0 && ((p->frame == frame && p->len == len) || p->port == AGENT_NO_PORT));

@@ -9,6 +9,7 @@ static void init(struct agent_fixture *f)
 {
 	static const uint16_t mtus[AGENT_PORTS_MAX] = { [DB] = 200 };
 	members_init(f, 16);
+	members_add_routes(f);
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
 	c.settings.dhcp_is_off = true; // its answers need room behind the frame
 	fixture_change(f, c);
@@ -36,6 +37,8 @@ static void note(const struct agent_packet *p)
 {
 	if (p->reason == DROP_OUTSIDE_NETWORK)
 		REACHED("a packet that a border stops");
+	else if (p->reason == DROP_ROUTE_SOURCE)
+		REACHED("a member's tunnel with a source that is not its own");
 	else if (p->verdict == AGENT_TO_VM && p->port != PLAIN)
 		REACHED("a packet for a member");
 }

@@ -122,6 +122,21 @@ void members_add(struct agent_fixture *f)
 	put_vips(f, true);
 }
 
+void members_add_routes(struct agent_fixture *f)
+{
+	static const char *const dips[] = { "198.18.7.5", "198.18.7.6", "198.18.7.7" };
+	struct change c = members_network("shop");
+	c.network->routes = memory_array(2, sizeof *c.network->routes);
+	for (int is_ip6 = 0; is_ip6 <= 1; is_ip6++) {
+		const struct ip_prefix prefix = { test_addr(members_addr("192.168.50.0", is_ip6)), is_ip6 ? 112 : 24 };
+		c.network->routes[c.network->n_routes++] =
+			(struct network_route){ { prefix, true }, test_addr(members_addr("10.0.0.6", is_ip6)) };
+		for (size_t i = 0; i < sizeof dips / sizeof *dips; i++)
+			fixture_change(f, test_put_policy(members_addr(dips[i], is_ip6), "shop", ""));
+	}
+	fixture_change(f, c);
+}
+
 void members_init(struct agent_fixture *f, uint32_t n_flows)
 {
 	fixture_init(f, n_flows);
@@ -210,6 +225,11 @@ static bool is_resolver(const uint8_t *addr, bool is_ip6)
 	              : load32(addr) == test_ip4("192.0.2.53");
 }
 
+static bool is_behind_db(const uint8_t *addr, bool is_ip6)
+{
+	return is_ip6 ? memcmp(addr, test_ip6(fixture_ip6("192.168.50.0")), 14) == 0 : memcmp(addr, "\xc0\xa8\x32", 3) == 0;
+}
+
 struct header {
 	bool is_ip6;
 	bool is_tunnel;
@@ -254,6 +274,8 @@ static void check_arriving(struct header sent, uint16_t from, const struct agent
 	const bool is_from_peer =
 		from == MEMBERS_UPLINK ? block_of(sent.src, sent.is_ip6) == network : places[from] == network;
 	if (is_private(now.src, now.is_ip6, network))
+		CHECK(is_from_peer);
+	else if (from == DB && is_behind_db(now.src, now.is_ip6))
 		CHECK(is_from_peer);
 	else if (from == MEMBERS_UPLINK)
 		CHECK(is_resolver(now.src, now.is_ip6));

@@ -22,7 +22,10 @@ enum { PLAIN, WEB, DB, TELLER, MEMBERS_PORTS, MEMBERS_UPLINK = MEMBERS_PORTS };
 // After fixture_add_ip6 and fixture_add_snat.
 void members_add(struct agent_fixture *f);
 
-// All of it.
+// Afterwards DB routes for 192.168.50.0/24, and the host knows a third member of shop, 10.0.0.7.
+void members_add_routes(struct agent_fixture *f);
+
+// All of it but the routes.
 void members_init(struct agent_fixture *f, uint32_t n_flows);
 
 // The address in a family, until the eighth call after this one. 10.0.S.H is fd12:0:0:S::H, and 198.18.B.H is
