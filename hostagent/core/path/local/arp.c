@@ -35,12 +35,6 @@ static bool has_address(const struct agent *a, uint16_t port, be32 addr)
 	return agent_port_has_addr(a, port, (const uint8_t *)&addr, false);
 }
 
-// By default Linux asks in the name of the waiting packet's source, even if that is a VIP on its loopback interface.
-static bool may_be_sender(const struct agent *a, uint16_t port, be32 addr)
-{
-	return has_address(a, port, addr) || !addr_ref_is_none(as_is_sender(a, port, (const uint8_t *)&addr, false));
-}
-
 // The VM's whole world is behind the gateway: whatever it asks for, the answer is the gateway's MAC. Not for its own
 // address, so that its duplicate address detection (RFC 5227) finds no duplicate. The same holds for an address that
 // it shares, but an ordinary request for that is answered, since a backup may well connect to its master.
@@ -58,7 +52,7 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 	}
 	if ((is_gratuitous || arp->operation == ARP_REPLY) && shared_address_take(a, io->port, &sender, is_gratuitous, d))
 		return;
-	if (!is_probe && !may_be_sender(a, io->port, arp->sender_ip)) {
+	if (!is_probe && !agent_port_may_ask_from(a, io->port, (const uint8_t *)&arp->sender_ip, false)) {
 		decide_drop(d, DROP_SPOOFED_SOURCE);
 	} else if (arp->operation != ARP_REQUEST || is_own) {
 		decide_drop(d, DROP_NOT_FOR_US);

@@ -57,8 +57,7 @@ static bool may_be_source(const struct agent *a, uint16_t port, const uint8_t *s
 	static const uint8_t gateway[IP6_ADDR_BYTES] = AGENT_GATEWAY_IP6;
 	if (ip6_is_link_local(src))
 		return !ip6_addr_equal(src, gateway);
-	return ip6_is_unspecified(src) || agent_port_has_addr(a, port, src, true) ||
-	       !addr_ref_is_none(as_is_sender(a, port, src, true));
+	return ip6_is_unspecified(src) || agent_port_may_ask_from(a, port, src, true);
 }
 
 static void answer_neighbor(struct agent *a, struct agent_packet *io, struct decision *d, const struct nd_info *nd)

@@ -209,6 +209,14 @@ static inline struct addr_ref as_is_sender(const struct agent *a, uint16_t port,
 	return agent_config_member_at(a->config, port, is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr)));
 }
 
+// May the VM send ARP or ND from this address? By default Linux asks in the name of the waiting packet's source, even
+// if that is a VIP or a routed address on another of its interfaces.
+static inline bool agent_port_may_ask_from(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
+{
+	return agent_port_has_addr(a, port, addr, is_ip6) || !addr_ref_is_none(as_is_sender(a, port, addr, is_ip6)) ||
+	       !addr_ref_is_none(routes_find_router(a, port, addr, is_ip6));
+}
+
 // Does a member send the packet for a foreign address? Ingress has made sure that a route allows it.
 static HOT_PATH bool packet_is_forwarded(const struct agent *a, const struct packet *p)
 {

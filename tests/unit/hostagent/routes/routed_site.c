@@ -243,7 +243,8 @@ void site_send(struct routed_site *s, uint32_t from, struct test_frame frame)
 		const struct agent *a = &s->hosts[s->host_of[from]].agent;
 		const uint16_t port = site_port_of(s, from);
 		struct agent_packet p = { .frame = test_data(&frame), .len = frame.len };
-		eth_put(p.frame, &FIXTURE_GATEWAY_MAC, &a->config->ports[port].mac, s->is_ip6);
+		memcpy(p.frame, &FIXTURE_GATEWAY_MAC, MAC_BYTES);
+		memcpy(p.frame + MAC_BYTES, &a->config->ports[port].mac, MAC_BYTES);
 		if (members_enter(a, &p, port))
 			push(&q, s->host_of[from], port, frame);
 		s->reason = p.reason;

@@ -1,6 +1,7 @@
 // Routes through a VM, and the other packets that take the tunnel between members. Each test runs in both families.
 #include <string.h>
 
+#include "common/packet/arp.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/path/explain/agent_explain.h"
 #include "tests/support/suite.h"
@@ -190,6 +191,27 @@ START_TEST(a_foreign_source_reaches_only_members_and_routes)
 		ck_assert_int_eq(refusal(VPN, udp(OFFICE, 4000, "192.168.1.1", 53)), DROP_NO_ROUTE);
 		ck_assert_int_eq(refusal(VPN, udp(of(VPN), 4000, OFFICE, 53)), DROP_NO_ROUTE);
 		ck_assert_int_eq(refusal(VPN, wrapped(OFFICE, INTERNET, udp(OFFICE, 1, INTERNET, 2))), DROP_NO_ROUTE);
+	}
+}
+END_TEST
+
+// Asks for the MAC address of WEB.
+static struct test_frame neighbor_request(uint32_t vm, const char *src)
+{
+	const struct mac mac = { { 2, 0, 0, 0, 0, (uint8_t)vm } };
+	struct test_tuple t = tuple(src, 0, of(WEB), 0);
+	t.ttl = UINT8_MAX;
+	if (!s.is_ip6)
+		return test_arp(ARP_REQUEST, &mac, src, &(struct mac){ 0 }, of(WEB), &FIXTURE_GATEWAY_MAC);
+	return test_icmp(&t, ICMP6_NEIGHBOR_SOLICITATION, 0, 0, 0, test_ip6(t.dst), IP6_ADDR_BYTES);
+}
+
+// Linux asks in the name of the waiting packet's source, if that is one of its own addresses.
+START_TEST(a_router_may_ask_for_its_neighbors_from_a_routed_address)
+{
+	for (int family = 0; begin(family); family++) {
+		ck_assert(reaches(VPN, neighbor_request(VPN, OFFICE), VPN));
+		ck_assert_int_eq(refusal(NODE, neighbor_request(NODE, OFFICE)), DROP_SPOOFED_SOURCE);
 	}
 }
 END_TEST
@@ -556,8 +578,9 @@ END_TEST
 SUITE_MAIN("agent routes", a_route_carries_packets_both_ways_unchanged,
            a_route_wins_over_snat_a_floating_ip_and_a_plain_dip_of_the_same_host,
            only_the_via_of_the_longest_route_may_send_from_an_address, a_foreign_source_reaches_only_members_and_routes,
-           the_receiver_goes_by_its_own_version_of_the_routes, the_receiver_checks_every_address_of_a_tunnel,
-           a_members_own_tunnel_arrives_as_a_tunnel, members_tunnel_a_ttl_below_16_or_of_255_but_not_to_a_private_vip,
+           a_router_may_ask_for_its_neighbors_from_a_routed_address, the_receiver_goes_by_its_own_version_of_the_routes,
+           the_receiver_checks_every_address_of_a_tunnel, a_members_own_tunnel_arrives_as_a_tunnel,
+           members_tunnel_a_ttl_below_16_or_of_255_but_not_to_a_private_vip,
            a_default_route_is_for_members_without_a_way_out,
            a_translated_flow_wins_over_a_route_and_a_routed_connection_is_never_adopted,
            groups_see_the_inner_packet_at_both_ends,
