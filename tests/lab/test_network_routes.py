@@ -80,11 +80,26 @@ class Routes(unittest.TestCase):
             self.assertEqual(self.ping("vm1-1", peer, "-t", 1).returncode, 0)
         self.assertEqual(self.ping("vm1-1", POD["vm2-1"][0], "-s", 4000, "-M", "dont").returncode, 0)
         said = self.lab.anantactl("explain", member.dips[0], f"{POD['vm2-1'][0]}:80").stdout
-        self.assertIn(f"through a tunnel to {far.address}%prod", said)
+        self.assertRegex(said, rf"route +{PODS['vm2-1'][0]} via {far.address}%prod(.|\n)*vm2-1 gets it")
         self.sh("vm2-2", f"ip address add {POD['vm2-1'][0]} dev lo")
         self.assert_dropped("host2", "drop_spoofed_source", "vm2-2", self.vms["vm1-2"].address, "-I", POD["vm2-1"][0])
         self.set_routes({"vm1-2": PODS["vm1-2"]})
         self.assert_dropped("host2", "drop_spoofed_source", "vm2-1", member.address, "-I", POD["vm2-1"][0])
+
+    @long_tier
+    def test_a_routers_group_guards_the_addresses_behind_it_also_on_another_worker(self):
+        self.begin()
+        self.lab.configure("host1", "agent", workers=2)
+        self.add_pods()
+        self.set_routes(PODS)
+        member = self.vms["vm1-1"]
+        rule = {"direction": "in", "protocol": "tcp", "ports": 8080, "prefix": SUBNETS[0]}
+        self.lab.anantactl("group", "apply", "-f", "-", stdin=json.dumps({"group": "pods", "tenant": "shop", "rules": [rule]}))
+        for vm, (pod, _) in POD.items():
+            self.lab.anantactl("dip", "set", self.vms[vm].dips[0], "--groups", "pods", "--wait")
+            self.assert_downloads("vm1-1", pod)
+            self.assert_dropped(f"host{self.vms[vm].host_number}", "drop_group_in", "vm1-1", pod)
+            self.assertIn("drop_group_in", self.lab.anantactl("explain", member.dips[0], f"{pod}:22", check=False).stdout)
 
     @long_tier
     def test_downloads_from_pods_fit_a_fabric_without_spare_bytes_and_survive_a_move_of_their_router(self):

@@ -68,13 +68,14 @@ static const struct shape shapes[] = {
 static const struct operation operations[] = {
 	{ "explain.show", "GET", "/v1/explain", "Trace a packet",
 	  "Asks a mux and the hosts what they would do with a packet to a VIP or from a VM. No packet is sent.",
-	  ARGUMENTS(ARG("source", ARG_TEXT, IN_QUERY, "A client or a DIP: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT.",
-	                .is_required = true),
-	            ARG("destination", ARG_TEXT, IN_QUERY,
-	                "In the same form, or a VIP's name. A VIP with one endpoint needs no port.", .is_required = true),
-	            ARG("protocol", ARG_TEXT, IN_QUERY,
-	                "tcp, udp, icmp or a number. The default is tcp, or udp if the port serves only that."),
-	            ARG("address", ARG_ADDRESS, IN_QUERY, "The VIP from which the DIP sends, or an address that it routes for.")),
+	  ARGUMENTS(
+		  ARG("source", ARG_TEXT, IN_QUERY, "A client or a DIP: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT.",
+	          .is_required = true),
+		  ARG("destination", ARG_TEXT, IN_QUERY,
+	          "In the same form, or a VIP's name. A VIP with one endpoint needs no port.", .is_required = true),
+		  ARG("protocol", ARG_TEXT, IN_QUERY,
+	          "tcp, udp, icmp or a number. The default is tcp, or udp if the port serves only that."),
+		  ARG("address", ARG_ADDRESS, IN_QUERY, "The VIP from which the DIP sends, or an address that it routes for.")),
 	  .result = "Explanation", .run = explain },
 	{ 0 },
 };

@@ -459,8 +459,6 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 	} else if (is_translated(t, a)) {
 		say(steps, "source", "it leaves as %s", explain_place_format(&a->vip, a->vip_port, place));
 		conclude(steps, "passed", "the packet leaves with the source %s", place);
-	} else if (!ip_addr_is_unspecified(&a->next_hop)) {
-		conclude(steps, "passed", "the agent puts the packet into a tunnel");
 	} else {
 		say(steps, "source", "it leaves with the sender's own address");
 		conclude(steps, "passed", "the agent does not change the source");
@@ -472,12 +470,6 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 static void say_onward(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
-	if (!ip_addr_is_unspecified(&a->next_hop)) {
-		begin_step(steps, "vm", NULL);
-		say(steps, "route", "it goes unchanged through a tunnel to %s", ip_addr_format(&a->next_hop, addr));
-		conclude(steps, a->verdict == EXPLAIN_DELIVERED ? "delivered" : "passed", "a route leads to %s", addr);
-		return;
-	}
 	if (a->verdict == EXPLAIN_DELIVERED) {
 		begin_step(steps, "vm", NULL);
 		say(steps, "way", "to another DIP on the same host");
@@ -510,10 +502,11 @@ static void say_reply(json_t *steps, const struct explain_trace *t)
 	conclude(steps, a->verdict == EXPLAIN_SENT ? "passed" : "dropped", "%s", last_text(steps));
 }
 
-static void say_receiver(json_t *steps, const struct explain_trace *t, const struct explain_hop *h)
+static void say_receiver(json_t *steps, const struct explain_trace *t, const struct ip_addr *receiver)
 {
 	char place[IP_ENDPOINT_TEXT_BYTES];
-	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.dst);
+	const struct explain_hop *h = &t->hops[t->n_hops - 1];
+	const struct dip_info *dip = store_lookup_dip(t->state, receiver);
 	const struct explain_answer *a = &h->answer;
 	begin_step(steps, "host", h->host);
 	say(steps, "host", "%s", h->host);
@@ -525,8 +518,23 @@ static void say_receiver(json_t *steps, const struct explain_trace *t, const str
 	conclude(steps, "passed", "the agent delivers the packet");
 	begin_step_at(steps, dip);
 	explain_place_format(&t->query.dst, t->query.dst_port, place);
-	say(steps, "VM", "%s gets it at %s, interface %s", dip->vm, place, a->interface);
+	say(steps, "VM", "%s gets it at %s, interface %s", dip->vm, place, dip->interface);
 	conclude(steps, "delivered", "the packet arrives at %s", place);
+}
+
+// If the next hop is on the sender's host, one answer covers both.
+static void say_routed(json_t *steps, const struct explain_trace *t, const struct ip_addr *next_hop)
+{
+	char prefix[IP_PREFIX_TEXT_BYTES];
+	char via[IP_ADDR_TEXT_BYTES];
+	ip_addr_format(next_hop, via);
+	begin_step(steps, "host", t->hops[0].host);
+	if (t->route.is_set)
+		say(steps, "route", "%s via %s", ip_prefix_format(&t->route.prefix, prefix), via);
+	say(steps, "tunnel", "the packet goes unchanged to %s", via);
+	conclude(steps, "passed", "the agent sends the packet through a tunnel to %s", via);
+	if (t->err.code == 0 && store_lookup_dip(t->state, next_hop) != NULL)
+		say_receiver(steps, t, next_hop);
 }
 
 // The hops from `first` on follow the mux.
@@ -543,6 +551,10 @@ static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *first = &t->hops[0].answer;
 	say_sender(steps, t, t->hops);
+	if (t->n_hops > 0 && !ip_addr_is_unspecified(&first->next_hop)) {
+		say_routed(steps, t, &first->next_hop);
+		return;
+	}
 	if (t->n_hops == 0 || !say_first_host(steps, t, t->hops))
 		return;
 	if (t->network == NULL || first->verdict != EXPLAIN_SENT) {
@@ -552,7 +564,7 @@ static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
 	} else if (t->vip != NULL) {
 		say_way_to_vip(steps, t, 1);
 	} else if (t->n_hops > 1) {
-		say_receiver(steps, t, &t->hops[1]);
+		say_receiver(steps, t, &t->query.dst);
 	}
 }
 

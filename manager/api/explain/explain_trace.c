@@ -5,6 +5,7 @@
 #include "common/model/limits.h"
 #include "common/model/node_state.h"
 #include "common/packet/headers.h"
+#include "manager/client/network_cache.h"
 
 const struct explain_answer *explain_trace_end(const struct explain_trace *t)
 {
@@ -74,13 +75,13 @@ static int ask_host(struct client *c, struct explain_trace *t, const char *host,
 	return fetch(c, t, OBJECT_DIP, &hop->answer.dip);
 }
 
-// A packet in a tunnel: from a mux, or from an agent that knows who may have the connection.
-static void follow_tunnel(struct client *c, struct explain_trace *t)
+// A packet in a tunnel: from a mux, from an agent that knows who may have the connection, or along a route.
+static void follow_tunnel(struct client *c, struct explain_trace *t, const struct explain_answer *first)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t n_asked = 0;
-	for (const struct explain_answer *last = &t->at_mux;
-	     last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP; last = explain_trace_end(t)) {
+	for (const struct explain_answer *last = first; last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP;
+	     last = explain_trace_end(t)) {
 		if (fetch(c, t, OBJECT_DIP, &last->to) != 0)
 			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
@@ -100,7 +101,7 @@ static void follow_tunnel(struct client *c, struct explain_trace *t)
 static void run_inbound(struct client *c, struct explain_trace *t)
 {
 	if (ask_mux(c, t, &t->query) == 0)
-		follow_tunnel(c, t);
+		follow_tunnel(c, t, &t->at_mux);
 }
 
 // The answer of the other end, which comes to the VIP's port, or to the DIP itself.
@@ -143,6 +144,18 @@ static void follow_in_network(struct client *c, struct explain_trace *t)
 		error_set(&t->err, ERR_NOT_FOUND, "no running VM has %s, so packets to it are lost", text);
 }
 
+static void follow_route(struct client *c, struct explain_trace *t)
+{
+	const struct network *network = network_cache_match(c, &t->query.src);
+	for (uint32_t i = 0; network != NULL && t->network == NULL && i < network->n_routes; i++) {
+		const struct optional_prefix *route = &network->routes[i].destination;
+		if (ip_prefix_contains(&route->prefix, &t->query.dst) && route->prefix.bits >= t->route.prefix.bits)
+			t->route = *route;
+	}
+	if (fetch(c, t, OBJECT_DIP, &t->hops[0].answer.next_hop) == 0)
+		follow_tunnel(c, t, &t->hops[0].answer);
+}
+
 static void run_outbound(struct client *c, struct explain_trace *t)
 {
 	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
@@ -150,7 +163,9 @@ static void run_outbound(struct client *c, struct explain_trace *t)
 	query.is_from_vm = true;
 	if (ask_host(c, t, dip->host, &query) != 0)
 		return;
-	if (t->network != NULL && t->hops[0].answer.verdict == EXPLAIN_SENT)
+	if (!ip_addr_is_unspecified(&t->hops[0].answer.next_hop))
+		follow_route(c, t);
+	else if (t->network != NULL && t->hops[0].answer.verdict == EXPLAIN_SENT)
 		follow_in_network(c, t);
 	else if (fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
 		ask_about_answer(c, t);

@@ -3,6 +3,7 @@
 //   from outside:  mux --its packet--> agent of the DIP's host --its packet, if the connection is another DIP's--> the next agent ...
 //   from a VM:     agent of its host, then a mux about the answer
 //   in a network:  agent of the sender's host, then the receiver's agent, or as from outside if it calls a private VIP
+//   along a route: agent of the sender's host --its packet--> agent of the next hop's host
 //
 // Of TCP they are asked about a packet in the middle of the connection first. If nobody knows that, they are asked about a SYN: the connection
 // would begin.
@@ -34,6 +35,7 @@ struct explain_trace {
 	struct explain_hop hops[EXPLAIN_HOPS_MAX];
 	struct error err; // why the next one on the way did not say anything; code 0: all did
 	char silent_host[NAME_BYTES]; // that one, if it is a host
+	struct optional_prefix route; // of the sender's private network, if the packet takes one
 	bool is_unattached; // there is no next one, because no host has the DIP
 	struct traffic_findings failing; // of the VIP, if the caller adds them; borrowed
 };

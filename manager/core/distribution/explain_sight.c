@@ -39,7 +39,8 @@ int explain_sight_admit(const struct sight *sight, const struct explain_trail *t
 	if (sight_is_whole(sight))
 		return 0;
 	if (query->inner.n_packet > 0) {
-		is_own = !query->is_from_vm && has_vip_at(sight, &trail->vip) && leads_to(sight, trail, query->name);
+		is_own = !query->is_from_vm && (trail->is_routed || has_vip_at(sight, &trail->vip)) &&
+		         leads_to(sight, trail, query->name);
 		query->dst = trail->vip;
 		query->inner = trail->packet;
 	} else if (query->is_from_vm) {
@@ -81,11 +82,13 @@ void explain_sight_filter(const struct sight *sight, const struct explain_query 
 {
 	if (sight_is_whole(sight))
 		return;
-	const bool goes_on = !query->is_from_vm && answer->verdict == EXPLAIN_SENT && answer->outer.n_packet > 0;
-	*trail = goes_on ? (struct explain_trail){ query->dst, answer->to, answer->outer } : (struct explain_trail){ 0 };
+	const bool is_routed = !ip_addr_is_unspecified(&answer->next_hop); // so it stays in the tenant's network
+	const bool goes_on =
+		(!query->is_from_vm || is_routed) && answer->verdict == EXPLAIN_SENT && answer->outer.n_packet > 0;
+	*trail = goes_on ? (struct explain_trail){ query->dst, answer->to, answer->outer, is_routed }
+	                 : (struct explain_trail){ 0 };
 	answer->outer = (struct explain_packet){ .n_packet = goes_on };
 	answer->is_overloaded = false;
-	const bool stays_in_network = !ip_addr_is_unspecified(&answer->next_hop);
-	if (query->is_from_vm && !stays_in_network && !owns_dip(sight, &query->dst) && !has_vip_at(sight, &query->dst))
+	if (query->is_from_vm && !is_routed && !owns_dip(sight, &query->dst) && !has_vip_at(sight, &query->dst))
 		hide_receiver(query, answer);
 }

@@ -12,6 +12,7 @@ struct explain_trail {
 	struct ip_addr vip;
 	struct ip_addr to; // a DIP, or its via
 	struct explain_packet packet;
+	bool is_routed; // it is a member's packet to its next hop, so `vip` is only its destination
 };
 
 // Puts the trail's packet into a query that continues it. ERR_DENIED.

@@ -181,6 +181,8 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 	const struct flow_entry *flow = lookup_flow(a, p);
 	if (p->origin == FROM_VM && packet_is_from_vip(p) && d->by != BY_WHOLE) // only the resolver finds this VM's flow
 		flow = (d->notes & NOTE_STALE) != 0 ? d->stale : d->flow;
+	if (packet_is_from_tunnel(p)) // a foreign address may be another DIP's
+		flow = d->flow;
 	if (flow != NULL)
 		note_flow(a, flow, r);
 	if (p->origin == FROM_MUX)

@@ -474,6 +474,18 @@ START_TEST(a_tenant_explains_its_own_packets_only)
 		ck_assert(alike[i].verdict == EXPLAIN_SENT && alike[i].reason[0] == '\0' &&
 		          ip_addr_equal(&alike[i].to, &q.dst));
 	}
+	struct explain_answer routed = { .reason = "group_in", .interface = "if1", .next_hop = addr_of("198.18.7.7") };
+	explain_sight_filter(&sight, &q, &routed, &trail);
+	ck_assert_str_eq(routed.reason, "group_in"); // the next hop is in the sender's own network
+	static const char *const next_hops[][2] = { { "10.1.1.11", "host1" }, { "10.1.2.11", "host2" } };
+	for (size_t i = 0; i < 2; i++) {
+		const struct ip_addr to = addr_of(next_hops[i][0]);
+		routed = (struct explain_answer){ .verdict = EXPLAIN_SENT, .to = to, .next_hop = to, .outer = { 60 } };
+		explain_sight_filter(&sight, &q, &routed, &trail);
+		struct explain_query onward = { .inner = routed.outer };
+		ck_assert(text_copy(onward.name, sizeof onward.name, next_hops[i][1]));
+		ck_assert_int_eq(explain_sight_admit(&sight, &trail, &onward, NULL), i == 0 ? 0 : ERR_DENIED);
+	}
 	cluster_state_fini(&state);
 }
 END_TEST
