@@ -15,7 +15,7 @@ import unittest
 from bare_machines import PACKAGES, POOL, Segment
 from classes import long_tier
 from guide import Command, Reader, blocks, commands_of, on_terminal, read
-from harness import REPOSITORY, Labs, dip, document, endpoint, eventually, lifecycle, namespaces
+from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 from machine import BUILD, ENVIRONMENT, System, package_of
 from test_routed_links import Site as RoutedSite
 
@@ -320,6 +320,44 @@ class Upgrading(InLab):
             for command, option, n_lines in ((page.take("vip create"), " --dry-run", 1), (page.take("cluster finalize"), "", 2)):
                 shown = "\n".join(command.shown.splitlines()[:n_lines]).replace("rollback to ", "rollback to ...")
                 page.execute(Command(command.script + option, shown=shown))
+
+
+@long_tier
+class Networks(InLab):
+    def setUp(self):
+        self.start(Labs.make("c", managers=1).up("--networks"))
+
+    def test_private_networks(self):
+        self.lab.anantactl("pool", "create", "public", "203.0.113.64/26", "--tenants", "shop")
+        for number in (1, 2):
+            vm = f"vm{number}-1"
+            for address in (dip(vm), dip6(vm)):
+                self.lab.detach(vm, address)
+            self.lab.exec(f"host{number}", "sh", "-ec", "ip link set vm1 down; ip link set vm1 name vnet0 up")
+            self.lab.exec(vm, "sh", "-ec", f"ip -4 address flush eth0; ip address add 10.0.0.{number + 1}/24 dev eth0; ip route add default via 10.0.0.1")
+            self.lab.spawn(vm, "socat", "TCP-LISTEN:5432,fork,reuseaddr", "EXEC:echo ready")
+            eventually(lambda vm=vm: self.lab.exec(vm, "ss", "-Hlnt", "sport = 5432").stdout, "the database listens")
+        self.page("networks").finish()
+        eventually(lambda: self.lab.exec("vm2-1", "socat", "-u", "TCP:10.0.0.4:5432,connect-timeout=1", "-").stdout == "ready\n", "the private VIP answers")
+        eventually(lambda: " 203.0.113.65:" in self.lab.exec("vm2-1", "curl", "-m", "1", "http://203.0.113.64/whoami").stdout, "a member connects out")
+
+    def test_shared_addresses(self):
+        def start_keepalived(vm, priority):
+            path = self.home / f"{vm}.conf"
+            path.write_text(blocks(page.page, "Share an address", "keepalived")[0].replace("150", priority), encoding="ascii")
+            return self.lab.spawn(vm, "keepalived", "--dont-fork", "--vrrp", "--no-syslog", "-f", path, "-p", f"{path}.pid", "-r", f"{path}.vrrp.pid")
+
+        def wait_master(vm):
+            eventually(lambda: self.lab.exec("client1", "curl", "-m", "1", "http://203.0.113.50:8080/").stdout == f"{vm}\n", f"{vm} has the address")
+
+        with self.page("shared-addresses") as page:
+            page.run("dip share")
+            master = start_keepalived("vm1-1", "150")
+            page.run("vip give")
+            start_keepalived("vm2-1", "100")
+            wait_master("vm1-1")
+            master.terminate()
+            wait_master("vm2-1")
 
 
 @long_tier
