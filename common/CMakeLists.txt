@@ -69,7 +69,6 @@ ananta_pure_library(model SOURCES
   model/networks/member_name.c
   model/networks/network.c
   model/networks/network_map.c
-  model/networks/network_text.c
   model/pools/addr_range.c
   model/labels/labels.c
   model/pools/pool.c

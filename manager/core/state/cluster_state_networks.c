@@ -1,6 +1,6 @@
 // Changes of networks, and requests that name a network instead of a DIP. The rules are in manager/core/networks.
+#include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
-#include "common/model/networks/network_text.h"
 #include "common/model/objects/plain_step.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/network_rules.h"
@@ -152,51 +152,56 @@ void cluster_state_get_members(const struct cluster_state *s, const struct ident
 
 // ---- private addresses in sentences ----
 
-struct refusal_reader {
+struct naming {
 	const struct cluster_state *state;
-	const struct identity *who;
+	const struct identity *reader; // of a refusal
+	const struct network_map *former; // instead: the networks before the command, of which only freed blocks count
 };
 
-// An operator needs the tenant, too, if several have a network of this name.
-static bool format_member(const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES], void *user)
+// NULL: the address stays. An operator needs the tenant, too, if several have a network of this name.
+static const char *format_member(const struct naming *n, const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES])
 {
-	const struct refusal_reader *r = user;
-	const struct network *network = block_index_lookup(&r->state->index.blocks, addr);
-	if (network == NULL || !rights_has_network(&r->state->store, r->who, network->tenant))
-		return false;
+	const struct cluster_state *s = n->state;
+	const struct network *network = block_index_lookup(&s->index.blocks, addr);
+	if (n->former != NULL) {
+		const struct network *former = network == NULL ? network_map_lookup(n->former, addr) : NULL;
+		return former != NULL ? network_format_dip(former, addr, true, buf) : NULL;
+	}
+	if (network == NULL || !rights_has_network(&s->store, n->reader, network->tenant))
+		return NULL;
 	const struct ip_addr name = network_id("", network->name);
-	const bool is_ambiguous = addr_index_count(&r->state->index.named_networks, addr_index_key_of_addr(&name)) > 1;
-	network_format_dip(network, addr, is_ambiguous && rights_has_network(&r->state->store, r->who, ""), buf);
-	return true;
+	const bool is_ambiguous = addr_index_count(&s->index.named_networks, addr_index_key_of_addr(&name)) > 1;
+	return network_format_dip(network, addr, is_ambiguous && rights_has_network(&s->store, n->reader, ""), buf);
+}
+
+// Cuts what no longer fits. `size` is at most ERROR_TEXT_BYTES.
+static void name_members(const struct naming *n, char *text, size_t size)
+{
+	char member[MEMBER_TEXT_BYTES];
+	char rest[ERROR_TEXT_BYTES];
+	struct text_part part;
+	struct ip_addr addr;
+	for (char *at = text; text_find_plain_addr(at, &part, &addr);) {
+		at += part.at;
+		if (format_member(n, &addr, member) != NULL) {
+			(void)text_copy(rest, sizeof rest, at + part.n);
+			(void)text_format(at, size - (size_t)(at - text), "%s%s", member, rest);
+			part.n = strnlen(at, strlen(member));
+		}
+		at += part.n;
+	}
 }
 
 void cluster_state_name_members(const struct cluster_state *s, const struct identity *reader, struct error *err)
 {
-	char text[ERROR_TEXT_BYTES];
-	if (err == NULL || s->store.networks.n == 0)
-		return;
-	memcpy(text, err->text, sizeof text);
-	network_text_rewrite(text, err->text, sizeof err->text, format_member, &(struct refusal_reader){ s, reader });
-}
-
-struct freed_blocks {
-	const struct block_index *present;
-	struct network_map before;
-};
-
-static bool format_former_member(const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES], void *user)
-{
-	const struct freed_blocks *freed = user;
-	const struct network *network = network_map_lookup(&freed->before, addr);
-	if (network == NULL || block_index_lookup(freed->present, addr) != NULL)
-		return false;
-	network_format_dip(network, addr, true, buf);
-	return true;
+	if (err != NULL && s->store.networks.n > 0)
+		name_members(&(struct naming){ .state = s, .reader = reader }, err->text, sizeof err->text);
 }
 
 int cluster_state_name_former_members(struct cluster_state *s, const struct progress *p)
 {
-	struct freed_blocks freed = { .present = &s->index.blocks };
+	struct network_map former = { 0 };
+	const struct naming naming = { .state = s, .former = &former };
 	struct paged_array networks = { 0 };
 	bool has_rest = false;
 	int code = 0;
@@ -207,14 +212,13 @@ int cluster_state_name_former_members(struct cluster_state *s, const struct prog
 			code = paged_array_insert(&networks, networks.n, old->network);
 	}
 	if (code == 0 && has_rest)
-		code = network_map_fill(&freed.before, &networks);
+		code = network_map_fill(&former, &networks);
 	for (uint32_t i = 0; code == 0 && has_rest && i < s->events.n; i++) {
 		struct cluster_event *e = &s->events.items[i];
-		const struct cluster_event old = *e;
-		network_text_rewrite(old.object, e->object, sizeof e->object, format_former_member, &freed);
-		network_text_rewrite(old.cause, e->cause, sizeof e->cause, format_former_member, &freed);
+		name_members(&naming, e->object, sizeof e->object);
+		name_members(&naming, e->cause, sizeof e->cause);
 	}
-	network_map_fini(&freed.before);
+	network_map_fini(&former);
 	paged_array_fini(&networks);
 	return code;
 }

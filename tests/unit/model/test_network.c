@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "common/model/networks/network_map.h"
-#include "common/model/networks/network_text.h"
 #include "common/model/settings.h"
 #include "common/model/walls/security_group.h"
 #include "tests/support/seed.h"
@@ -205,37 +204,6 @@ START_TEST(the_map_agrees_with_a_search_of_all_networks)
 }
 END_TEST
 
-static bool format_of_prod(const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES], void *user)
-{
-	network_format_dip(user, addr, false, buf);
-	return network_find_block(user, addr) >= 0;
-}
-
-START_TEST(a_sentence_gets_private_addresses_for_its_dips_and_keeps_the_rest)
-{
-	static const char *const cases[][2] = {
-		{ "198.18.7.5", "10.0.0.5%prod" },
-		{ "dip: 198.18.7.5, or fd00:a:0:7::5.", "dip: 10.0.0.5%prod, or fd12::5%prod." },
-		{ "198.18.7.5: 198.18.7.6:80 198.18.7.7.", "10.0.0.5%prod: 10.0.0.6%prod:80 10.0.0.7%prod." },
-		{ "fd00:a:0:7::5: [fd00:a:0:7::6]:80", "fd12::5%prod: [fd12::6%prod]:80" },
-		{ "198.18.7.0/24 198.18.7.5%test 198.18.8.5 vm198.18.7.5 198.18.7.5x 1.198.18.7.5 a face", NULL },
-		{ "", NULL },
-	};
-	struct network n = prod();
-	char buf[128];
-	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-		const char *wanted = cases[i][1] != NULL ? cases[i][1] : cases[i][0];
-		ck_assert_str_eq(network_text_rewrite(cases[i][0], buf, sizeof buf, format_of_prod, &n), wanted);
-		ck_assert_str_eq(network_text_rewrite(wanted, buf, sizeof buf, format_of_prod, &n), wanted);
-		for (size_t size = 1; size <= strlen(wanted); size++) {
-			network_text_rewrite(cases[i][0], buf, size, format_of_prod, &n);
-			ck_assert(strlen(buf) == size - 1 && strncmp(buf, wanted, size - 1) == 0);
-		}
-	}
-}
-END_TEST
-
 SUITE_MAIN("network", a_bad_subnet_is_named, a_bad_route_is_named, the_limits_hold_exactly, a_block_must_fit_its_subnet,
            the_id_is_the_same_in_every_version, an_address_and_its_dip_lead_to_each_other,
-           the_prefixes_of_the_settings_must_lie_apart, the_map_agrees_with_a_search_of_all_networks,
-           a_sentence_gets_private_addresses_for_its_dips_and_keeps_the_rest)
+           the_prefixes_of_the_settings_must_lie_apart, the_map_agrees_with_a_search_of_all_networks)

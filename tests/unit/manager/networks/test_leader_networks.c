@@ -104,6 +104,7 @@ START_TEST(a_rollback_accepts_the_unused_addresses_of_a_subnet_under_snat)
 	memcpy(c.vip->tenant, "shop", sizeof "shop");
 	memcpy(c.vip->network, "prod", sizeof "prod");
 	c.vip->snat = snat_policy_default();
+	memory_free(c.vip->snat_dips);
 	c.vip->snat_dips = memory_copy(&unused, sizeof unused);
 	c.vip->n_snat_dips = 1;
 	submit(c);

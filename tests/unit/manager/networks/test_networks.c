@@ -235,6 +235,7 @@ static struct change make_intruder(int i)
 		return c;
 	case 3:
 		c = put_network("shop", "prod", PROD);
+		memory_free(c.network->routes);
 		c.network->routes = memory_array(c.network->n_routes = 1, sizeof *c.network->routes);
 		c.network->routes[0].destination.is_set =
 			read_prefixes("100.0.0.0/8", &c.network->routes[0].destination.prefix);
@@ -446,6 +447,7 @@ static struct change put_subnet_snat(void)
 {
 	struct change c = put_network_vip("shop", "prod", "", "203.0.113.20", false, "198.18.0.9");
 	c.vip->snat = snat_policy_default();
+	memory_free(c.vip->snat_dips);
 	c.vip->snat_dips = memory_array(256, sizeof *c.vip->snat_dips);
 	for (c.vip->n_snat_dips = 0; c.vip->n_snat_dips < 256; c.vip->n_snat_dips++)
 		c.vip->snat_dips[c.vip->n_snat_dips] = ip_addr_from_v4(be32_from(0xc6120000 + c.vip->n_snat_dips));
@@ -746,6 +748,20 @@ START_TEST(events_keep_their_private_addresses_when_the_block_goes_to_another_ne
 }
 END_TEST
 
+START_TEST(a_refusal_that_grows_too_long_is_cut)
+{
+	struct error long_one = { 0 };
+	begin();
+	for (size_t n = 0; n + 11 < sizeof long_one.text; n += 11)
+		memcpy(long_one.text + n, "198.18.0.5 ", 11);
+	cluster_state_name_members(&state, &(struct identity){ 0 }, &long_one);
+	ck_assert_uint_eq(strlen(long_one.text), sizeof long_one.text - 1);
+	for (size_t i = 0; long_one.text[i] != '\0' && i < 500; i++)
+		ck_assert_int_eq(long_one.text[i], "10.0.0.5%prod "[i % 14]);
+	end();
+}
+END_TEST
+
 // ---- hosts ----
 
 struct host {
@@ -830,5 +846,5 @@ SUITE_MAIN("manager-networks", a_subnet_gets_the_lowest_aligned_block_and_keeps_
            a_tenant_cannot_use_up_the_prefixes_while_a_host_is_away, the_most_networks_leave_one_gap_to_search,
            a_change_can_be_bound_to_the_version_of_a_network, readers_find_the_networks_of_their_tenants_and_no_others,
            events_keep_their_private_addresses_when_the_block_goes_to_another_network,
-           only_the_hosts_of_a_tenant_hear_of_its_networks_and_members,
+           a_refusal_that_grows_too_long_is_cut, only_the_hosts_of_a_tenant_hear_of_its_networks_and_members,
            after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes)
