@@ -19,7 +19,7 @@ static const struct option_help option_usages[] = {
 	{ OPTION_NAME, "kubernetes", "--name NODE" },
 	{ OPTION_TO, "vip create", "--to SERVER[:PORT],..." },
 	{ OPTION_PORT, "vip create", "--port PORT[:TARGET][/udp],..." },
-	{ OPTION_ADDRESS, "vip create", "--address ADDRESS" },
+	{ OPTION_ADDRESS, "vip ", "--address ADDRESS" },
 	{ OPTION_ADDRESS, "vm ", "--address ADDRESS" },
 	{ OPTION_ADDRESS, "host attach", "--address ADDRESS" },
 	{ OPTION_DNS, "network", "--dns ADDRESS,..." },
@@ -128,8 +128,11 @@ static const struct option_help option_helps[] = {
 	  "the VIP's ports, such as 80, 53/udp or 5000-5999. 443:8443 maps port 443 to the servers' 8443. Each port "
 	  "becomes "
 	  "an endpoint" },
-	{ OPTION_POOL, "vip create", "the pool that gives the address (default: \"default\", or the only pool)" },
-	{ OPTION_ADDRESS, "vip create", "use this address instead of the pool's next one" },
+	{ OPTION_POOL, "vip ", "the pool that gives the address (default: \"default\", or the only pool)" },
+	{ OPTION_ADDRESS, "vip ", "use this address instead of the pool's next one" },
+	{ OPTION_TENANT, "vip reserve", "the tenant that keeps the address" },
+	{ OPTION_RESERVE, "", "keep the address for its tenant, also if nothing uses it" },
+	{ OPTION_BETWEEN, "", "the VMs that may claim the address, by their names or their own addresses" },
 	{ OPTION_TENANT, "vip create",
 	  "the VIP's tenant (default: that of the backends or the certificate, else \"default\")" },
 	{ OPTION_WAIT, "vip create", "limit the wait, which is 30 s by default" },

@@ -327,7 +327,7 @@ START_TEST(bash_completes_words_options_and_the_clusters_objects)
 	             "mux mux1 10.0.0.31 ; host host1 10.0.0.101 ; dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; "
 	             "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80 ; vip 2001:db8::10 shop web tcp 80 [fd00::11]:80");
 	RUN(COMPLETE("vi"), 0, "<vip>");
-	RUN(COMPLETE("-o json vip r"), 0, "<remove-backend rollback restore>");
+	RUN(COMPLETE("-o json vip r"), 0, "<remove-backend reserve rollback restore>");
 	RUN(COMPLETE("vip show 203"), 0, "<203.0.113.10>");
 	RUN(COMPLETE("vip show 2001:d"), 0, "<db8::10>");
 	RUN("ctl pool create default 192.0.2.240/28 && ctl vip apply -f " EXAMPLES "/web.yaml", 0,
