@@ -18,9 +18,10 @@ void claims_carry_over(const struct agent_config *before, const struct agent_con
 {
 	for (uint32_t i = 0; i < config->shares.addresses.n; i++) {
 		const struct agent_share *share = &config->shares.addresses.items[i];
-		const struct agent_share *old =
-			before != NULL ? share_list_lookup(&before->shares.addresses, share->key.port, &share->key.addr) : NULL;
 		config->shares.states[i].claim = (struct share_claim){ .since = now };
+		if (before == NULL || before->shares.addresses.items == NULL)
+			continue;
+		const struct agent_share *old = share_list_lookup(&before->shares.addresses, share->key.port, &share->key.addr);
 		if (old == NULL || !ip_addr_equal(&old->sharer, &share->sharer))
 			continue;
 		struct share_state *state = &before->shares.states[old - before->shares.addresses.items];
@@ -55,7 +56,8 @@ static int collect_claim(const struct store *store, const struct agent_share *sh
 	if (step == SHARING_NONE)
 		return 0;
 	struct change claim = { .key = object_key_of(OBJECT_DIP, shared),
-		                    .dip = { .dip = shared->dip, .sharing = { .holder = share->sharer, .step = step } } };
+		                    .dip = { .dip = shared->dip,
+		                             .sharing = { .holder = share->sharer, .step = (uint8_t)step } } };
 	memcpy(claim.dip.host, sharer->host, sizeof claim.dip.host);
 	c->report_at = mono_add_us(now, CLAIM_INTERVAL_US);
 	if (step == SHARING_ANNOUNCED) {

@@ -24,7 +24,7 @@ static bool has_limits_of_holder(const struct store *store, const struct dip_inf
 	return own->egress_pps == of_holder->egress_pps && own->egress_bps == of_holder->egress_bps;
 }
 
-// The address gets the tenant and the groups of `model`. It gets its holder's limits, which a VM could otherwise escape.
+// The address gets the tenant and groups of `model`, and its holder's limits, which a VM could otherwise escape.
 static int put_policy(struct cluster_state *s, const struct dip_info *dip, const struct ip_addr *model,
                       struct progress *p, struct error *err)
 {

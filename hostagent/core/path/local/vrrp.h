@@ -1,8 +1,8 @@
 // VRRP (RFC 5798) between the VMs that share an address. The fabric carries no multicast, and lowers the TTL that VRRP
 // checks, so the agent relays a sharer's packets unchanged. Sharing is the permission, so no security group is asked.
 //
-// A copy for another host goes in the hosts' tunnel to the peer's DIP. The sender's DIP follows the packet, as 16 bytes,
-// since an IPv6 packet has only a link-local source.
+// A copy for another host goes in the hosts' tunnel to the peer's DIP. The sender's DIP follows the packet, as 16
+// bytes, since an IPv6 packet has only a link-local source.
 #pragma once
 
 #include "hostagent/core/path/packet/decision.h"
