@@ -44,17 +44,17 @@ bool settings_json_is_document(json_t *root)
 {
 	const char *key;
 	json_t *value;
-	bool has_value = false; // neither nulls alone nor an empty "vips" may reset the settings
+	bool has_value = false; // neither nulls alone nor an empty "vips" or "networks" may reset the settings
 	json_object_foreach(root, key, value)
 	{
 		const bool is_vips = strcmp(key, "vips") == 0;
 		const bool may_be_list = is_vips || strcmp(key, "networks") == 0;
 		if (!is_group_name(key) || (may_be_list && json_is_array(value)))
 			return false;
-		if (may_be_list)
-			has_value = has_value || json_given(value, is_vips ? "announce" : "prefixes") != NULL;
+		if (is_vips)
+			has_value |= json_given(value, "announce") != NULL;
 		else
-			has_value = has_value || !json_is_null(value);
+			has_value |= may_be_list ? json_object_size(value) > 0 : !json_is_null(value);
 	}
 	return has_value && json_object_get(json_object_get(root, "snat"), "dips") == NULL;
 }

@@ -169,6 +169,8 @@ START_TEST(a_wrong_document_is_refused_with_its_field)
 	RUN(JSON(VIP("`private`:`auto`,`vip`:`203.0.113.7`", "10.0.0.2")) "ctl apply -f -", 2, "private: replaces");
 	RUN(JSON(VIP("`network`:`prod`,`vip`:`203.0.113.7`", "10.0.0.2")) "ctl apply -f -", 2, "with \"in\"");
 	RUN(JSON(SNAT("`10.0.0.9`,`10.0.0.0/19`")) "ctl apply -f -", 2, "snat.dips[1]: ", "/20");
+	RUN(JSON("{`networks`:{`prefix`:[]}}") "ctl apply -f -", 2, "networks.prefix: unknown field");
+	RUN(JSON("{`networks`:{}}") "ctl apply -f -", 2, "networks: must be a list");
 	RUN(JSON(SNAT("`fd12::/64`")) "ctl apply -f -", 2, "snat.dips[0]: an IPv6 subnet");
 	RUN("ctl network list -o json && ctl events", 0, "[]");
 	ck_assert_ptr_null(strstr(ctl_output, "network-"));
