@@ -199,7 +199,8 @@ START_TEST(a_new_network_and_its_vips_are_planned_applied_exported_and_pruned_to
 	RUN("v=$(ctl vip history 203.0.113.7 | awk 'END { print $1 }') && ctl vip show 203.0.113.7 --version $v -o json && "
 	    "ctl vip rollback 203.0.113.7 --to $v && ctl apply -f $DIR/out",
 	    0, "\"10.0.0.0/24\"", "rolled back", "4 unchanged");
-	RUN(JSON("{`vips`:[]}") "ctl apply --prune -f - && ctl network list", 0, "3 changed", "prod");
+	RUN(JSON(DB) "ctl apply --prune -f -", 0, "2 changed, 1 unchanged");
+	RUN(JSON("{`vips`:[]}") "ctl apply --prune -f - && ctl network list", 0, "1 changed", "prod");
 	RUN("ctl apply -f $DIR/out", 0, "3 changed, 1 unchanged");
 	RUN(JSON("{`networks`:[]}") "ctl apply --prune --tenant bank -f -", 0, "0 changed");
 	RUN(JSON("{`networks`:[]}") "ctl apply --prune --dry-run -f -", 4, "network prod of tenant shop: delete");
