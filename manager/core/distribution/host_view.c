@@ -126,7 +126,8 @@ static void add_host(struct listing *l, const char *host)
 		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
 		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip));
 		uint32_t k = 0;
-		for (const struct dip_info *shared; (shared = sharing_next_address(l->state, &dip->dip, &k)) != NULL;)
+		for (const struct dip_info *shared;
+		     (shared = sharing_next_address(&l->state->store, &l->state->index, &dip->dip, &k)) != NULL;)
 			add(l, object_key_of(OBJECT_DIP, shared));
 	}
 }

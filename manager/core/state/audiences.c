@@ -378,7 +378,7 @@ static void note_hosts(struct audiences *a, const struct dip_info *dip, struct o
 static void note_sharing(struct cluster_state *s, const struct dip_info *dip)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *shared; (shared = sharing_next_address(s, &dip->dip, &i)) != NULL;)
+	for (const struct dip_info *shared; (shared = sharing_next_address(&s->store, &s->index, &dip->dip, &i)) != NULL;)
 		note_hosts(&s->audiences, dip, object_key_of(OBJECT_DIP, shared));
 	for (i = 0; i < dip->sharing.n_sharers; i++)
 		note_hosts(&s->audiences, store_lookup_dip(&s->store, &dip->sharing.sharers[i]),

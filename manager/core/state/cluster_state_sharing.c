@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "manager/core/state/cluster_state_parts.h"
+#include "manager/core/state/rules.h"
+#include "manager/core/state/run_rules.h"
 #include "manager/core/state/sharing_rules.h"
 
 static int put_dip(struct cluster_state *s, const struct dip_info *dip, struct progress *p, struct error *err)
@@ -48,11 +50,22 @@ static int put_policy(struct cluster_state *s, const struct dip_info *dip, const
 // A new address starts with the groups of the first sharer, or it would open a VM that they protect.
 static int take_set(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
 {
-	const bool is_new = store_lookup_address(&s->store, &dip.dip) == NULL;
-	int code = sharing_resolve_set(s, &dip, err);
+	const struct dip_info *old = store_lookup_address(&s->store, &dip.dip);
+	const bool is_new = old == NULL || !dip_info_is_shared(old);
+	int code = sharing_resolve_set(&s->store, &s->index, &dip, err);
+	if (code == 0 && is_new)
+		code = rules_check_unused(s, &dip.dip, err);
 	if (code == 0)
 		code = put_dip(s, &dip, p, err);
 	return code != 0 ? code : put_policy(s, &dip, is_new ? dip.sharing.sharers : &dip.dip, p, err);
+}
+
+static int take_claim(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
+{
+	const struct dip_info *old = store_lookup_dip(&s->store, &dip.dip);
+	const struct dip_info *holder = old != NULL ? store_lookup_dip(&s->store, &old->sharing.holder) : NULL;
+	const bool is_stale = holder == NULL || run_rules_is_stale(&s->store, holder);
+	return sharing_resolve_claim(&s->store, p->now_ms, is_stale, &dip) ? put_dip(s, &dip, p, err) : 0;
 }
 
 bool cluster_state_is_sharing(const struct cluster_state *s, const struct change *c)
@@ -71,7 +84,7 @@ int cluster_state_take_sharing(struct cluster_state *s, struct change *c, struct
 	if (dip.sharing.step == SHARING_SET)
 		return take_set(s, dip, p, err);
 	if (dip.sharing.step != SHARING_NONE)
-		return sharing_resolve_claim(&s->store, p->now_ms, &dip) ? put_dip(s, &dip, p, err) : 0;
+		return take_claim(s, dip, p, err);
 	if (dip.move.step != MOVE_NONE && dip.move.step != MOVE_START) // it takes these steps together with its holder
 		return 0;
 	return error_set(err, ERR_CONFLICT, "dip: %s is a shared address, which only its sharers can claim",
@@ -97,7 +110,8 @@ static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, 
 	uint32_t n = 0;
 	uint32_t at = 0;
 	int code = 0;
-	for (const struct dip_info *dip; n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(s, sharer, &at)) != NULL;)
+	for (const struct dip_info *dip;
+	     n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(&s->store, &s->index, sharer, &at)) != NULL;)
 		addrs[n++] = dip->dip;
 	for (uint32_t i = 0; code == 0 && i < n; i++)
 		code = follow_address(s, *store_lookup_address(&s->store, &addrs[i]), p, err);

@@ -5,14 +5,13 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
 #include "manager/core/networks/member_rules.h"
-#include "manager/core/state/rules.h"
-#include "manager/core/state/run_rules.h"
 
-const struct dip_info *sharing_next_address(const struct cluster_state *s, const struct ip_addr *sharer, uint32_t *i)
+const struct dip_info *sharing_next_address(const struct store *store, const struct state_index *index,
+                                            const struct ip_addr *sharer, uint32_t *i)
 {
 	const uint64_t key = addr_index_key_of_addr(sharer);
-	for (const struct ip_addr *addr; (addr = addr_index_at(&s->index.shared, key, (*i)++)) != NULL;) {
-		const struct dip_info *dip = store_lookup_address(&s->store, addr);
+	for (const struct ip_addr *addr; (addr = addr_index_at(&index->shared, key, (*i)++)) != NULL;) {
+		const struct dip_info *dip = store_lookup_address(store, addr);
 		if (dip_sharing_has(&dip->sharing, sharer))
 			return dip;
 	}
@@ -104,28 +103,29 @@ int sharing_follow_sharers(const struct store *store, struct dip_info *dip, stru
 
 // ---- sharing ----
 
-static uint32_t count_others(const struct cluster_state *s, const struct ip_addr *sharer, const struct ip_addr *except)
+static uint32_t count_others(const struct store *store, const struct state_index *index, const struct ip_addr *sharer,
+                             const struct ip_addr *except)
 {
 	uint32_t n = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = sharing_next_address(s, sharer, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = sharing_next_address(store, index, sharer, &i)) != NULL;)
 		n += !ip_addr_equal(&dip->dip, except);
 	return n;
 }
 
 // `model` has the tenant that all sharers need.
-static int check_sharer(const struct cluster_state *s, const struct dip_info *dip, const struct ip_addr *addr,
-                        const struct ip_addr *model, struct error *err)
+static int check_sharer(const struct store *store, const struct state_index *index, const struct dip_info *dip,
+                        const struct ip_addr *addr, const struct ip_addr *model, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char other[IP_ADDR_TEXT_BYTES];
-	const struct dip_info *sharer = store_lookup_address(&s->store, addr);
+	const struct dip_info *sharer = store_lookup_address(store, addr);
 	ip_addr_format(addr, text);
 	if (sharer == NULL)
 		return error_set(err, ERR_NOT_FOUND, "between: no VM has the address %s", text);
 	if (!ip_addr_is_same_family(addr, &dip->dip))
 		return error_set(err, ERR_INVALID, "between: %s is not of the shared address's family", text);
-	if (block_index_lookup(&s->index.blocks, addr) != block_index_lookup(&s->index.blocks, &dip->dip))
+	if (block_index_lookup(&index->blocks, addr) != block_index_lookup(&index->blocks, &dip->dip))
 		return error_set(err, ERR_CONFLICT, "between: %s and %s must be in the same network, or both in none", text,
 		                 ip_addr_format(&dip->dip, other));
 	if (dip_info_is_shared(sharer))
@@ -134,10 +134,10 @@ static int check_sharer(const struct cluster_state *s, const struct dip_info *di
 		return error_set(err, ERR_INVALID, "between: %s is a server, and only VMs can share an address", text);
 	if (dip_info_has_via(sharer))
 		return error_set(err, ERR_INVALID, "between: %s has a via, which a shared address cannot have", text);
-	if (strcmp(store_owner(&s->store, addr), store_owner(&s->store, model)) != 0)
+	if (strcmp(store_owner(store, addr), store_owner(store, model)) != 0)
 		return error_set(err, ERR_CONFLICT, "between: %s and %s belong to different tenants", text,
 		                 ip_addr_format(model, other));
-	if (count_others(s, addr, &dip->dip) >= LIMIT_SHARED_PER_DIP)
+	if (count_others(store, index, addr, &dip->dip) >= LIMIT_SHARED_PER_DIP)
 		return error_set(err, ERR_LIMIT, "between: %s shares %d addresses already, which is the limit", text,
 		                 LIMIT_SHARED_PER_DIP);
 	return 0;
@@ -157,14 +157,14 @@ static int check_pair(const struct store *store, const struct dip_info *a, const
 	                 a->vm, b->vm, fixed);
 }
 
-static int check_sharers(const struct cluster_state *s, const struct dip_info *dip, bool is_new, struct error *err)
+static int check_sharers(const struct store *store, const struct state_index *index, const struct dip_info *dip,
+                         bool is_new, struct error *err)
 {
-	const struct store *store = &s->store;
 	const struct ip_addr *sharers = dip->sharing.sharers;
 	if (dip->sharing.n_sharers == 0)
 		return error_set(err, ERR_INVALID, "between: must name at least one VM");
 	for (uint32_t i = 0; i < dip->sharing.n_sharers; i++) {
-		int code = check_sharer(s, dip, &sharers[i], is_new ? sharers : &dip->dip, err);
+		int code = check_sharer(store, index, dip, &sharers[i], is_new ? sharers : &dip->dip, err);
 		for (uint32_t k = 0; code == 0 && k < i; k++)
 			code = check_pair(store, store_lookup_address(store, &sharers[k]), store_lookup_address(store, &sharers[i]),
 			                  err);
@@ -174,29 +174,28 @@ static int check_sharers(const struct cluster_state *s, const struct dip_info *d
 	return 0;
 }
 
-int sharing_resolve_set(const struct cluster_state *s, struct dip_info *dip, struct error *err)
+int sharing_resolve_set(const struct store *store, const struct state_index *index, struct dip_info *dip,
+                        struct error *err)
 {
-	const struct dip_info *old = store_lookup_address(&s->store, &dip->dip);
+	const struct dip_info *old = store_lookup_address(store, &dip->dip);
 	const bool is_new = old == NULL || !dip_info_is_shared(old);
-	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
-	int code = check_sharers(s, dip, is_new, err);
+	const struct network_facts networks = state_index_network_facts(index, store);
+	int code = check_sharers(store, index, dip, is_new, err);
 	if (code == 0 && is_new)
 		code = member_rules_check_address(&networks, dip, err);
-	if (code == 0 && is_new)
-		code = rules_check_unused(s, &dip->dip, err);
 	if (code != 0)
 		return code;
 	const struct dip_sharing asked = dip->sharing;
 	*dip = is_new ? (struct dip_info){ .dip = dip->dip } : *old;
 	dip->sharing.n_sharers = asked.n_sharers;
 	memcpy(dip->sharing.sharers, asked.sharers, sizeof asked.sharers);
-	attach_at(&s->store, dip, choose_holder(&s->store, &dip->sharing));
+	attach_at(store, dip, choose_holder(store, &dip->sharing));
 	return 0;
 }
 
 // ---- claims ----
 
-bool sharing_resolve_claim(const struct store *store, uint64_t now_ms, struct dip_info *dip)
+bool sharing_resolve_claim(const struct store *store, uint64_t now_ms, bool is_stale, struct dip_info *dip)
 {
 	const struct dip_sharing asked = dip->sharing;
 	const struct dip_info *old = store_lookup_dip(store, &dip->dip);
@@ -212,8 +211,7 @@ bool sharing_resolve_claim(const struct store *store, uint64_t now_ms, struct di
 	}
 	const uint64_t announced_ms = asked.claimed_ms < now_ms ? now_ms - asked.claimed_ms : 0;
 	const bool is_latest = asked.step == SHARING_ANNOUNCED && announced_ms >= old->sharing.claimed_ms;
-	const bool is_vacant =
-		!old->sharing.is_claimed || run_rules_is_stale(store, store_lookup_dip(store, &old->sharing.holder));
+	const bool is_vacant = !old->sharing.is_claimed || is_stale;
 	if (!is_latest && !is_vacant)
 		return false;
 	attach_at(store, dip, sharer);

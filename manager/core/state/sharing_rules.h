@@ -6,19 +6,24 @@
 //   - A deleted DIP leaves the list, and the address is deleted with its last sharer.
 #pragma once
 
-#include "manager/core/state/cluster_state.h"
+#include "common/model/event.h"
+#include "manager/core/state/state_index.h"
 
 // The i-th address that the DIP shares, in ascending order from 0; NULL after the last.
-const struct dip_info *sharing_next_address(const struct cluster_state *s, const struct ip_addr *sharer, uint32_t *i);
+const struct dip_info *sharing_next_address(const struct store *store, const struct state_index *index,
+                                            const struct ip_addr *sharer, uint32_t *i);
 
 // Is the DIP a shared address with a running sharer that involves this host? Its agent then needs it.
 bool sharing_involves(const struct store *store, const struct dip_info *dip, const char *host);
 
-// Checks a SHARING_SET, and turns it into the DIP that is to be stored. Rights are checked before.
-NODISCARD int sharing_resolve_set(const struct cluster_state *s, struct dip_info *dip, struct error *err);
+// Checks a SHARING_SET, and turns it into the DIP that is to be stored. The caller checks the rights, and that a new
+// address is unused.
+NODISCARD int sharing_resolve_set(const struct store *store, const struct state_index *index, struct dip_info *dip,
+                                  struct error *err);
 
 // Turns a claim into the DIP that is to be stored. False: it changes nothing, because it is late or no sharer's.
-bool sharing_resolve_claim(const struct store *store, uint64_t now_ms, struct dip_info *dip);
+// `is_stale` says that the present holder's VM or host is gone.
+bool sharing_resolve_claim(const struct store *store, uint64_t now_ms, bool is_stale, struct dip_info *dip);
 
 // Brings a shared address in line with its sharers. It has none afterwards if all were deleted. ERR_CONFLICT: a sharer
 // no longer qualifies.
