@@ -17,7 +17,7 @@ enum path {
 	PATH_CALL, // from a member to a public VIP
 	PATH_TO_ROUTE,
 	PATH_FROM_ROUTE,
-	PATH_FORGED, // to or from a hidden DIP, or from an address that is not the sender's; the only path that must never pass
+	PATH_FORGED, // to or from a hidden DIP, or from an address that is not the sender's
 	N_PATHS
 };
 
