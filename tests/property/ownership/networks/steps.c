@@ -614,6 +614,21 @@ static bool delete_network(struct trial *t, const struct choice *c)
 	return true;
 }
 
+// A VM on a host that is cut off outlives its network. A new network takes the name, and gets a VM on another host.
+static bool replace_network(struct trial *t, const struct choice *c)
+{
+	if (c->vm->state != VM_RUNNING || c->vm->network == NONE || model_is_current(&t->model, c->vm))
+		return false;
+	struct choice next = { .network = c->vm->network, .host = (c->vm->place.host + 1) % N_HOSTS };
+	CHECK(delete_network(t, &next));
+	steps_settle(t, 1);
+	CHECK(create_network(t, &next));
+	next.vm = t->model.vms;
+	while (next.vm < t->model.vms + N_VMS && !create_vm(t, &next))
+		next.vm++;
+	return true;
+}
+
 static bool change_subnets(struct trial *t, const struct choice *c)
 {
 	const struct model *m = &t->model;
@@ -697,6 +712,7 @@ static const struct {
 } kinds[] = {
 	{ "create network", create_network, 90 },
 	{ "delete network", delete_network, 4 },
+	{ "replace network", replace_network, 15 },
 	{ "change subnets", change_subnets, 5 },
 	{ "change route", change_route, 8 },
 	{ "create VM", create_vm, 90 },

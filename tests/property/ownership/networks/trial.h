@@ -6,7 +6,7 @@
 #include "tests/property/ownership/site.h"
 #include "tests/sim/random.h"
 
-#define N_STEP_KINDS 21
+#define N_STEP_KINDS 22
 #define N_CONNECTIONS 16
 
 enum path {
