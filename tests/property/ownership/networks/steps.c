@@ -614,13 +614,16 @@ static bool delete_network(struct trial *t, const struct choice *c)
 	return true;
 }
 
-// A VM on a host that is cut off outlives its network. A new network takes the name, and gets a VM on another host.
+// A VM's network goes, and a new one of any tenant may get its block. The VM outlives that if its host is cut off.
 static bool replace_network(struct trial *t, const struct choice *c)
 {
-	if (c->vm->state != VM_RUNNING || c->vm->network == NONE || model_is_current(&t->model, c->vm))
+	if (c->vm->state != VM_RUNNING || c->vm->network == NONE)
 		return false;
-	struct choice next = { .network = c->vm->network, .host = (c->vm->place.host + 1) % N_HOSTS };
-	CHECK(delete_network(t, &next));
+	if (model_is_current(&t->model, c->vm) && trial_pick(t, 8) != 0)
+		return false;
+	struct choice next = { .network = c->network, .host = (c->vm->place.host + 1) % N_HOSTS };
+	CHECK(delete_network(t, &(struct choice){ .network = c->vm->network }));
+	(void)delete_network(t, &next);
 	steps_settle(t, 1);
 	CHECK(create_network(t, &next));
 	next.vm = t->model.vms;

@@ -5,7 +5,7 @@
 #include "tests/property/ownership/networks/trial.h"
 #include "tests/support/suite.h"
 
-#define FIXED_STEPS 3000
+#define FIXED_STEPS 4000
 
 void trial_fail(struct trial *t, const char *format, ...)
 {

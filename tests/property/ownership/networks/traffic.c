@@ -364,6 +364,10 @@ static struct connection draw_connection(struct trial *t, uint16_t number)
 	c.path = draw_path(t, vm, &from.address, &to.address);
 	if (c.path == PATH_MEMBER)
 		c.ttl = ttls[trial_pick(t, sizeof ttls)];
+	if (c.path == PATH_FROM_ROUTE && trial_pick(t, 4) != 0) { // mostly from the VM that may send it
+		const struct model_vm *router = model_vm_with(m, vm->network, m->networks[vm->network].via);
+		vm = router != NULL ? router : vm;
+	}
 	c.ends[CLIENT] = end_of(m, vm, from, to);
 	return c;
 }
