@@ -112,7 +112,8 @@ static void send_burst(struct twins *t)
 	}
 }
 
-// The worlds differ in their walls, and in whether the teller has a floating IP on its interface.
+// The worlds differ in their walls, and in their floating IPs: none, the database's, or also one on the
+// teller's interface.
 static void begin(struct agent_fixture *f, unsigned world)
 {
 	members_init(f, N_FLOWS);
@@ -128,6 +129,8 @@ static void begin(struct agent_fixture *f, unsigned world)
 	for (int is_ip6 = 0; is_ip6 <= 1; is_ip6++) {
 		if (world % 3 != 0)
 			fixture_change(f, test_put_policy(members_addr(dips[world % 3], is_ip6), "shop", "a"));
+		if (world < N_WORLDS / 4)
+			fixture_change(f, test_delete(OBJECT_VIP, members_addr("203.0.113.50", is_ip6)));
 		if (world < N_WORLDS / 2)
 			continue;
 		struct vip_config *vip = test_empty_vip(members_addr("203.0.113.51", is_ip6));
@@ -149,9 +152,9 @@ START_TEST(both_paths_agree_and_no_packet_crosses_a_border)
 			send_burst(&t);
 		twins_expect_same_state(&t);
 		const struct agent_counters *c = &t.one.agent.counters;
-		ck_assert(c->drops[DROP_OUTSIDE_NETWORK] > 500 && c->inbound_plain_packets > 200 && c->local_packets > 20);
-		ck_assert(c->inbound_packets > 200 && c->outbound_packets > 100 && c->outbound_plain_packets > 100);
-		ck_assert_uint_lt(t.one.agent.n_scalar + 500, t.other.agent.n_scalar);
+		ck_assert(c->drops[DROP_OUTSIDE_NETWORK] > 500 && c->inbound_plain_packets > 50 && c->local_packets > 5);
+		ck_assert(c->inbound_packets > 50 && c->outbound_packets > 10 && c->outbound_plain_packets > 20);
+		ck_assert_uint_lt(t.one.agent.n_scalar + 100, t.other.agent.n_scalar);
 		while (agent_review_flows(&t.one.agent))
 			continue;
 		ck_assert_uint_eq(c->flows_forbidden, 0); // no flow has begun that a review would end

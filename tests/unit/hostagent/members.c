@@ -112,7 +112,7 @@ void members_add(struct agent_fixture *f)
 	put_settings(f);
 	fixture_change(f, members_network("shop"));
 	fixture_change(f, members_network("bank"));
-	for (uint16_t port = WEB; port < MEMBERS_PORTS; port++) {
+	for (uint16_t port = WEB; port < (uint16_t)MEMBERS_PORTS; port++) {
 		fixture_change(f, members_put_dip(dips[port], port));
 		fixture_change(f, members_put_dip(members_addr(dips[port], true), port));
 		CHECK(agent_config_lookup_dip(f->config, test_ref4(dips[port])) == port);

@@ -351,7 +351,7 @@ START_TEST(an_open_service_sees_the_dip_and_may_only_answer)
 {
 	static const char *const dips[] = { [WEB] = WEB_DIP, [DB] = DB_DIP, [TELLER] = "198.18.8.5" };
 	for (int family = 0; begin(family); family++) {
-		for (uint16_t vm = WEB; vm <= TELLER; vm++) {
+		for (uint16_t vm = WEB; vm <= (uint16_t)TELLER; vm++) {
 			const char *own = vm == DB ? "10.0.0.6" : "10.0.0.5";
 			for (int i = 0; i < 2; i++) {
 				EXPECT(vm, udp(vm, own, 4000, RESOLVER, 53), UPLINK, dips[vm], RESOLVER);
