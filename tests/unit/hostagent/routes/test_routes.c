@@ -328,6 +328,10 @@ START_TEST(a_translated_flow_wins_over_a_route_and_a_routed_connection_is_never_
 		ck_assert(reaches(WEB, tcp(of(WEB), 8081, OFFICE, 4000, TCP_SYN | TCP_ACK), SITE_OUTSIDE));
 		ck_assert(reaches(WEB, tcp(of(WEB), 8081, OFFICE, 4000, TCP_ACK), SITE_OUTSIDE));
 		ck_assert(arrives_unchanged(WEB, tcp(of(WEB), 8081, OFFICE, 4001, TCP_ACK), VPN));
+		struct vip_config *vip = fixture_service(site_addr(&s, "203.0.113.41"), site_addr(&s, site_vms[NODE].dip));
+		fixture_change(&s.hosts[1], test_put_vip(vip));
+		site_set_routes(&s, "shop", default_route, 1);
+		ck_assert(arrives_unchanged(NODE, tcp(of(NODE), 8080, INTERNET, 4000, TCP_ACK), VPN));
 	}
 }
 END_TEST
