@@ -55,10 +55,12 @@ static bool is_inside(const struct model *m, const struct passage *p)
 	       private_vip_lists(m, p, p->seen.src.address, source); // a reply, or a call of itself
 }
 
+// A host that is cut off does not hear that another VM has claimed a shared address, or the route through it.
 static bool may_have(const struct model *m, const struct model_vm *vm, int address)
 {
-	return vm->address == address || has_bit(vm->stale_addresses, address) ||
-	       (model_is_routed(m, vm->network, address) && m->networks[vm->network].via == vm->address);
+	const unsigned own = 1u << vm->address | vm->stale_addresses;
+	return has_bit(own, address) ||
+	       (model_is_routed(m, vm->network, address) && has_bit(own, m->networks[vm->network].via));
 }
 
 static const char *check_inside(const struct model *m, const struct passage *p)
