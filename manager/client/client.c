@@ -10,7 +10,7 @@
 #include "common/base/sorted.h"
 #include "common/io/manager_link.h"
 #include "common/io/status_report.h"
-#include "manager/client/network_cache.h"
+#include "manager/client/known_networks.h"
 
 #define VIP_PAGES_MAX 256 // whatever a mux says
 #define HOSTS_NAMED_MAX 4096 // each page repeats the names, so all hosts are asked instead of more
@@ -70,7 +70,7 @@ void client_destroy(struct client *c)
 {
 	if (c == NULL)
 		return;
-	network_cache_clear(c);
+	network_cache_fini(&c->networks);
 	manager_link_destroy(c->link);
 	uv_run(&c->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&c->loop);
@@ -81,7 +81,7 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 {
 	struct bearer *bearer = &c->config.bearer;
 	*bearer = (struct bearer){ .client = from != NULL ? *from : (struct ip_addr){ { 0 } } };
-	network_cache_clear(c); // each caller sees other networks
+	network_cache_fini(&c->networks); // each caller sees other networks
 	if (c->extra_ms != 0)
 		client_allow_delay(c, 0);
 	if (token == NULL)

@@ -49,6 +49,9 @@ bool client_has_networks(const struct client *c);
 // Is it between two requests, and did the leader answer the last one?
 bool client_can_ask_now(const struct client *c);
 
+// For network_cache.c.
+struct network_cache *client_network_cache(struct client *c);
+
 // Runs long work on another thread and waits for it, so that the leader gets its pings meanwhile. The work must not use the client.
 void client_work(struct client *c, void (*work)(void *user), void *user);
 

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/io/clock.h"
+#include "manager/client/known_networks.h"
 
 enum {
 	FIRST_QUERY_LIMIT = 32, // networks
@@ -136,7 +136,7 @@ int network_cache_find(struct client *c, const char *name, const char *tenant, c
 int network_cache_resolve(struct client *c, const struct member_name *name, struct ip_addr *ret_dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct network *network;
+	const struct network *network = NULL;
 	const int code = network_cache_find(c, name->network, name->tenant, &network, err);
 	if (code != 0 || network_to_dip(network, &name->address, ret_dip))
 		return code;
@@ -264,12 +264,7 @@ bool network_cache_needs_tenant(struct client *c, const struct network *network)
 
 void network_cache_clear(struct client *c)
 {
-	struct network_cache *cache = client_network_cache(c);
-	network_map_fini(&cache->map);
-	store_fini(&cache->known);
-	addr_list_fini(&cache->asked);
-	memory_free(cache->name_ids);
-	*cache = (struct network_cache){ 0 };
+	network_cache_fini(client_network_cache(c));
 }
 
 void network_cache_expire(struct client *c)
@@ -277,11 +272,4 @@ void network_cache_expire(struct client *c)
 	const uint64_t fetched_ms = client_network_cache(c)->fetched_ms;
 	if (fetched_ms != 0 && clock_ms(CLOCK_MONOTONIC) - fetched_ms > LIFETIME_MS)
 		network_cache_clear(c);
-}
-
-void network_cache_note_change(struct network_cache *cache)
-{
-	cache->has_all = false;
-	cache->n_queries = 0;
-	cache->asked.n = 0;
 }

@@ -9,9 +9,7 @@
 #pragma once
 
 #include "common/model/networks/member_name.h"
-#include "common/model/networks/network_map.h"
 #include "manager/client/client.h"
-#include "manager/core/state/addr_list.h"
 
 // ERR_NOT_FOUND: the caller sees no network with this id.
 NODISCARD int network_cache_get(struct client *c, const struct ip_addr *id, const struct network **ret_network,
@@ -45,20 +43,3 @@ void network_cache_clear(struct client *c);
 
 // Clears a cache that is some seconds old. A program that keeps running calls it between its requests.
 void network_cache_expire(struct client *c);
-
-// For client.c, which embeds one.
-struct network_cache {
-	struct store known; // the networks, and the settings
-	struct network_map map;
-	struct ip_addr *name_ids; // of all known networks, sorted; one occurs twice if two networks have the name
-	uint32_t n_queries;
-	uint64_t fetched_ms;
-	bool has_all;
-	bool has_failed; // so further output does not wait for the managers
-	struct addr_list asked; // the addresses, and the ids of the names, that need no further query; a set
-};
-
-struct network_cache *client_network_cache(struct client *c);
-
-// The caller has changed something, so a network that was missing may exist now.
-void network_cache_note_change(struct network_cache *cache);

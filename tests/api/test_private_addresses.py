@@ -131,7 +131,8 @@ class PrivateAddresses(unittest.TestCase):
         self.assertIn("lies in none of the network's subnets", self.scene.ctl("dip", "show", "10.0.1.2%prod", check=False).stderr)
 
     def test_a_url_takes_a_member_with_or_without_its_percent_sign_encoded(self):
-        for spelling in (quoted(self.member), self.member, quoted(f"{self.member}@shop")):
+        bare = [] if self.scene.gateway.prefix else [self.member]  # a proxy refuses it
+        for spelling in (quoted(self.member), quoted(f"{self.member}@shop"), *bare):
             self.assertEqual(self.tenant.get(f"/v1/addresses/{spelling}")["reference"], self.member)
         self.assertEqual(self.tenant.get(f"/v1/addresses/{quoted('10.0.0.2%test')}", expect=404)["field"], "dip")
         self.assertEqual(caller_of(self.lab, "viewer").get(f"/v1/addresses/{quoted(self.member)}", expect=409)["field"], "dip")

@@ -1,6 +1,7 @@
 #include "manager/api/base/private_addresses.h"
 
 #include "common/base/memory.h"
+#include "manager/core/state/addr_list.h"
 #include "manager/documents/json_values.h"
 
 struct text_builder {

@@ -6,6 +6,7 @@
 #include "common/base/text.h"
 #include "manager/api/table/openapi.h"
 #include "manager/cli/shell/help.h"
+#include "manager/cli/shell/member_operands.h"
 #include "manager/cli/shell/option_values.h"
 #include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/terminal.h"
@@ -249,20 +250,24 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	struct options resolved = *o;
 	struct vip_operands room;
 	struct cli cli = { .options = &resolved, .only_reads = only_reads(c, o) };
+	struct member_operands members = { 0 };
 	char *lists = NULL;
+	if (strcmp(c->noun, "network") != 0) // those print private addresses themselves
+		private_io_begin(&cli, &cli.client, o->is_json);
 	status = option_values_check_empty(c, n_words, o, cli.only_reads);
 	if (status == STATUS_DONE)
 		status = option_values_merge(c, &resolved, &lists);
 	if (status == STATUS_DONE)
 		status = option_values_clear_lists(&cli, c, n_words, &resolved);
 	if (status == STATUS_DONE)
-		status = private_io_begin(&cli, c, n_words, &resolved);
+		status = member_operands_resolve(&cli, c, n_words, &resolved, &members);
 	if (status == STATUS_DONE)
 		status = vip_operands_resolve(c, n_words, &resolved, &room);
 	if (status == STATUS_DONE)
 		status = c->run(&cli, resolved.operands[n_words]);
 	private_io_end();
 	cli_fini(&cli);
+	member_operands_fini(&members);
 	memory_free(lists);
 	return status;
 }

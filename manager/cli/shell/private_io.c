@@ -7,11 +7,6 @@
 #include "common/base/memory.h"
 #include "manager/api/base/private_addresses.h"
 
-// The options that can name a member or a private VIP.
-#define ADDRESS_OPTIONS \
-	(OPTION_DIP | OPTION_VIA | OPTION_VIP | OPTION_CLIENT | OPTION_ADDRESS | OPTION_TO | OPTION_OBJECT)
-#define RESOLVED_MAX (OPTION_BITS + 2)
-
 struct filter {
 	FILE **stream; // &stdout or &stderr
 	FILE *original; // NULL: the stream is not replaced
@@ -19,20 +14,17 @@ struct filter {
 };
 
 static struct {
-	struct cli *cli;
+	const void *cli;
+	struct client *const *client;
 	bool is_stdout_raw;
 	bool is_paused;
 	struct filter out;
 	struct filter err;
-	uint32_t n_resolved;
-	char *resolved[RESOLVED_MAX];
 } running;
-
-// ---- output ----
 
 static struct client *running_client(void)
 {
-	return running.cli != NULL && !running.is_paused ? running.cli->client : NULL;
+	return running.cli != NULL && !running.is_paused ? *running.client : NULL;
 }
 
 char *private_io_show_text(const char *text)
@@ -128,51 +120,16 @@ void private_io_print_verbatim(void (*print)(const json_t *value), const json_t 
 	running.is_paused = was_paused;
 }
 
-// ---- input ----
-
-static enum status resolve_word(struct cli *cli, const char **word)
+void private_io_begin(const void *cli, struct client *const *client, bool is_json)
 {
-	struct text_part part;
-	struct member_name name;
-	struct error err = { 0 };
-	char *resolved;
-	if (*word == NULL || !member_name_find(*word, &part, &name))
-		return STATUS_DONE;
-	const enum status status = cli_connect(cli);
-	if (status != STATUS_DONE)
-		return status;
-	const char *tenant = options_get(cli->options, OPTION_TENANT);
-	if (private_resolve_text(cli->client, *word, tenant != NULL ? tenant : "", &resolved, &err) != 0)
-		return cli_report(&err);
-	if (resolved != NULL)
-		*word = running.resolved[running.n_resolved++] = resolved;
-	return STATUS_DONE;
-}
-
-static bool has_address_operands(const struct command *c)
-{
-	return c->operand != NULL && (strstr(c->operand, "DIP") != NULL || strstr(c->operand, "VIP") != NULL);
-}
-
-enum status private_io_begin(struct cli *cli, const struct command *c, int n_words, struct options *o)
-{
-	enum status status = STATUS_DONE;
 	running.cli = cli;
-	running.is_stdout_raw = o->is_json;
-	running.is_paused = strcmp(c->noun, "network") == 0;
-	for (int i = 0; status == STATUS_DONE && i < OPTION_BITS; i++)
-		if ((ADDRESS_OPTIONS & OPTION_BIT(i)) != 0)
-			status = resolve_word(cli, &o->values[i]);
-	for (int i = n_words; status == STATUS_DONE && has_address_operands(c) && i < n_words + 2; i++)
-		status = resolve_word(cli, &o->operands[i]);
-	return status;
+	running.client = client;
+	running.is_stdout_raw = is_json;
 }
 
 void private_io_end(void)
 {
 	filter_remove(&running.out);
 	filter_remove(&running.err);
-	while (running.n_resolved > 0)
-		memory_free(running.resolved[--running.n_resolved]);
 	running.cli = NULL;
 }

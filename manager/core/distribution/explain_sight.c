@@ -23,7 +23,7 @@ static bool leads_to(const struct sight *sight, const struct explain_trail *trai
 	return dip != NULL && strcmp(dip->host, host) == 0 && sight_has_dip(sight, &dip->dip);
 }
 
-bool explain_sight_is_for_receiver(const struct sight *sight, const struct explain_query *query)
+bool explain_is_for_receiver(const struct sight *sight, const struct explain_query *query)
 {
 	const struct network *network = block_index_lookup(&sight->state->index.blocks, &query->src);
 	const struct dip_info *receiver = store_lookup_dip(&sight->state->store, &query->dst);
@@ -46,7 +46,7 @@ int explain_sight_admit(const struct sight *sight, const struct explain_trail *t
 	} else if (query->is_from_vm) {
 		is_own = owns_dip(sight, &query->src);
 	} else {
-		is_own = has_vip_at(sight, &query->dst) || explain_sight_is_for_receiver(sight, query);
+		is_own = has_vip_at(sight, &query->dst) || explain_is_for_receiver(sight, query);
 	}
 	return is_own ? 0
 	              : error_set(err, ERR_DENIED,

@@ -24,4 +24,4 @@ void explain_sight_filter(const struct sight *sight, const struct explain_query 
                           struct explain_trail *trail);
 
 // Does it ask a member's host about a packet from one of the reader's own members of the same network?
-bool explain_sight_is_for_receiver(const struct sight *sight, const struct explain_query *query);
+bool explain_is_for_receiver(const struct sight *sight, const struct explain_query *query);

@@ -110,8 +110,7 @@ static struct explain_question *create(struct peer *asker, uint64_t request_id, 
 static int admit(const struct peer *p, struct explain_query *query, struct error *err)
 {
 	const struct sight sight = peer_sight(p);
-	const bool is_for_host =
-		query->is_from_vm || query->inner.n_packet > 0 || explain_sight_is_for_receiver(&sight, query);
+	const bool is_for_host = query->is_from_vm || query->inner.n_packet > 0 || explain_is_for_receiver(&sight, query);
 	if (!sight_is_whole(&sight) && query->role != (is_for_host ? ROLE_AGENT : ROLE_MUX))
 		return error_set(err, ERR_DENIED, "explain: a tenant's trace begins at a mux, or at the host of its VM");
 	return explain_sight_admit(&sight, &p->trail, query, err);

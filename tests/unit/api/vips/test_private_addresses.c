@@ -171,12 +171,10 @@ END_TEST
 static const char *print_in_two_parts(const char *text, size_t n_first)
 {
 	static char printed[256];
-	static struct options options;
-	struct cli cli = { .options = &options, .client = cluster.client };
 	FILE *const original = stdout;
 	stdout = fmemopen(printed, sizeof printed, "w");
-	CHECK(private_io_begin(&cli, &(struct command){ .noun = "events" }, 1, &options) == STATUS_DONE);
-	private_io_on_networks(&cli);
+	private_io_begin(&cluster, &cluster.client, false);
+	private_io_on_networks(&cluster);
 	CHECK(fwrite(text, 1, n_first, stdout) == n_first && fflush(stdout) == 0 && fputs(text + n_first, stdout) >= 0);
 	private_io_end();
 	CHECK(fclose(stdout) == 0);
