@@ -22,7 +22,19 @@ static void begin(void)
 	CHECK_RUN("ctl cluster finalize", 0, "");
 }
 
-// Network i belongs to the tenant t<i>. Every other one is called prod, and the rest n<i>. Its block is the i-th /24.
+// A quarter of the networks have one name, and another quarter share theirs in pairs. The odd ones have their own.
+static const char *name_of(uint32_t i, char buf[NAME_BYTES])
+{
+	if (i % 2 == 1)
+		(void)text_format(buf, NAME_BYTES, "n%u", i);
+	else if (i % 4 == 2)
+		(void)text_format(buf, NAME_BYTES, "pair%u", i / 8);
+	else
+		(void)text_copy(buf, NAME_BYTES, "prod");
+	return buf;
+}
+
+// Network i belongs to the tenant t<i>, and its block is the i-th /24.
 static void add_networks(uint32_t n, const char *subnet)
 {
 	struct change_list changes = { 0 };
@@ -30,9 +42,8 @@ static void add_networks(uint32_t n, const char *subnet)
 	uint64_t version;
 	CHECK_RUN("ctl settings set networks.prefixes=198.18.0.0/15,fd00:a::/40", 0, "");
 	for (uint32_t i = 0; i < n; i++) {
-		struct network network = { .name = "prod", .n_subnets = 2 };
-		if (i % 2 == 1)
-			(void)text_format(network.name, sizeof network.name, "n%u", i);
+		struct network network = { .n_subnets = 2 };
+		name_of(i, network.name);
 		(void)text_format(network.tenant, sizeof network.tenant, "t%u", i);
 		CHECK(ip_prefix_parse(subnet, &network.subnets[0], NULL) == 0);
 		CHECK(ip_prefix_parse("fd12::/64", &network.subnets[1], NULL) == 0);
@@ -76,9 +87,10 @@ static const char *resolve(const char *text)
 static void check_member(uint32_t i)
 {
 	char dip[IP_ADDR_TEXT_BYTES];
+	char name[NAME_BYTES];
 	char wanted[MEMBER_TEXT_BYTES];
 	(void)text_format(dip, sizeof dip, "198.%u.%u.7", 18 + i / 256, i % 256);
-	(void)text_format(wanted, sizeof wanted, i % 2 == 0 ? "10.0.0.7%%prod@t%u" : "10.0.0.7%%n%u", i);
+	(void)text_format(wanted, sizeof wanted, i % 2 == 0 ? "10.0.0.7%%%s@t%u" : "10.0.0.7%%%s", name_of(i, name), i);
 	ck_assert_str_eq(show(dip), wanted);
 	ck_assert_str_eq(resolve(wanted), dip);
 }
@@ -125,7 +137,7 @@ START_TEST(a_long_result_takes_a_few_queries)
 	const uint64_t before = count_queries();
 	list = private_show_json(cluster.client, list);
 	ck_assert_uint_le(count_queries() - before, 3);
-	ck_assert_str_eq(json_string_value(json_array_get(list, 198)), "10.0.0.7%prod@t198");
+	ck_assert_str_eq(json_string_value(json_array_get(list, 198)), "10.0.0.7%pair24@t198");
 	ck_assert_str_eq(json_string_value(json_array_get(list, 199)), "10.0.0.7%n199");
 	json_decref(list);
 	cluster_end(&cluster);
