@@ -124,7 +124,11 @@ static void print_network(const json_t *document)
 	if (json_array_size(vips) == 0)
 		return;
 	putchar('\n');
-	table_print_rows("VIP=address NAME PRIVATE", json_incref(vips));
+	for (size_t i = 0; i < json_array_size(vips); i++) {
+		json_t *vip = json_array_get(vips, i);
+		json_object_set_new(vip, "kind", json_string(json_get_flag(vip, "private") ? "private" : "public"));
+	}
+	table_print_rows("VIP=address NAME KIND", json_incref(vips));
 }
 
 static enum status show_network(struct cli *cli, const char *operand)

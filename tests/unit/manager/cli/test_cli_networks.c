@@ -81,7 +81,7 @@ START_TEST(three_commands_put_a_vm_behind_a_private_vip)
 	RUN("ctl vip show db -o json", 0, "\"private\": \"10.0.0.3\"", "\"in\": \"prod\"", "\"dip\": \"10.0.0.2\"");
 	RUN("ctl vip show db -o json | ctl vip apply -f -", 0, "unchanged");
 	RUN("ctl network show prod | tr -s ' '", 0, "subnet 10.0.0.0/24\n", "10.0.0.2 db1 host1 - attached",
-	    "10.0.0.3 db ");
+	    "10.0.0.3 db private\n");
 	RUN("ctl network list | tr -s ' '", 0, "shop prod 10.0.0.0/24 1");
 	CHECK_RUN("ctl network show prod --verbose", 0, "10.0.0.0/24, block 198.18.0.0/24");
 	RUN("ctl network delete prod", 1, "network: prod is still in use by VIP 10.0.0.3%prod");
