@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/limits.h"
+#include "common/model/objects/feature.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/state_index.h"
@@ -93,6 +94,8 @@ int config_fetch_documents(struct client *c, const struct config_set *set, const
 	struct fetch f = { .client = c, .state = state, .err = err };
 	store_fini(state);
 	f.code = client_query(c, query_all(OBJECT_CLUSTER, 0), state, err);
+	if (f.code == 0 && set->networks.networks.n > 0) // an older leader could not read them
+		f.code = feature_require(FEATURE_NETWORKS, state->schema, err);
 	for (uint32_t i = 0; i < set->n_vips; i++)
 		add_key(&f, &set->vips[i].config->vip);
 	for (uint32_t i = 0; i < scope->deleted_vips.n; i++)

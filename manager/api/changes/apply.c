@@ -111,8 +111,6 @@ static json_t *make_result(struct apply *a, json_t *plan)
 {
 	const struct apply_request *r = a->request;
 	a->submission.is_unchanged = a->diff.changes.n == 0 && !a->step.is_committed;
-	if (a->step.submission.schema.to != 0)
-		a->submission.schema = a->step.submission.schema;
 	json_t *result = submission_result(&a->submission, "applied", json_object());
 	json_object_update_new(result, json_pack("{s:[], s:[], s:[], s:i, s:b}", "created", "changed", "deleted",
 	                                         "unchanged", (int)a->diff.n_unchanged, "settings", 0));

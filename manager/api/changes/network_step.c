@@ -1,6 +1,5 @@
 #include "manager/api/changes/network_step.h"
 
-#include "common/model/schema.h"
 #include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/plan.h"
 #include "manager/client/network_cache.h"
@@ -61,8 +60,6 @@ static int submit(struct network_step *step, struct api_call *call)
 		return config_fetch_documents(call->client, r->set, &(struct config_scope){ 0 }, &step->after, &call->err);
 	if (config_fetch_networks(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err) != 0)
 		return call->err.code;
-	if (step->before.schema < SCHEMA_STAYS)
-		step->before.schema = SCHEMA_STAYS;
 	return plan_apply(&step->before, &s->changes, dry_run_clock_ms(), &step->after, &call->err);
 }
 

@@ -195,6 +195,12 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	if (change.quota.max_mb != 0 && feature_require(FEATURE_MAX_MB, call->state.schema, &call->err) != 0)
 		return call->err.code;
 	struct submission s = { .changes = { 1, 1, &change } };
+	if (change.quota.max_networks != 0 || change.quota.max_addresses != 0) { // likewise, but these raise the schema
+		if (schema_step_from(call->state.schema, call->managers, &s.changes, &s.schema, &call->err) != 0)
+			return call->err.code;
+		if (s.schema.to == 0 && feature_require(FEATURE_NETWORK_QUOTAS, call->state.schema, &call->err) != 0)
+			return call->err.code;
+	}
 	if (edit_submit(call, args, change.key, &s) != 0)
 		return call->err.code;
 	*ret_result = submission_result(&s, "set", json_pack("{s:s}", "tenant", tenant));
