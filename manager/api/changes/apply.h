@@ -3,24 +3,7 @@
 #pragma once
 
 #include "manager/api/base/operation.h"
-#include "manager/documents/config_diff.h"
-
-struct apply_request {
-	struct config_set *set; // its documents get their addresses
-	struct config_scope scope;
-	uint64_t if_version; // of the cluster; 0: any
-	struct vip_expect_list expects;
-	bool expects_only_vip; // the one expectation is that of the set's one VIP, whatever its address comes to
-	struct addr_list free_names; // vip_name_id of names that must stay free
-	uint64_t free_version; // of the cluster when they were; 0: there are none
-	bool takes_over;
-	bool is_dry_run;
-	bool is_preview; // a dry run that the leader does not decide
-	bool omits_names;
-	// May reword a refusal of these changes.
-	void (*on_refusal)(const struct change_list *changes, void *user, struct error *err);
-	void *user;
-};
+#include "manager/api/changes/apply_request.h"
 
 // The result has the shape Transaction.
 NODISCARD int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result);

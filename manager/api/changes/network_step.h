@@ -5,7 +5,7 @@
 // predicts the blocks instead.
 #pragma once
 
-#include "manager/api/changes/apply.h"
+#include "manager/api/changes/apply_request.h"
 #include "manager/api/plan/submit.h"
 
 struct network_step { // all 0 at first
