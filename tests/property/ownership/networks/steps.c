@@ -273,11 +273,12 @@ static void hand_over(struct trial *t, const struct model_vm *vm)
 
 static void detach(struct trial *t, struct model_vm *vm)
 {
+	const unsigned others = ~(1u << vm->address);
 	hand_over(t, vm);
 	delete_dip(t, vm);
 	for (struct model_vm *shared = t->model.vms; shared < t->model.vms + N_VMS; shared++)
 		if (is_known(shared) && shared->network == vm->network)
-			shared->sharers &= ~(1u << vm->address);
+			shared->sharers &= others;
 }
 
 static bool delete_vm(struct trial *t, const struct choice *c)
@@ -426,6 +427,7 @@ static struct ip_addr key_of_vip(struct trial *t, const struct model_vip *v)
 // The listed addresses are those of the network `listed`, which is the VIP's own in a valid document.
 static struct change put_vip(struct trial *t, const struct model_vip *v, int listed)
 {
+	CHECK(v->network != NONE);
 	struct vip_config *config = test_empty_vip(t->site->texts[FIRST_VIP]);
 	config->vip = key_of_vip(t, v);
 	config->is_private = !is_vip(v->address);
@@ -482,8 +484,8 @@ static struct model_vip draw_vip(struct trial *t, int vip, int network)
 	choice &= ~(1u << next.address);
 	if (choice == 0)
 		return next;
-	next.backends =
-		1u << trial_pick_bit(t, (choice & model_taken(m, network)) != 0 ? choice & model_taken(m, network) : choice);
+	const unsigned in_use = choice & model_taken(m, network);
+	next.backends = 1u << trial_pick_bit(t, in_use != 0 ? in_use : choice);
 	if (next.is_whole) {
 		next.sources = next.backends;
 		return next;
@@ -749,6 +751,9 @@ void steps_begin(struct trial *t)
 	for (int i = 0; i < N_DIPS; i++)
 		t->site->routes[i] = NONE;
 	for (int tenant = 0; tenant < N_TENANTS; tenant++) {
+		struct quota quota = { .max_networks = 1000, .max_addresses = 100000 }; // these also bound its resting blocks
+		CHECK(text_copy(quota.tenant, sizeof quota.tenant, site_tenants[tenant]));
+		expect(t, true, OPERATOR, (struct change){ .key = object_key_of(OBJECT_QUOTA, &quota), .quota = quota });
 		expect(
 			t, true, tenants[tenant],
 			test_put_group(site_tenants[tenant], group_names[GROUP_OPEN], "in any from anywhere,out any to anywhere"));

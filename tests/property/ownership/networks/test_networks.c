@@ -16,6 +16,13 @@ void trial_fail(struct trial *t, const char *format, ...)
 	va_end(args);
 }
 
+int trial_pick_bit(struct trial *t, unsigned set)
+{
+	for (int n = trial_pick(t, set == 0 ? 1 : __builtin_popcount(set)); n > 0; n--)
+		set &= set - 1;
+	return set == 0 ? NONE : __builtin_ctz(set);
+}
+
 // Takes the sequence's step, or draws one that is possible.
 static void take_next_step(struct trial *t, struct sequence *q, struct random *random)
 {

@@ -139,9 +139,11 @@ static void fail_packet(struct trial *t, const struct connection *c, enum side f
 
 static struct end end_of(const struct model *m, const struct model_vm *vm, struct socket local, struct socket remote)
 {
-	return (struct end){ .vm = vm == NULL ? NONE : (int)(vm - m->vms),
-		                 .run = vm == NULL ? 0 : vm->run,
-		                 .n_changes = is_member(vm) ? m->networks[vm->network].n_changes : 0,
+	if (vm == NULL)
+		return (struct end){ .vm = NONE, .local = local, .remote = remote };
+	return (struct end){ .vm = (int)(vm - m->vms),
+		                 .run = vm->run,
+		                 .n_changes = vm->network != NONE ? m->networks[vm->network].n_changes : 0,
 		                 .local = local,
 		                 .remote = remote };
 }

@@ -72,12 +72,7 @@ static inline int trial_pick(struct trial *t, int n)
 }
 
 // One of the bits that are set, or NONE.
-static inline int trial_pick_bit(struct trial *t, unsigned set)
-{
-	for (int n = trial_pick(t, set == 0 ? 1 : __builtin_popcount(set)); n > 0; n--)
-		set &= set - 1;
-	return set == 0 ? NONE : __builtin_ctz(set);
-}
+int trial_pick_bit(struct trial *t, unsigned set);
 
 // ---- steps.c ----
 
