@@ -101,6 +101,7 @@ static int start_data_plane(struct program *p, struct error *err)
 		.max_dip_flows = c->max_dip_flows,
 		.max_dip_evictable = c->max_dip_evictable,
 		.proxy_arp = c->proxy_arp,
+		.proxies_members = c->proxies_members,
 		.probe_address = c->probe_address,
 		.probe_address6 = c->probe_address6,
 		.cache = shared_uplink_cache(p->shared),

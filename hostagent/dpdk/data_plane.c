@@ -294,7 +294,9 @@ static void announce(void *arg)
 
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
 {
-	if (dp->loops[HOST_SHARD]->agent.settings.proxy_arp) // which never changes
+	const struct agent_settings *settings = &dp->loops[HOST_SHARD]->agent.settings; // they never change
+	const bool is_member = dp->config != NULL && agent_config_is_member(dp->config, addr);
+	if (settings->proxy_arp || (settings->proxies_members && is_member))
 		(void)dpdk_errands_run(&dp->loops[HOST_SHARD]->errands, &dp->loops[HOST_SHARD]->poller, EXPLAIN_PATIENCE_US,
 		                       announce, &(struct announcement){ .loop = dp->loops[HOST_SHARD], .addr = addr });
 }

@@ -42,6 +42,7 @@ struct data_plane_config {
 	uint32_t max_dip_flows; // of struct agent_settings, as the next one
 	uint32_t max_dip_evictable;
 	bool proxy_arp;
+	bool proxies_members;
 	struct ip_addr probe_address; // put on the tap beside the node's own; unspecified: none
 	struct ip_addr probe_address6; // likewise of IPv6
 	const struct cache_memory *cache; // of a shared uplink; NULL: there is none
@@ -168,7 +169,7 @@ uint32_t data_plane_flow_capacity(const struct data_plane *dp); // of one shard
 // Has the VM sent a frame to this port, which stands by, since this was asked last? Then vm_events_fd was readable.
 bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port);
 
-// With proxy_arp: tells the uplink's segment that the address is here now. An unspecified one is fine.
+// Tells the uplink's segment that the address is here now, if the agent answers for it. An unspecified one is fine.
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr);
 
 // Sends the packet of moves_write_tunnel_probe.

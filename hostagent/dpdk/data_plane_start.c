@@ -44,6 +44,7 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 		.max_dip_flows = config->max_dip_flows,
 		.max_dip_evictable = config->max_dip_evictable,
 		.proxy_arp = config->proxy_arp,
+		.proxies_members = config->proxies_members,
 		.probe_address = ip_addr_is_unspecified(probe) ? 0 : ip_addr_to_v4(probe),
 	};
 	if (address6 != NULL)

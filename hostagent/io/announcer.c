@@ -14,8 +14,8 @@ static void on_sessions(void *user)
 int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
                    struct node_troubles *troubles, struct error *err)
 {
-	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1 };
-	if (config->proxy_arp) {
+	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1, .has_only_members = config->proxies_members };
+	if (config->proxy_arp || config->proxies_members) {
 		a->groups = memory_array(1, sizeof *a->groups);
 		if (a->groups == NULL)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -85,6 +85,15 @@ static uint32_t list_routes(const struct data_plane *dp, const struct agent_conf
 	return n;
 }
 
+static uint32_t keep_members(const struct agent_config *c, struct routed_vip *routes, uint32_t n)
+{
+	uint32_t n_kept = 0;
+	for (uint32_t i = 0; i < n; i++)
+		if (agent_config_is_member(c, &routes[i].vip))
+			routes[n_kept++] = routes[i];
+	return n_kept;
+}
+
 // Nobody announces such a VIP.
 static void note_direct(struct announcer *a, const struct agent_config *c)
 {
@@ -127,12 +136,14 @@ static void join_groups(struct announcer *a, const struct routed_vip *routes, ui
 static int announce(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
-	if (c == NULL)
+	if (c == NULL || (a->has_only_members && c->n_networks == 0 && a->joined == 0))
 		return 0;
 	struct routed_vip *routes = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *routes);
 	if (routes == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	const uint32_t n = list_routes(dp, c, routes);
+	uint32_t n = list_routes(dp, c, routes);
+	if (a->has_only_members)
+		n = keep_members(c, routes, n);
 	uint64_t hash = 0;
 	for (uint32_t i = 0; i < n; i++)
 		hash += hash_bytes(&routes[i].vip, sizeof routes[i].vip, routes[i].bits);

@@ -18,7 +18,8 @@ struct announcer {
 	struct routes routes;
 	struct session_watch *sessions;
 	uint64_t announced; // a hash of what is
-	struct node_groups *groups; // NULL: there is no proxy_arp
+	struct node_groups *groups; // NULL: the agent answers for no DIP on the segment
+	bool has_only_members; // as proxies_members
 	uint64_t joined; // a hash of the addresses whose groups are joined
 	uint32_t first_slot; // of those addresses
 };

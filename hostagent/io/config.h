@@ -26,6 +26,7 @@ struct agent_file_config {
 	uint16_t max_vms;
 	uint16_t mss;
 	bool proxy_arp;
+	bool proxies_members; // a shared uplink has neither that nor BGP, so it answers ARP and ND for members alone
 	struct ip_addr probe_address; // IPv4: what probes of VMs come from
 	struct ip_addr probe_address6; // likewise of DIPs of IPv6
 	struct bgp_file_config bgp;

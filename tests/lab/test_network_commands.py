@@ -99,6 +99,7 @@ class BareSite(unittest.TestCase):
         before = kernel_state(second.namespace)
         first.anantactl("init", "--pool", POOL)
         second.join(first)
+        self.assertNotIn("proxy_arp", second.run("cat", "/etc/ananta/agent.json").stdout)  # it would change how plain VMs migrate
         first.anantactl("settings", "set", f"networks.prefixes={PREFIXES},100.64.0.0/16", "--wait")
         eventually(lambda: len(self.routes(second)) == 3, "the machine has a route for each prefix")
         first.anantactl("settings", "set", f"networks.prefixes={PREFIXES}", "--wait")

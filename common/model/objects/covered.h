@@ -17,6 +17,20 @@ static inline bool settings_have_host_address(const struct cluster_settings *s, 
 	return ip_prefixes_contain(s->host_prefixes, s->n_host_prefixes, addr);
 }
 
+// Does the address lie in networks.prefixes? Of all DIPs and VIPs, only members and private VIPs do.
+static inline bool network_prefixes_contain(const struct cluster_settings *settings, const struct ip_addr *addr)
+{
+	return ip_prefixes_contain(settings->network_prefixes, settings->n_network_prefixes, addr);
+}
+
+// Does the fabric stop sending the DIP's packets to this host once the DIP has left it? On a site that announces by
+// ARP and ND, an agent on a shared uplink answers for its members even without `proxy_arp`.
+static inline bool settings_route_follows(const struct cluster_settings *s, const struct node_info *host,
+                                          const struct ip_addr *dip)
+{
+	return host->routes_follow || (host->is_shared && s->announces_on_segment && network_prefixes_contain(s, dip));
+}
+
 // Do `hosts.prefixes` say all that an agent needs of another host, apart from moves? A revoked host is an exception to them.
 // So is a shared one, since a prefix does not vouch for an address that a VIP lists as a DIP.
 static inline bool settings_cover_host(const struct cluster_settings *s, const struct node_info *host)

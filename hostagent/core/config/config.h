@@ -456,6 +456,9 @@ static HOT_PATH bool agent_config_is_in_networks(const struct agent_config *c, c
 	              : agent_prefixes_hold(&c->network_prefixes, load32(addr));
 }
 
+// The same for a DIP.
+bool agent_config_is_member(const struct agent_config *c, const struct ip_addr *dip);
+
 // The network of a local DIP; NULL: it is no member, or is not here.
 static inline const struct agent_network *agent_config_network_of(const struct agent_config *c, struct addr_ref dip)
 {

@@ -34,7 +34,7 @@ void config_begin_networks(struct config_build *b)
 		mark_prefix(c, &settings->network_prefixes[i]);
 }
 
-static bool is_member(const struct agent_config *c, const struct ip_addr *dip)
+bool agent_config_is_member(const struct agent_config *c, const struct ip_addr *dip)
 {
 	return agent_config_is_in_networks(c, wire_bytes(dip), !ip_addr_is_v4(dip));
 }
@@ -43,7 +43,7 @@ static bool is_member(const struct agent_config *c, const struct ip_addr *dip)
 static const struct network *find_network(const struct config_build *b, const struct ip_addr *dip)
 {
 	const struct agent_config *c = b->config;
-	if (!is_member(c, dip))
+	if (!agent_config_is_member(c, dip))
 		return NULL;
 	for (uint32_t i = 0; i < c->n_networks; i++)
 		if (agent_network_has(&c->networks[i], wire_bytes(dip), !ip_addr_is_v4(dip)))
@@ -81,7 +81,7 @@ enum dip_problem config_join_network(struct config_build *b, const struct ip_add
 {
 	struct agent_config *c = b->config;
 	const struct network *network = find_network(b, dip);
-	if (network == NULL && is_member(c, dip))
+	if (network == NULL && agent_config_is_member(c, dip))
 		return DIP_UNKNOWN_NETWORK;
 	const struct agent_network *n = network != NULL ? take_network(b, network) : NULL;
 	if (!is_first && c->network_of_port[port] != n)
@@ -109,7 +109,7 @@ void config_put_member_lease(const struct config_build *b, struct agent_dhcp *dh
 bool config_may_use_outside(const struct config_build *b, const struct ip_addr *dip)
 {
 	const struct network *network = find_network(b, dip);
-	return network != NULL ? network->has_outside : !is_member(b->config, dip);
+	return network != NULL ? network->has_outside : !agent_config_is_member(b->config, dip);
 }
 
 // ---- Routes ----

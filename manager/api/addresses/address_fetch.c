@@ -4,6 +4,7 @@
 
 #include "common/model/schema.h"
 #include "manager/api/plan/body.h"
+#include "manager/client/network_cache.h"
 
 int address_refuse_unknown(struct api_call *call, const struct ip_addr *dip)
 {
@@ -51,7 +52,7 @@ static bool has_fixed_route(struct api_call *call, const char *first_host, const
 void address_warn_of_route(struct api_call *call, const struct dip_info *before, const char *host, json_t *result)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (before == NULL)
+	if (before == NULL || network_cache_match(call->client, &before->dip) != NULL) // a member's route follows it
 		return;
 	const struct ip_addr way = dip_info_has_via(before) ? before->via : before->dip;
 	const struct object_key gone = object_key_of_name(

@@ -92,8 +92,6 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 	                 : role == JOIN_GATEWAY
 	                     ? configs_gateway(&run->site, context_managers_json(&c))
 	                     : configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
-	if (role == JOIN_AGENT && !run->facts->is_pod) // members of private networks need routes that follow them
-		json_object_set_new(config, "proxy_arp", json_true());
 	return context_write_json(SITE_DIR, basename(site_roles[role].config), config, err);
 }
 

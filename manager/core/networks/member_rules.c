@@ -59,7 +59,7 @@ int member_rules_check_place(const struct network_facts *f, const struct dip_inf
 	const struct dip_info *old = store_lookup_dip(f->store, &dip->dip);
 	const struct node_info *host = store_lookup_host(f->store, dip->host);
 	const bool is_here = old != NULL && strcmp(old->host, dip->host) == 0;
-	if (network != NULL && !is_here && !host->routes_follow)
+	if (network != NULL && !is_here && !settings_route_follows(&f->store->settings, host, &dip->dip))
 		return error_set(err, ERR_CONFLICT, "host: \"%s\" cannot run members of networks, because %s", dip->host,
 		                 host->awaits_agent ? "its agent has not connected yet"
 		                                    : "routes do not follow its VMs; give its agent \"bgp\" or \"proxy_arp\"");

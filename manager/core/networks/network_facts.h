@@ -14,9 +14,3 @@ struct network_facts {
 	const struct addr_index *attached;
 	const struct addr_index *vms;
 };
-
-// Does the address lie in networks.prefixes? Of all DIPs and VIPs, only members and private VIPs do.
-static inline bool network_prefixes_contain(const struct cluster_settings *settings, const struct ip_addr *addr)
-{
-	return ip_prefixes_contain(settings->network_prefixes, settings->n_network_prefixes, addr);
-}

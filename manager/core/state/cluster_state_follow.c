@@ -378,7 +378,7 @@ static int release_dip(struct cluster_state *s, const struct dip_info *dip, stru
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
-	if (!move_rules_forget_lost(&s->store, &put.dip.move))
+	if (!move_rules_forget_lost(&s->store, &put.dip))
 		return 0;
 	if (dip->move.is_incoming && !put.dip.move.is_incoming) {
 		const struct cluster_event e =

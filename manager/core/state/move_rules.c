@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/covered.h"
 #include "common/model/schema.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/rules.h"
@@ -34,10 +35,12 @@ static bool is_lost(const struct store *store, const char *host, enum host_silen
 	return mark != NULL && mark->info.silence >= silence;
 }
 
-bool move_rules_forget_lost(const struct store *store, struct dip_move *move)
+bool move_rules_forget_lost(const struct store *store, struct dip_info *dip)
 {
+	struct dip_move *move = &dip->move;
 	const struct node_info *first = store_lookup_host(store, move->first_host);
-	const bool forgets_first = first != NULL && first->routes_follow && is_lost(store, first->name, HOST_SILENT);
+	const bool forgets_first = first != NULL && settings_route_follows(&store->settings, first, &dip->dip) &&
+	                           is_lost(store, first->name, HOST_SILENT);
 	const bool forgets_other = store_host_is_revoked(store, move->other_host) ||
 	                           (move->other_interface[0] == '\0' && is_lost(store, move->other_host, HOST_DEAD));
 	if (forgets_first)

@@ -31,4 +31,4 @@ void move_rules_forget_host(struct dip_move *move, const char *host);
 
 // Takes out the other host if it is revoked, or dead after the VM has left it; and a first host that muxes do not reach, if routes
 // follow DIPs. False: nothing changes.
-bool move_rules_forget_lost(const struct store *store, struct dip_move *move);
+bool move_rules_forget_lost(const struct store *store, struct dip_info *dip);

@@ -30,10 +30,10 @@ bool sharing_involves(const struct store *store, const struct dip_info *dip, con
 
 // ---- the attachment ----
 
-static bool do_routes_follow(const struct store *store, const char *host)
+static bool do_routes_follow(const struct store *store, const char *host, const struct dip_info *dip)
 {
 	const struct node_info *node = store_lookup_host(store, host);
-	return node == NULL || node->routes_follow;
+	return node == NULL || settings_route_follows(&store->settings, node, &dip->dip);
 }
 
 // The address joins a move of its holder only before the switch, since it has no flows to bring along afterwards.
@@ -51,7 +51,7 @@ static struct dip_move choose_move(const struct store *store, const struct dip_i
 		memcpy(move.other_interface, holder->move.other_interface, sizeof move.other_interface);
 	}
 	const bool has_switched = is_in_move && strcmp(routed_to, move.other_host) == 0;
-	if (strcmp(routed_to, holder->host) != 0 && (has_switched || !do_routes_follow(store, routed_to)))
+	if (strcmp(routed_to, holder->host) != 0 && (has_switched || !do_routes_follow(store, routed_to, dip)))
 		memcpy(move.first_host, routed_to, sizeof move.first_host);
 	return move;
 }
@@ -148,8 +148,8 @@ static int check_pair(const struct store *store, const struct dip_info *a, const
 	const bool is_same_host = strcmp(a->host, b->host) == 0;
 	if (a == b || (is_same_host && !a->is_stopped && strcmp(a->interface, b->interface) == 0))
 		return error_set(err, ERR_INVALID, "between: VM \"%s\" is listed twice", a->vm);
-	const char *fixed = do_routes_follow(store, a->host) ? b->host : a->host;
-	if (is_same_host || do_routes_follow(store, fixed))
+	const char *fixed = do_routes_follow(store, a->host, a) ? b->host : a->host;
+	if (is_same_host || do_routes_follow(store, fixed, a))
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "between: \"%s\" and \"%s\" are on different hosts, and routes do not follow an address that "

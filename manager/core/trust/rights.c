@@ -5,9 +5,9 @@
 #include "common/base/sorted.h"
 #include "common/model/defaults.h"
 #include "common/model/objects/machine.h"
+#include "common/model/objects/covered.h"
 #include "common/model/schema.h"
 #include "manager/core/access/access_rules.h"
-#include "manager/core/networks/network_facts.h"
 
 struct author {
 	const struct store *store;

@@ -111,7 +111,9 @@ uint32_t moves_write_announcement(const struct agent *a, const struct ip_addr *a
 {
 	const struct mac *mac = &a->settings.uplink_mac;
 	struct nd_info to_all = { 0 };
-	if (!a->settings.proxy_arp || ip_addr_is_unspecified(addr))
+	const bool is_proxied_member =
+		a->settings.proxies_members && a->config != NULL && agent_config_is_member(a->config, addr);
+	if (!(a->settings.proxy_arp || is_proxied_member) || ip_addr_is_unspecified(addr))
 		return 0;
 	if (ip_addr_is_v4(addr)) {
 		arp_write_request(frame, mac, ip_addr_to_v4(addr), ip_addr_to_v4(addr), NULL);

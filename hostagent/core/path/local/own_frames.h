@@ -11,7 +11,7 @@ bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_i
 // A question or a RST about an idle flow (conntrack/idle_resets.h), in AGENT_FRAME_BYTES_MAX.
 bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d);
 
-// With proxy_arp: tells the segment that the address is here. Into AGENT_FRAME_BYTES_MAX; returns its bytes, 0: there is nothing to say.
+// If the agent answers ARP or ND for the address: tells the segment that the address is here. Into AGENT_FRAME_BYTES_MAX; returns its bytes, 0: there is nothing to say.
 uint32_t moves_write_announcement(const struct agent *a, const struct ip_addr *addr, uint8_t *frame);
 
 // An empty packet as this host would forward it to `host`, which is of the family of the DIP's way. It tests the network before a move.

@@ -3,9 +3,12 @@
 
 #include "hostagent/core/path/packet/addresses.h"
 
-// With proxy_arp: local DIPs, their vias, and the host's outside addresses.
+// With proxy_arp: local DIPs, their vias, and the host's outside addresses. With proxies_members: local members.
 static inline bool segment_answers_for(const struct agent *a, struct addr_ref addr)
 {
+	if (a->settings.proxies_members && !addr_ref_is_none(agent_dip_at(a, addr)) &&
+	    agent_config_network_of(a->config, addr) != NULL)
+		return true;
 	return a->settings.proxy_arp && (!addr_ref_is_none(agent_dip_at(a, addr)) || agent_is_outside(a, addr));
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/covered.h"
 
 #define BUSY_US 1000u
 #define REST_US 1000000u
@@ -77,10 +78,10 @@ static bool is_expected(const struct moves *m, const struct dip_info *info)
 	return info->move.is_incoming && is_me(m, info->move.other_host);
 }
 
-static bool do_routes_follow(const struct moves *m, const char *name)
+static bool do_routes_follow(const struct moves *m, const char *name, const struct dip_info *info)
 {
 	const struct node_info *host = store_lookup_host(m->store, name);
-	return host != NULL && host->routes_follow;
+	return host != NULL && settings_route_follows(&m->store->settings, host, &info->dip);
 }
 
 // The address of a host that the DIP's packets are forwarded to; NULL: it has none of that family.
@@ -428,7 +429,7 @@ static enum move_obstacle obstacle_of(const struct moves *m, const struct move *
 		return MOVE_OBSTACLE_REVOKED;
 	if (!v->is_probed)
 		return v->n_fetches < MOVE_FETCHES_MAX ? MOVE_OBSTACLE_LINK : MOVE_OBSTACLE_NONE;
-	if (v->has_tunnel || is_me(m, info->move.first_host) || do_routes_follow(m, info->host))
+	if (v->has_tunnel || is_me(m, info->move.first_host) || do_routes_follow(m, info->host, info))
 		return MOVE_OBSTACLE_NONE;
 	return tunnel_end(m, info, m->host) == NULL ? MOVE_OBSTACLE_FAMILY : MOVE_OBSTACLE_TUNNEL;
 }
@@ -612,8 +613,8 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 {
 	const struct node_info *host = store_lookup_host(m->store, m->host);
 	const bool is_first = is_me(m, info->move.first_host);
-	const bool stays =
-		is_first && (!m->network_follows || (host != NULL && outside_addr_for(&host->outside, &v->dip) != NULL));
+	const bool follows = m->network_follows || do_routes_follow(m, m->host, info);
+	const bool stays = is_first && (!follows || (host != NULL && outside_addr_for(&host->outside, &v->dip) != NULL));
 	const bool is_other = is_me(m, info->move.other_host);
 	struct traffic_seen t = { .dip = v->ref };
 	if (is_other ? info->move.is_incoming : stays)
@@ -639,7 +640,7 @@ bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip)
 static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *info, struct mono_time now)
 {
 	struct traffic_seen t = { .dip = v->ref };
-	if (info->move.first_host[0] == '\0' || do_routes_follow(m, info->move.first_host) ||
+	if (info->move.first_host[0] == '\0' || do_routes_follow(m, info->move.first_host, info) ||
 	    mono_elapsed_us(v->quiet_since, now) < MOVE_QUIET_US || !see_traffic(m, &t))
 		return false;
 	const bool is_quiet = t.n_forwarded == v->n_forwarded && mono_is_before(v->since, v->quiet_since);

@@ -50,6 +50,7 @@ struct agent_settings {
 	uint32_t max_dip_evictable; // and of them evictable ones (flow_state.h): beyond, its own oldest gives way
 	bool
 		proxy_arp; // answer ARP and ND on the uplink for local DIPs and vias (a shared segment without routes per host)
+	bool proxies_members; // the same for the members of private networks alone
 };
 
 // The place of an agent among the shards of its host. All 0: it is the only one.

@@ -441,6 +441,24 @@ START_TEST(a_member_comes_only_to_a_host_whose_routes_follow)
 }
 END_TEST
 
+// Its plain DIPs keep their static routes, as they did before there were networks.
+START_TEST(a_shared_uplink_on_a_segment_makes_only_members_follow)
+{
+	struct change host = test_put_node(OBJECT_HOST, "host3", "10.0.0.23");
+	const struct ip_addr plain = test_addr("10.1.3.11");
+	begin();
+	host.node.is_shared = true;
+	ALLOWED(put(OPERATOR, host));
+	REFUSED(put(OPERATOR, start_of("db1", "host3")), ERR_CONFLICT, "host: ");
+	struct change settings = { .key.kind = OBJECT_SETTINGS, .settings = state.store.settings };
+	settings.settings.announces_on_segment = true;
+	ALLOWED(put(OPERATOR, settings));
+	ck_assert_str_eq(start(start_of("db1", "host3")), "10.0.0.2 fd12::2");
+	ck_assert(!settings_route_follows(&state.store.settings, store_lookup_host(&state.store, "host3"), &plain));
+	end();
+}
+END_TEST
+
 // ---- VIPs ----
 
 static struct change put_subnet_snat(void)
@@ -837,7 +855,8 @@ SUITE_MAIN("manager-networks", a_subnet_gets_the_lowest_aligned_block_and_keeps_
            each_nic_of_a_vm_keeps_its_addresses_through_a_stop,
            a_full_subnet_gives_way_to_the_next_and_a_full_network_applies_nothing,
            a_bad_start_names_its_field_and_the_private_address, a_member_always_has_the_tenant_of_its_network,
-           an_interface_is_in_one_network_or_in_none, a_member_comes_only_to_a_host_whose_routes_follow,
+           an_interface_is_in_one_network_or_in_none, a_shared_uplink_on_a_segment_makes_only_members_follow,
+           a_member_comes_only_to_a_host_whose_routes_follow,
            a_private_vip_gets_an_address_that_no_vm_has_or_is_expected_at,
            a_vip_lists_only_the_addresses_of_its_own_network,
            a_tenant_needs_the_verb_for_networks_and_no_prefix_for_their_addresses,
