@@ -605,6 +605,32 @@ START_TEST(arp_and_neighbor_discovery_speak_private_addresses)
 }
 END_TEST
 
+static bool is_answered_on_segment(const char *dip)
+{
+	static const struct mac all = { { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff } };
+	return pass(UPLINK, test_arp(ARP_REQUEST, &TEST_MAC_A, "10.0.0.1", &all, dip, &all)).verdict == AGENT_TO_UPLINK;
+}
+
+static bool is_announced_on_segment(const char *dip)
+{
+	uint8_t room[AGENT_FRAME_BYTES_MAX];
+	const struct ip_addr address = test_addr(dip);
+	return moves_write_announcement(&f.agent, &address, room) > 0;
+}
+
+START_TEST(a_shared_uplink_speaks_on_the_segment_for_members_alone)
+{
+	members_init(&f, 16);
+	ck_assert(!is_answered_on_segment(WEB_DIP) && !is_announced_on_segment(WEB_DIP));
+	f.agent.settings.proxies_members = true;
+	ck_assert(is_answered_on_segment(WEB_DIP) && is_announced_on_segment(WEB_DIP));
+	ck_assert(is_announced_on_segment("fd00:a:0:7::5"));
+	ck_assert(!is_answered_on_segment(PLAIN_DIP) && !is_announced_on_segment(PLAIN_DIP));
+	ck_assert(!is_answered_on_segment(FAR_DIP));
+	fixture_fini(&f);
+}
+END_TEST
+
 static bool answer_has(const void *bytes, size_t n)
 {
 	return last.verdict == AGENT_TO_VM && memmem(last.frame, last.len, bytes, n) != NULL;
@@ -702,7 +728,8 @@ SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
            errors_arrive_with_private_addresses_and_cannot_be_forged_from_the_internet, groups_name_private_addresses,
            the_access_lists_of_a_public_vip_do_not_stand_between_members,
            a_flow_ends_when_a_new_subnet_hides_its_client, a_port_is_in_one_known_network_or_closed,
-           each_subnet_has_a_gateway_and_probes_pass, arp_and_neighbor_discovery_speak_private_addresses,
+           each_subnet_has_a_gateway_and_probes_pass, a_shared_uplink_speaks_on_the_segment_for_members_alone,
+           arp_and_neighbor_discovery_speak_private_addresses,
            dhcp_gives_the_private_address_and_the_subnets_mask_gateway_and_resolver,
            a_large_frame_between_members_passes_whole, a_capture_shows_the_addresses_that_the_vm_sees,
            explain_follows_a_packet_through_the_port)
