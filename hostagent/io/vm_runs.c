@@ -131,8 +131,8 @@ static bool take_answer(struct vm_runs *r, int code, const struct error *err)
 		return true;
 	}
 	if (asked->move.step == MOVE_START)
-		node_trouble_begin(r->troubles, TROUBLE_START_REFUSED, format_subject(asked, text), "VM %s: %s",
-		                   asked->vm, err->text);
+		node_trouble_begin(r->troubles, TROUBLE_START_REFUSED, format_subject(asked, text), "VM %s: %s", asked->vm,
+		                   err->text);
 	r->next = i + deferred_entry(&r->deferred, i).n;
 	r->repeat_ms = uv_now(r->loop) + VM_RUNS_REPEAT_MS;
 	return true;

@@ -21,6 +21,7 @@ struct snat_view {
 	const struct vip_config *vip;
 	struct snat_pool_status pool;
 	uint32_t n_dips;
+	uint32_t n_omitted; // for lack of room
 	struct dip_row *dips;
 };
 
@@ -78,6 +79,16 @@ static int compare_leased(const void *a, const void *b)
 	return ip_addr_compare(x->dip, y->dip);
 }
 
+// In a private network the list may be a whole subnet, and most of its addresses have no VM.
+static void drop_unused_addresses(struct snat_view *v)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < v->n_dips; i++)
+		if (v->dips[i].info != NULL || v->dips[i].leased_ports > 0)
+			v->dips[n++] = v->dips[i];
+	v->n_dips = n;
+}
+
 // What it shows is borrowed from the state, the leases and the nodes.
 static int view_init(struct snat_view *v, const struct store *state, const struct vip_config *vip,
                      const struct leases_reply *leases, const struct node_list *nodes)
@@ -92,6 +103,8 @@ static int view_init(struct snat_view *v, const struct store *state, const struc
 	take_leases(v, leases);
 	for (uint32_t i = 0; i < nodes->n; i++)
 		take_node(v, &nodes->items[i]);
+	if (vip->network[0] != '\0')
+		drop_unused_addresses(v);
 	return 0;
 }
 
@@ -164,7 +177,7 @@ static json_t *make_view(const struct snat_view *v)
 	                 (json_int_t)p->n_ports, "leased", (json_int_t)p->n_held, "quarantined",
 	                 (json_int_t)p->n_quarantined, "free", (json_int_t)count_free(p), "leased_percent",
 	                 (json_int_t)percent_of(p->n_held, p->n_ports), "dips", make_dips(v), "n_dips",
-	                 (int)v->vip->n_snat_dips, "note", make_note(v));
+	                 (int)(v->n_dips + v->n_omitted), "note", make_note(v));
 }
 
 static int fetch(struct api_call *call, const struct vip_config *vip)
@@ -194,6 +207,7 @@ int snat_usage_run(struct api_call *call, json_t *args, json_t **ret_result)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (view.n_dips > max_dips) {
 		qsort(view.dips, view.n_dips, sizeof *view.dips, compare_leased);
+		view.n_omitted = view.n_dips - max_dips;
 		view.n_dips = max_dips;
 	}
 	*ret_result = make_view(&view);

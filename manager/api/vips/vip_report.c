@@ -104,8 +104,12 @@ static int choose_rows(struct report *r)
 			add_row(r, (struct traffic_key){ vip->vip, e->dips[k].dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT }, i,
 			        k);
 	}
-	for (uint32_t k = 0; k < vip->n_snat_dips; k++)
-		add_row(r, (struct traffic_key){ vip->vip, vip->snat_dips[k], 0, 0, TRAFFIC_OF_SNAT }, vip->n_endpoints, k);
+	const bool omits_unused = vip->network[0] != '\0' && r->state->has_cluster; // the list may be a whole subnet
+	for (uint32_t k = 0; k < vip->n_snat_dips; k++) {
+		const struct ip_addr *dip = &vip->snat_dips[k];
+		if (!omits_unused || store_lookup_address(r->state, dip) != NULL)
+			add_row(r, (struct traffic_key){ vip->vip, *dip, 0, 0, TRAFFIC_OF_SNAT }, vip->n_endpoints, k);
+	}
 	if (r->n_rows > r->max_rows) {
 		qsort(r->rows, r->n_rows, sizeof *r->rows, compare_urgencies);
 		r->n_rows = r->max_rows;
