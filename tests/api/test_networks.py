@@ -16,14 +16,13 @@ def vip(network, dip="10.0.0.2", **fields):
 class Networks(unittest.TestCase):
     maxDiff = None
 
-    @classmethod
-    def setUpClass(cls):
-        cls.lab = Labs.make("w", has_gateway=True, managers=1, muxes=1, hosts=2, vms=0).up("--networks", "proxy_arp")
-        cls.addClassCleanup(cls.lab.down)
-        cls.operator, cls.viewer, cls.placer = (caller_of(cls.lab, role) for role in ("operator", "viewer", "placer"))
-        cls.bank = caller_of(cls.lab, "tenant", "bank")
-        cls.lab.anantactl("grant", "set", "tenant/shop", "--verbs", "read,apply,delete,networks")
-        cls.shop = Caller(gateway_of(cls.lab), cls.lab.ask("access", "create", "shop", "--role", "tenant", "--tenant", "shop")["token"], "shop")
+    def setUp(self):
+        self.lab = Labs.make("w", has_gateway=True, managers=1, muxes=1, hosts=2, vms=0).up("--networks", "proxy_arp")
+        self.addCleanup(self.lab.down)
+        self.operator, self.viewer, self.placer = (caller_of(self.lab, role) for role in ("operator", "viewer", "placer"))
+        self.bank = caller_of(self.lab, "tenant", "bank")
+        self.lab.anantactl("grant", "set", "tenant/shop", "--verbs", "read,apply,delete,networks")
+        self.shop = Caller(gateway_of(self.lab), self.lab.ask("access", "create", "shop", "--role", "tenant", "--tenant", "shop")["token"], "shop")
 
     def test_a_network_is_changed_only_with_the_verb_and_its_members_only_by_placers(self):
         document = {"subnets": SUBNETS}

@@ -1,5 +1,6 @@
 """A site that the packages of 0.3.0 made is upgraded under traffic, with the commands of the guide."""
 
+import functools
 import os
 import shutil
 import subprocess
@@ -17,10 +18,10 @@ PAGE, HEADING = "docs/guides/upgrading.md", "Upgrade a site of servers"
 
 @long_tier
 class SiteUpgrade(Expelling):
-    @classmethod
-    def setUpClass(cls):
+    @functools.cached_property
+    def old_build(self):
         programs = subprocess.run([f"{REPOSITORY}/tests/released/build", "0.3.0"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
-        cls.old_build = os.path.dirname(programs)
+        return os.path.dirname(programs)
 
     def add_server(self):
         server = self.segment.add_server(installs=False)
