@@ -14,7 +14,7 @@
 static const char *const pools[] = { "public", "other" };
 
 // How the Services at one address share it.
-enum sharing { SHARING_NONE, SHARING_BY_OUR_KEY, SHARING_BY_METALLBS_KEY };
+enum sharing { SHARING_OFF, SHARING_BY_OUR_KEY, SHARING_BY_METALLBS_KEY };
 
 // A solution: the address of each Service, or NONE for one that should not exist.
 static uint32_t goals[SERVICES];
@@ -66,7 +66,7 @@ static void choose_goals(bool shares)
 		goals[i] = is_edited[i] ? NONE : before[i];
 	}
 	for (uint32_t idx = 0; idx < ADDRS; idx++)
-		sharings[idx] = shares ? below(3) : SHARING_NONE;
+		sharings[idx] = shares ? below(3) : SHARING_OFF;
 	for (uint32_t i = 0; i < SERVICES; i++)
 		if (!is_edited[i]) {
 			const struct kube_options *o = &api.services[i].object.options;
@@ -75,7 +75,7 @@ static void choose_goals(bool shares)
 	for (uint32_t n = 0; n < 4 * SERVICES; n++) {
 		const uint32_t i = below(SERVICES);
 		const uint32_t idx = below(ADDRS);
-		if (goals[i] == NONE && (count_at(goals, idx) == 0 || sharings[idx] != SHARING_NONE))
+		if (goals[i] == NONE && (count_at(goals, idx) == 0 || sharings[idx] != SHARING_OFF))
 			goals[i] = idx;
 	}
 }
@@ -85,7 +85,7 @@ static void choose_goals(bool shares)
 static bool may_request_pool(uint32_t i, const bool *is_done)
 {
 	const uint32_t pool = goals[i] / POOL_SIZE;
-	if (sharings[goals[i]] != SHARING_NONE || api.services[i].object.options.share[0] != '\0' ||
+	if (sharings[goals[i]] != SHARING_OFF || api.services[i].object.options.share[0] != '\0' ||
 	    (before[i] != NONE && before[i] / POOL_SIZE == pool))
 		return false;
 	for (uint32_t k = 0; k < SERVICES; k++)
@@ -104,7 +104,7 @@ static void edit(uint32_t i, const bool *is_done)
 	} else if (goals[i] != NONE) {
 		o.addresses[KUBE_IPV4] = addr_at(goals[i]);
 		o.is_share_optional = sharings[goals[i]] == SHARING_BY_METALLBS_KEY;
-		if (sharings[goals[i]] != SHARING_NONE)
+		if (sharings[goals[i]] != SHARING_OFF)
 			(void)text_format(o.share, sizeof o.share, "k%u", o.is_share_optional ? 0 : goals[i]);
 	}
 	v->object.options = o;
