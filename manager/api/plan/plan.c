@@ -408,7 +408,8 @@ static json_t *make_snat_keys(const struct store *s, const struct vip_config *vi
 		char member[MEMBER_TEXT_BYTES];
 		const char *item = json_string_value(json_array_get(list, i));
 		(void)text_format(member, sizeof member, "%s%%%s", item, vip->network);
-		json_object_set_new(keys, strchr(item, '/') != NULL ? item : member, json_true());
+		const bool is_member = vip->network[0] != '\0' && strchr(item, '/') == NULL;
+		json_object_set_new(keys, is_member ? member : item, json_true());
 	}
 	json_decref(document);
 	return keys;
