@@ -188,6 +188,8 @@ START_TEST(a_new_network_and_its_vips_are_planned_applied_exported_and_pruned_to
 	begin();
 	RUN(JSON(ALL) "ctl apply --dry-run -f -", 4, "network prod of tenant shop: create", "vip 10.0.0.200%prod of",
 	    "snat: + 10.0.0.0/24\n", "4 to create");
+	RUN(JSON("{`vip`:`203.0.113.8`,`tenant`:`shop`,`snat`:{`dips`:[`10.1.1.11`]}}") "ctl vip plan -f -", 4,
+	    "snat: + 10.1.1.11\n"); // outside networks
 	RUN("ctl network list -o json", 0, "[]");
 	RUN(JSON(ALL) "ctl apply -f -", 0, "network prod@shop created", "vip 10.0.0.200%prod created", "(web)",
 	    "4 changed, 0 unchanged");
