@@ -273,9 +273,7 @@ static void check_arriving(struct header sent, uint16_t from, const struct agent
 		return; // the tunnel's sender is a mux or a host
 	const bool is_from_peer =
 		from == MEMBERS_UPLINK ? block_of(sent.src, sent.is_ip6) == network : places[from] == network;
-	if (is_private(now.src, now.is_ip6, network))
-		CHECK(is_from_peer);
-	else if (from == DB && is_behind_db(now.src, now.is_ip6))
+	if (is_private(now.src, now.is_ip6, network) || (from == DB && is_behind_db(now.src, now.is_ip6)))
 		CHECK(is_from_peer);
 	else if (from == MEMBERS_UPLINK)
 		CHECK(is_resolver(now.src, now.is_ip6));
