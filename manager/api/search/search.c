@@ -248,7 +248,9 @@ int search_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	static void (*const finders[])(struct search * s) = { find_vips,  find_dips,   find_hosts,
 		                                                  find_muxes, find_groups, find_tenants };
-	struct search s = { .call = call, .words = read_words(call->client, json_get_text(args, "q")), .is_complete = true };
+	struct search s = { .call = call,
+		                .words = read_words(call->client, json_get_text(args, "q")),
+		                .is_complete = true };
 	if (s.words.text[0] == '\0')
 		return api_refuse(call, "q: must be a name or an address, or a part of one");
 	s.per_kind = json_given(args, "per_kind") != NULL ? (uint32_t)json_get_number(args, "per_kind") : PER_KIND_DEFAULT;
