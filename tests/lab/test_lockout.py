@@ -85,7 +85,8 @@ class LockoutTest(unittest.TestCase):
         self.lab.wait_announced(ROUTED)
         eventually(lambda: self.lab.attach("vm2-1", check=False).returncode == 0, "host2 is back")
         eventually(self.host2_announces, "host2 announces its DIP")
-        self.assertGreater(self.lab.counters("mux", "mux1")["membership_denials"], 0)
+        eventually(lambda: self.lab.counters("mux", "mux1").get("membership_denials", 0) > 0,
+                   "mux1 is connected again and has counted its denials")
 
     @long_tier
     def test_removed_nodes_learn_it_from_a_manager_and_remember_it(self):
