@@ -42,6 +42,9 @@ add_compile_definitions(_GNU_SOURCE ANANTA_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
 include(${CMAKE_CURRENT_LIST_DIR}/hardening.cmake)
 
+if(ANANTA_SANITIZE)
+  add_compile_definitions(ANANTA_SANITIZED) # common/base/compiler.h
+endif()
 if(ANANTA_SANITIZE STREQUAL "asan")
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "ASan builds need clang. Remove ${CMAKE_BINARY_DIR}, which has another compiler, and use the preset asan")
