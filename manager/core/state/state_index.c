@@ -242,8 +242,9 @@ void tenant_usage_add(struct tenant_usage *usage, enum object_kind kind, const v
 		usage->counts.n[QUOTA_GROUPS] += factor;
 		usage->n_bytes += factor * share_quota_bytes(NULL, group);
 		usage->n_rules += factor * group->n_rules;
-		return;
 	}
+	if (kind != OBJECT_VIP) // networks have quotas of their own (network_rules.h)
+		return;
 	struct quota_usage counts = { 0 };
 	quota_usage_add_vip(&counts, document);
 	for (int i = 0; i < QUOTA_KINDS; i++)

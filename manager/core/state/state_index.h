@@ -76,5 +76,5 @@ const struct tenant_usage *state_index_usage(const struct state_index *x, const 
 // The tenant of a VIP or group.
 const char *tenant_of_document(enum object_kind kind, const void *document);
 
-// Adds (sign 1) or subtracts (sign -1) a VIP or group.
+// Adds (sign 1) or subtracts (sign -1) a VIP or group. Objects of other kinds do not count.
 void tenant_usage_add(struct tenant_usage *usage, enum object_kind kind, const void *document, int sign);
