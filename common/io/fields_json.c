@@ -313,11 +313,8 @@ static bool has_ports(const json_t *protocol)
 // Terraform writes null for an unset attribute, but so does a template for a misspelt variable. NULL: the null admits nothing more.
 static const char *effect_of_null(const struct field *f, const json_t *object)
 {
-	if (f->type == FIELD_DENY)
-		return "no source is denied; if that is intended, omit it or write []";
-	if (f->group != NULL && strcmp(f->group, "walls") == 0 &&
-	    (f->type == FIELD_WORD || strcmp(f->name, "prefixes") == 0))
-		return "the default applies, which may leave a wall open; if that is intended, omit it";
+	if (f->if_null != NULL)
+		return f->if_null;
 	if (strcmp(f->name, "protocol") == 0)
 		return "all protocols are allowed; if that is intended, omit it or write \"any\"";
 	if (strcmp(f->name, "ports") == 0 && !f->is_alternative && has_ports(json_object_get(object, "protocol")))
@@ -329,10 +326,16 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 {
 	char inner[ERROR_TEXT_BYTES];
 	char text[2 * ERROR_TEXT_BYTES];
+	const char *warned_group = "";
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
 		const json_t *group = f->group != NULL ? json_object_get(object, f->group) : object;
 		const json_t *value = f->name != NULL ? json_object_get(group, f->name) : NULL;
+		if (f->group != NULL && json_is_null(group) && f->if_null != NULL && strcmp(warned_group, f->group) != 0) {
+			(void)text_format(text, sizeof text, "%s%s: is null, so %s", path, f->group, f->if_null);
+			add_warning(warnings, text);
+			warned_group = f->group;
+		}
 		if (json_is_null(value) && effect_of_null(f, object) != NULL) {
 			(void)text_format(text, sizeof text, "%s%s%s%s: is null, so %s", path, f->group != NULL ? f->group : "",
 			                  f->group != NULL ? "." : "", f->name, effect_of_null(f, object));

@@ -20,13 +20,19 @@ bool field_was_given(const struct record *record, uint64_t given, const char *na
 
 // ---- limits ----
 
+// What a null means in fields that restrict something.
+static const char no_limit[] = "no limit applies; if that is intended, omit it";
+static const char none_denied[] = "no source is denied; if that is intended, omit it or write []";
+static const char maybe_open[] = "the default applies, which may leave a wall open; if that is intended, omit it";
+static const char maybe_off[] = "the default applies, which may turn a protection off; if that is intended, omit it";
+
 static const struct field vip_limits_fields[] = {
 	{ "pps", NUMBER(vip_limits, pps), 1, LIMIT_VIP_PPS, 0, "packets/s", "200000",
-	  "the maximum packet rate (`drop_over_vip_pps`)", "0.1.0" },
+	  "the maximum packet rate (`drop_over_vip_pps`)", "0.1.0", .if_null = no_limit },
 	{ "bps", NUMBER(vip_limits, bps), LIMIT_VIP_BPS_MIN, LIMIT_VIP_BPS, 0, "bit/s", "1000000000",
-	  "the maximum bit rate, counted from the IP header (`drop_over_vip_bps`)", "0.1.0" },
+	  "the maximum bit rate, counted from the IP header (`drop_over_vip_bps`)", "0.1.0", .if_null = no_limit },
 	{ "syn_per_s", NUMBER(vip_limits, syn_per_s), 1, LIMIT_VIP_PPS, 0, "connections/s", "5000",
-	  "the maximum rate of new TCP connections (`drop_over_vip_syn`)", "0.1.0" },
+	  "the maximum rate of new TCP connections (`drop_over_vip_syn`)", "0.1.0", .if_null = no_limit },
 	{ "burst_ms", NUMBER(vip_limits, burst_ms), 1, LIMIT_BURST_MS, BURST_DEFAULT_MS, "ms", "200",
 	  "the burst size, as time at the full rate", "0.1.0" },
 };
@@ -205,7 +211,7 @@ static const struct field endpoint_fields[] = {
 	  .record = &prefix_record, .example = "[\"192.0.2.0/24\"]", .since = "0.1.0",
 	  .text = "allowed sources. The longest matching prefix of both lists decides" },
 	{ "deny", LIST_AS("deny", FIELD_DENY, endpoint, access), 0, LIMIT_ACCESS_RULES_PER_VIP, .unit = "prefix",
-	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]", .since = "0.1.0",
+	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]", .since = "0.1.0", .if_null = none_denied,
 	  .text = "denied sources. A source in neither list is allowed only if there is no `allow` list" },
 };
 
@@ -234,7 +240,8 @@ static const struct field vip_vm_fields[] = {
 	  .text = "like an endpoint's `allow`, but it also filters replies to the VM's own connections" },
 	{ "deny", LIST_AS("deny", FIELD_DENY, vip_vm, access), 0, LIMIT_ACCESS_RULES_PER_VIP, .unit = "prefix",
 	  .record = &prefix_record, .example = "[\"192.0.2.66/32\"]", .since = "0.2.0", .feature = FEATURE_VM,
-	  .text = "like an endpoint's `deny`, but it also filters replies to the VM's own connections" },
+	  .text = "like an endpoint's `deny`, but it also filters replies to the VM's own connections",
+	  .if_null = none_denied },
 };
 const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 
@@ -269,13 +276,15 @@ static const struct field vip_fields[] = {
 	  .since = "0.1.0", .text = "the tenant that it belongs to. Another tenant's document cannot replace it" },
 	{ "announce", .type = FIELD_WORD, AT(vip_config, announce), .words = announce_words, .example = "\"segment\"",
 	  .since = "0.3.0", .feature = FEATURE_SEGMENT, .otherwise = "`default`: the setting `vips.announce`",
+	  .if_null = "the setting vips.announce decides where it is announced; if that is intended, omit it",
 	  .text = "`bgp`: muxes announce a route. `segment`: one mux [answers ARP or ND](../guides/segment.md)" },
 	{ "name", .type = FIELD_TEXT, AT(vip_config, name), .example = "\"prod/shop/web\"", .since = "0.3.0",
 	  .feature = FEATURE_POOLS,
 	  .text = "A-Z a-z 0-9 . _ - / with at least one letter. A tenant has one VIP of each family under a name" },
 	{ "pool", .type = FIELD_TEXT, AT(vip_config, pool), .is_alternative = true, .example = "\"public\"",
 	  .since = "0.3.0", .feature = FEATURE_POOLS, .otherwise = "`default`, if there is `name` but no `vip`",
-	  .text = "the [pool](../guides/pools.md) that gives the address. It needs `name`" },
+	  .text = "the [pool](../guides/pools.md) that gives the address. It needs `name`",
+	  .if_null = "a VIP without `vip` gets an address of the pool \"default\"; if that is intended, omit it" },
 	{ "family", .type = FIELD_WORD, AS(NULL, vip_config, family), .words = families, .is_alternative = true,
 	  .example = "\"ipv6\"", .since = "0.3.0", .feature = FEATURE_IGNORABLE,
 	  .text = "the family of the address from the pool. `auto` follows the DIPs, and needs one" },
@@ -287,11 +296,13 @@ static const struct field vip_fields[] = {
 	  .text = "for `--selector`: keys of up to 127 and values of up to 63 of A-Z a-z 0-9 . _ - /" },
 	{ "in", .type = FIELD_TEXT, AT(vip_config, network), .is_alternative = true, .example = "\"prod\"",
 	  .since = "0.4.0", .feature = FEATURE_NETWORKS,
-	  .text = "the private network of the VIP's VMs. The document then lists their private addresses" },
+	  .text = "the private network of the VIP's VMs. The document then lists their private addresses",
+	  .if_null = "the DIPs are outside all private networks; if that is intended, omit it" },
 	{ "private", .type = FIELD_WORD, AT(vip_config, is_private), .words = private_words, .is_alternative = true,
 	  .example = "\"auto\"", .since = "0.4.0", .feature = FEATURE_NETWORKS, .otherwise = "a public VIP",
 	  .text = "instead of `vip` and `pool`: an address of the network `in`, which only its members reach. `auto` "
-	          "takes a free one, and needs `name`" },
+	          "takes a free one, and needs `name`",
+	  .if_null = "the VIP is public; if that is intended, omit it" },
 	{ "reserved", .type = FIELD_FLAG, AT(vip_config, is_reserved), .example = "true", .since = "0.4.0",
 	  .feature = FEATURE_RESERVED,
 	  .text = "the tenant keeps the address while nothing uses it, so `endpoints`, `snat` and `vm` may all be absent" },
@@ -318,7 +329,7 @@ static const struct field vip_fields[] = {
 	  .text = "if the VIP keeps muxes overloaded: `police` limits it to its share, `divert` routes it to a scrubbing "
 	          "service, and `blackhole` withdraws it temporarily" },
 	{ "limits", .type = FIELD_BLOCK, AT(vip_config, limits), .record = &vip_limits_record, .since = "0.1.0",
-	  .text = "rate limits, which apply at each mux separately" },
+	  .text = "rate limits, which apply at each mux separately", .if_null = no_limit },
 	{ "fastpath", .type = FIELD_NOT, AT(vip_config, avoids_fastpath), .example = "false", .since = "0.1.0",
 	  .text = "`false`: its connections use the muxes even inside the data centre" },
 	{ "endpoints", LIST(FIELD_LIST, vip_config, endpoints), 1, LIMIT_ENDPOINTS_PER_VIP, .unit = "endpoint",
@@ -361,6 +372,7 @@ static const struct field_word ownerships[] = {
 };
 static const struct field_word compatibilities[] = { { "default", COMPATIBILITY_DEFAULT },
 	                                                 { "0.2.0", COMPATIBILITY_0_2_0 },
+	                                                 { "0.3.0", COMPATIBILITY_0_3_0 },
 	                                                 { "current", COMPATIBILITY_CURRENT },
 	                                                 { NULL, 0 } };
 static const struct field_word default_announce_words[] = { { "bgp", false }, { "segment", true }, { NULL, 0 } };
@@ -405,41 +417,45 @@ static const struct field settings_fields[] = {
 	  "how often the cluster's keys are replaced", "0.1.0", .group = "keys", .zero = "never" },
 	{ "infrastructure", .type = FIELD_WORD, AT(cluster_settings, infrastructure), .words = walls, .group = "walls",
 	  .example = "\"closed\"", .since = "0.2.0", .feature = FEATURE_WALLS, .otherwise = wall_default,
+	  .if_null = maybe_open,
 	  .text = "`closed`: VMs cannot begin connections to managers, muxes, hosts and their host's gateways" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, closed), .most = LIMIT_CLOSED_PREFIXES, .unit = "prefix",
 	  .record = &prefix_record, .group = "walls", .example = "[\"10.0.0.0/16\"]", .since = "0.2.0",
-	  .feature = FEATURE_WALLS, .text = "further addresses that count as infrastructure", .otherwise = "none" },
+	  .feature = FEATURE_WALLS, .text = "further addresses that count as infrastructure", .otherwise = "none",
+	  .if_null = maybe_open },
 	{ "open", LIST(FIELD_ARRAY, cluster_settings, open), .most = LIMIT_OPEN_SERVICES, .unit = "service",
 	  .record = &open_service_record, .group = "walls", .since = "0.2.0", .feature = FEATURE_WALLS,
 	  .text = "services of a closed infrastructure that VMs may use", .otherwise = "none" },
 	{ "dips", .type = FIELD_WORD, AT(cluster_settings, dip_access), .words = walls, .group = "walls",
 	  .example = "\"closed\"", .since = "0.2.0", .feature = FEATURE_WALLS, .otherwise = wall_default,
+	  .if_null = maybe_open,
 	  .text = "`closed`: an endpoint's `allow` and `deny` also apply to packets sent directly to its DIPs" },
 	{ "link_local", .type = FIELD_WORD, AT(cluster_settings, link_local), .words = walls, .group = "walls",
 	  .example = "\"closed\"", .since = "0.3.0", .feature = FEATURE_LINK_LOCAL, .otherwise = "`default`: open",
+	  .if_null = maybe_open,
 	  .text = "`closed`: VMs cannot begin connections to 169.254.0.0/16, except to the services in `open`" },
 	{ "egress_pps", NUMBER(cluster_settings, egress_pps), 1, LIMIT_EGRESS_PPS, 0, "packets/s", "500000",
 	  "the maximum packet rate of each DIP that has no limit of its own (`drop_over_dip_pps`)", "0.2.0",
-	  .feature = FEATURE_WALLS, .group = "walls" },
+	  .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },
 	{ "egress_bps", NUMBER(cluster_settings, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS, 0, "bit/s",
 	  "2000000000", "the maximum bit rate of such a DIP, counted from the IP header (`drop_over_dip_bps`)", "0.2.0",
-	  .feature = FEATURE_WALLS, .group = "walls" },
+	  .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },
 	{ "enabled", .type = FIELD_NOT, AT(cluster_settings, dhcp_is_off), .group = "dhcp", .example = "false",
 	  .since = "0.2.0", .feature = FEATURE_IGNORABLE,
 	  .text = "`false`: agents do not answer their VMs' DHCP and DHCPv6 requests" },
 	{ "ownership", .type = FIELD_WORD, AT(cluster_settings, ownership), .words = ownerships, .group = "security",
-	  .example = "\"enforced\"", .since = "0.2.0", .feature = FEATURE_TRUST,
+	  .example = "\"enforced\"", .since = "0.2.0", .feature = FEATURE_TRUST, .if_null = maybe_off,
 	  .otherwise = "`default`: enforced, but open in a cluster that began before schema 4",
 	  .text = "`enforced`: a host attaches only the DIPs of its grant, keeps its address, and signs with a key of its "
 	          "own" },
 	{ "ip6_hash", .type = FIELD_WORD, AT(cluster_settings, ip6_hash), .words = hashes6, .group = "security",
-	  .example = "\"keyed\"", .since = "0.2.0", .feature = FEATURE_TRUST,
+	  .example = "\"keyed\"", .since = "0.2.0", .feature = FEATURE_TRUST, .if_null = maybe_off,
 	  .otherwise = "`default`: keyed, but plain in a cluster that began before schema 4",
 	  .text = "`keyed`: clients cannot choose IPv6 addresses that all hash to one DIP. You can change it only while "
 	          "there is no IPv6 VIP" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, host_prefixes), .most = LIMIT_HOST_PREFIXES, .unit = "prefix",
 	  .record = &prefix_record, .group = "hosts", .example = "[\"10.0.0.0/24\"]", .since = "0.3.0",
-	  .feature = FEATURE_HOST_PREFIXES,
+	  .feature = FEATURE_HOST_PREFIXES, .if_null = maybe_open,
 	  .text = "networks that contain only hosts, muxes and routers. Agents need no list of the hosts in them",
 	  .otherwise = "none" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, network_prefixes), .most = LIMIT_NETWORK_PREFIXES,
@@ -451,9 +467,10 @@ static const struct field settings_fields[] = {
 	  .text = "how muxes announce the VIPs, new or existing, whose documents have no `announce`" },
 	{ "release", .type = FIELD_WORD, AS("compatibility", cluster_settings, compatibility), .words = compatibilities,
 	  .group = "compatibility", .example = "\"current\"", .since = "0.4.0", .feature = FEATURE_COMPATIBILITY,
-	  .otherwise = "`default`: current, but 0.2.0 after an upgrade from 0.2.0 or 0.1.0, and with `defaults`",
-	  .text = "`0.2.0`: [scripts written for that release](../guides/upgrading.md#from-020) "
-	          "keep working" },
+	  .if_null = maybe_off,
+	  .otherwise = "`default`: current, but the earlier release after an upgrade from it, and with `defaults`",
+	  .text = "scripts written for [`0.2.0`](../guides/upgrading.md#from-020) or "
+	          "[`0.3.0`](../guides/upgrading.md#from-030) keep working" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

@@ -68,6 +68,7 @@ struct field {
 	const char *group; // documents have it in an object of this name, with its neighbours
 	const char *zero;
 	const char *otherwise; // what holds without it, where `standard` does not say it
+	const char *if_null; // a warning for a null, which makes the object wider or more public than a value would
 	const struct field_word *words;
 	const struct record *record; // of blocks and of the elements of lists
 	const struct pb_codec *codec; // of FIELD_OWN

@@ -18,6 +18,8 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(RELEASE_0_3_0, SCHEMA_SEAMS, 0, RAISES, "the value `0.3.0` of `compatibility.release`", \
+	  "compatibility.release: all managers must support this value") \
 	X(NETWORKS, SCHEMA_STAYS, SCHEMA_STAYS, RAISES, "private networks", "networks: all programs must support them") \
 	X(NETWORK_QUOTAS, SCHEMA_STAYS, 0, RAISES, "`max_networks` and `max_addresses` in a quota", \
 	  "max_networks and max_addresses: all managers must support them") \
@@ -78,6 +80,7 @@ enum feature_gate {
 	X(READ_SETS, SCHEMA_STAYS, 0, WAITS, "pruning beside changes of other VIPs", NULL) \
 	X(TOKEN_LIMITS, SCHEMA_STAYS, 0, WAITS, "read-only tokens, rotation of tokens, and join tokens over HTTP", \
 	  "read-only tokens, rotation, and join tokens over HTTP: all managers must support them") \
+	X(FREED_POLICIES, SCHEMA_SEAMS, 0, WAITS, "the tenant and groups of a libvirt domain that is defined again", NULL) \
 	X(SIGN_ON, SCHEMA_STAYS, 0, WAITS, "sign-on", "all managers must support sign-on") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \
 	  "access tokens and gateways: all managers must support them")

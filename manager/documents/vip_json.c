@@ -121,6 +121,13 @@ static bool asks_pool(const json_t *root)
 	return json_given(root, "vip") == NULL && (json_given(root, "name") != NULL || json_given(root, "pool") != NULL);
 }
 
+// A tool that writes null for every unset field also writes "vip" and "pool", and only gets a warning.
+static bool lacks_only_private(const json_t *root)
+{
+	return json_is_null(json_object_get(root, "private")) && json_given(root, "in") != NULL &&
+	       json_object_get(root, "vip") == NULL && json_object_get(root, "pool") == NULL;
+}
+
 // There is no default family: an IPv6 document that loses its last DIP would turn into another VIP.
 static int settle_family(struct vip_config *vip, bool is_unplaced, struct error *err)
 {
@@ -149,6 +156,10 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 	// A template leaves it blank when its variable is unset.
 	if (!is_unplaced && json_is_null(json_object_get(root, "vip")) && json_given(root, "private") == NULL)
 		return error_set(err, ERR_INVALID, "%svip: is blank; give an address, or a \"name\" to get one from a pool",
+		                 path);
+	if (is_unplaced && lacks_only_private(root))
+		return error_set(err, ERR_INVALID,
+		                 "%sprivate: is blank, so the VIP would get a public address; write \"auto\", or omit it",
 		                 path);
 	root = is_unplaced ? json_copy(root) : split_prefix(root);
 	if (rewrite_for_network(root, err) != 0) {

@@ -14,8 +14,10 @@
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
 #define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
 #define COMPATIBLE_NOTE "begins-compatible" // likewise
+#define THIRD_NOTE "begins-as-0.3.0" // likewise
 #define DEFAULTS_COUNTER "first_defaults" // in answers before there is a cluster; managers of 0.2.0 do not send it
 #define SECOND_DEFAULTS_COUNTER "second_defaults" // likewise, and nor do those of 0.3.0
+#define THIRD_DEFAULTS_COUNTER "third_defaults" // nor those of 0.4.0
 
 enum { ASK_MS = 50, SAY_WAITING_MS = 5000, ASKERS_MAX = 256, NOTED_SCHEMA_MAX = 64 };
 
@@ -24,6 +26,7 @@ struct other {
 	bool is_ready; // to begin with us, or has begun
 	bool has_other_defaults; // than this one
 	bool lacks_second_defaults;
+	bool lacks_third_defaults;
 	uint32_t schema; // that it knows
 };
 
@@ -54,11 +57,12 @@ static void answer(const struct formation *f, struct conn *c, uint64_t request_i
 	m.cluster.n_replicas = f->config->n_replicas;
 	memcpy(m.cluster.replicas, f->config->replicas, sizeof m.cluster.replicas);
 	(void)text_copy(m.cluster.program_version, sizeof m.cluster.program_version, ANANTA_VERSION);
-	m.cluster.n_counters = 3;
+	m.cluster.n_counters = 4;
 	m.cluster.counters[0] = (struct counter){ .name = SCHEMA_COUNTER, .value = f->config->schema_known };
 	m.cluster.counters[1] = (struct counter){ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults };
 	m.cluster.counters[2] =
 		(struct counter){ .name = SECOND_DEFAULTS_COUNTER, .value = f->config->has_second_defaults };
+	m.cluster.counters[3] = (struct counter){ .name = THIRD_DEFAULTS_COUNTER, .value = f->config->has_third_defaults };
 	(void)conn_send(c, &m);
 }
 
@@ -113,7 +117,9 @@ static const struct conn_handler asker_handler = { .on_message = on_request, .on
 static struct formation_outcome wanted_outcome(const struct manager_config *c, enum replica_birth birth)
 {
 	const uint32_t schema = c->has_first_defaults ? SCHEMA_FIRST : c->schema_known;
-	return (struct formation_outcome){ .birth = birth, .schema = schema, .is_compatible = c->has_second_defaults };
+	return (struct formation_outcome){
+		.birth = birth, .schema = schema, .is_compatible = c->has_second_defaults, .keeps_0_3_0 = c->has_third_defaults
+	};
 }
 
 static void settle(struct formation *f, enum replica_birth birth)
@@ -125,6 +131,8 @@ static void settle(struct formation *f, enum replica_birth birth)
 			f->outcome.schema = f->others[i].schema;
 		if (f->others[i].lacks_second_defaults)
 			f->outcome.is_compatible = false;
+		if (f->others[i].lacks_third_defaults)
+			f->outcome.keeps_0_3_0 = false;
 	}
 }
 
@@ -210,8 +218,10 @@ static void compare_defaults(const struct formation *f, const struct cluster_rep
 		         ": a cluster begins when all files agree\"",
 		         (unsigned long long)reply->id, (unsigned long long)(has_first ? reply->id : f->config->id));
 	o->has_other_defaults = differs;
-	if (reply->stage != STAGE_MEMBER)
-		o->lacks_second_defaults = counter_value(reply->counters, reply->n_counters, SECOND_DEFAULTS_COUNTER, 0) == 0;
+	if (reply->stage == STAGE_MEMBER)
+		return;
+	o->lacks_second_defaults = counter_value(reply->counters, reply->n_counters, SECOND_DEFAULTS_COUNTER, 0) == 0;
+	o->lacks_third_defaults = counter_value(reply->counters, reply->n_counters, THIRD_DEFAULTS_COUNTER, 0) == 0;
 }
 
 static void on_reply(const struct cluster_reply *reply, void *user)
@@ -301,6 +311,8 @@ static int note_outcome(const struct manager_config *config, const struct format
 {
 	char name[NAME_BYTES];
 	int code = (o->is_compatible ? data_dir_note : data_dir_forget)(config->data_dir, COMPATIBLE_NOTE, err);
+	if (code == 0)
+		code = (o->keeps_0_3_0 ? data_dir_note : data_dir_forget)(config->data_dir, THIRD_NOTE, err);
 	for (uint32_t i = SCHEMA_FIRST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
 		(void)text_format(name, sizeof name, SCHEMA_NOTE, i);
 		code = (i == o->schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
@@ -313,6 +325,7 @@ struct formation_outcome formation_noted(const struct manager_config *config)
 	char name[NAME_BYTES];
 	struct formation_outcome o = { .birth = REPLICA_JOINS };
 	o.is_compatible = data_dir_has_note(config->data_dir, COMPATIBLE_NOTE);
+	o.keeps_0_3_0 = data_dir_has_note(config->data_dir, THIRD_NOTE);
 	for (uint32_t i = SCHEMA_FIRST; o.schema == 0 && i <= NOTED_SCHEMA_MAX; i++)
 		if (text_format(name, sizeof name, SCHEMA_NOTE, i) && data_dir_has_note(config->data_dir, name))
 			o.schema = i < config->schema_known ? i : config->schema_known;

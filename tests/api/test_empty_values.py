@@ -64,6 +64,7 @@ class EmptyValues(ApiTest):
         return answer.status in (400, 404, 422) and answer["detail"].startswith(name)
 
     def test_every_change_refuses_empty_parameters_and_fields(self):
+        self.operator.put(f"/v1/vips/{self.vip}", self.document)  # which a null would let prune delete
         self.addCleanup(setattr, self.gateway.judge, "succeeded", set(self.gateway.judge.succeeded))  # a success by chance tests no operation
         accepted, n_tried = [], 0
         for method, template, operation, arguments, schema, body in self.changes():
@@ -93,7 +94,10 @@ class EmptyValues(ApiTest):
     def test_a_null_is_refused_only_where_it_would_widen(self):
         self.operator.post("/v1/transactions", {"vips": [self.document], "tenant": None, "owner": None, "selector": None})
         self.operator.post("/v1/transactions", {"vips": [], "prune": True, "selector": "env!="}, expect=422)
-        self.operator.post("/v1/transactions", {"vips": [self.document], "if_versions": {"settings": None}}, expect=422)
+        self.operator.post("/v1/transactions", {"vips": [self.document], "if_versions": {"settings": None}})
+        settings = {"settings": {"health": {"host_dead_s": 77}}, "if_versions": {"settings": None}}
+        self.operator.post("/v1/transactions", settings, dry_run=True, expect=422)
+        self.operator.post("/v1/transactions", {"vips": [self.document], "prune": True, "tenant": "test", "selector": None}, dry_run=True)
         self.assertEqual(self.operator.post("/v1/tokens", {"name": "odd", "role": "viewer", "tenant": None}, dry_run=True)["role"], "viewer")
 
     def test_a_vip_keeps_its_pool_unless_it_is_taken_over(self):

@@ -1,13 +1,15 @@
-// Whether a cluster behaves as 0.2.0 did, where 0.3.0 became stricter (docs/adr/025-compatibility-with-0.2.0.md).
+// Whether a cluster behaves as 0.2.0 or 0.3.0 did, where the next release changed something that scripts rely on
+// (docs/adr/025-compatibility-with-0.2.0.md).
 //
 // The setting `compatibility.release` decides. Its default follows the cluster's history:
 //
-//   schema below SCHEMA_OWNERS   on. Managers of 0.2.0 may still be replicas, so nothing is stored
-//   up to SCHEMA_STAYS           off. Managers of 0.3.0 may be replicas, and they must apply the log alike
-//   from SCHEMA_STAYS on         cluster_info.is_compatible. The founders set it, or the command that skips the
-//                                schemas of 0.3.0
+//   schema below SCHEMA_OWNERS   0.2.0. Its managers may still be replicas, so nothing is stored
+//   below SCHEMA_STAYS           0.3.0, for the same reason
+//   from SCHEMA_STAYS on         0.2.0 with cluster_info.is_compatible. The founders set it, or the command that skips
+//                                the schemas of 0.3.0
+//   from SCHEMA_SEAMS on         also 0.3.0 with cluster_info.keeps_0_3_0, which is set in the same way
 //
-// These files ask:
+// These files ask for 0.2.0:
 //
 //   hostagent/core/walls/walls_build.c         `vm.allow` and `vm.deny` do not apply at the DIP
 //   manager/core/state/run_rules.c             a stop that an agent reports frees the address
@@ -16,6 +18,16 @@
 //   manager/io/peers/shares.c                  tenants, viewers and placers have no connection limits of their own
 //   manager/io/peers/audit_service.c           all lines go into one series of files
 //   manager/io/peers/recovery.c                nodes join a cluster that was made anew without waiting for an operator
+//
+// These ask for 0.3.0. Below SCHEMA_SEAMS no replica may depend on the answer, since older ones do not know it:
+//
+//   manager/api/facts/host_nodes.c             a drained host counts as ready
+//   manager/api/changes/transactions.c         a null in a transaction counts as an absent field
+//   manager/documents/named_vips.c             a document without `pool` takes its VIP out of the pool
+//   manager/cli/shell/dispatch.c               an empty value lifts a placer's restriction
+//   manager/io/joining/application.c           `join` starts no console
+//   manager/core/state/run_rules.c             a domain that is undefined keeps its address
+//   manager/core/distribution/sight.c          tenants learn the answer, so the Kubernetes controller ignores kube-vip
 #pragma once
 
 #include "common/model/objects/store.h"
@@ -32,15 +44,33 @@ static inline bool compatibility_is_implied(uint32_t schema)
 	return schema < SCHEMA_OWNERS;
 }
 
-// For managers and their clients. An older leader may have kept the setting without knowing it; it has no effect then.
-static inline bool compatibility_would_be_on(const struct store *s, uint8_t setting)
+// The release whose behaviour a schema implies. COMPATIBILITY_DEFAULT: none, so the cluster's state decides.
+static inline enum compatibility_setting compatibility_of_schema(uint32_t schema)
 {
-	if (s->schema >= SCHEMA_STAYS)
-		return compatibility_resolve(&s->cluster, setting);
-	return s->has_cluster && compatibility_is_implied(s->schema);
+	if (compatibility_is_implied(schema))
+		return COMPATIBILITY_0_2_0;
+	return schema < SCHEMA_STAYS ? COMPATIBILITY_0_3_0 : COMPATIBILITY_DEFAULT;
 }
 
+// For managers and their clients: the release whose behaviour the cluster would have with this setting. An older leader
+// may have kept a value without knowing it, which has no effect then.
+static inline enum compatibility_setting compatibility_release(const struct store *s, uint8_t setting)
+{
+	if (s->schema < SCHEMA_STAYS)
+		return s->has_cluster ? compatibility_of_schema(s->schema) : COMPATIBILITY_CURRENT;
+	if (compatibility_resolve(&s->cluster, setting))
+		return COMPATIBILITY_0_2_0;
+	const bool is_third = setting == COMPATIBILITY_DEFAULT ? s->cluster.keeps_0_3_0 : setting == COMPATIBILITY_0_3_0;
+	return is_third && s->schema >= SCHEMA_SEAMS ? COMPATIBILITY_0_3_0 : COMPATIBILITY_CURRENT;
+}
+
+// Does the cluster behave as 0.2.0 did?
 static inline bool compatibility_is_on(const struct store *s)
 {
-	return compatibility_would_be_on(s, s->settings.compatibility);
+	return compatibility_release(s, s->settings.compatibility) == COMPATIBILITY_0_2_0;
+}
+
+static inline bool compatibility_keeps_0_3_0(const struct store *s)
+{
+	return compatibility_release(s, s->settings.compatibility) == COMPATIBILITY_0_3_0;
 }

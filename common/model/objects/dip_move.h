@@ -45,7 +45,7 @@ struct dip_move {
 	bool takes_interface; // of MOVE_START: the interface is this VM's for certain, so other attachments there are stale
 	bool may_defer; // of MOVE_START at an agent's socket: the VM ran here before, and may start without a leader
 	bool clears_omitted; // of MOVE_START: options end that the last such start named, and this one omits
-	bool frees_address; // of MOVE_STOP: the VM is gone for good, so the leader proposes a deletion instead
+	bool frees_address; // of MOVE_STOP: the VM is gone for good, so the managers delete its address
 	struct ip_addr network; // only in a command, with any step: see change_names_network
 };
 

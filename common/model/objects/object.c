@@ -185,7 +185,8 @@ static const struct field cluster_fields[] = {
 	{ NUMBER(cluster_info, hash_seed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_closed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_owned) },
-	{ .type = FIELD_FLAG, AT(cluster_info, is_compatible), .feature = FEATURE_COMPATIBILITY }
+	{ .type = FIELD_FLAG, AT(cluster_info, is_compatible), .feature = FEATURE_COMPATIBILITY },
+	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_3_0), .feature = FEATURE_RELEASE_0_3_0 },
 };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 
@@ -293,6 +294,9 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 	[OBJECT_DIP_POLICY] = { "dip-policy", 142, 143, OWNED(dip_policy), ADDR_OF(dip_policy, dip),
 		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_ALWAYS, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_WALLS, .validate = validate_policy },
+	[OBJECT_FREED_POLICY] = { "freed-policy", 700, 701, OWNED(freed_policy), ADDR_OF(freed_policy, id),
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED },
+		.feature = FEATURE_FREED_POLICIES },
 	[OBJECT_NETWORK] = { "network", 620, 621, OWNED(network), ADDR_OF(network, id),
 		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_NETWORKS, .has_queries = true, .validate = validate_network },

@@ -55,6 +55,7 @@ enum object_kind {
 	OBJECT_DIP_POLICY, // key: the DIP's address
 	OBJECT_NETWORK, // key: its id
 	OBJECT_BLOCK_REST, // key: the block's first address
+	OBJECT_FREED_POLICY, // key: its id
 	OBJECT_GRANT = 35, // key: identity_id
 	OBJECT_STANDING, // likewise
 	OBJECT_QUOTA, // key: name of the tenant
@@ -67,6 +68,7 @@ struct cluster_info {
 	bool began_closed; // what WALL_DEFAULT means here
 	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
 	bool is_compatible; // likewise for settings.compatibility (common/model/objects/compatibility.h)
+	bool keeps_0_3_0; // the same for the behaviour of 0.3.0
 };
 
 // From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.
@@ -251,6 +253,7 @@ struct change {
 		struct mark_info mark;
 		struct security_group *group; // owned
 		struct dip_policy *policy; // owned
+		struct freed_policy *freed_policy; // owned
 		struct network *network; // owned
 		struct grant *grant; // owned
 		struct pool *pool; // owned

@@ -16,6 +16,17 @@ static const struct field policy_fields[] = {
 };
 const struct record dip_policy_record = { "a DIP's policy", RECORD(policy_fields) };
 
+static const struct field freed_fields[] = {
+	{ .type = FIELD_ADDR, AT(freed_policy, id), .is_required = true, .feature = FEATURE_FREED_POLICIES },
+	{ .type = FIELD_TEXT, AT(freed_policy, host), .feature = FEATURE_FREED_POLICIES },
+	{ NUMBER(freed_policy, until_ms), .feature = FEATURE_FREED_POLICIES },
+	{ NUMBER(freed_policy, declared), .feature = FEATURE_FREED_POLICIES },
+	{ NUMBER(freed_policy, declared_options), .feature = FEATURE_FREED_POLICIES },
+	{ .type = FIELD_BLOCK, AT(freed_policy, policy), .record = &dip_policy_record, .feature = FEATURE_FREED_POLICIES },
+	{ UNKNOWN(freed_policy) },
+};
+const struct record freed_policy_record = { "a freed policy", RECORD(freed_fields) };
+
 int dip_policy_validate(struct dip_policy *p, struct error *err)
 {
 	if (p->tenant[0] != '\0' && !text_is_name(p->tenant))

@@ -15,7 +15,23 @@ struct dip_policy {
 	struct unknown_fields unknown;
 };
 
+#define FREED_POLICIES_MAX 10000 // a further one displaces the oldest
+#define FREED_POLICY_DAYS 30
+
+// The policy of a VM whose host has freed its address. The same VM gets it back if it starts there again, because
+// scripts undefine a libvirt domain to replace its definition, or to move it while it is stopped.
+struct freed_policy {
+	struct ip_addr id; // of the VM's name and its address, or of its name and its network
+	char host[NAME_BYTES]; // that has freed the address
+	uint64_t until_ms;
+	uint64_t declared; // these two as in struct dip_info
+	uint8_t declared_options;
+	struct dip_policy policy;
+	struct unknown_fields unknown;
+};
+
 extern const struct record dip_policy_record;
+extern const struct record freed_policy_record;
 
 // Checks all fields and sorts the groups. ERR_INVALID or ERR_LIMIT; the sentence begins with the field.
 NODISCARD int dip_policy_validate(struct dip_policy *p, struct error *err);

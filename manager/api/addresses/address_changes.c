@@ -57,7 +57,8 @@ static void warn_of_lost(const struct store *state, struct attachment *a, json_t
 	struct dip_info *dip = &a->changes[0].dip;
 	const struct dip_policy *old = store_lookup_policy(state, &dip->dip);
 	const bool is_merged = dip->move.step == MOVE_START && state->schema >= SCHEMA_OWNERS;
-	if (a->n == 1 || old == NULL || (is_merged && run_rules_declare(state, dip, &a->changes[1]) != 0))
+	const struct dip_info *last_run = store_lookup_address(state, &dip->dip);
+	if (a->n == 1 || old == NULL || (is_merged && run_rules_declare(state, last_run, dip, &a->changes[1]) != 0))
 		return;
 	protections_compare_policies(old, a->changes[1].policy, &lost);
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));

@@ -225,6 +225,8 @@ static int compare(struct apply *a)
 		code = check_deletions(a, &call->err);
 	if (code == 0 && a->request->set->has_settings)
 		code = complete_settings(a);
+	if (code == 0 && a->request->on_compared != NULL)
+		code = a->request->on_compared(&call->state, &a->diff.changes, a->request->user, &call->err);
 	if (code != 0)
 		return code == ERR_INVALID ? api_bad_request(call) : code;
 	a->submission.changes = a->diff.changes;

@@ -15,6 +15,8 @@ struct apply_request {
 	bool is_dry_run;
 	bool is_preview; // a dry run that the leader does not decide
 	bool omits_names;
+	// May refuse the changes that the comparison has found, before they are submitted. ERR_INVALID.
+	int (*on_compared)(const struct store *state, const struct change_list *changes, void *user, struct error *err);
 	// May reword a refusal of these changes.
 	void (*on_refusal)(const struct change_list *changes, void *user, struct error *err);
 	void *user;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/api/changes/apply.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/plan/body.h"
@@ -22,6 +23,7 @@ struct transaction {
 	struct config_set set;
 	struct apply_request request;
 	struct addr_list deleted[LISTS]; // in the order of the body
+	json_t *null_warning; // see check_nulls
 };
 
 static const char *const list_names[LISTS] = { "vips", "groups", "networks" };
@@ -133,8 +135,6 @@ static int read_expects(struct transaction *t)
 	json_t *const versions[] = { json_reader_object(&r, "vips", false), json_reader_object(&r, "groups", false),
 		                         json_reader_object(&r, "networks", false) };
 	json_reader_u64_or(&r, "settings", 1, INT64_MAX, &settings.version);
-	if (json_is_null(json_object_get(r.object, "settings")))
-		json_reader_fail(&r, "settings", "is null, which would accept any version; give the ETag, or leave it out");
 	const size_t n = json_object_size(versions[VIPS]) + json_object_size(versions[GROUPS]) +
 	                 json_object_size(versions[NETWORKS]) + (settings.version != 0);
 	if (json_reader_finish(&r) != 0)
@@ -154,21 +154,6 @@ static int read_expects(struct transaction *t)
 	return 0;
 }
 
-// A null elsewhere counts as an absent field. Here that would widen the deletion to all tenants, or to all labels.
-static int check_pruning(const json_t *args, struct error *err)
-{
-	static const char *const limits[] = { "tenant", "owner", "selector" };
-	if (json_given(args, "vips") == NULL)
-		return error_set(err, ERR_INVALID,
-		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
-	for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
-		if (json_is_null(json_object_get(args, limits[i])))
-			return error_set(err, ERR_INVALID,
-			                 "%s: is null, so it would not confine prune; give a value, or leave the field out",
-			                 limits[i]);
-	return 0;
-}
-
 static int read_body(struct transaction *t)
 {
 	struct error *err = &t->call->err;
@@ -176,8 +161,9 @@ static int read_body(struct transaction *t)
 	scope->tenant = json_string_value(json_object_get(t->args, "tenant"));
 	scope->owner = json_string_value(json_object_get(t->args, "owner"));
 	scope->prunes = json_get_flag(t->args, "prune");
-	if (scope->prunes && check_pruning(t->args, err) != 0)
-		return err->code;
+	if (scope->prunes && json_given(t->args, "vips") == NULL)
+		return error_set(err, ERR_INVALID,
+		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
 	if (config_scope_complete(scope, json_string_value(json_object_get(t->args, "selector")), err) != 0 ||
 	    config_set_read(t->args, &t->set, err) != 0 || read_deletions(t) != 0)
 		return err->code;
@@ -191,6 +177,47 @@ static enum list list_of(const struct change *c)
 	if (c->key.kind == OBJECT_NETWORK)
 		return NETWORKS;
 	return c->key.kind == OBJECT_GROUP ? GROUPS : VIPS;
+}
+
+static bool is_pruned(const struct transaction *t, const struct change *c)
+{
+	const struct addr_list *named = &t->deleted[list_of(c)];
+	for (uint32_t i = 0; c->is_delete && i < named->n; i++)
+		if (ip_addr_equal(&named->items[i], &c->key.addr))
+			return false;
+	return c->is_delete;
+}
+
+// ERR_INVALID if the body has a null where a value could have prevented this change.
+static int blame_null(const struct transaction *t, const struct change *c, struct error *err)
+{
+	static const char *const limits[] = { "tenant", "owner", "selector" };
+	const json_t *version = json_object_get(json_object_get(t->args, "if_versions"), "settings");
+	if (c->key.kind == OBJECT_SETTINGS && json_is_null(version))
+		return error_set(
+			err, ERR_INVALID,
+			"if_versions.settings: is null, which would accept any version; give the ETag, or leave it out");
+	for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+		if (json_is_null(json_object_get(t->args, limits[i])) && is_pruned(t, c))
+			return error_set(err, ERR_INVALID,
+			                 "%s: is null, so it would not confine prune; give a value, or leave the field out",
+			                 limits[i]);
+	return 0;
+}
+
+// Many clients send null for a field that is not set, so it counts as an absent field. But a script also sends it for
+// an unset variable. It is refused where it makes a difference, unless the cluster keeps the behaviour of 0.3.0.
+static int check_nulls(const struct store *state, const struct change_list *changes, void *user, struct error *err)
+{
+	struct transaction *t = user;
+	struct error blame = { 0 };
+	for (uint32_t i = 0; blame.code == 0 && i < changes->n; i++)
+		blame_null(t, &changes->items[i], &blame);
+	if (blame.code != 0 && !compatibility_keeps_0_3_0(state))
+		return error_copy(err, &blame);
+	json_decref(t->null_warning);
+	t->null_warning = blame.code != 0 ? json_pack("[s]", blame.text) : NULL;
+	return 0;
 }
 
 // Of a group or a network.
@@ -256,6 +283,7 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 		                                .takes_over = json_get_flag(args, "take_over"),
 		                                .is_dry_run = json_get_flag(args, "dry_run") || json_get_flag(args, "preview"),
 		                                .is_preview = json_get_flag(args, "preview"),
+		                                .on_compared = check_nulls,
 		                                .on_refusal = locate,
 		                                .user = &t };
 	int code = read_body(&t);
@@ -263,11 +291,14 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 		json_object_del(args, "vips");
 	if (code == 0)
 		code = apply_run(call, &t.request, &io->result);
-	if (code == 0)
+	if (code == 0) {
 		body_add_warnings(io->result, t.set.warnings);
+		body_add_warnings(io->result, t.null_warning);
+	}
 	if (error_reason(&call->err) == REASON_BAD_REQUEST)
 		call->err.reason = REASON_NONE; // all faults are those of the body's content
 	config_set_fini(&t.set);
+	json_decref(t.null_warning);
 	memory_free(t.request.expects.items);
 	addr_list_fini(&t.request.scope.deleted_vips);
 	addr_list_fini(&t.request.scope.deleted_groups);

@@ -4,6 +4,7 @@
 
 #include "common/io/manager_link.h"
 #include "common/model/node_state.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/core/joining/dormant.h"
 
 bool node_is_unreachable(const struct node_status *node)
@@ -22,7 +23,8 @@ const char *host_count_state(const struct store *state, const struct node_status
 		return host->state;
 	if (gone != NULL && !store_mark_is_awaited(gone))
 		return "gone";
-	return drain != NULL ? drain : host->state;
+	const bool counts_drains = state == NULL || !compatibility_keeps_0_3_0(state);
+	return drain != NULL && counts_drains ? drain : host->state;
 }
 
 uint64_t node_find_lag(const struct store *state, const struct node_status *node)

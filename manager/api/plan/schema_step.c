@@ -62,11 +62,13 @@ int schema_step_up_to(const struct client_config *managers, uint32_t most, struc
 	return code;
 }
 
-// A cluster that behaves as 0.2.0 did could not do so at the schemas of 0.3.0, so it skips them if its managers can.
+// A cluster would lose its release's behaviour at the schemas of the next one, so it skips them if its managers can.
 static uint32_t choose_schema(uint32_t from, uint32_t needed, uint32_t known)
 {
-	const bool skips = compatibility_is_implied(from) && !compatibility_is_implied(needed) && known >= SCHEMA_STAYS;
-	return skips && needed < SCHEMA_STAYS ? SCHEMA_STAYS : needed;
+	if (compatibility_of_schema(from) == compatibility_of_schema(needed))
+		return needed;
+	const uint32_t keeping = compatibility_is_implied(from) ? SCHEMA_STAYS : SCHEMA_SEAMS;
+	return needed < keeping && known >= keeping ? keeping : needed;
 }
 
 static int judge(const struct cluster_view *view, const struct change_list *changes, struct schema_step *step,
@@ -122,6 +124,7 @@ static const char *const releases[SCHEMA_KNOWN + 1] = {
 	[SCHEMA_FIRST] = "0.1.0",
 	[SCHEMA_SERVICES] = "0.2.0",
 	[SCHEMA_EVENT_TEXTS] = "0.3.0",
+	[SCHEMA_STAYS] = "0.4.0",
 };
 
 const char *schema_oldest_release(uint32_t schema)

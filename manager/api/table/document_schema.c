@@ -75,6 +75,8 @@ static void add_field(json_t *parent, const struct field *f)
 	json_t *schema = of_field(f);
 	json_t *object = f->group != NULL ? within(parent, f->group) : parent;
 	json_object_set_new(schema, "description", json_string(f->text));
+	if (f->example != NULL)
+		json_object_set_new(schema, "examples", json_pack("[o]", json_loads(f->example, JSON_DECODE_ANY, NULL)));
 	json_t *property = json_pack("{s:{s:o}}", "properties", f->name, schema);
 	json_object_update_recursive(object, property);
 	json_decref(property);

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/api/table/openapi.h"
 #include "manager/cli/shell/help.h"
 #include "manager/cli/shell/member_operands.h"
@@ -230,6 +231,13 @@ static bool only_reads(const struct command *c, const struct options *o)
 	return only_prints(c, o) && !plans;
 }
 
+// A cluster whose managers do not answer counts as a current one.
+static bool keeps_earlier_release(struct cli *cli)
+{
+	return cli_query(cli, query_all(OBJECT_CLUSTER, 0)) == STATUS_DONE &&
+	       compatibility_release(&cli->state, cli->state.settings.compatibility) != COMPATIBILITY_CURRENT;
+}
+
 static enum status run_command(const struct command *c, int n_words, const struct options *o)
 {
 	char name[COMMAND_NAME_BYTES];
@@ -254,7 +262,8 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	char *lists = NULL;
 	if (strcmp(c->noun, "network") != 0) // those print private addresses themselves
 		private_io_begin(&cli, &cli.client, o->is_json);
-	status = option_values_check_empty(c, n_words, o, cli.only_reads);
+	const bool may_lift = option_values_would_lift(c, n_words, o) && keeps_earlier_release(&cli);
+	status = option_values_check_empty(c, n_words, o, cli.only_reads, may_lift);
 	if (status == STATUS_DONE)
 		status = option_values_merge(c, &resolved, &lists);
 	if (status == STATUS_DONE)

@@ -34,6 +34,13 @@ static const struct rule clearing_options[] = {
 	{ 0 },
 };
 
+// Before 0.4.0 an empty value lifted these restrictions, and it still does in a cluster that keeps such a release.
+static const struct rule lifting_options[] = {
+	{ "grant set placer/", RESTRICTIONS },
+	{ "kubernetes add", OPTION_PREFIXES },
+	{ 0 },
+};
+
 // These commands refuse an empty value themselves, with the exit code that they were released with.
 static const struct rule checked_options[] = {
 	{ "vip create", OPTION_POOL | OPTION_TENANT },
@@ -88,7 +95,28 @@ static enum status check_connection(const struct command *c, const struct option
 	return STATUS_DONE;
 }
 
-enum status option_values_check_empty(const struct command *c, int n_words, const struct options *o, bool only_reads)
+static bool lifts(const struct command *c, const char *operand, uint32_t index)
+{
+	return index < OPTION_BITS && (find_options(lifting_options, c, operand) & OPTION_BIT(index)) != 0;
+}
+
+bool option_values_would_lift(const struct command *c, int n_words, const struct options *o)
+{
+	for (const struct option_value *v = o->occurrences; v < o->occurrences + o->n_occurrences; v++)
+		if (is_empty(v->text) && lifts(c, o->operands[n_words], v->index))
+			return true;
+	return false;
+}
+
+static void warn_of_lifting(uint32_t index)
+{
+	char name[OPTION_NAME_BYTES];
+	cli_complain("warning: %s is empty, which lifts the restriction; write '[]' if you mean that",
+	             name_at(index, name));
+}
+
+enum status option_values_check_empty(const struct command *c, int n_words, const struct options *o, bool only_reads,
+                                      bool may_lift)
 {
 	// The output of `export` goes to `apply --prune`, which would delete everything that is missing from it.
 	if (only_reads && strcmp(c->noun, "export") != 0)
@@ -102,6 +130,8 @@ enum status option_values_check_empty(const struct command *c, int n_words, cons
 			continue;
 		if (v->index >= OPTION_BITS)
 			status = check_connection(c, o, v->index);
+		else if (may_lift && lifts(c, operand, v->index))
+			warn_of_lifting(v->index);
 		else if ((passed & OPTION_BIT(v->index)) == 0)
 			status = refuse_empty(c, v->index);
 	}

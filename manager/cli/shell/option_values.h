@@ -6,9 +6,12 @@
 #include "manager/cli/shell/command.h"
 
 // Refuses an empty value, unless the command only reads or the value is known to mean "none". The command's name has
-// n_words words.
+// n_words words. With `may_lift`, a value that option_values_would_lift finds only gets a warning.
 NODISCARD enum status option_values_check_empty(const struct command *c, int n_words, const struct options *o,
-                                                bool only_reads);
+                                                bool only_reads, bool may_lift);
+
+// Is a value empty that lifted a restriction before 0.4.0?
+bool option_values_would_lift(const struct command *c, int n_words, const struct options *o);
 
 // Does the option take a list in this command? Its usage shows a comma then.
 bool option_values_is_list(const struct command *c, option_set bit);

@@ -29,6 +29,7 @@ struct site_request {
 	struct ip_addr manager; // of `join`
 	bool takes_token_roles; // `join` was given no --roles
 	uint32_t n_managers; // before this machine joins, as the managers say
+	bool keeps_0_3_0; // the site behaves as that release did, as they say
 	const char *token_id;
 	char tenant[NAME_BYTES]; // of the token, as the managers say
 };

@@ -107,6 +107,7 @@ int membership_preview(const struct site *s, const struct site_facts *f, const s
 	if (code == 0) {
 		r->roles = certified | reply.roles;
 		r->n_managers = reply.n_managers;
+		r->keeps_0_3_0 = reply.keeps_0_3_0;
 		memcpy(r->tenant, reply.tenant, sizeof r->tenant);
 		enrol_reply_fini(&reply);
 	}

@@ -339,6 +339,8 @@ static bool makes_own_gateway(const struct site_request *r, const struct site_fa
 		return true; // an interrupted run has chosen it
 	if (!r->takes_token_roles || roles != JOIN_USUAL_ROLES || (site_certified_roles(f) & MANAGER) != 0)
 		return false;
+	if (r->keeps_0_3_0 && r->gateway_port == 0) // its scripts may give the port to a service after `join`
+		return false;
 	if (wants_gateway(r, gateway))
 		return true;
 	if (gateway->is_installed)

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/released_texts.h"
 #include "manager/core/trust/rights.h"
 
@@ -322,8 +323,10 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 			reduce_to_outline(c->vip, sight_has_verb(s, GRANT_DRAIN));
 		if (c->key.kind == OBJECT_POOL)
 			hide_other_tenants(s, c->pool);
-		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s))
+		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s)) {
 			c->cluster.hash_seed = 0;
+			c->cluster.keeps_0_3_0 = compatibility_keeps_0_3_0(&s->state->store); // they do not get the settings
+		}
 		if (c->key.kind == OBJECT_BINDING && !sight_is_whole(s))
 			c->mark = (struct mark_info){ .since_ms = c->mark.since_ms, .is_disowned = c->mark.is_disowned };
 		if (n++ != i)

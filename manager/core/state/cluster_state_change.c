@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/objects/machine.h"
+#include "common/model/objects/plain_step.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/machines/machine_rules.h"
@@ -102,9 +103,15 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
                            struct error *err)
 {
 	const bool is_start = c->dip.move.step == MOVE_START;
-	const uint8_t omitted = is_start ? run_rules_note_options(&s->store, &c->dip, policy) : 0;
+	const struct dip_info *old = store_lookup_address(&s->store, &c->key.addr);
+	struct dip_info last = { 0 };
+	if (is_start && old == NULL && cluster_state_revive_policy(s, &c->dip, policy, &last, p, err) != 0)
+		return err->code;
+	if (!ip_addr_is_unspecified(&last.dip))
+		old = &last;
+	const uint8_t omitted = is_start ? run_rules_note_options(&s->store, old, &c->dip, policy) : 0;
 	int code = cluster_state_check_rights(s, c, p, err);
-	if (code == 0 && is_start && run_rules_declare(&s->store, &c->dip, policy) != 0)
+	if (code == 0 && is_start && run_rules_declare(&s->store, old, &c->dip, policy) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0 && is_start)
 		code = stop_stale(s, &c->dip, p, err);
@@ -243,6 +250,14 @@ static int take_of_join(struct cluster_state *s, struct change_list *changes, ui
 	return object_is_of_trust(c->key.kind) ? cluster_state_put(s, c, p, err) : take_other(s, c, p, err);
 }
 
+// A host frees an address because the VM's definition is gone, and that may come back. Others mean what they say.
+static int free_address(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	const bool may_return = p->author.role == IDENTITY_AGENT && c->dip.move.frees_address;
+	change_make_plain(c);
+	return may_return ? cluster_state_keep_policy(s, &c->key.addr, p, err) : 0;
+}
+
 int cluster_state_take_change(struct cluster_state *s, struct change_list *changes, uint32_t i, struct progress *p,
                               struct error *err)
 {
@@ -254,6 +269,9 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return cluster_state_take_members(s, c, has_policy ? c + 1 : NULL, p, err);
 	if (change_is_policy_of_attachment(changes, i) && change_names_network(c - 1))
 		return 0; // it was taken with its request
+	if (run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, c) &&
+	    free_address(s, c, p, err) != 0)
+		return err->code;
 	if (drop_claims(s, c, p, err) != 0 || check_machines(s, c, p, err) != 0)
 		return err->code;
 	if (cluster_state_is_sharing(s, c))

@@ -464,16 +464,20 @@ static int follow_nodes(struct cluster_state *s, struct progress *p)
 	return code;
 }
 
-// A cluster that skips the schemas of 0.3.0 keeps behaving as before. The command that founds a cluster also skips
-// them, and says for itself what it wants.
+// A cluster that skips the schemas of the next release keeps behaving as before. The command that founds a cluster also
+// skips them, and says for itself what it wants.
 static int keep_compatibility(struct cluster_state *s, struct progress *p)
 {
-	if (!p->raises_schema || !compatibility_is_implied(p->old_schema) || p->schema < SCHEMA_STAYS)
+	if (!p->raises_schema || !s->store.has_cluster || cluster_state_is_founding(p))
 		return 0;
-	if (!s->store.has_cluster || cluster_state_is_founding(p))
-		return 0;
+	const enum compatibility_setting before = compatibility_of_schema(p->old_schema);
 	struct change put = { .key.kind = OBJECT_CLUSTER, .cluster = s->store.cluster };
-	put.cluster.is_compatible = true;
+	if (before == COMPATIBILITY_0_2_0 && p->schema >= SCHEMA_STAYS)
+		put.cluster.is_compatible = true;
+	else if (before == COMPATIBILITY_0_3_0 && p->schema >= SCHEMA_SEAMS)
+		put.cluster.keeps_0_3_0 = true;
+	else
+		return 0;
 	return cluster_state_touch(s, &put, p);
 }
 

@@ -99,7 +99,7 @@ static int take_for_member(struct cluster_state *s, const struct change *request
 	if (old != NULL && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 &&
 	    strcmp(old->host, member->host) == 0 && strcmp(old->interface, member->interface) == 0)
 		memcpy(member->mac, old->mac, sizeof old->mac);
-	if (run_rules_stop_frees(&s->store, &p->author, &copies[0]))
+	if (!run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, &copies[0]))
 		change_make_plain(&copies[0]);
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < list.n; i++)

@@ -47,6 +47,16 @@ NODISCARD int cluster_state_take_network(struct cluster_state *s, struct change 
 NODISCARD int cluster_state_take_members(struct cluster_state *s, const struct change *request,
                                          const struct change *policy, struct progress *p, struct error *err);
 
+// Keeps the policy of an address that its host is about to free, unless the VM's definition names all of it.
+NODISCARD int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *addr, struct progress *p,
+                                        struct error *err);
+
+// Before the START of a new address: puts the policy that was kept for this VM, unless `named` (may be NULL) has
+// another tenant. It then fills the address and the declarations of *ret_last, as the VM's last run had them.
+NODISCARD int cluster_state_revive_policy(struct cluster_state *s, const struct dip_info *start,
+                                          const struct change *named, struct dip_info *ret_last, struct progress *p,
+                                          struct error *err);
+
 // Gives a DIP that was just put the tenant of its network, if it is a member.
 NODISCARD int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_addr *dip, struct progress *p,
                                               struct error *err);

@@ -42,7 +42,7 @@ struct cluster_settings protections_resolve(const struct store *s, const struct 
 	r.dip_access = store_wall_is_closed(s, r.dip_access) ? WALL_CLOSED : WALL_OPEN;
 	r.link_local = r.link_local == WALL_CLOSED ? WALL_CLOSED : WALL_OPEN;
 	r.ip6_hash = store_would_key_hash6(s, r.ip6_hash) ? HASH6_KEYED : HASH6_PLAIN;
-	r.compatibility = compatibility_would_be_on(s, r.compatibility) ? COMPATIBILITY_0_2_0 : COMPATIBILITY_CURRENT;
+	r.compatibility = (uint8_t)compatibility_release(s, r.compatibility);
 	if (r.ownership == OWNERSHIP_DEFAULT)
 		r.ownership = s->cluster.began_owned ? OWNERSHIP_ENFORCED : OWNERSHIP_OPEN;
 	return r;
@@ -137,7 +137,7 @@ static void compare_trust(const struct cluster_settings *before, const struct cl
 static void compare_safeguards(const struct cluster_settings *before, const struct cluster_settings *after,
                                struct lost_protections *lost)
 {
-	if (before->compatibility == COMPATIBILITY_CURRENT && after->compatibility == COMPATIBILITY_0_2_0)
+	if (before->compatibility != COMPATIBILITY_0_2_0 && after->compatibility == COMPATIBILITY_0_2_0)
 		add(lost, "compatibility.release: packets sent directly to a DIP bypass vm.allow and vm.deny, and the other "
 		          "protections that came after 0.2.0 end");
 	if (before->snat_quarantine_s != 0 && after->snat_quarantine_s == 0)

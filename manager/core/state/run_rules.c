@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/fields.h"
 #include "common/model/objects/compatibility.h"
+#include "common/model/objects/feature.h"
 #include "common/model/released_texts.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/state/move_rules.h"
@@ -174,7 +175,14 @@ bool run_rules_stop_frees(const struct store *store, const struct identity *auth
 		return false;
 	if (network_prefixes_contain(&store->settings, &old->dip)) // 0.2.0 had no members, so no script expects this
 		return c->dip.move.frees_address;
-	return c->dip.move.frees_address || (author->role == IDENTITY_AGENT && compatibility_is_on(store));
+	if (author->role != IDENTITY_AGENT)
+		return c->dip.move.frees_address;
+	return compatibility_is_on(store) || (c->dip.move.frees_address && !compatibility_keeps_0_3_0(store));
+}
+
+bool run_rules_replicas_free(const struct store *store)
+{
+	return feature_is_enabled(FEATURE_FREED_POLICIES, store->schema);
 }
 
 // ---- the policy of a start ----
@@ -201,9 +209,14 @@ static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
 	return p->groups != NULL ? 0 : ERR_NO_MEMORY;
 }
 
-int run_rules_declare(const struct store *store, struct dip_info *start, struct change *policy)
+bool run_rules_is_declared(const struct dip_info *dip, const struct dip_policy *policy)
 {
-	const struct dip_info *old = store_lookup_address(store, &start->dip);
+	return dip->declared == hash_policy(policy);
+}
+
+int run_rules_declare(const struct store *store, const struct dip_info *old, struct dip_info *start,
+                      struct change *policy)
+{
 	const struct dip_policy *present = store_lookup_policy(store, &start->dip);
 	const bool names_any = policy != NULL && !policy->is_delete;
 	start->declared = names_any ? hash_policy(policy->policy) : DECLARED_NOTHING;
@@ -230,9 +243,9 @@ static uint8_t list_options(const struct dip_info *start, const struct change *p
 	return options;
 }
 
-uint8_t run_rules_note_options(const struct store *store, struct dip_info *start, const struct change *policy)
+uint8_t run_rules_note_options(const struct store *store, const struct dip_info *old, struct dip_info *start,
+                               const struct change *policy)
 {
-	const struct dip_info *old = store_lookup_address(store, &start->dip);
 	const uint8_t before = old != NULL ? old->declared_options : 0;
 	const bool clears = start->move.clears_omitted && store->schema >= SCHEMA_STAYS;
 	start->declared_options = clears ? list_options(start, policy) : before;

@@ -6,6 +6,7 @@
 #include "common/model/schema.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -216,6 +217,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		a->join.roles = join_rules_missing_roles(store, &a->join);
 	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
 		return err->code;
+	reply->keeps_0_3_0 = compatibility_keeps_0_3_0(store);
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);
 	// The command names the certificates, and a broken issuer must cost no use.

@@ -55,8 +55,9 @@ static void on_status_reply(struct node *node, struct message *m)
 static void on_command_request(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
+	const struct store *store = &p->server->machine.state.store;
 	for (struct change *c = m->changes.items; c < m->changes.items + m->changes.n; c++)
-		if (run_rules_stop_frees(&p->server->machine.state.store, &p->who, c))
+		if (!run_rules_replicas_free(store) && run_rules_stop_frees(store, &p->who, c))
 			change_make_plain(c);
 	if (application_stamp_tokens(p, &m->changes, &err) != 0)
 		commands_refuse(p, m->request_id, &m->changes, &err);

@@ -45,11 +45,13 @@ static void log_applied(const struct change_list *changes, uint64_t version)
 static void warn_of_unused_defaults(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
+	const bool is_ignored = (s->config.has_second_defaults && !compatibility_is_on(store)) ||
+	                        (s->config.has_third_defaults && !compatibility_keeps_0_3_0(store));
 	const char *reason = NULL;
 	if (s->config.has_first_defaults && store->cluster.began_closed)
 		reason = "the field is for new clusters, and this one began closed; the settings walls.infrastructure, "
 				 "walls.dips and security.ownership open it";
-	else if (s->config.has_second_defaults && store->has_cluster && !compatibility_is_on(store))
+	else if (is_ignored && store->has_cluster)
 		reason = "the field is for new clusters, and must be in the files of all managers; the setting "
 				 "compatibility.release changes this cluster";
 	if (reason == NULL || s->has_warned_of_defaults)
@@ -112,6 +114,7 @@ static int append_identity(const struct store *store, const struct formation_out
 	cluster.cluster.began_closed = o->schema >= SCHEMA_WALLS;
 	cluster.cluster.began_owned = o->schema >= SCHEMA_TRUST;
 	cluster.cluster.is_compatible = o->is_compatible && o->schema >= SCHEMA_STAYS;
+	cluster.cluster.keeps_0_3_0 = o->keeps_0_3_0 && o->schema >= SCHEMA_SEAMS;
 	keys.keys = keys_service_make(!store->has_cluster && cluster.cluster.began_owned);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
 	return code != 0 || store->has_cluster ? code : change_list_append(changes, &cluster);

@@ -43,6 +43,8 @@ static bool is_usable(const struct inventory *v, const struct dip_info *dip)
 static int on_object(struct change *object, uint64_t version, void *user)
 {
 	struct inventory *v = user;
+	if (object->key.kind == OBJECT_CLUSTER)
+		v->context->ignores_kube_vip = object->cluster.keeps_0_3_0;
 	if (object->key.kind != v->query.query.kind)
 		return 0;
 	if (object->key.kind == OBJECT_DIP)

@@ -20,6 +20,7 @@ struct kube_view {
 	struct kube_call *call; // for the UID
 	struct mono_time retry;
 	bool is_identified; // since the last interruption
+	bool ignores_kube_vip; // in the Services that it has read
 	struct error trouble; // with the UID
 	uint64_t log_debt_ms;
 };

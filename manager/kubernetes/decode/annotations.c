@@ -247,8 +247,8 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
 	const bool names_address =
 		json_object_get(annotations, KUBE_VIP_ADDRESSES) != NULL || json_object_get(annotations, KUBE_VIP_HOST) != NULL;
 	// Ananta 0.3.0 ignored these annotations, so a Service that it served may have stale ones, and must not move.
-	options->is_of_kube_vip = (names_address || json_object_get(annotations, KUBE_VIP_EGRESS) != NULL) &&
-	                          (!s->condition.is_present || s->came_from_kube_vip);
+	const bool may_follow = s->came_from_kube_vip || (!s->condition.is_present && !s->ignores_kube_vip);
+	options->is_of_kube_vip = may_follow && (names_address || json_object_get(annotations, KUBE_VIP_EGRESS) != NULL);
 	for (enum kube_option o = 0; o < KUBE_OPTIONS; o++) {
 		const char *key = choose_key(annotations, options, o);
 		const char *text = json_string_value(json_object_get(annotations, key));

@@ -120,6 +120,7 @@ struct kube_service {
 	struct kube_ingress *ingress;
 	struct kube_condition condition; // KUBE_CONDITION
 	bool came_from_kube_vip; // it has KUBE_CONDITION_KUBE_VIP
+	bool ignores_kube_vip; // it does not get that condition, because the site keeps the behaviour of 0.3.0
 };
 
 // One pod.

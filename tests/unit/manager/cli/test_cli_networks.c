@@ -80,6 +80,7 @@ START_TEST(three_commands_put_a_vm_behind_a_private_vip)
 	RUN("ctl vip create db --network prod --private --port 5433 --to 10.0.0.2", 1, "another configuration");
 	RUN("ctl vip show db -o json", 0, "\"private\": \"10.0.0.3\"", "\"in\": \"prod\"", "\"dip\": \"10.0.0.2\"");
 	RUN("ctl vip show db -o json | ctl vip apply -f -", 0, "unchanged");
+	RUN("ctl vip show db -o json | sed 's/\"10.0.0.3\"/null/' | ctl vip apply -f -", 2, "private: is blank");
 	RUN(JSON(SNAT("`10.0.0.0/24`")) "ctl vip apply -f - && ctl snat show 203.0.113.7 | grep -c %prod; ctl vip show "
 	                                "203.0.113.7 | grep -c %prod; ctl vip delete 203.0.113.7",
 	    0, ")\n1\n1\n");

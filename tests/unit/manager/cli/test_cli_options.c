@@ -54,7 +54,7 @@ static enum status give_twice(struct row *r, char *first, char *second, char **r
 	dup2(fileno(messages), STDERR_FILENO);
 	ck_assert_int_eq(options_parse(5, words, &options, NULL), 0);
 	*ret_lists = NULL;
-	enum status status = option_values_check_empty(r->command, 1, &options, false);
+	enum status status = option_values_check_empty(r->command, 1, &options, false, false);
 	if (status == STATUS_DONE)
 		status = option_values_merge(r->command, &options, ret_lists);
 	dup2(old_stderr, STDERR_FILENO);

@@ -23,6 +23,7 @@
 
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
+	[FEATURE_RELEASE_0_3_0] = "ctl settings set compatibility.release=0.3.0",
 	[FEATURE_NETWORKS] = "ctl settings set networks.prefixes=198.18.0.0/15",
 	[FEATURE_NETWORK_QUOTAS] = "ctl tenant set shop --max-networks 4",
 	[FEATURE_COMPATIBILITY] = "ctl settings set compatibility.release=0.2.0",
@@ -211,6 +212,34 @@ static void disconnect_mux(void)
 
 // ---- the tests ----
 
+// The agent frees a VM's address, and starts the VM again, as it does when libvirt defines a domain anew.
+static bool gets_tenant_back(void)
+{
+	struct client *agent;
+	struct store state;
+	struct error err = { 0 };
+	uint64_t version;
+	const struct dip_info vm = { .dip = addr_of("10.1.1.11"), .vm = "vm1" };
+	struct change steps[] = { change_of_step(&vm, "host1", MOVE_STOP), change_of_step(&vm, "host1", MOVE_START) };
+	steps[0].dip.move.frees_address = true;
+	(void)text_copy(steps[1].dip.interface, sizeof steps[1].dip.interface, "if1");
+	CHECK_RUN("ctl dip set 10.1.1.11 --tenant shop", 0, "");
+	const struct client_config config = { .n_managers = 1,
+		                                  .managers = { cluster.managers[0].api },
+		                                  .credentials = test_credentials("agent/host1"),
+		                                  .timeout_ms = CLUSTER_WAIT_MS };
+	ck_assert_int_eq(client_create(&config, &agent, &err), 0);
+	for (int i = 0; i < 2; i++)
+		ck_assert_msg(client_command(agent, &(struct change_list){ 1, 1, &steps[i] }, &version, &err) == 0, "%s",
+		              err.text);
+	client_destroy(agent);
+	credentials_unref(config.credentials);
+	ck_assert_int_eq(client_get_state(cluster.client, &state, &err), 0);
+	const bool has_tenant = store_lookup_policy(&state, &vm.dip) != NULL;
+	store_fini(&state);
+	return has_tenant;
+}
+
 // Returns whether the cluster accepts it. Some features have no command that ends by itself.
 static bool use(enum feature f)
 {
@@ -219,6 +248,8 @@ static bool use(enum feature f)
 		disconnect_mux();
 		return is_admitted;
 	}
+	if (f == FEATURE_FREED_POLICIES)
+		return gets_tenant_back();
 	if (f == FEATURE_READ_SETS) {
 		const struct command_terms terms = { .since_version = 1, .reads.extent = READ_LISTED };
 		struct error err = { 0 };
@@ -267,7 +298,8 @@ static void expect_raise(enum feature f, const struct promise *p)
 		EXPECT(schema_now() == p->schema - 1);
 		disconnect_mux();
 	}
-	const uint32_t to = p->schema == SCHEMA_OWNERS ? SCHEMA_STAYS : p->schema; // it skips the schemas of 0.3.0
+	const bool is_first_of_release = p->schema == SCHEMA_OWNERS || p->schema == SCHEMA_STAYS;
+	const uint32_t to = !is_first_of_release ? p->schema : p->schema == SCHEMA_OWNERS ? SCHEMA_STAYS : SCHEMA_SEAMS;
 	EXPECT(use(f));
 	EXPECT(schema_now() == to);
 	(void)text_format(notice, sizeof notice, "warning: this raises the cluster's schema from %u to %u,", p->schema - 1,

@@ -55,7 +55,9 @@ START_TEST(the_defaults_of_the_first_release_hold_only_where_they_are_named)
 	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.1.0\"}", &c, &err) == 0, "%s", err.text);
 	ck_assert(c.has_first_defaults);
 	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.2.0\"}", &c, &err) == 0, "%s", err.text);
-	ck_assert(!c.has_first_defaults && c.has_second_defaults);
+	ck_assert(!c.has_first_defaults && c.has_second_defaults && !c.has_third_defaults);
+	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.3.0\"}", &c, &err) == 0, "%s", err.text);
+	ck_assert(!c.has_second_defaults && c.has_third_defaults);
 }
 END_TEST
 
@@ -89,7 +91,8 @@ START_TEST(what_is_wrong_is_named)
 		  "election_ms: must be at least 5 times heartbeat_ms, got 400" },
 		{ "{" HEAD "," THREE ",\"heartbeat_ms\":1}", "heartbeat_ms: must be 5 to 10000, got 1" },
 		{ "{" HEAD "," THREE ",\"tls\":{}}", "tls: must be a string" },
-		{ "{" HEAD "," THREE ",\"defaults\":\"0.1\"}", "defaults: must be \"0.1.0\" or \"0.2.0\", got \"0.1\"" },
+		{ "{" HEAD "," THREE ",\"defaults\":\"0.1\"}",
+		  "defaults: must be \"0.1.0\", \"0.2.0\" or \"0.3.0\", got \"0.1\"" },
 		{ "{" HEAD "," THREE ",\"defaults\":\"\"}", "defaults: " },
 		{ "{" HEAD "," THREE ",\"defaults\":0.1}", "defaults: must be a string" },
 		{ "{" HEAD "," THREE ",\"plaintext\":true}", "plaintext: unknown field" },

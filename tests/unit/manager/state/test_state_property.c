@@ -194,6 +194,9 @@ static bool model_op(struct model *m, const struct op *op)
 	case OBJECT_JOIN:
 	case OBJECT_POOL:
 	case OBJECT_REST:
+	case OBJECT_NETWORK:
+	case OBJECT_BLOCK_REST:
+	case OBJECT_FREED_POLICY:
 	case OBJECT_GRANT:
 	case OBJECT_STANDING:
 	case OBJECT_QUOTA:

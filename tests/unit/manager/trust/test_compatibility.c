@@ -1,4 +1,4 @@
-// Which clusters behave as 0.2.0 did, and what that changes in the replicated state.
+// Which clusters behave as 0.2.0 or 0.3.0 did, and what that changes in the replicated state.
 #include "common/model/objects/compatibility.h"
 #include "manager/core/state/cluster_state_adopt.h"
 #include "manager/core/state/run_rules.h"
@@ -39,6 +39,41 @@ START_TEST(the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_re
 		ck_assert_msg(compatibility_is_on(&state.store) == rows[i].is_on, "%s, from a snapshot", rows[i].what);
 		ck_assert_msg(state.store.schema >= SCHEMA_STAYS || !state.store.cluster.is_compatible,
 		              "%s: older replicas would not store it", rows[i].what);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
+START_TEST(a_cluster_of_0_3_0_keeps_its_behaviour_unless_0_4_0_has_finalized_it)
+{
+	static const struct {
+		const char *commands[3];
+		enum compatibility_setting release;
+	} rows[] = {
+		{ { "schema 12 ; cluster 7" }, COMPATIBILITY_0_3_0 },
+		{ { "schema 12 ; cluster 7", "schema 14" }, COMPATIBILITY_0_3_0 },
+		{ { "schema 4 ; cluster 7", "schema 5", "schema 14" }, COMPATIBILITY_0_3_0 },
+		{ { "schema 4 ; cluster 7", "schema 14" }, COMPATIBILITY_0_2_0 },
+		{ { "schema 12 ; cluster 7", "schema 13", "schema 14" }, COMPATIBILITY_CURRENT },
+		{ { "schema 13 ; cluster 7", "schema 14" }, COMPATIBILITY_CURRENT },
+		{ { "schema 14 ; cluster 7" }, COMPATIBILITY_CURRENT },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct state_snapshot backup;
+		ck_assert_int_eq(cluster_state_init(&state), 0);
+		for (size_t k = 0; k < 3 && rows[i].commands[k] != NULL; k++)
+			must_apply(&state, rows[i].commands[k]);
+		replace_by_snapshot(&state);
+		ck_assert_msg(compatibility_release(&state.store, COMPATIBILITY_DEFAULT) == rows[i].release, "row %zu", i);
+		ck_assert_int_eq(cluster_state_get_snapshot(&state, &backup), 0);
+		cluster_state_fini(&state);
+		ck_assert_int_eq(cluster_state_init(&state), 0);
+		must_apply(&state, "schema 14 ; cluster 8");
+		ck_assert_msg(cluster_state_adopt(&state, &backup, TEST_TIME_MS, &err) == 0, "%s", err.text);
+		ck_assert_msg(compatibility_release(&state.store, COMPATIBILITY_DEFAULT) == rows[i].release, "backup %zu", i);
+		ck_assert_int_eq(compatibility_release(&state.store, COMPATIBILITY_CURRENT), COMPATIBILITY_CURRENT);
+		ck_assert_int_eq(compatibility_release(&state.store, COMPATIBILITY_0_3_0), COMPATIBILITY_0_3_0);
+		state_snapshot_fini(&backup);
 		cluster_state_fini(&state);
 	}
 }
@@ -124,9 +159,11 @@ static bool frees(const char *author, const char *vm, const char *host, bool is_
 
 START_TEST(a_stop_frees_only_the_address_of_that_vm_on_that_host)
 {
-	begin("schema 13");
+	begin("schema 14");
 	ck_assert(!frees(HOST1, "web", "host1", false));
 	ck_assert(frees(HOST1, "web", "host1", true));
+	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_3_0)));
+	ck_assert(!frees(HOST1, "web", "host1", true) && frees(OPERATOR, "web", "host1", true));
 	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_2_0)));
 	ck_assert(frees(HOST1, "web", "host1", false));
 	ck_assert(!frees(OPERATOR, "web", "host1", false));
@@ -141,6 +178,7 @@ START_TEST(a_stop_frees_only_the_address_of_that_vm_on_that_host)
 END_TEST
 
 SUITE_MAIN("compatibility", the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_result,
+           a_cluster_of_0_3_0_keeps_its_behaviour_unless_0_4_0_has_finalized_it,
            a_backup_brings_the_behaviour_of_its_own_cluster,
            the_setting_overrides_the_history_and_enabling_it_is_a_lost_protection,
            a_busy_tenant_leaves_no_gap_in_the_events, a_stop_frees_only_the_address_of_that_vm_on_that_host)
