@@ -117,7 +117,64 @@ static int send_issuer(uint32_t manager, struct credentials *credentials, const 
 		(struct issuer_change){ .step = ISSUER_BEGIN, .certificate = issuer->certificate, .key = issuer->key });
 }
 
-START_TEST(an_expelled_manager_exits_and_its_issuer_signs_nothing_that_works)
+static bool shares_no_key(const struct cluster_keys *old, const struct cluster_keys *now)
+{
+	const uint16_t newest = old->signing.id > old->other.id ? old->signing.id : old->other.id;
+	return now->signing.id > newest && now->other.id > newest;
+}
+
+// All managers have the same address here, and that names the first one.
+START_TEST(a_leader_that_is_expelled_while_it_runs_exits_and_keeps_nothing_that_works)
+{
+	struct test_node mux;
+	begin(3, "true");
+	begin_node(&mux, "mux/mux1", "10.0.0.31");
+	if (cluster_leader(&cluster) != 0)
+		run_beside_nodes("cluster transfer 1");
+	const struct cluster_keys keys = mux.store.keys;
+	CHECK_RUN(STOLEN("operator/other", "operator-other") " && " AS("operator-other") "vip list", 0, "");
+	run_beside_nodes("server expel 127.0.0.1" WITH_CA);
+	ck_assert_int_eq(WEXITSTATUS(cluster_wait_exit(&cluster, 0)), 3);
+	CHECK_RUN("ctl pki list | grep manager/1", 0, "revoked");
+	CHECK_RUN("cd $DIR; for n in 1 2 3; do cmp -s stolen/ca.key issuer$n/ca.key && echo old || echo new; done", 0,
+	          "old\nnew\nnew\n");
+	CHECK_RUN(AS("operator-other") "vip list", 1, "retired issuer");
+	const uint64_t version = cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80");
+	RUN_UNTIL(&loop, mux.store.version >= version);
+	ck_assert_uint_eq(mux.store.managers.n, 2);
+	ck_assert(shares_no_key(&keys, &mux.store.keys));
+	test_node_end(&mux);
+	end();
+}
+END_TEST
+
+START_TEST(an_expelled_server_loses_its_connections_and_keeps_only_the_record_of_its_vms)
+{
+	struct test_node nodes[3];
+	begin(1, "true");
+	begin_node(&nodes[0], "mux/mux1", "10.0.0.31");
+	test_node_begin(&nodes[1], &loop, &cluster, ROLE_MUX, "s2", "10.0.0.32");
+	test_node_begin(&nodes[2], &loop, &cluster, ROLE_AGENT, "s2", "10.0.0.102");
+	RUN_UNTIL(&loop, nodes[1].n_ups > 0 && nodes[2].n_ups > 0);
+	cluster_must(&cluster, "dip 10.1.1.11 s2 web if1 02:00:00:00:00:01");
+	const struct cluster_keys keys = nodes[0].store.keys;
+	run_beside_nodes("server expel s2 -o json" WITH_CA);
+	ck_assert_msg(strstr(ctl_output, "\"issuer\": null") != NULL && strstr(ctl_output, "stays listed") != NULL, "%s",
+	              ctl_output);
+	RUN_UNTIL(&loop, shares_no_key(&keys, &nodes[0].store.keys));
+	for (int i = 1; i < 3; i++) {
+		RUN_UNTIL(&loop, !manager_link_is_up(nodes[i].link));
+		ck_assert(nodes[i].n_ups == 1 && !shares_no_key(&keys, &nodes[i].store.keys));
+	}
+	CHECK_RUN("ctl pki list | grep -c 's2 .*revoked'", 0, "4\n");
+	CHECK_RUN("ctl mux list | grep -c s2; ctl dip list | grep -c s2", 0, "0\n1\n");
+	for (int i = 0; i < 3; i++)
+		test_node_end(&nodes[i]);
+	end();
+}
+END_TEST
+
+START_TEST(a_removed_manager_exits_and_a_later_expulsion_retires_its_issuer)
 {
 	struct test_node mux;
 	begin(3, "true");
@@ -340,7 +397,9 @@ START_TEST(an_outgoing_issuer_serves_only_those_that_await_their_renewal)
 END_TEST
 
 SUITE_MAIN("cluster issuers", a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_somebody_has_added,
-           an_expelled_manager_exits_and_its_issuer_signs_nothing_that_works,
+           a_leader_that_is_expelled_while_it_runs_exits_and_keeps_nothing_that_works,
+           an_expelled_server_loses_its_connections_and_keeps_only_the_record_of_its_vms,
+           a_removed_manager_exits_and_a_later_expulsion_retires_its_issuer,
            an_interrupted_replacement_is_reported_and_a_new_ca_finishes_it,
            a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator,
            a_node_that_is_away_is_locked_out_only_on_demand,
