@@ -1,6 +1,7 @@
 """Attaches tiny programs by tcx, as other software does. Run it inside a network namespace.
 
     tcx.py attach INTERFACE ingress|egress PROGRAM [first]
+    tcx.py attach INTERFACE ingress|egress FILE.o        the one function of an object file, which needs no relocation
     tcx.py list INTERFACE ingress|egress
 """
 
@@ -13,6 +14,7 @@ import sys
 PROG_LOAD, PROG_ATTACH, PROG_GET_FD_BY_ID, OBJ_GET_INFO_BY_FD, PROG_QUERY = 5, 8, 13, 15, 16
 HOOKS = {"ingress": 46, "egress": 47}
 BEFORE = 8
+EXECUTABLE = 4  # a flag of an ELF section
 END_CHAIN = [(0xB7, 0, 0, 0), (0x95, 0, 0, 0)]  # return TC_ACT_OK. An instruction is its code, registers, offset and constant
 PROGRAMS = {
     "marks": [(0xB7, 2, 0, 7), (0x63, 0x21, 8, 0), *END_CHAIN],  # skb->mark = 7
@@ -29,10 +31,21 @@ def bpf(command, fields):
     return result
 
 
+def code_of(name):
+    if name in PROGRAMS:
+        return b"".join(struct.pack("<BBhi", *instruction) for instruction in PROGRAMS[name])
+    with open(name, "rb") as file:
+        elf = file.read()
+    table, entry_bytes, n_sections = struct.unpack_from("<Q10xHH", elf, 40)
+    sections = (struct.unpack_from("<8xQ8xQQ", elf, table + i * entry_bytes) for i in range(n_sections))
+    return b"".join(elf[start:start + size] for flags, start, size in sections if flags & EXECUTABLE)
+
+
 def attach(link, hook, name, place="last"):
-    code = ctypes.create_string_buffer(b"".join(struct.pack("<BBhi", *instruction) for instruction in PROGRAMS[name]))
+    instructions, name = code_of(name), os.path.basename(name)[:15]
+    code = ctypes.create_string_buffer(instructions)
     licence = ctypes.create_string_buffer(b"none")
-    program = bpf(PROG_LOAD, struct.pack("<IIQQ24x16s", 3, len(PROGRAMS[name]), ctypes.addressof(code), ctypes.addressof(licence), name.encode()))
+    program = bpf(PROG_LOAD, struct.pack("<IIQQ24x16s", 3, len(instructions) // 8, ctypes.addressof(code), ctypes.addressof(licence), name.encode()))
     bpf(PROG_ATTACH, struct.pack("<IIII", link, program, hook, BEFORE if place == "first" else 0))
 
 

@@ -1,0 +1,195 @@
+"""The same promises in every pair of surroundings (surroundings.py). Each pair has a site of its own, which goes through the same events.
+
+After each event, clients must get short and long TCP connections with the right bytes, UDP flows that stay with their server, and answers to fragments,
+over both families. `status` must report a fault exactly when they do not. ANANTA_TEST_SURVEY=10 lists all that breaks, and waits only 10 s for each promise.
+"""
+
+import contextlib
+import itertools
+import json
+import os
+import random
+import signal
+import unittest
+
+from classes import every_pair, in_ci
+from harness import STEADY_DEADLINE_S, Labs, document, eventually, lifecycle
+from promises import SHORT, TRAFFIC, Clients
+from surroundings import FAULTS, PORTS, ROWS, SERVERS, STATUS, Site
+
+PAIRS = list(itertools.combinations(ROWS, 2))
+N_PAIRS_IN_CI = 3
+DOUBTED_S = 3  # for a promise that is listed as broken. On a slow machine it only seems broken for longer
+SURVEY_S = int(os.environ.get("ANANTA_TEST_SURVEY", 0))
+NODE_PROGRAMS = ("ananta-mux", "ananta-agent")
+
+
+class Surroundings(unittest.TestCase):
+    has_own_lab = True  # so the runner may spread these tests over its jobs
+
+    def try_rows(self, rows):
+        faults = [fault for fault in FAULTS if fault.shows_in(rows)]
+        self.excused = {promise for fault in faults for promise in fault.promises}
+        self.broken = {}  # how each promise broke first
+        self.build_site(rows)
+        self.go_through_events()
+        for promise, text in self.broken.items():
+            print(f"{promise}: {text}")
+        for fault in faults:
+            self.assertTrue(self.broken.keys() & set(fault.promises), f"this works now, so take it out of FAULTS: {fault.cause}")
+        self.assertEqual(self.broken.keys() - self.excused, set())
+
+    # --- the site
+
+    def build_site(self, rows):
+        self.lab = Labs.make("u", managers=1, muxes=0, hosts=0, servers=len(SERVERS), mtu=1500).up("--networks", "proxy_arp")
+        self.addCleanup(self.lab.down)
+        self.machines = lifecycle.Lab(self.lab.prefix)
+        self.site = site = Site(self.lab)
+        for server, program in itertools.product(SERVERS, (*NODE_PROGRAMS, "bird", "nginx")):
+            self.kill(server, program)
+        site.configure("mux", lambda config: config.pop("bgp"))
+        for row in rows:
+            row(site)
+        if not site.services:
+            service = site.add_service()
+            for server in SERVERS:
+                site.serve(service, server, site.addresses(server))
+        for server, program in itertools.product(SERVERS, NODE_PROGRAMS):
+            self.start(server, program)
+        for step in site.when_started:
+            step()
+        self.clients = Clients(f"{self.lab.prefix}-client1", [(vip, service.port) for service in site.services for vip in service.vips])
+        self.addCleanup(self.clients.close)
+
+    def kill(self, node, program):
+        self.machines.kill(self.machines.node(node), signal.SIGKILL, program)
+
+    def start(self, node, program):
+        """Returns when the mux or agent has its configuration."""
+        machine = self.machines.node(node)
+
+        def count():
+            with open(self.machines.process(machine, program).log, encoding="utf-8", errors="replace") as log:
+                return log.read().count("event=subscribed")
+
+        before = count()
+        self.machines.start(machine, program)
+        eventually(lambda: count() > before, f"{program} of {node} serves again")
+
+    def publish(self, servers):
+        documents = []
+        for service, family in itertools.product(self.site.services, range(2)):
+            dips = [{"dip": service.dips[server][family], **({} if service.as_is else {"port": service.port})} for server in servers]
+            endpoints = [{"name": name, "protocol": name, "port": service.port, "dips": dips, "as_is": service.as_is} for name in ("tcp", "udp")]
+            documents.append({**document(service.vips[family], *endpoints, tenant="default"), "announce": "segment", **service.of_vip})
+        self.lab.anantactl("--timeout", STEADY_DEADLINE_S, "apply", "-f", "-", "--wait", stdin=json.dumps(documents))
+        self.backends = servers
+
+    def find_holder(self):
+        known = self.lab.exec("router1", "ip", "neighbour", "show", self.site.services[0].vips[0]).stdout
+        return next(server for server in SERVERS if self.site.mac(server) in known)
+
+    # --- the events
+
+    def go_through_events(self):
+        self.publish(SERVERS)
+        self.check("at the start")
+        for program in NODE_PROGRAMS:
+            for server in SERVERS:
+                self.kill(server, program)
+                self.start(server, program)
+            self.check(f"after each {program} was killed and started")
+        self.kill("mgr1", "ananta-manager")
+        self.check_traffic("without a manager")
+        self.lab.start("mgr1")
+        eventually(self.lab.is_well, "the muxes and agents are back at the manager")
+        self.check("when the manager is back")
+        for absent in SERVERS:
+            self.publish([server for server in SERVERS if server != absent])
+            self.check(f"while {absent} is not a backend")
+        self.publish(SERVERS)
+        self.publish_a_closed_port()
+        self.lose_server(self.find_holder())
+
+    def publish_a_closed_port(self):
+        """Clients fail for a reason that has nothing to do with the rows, and `status` must still notice that."""
+        vip = self.site.services[0].vips[0]
+        served = self.lab.ask("vip", "show", vip)
+        dips = [{"dip": backend["dip"], "port": PORTS[-1]} for backend in served["endpoints"][0]["dips"]]
+        closed = {"name": "closed", "protocol": "tcp", "port": PORTS[-1], "dips": dips}
+        self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({**served, "endpoints": [*served["endpoints"], closed]}))
+        with contextlib.closing(Clients(f"{self.lab.prefix}-client1", [(vip, PORTS[-1])])) as refused:
+            self.check_status("while the backends refuse a port", lambda: self.assertTrue(refused.check(SHORT, SERVERS, 0)))
+        self.publish(SERVERS)
+
+    def lose_server(self, lost):
+        self.lab.partition(lost)
+        for nic in self.site.nics[1:]:
+            self.site.shell(lost, f"ip link set {nic} down")
+        for program in NODE_PROGRAMS:
+            self.kill(lost, program)
+        self.clients.give_up(lost)
+        self.backends = [server for server in SERVERS if server != lost]
+        self.check_traffic(f"after the loss of {lost}, which held a VIP")
+        self.check_status(f"after the loss of {lost}", lambda: None)
+
+    # --- the promises
+
+    def timeout_of(self, promise):
+        return DOUBTED_S if promise in self.excused else SURVEY_S or STEADY_DEADLINE_S
+
+    def note(self, promise, text):
+        self.broken[promise] = text
+        if promise not in self.excused and not SURVEY_S:
+            self.fail(f"{promise}: {text}\nstatus: {self.lab.anantactl('status', check=False).stdout}")
+
+    def check_traffic(self, when):
+        """Returns the promises that break now. One that has broken before is not tried again."""
+        newly_broken = []
+        for promise in TRAFFIC:
+            if promise not in self.broken and (problem := self.clients.check(promise, self.backends, self.timeout_of(promise))):
+                self.note(promise, f"{when}: {problem}")
+                newly_broken.append(promise)
+        return newly_broken
+
+    def check(self, when):
+        if newly_broken := self.check_traffic(when):
+            self.check_status(f"{when}, while {newly_broken[0]} fails", lambda: self.clients.check(SHORT, self.backends, 0))
+        elif not self.broken:
+            self.check_status(when)
+
+    def check_status(self, when, provoke=None):
+        """`status` must find nothing. With `provoke`, which makes more clients fail, it must report a fault."""
+        def is_right():
+            if provoke:
+                provoke()
+            status = json.loads(self.lab.anantactl("-o", "json", "status", check=False).stdout)
+            assert status["well"] == (provoke is None), "; ".join(finding["text"] for finding in status["findings"]) or "all is well"
+            return True
+
+        try:
+            if STATUS not in self.broken:
+                eventually(is_right, "status reports a fault" if provoke else "status finds nothing", self.timeout_of(STATUS))
+        except AssertionError as error:
+            self.note(STATUS, f"{when}: {error}")
+
+
+def add_tests(case, pairs):
+    for rows in pairs:
+        name = f"test_the_promises_hold_with_{rows[0].__name__}_and_{rows[1].__name__}"
+        setattr(case, name, lambda self, rows=rows: self.try_rows(rows))
+
+
+@in_ci
+class SomePairs(Surroundings):
+    pass
+
+
+@every_pair
+class AllPairs(Surroundings):
+    pass
+
+
+add_tests(SomePairs, random.Random(os.environ.get("ANANTA_TEST_SEED")).sample(PAIRS, N_PAIRS_IN_CI))
+add_tests(AllPairs, PAIRS)
