@@ -1,7 +1,6 @@
 """Programs and sockets in the network namespaces of a lab."""
 
 import contextlib
-import ctypes
 import http.client
 import os
 import pathlib
@@ -9,9 +8,8 @@ import signal
 import subprocess
 
 from harness import eventually, lifecycle, namespaces
+from setns import inside
 
-CLONE_NEWNET = 0x40000000
-LIBC = ctypes.CDLL(None, use_errno=True)
 PATIENCE_S = 60  # only ends what hangs
 
 
@@ -23,22 +21,6 @@ def network_of(lab, node):
 def search_path(lab):
     """A lab has its own programs. What only stands in for a lab names its PATH."""
     return getattr(lab, "search_path", None) or lifecycle.Lab(lab.prefix).environment()["PATH"]
-
-
-def _enter(file):
-    if LIBC.setns(file.fileno(), CLONE_NEWNET) != 0:
-        raise OSError(ctypes.get_errno(), f"cannot enter {file.name}")
-
-
-@contextlib.contextmanager
-def inside(network):
-    """The sockets, threads and processes that this thread makes in the block belong to that network namespace."""
-    with open("/proc/thread-self/ns/net", "rb") as home, open(network, "rb") as away:
-        _enter(away)
-        try:
-            yield
-        finally:
-            _enter(home)
 
 
 def run(network, *argv, stdin="", check=True):

@@ -164,6 +164,7 @@ class UndefinedDomains(unittest.TestCase):
         self.lab.anantactl("apply", "-f", "-", stdin=json.dumps(GROUP))
         self.remove_options()
         self.undefine()
+        self.define_again()
 
     def hook(self, name, operations, attributes=""):
         for operation in operations.split():
@@ -211,3 +212,16 @@ class UndefinedDomains(unittest.TestCase):
         self.lab.anantactl("host", "attach", "host1", "--name", "other", "--dip", SPARE, "--interface", "vnet60")
         definition.unlink()
         self.assertEqual(self.holder_after_sweep(), ["other"])
+        self.lab.anantactl("host", "detach", "host1", "--dip", SPARE)
+
+    def define_again(self):
+        """A script replaces a definition in this way. The tenant and the group are not in it."""
+        definition = self.define("fifth")
+        self.hook("fifth", "prepare release")
+        self.lab.anantactl("dip", "set", SPARE, "--tenant", "shop", "--groups", "front")
+        definition.unlink()
+        self.assertEqual(self.holder_after_sweep(), [])
+        self.define("fifth")
+        self.hook("fifth", "prepare")
+        shown = self.lab.ask("dip", "show", SPARE)
+        self.assertEqual((shown["tenant"], shown["groups"]), ("shop", ["front"]))

@@ -44,6 +44,7 @@ class Upgrade:
 
     version = ""  # tests/run builds it before the labs begin
     has_gateway = False
+    lab_options = ()
 
     def use_features(self):
         """Puts to use what the release has brought, before its programs are replaced."""
@@ -63,7 +64,7 @@ class Upgrade:
     def begin(self, binaries):
         self.lab = Labs.make("p", has_gateway=self.has_gateway, muxes=2, hosts=2, vms=1)
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=binaries):
-            self.lab.up()
+            self.lab.up(*self.lab_options)
         self.addCleanup(self.lab.down)
         for vm in VMS:  # agents of 0.1.0 complete no checksums
             self.lab.exec(vm, "ethtool", "-K", "eth0", "tx", "off")
@@ -381,8 +382,9 @@ class UpgradeFromTheSecondRelease(Upgrade, unittest.TestCase):
         self.assertEqual(len(self.lab.http(VIP_BY_CLIENT, 40)["answers"]), 1, "all connections of the client go to one VM")
 
 
-class UpgradeFromTheThirdRelease(Upgrade, unittest.TestCase):
-    version = "0.3.0"
+class UpgradeWithGateway(Upgrade):
+    """What holds from 0.3.0 on."""
+
     has_gateway = True
 
     def run_line(self, line):
@@ -445,6 +447,12 @@ class UpgradeFromTheThirdRelease(Upgrade, unittest.TestCase):
         self.expect_features()
         self.assertIn(self.named, self.lab.exec("mgr1", f"{self.before}/anantactl", "pool", "show", "default").stdout)
         self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
+        advice = self.lab.exec("mgr1", f"{self.today}/anantactl", "doctor", check=False).stdout
+        self.assertEqual("behaves as 0.3.0 did" in advice, self.version == "0.3.0")
+
+
+class UpgradeFromTheThirdRelease(UpgradeWithGateway, unittest.TestCase):
+    version = "0.3.0"
 
     def test_managers_of_0_3_0_and_of_today_have_the_same_state(self):
         self.compare_states_of_managers()
@@ -458,7 +466,44 @@ class UpgradeFromTheThirdRelease(Upgrade, unittest.TestCase):
         self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
 
 
+class UpgradeFromTheFourthRelease(UpgradeWithGateway, unittest.TestCase):
+    version = "0.4.0"
+    lab_options = ("--networks", "proxy_arp")
+
+    def use_features(self):
+        super().use_features()
+        self.run_line("network create prod --tenant test --subnet 172.20.0.0/24")
+        self.run_line("vm start member host1 --network prod --address 172.20.0.7 --interface vnet52")
+
+    def expect_features(self):
+        super().expect_features()
+        self.assertEqual(self.request("GET", "/v1/addresses/172.20.0.7%25prod")["vm"], "member")
+
+    def more_steps(self):
+        """Only this version's managers could keep the tenant of a domain that is undefined, so they must not do so yet."""
+        def undefine_a_domain():
+            xml = domains.domain("10.1.1.60", "02:00:00:00:00:60", "vnet60")
+            domains.hook(self.lab, "host1", "guest", "prepare", xml).check_returncode()
+            self.run_line("dip set 10.1.1.60 --tenant test")
+            domains.hook(self.lab, "host1", "guest", "release", xml).check_returncode()
+            self.lab.exec("host1", "anantactl", "vm", "stop", "guest", "host1", "--dip", "10.1.1.60", "--free",
+                          "--agent-socket", f"{self.lab.directory}/host1/agent.sock")
+
+        return {**super().more_steps(), "a domain was undefined": undefine_a_domain}
+
+    def test_managers_of_0_4_0_and_of_today_have_the_same_state(self):
+        self.compare_states_of_managers()
+
+    def test_an_upgrade_from_0_4_0_in_each_order_and_back_breaks_no_connection(self):
+        self.upgrade_in_each_order_and_back()
+
+    def test_muxes_and_agents_of_0_4_0_join_a_new_cluster(self):
+        self.join_a_new_cluster()
+        self.use_features()
+        self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
+
+
 class Releases(unittest.TestCase):
     def test_every_release_has_its_upgrade_tests(self):
         released = {name for name in os.listdir(f"{REPOSITORY}/tests/released") if name[0].isdigit()}
-        self.assertEqual({tests.version for tests in Upgrade.__subclasses__()}, released)
+        self.assertEqual({tests.version for tests in Upgrade.__subclasses__() + UpgradeWithGateway.__subclasses__()} - {""}, released)

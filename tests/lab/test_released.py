@@ -8,7 +8,7 @@ import os
 import sys
 import unittest
 
-from classes import lengthy
+from classes import in_ci
 from harness import REPOSITORY, Labs, eventually
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "released"))
@@ -19,6 +19,7 @@ import releases  # noqa: E402
 import saved  # noqa: E402
 
 
+@in_ci
 class Released(unittest.TestCase):
     def test_saved_states_of_0_1_0_are_used_and_its_outputs_have_their_keys(self):
         self.check("0.1.0")
@@ -26,9 +27,11 @@ class Released(unittest.TestCase):
     def test_saved_states_of_0_2_0_are_used_and_its_outputs_have_their_keys(self):
         self.check("0.2.0")
 
-    @lengthy
     def test_saved_states_of_0_3_0_are_used_and_its_outputs_have_their_keys(self):
         self.check("0.3.0")
+
+    def test_saved_states_of_0_4_0_are_used_and_its_outputs_have_their_keys(self):
+        self.check("0.4.0")
 
     def test_every_release_has_such_a_test(self):
         for release in map(os.path.basename, releases.all_of_them()):
@@ -41,7 +44,7 @@ class Released(unittest.TestCase):
         lab = Labs.make("r", has_gateway=is_recent, muxes=2, hosts=2).up()
         self.addCleanup(lab.down)
         if is_recent:
-            lab.configure("host2", "agent", workers=2)
+            lab.configure("host2", "agent", workers=2, proxy_arp=True)
         saved.put_in(lab, directory)
         self.check_saved_states(lab, directory)
         for manager in saved.MANAGERS:

@@ -9,6 +9,7 @@ import pathlib
 import subprocess
 import time
 
+import domains
 from classes import in_ci
 from harness import REPOSITORY, dip, document, endpoint, eventually
 from scripts import GUARDED_VIP, VIP, Script
@@ -22,6 +23,7 @@ server = socketserver.TCPServer(('', {SERVICE_PORT}), h.SimpleHTTPRequestHandler
 print('ready', flush=True); server.serve_forever()
 """
 HINT = '"defaults": "0.1.0"'
+CONFLICTS = ("a drained host", "an empty restriction", "a document without its pool", "a null selector", "an undefined domain")
 RELEASE_0_2_0 = f"{REPOSITORY}/tests/released/0.2.0"
 
 
@@ -79,6 +81,7 @@ class StepsOfTheFirstRelease(Script):
         self.assertEqual([row["dip"] for row in answer["leases"]], [dip("vm1-1")])
 
 
+@in_ci
 class ScriptOfTheFirstRelease(StepsOfTheFirstRelease):
     def test_a_script_written_for_0_1_0_works_with_the_defaults_of_that_release(self):
         self.begin("--defaults", "0.1.0")
@@ -98,6 +101,7 @@ class ScriptAfterAnUpgrade(StepsOfTheFirstRelease):
         self.assertEqual(self.lab.replicas()[0]["counters"]["compatibility"], 1)
 
 
+@in_ci
 class ScriptOfTheSecondRelease(Script):
     def test_a_script_written_for_0_2_0_works_and_finds_the_cluster_closed(self):
         self.begin()
@@ -186,6 +190,7 @@ class ScriptOfTheSecondRelease(Script):
         self.lab.reap()
 
 
+@in_ci
 class ScriptOfTheThirdRelease(Script):
     def test_a_script_written_for_0_3_0_works_with_pools_tokens_and_the_http_api(self):
         self.begin(has_gateway=True)
@@ -195,6 +200,26 @@ class ScriptOfTheThirdRelease(Script):
         self.stop_and_start_a_vm()
         self.change_a_vip_over_http()
         self.confine_a_tenant_by_its_token()
+        self.assertEqual(self.meet_the_conflicts(), dict.fromkeys(CONFLICTS, "0.4.0"))
+        self.ctl("settings", "set", "compatibility.release=0.3.0")
+        self.assertEqual(self.meet_the_conflicts(), dict.fromkeys(CONFLICTS, "0.3.0"))
+
+    def meet_the_conflicts(self):
+        """Whose behaviour the cluster has at each point where 0.3.0 and 0.4.0 differ."""
+        token = self.lab.ask("access", "create", f"conflicts{time.monotonic_ns()}", "--role", "operator")["token"]
+        self.ctl("host", "drain", "host2")
+        counts_as_ready = set(json.loads(self.lab.anantactl("status", "-o", "json", check=False).stdout)["hosts"]["states"]) == {"ready"}
+        self.ctl("host", "undrain", "host2")
+        lifts = self.lab.anantactl("grant", "set", "placer/nova", "--tenants", "", check=False).returncode == 0
+        shown = self.lab.ask("vip", "show", "web@shop")
+        del shown["pool"]
+        leaves_pool = self.lab.anantactl("vip", "plan", "-f", "-", stdin=json.dumps(shown), check=False).returncode == 4
+        pruning = {"vips": [], "prune": True, "selector": None}
+        prunes = "plan" in self.curl(token, "POST", "/v1/transactions?dry_run=true", None, body=pruning)
+        self.ctl("vm", "start", "guest", "host1", "--dip", "10.1.1.60", "--interface", "vnet60")
+        self.ctl("vm", "stop", "guest", "host1", "--dip", "10.1.1.60", "--free", *self.by_socket(), node="host1")
+        keeps_address = "10.1.1.60" in self.ctl("dip", "list", "--all")
+        return {name: "0.3.0" if is_old else "0.4.0" for name, is_old in zip(CONFLICTS, (counts_as_ready, lifts, leaves_pool, prunes, keeps_address))}
 
     def create_a_vip_without_a_document(self):
         create = ("vip", "create", "web", "--port", 80, "--to", "vm1-1:8080,vm2-1:8080", "--tenant", "shop", "--labels", "env=prod")
@@ -239,13 +264,13 @@ class ScriptOfTheThirdRelease(Script):
         self.assertEqual(self.get("client1", VIP), "vm1-1\n")
 
     def curl(self, token, method, path, status, *headers, body=None):
-        """The JSON of the answer, which must have this status. Its ETag goes to self.etag."""
+        """The JSON of the answer, which must have this status unless that is None. Its ETag goes to self.etag."""
         options = [word for header in (f"Authorization: Bearer {token}", *headers) for word in ("-H", header)]
         options += [] if body is None else ["--json", json.dumps(body)]
         done = subprocess.run(["curl", "-sS", "--noproxy", "*", "-X", method, *options, "-w", r"\n%header{etag}\n%{http_code}", self.lab.gateway_url + path],
                               capture_output=True, text=True, check=True)
         text, self.etag, code = done.stdout.rsplit("\n", 2)
-        self.assertEqual(int(code), status, f"{method} {path}: {text}")
+        self.assertIn(status, (int(code), None), f"{method} {path}: {text}")
         return json.loads(text)
 
     def change_a_vip_over_http(self):
@@ -277,3 +302,41 @@ class ScriptOfTheThirdRelease(Script):
         self.assertEqual(self.curl(token, "PUT", "/v1/vips/back", 409, body=named)["type"], "urn:ananta:problem:limit")
         self.assertEqual([row["vip"] for row in self.curl(token, "GET", "/v1/vips", 200)["items"]], [own])
         self.curl(token, "PUT", "/v1/muxes/mux1/drain", 403)
+
+
+@in_ci
+class ScriptOfTheFourthRelease(Script):
+    def test_a_script_written_for_0_4_0_works_with_private_networks_and_undefined_domains(self):
+        self.begin("--networks", "proxy_arp", muxes=1)
+        self.publish_a_database_in_a_private_network()
+        self.reserve_an_address()
+        self.give_the_address_of_an_undefined_domain_to_another()
+
+    def publish_a_database_in_a_private_network(self):
+        self.ctl("tenant", "set", "shop", "--max-networks", 1)
+        self.ctl("network", "create", "prod", "--tenant", "shop", "--subnet", "172.20.0.0/24")
+        self.ctl("network", "create", "test", "--tenant", "shop", "--subnet", "172.20.0.0/24", code=1)
+        self.assertEqual(self.lab.ask("vm", "start", "db1", "host1", "--network", "prod", "--interface", "vnet50")["addresses"], ["172.20.0.2"])
+        self.ctl("vip", "create", "db", "--network", "prod", "--private", "--port", 5432, "--to", "db1", "--wait=120")
+        shown = self.lab.ask("vip", "show", "db")
+        self.assertEqual((shown["private"], shown["in"]), ("172.20.0.3", "prod"))
+        self.ctl("vip", "plan", "-f", "-", stdin=json.dumps(shown))
+        self.ctl("network", "delete", "prod", code=1)
+
+    def reserve_an_address(self):
+        self.ctl("vip", "apply", "-f", "-", stdin=json.dumps({"vip": VIP, "tenant": "shop", "reserved": True}))
+        self.ctl("vip", "apply", "-f", "-", stdin=json.dumps(document(VIP, endpoint(["vm1-1"]), tenant="blog")), code=1)
+
+    def give_the_address_of_an_undefined_domain_to_another(self):
+        definitions = pathlib.Path(self.lab.directory, "host1/definitions")
+        definitions.mkdir()
+        xml = domains.domain("10.1.1.60", "02:00:00:00:00:60", "vnet60")
+        (definitions / "first.xml").write_text(xml, encoding="utf-8")
+        for operation in ("prepare", "release"):
+            domains.hook(self.lab, "host1", "first", operation, xml).check_returncode()
+        self.ctl("dip", "set", "10.1.1.60", "--tenant", "shop")
+        (definitions / "first.xml").unlink()
+        domains.sweep(self.lab, "host1")
+        domains.hook(self.lab, "host1", "second", "prepare", xml).check_returncode()
+        shown = self.lab.ask("dip", "show", "10.1.1.60")
+        self.assertEqual((shown["vm"], shown.get("tenant") or ""), ("second", ""))

@@ -1,7 +1,8 @@
 """What managers answer about a state that a release has left, and whether later ones say the same."""
 
 QUESTIONS = ("export -", "vip list", "dip list", "mux list", "host list", "snat list", "events", "settings show", "cluster status",
-             "group list", "grant list", "tenant list", "pki list", "audit --since 1", "pool list", "gateway list", "settings history", "dip list --all")
+             "group list", "grant list", "tenant list", "pki list", "audit --since 1", "pool list", "gateway list", "settings history", "dip list --all",
+             "network list")
 # Questions about each row of a list.
 OF_EACH = {"vip list": ("vip show {vip}", "vip history {vip}"), "group list": ("group show {tenant}/{group}", "group history {tenant}/{group}"),
            "dip list": ("dip show {dip}",), "pool list": ("pool show {pool}",)}
@@ -34,8 +35,14 @@ def ask(managers, questions):
     return {question: answer_to(managers, question) for question in questions}
 
 
+def names_in(row):
+    """A private VIP is named by its address and its network."""
+    return {**row, "vip": f"{row['private']}%{row['in']}"} if "private" in row else row
+
+
 def ask_all(managers):
-    of_each = [question.format(**row) for listing, questions in OF_EACH.items() for row in managers.ask(*listing.split()) for question in questions]
+    of_each = [question.format(**names_in(row)) for listing, questions in OF_EACH.items() for row in managers.ask(*listing.split())
+               for question in questions]
     return ask(managers, [*QUESTIONS, *of_each])
 
 

@@ -28,12 +28,17 @@ VALUES = {
     "KEY=VALUE,...": "env=prod,app=web", "LABELS": "env=prod", "MANAGER": "127.0.0.1:1", "NODE": "node1", "PORT[/udp],...": "80,53/udp",
     "ROLE": "viewer", "ROLES": "mux,agent", "SERVER[:PORT],...": "10.1.1.11:8080,10.1.2.11", "TOKEN": "ci", "TYPE[:PORT][/PATH]": "http:8080/healthz",
     "RUN-DIR": "/nonexistent/run", "SECRET-DIR": "/nonexistent/secret", "STATE-DIR": "/nonexistent/state", "URL": "https://lb.example.org:8443",
+    "ADDRESS,...": "192.0.2.53,2001:db8::53", "ADDRESSES,...": "192.0.2.240/28,2001:db8::f0/124", "DIP[:PORT]": "10.1.1.11:8080", "LABEL,...": "env=prod",
+    "PORT[:TARGET][/udp],...": "80,53/udp", "ROLE,...": "mux,agent", "SERVER": "server2", "VM,...": "vm1-1,vm2-1", "ADDRESS[:PORT]": "127.0.0.1:9100",
+    "SUBNET": "172.20.0.0/24",
 }
-KINDS_OF_FILES = {"settings": "settings", "group": "group", "doctor": "manager", "report": "manager"}  # by the first word of a command; the others take a VIP
+# By the first word of a command. The others take a VIP.
+KINDS_OF_FILES = {"settings": "settings", "group": "group", "network": "network", "doctor": "manager", "report": "manager"}
 ENDLESS = ("--listen", "--watch")  # these go on without a manager; lab tests have them
 # These use the site of the machine that they run on, so their lines end with --help, which still refuses an unknown option.
 OF_THE_MACHINE = ("anantactl init", "anantactl join", "anantactl reset", "anantactl kubernetes join", "anantactl kubernetes follow",
-                  "anantactl kubernetes leave", "anantactl context create")
+                  "anantactl kubernetes leave", "anantactl context create", "anantactl upgrade", "anantactl cluster recover", "anantactl server",
+                  "anantactl pki rotate", "anantactl kubernetes clean", "anantactl kubernetes plan")
 PLACEHOLDER = re.compile("|".join(sorted(map(re.escape, [*VALUES, "DIR", "FILE"]), key=len, reverse=True)))
 
 

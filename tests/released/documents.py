@@ -16,11 +16,13 @@ import tempfile
 import commands
 
 PROGRAMS = {"manager": "ananta-manager", "mux": "ananta-mux", "agent": "ananta-agent", "vip": "anantactl", "settings": "anantactl", "group": "anantactl",
-            "apply": "anantactl", "gateway": "ananta-gateway", "kubernetes": "ananta-kubernetes"}
+            "network": "anantactl", "apply": "anantactl", "gateway": "ananta-gateway", "kubernetes": "ananta-kubernetes"}
 
-KINDS_KEYS = {"vip", "vips", "group", "groups", "rules", "settings"}  # at the top, they would make a document one of another kind
+# At the top, these would make a document one of another kind.
+KINDS_KEYS = {"vip", "vips", "group", "groups", "rules", "settings", "network", "networks", "subnets"}
 # Fields that a program reads, and that no document needs to have.
-NOT_RECORDED = {("settings", "endpoints"), ("settings", "status"), ("settings", "tenant"),  # these make it a VIP's document
+NOT_RECORDED = {*(("settings", key) for key in ("endpoints", "status", "tenant", "private")),  # these make it a VIP's document
+                *(("network", key) for key in ("endpoints", "status", "private", "snat", "vm")),
                 ("kubernetes", "join")}  # it names a Secret, so tokens.py checks it
 
 
@@ -184,7 +186,7 @@ def write(binaries, release):
             words = known_words(binaries, kind)
             present |= {(kind, field) for field in fields(document)}
             if kind != "apply":  # it holds documents of the other kinds
-                places = [where for where, _ in objects(document) if where[-1:] != ("labels",)]  # the keys of labels are free
+                places = [where for where, _ in objects(document) if where[-1:] not in (("labels",), ("pool_namespaces",))]  # their keys are free
                 missing |= {(kind, field) for where in places for field in fields_missing(reader, document, where, kind, words)}
             with open(f"{release}/config/least/{os.path.basename(path)}", "w", encoding="utf-8") as file:
                 json.dump(least(reader, document, kind), file, indent=2)

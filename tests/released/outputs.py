@@ -151,9 +151,9 @@ def problems(lab, release, data):
 
 def write(lab, lines, release, data):
     """The release's outputs.txt, of these command lines."""
+    outputs = [(line, keys_of_text(run(lab, filled(line, lab, release, data)))) for line in lines]  # a failure must not cut the file short
     with open(f"{release}/outputs.txt", "w", encoding="utf-8") as file:
-        for line in lines:
-            keys = keys_of_text(run(lab, filled(line, lab, release, data)))
+        for line, keys in outputs:
             file.write(f"{line}\n" + "".join(f"  {key} {' '.join(sorted(types))}\n" for key, types in keys.items()))
 
 

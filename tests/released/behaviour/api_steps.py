@@ -6,12 +6,13 @@ from behaviour.bodies import NOUNS, Bodies
 from behaviour.cluster import Request
 from behaviour.values import P_BAD, P_OTHER, quoted
 
-PATH_KINDS = {"pools": "pool", "groups": "group", "muxes": "mux", "hosts": "host"}  # of {name}, by the route's first segment
+PATH_KINDS = {"pools": "pool", "groups": "group", "muxes": "mux", "hosts": "host", "grants": "tenant"}  # of {name}, by the route's first segment
 P_PARAMETER = 0.15
 # Parameters that come with another probability.
 PARAMETERS = {
-    "GET /v1/tokens": {"limit": 0, "cursor": 0},  # these three lists are in the order of random IDs, hashes and ports, so one page must have all
+    "GET /v1/tokens": {"limit": 0, "cursor": 0},  # these lists are in the order of random IDs, hashes and ports, so one page must have all
     "GET /v1/groups": {"limit": 0, "cursor": 0},
+    "GET /v1/join-tokens": {"limit": 0, "cursor": 0},
     "GET /v1/snat/leases": {"limit": 1, "cursor": 0},
     "GET /v1/audit": {"what": 1, "cursor": 0},  # its cursor is a time, and it records refusals only up to a rate
     "DELETE /v1/snat/leases": {"dip": 0.7, "vip": 0.3, "port": 0.3},
@@ -51,7 +52,7 @@ def path_value(values, area, name):
     if name == "version":
         return values.version(NOUNS.get(area, "settings"))
     if name == "id":
-        return values.alias("TOKEN_ID", "SESSION_ID")
+        return values.alias("JOIN_ID") if area == "join-tokens" else values.alias("TOKEN_ID", "SESSION_ID")
     return values.of(PATH_KINDS[area] if name == "name" else name)
 
 

@@ -18,9 +18,11 @@ KINDS = {
     "name": "vip name", "tokens.name": "token name", "codes.name": "token name", "endpoints.name": "word", "probe.name": "word", "path": "path",
     "send": "word", "expect": "word", "expect_data": "word", "service": "word", "ttl": "duration", "since": "time", "until": "time", "at": "time",
     "q": "text", "object": "text", "addresses.prefix": "text", "hosts.prefix": "text", "muxes.prefix": "text", "who": "who", "what": "kind",
-    "state": "state", "ownership": "ownership",
+    "state": "state", "ownership": "ownership", "network": "network", "in": "network", "private": "private", "subnets": "subnet", "routes.via": "member",
+    "networks.address": "member", "networks.prefixes": "block", "between": "vm", "endpoint": "endpoint", "overlap": "duration", "vip_prefixes": "vip prefix",
+    "verbs": "verb", "roles": "roles", "max_networks": "quota", "max_addresses": "quota", "uses": "count",
 }
-OF_THE_STEP = ("tenant", "host", "vm", "pool", "vip")  # one step has one value of each of these kinds
+OF_THE_STEP = ("tenant", "host", "vm", "pool", "vip", "network")  # one step has one value of each of these kinds
 NOUNS = {"vips": "vip", "groups": "group"}
 BAD_VALUES = [None, "", "nonsense", -1, 1.5, True, [], {}, [0]]
 P_OPTIONAL = 0.2
@@ -41,7 +43,8 @@ class Bodies:
     def make(self, schema, path, p_optional=P_OPTIONAL):
         name = schema.get("$ref", "").rpartition("/")[2]
         if name:
-            makers = {"VipDocument": self.vip, "GroupDocument": self.group, "PoolDocument": self.pool, "SettingsDocument": self.settings}
+            makers = {"VipDocument": self.vip, "GroupDocument": self.group, "PoolDocument": self.pool, "SettingsDocument": self.settings,
+                      "NetworkDocument": self.network}
             return makers[name]() if name in makers else self.make(self.schemas[name], path, p_optional)
         if "anyOf" in schema:
             return self.make(self.chance.choice(schema["anyOf"]), path, p_optional)
@@ -65,6 +68,8 @@ class Bodies:
             return {values.of("vip"): values.version("vip")}
         if path[-1] == "groups":
             return {self.group_reference(): values.version("group")}
+        if path[-1] == "networks":
+            return {self.network_reference(): values.version("settings")}
         assert path == ("settings",), f"{'.'.join(path)}: make_map does not know the keys of this object"
         return {**self.settings(), **({"walls": None} if values.happens(P_OPTIONAL) else {})}
 
@@ -78,6 +83,8 @@ class Bodies:
             return values.version(NOUNS.get(path[0], "settings"))
         if path[-2:] == ("delete", "groups"):
             return self.group_reference()
+        if path[-2:] == ("delete", "networks"):
+            return self.network_reference()
         if path[-1] == "destination":
             return f"{values.vip_reference()}:{values.fresh('port')}"
         if path[-1] in ("code", "token"):
@@ -97,6 +104,9 @@ class Bodies:
 
     def group_reference(self):
         return f"{self.values.of('tenant')}/{self.values.of('group')}"
+
+    def network_reference(self):
+        return f"{self.values.of('tenant')}/{self.values.of('network')}"
 
     def extras(self, schema, path):
         return self.make_object({"properties": schema["properties"]}, path, P_RARE)
@@ -131,9 +141,10 @@ class Bodies:
         for name in ("owner", "labels"):
             if values.happens(0.15):
                 document[name] = self.make(schema["properties"][name], ("vips", name))
-        document = {**document, **values.kept, **self.extras(schema, ("vips",))}
-        pool = "name" in document and values.pool_of(f"{document['name']}@{document['tenant']}")
-        return {"pool": pool, **document} if pool else document
+        return {**document, **values.kept, **self.extras(schema, ("vips",))}
+
+    def network(self):
+        return {**self.make_object(self.schemas["NetworkDocument"], ("networks",), 0.1), "subnets": self.values.some(lambda: self.values.fresh("subnet"))}
 
     def group(self):
         rules = self.make(self.schemas["GroupDocument"]["properties"]["rules"], ("groups", "rules"))
@@ -158,11 +169,9 @@ class Bodies:
         if not places or self.values.happens(0.15):
             return self.chance.choice([json.dumps(document)[:-1], "", "[]", "7", "tenant: shop\n"])
         place = self.chance.choice(places)
-        name = self.chance.choice([*(name for name in place if name != "pool"), "nonsense"])  # see Values.pool_of
+        name = self.chance.choice([*place, "nonsense"])
         if name in place and self.values.happens(0.4):
             del place[name]
-        elif name == "vip":  # 0.3.0 took null for no field. A line in corrected.txt would excuse every new refusal
-            place[name] = self.chance.choice([value for value in BAD_VALUES if value is not None])
         else:
             place[name] = self.chance.choice(BAD_VALUES)
         return json.dumps(document)

@@ -10,7 +10,8 @@ from behaviour.values import P_BAD, P_OTHER
 # Commands and options that are not compared, by the start of the command. The tests of each feature and tests/released/check cover them.
 LEFT_OUT = {
     "they use the machine and its files": ("init", "join", "reset", "report", "context", "kubernetes join", "kubernetes leave", "kubernetes ready",
-                                           "pki init", "pki issue", "pki delegate", "pki show", "cluster restore", "--agent-socket", "--local"),
+                                           "pki init", "pki issue", "pki delegate", "pki show", "cluster restore", "--agent-socket", "--local",
+                                           "upgrade", "cluster recover", "server", "pki rotate", "kubernetes plan", "kubernetes clean"),
     "they need packets, or more managers": ("check", "capture", "cluster add", "cluster remove", "cluster transfer"),
     "they print the program's own text": ("help", "version", "--version", "--help", "-h"),
     "the test sets them": ("--managers", "--tls", "--timeout", "-o", "--output"),
@@ -36,6 +37,8 @@ KINDS = {
     "DIP": "dip", "HOST": "host", "MUX": "mux", "VM": "vm", "ADDRESSES": "range", "KEY=VALUE": "assignment", "CLIENT[:PORT]": "source",
     "vip NAME": "vip name", "pool NAME": "pool", "mux NAME": "mux", "host NAME": "host", "tenant NAME": "tenant", "gateway NAME": "gateway",
     "access NAME": "token name", "kubernetes NAME": "cluster", "pki ROLE/NAME": "identity", "grant ROLE/NAME": "grantee",
+    "--verbs": ["verb"], "--network": "network", "network NAME": "network", "--subnet": ["subnet"], "--between": ["vm"], "--endpoint": "endpoint",
+    "--weight": "count", "--overlap": "duration", "--max-networks": "quota", "--max-addresses": "quota", "ADDRESSES,...": "range",
 }
 PART = re.compile(r"--?[a-z-]+(?:=\S+| [A-Z0-9]\S*| machines| vms)?|\S+")  # an option with its value, or an operand
 
@@ -70,17 +73,13 @@ class CliSteps:
         if "--dip" in parts:
             values.of("dip")  # so that the host and the VM fit it
         words = [word for part in parts.values() for word in words_of(command, part, values)]
-        if "--replace" in parts and "--address" in parts and "--pool" not in parts:
-            pool = values.pool_of(values.of("vip"))
-            words += ["--pool", pool] if pool else []
         stdin = self.document(command, Bodies(self.description, values)) if "-" in words else ""
         output = [] if command == "metrics" or values.happens(0.1) else ["-o", "json"]
         return Command(name, caller, [*command.split(), *words, *ALWAYS.get(command, []), *output], stdin)
 
     @staticmethod
     def document(command, bodies):
-        # `settings apply` of 0.3.0 takes the group "vips" for a list of VIPs, and its refusal would end the episode.
-        makers = {"vip": bodies.vip, "group": bodies.group, "settings": lambda: {name: group for name, group in bodies.settings().items() if name != "vips"}}
+        makers = {"vip": bodies.vip, "group": bodies.group, "settings": bodies.settings, "network": bodies.network}
         noun = command.split()[0]
         if noun in makers:
             return bodies.as_text(makers[noun]())
@@ -126,12 +125,14 @@ def value_of(command, key, values):
         return f"{values.vip_reference()}:{values.fresh('snat port' if noun == 'snat' else 'port')}"
     if key == "TENANT/NAME":
         return f"{values.of('tenant')}/{values.of('group')}"
-    if command == "access revoke":
+    if command in ("access revoke", "access rotate"):
         return values.alias("TOKEN", "TOKEN_ID")
     if command == "token revoke":
         return values.alias("JOIN", "JOIN_ID")
-    if key == "--verbs":  # 0.3.0 lets a grant without "read" read. tests/api/test_verbs.py covers such grants
-        return ",".join(["read", *values.some(lambda: values.fresh("verb"))])
+    if key == "DIP[:PORT]":
+        return f"{values.of('dip')}:8080"
+    if key.startswith("--") and values.happens(P_BAD / 2):  # as from a variable that is not set
+        return ""
     kind = KINDS.get(f"{command} {key}") or KINDS.get(f"{noun} {key}") or KINDS.get(key)
     assert kind, f"anantactl {command} {key}: KINDS has no entry for it"
     return ",".join(values.some(lambda: values.fresh(kind[0]))) if isinstance(kind, list) else str(values.of(kind))

@@ -12,11 +12,19 @@ import shutil
 import subprocess
 import time
 
+from setns import inside
+
 DEADLINE_S = 300
 POLL_S = 0.02
 CALLERS = ("operator/check", "viewer/eve", "placer/nova", "tenant/shop", "tenant/bank", "tenant/blog", "agent/host9")
 SECRETS = {"TOKEN": re.compile(r"ananta_[0-9a-f]{48}"), "JOIN": re.compile(r"ananta1-[0-9a-f-]{81}"), "CODE": re.compile(r'(?:#code=|"code": ?")(\w+)')}
 ALIAS = re.compile(r"[A-Z]+(?:_ID)?-\d+-\d+")
+API, RAFT, GATEWAY = "10.0.0.11:27400", "10.0.0.11:27401", "127.0.0.1:27402"  # `join` needs the usual ports
+# eth0 is for `join`, and fabric0 for the agent. The shell keeps the network until its input ends.
+NETWORK = """ip link set lo up; ip address add 10.0.0.11/32 dev lo
+for link in eth fabric; do ip link add ${link}0 up type veth peer name ${link}1; ip link set ${link}1 up; done
+ip address add 192.0.2.21/24 dev eth0; ip route add default via 192.0.2.1; echo ready; read -r _ || true"""
+NO_ANSWER = 999  # in place of a status
 HEADERS = ("Content-Type", "ETag", "Location", "Allow", "WWW-Authenticate", "Retry-After")
 
 
@@ -69,7 +77,7 @@ class Outcome:
 
 def make_authority(binaries, directory):
     """Both sides use the same certificates, so fingerprints and dates of expiry agree."""
-    issues = [["issue", identity, "--authority", directory] for identity in (*CALLERS, "viewer/former", "manager/1")]
+    issues = [["issue", identity, "--authority", directory] for identity in (*CALLERS, "viewer/former", "manager/1", "agent/host1")]
     for words in (["init", directory], ["delegate", "--authority", directory], *issues,
                   ["issue", "gateway/gw1", "--authority", directory, "--address", "127.0.0.1"]):
         subprocess.run([f"{binaries}/anantactl", "pki", *words], check=True, capture_output=True)
@@ -83,36 +91,53 @@ def wait_until(condition, what):
 
 
 class Cluster(contextlib.ExitStack):
-    """As a context: it runs inside of it, on three ports from `port`, a multiple of ten.
+    """As a context: it runs inside of it, in a network namespace of its own. `of_manager` are further fields of manager.json.
 
     Tokens and their IDs are random. Steps and outcomes therefore have aliases, such as TOKEN-12-0 and TOKEN_ID-12-0 for the first token of step 12."""
 
-    def __init__(self, binaries, authority, directory, port):
+    def __init__(self, binaries, authority, directory, **of_manager):
         super().__init__()
         self.binaries = binaries
         self.authority = authority
         self.directory = pathlib.Path(directory)
-        self.port = port
-        self.addresses = {name: f"127.0.0.1:{port + i}" for i, name in enumerate(("api", "raft", "gateway"))}
+        self.of_manager = of_manager
+        self.network = ""  # the path of its namespace
         self.children = {}
         self.values = {}  # by alias
 
     def __enter__(self):
         super().__enter__()
         self.directory.mkdir()
-        api, raft, gateway = self.addresses.values()
-        self.start("manager", id=1, data_dir=f"{self.directory}/data", tls=f"{self.authority}/manager-1", cluster=[{"id": 1, "api": api, "raft": raft}],
-                   issuer={"dir": f"{self.authority}/issuer", "life_s": 31622400})
+        self.make_network()
+        self.start("manager", id=1, data_dir=f"{self.directory}/data", tls=f"{self.authority}/manager-1", cluster=[{"id": 1, "api": API, "raft": RAFT}],
+                   issuer={"dir": f"{self.authority}/issuer", "life_s": 31622400, "share": True}, **self.of_manager)
         tls = shutil.copytree(f"{self.authority}/gateway-gw1", f"{self.directory}/tls")  # the gateway saves the managers' addresses there
-        self.start("gateway", managers=[api], tls=tls, plain=True, listen=gateway,
+        self.start("gateway", managers=[API], tls=tls, plain=True, listen=GATEWAY,
                    limits={"failures_per_s": 10000, "managers_ms": 60000})
         return self
 
-    def start(self, name, **config):
+    def make_network(self):
+        holder = self.enter_context(subprocess.Popen(["unshare", "--net", "sh", "-ec", NETWORK], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        assert holder.stdout.readline() == b"ready\n", "the network cannot be made"
+        self.network = f"/proc/{holder.pid}/ns/net"
+
+    def start_agent(self):
+        """The agent of host1. Its VMs have no interfaces, and it may run members of networks."""
+        self.start("agent", name="host1", address="10.0.0.101/24", address6="2001:db8:f::101/64", uplink={"interface": "fabric0", "driver": "af_packet"},
+                   tap="host0", gateways=["10.0.0.1"], managers=[API], tls=shutil.copytree(f"{self.authority}/agent-host1", f"{self.directory}/host1"),
+                   local_socket=f"{self.directory}/agent.sock", state_dir=f"{self.directory}/state", max_flows=65536, max_vms=8, proxy_arp=True)
+
+        def is_ready():
+            self.check_programs()
+            return (self.run(Command("", CALLERS[0], ["host", "show", "host1", "-o", "json"])).json or {}).get("state") == "ready"
+
+        wait_until(is_ready, "the agent reaches the manager")
+
+    def start(self, name, /, **config):
         (self.directory / f"{name}.json").write_text(json.dumps(config), encoding="utf-8")
-        with open(self.directory / f"{name}.log", "wb") as log:
-            child = subprocess.Popen([f"{self.binaries}/ananta-{name}", "--config", f"{name}.json"], cwd=self.directory, stdin=subprocess.DEVNULL,
-                                     stdout=log, stderr=log)
+        with open(self.directory / f"{name}.log", "wb") as log, inside(self.network):
+            child = subprocess.Popen([f"{self.binaries}/ananta-{name}", "--config", f"{name}.json"], cwd=self.directory,
+                                     stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.children[name] = self.enter_context(child)
         self.callback(child.kill)
 
@@ -121,6 +146,16 @@ class Cluster(contextlib.ExitStack):
             if child.poll() is not None:
                 log = (self.directory / f"{name}.log").read_text(encoding="utf-8", errors="replace")
                 raise AssertionError(f"{self.binaries}/ananta-{name} has ended with {child.returncode}:\n{log[-2000:]}")
+
+    def stop(self):
+        """Ends the programs in good order. Returns the end of the log of each that has failed."""
+        failed = {}
+        for name, child in reversed(self.children.items()):
+            child.terminate()
+            if child.wait(DEADLINE_S) != 0:
+                log = (self.directory / f"{name}.log").read_text(encoding="utf-8", errors="replace")
+                failed[name] = f"exit code {child.returncode}:\n{log[-6000:]}"
+        return failed
 
     def wait_until_ready(self):
         def is_ready():
@@ -144,24 +179,26 @@ class Cluster(contextlib.ExitStack):
 
     def run(self, command):
         environment = {"PATH": os.environ["PATH"], "XDG_CONFIG_HOME": str(self.directory), "OPENSSL_CONF": "/dev/null",
-                       "ANANTA_MANAGERS": self.addresses["api"], "ANANTA_TLS": f"{self.authority}/{command.caller.replace('/', '-')}"}
-        done = subprocess.run([f"{self.binaries}/anantactl", "--timeout", str(DEADLINE_S), *map(self.with_values, command.words)], input=command.stdin,
-                              env=environment, cwd=self.directory, capture_output=True, text=True, errors="replace", check=False)
+                       "ANANTA_MANAGERS": API, "ANANTA_TLS": f"{self.authority}/{command.caller.replace('/', '-')}"}
+        with inside(self.network):
+            done = subprocess.run([f"{self.binaries}/anantactl", "--timeout", str(DEADLINE_S), *map(self.with_values, command.words)], input=command.stdin,
+                                  env=environment, cwd=self.directory, capture_output=True, text=True, errors="replace", check=False)
         return Outcome(done.returncode, done.stdout, done.stderr)
 
     def send(self, request):
         headers = {name: self.with_values(value) for name, value in request.headers.items()}
-        with contextlib.closing(http.client.HTTPConnection(self.addresses["gateway"], timeout=DEADLINE_S)) as connection:
+        with inside(self.network), contextlib.closing(http.client.HTTPConnection(GATEWAY, timeout=DEADLINE_S)) as connection:
             connection.request(request.method, self.with_values(request.target), request.body and self.with_values(request.body), headers)
             answer = connection.getresponse()
             return Outcome(answer.status, answer.read().decode(errors="replace"), headers={name: answer.headers[name] for name in HEADERS})
 
     def carry_out(self, step, number):
-        """The outcome, with aliases, and with the ports of both clusters called 7400 to 7402."""
+        """The outcome, with aliases."""
         try:
             outcome = self.run(step) if isinstance(step, Command) else self.send(step)
-        finally:
-            self.check_programs()
+        except http.client.RemoteDisconnected:
+            return Outcome(NO_ANSWER, "the gateway has closed the connection")
+        self.check_programs()
         self.note_secrets(outcome.text, number)
         if step.operation == "POST /v1/session" and outcome.is_success:  # its secret is in a cookie
             self.values[f"SESSION_ID-{number}-0"] = outcome.json["id"]
@@ -176,6 +213,6 @@ class Cluster(contextlib.ExitStack):
                 self.values[f"{kind}_ID-{number}-{i}"] = secret.split("-")[1] if kind == "JOIN" else hashlib.sha256(secret.encode()).hexdigest()[:16]
 
     def with_aliases(self, text):
-        for alias, value in self.values.items():
+        for alias, value in sorted(self.values.items(), key=lambda item: -len(item[1])):  # a rotated secret begins with its token's ID
             text = text.replace(value, alias)
-        return re.sub(rf"(?<=127\.0\.0\.1:){self.port // 10}(?=\d\b)", "740", text)
+        return text

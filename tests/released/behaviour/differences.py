@@ -11,7 +11,7 @@ PATTERNS = {
     "TIME": re.compile(r"\d{4}-\d\d-\d\d(T\d\d:\d\d:\d\d(\.\d+)?Z| \d\d:\d\d UTC)"),
     "TERM": re.compile(r"(?<=term )\d+"),  # of Raft, which begins at the time
     "SECONDS": re.compile(r"(?<= for )\d+\.\d(?= s)|(?<= is free in )\d+"),  # how long a drain or a black hole has lasted, or an address still rests
-    "CLIENT": re.compile(r"127\.0\.0\.1:\d{5}"),
+    "CLIENT": re.compile(r"10\.0\.0\.11:\d{5}"),
     "VERSION": re.compile(r'(?<=")\d+\.\d+\.\d+(?=": ?\d)|(?<=\d of )\d+\.\d+\.\d+$', re.M),  # the count of programs in the status
 }
 # Values that differ from run to run, or from version to version: by operation and path. Only their types are compared.
@@ -27,10 +27,12 @@ UNSTABLE = [
     r"\w+ /v1/session: json\.expires_in",
     r"POST /v1/(tokens|codes): json\.id",  # of a dry run
     r".*\.sampled_ms",
+    r"GET /v1/figures: json\.(age_ms|series|dips|complete)",
+    r".*: json(\.status)?\.rollback\.(schema|possible|oldest_release)",
 ]
 # Lists in an order that chance decides, and the key by which to sort them.
 UNORDERED = {
-    r"(GET /v1/tokens|anantactl access list|anantactl token list): json(\.items)?": "id",
+    r"(GET /v1/(join-)?tokens|anantactl access list|anantactl token list): json(\.items)?": "id",
     r"(anantactl snat \w+|\w+ /v1/snat/leases): json(\.items|\.leases)?": "epoch",
 }
 # The audit record has refusals only up to a rate, and the tokens of one command in the order of their random IDs.

@@ -4,7 +4,7 @@ import collections
 import concurrent.futures
 import json
 
-from behaviour.cluster import CALLERS, Command, Request
+from behaviour.cluster import CALLERS, NO_ANSWER, Command, Request
 from behaviour.differences import Comparison, is_listed
 
 OPERATOR = CALLERS[0]
@@ -26,7 +26,10 @@ host attach host2 --name vm3 --dip 10.1.2.21 --interface vnet3 --tenant bank
 pool create default 203.0.113.192/30 --tenants * --rest 7d
 gateway set gw1 --url https://lb.example.org
 apply -f - --take-over""".splitlines()
-DOCUMENTS = {  # the standard input of the last one
+# No step removes mux9. Without a mux that is away, the manager would free the blocks of deleted networks at a time of its own.
+OF_NETWORKS = ["mux set mux9 --address 10.0.0.49", "settings set networks.prefixes=198.18.0.0/15,fd00:a::/40",
+               "network create prod --tenant shop --subnet 10.0.0.0/24"]
+DOCUMENTS = {  # the standard input of `apply`
     "groups": [{"tenant": tenant, "group": "front", "rules": [{"direction": "in"}, {"direction": "out"}]} for tenant in ("shop", "bank")],
     "vips": [{"vip": vip, "tenant": tenant, "snat": {"dips": [dip], "prealloc_ports": 16},
               "endpoints": [{"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": dip, "port": 8080}]}]}
@@ -47,11 +50,12 @@ def summary_of(outcome):
 
 
 class Diverged(Exception):
-    """A step has worked in one cluster only, so later steps would differ for no reason of their own."""
+    """A step has left the clusters different, so later steps would differ for no reason of their own."""
 
 
 class Episode:
-    def __init__(self, released, current, corrections, has_sentences):
+    def __init__(self, released, current, corrections, has_sentences, has_networks):
+        self.foundation = FOUNDATION + OF_NETWORKS * has_networks
         self.clusters = (released, current)
         self.authority = released.authority
         self.corrections = corrections
@@ -69,7 +73,7 @@ class Episode:
 
     def begin(self):
         self.in_both(lambda cluster: cluster.wait_until_ready())
-        for line in (LONG_QUARANTINE, *FOUNDATION):
+        for line in (LONG_QUARANTINE, *self.foundation):
             self.command(line)
         for caller in CALLERS[:5]:
             role, name = caller.split("/")
@@ -82,7 +86,7 @@ class Episode:
         self.compare(Command("anantactl vip list", "tenant/blog", ["vip", "list", "-o", "json"]))
 
     def rebuild(self):
-        for line in FOUNDATION:
+        for line in self.foundation:
             self.compare(command_of(line))
 
     def command(self, line):
@@ -98,14 +102,25 @@ class Episode:
         self.steps[number] = (step, was, now)
         # Tenants get other events than operators, so a correction can name theirs alone.
         suffix = " of a tenant" if step.operation.endswith("events") and step.caller.startswith("tenant/") else ""
-        found = Comparison(step.operation + suffix, self.has_sentences).of_outcomes(step, was, now)
+        found = list(Comparison(step.operation + suffix, self.has_sentences).of_outcomes(step, was, now))
         context = f" | {step.caller} | {summary_of(was)} | {summary_of(now)}"
         self.differences += [(number, text) for text in found if not is_listed(self.corrections, text) and not is_listed(self.corrections, text + context)]
+        if NO_ANSWER in (was.code, now.code):
+            self.clusters[1].check_programs()  # only the release may have crashed
+            raise Diverged
         if not step.operation.startswith("GET"):
             self.looked_up.clear()
-            if was.is_success != now.is_success:
+            if found and (was.is_success or now.is_success) and not self.are_alike():
                 raise Diverged
         return was
+
+    def are_alike(self):
+        """A step that has changed only one cluster, or both in different ways, shows in their versions or in their documents."""
+        def look(cluster):
+            version = cluster.run(command_of("cluster status")).json["version"]
+            return version, cluster.run(Command("", OPERATOR, ["export", "-"])).json
+
+        return not any(Comparison("", False).of_values(*(list(seen) for seen in self.in_both(look)), ""))
 
     def carry_out(self, step):
         """Also waits for all that the managers do on their own after it."""
@@ -115,8 +130,6 @@ class Episode:
         may_set = any(word in step.operation for word in ("settings", "transactions", "anantactl apply")) and not step.operation.startswith("GET")
         if may_set and self.look_up("/v1/settings").json.get("snat", {}).get("quarantine_s") != 86400:
             self.command(LONG_QUARANTINE)
-        if may_set and self.look_up("/v1/settings").json.get("vips"):  # 0.3.0 would drop it with the next document that omits it
-            self.command("settings set vips.announce=bgp")
         return outcome
 
     def look_up(self, target):

@@ -14,6 +14,7 @@ CREATING = {
     "PUT /v1/vips/{vip}": (60, "vip"), "POST /v1/vips": (25, "vip"), "POST /v1/transactions": (50, "vip group"), "PUT /v1/vips/{vip}/vm": (8, "vip"),
     "PUT /v1/addresses/{dip}/attachment": (30, "dip"), "PUT /v1/groups/{tenant}/{name}": (25, "group"), "PUT /v1/pools/{name}": (12, "pool"),
     "PATCH /v1/hosts/{name}": (15, "host"), "PATCH /v1/muxes/{name}": (8, "mux"),
+    "PUT /v1/networks/{tenant}/{network}": (15, "network"), "anantactl network apply": (4, "network"), "anantactl network create": (3, "network"),
 }
 # An operator mostly does the first before one of the others, with the same objects.
 PREPARING = {
@@ -23,7 +24,9 @@ PREPARING = {
     "PUT /v1/moves/{dip}": ("GET /v1/moves", "GET /v1/moves/{dip}", "DELETE /v1/moves/{dip}"),
     "PUT /v1/vips/{vip}/vm": ("DELETE /v1/vips/{vip}/vm", "anantactl vip take"),
     "POST /v1/vips/{vip}/blackhole": ("POST /v1/vips/{vip}/restore", "anantactl vip restore"),
-    "POST /v1/tokens": ("DELETE /v1/tokens/{id}", "DELETE /v1/session", "anantactl access revoke"),
+    "POST /v1/tokens": ("DELETE /v1/tokens/{id}", "DELETE /v1/session", "anantactl access revoke", "GET /v1/tokens/{id}", "POST /v1/tokens/{id}/rotate",
+                        "anantactl access rotate"),
+    "POST /v1/join-tokens": ("GET /v1/join-tokens/{id}", "DELETE /v1/join-tokens/{id}"),
     "POST /v1/codes": ("POST /v1/session",),
     "PATCH /v1/hosts/{name}": ("DELETE /v1/hosts/{name}", "anantactl host remove"),
     "anantactl token create": ("anantactl token revoke",),
@@ -40,12 +43,17 @@ class Plan:
         self.makers = {name: maker for maker in (CliSteps(release, description), ApiSteps(description)) for name in maker.operations}
         self.prepared_by = {name: first for first, names in PREPARING.items() for name in names}
 
-    def steps(self, chance, episode):
-        """Each step is made when the one before has been carried out."""
+    def shuffle(self, chance):
+        """The operations of an episode's steps."""
         names = [name for name in self.makers for _ in range(count_of(name))]
         chance.shuffle(names)
-        for number, name in enumerate(names, 1):
-            if number % REBUILD_EVERY == 0:
+        return names
+
+    def steps(self, names, chance, episode):
+        """Uses up the names. Each step is made when the one before has been carried out."""
+        while names:
+            name = names.pop()
+            if len(names) % REBUILD_EVERY == 0:
                 episode.rebuild()
             maker = self.makers[name]
             caller = chance.choices(list(maker.callers), list(maker.callers.values()))[0]

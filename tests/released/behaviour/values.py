@@ -27,6 +27,12 @@ POOLS = {
     "cluster": (["prod", "test"], [*BAD_NAMES, "shop"]),
     "gateway": (["gw1", "gw2"], BAD_NAMES),
     "token name": (["ci", "bot", "cron"], BAD_NAMES),
+    "network": (["prod", "test"], BAD_NAMES),
+    "subnet": (["10.0.0.0/24", "10.0.1.0/28", "fd12::/64"], BAD_PREFIXES),
+    "block": (["198.18.0.0/15", "fd00:a::/40"], BAD_PREFIXES),
+    "member": (["10.0.0.2", "10.0.0.3"], BAD_ADDRESSES),
+    "private": (["auto", "10.0.0.50"], BAD_ADDRESSES),
+    "endpoint": (["web", "tls", "dns"], BAD_NAMES),
     "owner": (["terraform", "ansible"], BAD_NAMES),
     "interface": ([f"vnet{n}" for n in range(12)], ["a-name-that-is-too-long", "a b", ""]),
     "socket": (["/nonexistent/vm1.sock", "/nonexistent/vm2.sock"], ["relative.sock"]),
@@ -83,7 +89,7 @@ POOLS = {
     "ownership": (["default", "enforced"], ["shared"]),
 }
 LISTS = {"vip": "/v1/vips?brief=true", "dip": "/v1/addresses", "group": "/v1/groups?brief=true", "pool": "/v1/pools", "host": "/v1/hosts",
-         "mux": "/v1/muxes"}
+         "mux": "/v1/muxes", "network": "/v1/networks"}
 P_BAD = 0.04
 P_OTHER = 0.15  # a good value that does not fit the step's other values, or names no object yet
 
@@ -131,6 +137,8 @@ class Values:
 
     def choose_object(self, kind):
         items = [item for item in self.episode.look_up(LISTS[kind]).json["items"] if item.get("tenant") in (None, "", self.tenant)]
+        if kind == "mux":
+            items = [item for item in items if item["name"] in POOLS["mux"][0]]
         if kind == "dip" and not self.to_create:
             items = [item for item in items if item["state"] != "stopped"] or items
         if not items:
@@ -143,12 +151,7 @@ class Values:
             self.chosen["vip name"] = item["name"]
         if kind == "vip" and not self.happens(P_OTHER):
             document = self.episode.look_up(self.path_of("vip")).json
-            self.kept = {name: document[name] for name in ("owner", "pool") if name in document}
-
-    def pool_of(self, reference):
-        """0.3.0 takes a VIP out of its pool if a change omits that, and the clusters would differ from then on. So steps name the pool."""
-        answer = self.episode.look_up(f"/v1/vips/{quoted(reference)}")
-        return answer.json.get("pool") if answer.is_success else None
+            self.kept = {name: document[name] for name in ("owner", "pool") if name in document and not self.happens(P_OTHER)}
 
     def choose_other_host(self):
         """For a move."""
