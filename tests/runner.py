@@ -11,7 +11,7 @@ import threading
 
 sys.dont_write_bytecode = True
 
-from suites import tiers  # noqa: E402
+from suites import ledger, long_tier, tiers  # noqa: E402
 from suites.processes import REPOSITORY, RUNNING  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Schedule  # noqa: E402
@@ -25,12 +25,14 @@ A SUITE is one of these, or a group of them. Without one, all runs.
   steady         {" ".join(tiers.STEADY)}
   sharp          {" ".join(tiers.SHARP)}
   ci             all, sharp, and {" ".join(tiers.CHECKS)}
-  long           with a new seed: {" ".join(tiers.LONG)}
+  long           one after the other, with a new seed: {" ".join(tiers.LONG)}
   unit           {" ".join(tiers.GROUPS["unit"])}
   lab            {" ".join(tiers.GROUPS["lab"])}
   api            {" ".join(tiers.GROUPS["api"])}
   console        {" ".join(tiers.GROUPS["console"])}
   proxies        {" ".join(tiers.PROXIED)}
+
+long remembers what has passed for the present sources, and continues there after an interruption or a failure. --again begins anew.
 
 kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
 The same holds for sign-on and oauth2-proxy. opentofu always installs OpenTofu and its REST provider that way.
@@ -43,6 +45,7 @@ def parse(argv):
     parser = argparse.ArgumentParser(prog="tests/run", description=__doc__, epilog=HELP, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("words", nargs="*", metavar="SUITE|FILTER")
     parser.add_argument("--keep", action="store_true", help="leave the lab of the lab tests standing")
+    parser.add_argument("--again", action="store_true", help="with long: also run what has passed before")
     parser.add_argument("--strict", action="store_true", help="a skipped test fails, unless tests/skips.txt lists it with its reason")
     parser.add_argument("--preset", choices=("debug", "release", "asan", "tsan"), default="release", help="the build of unit and lab tests")
     parser.add_argument("--seed", type=int, default=os.environ.get("ANANTA_TEST_SEED"), metavar="N", help="of random tests (default: from the commit)")
@@ -56,12 +59,23 @@ def parse(argv):
         re.compile(args.filter)
     except re.error as error:
         parser.error(f"the FILTER '{args.filter}' is no regular expression: {error}")
-    args.suites = {suite for word in named or ["all"] for suite in tiers.GROUPS.get(word, [word])}
-    if args.seed is None:
-        args.seed = random.randrange(1, 2**32) if "long" in named else seed_of_commit()
-    if not 0 < args.seed < 2**32:
+    args.suites = list(dict.fromkeys(suite for word in named or ["all"] for suite in tiers.GROUPS.get(word, [word])))
+    args.is_long = "long" in named
+    if args.seed is not None and not 0 < args.seed < 2**32:
         parser.error(f"the seed must be 1 to {2**32 - 1}, not {args.seed}")
+    if args.is_long and args.preset != "release":
+        parser.error("long chooses its builds itself, and takes no --preset")
+    if args.again and not args.is_long:
+        parser.error("--again belongs to long, the only tier that remembers what has passed")
     return args
+
+
+def open_ledger(args):
+    """Another seed begins anew, too."""
+    book = ledger.Ledger(ledger.DIRECTORY / f"{ledger.name_sources()}.jsonl")
+    if args.again or book.seed is None or args.seed not in (None, book.seed):
+        book.begin(args.seed or random.randrange(1, 2**32))
+    return book
 
 
 def seed_of_commit():
@@ -74,29 +88,49 @@ def interrupted(*_):
     raise KeyboardInterrupt
 
 
+class Runner:
+    """Runs one set of suites after the other, each with a schedule of its own."""
+
+    def __init__(self, args, report):
+        self.args, self.report = args, report
+        self.schedule = None
+
+    def describe(self):
+        return self.schedule.describe() if self.schedule else "starting"
+
+    def run(self, suites):
+        needs = ["--guests" if suites & tiers.NEED_GUESTS else "--tests", *(["--kubelet"] if "kubernetes-long" in suites else [])]
+        if suites & tiers.NEED_BROWSER:
+            needs.append("--browser")
+        is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0
+        if not is_installed and subprocess.run([INSTALL], check=False).returncode != 0:
+            raise SystemExit("the packages for the build are missing")
+        self.schedule = Schedule(self.report)
+        plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep)
+        if not is_installed:
+            plan.install([INSTALL, *needs])
+        plan.carry_out()
+
+
 def main():
     args = parse(sys.argv[1:])
     report = Report(args.filter, args.strict)
-    needs = ["--guests" if args.suites & tiers.NEED_GUESTS else "--tests", *(["--kubelet"] if "kubernetes-long" in args.suites else [])]
-    if args.suites & tiers.NEED_BROWSER:
-        needs.append("--browser")
-    is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0
-    if not is_installed and subprocess.run([INSTALL], check=False).returncode != 0:
-        return 1
+    book = open_ledger(args) if args.is_long else None
+    args.seed = book.seed if book else args.seed or seed_of_commit()
     os.environ.update(ANANTA_TEST_SEED=str(args.seed), OPENSSL_CONF="/dev/null")  # the machine's own may choose other algorithms
     signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     for number in signals:  # SIGINT, too: who is started in the background ignores it
         signal.signal(number, interrupted)
-    schedule = Schedule(report)
+    runner = Runner(args, report)
     is_over = threading.Event()
-    progress = threading.Thread(target=report.show_progress, args=(schedule.describe, is_over), daemon=True)
+    progress = threading.Thread(target=report.show_progress, args=(runner.describe, is_over), daemon=True)
     progress.start()
     code = 0
     try:
-        plan = tiers.Plan(schedule, args.suites, args.preset, args.keep)
-        if not is_installed:
-            plan.install([INSTALL, *needs])
-        plan.carry_out()
+        if book:
+            long_tier.run_suites(args.suites, book, report, lambda suite: runner.run({suite}))
+        else:
+            runner.run(set(args.suites))
     except (KeyboardInterrupt, SystemExit) as error:
         for number in signals:  # a second Ctrl-C does not keep labs standing
             signal.signal(number, signal.SIG_IGN)
@@ -105,7 +139,7 @@ def main():
         code = 130 if isinstance(error, KeyboardInterrupt) else 2
     is_over.set()
     progress.join()
-    if code == 0 and report.passed + report.failed + report.skipped == 0:
+    if code == 0 and report.passed + report.failed + report.skipped == 0 and not (book and book.tests):
         report.add("FAIL", f"no test of {' '.join(sorted(args.suites))} matches '{args.filter}'")
     report.close(f"; the same random tests again: --seed {args.seed}")
     return code or (1 if report.failed else 0)

@@ -15,7 +15,7 @@ import time
 import unittest
 
 from bare_machines import POOL, Segment
-from classes import in_ci, long_tier
+from classes import long_tier, sharp
 from harness import TOOLS, eventually
 from test_bare_site import Held, curl, report
 
@@ -70,22 +70,28 @@ class NewConnections(contextlib.ExitStack):
 
 @contextlib.contextmanager
 def watching_status(servers):
-    """Runs `status` on each server again and again. Afterwards the list has all that it printed."""
-    texts, is_over = [], threading.Event()
+    """Runs `status` on each server again and again. Afterwards the list has the server and the outcome of each run."""
+    runs, is_over = [], threading.Event()
 
     def watch(server):
-        texts.append(server.anantactl("status", check=False).stdout)
+        runs.append((server, server.anantactl("status", check=False)))
         while not is_over.wait(0.2):
-            texts.append(server.anantactl("status", check=False).stdout)
+            runs.append((server, server.anantactl("status", check=False)))
 
     with concurrent.futures.ThreadPoolExecutor(len(servers)) as threads:
         watchers = [threads.submit(watch, server) for server in servers]
         try:
-            yield texts
+            yield runs
         finally:
             is_over.set()
         for watcher in watchers:
             watcher.result()
+
+
+def reports_loss(done, lost):
+    """Whether this run of `status` has failed, and names one of these servers."""
+    said = done.stdout + done.stderr
+    return done.returncode != 0 and "all is well" not in said and any(server.name in said or server.address in said for server in lost)
 
 
 class Failover(unittest.TestCase):
@@ -102,8 +108,8 @@ class Failover(unittest.TestCase):
         self.servers, self.clients = self.segment.servers, (self.segment.client, self.segment.remote)
         self.vips, self.vrrp_addresses = [], []
 
-    @in_ci
-    def test_the_second_of_two_servers_serves_alone_and_no_connection_breaks(self):
+    @sharp
+    def test_the_second_of_two_servers_takes_over_sooner_than_keepalived_and_no_connection_breaks(self):
         self.build_site(2)
         self.measure(self.servers[0], is_thorough=False)
 
@@ -127,8 +133,7 @@ class Failover(unittest.TestCase):
         self.build_site(n_servers)
         for server in self.servers:
             with self.subTest(server.name):
-                ananta_s, keepalived_s = self.measure(server, is_partition)
-                self.assertLess(ananta_s, keepalived_s)
+                self.measure(server, is_partition)
 
     def build_site(self, n_servers):
         first = self.segment.add_server()
@@ -231,7 +236,7 @@ class Failover(unittest.TestCase):
             report(f"  {name}, for {last_s - first_s:.0f} s{''.join(texts)}")
 
     def measure(self, victim, is_partition=False, is_thorough=True):
-        """Returns after how many seconds all new connections were answered: by Ananta, and by keepalived."""
+        """Ananta must answer all new connections again sooner than keepalived does."""
         name = f"{len(self.servers)} servers, {victim.name} {'is cut off' if is_partition else 'loses power'}"
         others = [server for server in self.servers if server is not victim]
         ananta, keepalived = [f"{vip}:80" for vip in self.vips], [f"{address}:8080" for address in self.vrrp_addresses]
@@ -269,11 +274,12 @@ class Failover(unittest.TestCase):
         (ananta_s, n_later), (keepalived_s, n_later_too) = new.outage(ananta, began_s), new.outage(keepalived, began_s)
         n_broken = sum(sum(said.values()) for held in groups for said in held.broken.values())
         n_held = n_broken + sum(held.by_server.total() for held in groups)
-        n_well = sum("all is well" in text for text in statuses)
+        n_well = sum("all is well" in done.stdout for _, done in statuses)
         self.rows.append((name, f"{ananta_s:.2f} s", f"{keepalived_s:.2f} s", f"{n_later} : {n_later_too}",
                           f"{n_broken} of {n_held:,}", f"{n_well} of {len(statuses)}"))
         report(" | ".join(self.rows[-1]))
         self.report_phases(new, ananta + keepalived)
         self.assertEqual(self.broken, {})
-        self.assertEqual(n_well, 0)
-        return ananta_s, keepalived_s
+        silent = [done for server, done in statuses if not reports_loss(done, others if server is victim else [victim])]
+        self.assertEqual(silent, [])
+        self.assertLess(ananta_s, keepalived_s)

@@ -5,7 +5,7 @@ import time
 import unittest
 
 from bare_machines import NGINX, Segment
-from classes import long_tier
+from classes import in_ci
 from guide import blocks
 from harness import eventually
 from test_bare_site import Held, curl, report
@@ -17,7 +17,7 @@ SSH_PORT = 22  # nginx stands in for sshd: only the connection matters
 SESSIONS = 10
 
 
-@long_tier
+@in_ci
 class Moving(unittest.TestCase):
     def setUp(self):
         self.segment = self.enterContext(Segment())
@@ -54,8 +54,9 @@ class Moving(unittest.TestCase):
         return held
 
     def assert_speaks_of_no_vm(self):
+        """`host list` is left out, because scripts of the releases know its column VMS."""
         for command in ("status", "doctor", "doctor --local", "check web:80", f"explain 198.51.100.11 {ADDRESS}:80", "events", "vip show web",
-                        "dip list", f"dip show {self.backup.address}", "host list", "host show server2", "vip create db --port 80 --to 192.0.2.50"):
+                        "dip list", f"dip show {self.backup.address}", "host show server2", "vip create db --port 80 --to 192.0.2.50"):
             done = self.master.anantactl(*command.split(), check=False)
             self.assertNotEqual(done.returncode, 2, done.stderr)
             self.assertNotRegex(done.stdout + done.stderr, r"\bVM[sS]?\b|\bvm ", command)

@@ -3,7 +3,7 @@
 import unittest
 
 from bare_machines import NGINX, POOL, Segment
-from classes import long_tier
+from classes import in_ci
 from guide import blocks
 from harness import eventually
 from test_bare_site import Held, curl
@@ -13,7 +13,7 @@ VIP, PORT = "192.0.2.241", 5432
 CONNECTIONS = 100
 
 
-@long_tier
+@in_ci
 class Relays(unittest.TestCase):
     def setUp(self):
         self.segment = self.enterContext(Segment())

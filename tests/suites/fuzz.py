@@ -22,7 +22,7 @@ N_INPUTS = {"fuzz": 5000, "fuzz-long": 200000}
 def jobs(report, directory, suite):
     for program in sorted(os.listdir(directory)):
         name = f"{suite}: {program}"
-        if program.startswith("fuzz-") and report.wants(name):
+        if program.startswith("fuzz-") and report.needs(name):
             yield Job(name, lambda name=name, program=program: run_target(report, name, os.path.join(directory, program), suite))
 
 

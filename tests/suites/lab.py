@@ -1,11 +1,12 @@
 """The lab's tests, as jobs: each job has a lab and a process of its own.
 
 A job is a large file, or some small ones, and its tests run in the order of their names. So the same tests come before a test in every run, and a
-filter that names the job's files repeats that. Tests that run alone are one job.
+filter that names the job's files repeats that. Tests that run alone are one job. A test with `has_own_lab` is a job by itself.
 """
 
 import dataclasses
 import fcntl
+import functools
 import itertools
 import json
 import math
@@ -41,6 +42,15 @@ def flatten(suite):
             yield item
 
 
+@functools.cache
+def lock_labs() -> None:
+    """Until this process ends."""
+    try:
+        fcntl.flock(os.open(LAB_TESTS, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        raise SystemExit("another tests/run of this clone is running lab tests") from None
+
+
 class LabSuite:
     """Makes jobs of the lab tests, which run the programs of a directory."""
 
@@ -54,11 +64,7 @@ class LabSuite:
         self.slots = queue.SimpleQueue()  # each has its own name for labs
         for number in range(WIDTHS[LAB]):
             self.slots.put(str(number))
-        self.lock = os.open(LAB_TESTS, os.O_RDONLY)
-        try:
-            fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise SystemExit("another tests/run of this clone is running lab tests") from None
+        lock_labs()
         harness.Labs.remove_leftovers()
 
     def choose(self, test_classes, profile, directory=LAB_TESTS):
@@ -73,14 +79,16 @@ class LabSuite:
 
     def side_by_side(self, tests, profile, where):
         """`where` tells these jobs from others of the same files."""
+        apart = [test for test in tests if getattr(test, "has_own_lab", False)]
         groups = []  # [bytes, files, tests]
-        for module, of_file in itertools.groupby(tests, lambda test: type(test).__module__):
+        for module, of_file in itertools.groupby((test for test in tests if test not in apart), lambda test: type(test).__module__):
             n_bytes = os.path.getsize(sys.modules[module].__file__)
             group = next((group for group in groups if group[0] + n_bytes <= BYTES_A_LAB), None)
             if group is None:
                 groups.append(group := [0, [], []])
             group[:] = group[0] + n_bytes, [*group[1], module.removeprefix("test_")], [*group[2], *of_file]
-        return [self._job(f"lab {'+'.join(files)} ({where})", of_files, profile, LAB, n_bytes) for n_bytes, files, of_files in groups]
+        jobs = [self._job(f"lab {'+'.join(files)} ({where})", of_files, profile, LAB, n_bytes) for n_bytes, files, of_files in groups]
+        return jobs + [self._job(name_of(test, profile), [test], profile, LAB, BYTES_A_LAB) for test in apart]
 
     def alone(self, tests, profile):
         return [self._job(f"lab tests alone ({profile})", tests, profile, ALONE, 0)] if tests else []

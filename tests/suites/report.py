@@ -50,9 +50,15 @@ class Report:
         self.lock = threading.Lock()
         self.accounts = Accounts()
         self.status = ""  # the last line of a terminal
+        self.passed_before = set()  # the long tier sets these two
+        self.on_pass = lambda name: None
 
     def wants(self, name):
         return self.pattern.search(name) is not None
+
+    def needs(self, name):
+        """For a test that is independent of the others: it is left out if it has passed in an earlier part of this run."""
+        return self.wants(name) and name not in self.passed_before
 
     def seconds_before(self, name, otherwise):
         """How long a test took the last time."""
@@ -75,6 +81,8 @@ class Report:
             took = f" ({seconds:.1f} s)" if seconds is not None and seconds >= 0.1 else ""
             details = "\n      " + text.strip().replace("\n", "\n      ") if text.strip() else ""
             self._print(f"{outcome:4s}  {name}{took}{details}")
+            if outcome == "ok":
+                self.on_pass(name)
             if outcome == "FAIL":
                 self.failures.append((name, text))
 

@@ -1,4 +1,9 @@
-"""The simulator's runs: each line of tests/sim/seeds.txt, and that a seed gives the same bytes again."""
+"""The simulator's runs, in three suites.
+
+sim         every eighth line of tests/sim/seeds.txt, and that a seed gives the same bytes again
+sim-rest    the other lines
+sim-long    the lines in which nothing may break, each with a new seed
+"""
 
 import json
 import os
@@ -7,6 +12,7 @@ from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import Job
 
 SEEDS = os.path.join(REPOSITORY, "tests", "sim", "seeds.txt")
+QUICK_EVERY = 8
 TWICE = ["--connections", "1500", "--snat", "30", "--seed", "9", "--churn", "storm", "--loss", "0.01", "--duplicate", "0.01", "--follow", "17"]
 
 
@@ -19,12 +25,22 @@ def lines():
                 yield number, words[0], words[1:]
 
 
-def jobs(report, directory):
-    for number, expected, options in lines():
+def lines_of(suite, seed):
+    for i, (number, expected, options) in enumerate(lines()):
+        if suite == "sim-long" and expected == "whole":
+            at = options.index("--seed") + 1
+            yield number, expected, [*options[:at], str(seed + number), *options[at + 1:]]
+        elif suite == ("sim" if i % QUICK_EVERY == 0 else "sim-rest"):
+            yield number, expected, options
+
+
+def jobs(report, directory, suite):
+    for number, expected, options in lines_of(suite, int(os.environ.get("ANANTA_TEST_SEED", 0))):
         name = f"sim: {expected} {' '.join(options)}"
-        if report.wants(name):
+        if report.needs(name):
             yield Job(name, lambda line=(name, number, expected, options): run_line(report, directory, *line), expected_s=2)
-    yield Job("sim: the same seed", lambda: run_twice(report, directory), expected_s=5)
+    if suite == "sim":
+        yield Job("sim: the same seed", lambda: run_twice(report, directory), expected_s=5)
 
 
 def run_line(report, directory, name, number, expected, options):

@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import select
+import subprocess
 import sys
 import tempfile
 import threading
@@ -21,8 +22,9 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from suites import conda_programs, fuzz, tiers, unit  # noqa: E402
+from suites import conda_programs, fuzz, ledger, long_tier, sim, tiers, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
+from suites.lab import flatten  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import ALONE, CALCULATES, FILLS, Job, Lane, Schedule  # noqa: E402
@@ -249,10 +251,100 @@ class KubernetesPrograms(unittest.TestCase):
         self.assertEqual(self.schedule.make.call_count, 2)
 
 
+class LongTier(unittest.TestCase):
+    SUITES = {"first": ["a"], "second": ["b", "c"], "third": ["d"]}
+
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.path = self.directory / "commit.jsonl"
+        self.said = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        ledger.Ledger(self.path).begin(7)
+
+    def run_tier(self, fails="", stops_at=""):
+        """Returns the tests that have run."""
+        report, ran = Report(), []
+
+        def run_suite(suite):
+            for test in filter(report.needs, self.SUITES[suite]):
+                if test == stops_at:
+                    raise KeyboardInterrupt
+                ran.append(test)
+                report.add("FAIL" if test == fails else "ok", test)
+
+        with contextlib.suppress(KeyboardInterrupt):
+            long_tier.run_suites(list(self.SUITES), ledger.Ledger(self.path), report, run_suite)
+        return "".join(ran)
+
+    def test_it_continues_within_a_suite_after_an_interruption_that_has_cut_a_line_off(self):
+        self.assertEqual(self.run_tier(stops_at="c"), "ab")
+        self.assertRegex(self.said.getvalue(), r"second +interrupted\nthird +not run\n1 of 3 suites")
+        with self.path.open("a") as file:
+            file.write('{"suite": "sec')
+        self.assertEqual([self.run_tier(), self.run_tier()], ["cd", ""])
+        self.assertEqual(ledger.Ledger(self.path).seed, 7)
+
+    def test_a_failure_does_not_stop_it_and_is_not_remembered_as_a_pass(self):
+        self.assertEqual([self.run_tier(fails="b"), self.run_tier(fails="b"), self.run_tier()], ["abcd", "b", "b"])
+        ledger.Ledger(self.path).begin(8)
+        self.assertEqual(self.run_tier(), "abcd")
+
+    def test_a_suite_that_runs_nothing_has_failed(self):
+        report = Report()
+        long_tier.run_suites(["empty"], ledger.Ledger(self.path), report, lambda suite: None)
+        self.assertEqual((report.failed, ledger.Ledger(self.path).suites), (1, {}))
+
+    def test_each_change_of_the_sources_has_another_ledger(self):
+        def name_after(line):
+            subprocess.run(["sh", "-ec", line], cwd=self.directory, check=True, capture_output=True)
+            return ledger.name_sources(str(self.directory))
+
+        commit = "git add .; git -c user.name=test -c user.email=test@example.org commit -m test"
+        names = [name_after(line) for line in (f"git init; {commit}", "echo 1 > new", "echo 2 > new", commit, "echo 3 > new", "git checkout new")]
+        self.assertEqual((len(set(names)), names[3]), (5, names[5]))
+
+    def test_the_simulator_runs_each_line_once_in_ci_and_with_other_seeds_in_the_long_tier(self):
+        self.assertEqual(sorted([*sim.lines_of("sim", 1), *sim.lines_of("sim-rest", 1)]), list(sim.lines()))
+        first, second = ({tuple(options) for *_, options in sim.lines_of("sim-long", seed)} for seed in (10**6, 2 * 10**6))
+        self.assertTrue(first and not first & second)
+
+
+class Readme(unittest.TestCase):
+    """tests/readme-promises.txt names the tests of each promise."""
+
+    def setUp(self):
+        self.root = pathlib.Path(HERE).parents[1]
+        self.readme = (self.root / "README.md").read_text(encoding="utf-8").partition("## Documentation")[0]
+        self.promises = {}
+        for line in (self.root / "tests/readme-promises.txt").read_text(encoding="utf-8").splitlines():
+            if line.startswith(" "):
+                self.promises[next(reversed(self.promises))].append(line.strip())
+            elif line and not line.startswith("#"):
+                self.promises[line] = []
+
+    def test_each_line_of_prose_has_a_promise_and_each_promise_is_in_the_readme(self):
+        prose = re.sub(r"(?s)```.*?```|<!--.*?\| --- \| --- \|", "", self.readme)
+        lines = [line for line in prose.splitlines() if line and line[0] not in "#!"]
+        self.assertEqual([line for line in lines if not any(quote in line for quote in self.promises)], [])
+        self.assertEqual([quote for quote, tests in self.promises.items() if quote not in self.readme or not tests], [])
+
+    def test_ci_runs_the_test_of_each_promise(self):
+        run_by_ci = {f"suite {suite}" for suite in tiers.GROUPS["ci"]}
+        run_by_ci |= {f"sim {' '.join(options)}" for _, expected, options in sim.lines() if expected == "whole"}
+        for path in self.root.glob("tests/unit/**/CMakeLists.txt"):
+            run_by_ci |= {f"program test-{name}" for name in re.findall(r"ananta_test\((\S+)", path.read_text(encoding="utf-8"))}
+        loader = unittest.TestLoader()
+        for folder, top in (("lab", "lab"), ("kubernetes", "")):
+            for test in flatten(loader.discover(str(self.root / "tests" / folder), top_level_dir=str(self.root / "tests" / top))):
+                if classes.class_of(test) not in ("long", "pairs"):
+                    run_by_ci.add(f"{folder} {type(test).__module__.rpartition('.')[2]}.{test.id().rpartition('.')[2]}")
+        named = [test for tests in self.promises.values() for test in tests if not test.startswith("none: ")]
+        self.assertEqual([test for test in named if not any(other.startswith(test) for other in run_by_ci)], [])
+
+
 class Tiers(unittest.TestCase):
     def test_each_suite_runs_something_and_belongs_to_a_tier(self):
         self.assertEqual(set(tiers.SUITES), {*tiers.COMMANDS, *tiers.LABS, *tiers.KUBERNETES, *tiers.GATEWAY_LABS, *tiers.UNITS, *tiers.FUZZERS,
-                                             "sim", "everything"})
+                                             *tiers.SIMULATIONS, "doors", "defects", "everything"})
 
     def test_ci_runs_each_class_of_program_once_in_each_of_its_builds(self):
         units = [tiers.UNITS[suite] for suite in tiers.GROUPS["ci"] if suite in tiers.UNITS]

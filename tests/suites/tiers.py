@@ -3,22 +3,24 @@
 import dataclasses
 import functools
 import os
+import pathlib
 
 from suites import conda_programs, fuzz, sim, unit
-from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite
-from suites.processes import CALMLY, REPOSITORY, run
+from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite, name_of
+from suites.processes import CALMLY, REPOSITORY, TIMEOUT_S, run
 from suites.schedule import ALONE, CALCULATES, FILLS, LAB, WAITS, Job, programs_of
 
 DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "report", "mutate", "monitoring", "history", "pure", "virtual",
-                 "sim", "corpus", "growth", "growth-ip6", "growth-networks", "tenant-memory", "openapi"]
-STEADY = ["real", "released", "lab-steady", "api-lab"]
+                 "sim", "corpus", "tenant-memory", "openapi"]
+STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
-CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "lab-lengthy", "lab-ci", "behaviour", "reasons", "kubernetes",
-          "console-lint", "console-lab"]
+CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "growth", "growth-ip6", "growth-networks", "lab-lengthy", "lab-ci",
+          "released", "behaviour", "behaviour-0.3.0", "reasons", "doors", "kubernetes", "console-lint", "console-lab"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
-LONG = ["noisy", "slow-disks", "machines", "chaos", "pure", "virtual", "ownership", "networks", "fuzz-long", "asan-all", "tsan", "lint-all", "cards",
-        "packages", "distributions", "architectures", "kubernetes-long", "pod-change", "tenant-cost", "manager-memory", "api-long", "console-long",
-        "behaviour-long", "opentofu", *PROXIED]
+# In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
+LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0-long",
+        "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines", "kubernetes-long", "asan-all", "tsan",
+        "fuzz-long", "lint-all", "cards", "packages", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -33,10 +35,10 @@ GROUPS = {
     "proxies": PROXIED,
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
-NEED_GUESTS = {"lab-ci", "machines", "cards"}
+NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}
 NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
-FILLERS = {"lint", "bench", "sim", "fuzz"}  # together about as long as the sharp tests, whose idle processors they use
+FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # together about as long as the sharp tests, whose idle processors they use
 
 # Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
 COMMANDS = {
@@ -57,7 +59,9 @@ COMMANDS = {
     "distributions": ("tests/distributions", ALONE, []),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
-    "behaviour": ("tests/released/compare", LAB, PROGRAMS),
+    "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
+    "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 0", LAB, PROGRAMS),
+    "behaviour-0.3.0-long": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
@@ -84,6 +88,7 @@ LABS = {
     "noisy": (["steady", "lengthy"], "production"),
     "slow-disks": (["steady", "lengthy"], "slow-disks"),
     "machines": (["long"], "sharp"),
+    "surroundings": (["pairs"], "steady"),
 }
 # Suites of tests/kubernetes: the class of their tests, and their lane.
 KUBERNETES = {"kubernetes": ("steady", LAB), "kubernetes-long": ("long", ALONE)}
@@ -107,6 +112,9 @@ UNITS = {
     "asan-all": ("asan", list(unit.LANES)),
     "tsan": ("tsan", ["THREADED"]),
 }
+DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
+SIMULATIONS = ("sim", "sim-rest", "sim-long")
+DEFECTS_TIMEOUT_S = 4 * 3600  # of one list
 FUZZERS = {"corpus": "release", "fuzz": "asan", "fuzz-long": "asan"}  # and their presets
 
 
@@ -140,13 +148,16 @@ class Plan:
             self.schedule.add("build npm packages", [Job("npm packages", self.install_npm, WAITS)])
         self.add_commands(are_built=False)
         self.add_labs()
+        self.add_doors()
         self.add_units(None)
         self.add_commands(are_built=True)
-        if "sim" in self.suites and self.schedule.build("release", "simulator", ["ananta-sim"]):
-            self.add("sim", sim.jobs(self.report, programs_of("release")))
+        for suite in SIMULATIONS:
+            if suite in self.suites and self.schedule.build("release", "simulator", ["ananta-sim"]):
+                self.add(suite, sim.jobs(self.report, programs_of("release"), suite))
         self.add_units("asan")
         self.add_fuzzers()
         self.add_units("tsan")
+        self.add_defects()
         if "everything" in self.suites:  # that the benchmarks compile
             self.schedule.build("release", "the rest", ["all"])
         self.schedule.finish()
@@ -162,14 +173,27 @@ class Plan:
     def add_commands(self, are_built):
         for suite, (command, lane, targets) in COMMANDS.items():
             name = f"{suite}: {command}"
-            if suite in self.suites and bool(targets) == are_built and self.report.wants(name):
+            if suite in self.suites and bool(targets) == are_built and self.report.needs(name):
                 if not targets or self.schedule.build("release", suite, targets):
                     self.add(suite, [self.command_job(name, command.split(), lane)])
 
-    def command_job(self, name, argv, lane):
+    def add_doors(self):
+        name = "doors: tests/doors/check"
+        if "doors" in self.suites and self.report.needs(name) and self.schedule.build("asan", "programs", DOOR_PROGRAMS):
+            self.add("doors", [self.command_job(name, ["tests/doors/check"], LAB, preset="asan")])
+
+    def add_defects(self):
+        """One job for each list. Each builds in copies of the tree, and uses all processors."""
+        for path in sorted(pathlib.Path(REPOSITORY, "tests", "mutate").glob("*.defects")) if "defects" in self.suites else []:
+            name = f"defects: {path.stem}"
+            needs_kubernetes = "lab:'kubernetes " in path.read_text(encoding="utf-8")
+            if self.report.needs(name) and (not needs_kubernetes or conda_programs.provide(self.schedule, name, conda_programs.KUBERNETES)):
+                self.add("defects", [self.command_job(name, ["tests/mutate/run", path.stem], ALONE, DEFECTS_TIMEOUT_S)])
+
+    def command_job(self, name, argv, lane, timeout_s=TIMEOUT_S, preset="release"):
         def carry_out():
-            done = run([*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]],
-                       env={**os.environ, "ANANTA_BIN": programs_of("release")})
+            done = run([*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]], timeout_s,
+                       env={**os.environ, "ANANTA_BIN": programs_of(preset)})
             self.report.add("ok" if done.code == 0 else "FAIL", name, done.seconds, "" if done.code == 0 else done.said)
 
         return Job(name, carry_out, lane, expected_s=60)
@@ -182,7 +206,8 @@ class Plan:
             self.report.add("skip", "lab", text="network namespaces need root")
             return
         labs = LabSuite(self.report, programs_of(self.preset), self.keep)
-        chosen = {suite: labs.choose(test_classes, profile) for suite, (test_classes, profile) in wanted.items()}
+        chosen = {suite: [test for test in labs.choose(test_classes, profile) if self.report.needs(name_of(test, profile))]
+                  for suite, (test_classes, profile) in wanted.items()}
         if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults", *(["card-bench"] if "machines" in self.suites else [])]):
             return
         self.add_gateway_labs(labs)
