@@ -23,6 +23,7 @@ static int map_to_dips(struct api_call *call, struct vip_config *vip)
 
 static int read_document(struct api_call *call, json_t *document, struct vip_change *c)
 {
+	c->change.key.kind = OBJECT_VIP; // so that the change owns the document, even if it is refused
 	int code = vip_json_read(document, "", &c->change.vip, &call->err);
 	if (code == 0 && c->change.vip->network[0] != '\0')
 		code = map_to_dips(call, c->change.vip);
