@@ -1,6 +1,7 @@
 """The doors: each operation of the OpenAPI description, and each command of anantactl that takes a document or names an object."""
 
 import dataclasses
+import itertools
 import json
 import re
 import urllib.parse
@@ -121,6 +122,6 @@ def doors_of(description, binaries, nouns):
     operations = [Operation(method.upper(), route, row) for route, item in description["paths"].items() for method, row in item.items()
                   if not route.endswith("/session")]  # they would end the callers' tokens
     lists = next(door.lists for door in operations if door.lists)
-    lines = [CommandLine(usage, lists) for usage in commands.usages(binaries) if usage.startswith("anantactl ")]
+    lines = [CommandLine(usage, lists) for usage in itertools.takewhile(lambda usage: usage != "anantactl help", commands.usages(binaries))]
     wanted = {door.name: door for door in reversed(lines) if door.noun in (*nouns, "dip", "snat", "apply", "export", "explain")}
     return sorted([*operations, *reversed(wanted.values())], key=lambda door: door.name.startswith("DELETE"))
