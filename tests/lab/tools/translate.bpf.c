@@ -10,6 +10,14 @@
 #include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
 
+#ifndef IS_INGRESS // the linter compiles it without addresses
+#define IS_INGRESS 1
+#define FROM4 0
+#define TO4 0
+#define FROM6 0, 0, 0, 0
+#define TO6 0, 0, 0, 0
+#endif
+
 enum { IP4_BYTES = 20, IP6_BYTES = 40, FRAGMENT_BYTES = 8, TCP_CHECKSUM = 16, UDP_CHECKSUM = 6 };
 
 // Where a packet has its address and its checksums. 0: it has no such checksum.
