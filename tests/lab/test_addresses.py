@@ -3,6 +3,7 @@
 import json
 import unittest
 
+from classes import lengthy
 from harness import TOOLS, Labs, LabTest, dip, dip6, document, endpoint, eventually, in_url
 
 PORT = 7000
@@ -73,6 +74,7 @@ class Addresses(LabTest):
         start(self.lab, "client1", "peer_server", PORT)
         self.assertEqual(seen_as(self.lab, "vm1-1", self.client)[0][0], dip("vm1-1"))
 
+    @lengthy
     def test_a_client_comes_from_the_port_of_a_connection_that_it_had_with_an_endpoint(self):
         self.lab.apply({**document(self.vip, endpoint(["vm1-1"])), "vm": {"dip": dip("vm1-1")}})
         self.lab.wait_announced(self.vip)
@@ -183,6 +185,7 @@ class Addresses(LabTest):
         self.lab.detach("vm1-1")
         self.assertIn(f"its VM gets no packets: {dip('vm1-1')} detached", self.lab.anantactl("status", check=False).stdout)
 
+    @lengthy
     def test_vms_without_snat_leave_with_their_block_of_the_hosts_outside_address(self):
         outside, outside6 = "192.0.2.101", "2001:db8:7::101"
         for address, host in ((outside, "10.0.0.101"), (outside6, "2001:db8:f::101")):
@@ -211,6 +214,7 @@ class Announcing(unittest.TestCase):
         words = self.lab.exec("router1", "ip", "-6" if ":" in address else "-4", "route", "show", address).stdout.split()
         return words[words.index("via") + 1] if "via" in words else None
 
+    @lengthy
     def test_a_direct_vip_needs_no_mux_and_its_route_stands_while_the_agent_forwards(self):
         self.lab = Labs.make("b", managers=1, muxes=0, hosts=2, vms=1).up("--host-bgp")
         self.addCleanup(self.lab.down)

@@ -1,6 +1,7 @@
 """Requests from the Internet find the VMs behind a VIP, in the right shares, and the answers go straight back."""
 
 import counters
+from classes import lengthy
 from harness import LabTest, dip, endpoint, eventually
 
 SIX_VMS = ["vm1-1", "vm1-2", "vm2-1", "vm2-2", "vm3-1", "vm3-2"]
@@ -99,6 +100,7 @@ class Balancing(LabTest):
         said = self.lab.exec("client1", "ping", "-c", 5, "-i", "0.05", "-W", 2, self.vip).stdout
         self.assertIn(" 5 received", said)
 
+    @lengthy
     def test_all_muxes_choose_the_same_dip_for_a_connection(self):
         self.apply(endpoint(SIX_VMS))
 

@@ -3,6 +3,7 @@
 import json
 import os
 
+from classes import lengthy
 from harness import LabTest, dip, dip6, document, endpoint, eventually, in_url
 
 BOTH_DIPS = ("--count", 24)  # they all go to one of two DIPs once in 8 million runs
@@ -53,6 +54,7 @@ class Checked(LabTest):
         alone = self.check(self.vip6, "--protocol", "udp", "--count", 1, *PATIENT, "--managers", "127.0.0.1:1", "--timeout", 1)
         self.assertEqual((alone["succeeded"], alone["captured"]), (1, False))
 
+    @lengthy
     def test_a_group_and_a_source_filter_are_found_with_and_without_a_capture(self):
         group = {"group": "checked", "tenant": "test", "rules": [{"direction": "in", "protocol": "tcp", "ports": 80}]}
         self.lab.anantactl("group", "apply", "-f", "-", stdin=json.dumps(group))

@@ -6,7 +6,7 @@ import shutil
 import unittest
 
 import domains
-from classes import in_ci
+from classes import in_ci, lengthy
 from harness import Labs, dip, document, endpoint, eventually
 from scripts import CLIENTS, VIP, Script
 
@@ -156,6 +156,7 @@ class UpgradedCluster(StricterPoints):
 
 
 class UndefinedDomains(unittest.TestCase):
+    @lengthy
     def test_a_domain_loses_what_its_metadata_loses_and_its_address_with_its_definition(self):
         self.lab = Labs.make("u", managers=1, muxes=1, hosts=1, vms=1).up()
         self.addCleanup(self.lab.down)

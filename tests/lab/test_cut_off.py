@@ -1,5 +1,6 @@
 """An operator who attaches what must not be attached does not lose the host."""
 
+from classes import lengthy
 from harness import LabTest, endpoint, eventually
 
 DIP = "10.1.1.99"
@@ -36,6 +37,7 @@ class CutOff(LabTest):
         refused = self.attach("other0")
         self.assertEqual((refused.returncode, refused.stderr), (1, "anantactl: host host1 refuses it: other0 has an address of the host, 192.0.2.7\n"))
 
+    @lengthy
     def test_what_cuts_a_host_off_from_its_managers_is_taken_back(self):
         """The card over which the managers are reached: it has no address, as it belongs to a bridge that has one."""
         fabric = f"{self.lab.prefix}-fabric"

@@ -133,6 +133,7 @@ class Ports(EndpointTest):
 
 
 class Tftp(EndpointTest):
+    @lengthy
     def test_files_come_from_the_vip_that_was_asked_also_the_second_one_of_a_socket(self):
         data = os.urandom(20000)
         (self.directory / "image").write_bytes(data)
@@ -149,6 +150,7 @@ class Tftp(EndpointTest):
 
 
 class Quic(EndpointTest):
+    @lengthy
     def test_eight_downloads_complete_over_ten_changes_of_port_each(self):
         data = os.urandom(4 << 20)
         (self.directory / "file").write_bytes(data)

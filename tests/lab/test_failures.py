@@ -15,6 +15,7 @@ class MuxFailures(LabTest):
         eventually(lambda: sum(watch.packets() for watch in watches.values()) > 100, "the download runs")
         return max(watches, key=lambda mux: watches[mux].packets())
 
+    @lengthy
     def test_a_download_survives_the_death_of_its_mux(self):
         self.apply(endpoint(VMS))
         download = self.lab.start_download(self.vip)
@@ -23,6 +24,7 @@ class MuxFailures(LabTest):
         self.lab.wait_announced(self.vip, set(self.lab.all_muxes()) - {mux})
         self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
 
+    @lengthy
     def test_a_download_survives_a_partition_of_its_mux(self):
         self.apply(endpoint(VMS))
         download = self.lab.start_download(self.vip)
@@ -31,6 +33,7 @@ class MuxFailures(LabTest):
         self.lab.wait_announced(self.vip, set(self.lab.all_muxes()) - {mux})
         self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
 
+    @lengthy
     def test_a_hung_mux_loses_its_routes(self):
         self.apply(endpoint(VMS))
         self.lab.kill("mux1", "STOP")

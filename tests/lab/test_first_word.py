@@ -2,6 +2,7 @@
 
 import pathlib
 
+from classes import lengthy
 from harness import LabTest, dip, document, endpoint, eventually
 
 SERVER = "vm1-2"
@@ -49,6 +50,7 @@ class FirstWordTest(LabTest):
 
 
 class Phone(FirstWordTest):
+    @lengthy
     def test_a_phone_is_called_from_where_it_registered(self):
         registrar = self.lab.spawn(SERVER, "python3", "-c", REGISTRAR, SIP_PORT)
         self.assertEqual(registrar.stdout.readline(), "ready\n")
@@ -76,6 +78,7 @@ class WireGuard(FirstWordTest):
     def reach(self, node, address):
         return "0% packet loss" in self.lab.exec(node, "ping", "-q", "-c", 2, "-W", 5, address, check=False).stdout
 
+    @lengthy
     def test_a_server_that_writes_first_stays_where_the_client_knows_it(self):
         keys = [self.lab.exec("client1", "wg", "genkey").stdout for _ in range(2)]
         public = [self.lab.exec("client1", "wg", "pubkey", stdin=key).stdout.strip() for key in keys]

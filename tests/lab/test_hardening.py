@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import unittest
 
+from classes import lengthy
 from harness import REPOSITORY, LabTest, endpoint
 
 BIN = os.environ["ANANTA_BIN"]
@@ -96,6 +97,7 @@ class Files(LabTest):
                 self.assertTrue(stat.S_ISREG(written.st_mode) and written.st_size > 0, plant.__name__)
                 yield stat.S_IMODE(written.st_mode)
 
+    @lengthy
     def test_a_backup_is_private_whatever_had_its_temporary_name(self):
         self.assertEqual(set(self.modes_written("backup", "backup.new", ["cluster", "backup", "{}/backup"])), {0o600})
 

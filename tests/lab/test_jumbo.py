@@ -2,7 +2,7 @@
 
 import unittest
 
-from classes import long_tier
+from classes import lengthy, long_tier
 from harness import Labs, dip, dip6, document, endpoint, eventually
 
 VIPS = {4: "203.0.113.10", 6: "2001:db8:5::10"}
@@ -56,6 +56,7 @@ class Jumbo(unittest.TestCase):
         self.begin("af_xdp", 3000)
         self.check_all(3000)
 
+    @lengthy
     def test_senders_on_a_fabric_of_9000_learn_a_smaller_mtu(self):
         self.begin("auto", 9000)
         self.lab.configure("host1", "agent", mtu=1600, mss=1540)

@@ -53,6 +53,7 @@ class LabItself(unittest.TestCase):
         self.assert_nothing_left(lab.prefix)
         self.assertEqual((free_hugepages(), mounts()), before)
 
+    @lengthy
     def test_down_cleans_up_after_an_up_that_was_killed(self):
         lab = Labs.make("k", managers=1, muxes=1, hosts=1, vms=2)
         manager = f"{lab.directory}/mgr1/ananta-manager.pid"

@@ -5,6 +5,7 @@ import shutil
 import unittest
 
 import domains
+from classes import lengthy
 from harness import Labs, dip, document, endpoint, eventually
 
 VM, OTHER, VIP = "vm1-1", "vm1-2", "203.0.113.10"
@@ -54,6 +55,7 @@ class Owners(unittest.TestCase):
         self.ctl(f"dip set {dip(OTHER)} --tenant cafe")
         self.assertEqual(self.lab.ask("status", check=False)["foreign_dips"], [{"vip": VIP, "tenant": "test", "dip": dip(OTHER), "owner": "cafe"}])
 
+    @lengthy
     def test_the_hook_takes_any_name_and_no_unknown_metadata(self):
         spare = domains.domain("10.1.1.50", "02:00:00:00:00:50", "vnet0")
         for old, new, cause in (("<a:dip", "<dip", "prefix"), ("<a:dip", "<a:dips", "<dips>"), ("libvirt:1", "libvirt:2", "libvirt:2"),

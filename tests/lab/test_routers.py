@@ -6,6 +6,7 @@ import shutil
 import tempfile
 import unittest
 
+from classes import lengthy
 from guide import blocks
 from harness import Labs, document, endpoint, eventually
 
@@ -61,6 +62,7 @@ class Routers(unittest.TestCase):
         self.start_bird("mux1", blocks(REFERENCE, "Write it yourself", "bird")[0])
         self.assert_serves()
 
+    @lengthy
     def test_frr_on_the_router(self):
         self.end_bird("router1")
         shutil.chown(self.directory, "frr", "frr")

@@ -3,6 +3,7 @@
 import json
 import time
 
+from classes import lengthy
 from harness import TOOLS, LabTest, dip, document, endpoint, eventually
 
 BOUND_S = 120  # of the traffic, should the test hang
@@ -29,6 +30,7 @@ class ServedTest(LabTest):
     def traffic(self, vip):
         return self.lab.ask("vip", "show", vip, "--verbose").get("status", {}).get("traffic")
 
+    @lengthy
     def test_four_broken_vips_are_named_beside_a_scan_and_floods_until_they_are_repaired(self):
         lab, sound, wrong_port = self.lab, self.vip, self.vip6
         blocked, no_return, limited, shedding = (f"203.0.113.{next(self.last_byte)}" for _ in range(4))

@@ -94,6 +94,7 @@ class Connections(SnatTest):
         self.assertEqual(len({port for _, port in outcome["seen"]}), 50)
         self.assertEqual((seen.packets(), naked.packets()), (0, 0))
 
+    @lengthy
     def test_five_thousand_connections_of_one_vm_to_one_destination(self):
         self.use([VM])
         self.wait_ready(VM)
@@ -170,6 +171,7 @@ class Connections(SnatTest):
         self.lab.exec(VM, "ping", "-c", 2, "-i", "0.05", "-W", 1, "-s", 4000, self.client, check=False)
         self.assertEqual(naked.packets(), 0)
 
+    @lengthy
     def test_a_large_upload_and_download(self):
         self.use([VM], endpoint(["vm3-1"]))
         self.wait_ready(VM)

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 
+from classes import lengthy
 from harness import LabTest, dip, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1"]
@@ -114,6 +115,7 @@ class StatusTest(LabTest):
             finally:
                 self.lab.configure(host, "agent", tls=own)
 
+    @lengthy
     def test_each_fault_is_found_and_named_until_it_is_repaired(self):
         self.apply(endpoint(VMS))
         self.wait_well()

@@ -4,7 +4,7 @@ import json
 import pathlib
 import tempfile
 
-from classes import elects, sharp
+from classes import elects, lengthy, sharp
 from harness import LabTest, dip, document, endpoint, eventually
 
 MANY_VIPS = 400
@@ -88,6 +88,7 @@ class Transactions(LabTest):
             self.assertEqual(self.lab.checksum_of(download), self.lab.big_checksum())
 
     @elects
+    @lengthy
     def test_a_change_whose_leader_dies_half_way_is_made_as_a_whole_or_not(self):
         self.addCleanup(self.prune_all)
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:

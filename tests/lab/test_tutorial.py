@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import unittest
 
+from classes import lengthy
 from harness import REPOSITORY, Labs, eventually
 
 VIP = "203.0.113.10"
@@ -45,6 +46,7 @@ class Tutorial(unittest.TestCase):
         eventually(lambda: all(mux["lag"] == 0 for mux in self.lab.ask("mux", "list")), "the muxes are up to date")
         self.lab.wait_announced(VIP)
 
+    @lengthy
     def test_the_commands_of_the_tutorial_do_what_it_says(self):
         self.next_block("managers")
         download_bytes = os.path.getsize(self.lab.big_file()) // 2  # halves the download's time

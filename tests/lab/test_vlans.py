@@ -1,5 +1,6 @@
 """Muxes and hosts whose uplink is in a VLAN of a trunk, beside others that are untagged: the switch has the tags. And VMs with trunks."""
 
+from classes import lengthy
 from harness import TOOLS, LabTest, dip, endpoint, eventually
 
 VLAN = 100
@@ -41,5 +42,6 @@ class Vlans(LabTest):
     def test_a_mux_and_a_host_in_a_vlan_serve_by_af_xdp(self):
         self.check("af_xdp")
 
+    @lengthy
     def test_a_mux_and_a_host_in_a_vlan_serve_by_af_packet(self):
         self.check("af_packet")

@@ -3,6 +3,7 @@
 import json
 import time
 
+from classes import lengthy
 from harness import TOOLS, LabTest, dip, dip6, document, endpoint, eventually, in_url
 
 DB, WEB = "vm1-1", "vm2-1"  # of the tenant "shop"
@@ -104,6 +105,7 @@ class Walls(LabTest):
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({"vip": self.vip6, "tenant": "shop", "snat": {"dips": [dip6(DB)]}}))
         self.assert_reaches(STRANGER, [dip6(DB)], ALL_WAYS)
 
+    @lengthy
     def test_a_connection_outlives_its_agents_but_not_its_rule(self):
         self.build_shop()
         self.set_group("db", [{"direction": "in", "group": "web"}])
