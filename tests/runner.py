@@ -32,6 +32,8 @@ A SUITE is one of these, or a group of them. Without one, all runs.
   console        {" ".join(tiers.GROUPS["console"])}
   proxies        {" ".join(tiers.PROXIED)}
 
+In ci, the tests of lab-lengthy, lab-ci and asan take turns by the seed. Name such a suite to run all its tests.
+
 long remembers what has passed for the present sources, and continues there after an interruption or a failure. --again begins anew.
 
 kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
@@ -61,6 +63,7 @@ def parse(argv):
         parser.error(f"the FILTER '{args.filter}' is no regular expression: {error}")
     args.suites = list(dict.fromkeys(suite for word in named or ["all"] for suite in tiers.GROUPS.get(word, [word])))
     args.is_long = "long" in named
+    args.takes_turns = named == ["ci"] and not args.filter
     if args.seed is not None and not 0 < args.seed < 2**32:
         parser.error(f"the seed must be 1 to {2**32 - 1}, not {args.seed}")
     if args.is_long and args.preset != "release":
@@ -106,7 +109,7 @@ class Runner:
         if not is_installed and subprocess.run([INSTALL], check=False).returncode != 0:
             raise SystemExit("the packages for the build are missing")
         self.schedule = Schedule(self.report)
-        plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep)
+        plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep, self.args.takes_turns)
         if not is_installed:
             plan.install([INSTALL, *needs])
         plan.carry_out()

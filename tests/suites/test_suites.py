@@ -22,7 +22,7 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from suites import conda_programs, fuzz, ledger, long_tier, sim, tiers, unit  # noqa: E402
+from suites import conda_programs, fuzz, ledger, long_tier, sim, tiers, turns, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
 from suites.lab import flatten  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
@@ -314,12 +314,7 @@ class Readme(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(HERE).parents[1]
         self.readme = (self.root / "README.md").read_text(encoding="utf-8").partition("## Documentation")[0]
-        self.promises = {}
-        for line in (self.root / "tests/readme-promises.txt").read_text(encoding="utf-8").splitlines():
-            if line.startswith(" "):
-                self.promises[next(reversed(self.promises))].append(line.strip())
-            elif line and not line.startswith("#"):
-                self.promises[line] = []
+        self.promises = turns.read_promises()
 
     def test_each_line_of_prose_has_a_promise_and_each_promise_is_in_the_readme(self):
         prose = re.sub(r"(?s)```.*?```|<!--.*?\| --- \| --- \|", "", self.readme)
@@ -335,7 +330,7 @@ class Readme(unittest.TestCase):
         loader = unittest.TestLoader()
         for folder, top in (("lab", "lab"), ("kubernetes", "")):
             for test in flatten(loader.discover(str(self.root / "tests" / folder), top_level_dir=str(self.root / "tests" / top))):
-                if classes.class_of(test) not in ("long", "pairs"):
+                if classes.class_of(test) not in ("long", "pairs") and not tiers.version_of(test):
                     run_by_ci.add(f"{folder} {type(test).__module__.rpartition('.')[2]}.{test.id().rpartition('.')[2]}")
         named = [test for tests in self.promises.values() for test in tests if not test.startswith("none: ")]
         self.assertEqual([test for test in named if not any(other.startswith(test) for other in run_by_ci)], [])
@@ -370,6 +365,17 @@ class Tiers(unittest.TestCase):
         programs = dict.fromkeys(["test-cheap", *unit.COSTLY_UNDER_ASAN], "PURE")
         kept = unit.without_costly(programs, set(programs))
         self.assertEqual((len(kept), "test-cheap" in kept), (1 + unit.N_COSTLY_RUN, True))
+
+    def test_each_lab_test_gets_its_turn_and_those_of_the_readme_always_run(self):
+        lab = os.path.join(os.path.dirname(HERE), "lab")
+        tests, runs = list(flatten(unittest.TestLoader().discover(lab, top_level_dir=lab))), []
+        for seed in range(6):
+            with unittest.mock.patch.dict(os.environ, ANANTA_TEST_SEED=str(seed)):
+                runs.append({test.id() for test in tests if turns.runs_lab_test(test)})
+        self.assertEqual(set.union(*runs), {test.id() for test in tests})
+        self.assertLess(max(map(len, runs)), 0.7 * len(tests))
+        self.assertLessEqual({test.id() for test in tests if type(test).__module__ in ("test_keepalived", "test_surroundings")}, set.intersection(*runs))
+        self.assertLessEqual(tiers.TAKING_TURNS, set(tiers.LONG))
 
     def test_ci_compiles_each_source_at_most_twice(self):
         self.assertEqual(self.presets_built_by("ci"), {"release", "asan"})

@@ -5,7 +5,7 @@ import functools
 import os
 import pathlib
 
-from suites import conda_programs, fuzz, sim, unit
+from suites import conda_programs, fuzz, sim, turns, unit
 from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite, name_of
 from suites.processes import CALMLY, REPOSITORY, TIMEOUT_S, run
 from suites.schedule import ALONE, CALCULATES, FILLS, LAB, WAITS, Job, programs_of
@@ -15,11 +15,11 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "re
 STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "growth", "growth-ip6", "growth-networks", "lab-lengthy", "lab-ci",
-          "released", "behaviour", "behaviour-0.3.0", "reasons", "doors", "kubernetes", "console-lint", "console-lab"]
+          "released", "behaviour", "reasons", "doors", "kubernetes", "console-lint", "console-lab"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
-LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0-long",
-        "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines", "kubernetes-long", "asan-all", "tsan",
+LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0",
+        "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines", "kubernetes-long", "asan-all", "tsan",
         "fuzz-long", "lint-all", "cards", "packages", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
@@ -38,6 +38,7 @@ SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
 NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}
 NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
+TAKING_TURNS = {"lab-lengthy", "lab-ci"}  # in CI (turns.py)
 FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # together about as long as the sharp tests, whose idle processors they use
 
 # Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
@@ -60,8 +61,7 @@ COMMANDS = {
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
     "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
-    "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 0", LAB, PROGRAMS),
-    "behaviour-0.3.0-long": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
+    "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
@@ -126,12 +126,14 @@ def version_of(test):
 class Plan:
     """Builds what the chosen suites need, and hands their jobs to the schedule. The labs come first, since they wait longest."""
 
-    def __init__(self, schedule, suites, preset, keep):
+    def __init__(self, schedule, suites, preset, keep, takes_turns=False):
         self.schedule = schedule
         self.report = schedule.report
         self.suites = suites
         self.preset = preset
         self.keep = keep
+        self.takes_turns = takes_turns
+        self.is_quick = suites == set(GROUPS["all"]) and not self.report.is_filtered
 
     def install(self, argv):
         """Installs the packages that only tests need. The compilers are there already, so the builds begin meanwhile."""
@@ -208,6 +210,8 @@ class Plan:
         labs = LabSuite(self.report, programs_of(self.preset), self.keep)
         chosen = {suite: [test for test in labs.choose(test_classes, profile) if self.report.needs(name_of(test, profile))]
                   for suite, (test_classes, profile) in wanted.items()}
+        for suite in TAKING_TURNS & chosen.keys() if self.takes_turns else ():
+            chosen[suite] = list(filter(turns.runs_lab_test, chosen[suite]))
         if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults", *(["card-bench"] if "machines" in self.suites else [])]):
             return
         self.add_gateway_labs(labs)
@@ -254,7 +258,11 @@ class Plan:
         if labels and self.schedule.configure(preset):
             programs = unit.choose(self.report, preset, labels)
             if of_preset == "asan" and "asan-all" not in self.suites and not self.report.is_filtered:
-                programs = unit.without_costly(programs, unit.changed_programs(preset))
+                changed = unit.changed_programs(preset)
+                programs = {program: label for program, label in unit.without_costly(programs, changed).items()
+                            if not self.takes_turns or program in changed or turns.has_turn(program, turns.N_ASAN_TURNS)}
+            if of_preset is None and self.is_quick:
+                programs = {program: label for program, label in programs.items() if program not in unit.LENGTHY}
             if programs and self.schedule.build(preset, "unit tests", programs):
                 return programs
         return {}

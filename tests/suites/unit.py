@@ -33,7 +33,15 @@ COSTLY_UNDER_ASAN = {
     "test-mux-history", "test-mux-path-probes", "test-mux-segment", "test-mux-snat-map", "test-mux-tables", "test-packet-port", "test-property-pools",
     "test-property-snat-leases", "test-shared-filters", "test-vhost-setup", "test-wire-read-back",
 }
-N_COSTLY_RUN = 4
+N_COSTLY_RUN = 2
+# These take longest in the release build. CI and `tests/run unit` run them, but a plain `tests/run` does not.
+LENGTHY = {
+    "test-api-callers", "test-api-changes", "test-api-cluster-access", "test-api-private-addresses", "test-api-vips", "test-gateway-upkeep",
+    "test-kubernetes-clusters", "test-manager-cli-scale", "test-manager-cluster-backup", "test-manager-cluster-disks", "test-manager-cluster-health",
+    "test-manager-cluster-issuers", "test-manager-cluster-join", "test-manager-cluster-members", "test-manager-cluster-pools",
+    "test-manager-cluster-snat", "test-manager-cluster-tenants", "test-manager-cluster-trust", "test-manager-generations-property",
+    "test-manager-liveness", "test-manager-machine-faults", "test-manager-too-early", "test-manager-upgrade", "test-property-snat-leases",
+}
 # Known false reports, each with its reason; a race that is found ends the program with an exit code of its own.
 TSAN_OPTIONS = f"suppressions={os.path.join(REPOSITORY, 'tests', 'suites', 'tsan-suppressions.txt')} history_size=4"
 
