@@ -19,8 +19,8 @@ CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0",
-        "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines", "kubernetes-long", "asan-all", "tsan",
-        "fuzz-long", "lint-all", "cards", "packages", "distributions", "architectures", "defects"]
+        "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines",
+        "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards", "packages", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
