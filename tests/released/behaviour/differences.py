@@ -87,6 +87,8 @@ class Comparison:
     def of_lists(self, was, now, path):
         if path == "json.status.fields":  # of the settings, where a new one is no difference either
             now = [item for item in now if item["field"] in {known["field"] for known in was}]
+        if (self.operation, path) == ("anantactl doctor", "json"):  # nor is the advice on a release's behaviour, whose result is "ok"
+            now = [item for item in now if item["check"] != "compatibility" or item["result"] != "ok" or item in was]
         if path.endswith("warnings") and not self.has_sentences:  # a further warning breaks no script
             now = now[:len(was)]
         if len(was) != len(now):
