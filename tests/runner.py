@@ -34,7 +34,7 @@ A SUITE is one of these, or a group of them. Without one, all runs.
 
 In ci, the tests of lab-lengthy, lab-ci and asan take turns by the seed. Name such a suite to run all its tests.
 
-long remembers what has passed for the present sources, and continues there after an interruption or a failure. --again begins anew.
+long remembers what has passed for the present sources, and continues there after an interruption or a failure. --again starts over.
 
 kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
 The same holds for sign-on and oauth2-proxy. opentofu always installs OpenTofu and its REST provider that way.
@@ -74,7 +74,7 @@ def parse(argv):
 
 
 def open_ledger(args):
-    """Another seed begins anew, too."""
+    """Another seed starts over, too."""
     book = ledger.Ledger(ledger.DIRECTORY / f"{ledger.name_sources()}.jsonl")
     if args.again or book.seed is None or args.seed not in (None, book.seed):
         book.begin(args.seed or random.randrange(1, 2**32))

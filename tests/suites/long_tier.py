@@ -28,8 +28,9 @@ def run_suites(suites: Sequence[str], ledger: Ledger, report: Report, run_suite:
 def run_one(suite: str, ledger: Ledger, report: Report, run_suite: Callable[[str], None]) -> str:
     """Returns the suite's line of the table. A suite passes only as a whole, and only if it has tested something."""
     began, n_failed, n_skipped = time.monotonic(), report.failed, report.skipped
-    report.passed_before = {test for of, test in ledger.tests if of == suite}
+    report.passed_before = {test for of, test in ledger.tests if of in (suite, f"{suite} programs")}
     report.on_pass = lambda test: ledger.add_test(suite, test)
+    report.on_program_pass = lambda program: ledger.add_test(f"{suite} programs", program)
     run_suite(suite)
     n_passed = sum(of == suite for of, _ in ledger.tests)
     n_failed, n_skipped = report.failed - n_failed, report.skipped - n_skipped

@@ -50,8 +50,8 @@ class Report:
         self.lock = threading.Lock()
         self.accounts = Accounts()
         self.status = ""  # the last line of a terminal
-        self.passed_before = set()  # the long tier sets these two
-        self.on_pass = lambda name: None
+        self.passed_before = set()  # the long tier sets these three
+        self.on_pass = self.on_program_pass = lambda name: None
 
     def wants(self, name):
         return self.pattern.search(name) is not None
@@ -85,6 +85,12 @@ class Report:
                 self.on_pass(name)
             if outcome == "FAIL":
                 self.failures.append((name, text))
+
+    def add_program(self, name):
+        """All tests of this program have passed."""
+        with self.lock:
+            if not self.is_filtered:
+                self.on_program_pass(name)
 
     def add_duration(self, name, seconds):
         """Of a job whose tests have lines of their own."""

@@ -288,6 +288,17 @@ class LongTier(unittest.TestCase):
         ledger.Ledger(self.path).begin(8)
         self.assertEqual(self.run_tier(), "abcd")
 
+    def test_a_test_program_that_has_passed_does_not_run_again(self):
+        report = Report()
+
+        def run_suite(_):
+            unit.report_program(report, "unit release test-good", Outcome(0, "", 0.0), ["ok 1 - ./t.c:s:a: Passed"])
+            unit.report_program(report, "unit release test-leak", Outcome(1, "", 0.0), ["ok 1 - ./t.c:s:a: Passed"])
+
+        for step in (run_suite, lambda _: None):
+            long_tier.run_suites(["pure"], ledger.Ledger(self.path), report, step)
+        self.assertEqual([job.name for job in unit.jobs(report, "release", {"test-good": "PURE", "test-leak": "PURE"})], ["unit release test-leak"])
+
     def test_a_suite_that_runs_nothing_has_failed(self):
         report = Report()
         long_tier.run_suites(["empty"], ledger.Ledger(self.path), report, lambda suite: None)

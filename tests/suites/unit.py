@@ -79,7 +79,9 @@ def jobs(report, preset, programs):
     for program, test_class in programs.items():
         name = f"unit {preset} {program}"
         arguments = (name, os.path.join(programs_of(preset), program), test_class in DETERMINISTIC)
-        yield Job(name, lambda arguments=arguments: run_program(report, *arguments), LANES[test_class], expected_s=1 if test_class == "PURE" else 5)
+        if name not in report.passed_before:
+            yield Job(name, lambda arguments=arguments: run_program(report, *arguments), LANES[test_class],
+                      expected_s=1 if test_class == "PURE" else 5)
 
 
 def command(path, is_calm):
@@ -128,3 +130,5 @@ def report_program(report, name, done, lines):
         report.note("      " + done.said.strip().replace("\n", "\n      "))
     elif done.code != 0 or not lines:  # a crash, a leak, or no test at all: the program as a whole has failed
         report.add("FAIL", f"{name}: exit code {done.code}", done.seconds, done.said)
+    elif n_failed == 0:
+        report.add_program(name)
