@@ -34,6 +34,7 @@ struct peer {
 	uint32_t schema; // that it knows
 	uint64_t read_barrier; // of leadership that its subscription waits for; 0: none
 	uint64_t sought_ms; // when it asked for the leader
+	uint64_t sought_generation; // of its list of issuers then
 	struct peer *previous_waiting; // for the one or the other
 	struct peer *next_waiting;
 	struct distribution distribution;

@@ -19,6 +19,7 @@
 
 #define ASKS_PER_TICK 10 // a signature takes the loop some milliseconds
 #define RETRY_MAX_MS (3600 * 1000ull)
+#define REPLACING_RETRY_MS 5000 // of a node that lacks the newest list of issuers, since an operator waits for it
 
 struct renewal_service {
 	uint64_t own_after_ms; // its own certificate is not renewed before
@@ -103,20 +104,23 @@ static bool is_due(const struct peer *p, uint64_t now_s)
 	return now_s >= first_good_s(p);
 }
 
-// A new list need not wait for the pause that follows a renewal.
+// A new list need not wait for the pause that follows a renewal. A node whose renewal is under way is not asked at once,
+// because it would make a second key, which the certificate on its way does not fit.
 static void notice_new_list(struct server *s)
 {
 	if (s->renewal->generation == own_generation(s))
 		return;
 	s->renewal->generation = own_generation(s);
-	for (uint32_t i = 0; i < s->roster->n; i++)
-		s->roster->items[i]->peer->renew_after_ms = 0;
+	for (uint32_t i = 0; i < s->roster->n; i++) {
+		struct peer *p = s->roster->items[i]->peer;
+		p->renew_after_ms = p->renewal != RENEWAL_NONE ? server_clock_ms() + REPLACING_RETRY_MS : 0;
+	}
 }
 
 static void ask(struct peer *p)
 {
 	p->renewal = RENEWAL_ASKED;
-	p->renew_after_ms = retry_ms(p->server);
+	p->renew_after_ms = renewal_service_is_behind(p) ? server_clock_ms() + REPLACING_RETRY_MS : retry_ms(p->server);
 	(void)server_send(p, &(struct message){ .type = MESSAGE_RENEW_ASK });
 }
 

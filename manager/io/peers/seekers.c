@@ -19,6 +19,7 @@ void seekers_add(struct peer *p, const struct message *m)
 	p->subscribe = m->subscribe;
 	p->fencing_token = m->fencing_token;
 	p->schema = m->schema;
+	p->sought_generation = m->issuer_generation;
 	p->sought_ms = uv_now(s->loop);
 	waiting_peers_push(s->seekers, p);
 }
@@ -44,6 +45,7 @@ bool seekers_step(struct server *s)
 		if (mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
 			return false;
 		m.subscribe = p->subscribe;
+		m.issuer_generation = p->sought_generation;
 		waiting_peers_remove(s->seekers, p);
 		p->state = PEER_OPEN;
 		subscriptions_on_request(p, &m);

@@ -8,6 +8,7 @@
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/joining/tenant_rules.h"
+#include "manager/io/lineage/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
@@ -193,8 +194,8 @@ static void accept_subscription(struct peer *p)
 	watch_peer(p);
 	bool is_of_us =
 		!fencing_token_is_stale(&p->fencing_token, replica_term(s->replica), s->machine.state.store.version);
-	if (s->went_alone && p->fencing_token.term != replica_term(s->replica))
-		is_of_us = false; // no delta fits a state that came from a lost manager
+	if (p->fencing_token.term < lineage_service_get(s)->began_term)
+		is_of_us = false; // an earlier history may have given the same versions to other changes
 	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
 	p->distribution.schema = p->schema;
