@@ -18,6 +18,7 @@
 #include "common/tls/pki.h"
 #include "manager/config/config.h"
 #include "manager/io/formation.h"
+#include "manager/io/lineage/departure.h"
 #include "manager/io/server/server.h"
 #include "manager/io/services/members_service.h"
 
@@ -95,12 +96,17 @@ static uint32_t raise_descriptor_limit(void)
 	return n;
 }
 
-static int fail(struct program *p, int code, const struct error *err)
+static void close_loop(struct program *p)
 {
-	int status = p->is_stopping ? EXIT_SUCCESS : program_fail("ananta-manager", code, err);
 	program_close_signals(&p->signals);
 	uv_run(&p->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&p->loop);
+}
+
+static int fail(struct program *p, int code, const struct error *err)
+{
+	int status = p->is_stopping ? EXIT_SUCCESS : program_fail("ananta-manager", code, err);
+	close_loop(p);
 	reload_fini(&p->reload);
 	return status;
 }
@@ -115,6 +121,17 @@ static void renew_certificate(const struct manager_config *config, struct creden
 		log_error("certificate-not-renewed", "text=\"%s\"", err.text);
 }
 
+static int load_credentials(const struct manager_config *config, struct credentials **ret_credentials,
+                            struct error *err)
+{
+	char name[NAME_BYTES];
+	(void)text_format(name, sizeof name, "%llu", (unsigned long long)config->id);
+	const int code = credentials_load_for(config->tls_dir, IDENTITY_MANAGER, name, ret_credentials, err);
+	if (code == 0)
+		renew_certificate(config, *ret_credentials);
+	return code;
+}
+
 // Without data it must be found out first how to begin.
 static int start_server(struct program *p, const struct manager_config *config, bool is_alone, struct error *err)
 {
@@ -125,11 +142,7 @@ static int start_server(struct program *p, const struct manager_config *config, 
 		.on_removed = on_removed,
 		.user = p,
 	};
-	char name[NAME_BYTES];
-	(void)text_format(name, sizeof name, "%llu", (unsigned long long)config->id);
-	int code = credentials_load_for(config->tls_dir, IDENTITY_MANAGER, name, &start.credentials, err);
-	if (code == 0)
-		renew_certificate(config, start.credentials);
+	int code = load_credentials(config, &start.credentials, err);
 	if (code == 0 && !is_alone)
 		code = formation_settle(&p->loop, config, start.credentials, &p->is_stopping, &start.formation, err);
 	if (code == 0)
@@ -150,7 +163,6 @@ static int run(const struct manager_config *config, const char *path, bool is_al
 	mallopt(M_TRIM_THRESHOLD, 8 << 20);
 	reload_init(&p.reload, path);
 	uv_loop_init(&p.loop);
-	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	program_watch_signals(&p.signals, &p.loop, on_signal, &p); // one that comes early is kept until the loop runs
 	int code = start_server(&p, config, is_alone, &err);
 	if (code != 0)
@@ -166,6 +178,26 @@ static int run(const struct manager_config *config, const char *path, bool is_al
 	reload_fini(&p.reload);
 	log_info("stopped", "replica=%llu", (unsigned long long)config->id);
 	return p.is_removed ? EXIT_NOT_A_MEMBER : EXIT_SUCCESS;
+}
+
+// The manager is no member any more. It saves its history, and stays only while its nodes need a guide.
+static int depart(const struct manager_config *config)
+{
+	static struct program p;
+	struct credentials *credentials = NULL;
+	struct error err = { 0 };
+	uv_loop_init(&p.loop);
+	int code = load_credentials(config, &credentials, &err);
+	if (code == 0)
+		departure_save(config, credentials);
+	program_watch_signals(&p.signals, &p.loop, on_signal, &p);
+	if (code == 0 && departure_must_guide(config))
+		code = departure_guide(&p.loop, config, credentials, &p.is_stopping, &err);
+	credentials_unref(credentials);
+	if (code != 0)
+		return fail(&p, code, &err);
+	close_loop(&p);
+	return p.is_stopping ? EXIT_SUCCESS : EXIT_NOT_A_MEMBER;
 }
 
 // By a signature that is thrown away. A directory that does not exist is no fault: the configuration may be checked on another machine.
@@ -232,5 +264,9 @@ int main(int argc, char **argv)
 		return status == EXIT_SUCCESS && o.reloads ? reload_request("ananta-manager", o.config) : status;
 	}
 	config.schema_known = SCHEMA_KNOWN;
-	return run(&config, o.config, flag.given != NULL || members_service_must_go_alone(&config));
+	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
+	if (departure_has_work(&config))
+		return depart(&config);
+	status = run(&config, o.config, flag.given != NULL || members_service_must_go_alone(&config));
+	return status == EXIT_NOT_A_MEMBER && departure_has_work(&config) ? depart(&config) : status;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <fcntl.h>
+#include <stdbool.h>
 #include <sys/types.h>
 #include <unistd.h>
 
@@ -11,4 +12,17 @@ static inline int new_file_create(const char *path, mode_t mode)
 {
 	(void)unlink(path);
 	return open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+}
+
+// Writes all of the bytes. False: errno says why not.
+static inline bool new_file_write(int fd, const void *bytes, size_t n)
+{
+	for (const char *at = bytes; n > 0;) {
+		const ssize_t n_written = write(fd, at, n);
+		if (n_written <= 0)
+			return false;
+		at += n_written;
+		n -= (size_t)n_written;
+	}
+	return true;
 }

@@ -18,6 +18,7 @@
 #include "common/model/objects/query.h"
 #include "common/model/objects/vip_edit.h"
 #include "common/model/bgp_session.h"
+#include "common/model/lineage.h"
 #include "common/model/load.h"
 #include "common/model/uplink/uplink_status.h"
 #include "common/model/routes/announce.h"
@@ -32,8 +33,6 @@
 #include "common/model/walls/refusal.h"
 
 #define MESSAGE_MAX_BYTES (1u << 20)
-#define ENDPOINT_TEXT_BYTES 64
-#define REPLICAS_MAX 9
 
 enum message_type {
 	MESSAGE_PING = 1, // keeps a silent connection alive; not answered
@@ -95,6 +94,7 @@ enum message_type {
 	MESSAGE_ACCESS_REPLY,
 	MESSAGE_ISSUER_REQUEST, // issuer_change.h
 	MESSAGE_ISSUER_REPLY,
+	MESSAGE_REPAIR_REQUEST, // to one manager, leader or not; answered by a COMMAND_REPLY
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -283,25 +283,11 @@ struct leases_reply {
 	bool more; // another reply to the same request follows
 };
 
-enum member_state {
-	MEMBER_VOTES,
-	MEMBER_JOINS, // is being brought up to date
-	MEMBER_LEAVES, // is removed as soon as the others can do without it
-	MEMBER_STANDS_BY, // gets its vote together with a third manager
-};
-
 // How far a replica has come that began without data.
 enum replica_stage {
 	STAGE_MEMBER, // it has data
 	STAGE_NEW, // it has none
 	STAGE_READY, // it has none, and has seen all others of its configuration without any: a cluster may begin
-};
-
-struct replica_info {
-	uint64_t id;
-	char api[ENDPOINT_TEXT_BYTES]; // ADDRESS:PORT
-	char raft[ENDPOINT_TEXT_BYTES];
-	enum member_state state;
 };
 
 struct cluster_reply {
@@ -321,6 +307,23 @@ struct cluster_reply {
 	enum replica_stage stage;
 	uint64_t last_manager; // the highest number that a manager ever had
 	uint64_t digest; // of the whole state, when it was asked for: equal states have equal ones
+	struct lineage lineage;
+	bool is_yielding; // it has given up its history, and is about to stop
+	uint32_t n_rivals;
+	struct rival rivals[RIVALS_MAX];
+};
+
+enum repair_step {
+	REPAIR_NONE,
+	REPAIR_FOUND, // a server's manager that has no data begins a new cluster alone
+	REPAIR_SUPERSEDE, // a restored cluster is the site itself, and not a copy of it
+	REPAIR_YIELD, // the manager gives up its history for that of the manager at `address`
+	REPAIR_FORGET, // the leader stops looking for a rival at `address`
+};
+
+struct repair_request {
+	enum repair_step step;
+	char address[ENDPOINT_TEXT_BYTES];
 };
 
 #define LAGGARDS_MAX 64 // that are named
@@ -470,7 +473,11 @@ struct message {
 			struct path_list paths; // PATH_ASK, PATH_REPORT
 			bool is_whole; // PATH_REPORT: what the leader had of this mux is replaced
 		};
-		bool wants_digest; // CLUSTER_REQUEST
+		struct { // CLUSTER_REQUEST
+			bool wants_digest;
+			struct cluster_reply sender; // a manager describes itself, without counters; id 0 from anybody else
+		};
+		struct repair_request repair;
 		uint64_t transfer_to; // TRANSFER_REQUEST: a replica, or 0 for any
 		struct state_part state_part; // BACKUP_REPLY, RESTORE_REQUEST
 		struct explain_query explain; // EXPLAIN_REQUEST

@@ -777,6 +777,26 @@ ROWS(replica) = {
 };
 RECORD_OF(replica, "a replica");
 
+ROWS(lineage_manager) = { { NUMBER(lineage_manager, id) }, { TEXT(lineage_manager, api) } };
+RECORD_OF(lineage_manager, "a manager of a lineage");
+
+ROWS(lineage) = {
+	{ NUMBER(lineage, began_term) },
+	{ NUMBER(lineage, recovered_by) },
+	{ NUMBER(lineage, restored_version) },
+	{ FLAG(lineage, may_be_copy) },
+	{ LIST(FIELD_ARRAY, lineage, managers), .most = LINEAGE_MANAGERS_MAX, .record = &lineage_manager_record },
+};
+RECORD_OF(lineage, "a lineage");
+
+ROWS(rival) = {
+	{ NUMBER(rival, id) },
+	{ TEXT(rival, api) },
+	{ NUMBER(rival, kind), 0, RIVAL_UNTRUSTED, RIVAL_HISTORY },
+	{ FLAG(rival, leads) },
+};
+RECORD_OF(rival, "a rival");
+
 ROWS(cluster_reply) = {
 	{ NUMBER(cluster_reply, id) },
 	{ FLAG(cluster_reply, is_leader) },
@@ -792,8 +812,17 @@ ROWS(cluster_reply) = {
 	{ NUMBER(cluster_reply, stage), 0, STAGE_READY, .is_closed = true },
 	{ NUMBER(cluster_reply, last_manager) },
 	{ NUMBER(cluster_reply, digest) },
+	{ BLOCK(lineage, cluster_reply, lineage) },
+	{ FLAG(cluster_reply, is_yielding) },
+	{ LIST(FIELD_ARRAY, cluster_reply, rivals), .most = RIVALS_MAX, .record = &rival_record },
 };
 RECORD_OF(cluster_reply, "a cluster reply");
+
+ROWS(repair_request) = {
+	{ NUMBER(repair_request, step), .most = REPAIR_FORGET, .is_closed = true },
+	{ TEXT(repair_request, address) },
+};
+RECORD_OF(repair_request, "a repair");
 
 ROWS(laggard) = {
 	{ NUMBER(laggard, role), 0, ROLE_AGENT, ROLE_AGENT },
@@ -936,7 +965,7 @@ ROWS(redirect) = { { TEXT(message, leader) } };
 RECORD_OF(redirect, "a redirect");
 ROWS(fence) = { { MESSAGE("is_fenced", is_fenced) } };
 RECORD_OF(fence, "a fence");
-ROWS(cluster_request) = { { MESSAGE("wants_digest", wants_digest) } };
+ROWS(cluster_request) = { { MESSAGE("wants_digest", wants_digest) }, { BLOCK(cluster_reply, message, sender) } };
 RECORD_OF(cluster_request, "a cluster request");
 ROWS(transfer) = { { MESSAGE("to", transfer_to) } };
 RECORD_OF(transfer, "a transfer");
@@ -1256,5 +1285,6 @@ const struct message_body message_bodies[] = {
 	PART(ACCESS_REPLY, ACCESS_REPLY, access_reply, access_reply),
 	PART(ISSUER_REQUEST, ISSUER_REQUEST, issuer_change, issuer_change),
 	PART(ISSUER_REPLY, ISSUER_REPLY, issuer_change, issuer_change),
+	PART(REPAIR_REQUEST, REPAIR_REQUEST, repair_request, repair),
 	{ 0 },
 };

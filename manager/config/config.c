@@ -1,6 +1,8 @@
 #include "manager/config/config.h"
 
+#include <limits.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/text.h"
 #include "common/model/defaults.h"
@@ -8,6 +10,8 @@
 #include "common/model/limits.h"
 
 #define DAY_S 86400u
+#define SITE_CONFIG "manager.json" // the names that `init` and `join` use (manager/cli/site/site.h)
+#define SITE_RECORD "site.json"
 
 const struct replica_info *manager_config_lookup(const struct manager_config *c, uint64_t id)
 {
@@ -169,6 +173,25 @@ int manager_config_read(json_t *root, struct manager_config *ret_config, struct 
 	return code;
 }
 
+// Every release has written the record, so it also protects the sites that earlier ones have made. If it cannot be
+// read, the manager founds nothing.
+static void read_site_record(const char *path, struct manager_config *c)
+{
+	char record[PATH_MAX];
+	json_t *root;
+	const char *slash = strrchr(path, '/');
+	const char *name = slash != NULL ? slash + 1 : path;
+	if (strncmp(name, SITE_CONFIG, strlen(SITE_CONFIG)) != 0 || // a pod runs a copy, with a suffix
+	    !text_format(record, sizeof record, "%.*s" SITE_RECORD, (int)(name - path), path))
+		return;
+	c->is_of_site = access(record, F_OK) == 0;
+	if (!c->is_of_site || json_read_file(record, LIMIT_CONFIG_FILE_BYTES, &root, &(struct error){ 0 }) != 0)
+		return;
+	const char *stage = json_string_value(json_object_get(root, "stage"));
+	c->may_found = json_is_true(json_object_get(root, "founder")) && stage != NULL && strcmp(stage, "begun") == 0;
+	json_decref(root);
+}
+
 int manager_config_read_file(const char *path, struct manager_config *ret_config, struct error *err)
 {
 	json_t *root;
@@ -177,5 +200,8 @@ int manager_config_read_file(const char *path, struct manager_config *ret_config
 		return code;
 	code = manager_config_read(root, ret_config, err);
 	json_decref(root);
-	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
+	if (code != 0)
+		return error_prefix(err, "%s: ", path);
+	read_site_record(path, ret_config);
+	return 0;
 }

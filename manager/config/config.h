@@ -17,8 +17,10 @@
 
 #define MANAGER_PATH_BYTES 1024 // the Raft library's limit for a directory
 
-// A file of this name in data_dir acts like --alone. The manager deletes it when the others are out of the cluster.
+// A file of this name in data_dir acts like --alone. The manager deletes it when the others are out of the cluster, or
+// when it has a leader after all.
 #define MANAGER_ALONE_NOTE "continue-alone"
+#define MANAGER_YIELDED_FILE "yielded.ananta" // in data_dir: a backup of the history that the manager has given up
 
 struct manager_config {
 	uint64_t id;
@@ -35,6 +37,9 @@ struct manager_config {
 	struct issuer issuer;
 	bool shares_issuer; // with managers that join by a token
 	struct audit_config audit;
+	// From the record of `init` or `join` beside the file:
+	bool is_of_site;
+	bool may_found; // `init` has begun on this machine, and has not made the site yet
 };
 
 // ERR_IO, ERR_INVALID, ERR_LIMIT with the field and what is right.

@@ -2,13 +2,12 @@
 
 #include <string.h>
 
-#include "common/base/memory.h"
-#include "common/io/conn.h"
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/model/defaults.h"
 #include "common/model/schema.h"
-#include "manager/io/manager_poll.h"
+#include "manager/core/lineage/lineage_rules.h"
+#include "manager/io/lobby.h"
 #include "manager/raft/data_dir.h"
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
@@ -19,7 +18,7 @@
 #define SECOND_DEFAULTS_COUNTER "second_defaults" // likewise, and nor do those of 0.3.0
 #define THIRD_DEFAULTS_COUNTER "third_defaults" // nor those of 0.4.0
 
-enum { ASK_MS = 50, SAY_WAITING_MS = 5000, ASKERS_MAX = 256, NOTED_SCHEMA_MAX = 64 };
+enum { ASK_MS = 50, SITE_ASK_MS = 500, NOTED_SCHEMA_MAX = 64 };
 
 struct other {
 	bool was_empty; // has been seen without data
@@ -30,87 +29,38 @@ struct other {
 	uint32_t schema; // that it knows
 };
 
-struct asker {
-	struct formation *formation;
-	struct conn *conn; // NULL: free
-};
-
 struct formation {
 	const struct manager_config *config;
-	struct credentials *credentials; // borrowed
-	struct manager_poll *poll;
+	struct lobby lobby;
 	enum replica_stage stage; // NEW or READY
 	struct other others[REPLICAS_MAX]; // as those of the configuration
-	bool is_settled;
+	bool has_lost_data; // it belongs to a site, and waits for a repair
 	struct formation_outcome outcome;
 	struct error err; // why it may not begin
-	struct asker askers[ASKERS_MAX];
 };
+
+// A site has one history, so its managers found no cluster unless `init` or a restore asks for that.
+static bool must_not_found(const struct manager_config *c)
+{
+	return c->is_of_site && !c->may_found;
+}
 
 // ---- what others ask ----
 
-static void answer(const struct formation *f, struct conn *c, uint64_t request_id)
+static void describe(struct cluster_reply *reply, void *user)
 {
-	struct message m = { .type = MESSAGE_CLUSTER_REPLY, .request_id = request_id };
-	m.cluster.id = f->config->id;
-	m.cluster.stage = f->stage;
-	m.cluster.n_replicas = f->config->n_replicas;
-	memcpy(m.cluster.replicas, f->config->replicas, sizeof m.cluster.replicas);
-	(void)text_copy(m.cluster.program_version, sizeof m.cluster.program_version, ANANTA_VERSION);
-	m.cluster.n_counters = 4;
-	m.cluster.counters[0] = (struct counter){ .name = SCHEMA_COUNTER, .value = f->config->schema_known };
-	m.cluster.counters[1] = (struct counter){ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults };
-	m.cluster.counters[2] =
-		(struct counter){ .name = SECOND_DEFAULTS_COUNTER, .value = f->config->has_second_defaults };
-	m.cluster.counters[3] = (struct counter){ .name = THIRD_DEFAULTS_COUNTER, .value = f->config->has_third_defaults };
-	(void)conn_send(c, &m);
+	const struct formation *f = user;
+	const struct counter counters[] = {
+		{ .name = SCHEMA_COUNTER, .value = f->config->schema_known },
+		{ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults },
+		{ .name = SECOND_DEFAULTS_COUNTER, .value = f->config->has_second_defaults },
+		{ .name = THIRD_DEFAULTS_COUNTER, .value = f->config->has_third_defaults },
+		{ .name = "data_lost", .value = f->has_lost_data },
+	};
+	reply->stage = f->stage;
+	reply->n_counters = sizeof counters / sizeof *counters;
+	memcpy(reply->counters, counters, sizeof counters);
 }
-
-static void on_request(struct conn *c, struct message *m, void *user)
-{
-	const struct asker *a = user;
-	if (a == NULL)
-		return;
-	if (m->type == MESSAGE_CLUSTER_REQUEST)
-		answer(a->formation, c, m->request_id);
-	else if (m->type != MESSAGE_PING)
-		(void)conn_send(c, &(struct message){ .type = MESSAGE_REDIRECT, .request_id = m->request_id });
-}
-
-static void on_asker_close(struct conn *c, const struct error *reason, void *user)
-{
-	struct asker *a = user;
-	(void)c;
-	(void)reason;
-	if (a != NULL)
-		a->conn = NULL;
-}
-
-static void on_accept(struct conn *c, void *user)
-{
-	struct formation *f = user;
-	uint32_t i = 0;
-	while (i < ASKERS_MAX && f->askers[i].conn != NULL)
-		i++;
-	conn_set_user(c, i < ASKERS_MAX ? &f->askers[i] : NULL);
-	if (i == ASKERS_MAX) {
-		conn_close(c);
-		return;
-	}
-	f->askers[i] = (struct asker){ .formation = f, .conn = c };
-}
-
-static void close_askers(struct formation *f)
-{
-	for (uint32_t i = 0; i < ASKERS_MAX; i++) {
-		if (f->askers[i].conn == NULL)
-			continue;
-		conn_set_user(f->askers[i].conn, NULL);
-		conn_close(f->askers[i].conn);
-	}
-}
-
-static const struct conn_handler asker_handler = { .on_message = on_request, .on_close = on_asker_close };
 
 // ---- what others say ----
 
@@ -124,7 +74,7 @@ static struct formation_outcome wanted_outcome(const struct manager_config *c, e
 
 static void settle(struct formation *f, enum replica_birth birth)
 {
-	f->is_settled = true;
+	f->lobby.is_done = true;
 	f->outcome = wanted_outcome(f->config, birth);
 	for (uint32_t i = 0; i < f->config->n_replicas; i++) {
 		if (f->config->replicas[i].id != f->config->id && f->others[i].schema < f->outcome.schema)
@@ -138,7 +88,41 @@ static void settle(struct formation *f, enum replica_birth birth)
 
 static void refuse(struct formation *f)
 {
-	f->is_settled = true;
+	f->lobby.is_done = true;
+}
+
+static void report_lost_data(const struct formation *f)
+{
+	static const char repair[] = "If the site has another manager, run `anantactl rejoin` on this server. If it has "
+								 "none, run `anantactl cluster restore FILE`";
+	log_error("data-lost", "data_dir=%s text=\"it is empty, and this manager does not found a second site. %s\"",
+	          f->config->data_dir, repair);
+	program_tell_status("its data is lost. %s", repair);
+}
+
+// `join` registers a manager before it starts it. One that the leader does not await has been a member before.
+static void on_site_leader(struct formation *f, const struct cluster_reply *leader)
+{
+	const struct replica_info *own = manager_config_lookup(f->config, f->config->id);
+	for (const struct replica_info *m = leader->replicas; m < leader->replicas + leader->n_replicas; m++)
+		if (m->id == own->id && strcmp(m->raft, own->raft) == 0 && m->state == MEMBER_JOINS) {
+			log_info("joins", "cluster=%016llx leader=%llu known=1", (unsigned long long)leader->cluster_id,
+			         (unsigned long long)leader->id);
+			settle(f, REPLICA_JOINS);
+			return;
+		}
+	if (!f->has_lost_data)
+		report_lost_data(f);
+	f->has_lost_data = true;
+}
+
+// An operator restores a backup, or begins afresh.
+static void on_found(void *user)
+{
+	struct formation *f = user;
+	log_warn("founding", "text=\"an operator has asked for a new cluster\"");
+	f->outcome = wanted_outcome(f->config, REPLICA_FOUNDS);
+	f->lobby.is_done = true;
 }
 
 // A leader knows who is a member, and which numbers were used.
@@ -193,19 +177,6 @@ static void move_on(struct formation *f)
 		settle(f, REPLICA_FORMS);
 }
 
-static void on_member(struct formation *f, const struct cluster_reply *reply)
-{
-	if (f->stage == STAGE_READY)
-		return; // it has begun with us
-	if (reply->is_leader && reply->cluster_id != 0) {
-		on_leader(f, reply);
-		return;
-	}
-	for (uint32_t i = 0; i < reply->n_replicas; i++) // the leader may be one of whom this configuration does not know
-		if (reply->replicas[i].id == reply->leader_id)
-			manager_poll_add(f->poll, reply->replicas[i].api);
-}
-
 // A member has begun already, and a manager of 0.1.0 makes the cluster begin at the first schema whatever the files say.
 static void compare_defaults(const struct formation *f, const struct cluster_reply *reply, struct other *o)
 {
@@ -227,7 +198,10 @@ static void compare_defaults(const struct formation *f, const struct cluster_rep
 static void on_reply(const struct cluster_reply *reply, void *user)
 {
 	struct formation *f = user;
-	if (f->is_settled || reply->id == f->config->id)
+	const bool is_leader = reply->stage == STAGE_MEMBER && reply->is_leader && reply->cluster_id != 0;
+	if (must_not_found(f->config) && is_leader)
+		on_site_leader(f, reply);
+	if (must_not_found(f->config) || reply->id == f->config->id)
 		return;
 	for (uint32_t i = 0; i < f->config->n_replicas; i++) {
 		if (f->config->replicas[i].id != reply->id)
@@ -237,73 +211,54 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 		f->others[i].schema = (uint32_t)counter_value(reply->counters, reply->n_counters, SCHEMA_COUNTER, SCHEMA_FIRST);
 		compare_defaults(f, reply, &f->others[i]);
 	}
-	if (reply->stage == STAGE_MEMBER)
-		on_member(f, reply);
-	if (!f->is_settled)
+	if (is_leader && f->stage != STAGE_READY) // else it has begun with us
+		on_leader(f, reply);
+	if (!f->lobby.is_done)
 		move_on(f);
 }
 
 // ---- the whole ----
 
-static void on_say_waiting(uv_timer_t *timer)
+static void on_waiting(void *user)
 {
-	const struct formation *f = timer->data;
+	const struct formation *f = user;
+	if (f->has_lost_data) {
+		report_lost_data(f);
+		return;
+	}
+	const char *reason = must_not_found(f->config) ? "this manager waits for a leader of its site"
+	                                               : "a cluster begins when all of its managers run";
 	for (uint32_t i = 0; i < f->config->n_replicas; i++)
 		if (f->config->replicas[i].id != f->config->id && !f->others[i].was_empty)
-			log_warn("waiting",
-			         "manager=%llu api=%s reason=\"data_dir is empty: a cluster begins when all of its managers run\"",
-			         (unsigned long long)f->config->replicas[i].id, f->config->replicas[i].api);
+			log_warn("waiting", "manager=%llu api=%s reason=\"data_dir is empty: %s\"",
+			         (unsigned long long)f->config->replicas[i].id, f->config->replicas[i].api, reason);
 }
 
-static void on_closed(void *user)
+static int find_out(struct formation *f, uv_loop_t *loop, struct credentials *credentials, const bool *is_stopping,
+                    struct error *err)
 {
-	*(bool *)user = true;
-}
-
-static int run(struct formation *f, uv_loop_t *loop, const bool *is_stopping, struct error *err)
-{
-	uv_timer_t waiting;
-	bool is_closed = false;
-	if (manager_poll_create(loop, f->credentials, ASK_MS, on_reply, f, &f->poll) != 0)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const bool is_apart = must_not_found(f->config);
+	f->lobby = (struct lobby){ .config = f->config,
+		                       .credentials = credentials,
+		                       .ask_ms = is_apart ? SITE_ASK_MS : ASK_MS,
+		                       .describe = describe,
+		                       .on_reply = on_reply,
+		                       .on_found = is_apart ? on_found : NULL,
+		                       .on_waiting = on_waiting,
+		                       .user = f,
+		                       .is_apart = is_apart };
 	for (uint32_t i = 0; i < f->config->n_replicas; i++)
-		if (f->config->replicas[i].id != f->config->id)
-			manager_poll_add(f->poll, f->config->replicas[i].api);
-	uv_timer_init(loop, &waiting);
-	waiting.data = f;
-	uv_timer_start(&waiting, on_say_waiting, SAY_WAITING_MS, SAY_WAITING_MS);
-	program_tell_ready(); // the others may be started hours later
-	while (!f->is_settled && !*is_stopping)
-		uv_run(loop, UV_RUN_ONCE);
-	uv_close((uv_handle_t *)&waiting, NULL);
-	manager_poll_destroy(f->poll, on_closed, &is_closed);
-	while (!is_closed)
-		uv_run(loop, UV_RUN_ONCE);
-	if (!f->is_settled)
+		lineage_remember(&f->lobby.others, f->config->replicas[i].id, f->config->replicas[i].api);
+	f->has_lost_data = f->config->n_replicas == 1;
+	if (f->has_lost_data)
+		report_lost_data(f);
+	if (lobby_run(&f->lobby, loop, is_stopping, err) != 0)
+		return err->code;
+	if (!f->lobby.is_done)
 		return error_set(err, ERR_UNAVAILABLE, "stopped before there was a cluster");
-	if (f->err.code != 0)
-		*err = f->err;
-	return f->err.code;
-}
-
-static int find_out(struct formation *f, uv_loop_t *loop, const bool *is_stopping, struct error *err)
-{
-	struct conn_listener *listener;
-	struct conn_listener_config listen = {
-		.address = manager_config_lookup(f->config, f->config->id)->api,
-		.credentials = f->credentials,
-		.max_conns = 2 * ASKERS_MAX,
-		.handler = &asker_handler,
-		.on_accept = on_accept,
-		.user = f,
-	};
-	int code = conn_listener_create(loop, &listen, &listener, err);
-	if (code != 0)
-		return code;
-	code = run(f, loop, is_stopping, err);
-	conn_listener_destroy(listener);
-	close_askers(f);
-	return code;
+	if (f->has_lost_data)
+		program_tell_status("running");
+	return f->err.code != 0 ? error_copy(err, &f->err) : 0;
 }
 
 // The log does not have the schema until the first leader writes it, and all founders may restart before that.
@@ -342,24 +297,16 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
 	}
 	if (was_ready && data_dir_clear(config->data_dir, err) != 0) // it ended while it made its log, before it had a say
 		return err->code;
-	if (config->n_replicas == 1) {
-		*ret_outcome = wanted_outcome(config, REPLICA_FORMS);
-		const int code = note_outcome(config, ret_outcome, err);
-		return code != 0 ? code : data_dir_note(config->data_dir, FORMATION_NOTE, err);
-	}
-	struct formation *f = memory_array(1, sizeof *f);
-	if (f == NULL)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	f->config = config;
-	f->credentials = credentials;
-	f->stage = was_ready ? STAGE_READY : STAGE_NEW;
-	int code = find_out(f, loop, is_stopping, err);
-	if (code == 0 && f->outcome.birth == REPLICA_FORMS)
-		code = note_outcome(config, &f->outcome, err);
-	if (code == 0)
-		*ret_outcome = f->outcome;
-	memory_free(f);
-	return code;
+	struct formation f = { .config = config, .stage = was_ready && !must_not_found(config) ? STAGE_READY : STAGE_NEW };
+	if (config->n_replicas == 1 && !must_not_found(config))
+		f.outcome = wanted_outcome(config, REPLICA_FOUNDS);
+	else if (find_out(&f, loop, credentials, is_stopping, err) != 0)
+		return err->code;
+	*ret_outcome = f.outcome;
+	if (f.outcome.birth == REPLICA_JOINS)
+		return 0;
+	const int code = note_outcome(config, &f.outcome, err);
+	return code != 0 ? code : data_dir_note(config->data_dir, FORMATION_NOTE, err);
 }
 
 int formation_end(const struct manager_config *config, struct error *err)

@@ -153,6 +153,8 @@ static int apply_restore(struct machine *m, const struct state_command *command,
 		m->on_backup_whole(m->user);
 	if (code == 0 && command->restore.is_last) {
 		code = adopt(m, command->time_ms, is_checked, err);
+		if (code == 0 && m->on_adopted != NULL)
+			m->on_adopted(&m->backup.adoption.former, m->user);
 		if (code != ERR_NO_MEMORY)
 			forget_parts(m);
 		if (code == 0 && m->on_restored != NULL)

@@ -3,95 +3,130 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/conn.h"
+
+enum { KEPT_ROUNDS = 8, PAUSE_ROUNDS_MAX = 3 };
 
 struct polled {
 	struct manager_poll *poll;
-	char address[ENDPOINT_TEXT_BYTES];
+	char address[ENDPOINT_TEXT_BYTES]; // "": the slot is free
 	struct conn *conn; // NULL: none
 	bool is_open;
+	bool has_refused; // on the present connection
+	uint32_t n_failures; // in a row
+	uint64_t added_round;
+	uint64_t connect_round; // not before
 };
 
 struct manager_poll {
 	uv_loop_t *loop;
 	struct credentials *credentials;
 	uv_timer_t timer;
-	manager_poll_fn on_reply;
-	void (*on_refusal)(const struct error *why, void *user); // may be NULL
+	const struct manager_poll_handler *handler;
 	void *user;
-	uint32_t n;
+	uint64_t round;
 	struct polled items[MANAGER_POLL_MAX];
-	bool is_destroyed;
 	void (*on_closed)(void *user);
 	void *on_closed_user;
 };
 
 static void ask(struct polled *m)
 {
-	(void)conn_send(m->conn, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST, .request_id = 1 });
+	struct message request = { .type = MESSAGE_CLUSTER_REQUEST, .request_id = 1 };
+	if (m->poll->handler->describe != NULL)
+		m->poll->handler->describe(&request.sender, m->poll->user);
+	(void)conn_send(m->conn, &request);
 }
 
 static void on_open(struct conn *c, void *user)
 {
 	struct polled *m = user;
-	if (m == NULL || m->conn != c)
+	if (m == NULL)
 		return;
 	m->is_open = true;
 	ask(m);
 }
 
+static void report_refusal(struct polled *m, const struct conn *c, const struct error *why)
+{
+	m->has_refused = true;
+	if (m->poll->handler->on_refusal != NULL)
+		m->poll->handler->on_refusal(m->address, c, why, m->poll->user);
+}
+
 static void on_message(struct conn *c, struct message *reply, void *user)
 {
 	struct polled *m = user;
-	if (m == NULL || m->conn != c)
+	if (m == NULL)
 		return;
+	m->n_failures = 0;
 	if (reply->type == MESSAGE_CLUSTER_REPLY)
-		m->poll->on_reply(&reply->cluster, m->poll->user);
-	else if (reply->type == MESSAGE_ERROR && m->poll->on_refusal != NULL)
-		m->poll->on_refusal(&reply->error, m->poll->user);
+		m->poll->handler->on_reply(c, &reply->cluster, m->poll->user);
+	else if (reply->type == MESSAGE_REDIRECT && m->poll->handler->on_redirect != NULL)
+		m->poll->handler->on_redirect(reply->leader, m->poll->user);
+	else if (reply->type == MESSAGE_ERROR && reply->error.code == ERR_DENIED)
+		report_refusal(m, c, &reply->error);
 }
 
 static void on_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct polled *m = user;
-	(void)reason;
-	if (m == NULL || m->conn != c)
+	if (m == NULL)
 		return;
+	const struct certificate *peer = conn_certificate(c);
+	if (reason->code == ERR_DENIED && !m->has_refused)
+		report_refusal(m, peer != NULL && peer->identity.role == IDENTITY_MANAGER ? c : NULL, reason);
+	m->connect_round = m->poll->round + (m->has_refused ? MANAGER_POLL_DENIED_ROUNDS : m->n_failures);
+	m->n_failures += m->n_failures < PAUSE_ROUNDS_MAX;
 	m->conn = NULL;
 	m->is_open = false;
+	m->has_refused = false;
 }
 
-static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
+static void connect_to(struct polled *m)
+{
+	static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
+	const struct conn_config config = {
+		.address = m->address, .credentials = m->poll->credentials, .handler = &handler, .user = m, .is_urgent = true
+	};
+	if (conn_connect(m->poll->loop, &config, &m->conn, &(struct error){ 0 }) != 0)
+		m->conn = NULL;
+}
+
+static void release(struct polled *m)
+{
+	if (m->conn != NULL) {
+		conn_set_user(m->conn, NULL);
+		conn_close(m->conn);
+	}
+	*m = (struct polled){ 0 };
+}
 
 static void on_timer(uv_timer_t *timer)
 {
 	struct manager_poll *p = timer->data;
-	struct error err = { 0 };
-	for (uint32_t i = 0; i < p->n && !p->is_destroyed; i++) {
-		struct polled *m = &p->items[i];
-		struct conn_config config = {
-			.address = m->address,
-			.credentials = p->credentials,
-			.handler = &handler,
-			.user = m,
-			.is_urgent = true,
-		};
-		if (m->is_open)
+	p->round++;
+	p->handler->list(p, p->user);
+	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++) {
+		if (m->address[0] == '\0')
+			continue;
+		if (p->round > m->added_round + KEPT_ROUNDS)
+			release(m);
+		else if (m->is_open)
 			ask(m);
-		else if (m->conn == NULL && conn_connect(p->loop, &config, &m->conn, &err) != 0)
-			m->conn = NULL;
+		else if (m->conn == NULL && p->round >= m->connect_round)
+			connect_to(m);
 	}
 }
 
-int manager_poll_create(uv_loop_t *loop, struct credentials *credentials, uint32_t each_ms, manager_poll_fn on_reply,
-                        void *user, struct manager_poll **ret_poll)
+int manager_poll_create(uv_loop_t *loop, struct credentials *credentials, uint32_t each_ms,
+                        const struct manager_poll_handler *handler, void *user, struct manager_poll **ret_poll)
 {
 	struct manager_poll *p = memory_array(1, sizeof *p);
 	if (p == NULL)
 		return ERR_NO_MEMORY;
 	p->loop = loop;
 	p->credentials = credentials_ref(credentials);
-	p->on_reply = on_reply;
+	p->handler = handler;
 	p->user = user;
 	uv_timer_init(loop, &p->timer);
 	p->timer.data = p;
@@ -100,21 +135,31 @@ int manager_poll_create(uv_loop_t *loop, struct credentials *credentials, uint32
 	return 0;
 }
 
-void manager_poll_watch_refusals(struct manager_poll *p, void (*on_refusal)(const struct error *why, void *user))
+static struct polled *find_slot(struct manager_poll *p, const char *address)
 {
-	p->on_refusal = on_refusal;
+	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)
+		if (strcmp(m->address, address) == 0)
+			return m;
+	return NULL;
 }
 
 void manager_poll_add(struct manager_poll *p, const char *address)
 {
-	for (uint32_t i = 0; i < p->n; i++)
-		if (strcmp(p->items[i].address, address) == 0)
-			return;
-	if (p->n == MANAGER_POLL_MAX || address[0] == '\0')
+	struct polled *m = find_slot(p, address);
+	if (m == NULL)
+		m = find_slot(p, "");
+	if (m == NULL || address[0] == '\0')
 		return;
-	struct polled *m = &p->items[p->n];
 	m->poll = p;
-	p->n += text_copy(m->address, sizeof m->address, address);
+	m->added_round = p->round;
+	(void)text_copy(m->address, sizeof m->address, address);
+}
+
+void manager_poll_ask_now(struct manager_poll *p)
+{
+	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)
+		if (m->is_open)
+			ask(m);
 }
 
 static void on_timer_closed(uv_handle_t *handle)
@@ -132,15 +177,9 @@ void manager_poll_destroy(struct manager_poll *p, void (*on_closed)(void *user),
 {
 	if (p == NULL)
 		return;
-	p->is_destroyed = true;
 	p->on_closed = on_closed;
 	p->on_closed_user = user;
-	for (uint32_t i = 0; i < p->n; i++) {
-		if (p->items[i].conn == NULL)
-			continue;
-		conn_set_user(p->items[i].conn, NULL);
-		conn_close(p->items[i].conn);
-		p->items[i].conn = NULL;
-	}
+	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)
+		release(m);
 	uv_close((uv_handle_t *)&p->timer, on_timer_closed);
 }

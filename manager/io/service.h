@@ -60,7 +60,6 @@ struct server {
 	uv_prepare_t pump; // sends updates, once in each turn of the loop in which something has changed
 	uv_idle_t more; // is active while the pump has more to send: the loop does not sleep
 	bool has_updates; // for the pump
-	bool went_alone; // lost managers may have given its version numbers to other changes
 	bool is_other; // a backup was restored: whatever the leader knew is over
 	bool is_stopping;
 	bool has_warned_of_defaults;
@@ -101,6 +100,8 @@ struct server {
 	struct event_service *events;
 	struct wait_service *waits;
 	struct members_service *members;
+	struct lineage_service *lineage;
+	struct rival_service *rivals;
 	struct history_watch *history;
 	struct history_bounds *history_bounds;
 	struct keys_service *keys;

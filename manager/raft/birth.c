@@ -30,7 +30,7 @@ static int set_members(const struct replica_config *config, bool is_alone, struc
 static int form_cluster(struct replica *r, const struct replica_config *config, struct error *err)
 {
 	struct raft_configuration members;
-	int status = set_members(config, false, &members);
+	int status = set_members(config, config->birth == REPLICA_FOUNDS, &members);
 	if (status == 0)
 		status = raft_bootstrap(&r->raft, &members);
 	raft_configuration_close(&members);
@@ -63,5 +63,5 @@ int birth_write(struct replica *r, const struct replica_config *config, struct e
 {
 	if (config->is_alone)
 		return begin_alone(r, config, err);
-	return config->birth == REPLICA_FORMS ? form_cluster(r, config, err) : 0;
+	return config->birth != REPLICA_JOINS ? form_cluster(r, config, err) : 0;
 }

@@ -5,12 +5,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/new_file.h"
 
 static int make_one(const char *path, struct error *err)
 {
@@ -140,6 +143,32 @@ int data_dir_forget(const char *path, const char *name, struct error *err)
 	if (!text_format(file, sizeof file, "%s/%s", path, name) || unlink(file) != 0)
 		return error_set(err, ERR_IO, "data_dir: cannot remove %s/%s: %s", path, name, strerror(errno));
 	return sync_dir(path, err);
+}
+
+int data_dir_write(const char *path, const char *name, const struct iovec *parts, int n_parts, struct error *err)
+{
+	char file[PATH_MAX];
+	char new_file[PATH_MAX];
+	if (!text_format(file, sizeof file, "%s/%s", path, name) || !text_format(new_file, sizeof new_file, "%s.new", file))
+		return error_set(err, ERR_INVALID, "data_dir: the path is too long");
+	const int fd = new_file_create(new_file, 0600);
+	bool ok = fd >= 0;
+	for (int i = 0; ok && i < n_parts; i++)
+		ok = new_file_write(fd, parts[i].iov_base, parts[i].iov_len);
+	if (ok && fsync(fd) == 0 && rename(new_file, file) == 0) {
+		close(fd);
+		return sync_dir(path, err);
+	}
+	error_set(err, ERR_IO, "data_dir: cannot write %s: %s", file, strerror(errno));
+	data_dir_close(fd);
+	(void)unlink(new_file);
+	return ERR_IO;
+}
+
+uint64_t data_dir_free_bytes(const char *path)
+{
+	struct statvfs disk;
+	return statvfs(path, &disk) == 0 && disk.f_blocks > 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : UINT64_MAX;
 }
 
 // The library's files: metadata1, metadata2, open-N, FIRST-LAST, snapshot-...

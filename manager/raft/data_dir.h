@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 #include "common/base/error.h"
 
@@ -30,6 +31,13 @@ NODISCARD int data_dir_note(const char *path, const char *name, struct error *er
 bool data_dir_has_note(const char *path, const char *name);
 NODISCARD int data_dir_forget(const char *path, const char *name,
                               struct error *err); // when it returns the disk has forgotten it
+
+// Replaces a file with these parts, whole or not at all. ERR_IO.
+NODISCARD int data_dir_write(const char *path, const char *name, const struct iovec *parts, int n_parts,
+                             struct error *err);
+
+// UINT64_MAX: not known.
+uint64_t data_dir_free_bytes(const char *path);
 
 // Removes what there is of a log; notes stay.
 NODISCARD int data_dir_clear(const char *path, struct error *err);

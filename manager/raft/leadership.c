@@ -186,12 +186,23 @@ bool replica_leads(const struct replica *r)
 	return r->leads && !r->is_stopping && raft_state(raft) == RAFT_LEADER && raft_current_term(raft) == r->led_term;
 }
 
+static bool stands_by(const struct replica *r)
+{
+	const struct raft_configuration *c = &r->raft.configuration;
+	for (unsigned i = 0; i < c->n; i++)
+		if (c->servers[i].id == r->id)
+			return c->servers[i].role == RAFT_STANDBY;
+	return false;
+}
+
+// A voter forgets a silent leader when it calls an election. A standby calls none, so the library never forgets it.
 uint64_t replica_leader_id(const struct replica *r)
 {
 	raft_id id = 0;
 	const char *address;
 	raft_leader((struct raft *)&r->raft, &id, &address);
-	return id;
+	const bool is_silent = uv_now(r->loop) - r->appended_ms > 2ull * r->election_ms;
+	return id != r->id && is_silent && stands_by(r) ? 0 : id;
 }
 
 uint64_t replica_leader_heard_ms(const struct replica *r)
@@ -203,6 +214,20 @@ uint64_t replica_leader_heard_ms(const struct replica *r)
 uint64_t replica_term(const struct replica *r)
 {
 	return r->term;
+}
+
+uint64_t replica_last_index(const struct replica *r)
+{
+	return raft_last_index((struct raft *)&r->raft);
+}
+
+// The library has no function for it. Its trail is a ring with one record for each term of the log.
+uint64_t replica_last_term(const struct replica *r)
+{
+	const struct raft_trail *trail = &r->raft.trail;
+	if (trail->front == trail->back)
+		return trail->snapshot.term;
+	return trail->records[(trail->back + trail->size - 1) % trail->size].term;
 }
 
 uint64_t replica_log_room_bytes(const struct replica *r)

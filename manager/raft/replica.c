@@ -98,6 +98,7 @@ static void apply_settings(struct replica *r, const struct replica_config *confi
 static int init_raft(struct replica *r, const struct replica_config *config, struct error *err)
 {
 	transport_init(&r->transport, r->loop, config->credentials);
+	r->transport.members = &r->raft.configuration;
 	r->transport.admits = config->admits;
 	r->transport.user = config->user;
 	int status = raft_uv_init(&r->io, r->loop, config->data_dir, &r->transport.raft);

@@ -82,6 +82,7 @@ struct replica_server {
 enum replica_birth {
 	REPLICA_JOINS, // without members: it waits until a leader takes it in, and has no say before
 	REPLICA_FORMS, // a new cluster of the members given; they all must begin so, and only once
+	REPLICA_FOUNDS, // a new cluster of this replica alone
 };
 
 struct conn;
@@ -169,4 +170,6 @@ uint64_t replica_leader_heard_ms(
 	const struct replica *r); // the last word of another leader, by the loop's time; 0: none known
 uint64_t replica_term(const struct replica *r);
 uint64_t replica_applied_index(const struct replica *r);
+uint64_t replica_last_index(const struct replica *r); // of its log, applied or not
+uint64_t replica_last_term(const struct replica *r); // of that entry
 uint64_t replica_log_room_bytes(const struct replica *r); // allotted ahead on the disk

@@ -170,6 +170,7 @@ struct replica {
 	uint32_t election_ms;
 	raft_time heard_since; // leadership.c has moved the library's mark here
 	uint64_t last_turn_ms; // of the loop
+	uint64_t appended_ms; // of the loop: when a leader last sent entries or a heartbeat
 	struct log_room rooms[REPLICA_SERVERS_MAX];
 	uint64_t fit_ms; // of the loop: when no follower had a better disk last, or one was to lead
 

@@ -179,6 +179,8 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 	struct snapshot_receiver *receiver = find_receiver(g, m->server_id);
 	if (m->type == RAFT_APPEND_ENTRIES_RESULT)
 		leadership_on_result(r, m);
+	if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.term >= raft_current_term(&r->raft))
+		r->appended_ms = uv_now(r->loop);
 	if (is_early_refusal(r, m))
 		m->append_entries_result.rejected = m->append_entries_result.last_log_index = 0;
 	else if (m->type == RAFT_APPEND_ENTRIES_RESULT && receiver != NULL)

@@ -245,6 +245,15 @@ static int transport_connect(struct raft_uv_transport *raft, struct raft_uv_conn
 
 // ---- connections that others make ----
 
+// Another history of the site may have given a member's number to a manager of its own, whose entries would ruin the log.
+static bool is_impostor(const struct transport *t, raft_id id, const char *address)
+{
+	for (unsigned i = 0; t->members != NULL && i < t->members->n; i++)
+		if (t->members->servers[i].id == id)
+			return strcmp(t->members->servers[i].address, address) != 0;
+	return false;
+}
+
 static void introduce(struct pump *p, const uint8_t *bytes, size_t n)
 {
 	char address[ENDPOINT_TEXT_BYTES] = "";
@@ -254,7 +263,7 @@ static void introduce(struct pump *p, const uint8_t *bytes, size_t n)
 		conn_close(p->conn);
 		return;
 	}
-	uv_stream_t *stream = open_stream(p);
+	uv_stream_t *stream = is_impostor(p->transport, p->id, address) ? NULL : open_stream(p);
 	if (stream != NULL)
 		p->transport->on_accept(&p->transport->raft, p->id, address, stream);
 	else

@@ -36,6 +36,7 @@ struct transport {
 	raft_uv_transport_close_cb on_closed; // once it is closing
 	uv_timer_t closer; // so that on_closed comes with a later turn of the loop
 	bool is_closer_closed;
+	const struct raft_configuration *members; // the library's; NULL: not known
 	replica_admits_fn admits; // NULL: every manager
 	void *user;
 	struct pump *pumps;

@@ -77,6 +77,9 @@
 // The leader observes these, and proposes them.
 #define LEADER_EVENTS(X) \
 	X(LEADER_ELECTED, "leader-elected", "\"manager 2\"", "the term and the version") \
+	X(HISTORY_YIELDED, "history-yielded", "\"manager 1\"", \
+	  "it has [given up another history](../guides/lost-servers.md#two-histories-of-one-site) of the site: its " \
+	  "address, and the file with its changes") \
 	X(MUX_DOWN, "mux-down", "mux", "its connection ended, or it did not reach a new leader within 3 s") \
 	X(MUX_UP, "mux-up", "mux", "it has reconnected: its address, program and version") \
 	X(MUX_STATE, "mux-state", "mux", \

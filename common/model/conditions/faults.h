@@ -10,6 +10,8 @@
 
 // clang-format off
 #define FAULTS(FINDING, TROUBLE) \
+	FINDING(SITE_SPLIT, "site-split", FAIL, MANAGERS, \
+	  "choose the side that stays with `anantactl cluster keep MANAGER`: docs/guides/lost-servers.md") \
 	FINDING(NO_MANAGER, "no-manager", FAIL, MANAGERS, \
 	  "start ananta-manager; check --managers, and that its port is open from here") \
 	FINDING(NO_LEADER, "no-leader", FAIL, MANAGERS, \
@@ -142,6 +144,7 @@
 	FINDING(FAIL_STATIC, "fail-static", WARN, HOSTS, "check the network between the managers and the hosts") \
 	FINDING(MANAGER_DOWN, "manager-down", WARN, MANAGERS, \
 	  "start ananta-manager there, or replace it: docs/guides/cluster-members.md") \
+	FINDING(DISK_LOW, "disk-low", WARN, MANAGERS, "make room on the disk that holds the manager's data_dir") \
 	TROUBLE(CARD_RESET, "card-reset", WARN, OTHERS, \
 	  "if it lasts or recurs, see the kernel's log for the NIC's physical function", "mux, host", \
 	  "the NIC is being [reset](../guides/nics.md#resets-and-refused-frames), or was in the last 30 s") \

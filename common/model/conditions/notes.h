@@ -1,4 +1,4 @@
-// The rows of notes, which are no faults: X(NAME, word, text). traffic_finding.c words CLIENTS_DENIED with its DIP.
+// The rows of notes, which are no faults: X(NAME, word, text). A note without a text names its subject.
 #pragma once
 
 // clang-format off
@@ -14,5 +14,9 @@
 	X(WALLS_DIPS_OPEN, "walls-dips-open", \
 	  "access lists do not apply to packets sent to a DIP directly: close this open wall with `anantactl settings " \
 	  "set walls.dips=closed`") \
+	X(ONE_MANAGER, "one-manager", \
+	  "the site has only one manager, so the loss of its server needs a restore from a backup: add a second one with " \
+	  "`anantactl token create --roles manager`") \
+	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

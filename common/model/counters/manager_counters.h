@@ -78,6 +78,11 @@
 	X(leadership_proofs, COUNTER, "Read barriers: commits that confirmed the manager's leadership.") \
 	X(leadership_doubts, COUNTER, "Times that the manager held back all messages until it had confirmed its leadership.") \
 	X(refused_as_stale, COUNTER, "Messages that muxes and agents refused because they had heard of a newer leader.") \
+	X(log_last_index, GAUGE, "Index of the last entry in the manager's Raft log.") \
+	X(log_last_term, GAUGE, "Term of the last entry in the manager's Raft log.") \
+	X(disk_free_bytes, GAUGE, "Free space on the disk that holds the Raft log.") \
+	X(data_lost, GAUGE, "1 if the manager has lost its data, and waits for a repair.") \
+	X(rivals, GAUGE, "Managers of this site that run apart from this manager's cluster.") \
 	X(log_room_bytes, GAUGE, "Disk space preallocated for the Raft log. Below 2 MiB, the disk counts as full.") \
 	X(raft_snapshots, COUNTER, "Raft snapshots started.") \
 	X(raft_snapshots_received, COUNTER, "Snapshots that the manager got from the leader, because it was too far behind.") \

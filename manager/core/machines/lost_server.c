@@ -93,14 +93,37 @@ bool lost_server_find_removed(const struct store *s, const char *name, struct lo
 	return false;
 }
 
+bool lost_server_find_former(const struct store *s, const struct lineage *l, const char *name_or_address,
+                             struct lost_server *lost)
+{
+	struct lost_server found = *lost;
+	const bool is_unknown = ip_addr_is_unspecified(&found.addrs[0]);
+	if (found.manager_id != 0 || (is_unknown && ip_addr_parse(name_or_address, &found.addrs[0], NULL) != 0))
+		return false;
+	for (const struct lineage_manager *m = l->managers; m < l->managers + l->n_managers; m++) {
+		struct ip_addr addr;
+		uint16_t port;
+		if (ip_endpoint_parse(m->api, &addr, &port, NULL) != 0 || !has_address(&found, &addr))
+			continue;
+		// Another history may have had a manager with the number of one of ours.
+		found.former_manager_id = store_lookup_manager(s, m->id) == NULL ? m->id : 0;
+		if (is_unknown)
+			found.token_roles = 1u << JOIN_MANAGER;
+		*lost = found;
+		return true;
+	}
+	return false;
+}
+
 uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES])
 {
 	static const enum identity_role roles[] = { IDENTITY_MUX, IDENTITY_AGENT, IDENTITY_GATEWAY, IDENTITY_OPERATOR };
 	uint32_t n = 0;
 	memset(ret_identities, 0, LOST_SERVER_IDENTITIES * sizeof *ret_identities);
-	if (lost->manager_id != 0) {
+	const uint64_t manager_id = lost->manager_id != 0 ? lost->manager_id : lost->former_manager_id;
+	if (manager_id != 0) {
 		ret_identities[n].role = IDENTITY_MANAGER;
-		(void)text_format(ret_identities[n++].name, NAME_BYTES, "%llu", (unsigned long long)lost->manager_id);
+		(void)text_format(ret_identities[n++].name, NAME_BYTES, "%llu", (unsigned long long)manager_id);
 	}
 	for (size_t i = 0; lost->name[0] != '\0' && i < sizeof roles / sizeof *roles; i++) {
 		const char *prefix = roles[i] == IDENTITY_OPERATOR ? "root." : "";

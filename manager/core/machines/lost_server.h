@@ -2,6 +2,7 @@
 // the VIPs to another machine. These are ordinary changes, so they work at any schema. Pure.
 #pragma once
 
+#include "common/model/lineage.h"
 #include "common/model/objects/store.h"
 
 struct lost_server {
@@ -10,6 +11,7 @@ struct lost_server {
 	bool has_mux;
 	bool has_host;
 	uint64_t manager_id; // 0: it has no manager
+	uint64_t former_manager_id; // one that it had, and that has left the cluster already; 0: none is known
 	uint32_t token_roles; // if only an earlier token knows the server: the roles that it offered
 };
 
@@ -19,6 +21,11 @@ bool lost_server_find(const struct store *s, const char *name_or_address, struct
 
 // The same for a server that is removed already, and of which only revoked or removed identities remain.
 bool lost_server_find_removed(const struct store *s, const char *name, struct lost_server *ret_server);
+
+// Adds what the leader's lineage knows: a recovery or an interrupted command may have removed the server's manager.
+// *lost is zeroed if nothing else was found. Returns false if the server has no former manager.
+bool lost_server_find_former(const struct store *s, const struct lineage *l, const char *name_or_address,
+                             struct lost_server *lost);
 
 // All identities that `init` or `join` can give the server, whichever roles it has now. Returns their number.
 #define LOST_SERVER_IDENTITIES 5

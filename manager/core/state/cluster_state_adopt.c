@@ -1,6 +1,7 @@
 #include "manager/core/state/cluster_state_adopt.h"
 
 #include "common/model/conditions/conditions.h"
+#include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/events.h"
 
@@ -46,6 +47,8 @@ int adoption_take(struct adoption *a, struct change *object)
 	a->has_cluster = a->has_cluster || (object->key.kind == OBJECT_CLUSTER && !object->is_delete);
 	if (!is_usable(a) || check_object(object, &a->problem) != 0)
 		return 0;
+	if (object->key.kind == OBJECT_MANAGER)
+		lineage_remember(&a->former, object->manager.id, object->manager.api);
 	if (object_type_of(object->key.kind)->handling.backup != BACKUP_RESTORED)
 		return 0;
 	return cluster_state_restore_object(&a->state, object);

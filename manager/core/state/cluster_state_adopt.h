@@ -3,6 +3,7 @@
 // All steps but the last need nothing of the cluster but its schema, so another thread can do them. They fail only for want of memory.
 #pragma once
 
+#include "common/model/lineage.h"
 #include "manager/core/state/cluster_state.h"
 
 #define ADOPTION_MAX_BYTES (1024u << 20) // of a backup
@@ -12,6 +13,7 @@ struct adoption {
 	struct cluster_state state; // without managers
 	uint32_t schema; // of the backup
 	bool has_cluster;
+	struct lineage former; // has only the backup's managers
 	struct error problem; // of the first object that cannot be used
 };
 

@@ -157,4 +157,6 @@ void reply_filters_cluster(const struct sight *sight, struct cluster_reply *repl
 			reply->counters[n++] = reply->counters[i];
 	reply->n_counters = n;
 	reply->n_subscribers = 0;
+	reply->lineage = (struct lineage){ 0 };
+	reply->n_rivals = 0;
 }

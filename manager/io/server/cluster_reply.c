@@ -7,6 +7,7 @@
 #include "common/model/schema.h"
 #include "manager/core/distribution/sight.h"
 #include "manager/core/snat/snat_queue.h"
+#include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/peer.h"
@@ -19,6 +20,7 @@
 #include "manager/io/services/snat_service.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/snat_stats.h"
+#include "manager/raft/data_dir.h"
 
 static void put_refusals(const struct server *s, struct cluster_reply *c)
 {
@@ -83,6 +85,11 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "key_steps_left", state->store.keys.n_hasty);
 	queues_fill(s, c->counters, &c->n_counters);
 	snat_stats_put(c->counters, &c->n_counters, "log_room_bytes", replica_log_room_bytes(s->replica));
+	snat_stats_put(c->counters, &c->n_counters, "log_last_index", replica_last_index(s->replica));
+	snat_stats_put(c->counters, &c->n_counters, "log_last_term", replica_last_term(s->replica));
+	const uint64_t n_free = data_dir_free_bytes(s->config.data_dir);
+	if (n_free != UINT64_MAX)
+		snat_stats_put(c->counters, &c->n_counters, "disk_free_bytes", n_free);
 	snat_stats_put(c->counters, &c->n_counters, "raft_snapshots", s->machine.n_snapshots);
 	snat_stats_put(c->counters, &c->n_counters, "raft_snapshots_received", s->machine.n_snapshots_received);
 	snat_stats_put(c->counters, &c->n_counters, "longest_turn_us", s->turns.longest_us);
@@ -112,6 +119,7 @@ void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 	c->n_subscribers = s->roster->n;
 	c->n_replicas = members_service_list(s, c->replicas);
 	c->last_manager = s->machine.state.last_manager;
+	rival_service_describe(s, c);
 	const struct sight sight = peer_sight(p);
 	(void)text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
 	put_counters(s, c);

@@ -5,6 +5,7 @@
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
 #include "manager/io/joining/tenant_renewal.h"
+#include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
@@ -148,6 +149,8 @@ static void on_transfer_request(struct peer *p, struct message *m)
 
 static void on_cluster_request(struct peer *p, struct message *m)
 {
+	if (m->sender.id != 0)
+		rival_service_on_sender(p, &m->sender);
 	replies_send_cluster(p, m->request_id, m->wants_digest);
 }
 
@@ -258,6 +261,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_ACCESS_REQUEST] = { TO_CLIENTS & ~TO(IDENTITY_MANAGER), .needs_leader = true, .is_query = true,
 		                             .take = access_service_on_request },
 		[MESSAGE_ISSUER_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = issuer_service_on_request },
+		[MESSAGE_REPAIR_REQUEST] = { TO(IDENTITY_OPERATOR), .take = rival_service_on_repair },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },

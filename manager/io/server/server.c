@@ -7,6 +7,8 @@
 #include "common/io/log.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/io/joining/join_service.h"
+#include "manager/io/lineage/departure.h"
+#include "manager/io/lineage/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -296,12 +298,13 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	s->start = *start;
 	s->next_request_id = 1;
 	s->machine.on_applied = on_applied;
+	s->machine.on_adopted = lineage_service_on_adopted;
 	s->machine.on_restored = on_restored;
 	s->machine.on_authored = on_authored;
 	s->machine.user = s;
 	s->credentials = credentials_ref(start->credentials);
 	s->max_conns = start->max_conns != 0 ? start->max_conns : SERVER_CONNS_MAX;
-	int code = members_service_check(config, err);
+	int code = departure_check(config, err);
 	if (code == 0 && services_init(s) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)

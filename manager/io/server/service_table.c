@@ -2,6 +2,8 @@
 #include "manager/io/access/access_service.h"
 #include "manager/io/access/callers.h"
 #include "manager/io/joining/join_service.h"
+#include "manager/io/lineage/lineage_service.h"
+#include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/agent_queue.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -64,6 +66,8 @@ const struct service *const services[] = {
 	&event_service_hooks,
 	&wait_service_hooks,
 	&members_service_hooks,
+	&lineage_service_hooks,
+	&rival_service_hooks,
 	&history_watch_hooks,
 	&history_bounds_hooks,
 	&keys_service_hooks,

@@ -1,49 +1,37 @@
 // Who the managers are: objects of the state, which Raft's membership follows (manager/raft/membership.h). The leader tells Raft what is
-// wanted; a manager that hears of no leader asks the others whether it is still one of them. So does a leader that
-// misses a member, because that member may have gone on alone.
+// wanted.
 #include "manager/io/services/members_service.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/reason.h"
 #include "common/io/log.h"
-#include "manager/io/manager_poll.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/peer.h"
 #include "manager/raft/data_dir.h"
 
-#define REMOVED_NOTE "removed" // in data_dir
-#define WENT_ALONE_NOTE "went-alone" // likewise, until there are three managers again
-
-enum { LONELY_MS = 2000, ASK_MS = 500 }; // without a leader, before the others are asked
-
-// Who the managers are, and whether this is still one of them.
 struct members_service {
-	uv_timer_t timer;
-	struct mono_time led_at; // when there was a leader last
-	struct manager_poll *poll; // of the others, while there is none
 	bool is_alone; // the others are lost, and not out of the state yet
-	uint32_t n_vouched;
-	uint64_t vouched[2 * REPLICAS_MAX]; // members that the others know of; a ring
-	bool is_removed;
 };
-
-static void stop_asking(struct server *s);
 
 // ---- going on alone ----
 
-static void forget_note(const struct server *s, const char *name)
+static void forget_alone_note(const struct server *s)
 {
 	struct error err = { 0 };
-	if (data_dir_forget(s->config.data_dir, name, &err) != 0)
+	if (data_dir_forget(s->config.data_dir, MANAGER_ALONE_NOTE, &err) != 0)
 		log_error("note-not-removed", "text=\"%s\"", err.text);
 }
 
 static void end_alone(struct server *s)
 {
 	s->members->is_alone = false;
-	forget_note(s, MANAGER_ALONE_NOTE);
+	forget_alone_note(s);
+}
+
+bool members_service_is_going_alone(const struct server *s)
+{
+	return s->members->is_alone;
 }
 
 bool members_service_must_go_alone(const struct manager_config *config)
@@ -130,12 +118,6 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 	if (!is_new)
 		return;
 	end_alone(s);
-	if (s->went_alone && s->machine.state.store.managers.n >= 3) {
-		s->went_alone = false;
-		forget_note(s, WENT_ALONE_NOTE);
-	}
-	if (s->members->poll != NULL)
-		stop_asking(s); // its addresses are outdated
 	follow(s);
 }
 
@@ -202,161 +184,21 @@ uint32_t members_service_list(const struct server *s, struct replica_info *ret_i
 	return n;
 }
 
-// ---- whether it is still one ----
+// ---- life ----
 
-static void on_poll_closed(void *user)
-{
-	server_release(user);
-}
-
-static void stop_asking(struct server *s)
-{
-	manager_poll_destroy(s->members->poll, on_poll_closed, s);
-	s->members->poll = NULL;
-}
-
-static void on_removed(struct server *s)
-{
-	struct error err = { 0 };
-	log_error("removed", "manager=%llu reason=\"the others have removed it from the cluster\"",
-	          (unsigned long long)s->config.id);
-	if (data_dir_note(s->config.data_dir, REMOVED_NOTE, &err) != 0)
-		log_warn("removed-not-noted", "text=\"%s\"", err.text);
-	s->members->is_removed = true;
-}
-
-static bool has_vouched(const struct members_service *m, uint64_t id)
-{
-	for (size_t i = 0; i < sizeof m->vouched / sizeof *m->vouched; i++)
-		if (m->vouched[i] == id)
-			return true;
-	return false;
-}
-
-static void note_members(struct members_service *m, const struct cluster_reply *reply)
-{
-	for (uint32_t i = 0; i < reply->n_replicas; i++)
-		if (!has_vouched(m, reply->replicas[i].id))
-			m->vouched[m->n_vouched++ % (sizeof m->vouched / sizeof *m->vouched)] = reply->replicas[i].id;
-}
-
-// Only a leader's word counts, and only when it knows that this number was ever used: one that was replaced, and has not noticed yet, may
-// not have heard of a manager that was added since.
-static void on_reply(const struct cluster_reply *reply, void *user)
-{
-	struct server *s = user;
-	const struct store *store = &s->machine.state.store;
-	bool is_ours = reply->cluster_id != 0 && reply->cluster_id == store->cluster.cluster_id;
-	if (is_ours || !store->has_cluster)
-		note_members(s->members, reply);
-	if (!reply->is_leader || !is_ours || s->members->is_removed || reply->id == s->config.id ||
-	    reply->last_manager < s->config.id)
-		return;
-	if (replica_leads(s->replica) && reply->term <= replica_term(s->replica))
-		return; // of two leaders, the later one stays
-	for (uint32_t i = 0; i < reply->n_replicas; i++)
-		if (reply->replicas[i].id == s->config.id)
-			return;
-	on_removed(s);
-}
-
-// Numbers are never used again, so any manager that knows of the removal may report it.
-static void on_refusal(const struct error *why, void *user)
-{
-	struct server *s = user;
-	if (error_reason(why) == REASON_NODE_REMOVED && !s->members->is_removed)
-		on_removed(s);
-}
-
-static void ask_others(struct server *s)
-{
-	const struct store *store = &s->machine.state.store;
-	if (manager_poll_create(s->loop, s->credentials, ASK_MS, on_reply, s, &s->members->poll) != 0)
-		return;
-	s->n_open++;
-	manager_poll_watch_refusals(s->members->poll, on_refusal);
-	for (uint32_t i = 0; i < store->managers.n; i++)
-		if (store_manager(store, i)->id != s->config.id)
-			manager_poll_add(s->members->poll, store_manager(store, i)->api);
-	for (uint32_t i = 0; i < s->config.n_replicas; i++)
-		if (s->config.replicas[i].id != s->config.id)
-			manager_poll_add(s->members->poll, s->config.replicas[i].api);
-}
-
-bool members_service_is_vouched_for(struct server *s, uint64_t id)
-{
-	if (has_vouched(s->members, id))
-		return true;
-	if (s->members->poll == NULL && !s->is_stopping && replica_leader_id(s->replica) == 0)
-		ask_others(s);
-	return false;
-}
-
-static bool misses_member(const struct server *s)
-{
-	const struct store *store = &s->machine.state.store;
-	for (uint32_t i = 0; replica_leads(s->replica) && i < store->managers.n; i++) {
-		const uint64_t id = store_manager(store, i)->id;
-		if (id != s->config.id && replica_conn_of(s->replica, id) == NULL)
-			return true;
-	}
-	return false;
-}
-
-// After a restart, a manager without a leader has applied nothing, and only its log names the members.
-static bool was_member(const struct server *s)
-{
-	struct replica_server servers[REPLICA_SERVERS_MAX];
-	return s->machine.state.store.has_cluster || replica_get_servers(s->replica, servers) > 1;
-}
-
-// A leader sends nothing to one that it has removed, which therefore does not learn it from its log.
-static void on_timer(uv_timer_t *timer)
-{
-	struct server *s = timer->data;
-	if (s->members->is_removed) {
-		uv_timer_stop(timer);
-		s->start.on_removed(s->start.user);
-		return;
-	}
-	bool is_lonely = replica_leader_id(s->replica) == 0 && was_member(s);
-	struct mono_time now = server_now();
-	if (!is_lonely)
-		s->members->led_at = now;
-	const bool is_overdue = is_lonely && mono_elapsed_us(s->members->led_at, now) >= LONELY_MS * 1000ull;
-	const bool must_ask = is_overdue || misses_member(s);
-	if (must_ask && s->members->poll == NULL)
-		ask_others(s);
-	else if (!must_ask && replica_leader_id(s->replica) != 0 && s->members->poll != NULL)
-		stop_asking(s);
-}
-
-int members_service_check(const struct manager_config *config, struct error *err)
-{
-	if (!data_dir_has_note(config->data_dir, REMOVED_NOTE))
-		return 0;
-	return error_set(err, ERR_CONFLICT,
-	                 "data_dir: manager %llu was removed from its cluster. To add this machine again, run `anantactl "
-	                 "join` with a new token. By hand, give it an empty data_dir and a new number, and run `anantactl "
-	                 "cluster add`",
-	                 (unsigned long long)config->id);
-}
-
+// If the manager ended before the others are out of its state, its next start would take them in again.
 static void start(struct server *s)
 {
 	struct error err = { 0 };
-	if (s->start.is_alone && data_dir_note(s->config.data_dir, WENT_ALONE_NOTE, &err) != 0)
+	if (s->members->is_alone && data_dir_note(s->config.data_dir, MANAGER_ALONE_NOTE, &err) != 0)
 		log_error("note-not-written", "text=\"%s\"", err.text);
-	s->went_alone = s->start.is_alone || data_dir_has_note(s->config.data_dir, WENT_ALONE_NOTE);
-	server_add_timer(s, &s->members->timer);
-	s->members->led_at = server_now();
-	uv_timer_start(&s->members->timer, on_timer, 500, 500);
 }
 
-static void stop(struct server *s)
+// A `cluster recover` that was killed may have left its note. It must not wait there for some later start.
+static void tick(struct server *s)
 {
-	if (s->members->poll != NULL)
-		stop_asking(s);
+	if (!s->members->is_alone && replica_leader_id(s->replica) != 0)
+		forget_alone_note(s);
 }
 
 static int init(struct server *s)
@@ -366,5 +208,5 @@ static int init(struct server *s)
 }
 
 const struct service members_service_hooks = {
-	SERVICE_STATE(members), .init = init, .start = start, .stop = stop, .applied = on_applied,
+	SERVICE_STATE(members), .init = init, .start = start, .tick = tick, .applied = on_applied,
 };

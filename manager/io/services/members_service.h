@@ -3,13 +3,10 @@
 
 #include "manager/io/service.h"
 
-NODISCARD int members_service_check(const struct manager_config *config,
-                                    struct error *err); // ERR_CONFLICT: it was removed
 NODISCARD int members_service_begin(
 	struct server *s,
 	struct change_list *changes); // leadership has begun; appends what is to be made known
-// Does another manager list it as a member? If not, and this manager knows no leader, the others are asked.
-bool members_service_is_vouched_for(struct server *s, uint64_t id);
+bool members_service_is_going_alone(const struct server *s); // and the others are still in its state
 // Has `anantactl cluster recover` left MANAGER_ALONE_NOTE?
 bool members_service_must_go_alone(const struct manager_config *config);
 void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to);

@@ -8,6 +8,7 @@
 #include "common/base/reason.h"
 #include "common/io/log.h"
 #include "manager/core/joining/tenant_rules.h"
+#include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -89,6 +90,11 @@ static int check_open(const struct server *s, const struct conn *c, struct error
 	                 identity_format(&conn_certificate(c)->identity, who));
 }
 
+bool admission_trusts(const struct server *s, const struct conn *c)
+{
+	return check_open(s, c, &(struct error){ 0 }) == 0;
+}
+
 // ---- the API port ----
 
 static int check_room_of_tenant(const struct server *s, const struct certificate *c, struct error *err)
@@ -168,11 +174,13 @@ static bool is_member(const struct server *s, uint64_t id)
 // configuration or another manager has to vouch for it. A leader that removes itself is heard until it has finished.
 static int check_replica(struct server *s, uint64_t id, bool is_open, struct error *err)
 {
+	if (members_service_is_going_alone(s))
+		return error_set(err, ERR_DENIED, "this manager goes on alone");
 	if (is_member(s, id) || (is_open && s->replica != NULL && replica_leader_id(s->replica) == id))
 		return 0;
 	if (id <= s->machine.state.last_manager)
 		return error_set(err, ERR_DENIED, "manager %llu was removed from the cluster", (unsigned long long)id);
-	if (is_open || manager_config_lookup(&s->config, id) != NULL || members_service_is_vouched_for(s, id))
+	if (is_open || manager_config_lookup(&s->config, id) != NULL || rival_service_is_vouched_for(s, id))
 		return 0;
 	return error_set(err, ERR_DENIED, "manager %llu is not a member of the cluster", (unsigned long long)id);
 }

@@ -95,7 +95,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 
 // ---- the other managers ----
 
-static void on_manager(const struct cluster_reply *reply, void *user)
+static void on_manager(const struct conn *c, const struct cluster_reply *reply, void *user)
 {
 	struct server *s = user;
 	const struct store *store = &s->machine.state.store;
@@ -122,8 +122,24 @@ static void end(struct server *s)
 	s->certificates->poll = NULL;
 }
 
+static bool is_manager_due(const struct server *s, const struct manager_info *m)
+{
+	const struct conn *c = replica_conn_of(s->replica, m->id);
+	return c != NULL && server_clock_ms() / 1000 >= certificate_warn_s(conn_certificate(c));
+}
+
+static void list_due_managers(struct manager_poll *poll, void *user)
+{
+	const struct server *s = user;
+	const struct store *store = &s->machine.state.store;
+	for (uint32_t i = 0; i < store->managers.n; i++)
+		if (is_manager_due(s, store_manager(store, i)))
+			manager_poll_add(poll, store_manager(store, i)->api);
+}
+
 static void check_managers(struct server *s, uint64_t now_ms)
 {
+	static const struct manager_poll_handler handler = { .list = list_due_managers, .on_reply = on_manager };
 	const struct store *store = &s->machine.state.store;
 	struct certificate_watch *w = s->certificates;
 	if (now_ms < w->managers_due_ms) {
@@ -131,18 +147,14 @@ static void check_managers(struct server *s, uint64_t now_ms)
 			end(s);
 		return;
 	}
-	for (uint32_t i = 0; i < store->managers.n; i++) {
-		const struct conn *c = replica_conn_of(s->replica, store_manager(store, i)->id);
-		if (c == NULL || now_ms / 1000 < certificate_warn_s(conn_certificate(c)))
+	for (uint32_t i = 0; i < store->managers.n && w->poll == NULL; i++) {
+		if (!is_manager_due(s, store_manager(store, i)) ||
+		    manager_poll_create(s->loop, s->credentials, POLL_MS, &handler, s, &w->poll) != 0)
 			continue;
-		if (w->poll == NULL) {
-			if (manager_poll_create(s->loop, s->credentials, POLL_MS, on_manager, s, &w->poll) != 0)
-				return;
-			s->n_open++;
-		}
-		manager_poll_add(w->poll, store_manager(store, i)->api);
-		w->managers_due_ms = now_ms + AGAIN_MS;
+		s->n_open++;
 	}
+	if (w->poll != NULL)
+		w->managers_due_ms = now_ms + AGAIN_MS;
 }
 
 // ---- muxes and agents ----

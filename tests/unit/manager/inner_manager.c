@@ -215,6 +215,16 @@ uint64_t replica_applied_index(const struct replica *r)
 	return 1;
 }
 
+uint64_t replica_last_index(const struct replica *r)
+{
+	return 1;
+}
+
+uint64_t replica_last_term(const struct replica *r)
+{
+	return 1;
+}
+
 uint64_t replica_log_room_bytes(const struct replica *r)
 {
 	return 0;

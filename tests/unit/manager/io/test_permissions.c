@@ -48,6 +48,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_JOIN_REQUEST, "TG" },
 		{ MESSAGE_ACCESS_REQUEST, "OVPT" },
 		{ MESSAGE_ISSUER_REQUEST, "OV" },
+		{ MESSAGE_REPAIR_REQUEST, "O" },
 		{ MESSAGE_VIP_EDIT_REQUEST, "OT" },
 		{ MESSAGE_FINDINGS_REQUEST, "MOVPT" },
 		{ MESSAGE_AUDIT_REQUEST, "OV" },

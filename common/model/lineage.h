@@ -1,0 +1,54 @@
+// The managers of a site, and where their history comes from (docs/internals/histories.md).
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define ENDPOINT_TEXT_BYTES 64
+#define REPLICAS_MAX 9
+#define LINEAGE_MANAGERS_MAX 24
+#define RIVALS_MAX REPLICAS_MAX
+
+enum member_state {
+	MEMBER_VOTES,
+	MEMBER_JOINS, // is being brought up to date
+	MEMBER_LEAVES, // is removed as soon as the others can do without it
+	MEMBER_STANDS_BY, // gets its vote together with a third manager
+};
+
+struct replica_info {
+	uint64_t id;
+	char api[ENDPOINT_TEXT_BYTES]; // ADDRESS:PORT
+	char raft[ENDPOINT_TEXT_BYTES];
+	enum member_state state;
+};
+
+struct lineage_manager {
+	uint64_t id;
+	char api[ENDPOINT_TEXT_BYTES];
+};
+
+// It is no part of the replicated state, because it must work at every schema. Each manager keeps it in a file, and the
+// followers copy the leader's.
+struct lineage {
+	uint64_t began_term; // Raft's term at the last recovery or restore; 0: there was none
+	uint64_t recovered_by; // the manager that went on alone then; 0 after a restore
+	uint64_t restored_version; // of the state, right after the last restore; 0: there was none
+	bool may_be_copy; // it was restored, and nobody has said that the original is gone
+	uint32_t n_managers;
+	struct lineage_manager managers[LINEAGE_MANAGERS_MAX]; // present and former ones, one for each address
+};
+
+enum rival_kind {
+	RIVAL_HISTORY, // it has another history of this cluster
+	RIVAL_CLUSTER, // it leads another cluster, at the address of a member
+	RIVAL_UNTRUSTED, // one of the two refuses the other's certificate
+};
+
+// A manager that runs apart from this one's cluster, although both belong to one site.
+struct rival {
+	uint64_t id;
+	char api[ENDPOINT_TEXT_BYTES];
+	enum rival_kind kind;
+	bool leads;
+};

@@ -1,0 +1,45 @@
+// Decides between two managers of one site that are not in one cluster (docs/internals/histories.md). Both managers
+// evaluate the same facts, so at most one of two leaders yields. Pure.
+#pragma once
+
+#include "common/model/lineage.h"
+
+// What a manager says about itself. The pointers are borrowed.
+struct side {
+	const struct replica_info *self;
+	bool leads;
+	uint64_t cluster_id; // 0: it has no state
+	uint64_t term;
+	uint64_t last_manager;
+	uint32_t n_members;
+	const struct replica_info *members;
+	const struct lineage *lineage;
+};
+
+enum rivalry {
+	RIVALRY_NONE, // they are in one cluster, belong to different sites, or neither leads
+	RIVALRY_LOST, // this manager must yield
+	RIVALRY_WON, // the other one must
+	RIVALRY_UNDECIDED, // only an operator can choose
+};
+
+// `own` leads, or has had no leader for a while.
+enum rivalry lineage_compare(const struct side *own, const struct side *other);
+
+// Does the side have a member with this manager's number and address?
+bool side_lists(const struct side *side, const struct replica_info *m);
+
+// Does it have a member of any number at this manager's address?
+bool side_has_address(const struct side *side, const struct replica_info *m);
+
+// ---- the list of managers ----
+
+// NULL: it has none at this address.
+const struct lineage_manager *lineage_lookup(const struct lineage *l, const char *api);
+
+// Puts the manager in the place of any other at its address. A full list drops the one that came first.
+void lineage_remember(struct lineage *l, uint64_t id, const char *api);
+void lineage_add(struct lineage *l, uint64_t id, const char *api); // only a new address, and only if there is room
+void lineage_forget(struct lineage *l, const char *api);
+
+bool lineage_equal(const struct lineage *a, const struct lineage *b);

@@ -1,0 +1,188 @@
+#include "manager/io/lineage/lineage_service.h"
+
+#include <limits.h>
+#include <sys/param.h>
+
+#include "common/base/memory.h"
+#include "common/io/input_file.h"
+#include "common/io/log.h"
+#include "manager/core/lineage/lineage_rules.h"
+#include "manager/io/services/members_service.h"
+#include "manager/raft/data_dir.h"
+
+#define LINEAGE_FILE "lineage" // in data_dir: an Envelope with a ClusterReply
+#define WENT_ALONE_NOTE "went-alone" // likewise: all that 0.4.0 kept of a recovery
+
+struct lineage_service {
+	struct lineage lineage;
+	uint64_t cluster_id; // of the state, when there last was a leader
+	uint64_t last_manager;
+	bool is_dirty;
+	bool has_failed; // the last write
+};
+
+const struct lineage *lineage_service_get(const struct server *s)
+{
+	return &s->lineage->lineage;
+}
+
+void lineage_service_describe(const struct server *s, struct cluster_reply *ret_reply)
+{
+	const struct lineage_service *l = s->lineage;
+	const struct cluster_state *state = &s->machine.state;
+	ret_reply->id = s->config.id;
+	ret_reply->is_leader = server_is_serving(s);
+	ret_reply->leader_id = replica_leader_id(s->replica);
+	ret_reply->term = replica_term(s->replica);
+	ret_reply->cluster_id = l->cluster_id != 0 ? l->cluster_id : state->store.cluster.cluster_id;
+	ret_reply->last_manager = MAX(l->last_manager, state->last_manager);
+	ret_reply->n_replicas = members_service_list(s, ret_reply->replicas);
+	ret_reply->lineage = l->lineage;
+}
+
+// ---- the file ----
+
+static void load(struct server *s)
+{
+	struct lineage_service *l = s->lineage;
+	char path[PATH_MAX];
+	struct error err = { 0 };
+	struct message m;
+	char *bytes = NULL;
+	size_t n;
+	(void)text_format(path, sizeof path, "%s/" LINEAGE_FILE, s->config.data_dir);
+	if (input_file_read(path, MESSAGE_MAX_BYTES, &bytes, &n, &err) == 0 &&
+	    message_decode((const uint8_t *)bytes, n, &m, &err) == 0) {
+		if (m.type == MESSAGE_CLUSTER_REPLY) {
+			l->lineage = m.cluster.lineage;
+			l->cluster_id = m.cluster.cluster_id;
+			l->last_manager = m.cluster.last_manager;
+		}
+		message_fini(&m);
+	}
+	memory_free(bytes);
+	if (err.code != 0)
+		log_warn("lineage-not-read", "text=\"%s\"", err.text);
+}
+
+// A write that fails is repeated with each tick.
+static void save(struct server *s)
+{
+	struct lineage_service *l = s->lineage;
+	struct message m = { .type = MESSAGE_CLUSTER_REPLY };
+	struct error err = { 0 };
+	uint8_t *bytes;
+	size_t n;
+	m.cluster.lineage = l->lineage;
+	m.cluster.cluster_id = l->cluster_id;
+	m.cluster.last_manager = l->last_manager;
+	l->is_dirty = true;
+	if (message_encode(&m, &bytes, &n) != 0)
+		return;
+	l->is_dirty = data_dir_write(s->config.data_dir, LINEAGE_FILE, &(struct iovec){ bytes, n }, 1, &err) != 0;
+	memory_free(bytes);
+	if (l->is_dirty && !l->has_failed)
+		log_warn("lineage-not-saved", "text=\"%s\"", err.text);
+	l->has_failed = l->is_dirty;
+}
+
+// ---- changes ----
+
+static void remember_members(const struct server *s, struct lineage *l)
+{
+	const struct store *store = &s->machine.state.store;
+	for (uint32_t i = 0; i < store->managers.n; i++)
+		lineage_remember(l, store_manager(store, i)->id, store_manager(store, i)->api);
+}
+
+void lineage_service_set(struct server *s, const struct lineage *next)
+{
+	if (lineage_equal(next, &s->lineage->lineage))
+		return;
+	s->lineage->lineage = *next;
+	save(s);
+}
+
+// Each start applies the log again, so the version tells whether the restore is new.
+void lineage_service_on_adopted(const struct lineage *former, void *server)
+{
+	struct server *s = server;
+	struct lineage_service *l = s->lineage;
+	const struct cluster_state *state = &s->machine.state;
+	if (state->store.version <= l->lineage.restored_version)
+		return;
+	l->lineage.restored_version = state->store.version;
+	for (uint32_t i = 0; i < former->n_managers; i++)
+		lineage_remember(&l->lineage, former->managers[i].id, former->managers[i].api);
+	remember_members(s, &l->lineage);
+	if (l->cluster_id != state->store.cluster.cluster_id) {
+		l->lineage.began_term = data_dir_term(s->config.data_dir);
+		l->lineage.recovered_by = 0;
+		l->lineage.may_be_copy = true;
+	}
+	l->cluster_id = state->store.cluster.cluster_id;
+	l->last_manager = state->last_manager;
+	save(s);
+}
+
+static void follow_state(struct server *s)
+{
+	struct lineage_service *l = s->lineage;
+	const struct cluster_state *state = &s->machine.state;
+	struct lineage next = l->lineage;
+	if (replica_leader_id(s->replica) == 0 || !state->store.has_cluster)
+		return;
+	remember_members(s, &next);
+	l->is_dirty |= !lineage_equal(&next, &l->lineage);
+	l->is_dirty |= l->cluster_id != state->store.cluster.cluster_id || l->last_manager != state->last_manager;
+	l->lineage = next;
+	l->cluster_id = state->store.cluster.cluster_id;
+	l->last_manager = state->last_manager;
+}
+
+static void tick(struct server *s)
+{
+	follow_state(s);
+	if (s->lineage->is_dirty)
+		save(s);
+}
+
+// A manager that joins and is lost within one tick must be remembered, too.
+static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
+{
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (changes->items[i].key.kind == OBJECT_MANAGER) {
+			tick(s);
+			return;
+		}
+}
+
+static int init(struct server *s)
+{
+	if (data_dir_has_note(s->config.data_dir, LINEAGE_FILE)) {
+		load(s);
+		return 0;
+	}
+	// They may be all that is left of the managers that an earlier release has removed.
+	for (uint32_t i = 0; i < s->config.n_replicas; i++)
+		lineage_remember(&s->lineage->lineage, s->config.replicas[i].id, s->config.replicas[i].api);
+	return 0;
+}
+
+static void start(struct server *s)
+{
+	struct lineage *l = &s->lineage->lineage;
+	if (!s->start.is_alone && !data_dir_has_note(s->config.data_dir, WENT_ALONE_NOTE))
+		return;
+	l->began_term = replica_term(s->replica);
+	l->recovered_by = s->config.id;
+	remember_members(s, l);
+	follow_state(s);
+	save(s);
+	if (!s->lineage->is_dirty)
+		(void)!data_dir_forget(s->config.data_dir, WENT_ALONE_NOTE, &(struct error){ 0 });
+}
+
+const struct service lineage_service_hooks = {
+	SERVICE_STATE(lineage), .init = init, .start = start, .tick = tick, .applied = on_applied,
+};

@@ -1,0 +1,18 @@
+// Keeps this manager's lineage (common/model/lineage.h) in step with its state, and on its disk.
+#pragma once
+
+#include "manager/io/service.h"
+
+const struct lineage *lineage_service_get(const struct server *s);
+
+// What this manager tells other managers about itself. A manager that has restarted without a leader has applied
+// nothing, so the cluster's identity and its last number then come from the file.
+void lineage_service_describe(const struct server *s, struct cluster_reply *ret_reply);
+
+// Replaces the lineage, with the leader's or with a changed copy.
+void lineage_service_set(struct server *s, const struct lineage *next);
+
+// For the machine: a backup with these managers has become the state.
+void lineage_service_on_adopted(const struct lineage *former, void *server);
+
+extern const struct service lineage_service_hooks;

@@ -1,0 +1,17 @@
+// Looks for managers of this site outside this manager's cluster, and yields to them or reports them
+// (docs/internals/histories.md). A manager that was removed in the usual way finds that out here, too.
+#pragma once
+
+#include "manager/io/service.h"
+
+// Another manager has described itself in its request.
+void rival_service_on_sender(struct peer *p, const struct cluster_reply *sender);
+void rival_service_on_repair(struct peer *p, struct message *m);
+
+// Sets the reply's lineage, `is_yielding` and rivals.
+void rival_service_describe(const struct server *s, struct cluster_reply *reply);
+
+// Does another member list it as a member? If not, and this manager knows no leader, the others are asked.
+bool rival_service_is_vouched_for(struct server *s, uint64_t id);
+
+extern const struct service rival_service_hooks;
