@@ -99,13 +99,42 @@ static void judge_members(struct cluster_view *v)
 		if (!v->items[i].has_answered || reply->stage != STAGE_MEMBER || (leader != NULL && leader != &v->items[i]))
 			continue;
 		for (uint32_t k = 0; k < reply->n_replicas; k++) {
-			struct replica_view *member = find_by_id(v, reply->replicas[k].id);
+			// Another history of the site may have given the same number to another manager.
+			const struct replica_info *info = &reply->replicas[k];
+			struct replica_view *member = info->api[0] != '\0' ? find_by_api(v, info->api) : find_by_id(v, info->id);
 			if (member == NULL)
 				continue;
 			member->is_member = true;
-			member->info.state = reply->replicas[k].state;
+			member->info.id = info->id;
+			member->info.state = info->state;
 		}
 	}
+}
+
+// A member without its log can neither vote nor help in a recovery.
+static void find_lost_data(struct cluster_view *v)
+{
+	for (struct replica_view *r = v->items; r < v->items + v->n; r++) {
+		const bool had_data = r->is_member && r->info.state != MEMBER_JOINS;
+		if (!r->has_answered || r->reply.stage != STAGE_NEW ||
+		    (!had_data && cluster_reply_counter(&r->reply, "data_lost", 0) == 0))
+			continue;
+		r->has_answered = false;
+		r->has_lost_data = true;
+		error_set(&r->err, ERR_UNAVAILABLE, "it has lost its data");
+	}
+}
+
+const struct replica_view *cluster_view_hidden_leader(const struct cluster_view *v)
+{
+	if (cluster_view_leader(v) != NULL)
+		return NULL;
+	for (const struct replica_view *r = v->items; r < v->items + v->n; r++)
+		for (const struct replica_view *other = v->items; r->has_answered && other < v->items + v->n; other++)
+			if (other->is_member && other->info.id == r->reply.leader_id && !other->has_answered &&
+			    !other->has_lost_data)
+				return other;
+	return NULL;
 }
 
 // A caller learns nothing, not even the addresses, unless a manager has accepted the token and the leader has not refused it.
@@ -134,6 +163,7 @@ int cluster_view_ask(const struct client_config *config, bool wants_digest, stru
 		if (v->items[i].has_answered && v->items[i].info.id == 0 && find_by_id(v, v->items[i].reply.id) == NULL)
 			v->items[i].info.id = v->items[i].reply.id;
 	judge_members(v);
+	find_lost_data(v);
 	sort_members(v);
 	if (code != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");

@@ -8,6 +8,7 @@ struct replica_view {
 	struct replica_info info; // id 0 and no raft address: only its api address was given
 	bool is_member; // as the leader says or, without one, whoever answers
 	bool has_answered;
+	bool has_lost_data; // it runs, but counts as one that has not answered. `reply` is valid all the same
 	struct cluster_reply reply;
 	struct error err; // why not
 };
@@ -23,6 +24,9 @@ NODISCARD int cluster_view_ask(const struct client_config *config, bool wants_di
 
 // NULL: none leads.
 const struct replica_view *cluster_view_leader(const struct cluster_view *v);
+
+// The leader that an answering manager follows, if that leader has not answered itself. Else NULL.
+const struct replica_view *cluster_view_hidden_leader(const struct cluster_view *v);
 
 // Who knows best what the cluster's version is: the leader, or whoever has come furthest.
 const struct cluster_reply *cluster_view_best(const struct cluster_view *v);

@@ -1,7 +1,10 @@
 #include "manager/api/status/cluster_notes.h"
 
+#include <string.h>
+
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
+#include "manager/api/status/servers.h"
 
 static const struct {
 	const char *counter;
@@ -38,5 +41,35 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 	for (size_t i = 0; i < sizeof walls / sizeof *walls; i++)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			add_note(notes, walls[i].note);
+	return notes;
+}
+
+// NULL: no server that is still listed has had a manager before.
+static const char *find_server_without_manager(const struct status_facts *facts, const struct cluster_reply *leader)
+{
+	for (uint32_t i = 0; i < leader->lineage.n_managers; i++) {
+		const char *api = leader->lineage.managers[i].api;
+		if (strcmp(api, leader->replicas[0].api) != 0 && server_at(facts, api) != NULL)
+			return server_at(facts, api);
+	}
+	return NULL;
+}
+
+// These are notes and not findings, because scripts wait for `status` to succeed after a recovery.
+json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary)
+{
+	const struct cluster_reply *leader = cluster_view_best(facts->managers);
+	json_t *notes = cluster_notes_make(facts->managers);
+	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)
+		return notes;
+	const char *server = find_server_without_manager(facts, leader);
+	if (server != NULL)
+		json_array_append_new(
+			notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_MANAGER_LOST].word, "text",
+		                     json_sprintf("only one manager is left, so the loss of its server needs a restore from a "
+		                                  "backup: run `anantactl rejoin` on %s to give it a manager again",
+		                                  server)));
+	else if (facts->state->settings.announces_on_segment && (summary->muxes.n > 1 || summary->hosts.n > 1))
+		add_note(notes, CLUSTER_NOTE_ONE_MANAGER);
 	return notes;
 }

@@ -3,7 +3,10 @@
 
 #include <jansson.h>
 
-#include "manager/client/cluster_view.h"
+#include "manager/api/status/summary.h"
 
 // [{"what": "walls-dips-open", "text": ..}, ..]
 json_t *cluster_notes_make(const struct cluster_view *v);
+
+// The same, and those that need the leader's state.
+json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary);

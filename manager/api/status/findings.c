@@ -1,5 +1,6 @@
 #include "manager/api/status/findings.h"
 
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -69,6 +70,31 @@ int findings_advise(struct findings *f, const char *repair, int code)
 	return code;
 }
 
+int findings_blame(struct findings *f, const char *server, int code)
+{
+	if (code == 0 && server != NULL)
+		(void)text_copy(f->items[f->n - 1].server, NAME_BYTES, server);
+	return code;
+}
+
+// One cause has one repair. Its effects stay in the list, because scripts and alerts look for their kinds.
+static void link_effects(struct findings *f)
+{
+	json_t *down = json_object();
+	for (uint32_t i = 0; i < f->n; i++)
+		if (f->items[i].is_server_down)
+			json_object_set_new(down, f->items[i].server, json_integer(i));
+	for (struct finding *effect = f->items; effect < f->items + f->n; effect++) {
+		const json_t *index = json_object_get(down, effect->server);
+		if (index == NULL || effect->is_server_down)
+			continue;
+		const struct finding *cause = &f->items[json_integer_value(index)];
+		memcpy(effect->cause, cause->object, sizeof effect->cause);
+		effect->repair = cause->repair;
+	}
+	json_decref(down);
+}
+
 const char *findings_manager_repair(const struct error *why)
 {
 	if (why->code == ERR_DENIED)
@@ -117,6 +143,7 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 	}
 	if (facts->state != NULL)
 		findings_name_vips(&f, facts->state);
+	link_effects(&f);
 	if (f.n > 0)
 		qsort(f.items, f.n, sizeof *f.items, compare_findings);
 	*ret_findings = f;

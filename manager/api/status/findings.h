@@ -49,9 +49,12 @@ struct finding {
 	const char *repair; // that of the kind, unless the facts allow a better one
 	char what[32]; // as kind->word, but for troubles that this program does not know
 	char object[80]; // "mux mux1", "vip 203.0.113.10"
-	char text[256];
+	char text[400];
 	char command[96]; // what tells more, without "anantactl"
 	uint64_t since_ms; // 0: not known
+	char server[NAME_BYTES]; // whose loss would explain it; "": none
+	bool is_server_down; // this is the finding that reports that loss
+	char cause[80]; // the object of the finding that explains this one, and has its repair; "": none
 	// Of a finding about a VIP, after findings_name_vips; otherwise empty:
 	char vip_name[VIP_NAME_BYTES];
 	char tenant[NAME_BYTES];
@@ -91,6 +94,9 @@ NODISCARD int findings_add(struct findings *f, enum fault_type type, uint64_t si
 
 // Replaces the repair of the finding that was just added. `code` is the result of that findings_add, and is returned. NULL changes nothing.
 NODISCARD int findings_advise(struct findings *f, const char *repair, int code);
+
+// Names the server whose loss would explain the finding that was just added. `code` as above; NULL changes nothing.
+NODISCARD int findings_blame(struct findings *f, const char *server, int code);
 
 // The repair for a manager that was asked in vain. Only a refused TCP connection suggests that it does not run.
 const char *findings_manager_repair(const struct error *why);

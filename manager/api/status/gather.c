@@ -9,6 +9,8 @@
 #include "common/model/schema.h"
 #include "common/tls/credentials.h"
 #include "manager/api/facts/caller.h"
+#include "manager/api/facts/host_nodes.h"
+#include "manager/api/status/servers.h"
 #include "manager/client/traffic_fetch.h"
 #include "manager/core/state/addr_list.h"
 
@@ -41,7 +43,11 @@ static int ask_managers(struct api_call *call, enum gather_extent extent, struct
 		return 0;
 	if (config.timeout_ms > MANAGER_ANSWER_MS)
 		config.timeout_ms = MANAGER_ANSWER_MS;
-	const int code = cluster_view_ask(&config, false, view, &call->err);
+	int code = cluster_view_ask(&config, false, view, &call->err);
+	// The leader may have lost its power a moment ago. By the end of the wait for it, the others have noticed.
+	const struct replica_view *hidden = code == 0 ? cluster_view_hidden_leader(view) : NULL;
+	if (hidden != NULL && !server_of_manager_runs(hidden))
+		code = cluster_view_ask(&config, false, view, &call->err);
 	// Right after a sign-in, a follower may not know the token yet. It counts as answering, with an empty reply.
 	for (uint32_t i = 0; i < view->n; i++)
 		view->items[i].has_answered |= error_reason(&view->items[i].err) == REASON_TOKEN_UNVERIFIED;
@@ -107,6 +113,32 @@ static void get_events(struct gathering *g, struct api_call *call)
 		g->facts.events = &g->events;
 }
 
+// The muxes' addresses tell which programs share a server. That matters only if one of them is missing.
+static bool misses_program(const struct cluster_view *managers, const struct node_list *nodes)
+{
+	const struct cluster_reply *leader = cluster_view_best(managers);
+	bool is_missing = leader->n_replicas == 1 && leader->lineage.n_managers > 1;
+	for (uint32_t i = 0; i < managers->n; i++)
+		is_missing |= !managers->items[i].has_answered;
+	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
+		is_missing |= node_is_unreachable(&nodes->items[i]);
+	return is_missing;
+}
+
+// A query of its own, because the list of nodes has ended those for the state.
+static int add_muxes(struct api_call *call)
+{
+	struct store muxes = { 0 };
+	int code = client_query(call->client, query_all(OBJECT_MUX, 0), &muxes, &call->err);
+	for (uint32_t i = 0; code == 0 && i < muxes.muxes.n; i++) {
+		struct change put = { .key = object_key_of(OBJECT_MUX, store_mux(&muxes, i)), .node = *store_mux(&muxes, i) };
+		if (store_apply(&call->state, &put) != 0)
+			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	}
+	store_fini(&muxes);
+	return code;
+}
+
 static int ask_leader(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	struct status_facts *facts = &g->facts;
@@ -122,6 +154,9 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	if (code == 0)
 		code = client_list_nodes(call->client, &nodes, &call->nodes, &call->err);
 	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	const bool has_muxes = call->state.muxes.n > 0; // an old leader answers each query with its whole state
+	if (code == 0 && !facts->is_partial && !has_muxes && misses_program(g->managers, &call->nodes))
+		code = add_muxes(call);
 	if (code != 0)
 		return code;
 	facts->state = &call->state;

@@ -2,8 +2,10 @@
 #include "common/tls/certificate.h"
 #include "common/tls/issuer_list.h"
 #include "manager/api/status/judges.h"
+#include "manager/api/status/servers.h"
 
 #define LOG_ROOM_LEAST_BYTES (2ull << 20) // docs/guides/cluster-members.md, when disks fill
+#define DISK_FREE_LEAST_BYTES (8ull << 20) // one file of the log
 
 #define CERTIFICATE_WARN_DAYS 14 // of a program that says no more than the days
 
@@ -33,6 +35,15 @@ static bool can_be_replaced(const struct status_facts *facts, const struct repli
 	return r->info.state == MEMBER_STANDS_BY || facts->state->settings.announces_on_segment;
 }
 
+static int report_lost_data(const struct replica_view *r, const char *object, struct findings *f)
+{
+	const bool is_of_site = cluster_reply_counter(&r->reply, "data_lost", 0) != 0;
+	const int code = findings_add(f, FAULT_MANAGER_DOWN, 0, object, "cluster status", "it has lost its data at %s%s",
+	                              r->info.api, is_of_site ? ". Run `anantactl rejoin` on that server" : "");
+	return findings_advise(f, is_of_site ? "run `anantactl rejoin` on that server" : NULL, code);
+}
+
+// A server that runs must not be replaced. The finding about its host has the advice for one that is down.
 static int report_absent_manager(const struct status_facts *facts, const struct replica_view *r, const char *object,
                                  struct findings *f)
 {
@@ -40,13 +51,36 @@ static int report_absent_manager(const struct status_facts *facts, const struct 
 	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
 	uint16_t port;
-	if (can_be_replaced(facts, r) && ip_endpoint_parse(r->info.api, &addr, &port, NULL) == 0)
+	if (r->has_lost_data)
+		return report_lost_data(r, object, f);
+	const char *server = server_at(facts, r->info.api);
+	const bool runs = server_of_manager_runs(r) || (server != NULL && server_shows_life(facts, server));
+	const bool is_of_site = can_be_replaced(facts, r) && ip_endpoint_parse(r->info.api, &addr, &port, NULL) == 0;
+	if (is_of_site && runs && r->err.code != ERR_DENIED)
+		(void)text_format(advice, sizeof advice,
+		                  ". Its server runs, so check `systemctl status ananta-manager` there, and open TCP port %u",
+		                  port);
+	else if (is_of_site && !runs && server == NULL)
 		(void)text_format(advice, sizeof advice,
 		                  ". Changes still work. If the server is lost, run `anantactl server replace %s`",
 		                  ip_addr_format(&addr, text));
 	const int code = findings_add(f, FAULT_MANAGER_DOWN, 0, object, "cluster status", "does not answer at %s: %s%s",
 	                              r->info.api, r->err.text, advice);
-	return findings_advise(f, findings_manager_repair(&r->err), code);
+	return findings_blame(f, server, findings_advise(f, findings_manager_repair(&r->err), code));
+}
+
+// The log has room allotted ahead, so changes work for a while after the disk has filled.
+static int evaluate_disk(const struct cluster_reply *reply, const char *object, struct findings *f)
+{
+	const uint64_t n_free = cluster_reply_counter(reply, "disk_free_bytes", UINT64_MAX);
+	if (cluster_reply_counter(reply, "log_room_bytes", UINT64_MAX) < LOG_ROOM_LEAST_BYTES)
+		return findings_add(f, FAULT_DISK_FULL, 0, object, "cluster status", "the disk that holds its log is full");
+	if (n_free >= DISK_FREE_LEAST_BYTES)
+		return 0;
+	return findings_add(f, FAULT_DISK_LOW, 0, object, "cluster status",
+	                    "the disk that holds its log is full, with %llu KiB left. It soon takes no more changes, and "
+	                    "may not start again",
+	                    (unsigned long long)n_free >> 10);
 }
 
 static int evaluate_issuers(const struct cluster_view *view, const struct replica_view *r, const char *object,
@@ -84,15 +118,20 @@ static int judge_manager(const struct status_facts *facts, const struct replica_
 	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
 		code = findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs expires in %llu day%s",
 		                    (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
-	if (code == 0 && cluster_reply_counter(&r->reply, "log_room_bytes", UINT64_MAX) < LOG_ROOM_LEAST_BYTES)
-		code = findings_add(f, FAULT_DISK_FULL, 0, object, "cluster status", "the disk that holds its log is full");
-	return code;
+	return code != 0 ? code : evaluate_disk(&r->reply, object, f);
 }
 
 static int judge_leader(const struct status_facts *facts, uint32_t n_answering, struct findings *f)
 {
-	const struct replica_view *leader = cluster_view_leader(facts->managers);
-	const struct error *why = &facts->managers->items[0].err;
+	const struct cluster_view *view = facts->managers;
+	const struct replica_view *leader = cluster_view_leader(view);
+	const struct error *why = &view->items[0].err;
+	for (const struct replica_view *r = view->items; n_answering == 0 && r < view->items + view->n; r++)
+		if (r->has_lost_data)
+			return findings_add(f, FAULT_RESTORE_NEEDED, 0, "managers", "cluster restore --help",
+			                    "the manager at %s has lost its data, and no other answers. If another one has the "
+			                    "data, start it. Otherwise run `anantactl cluster restore FILE`",
+			                    r->info.api);
 	if (n_answering == 0 && why->code == ERR_DENIED)
 		return findings_advise(
 			f, findings_manager_repair(why),
@@ -146,19 +185,85 @@ static bool has_lost_majority(const struct cluster_view *view)
 	return cluster_view_leader(view) == NULL && has_survivor && n_voters > 0 && 2 * n_voters_up <= n_voters;
 }
 
+static int report_rival(const struct replica_view *own, const struct rival *r, struct findings *f)
+{
+	const unsigned long long ids[] = { own->reply.id, r->id };
+	if (r->kind == RIVAL_UNTRUSTED)
+		return findings_add(f, FAULT_SITE_SPLIT, 0, "site", "cluster status",
+		                    "manager %llu at %s runs apart from this site, and one side refuses the other's "
+		                    "certificate. End that with `anantactl cluster keep %s`, or reset that machine",
+		                    ids[1], r->api, own->info.api);
+	return findings_add(f, FAULT_SITE_SPLIT, 0, "site", "cluster status",
+	                    "manager %llu at %s and manager %llu at %s have %s. Choose the side that stays with "
+	                    "`anantactl cluster keep %s` or `anantactl cluster keep %s`",
+	                    ids[0], own->info.api, ids[1], r->api,
+	                    r->kind == RIVAL_CLUSTER ? "different clusters" : "different histories of this site",
+	                    own->info.api, r->api);
+}
+
+// Both sides may have answered, and one of them is enough. Of the other side, its leaders are named, and all
+// managers that cannot be asked whether they lead.
+static int report_split(const struct cluster_view *view, struct findings *f)
+{
+	const struct replica_view *own = NULL;
+	for (const struct replica_view *r = view->items; r < view->items + view->n; r++)
+		if (r->has_answered && r->reply.n_rivals > 0 && (own == NULL || r->reply.is_leader))
+			own = r;
+	if (own == NULL)
+		return 0;
+	const uint32_t n_before = f->n;
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < own->reply.n_rivals; i++)
+		if (own->reply.rivals[i].leads || own->reply.rivals[i].kind == RIVAL_UNTRUSTED)
+			code = report_rival(own, &own->reply.rivals[i], f);
+	return code != 0 || f->n > n_before ? code : report_rival(own, &own->reply.rivals[0], f);
+}
+
+// Their findings become the details of the one that says that no leader answers.
+static void list_missing_managers(struct findings *f)
+{
+	for (struct finding *missing = f->items; missing < f->items + f->n; missing++)
+		if (missing->kind == &fault_rows[FAULT_MANAGER_DOWN])
+			(void)text_copy(missing->cause, sizeof missing->cause, "managers");
+}
+
+static int report_lost_majority(struct findings *f)
+{
+	static const char repair[] =
+		"start the missing managers. If they are lost, run `anantactl cluster recover` on a surviving server";
+	list_missing_managers(f);
+	const int code =
+		findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
+	                 "there is no leader: nothing can be changed. If the others are lost, run `anantactl cluster "
+	                 "recover` on a surviving server. VIPs keep working, but no new SNAT ports are leased");
+	return findings_advise(f, repair, code);
+}
+
+static int report_hidden_leader(const struct replica_view *leader, struct findings *f)
+{
+	const int code = findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
+	                              "manager %llu leads, but cannot be reached at %s, so nothing can be changed from "
+	                              "here. Open that port",
+	                              (unsigned long long)leader->info.id, leader->info.api);
+	list_missing_managers(f);
+	return findings_advise(f, findings_manager_repair(&leader->err), code);
+}
+
 int judge_managers(const struct status_facts *facts, struct findings *f)
 {
+	const struct cluster_view *view = facts->managers;
+	const struct replica_view *hidden = cluster_view_hidden_leader(view);
 	uint32_t n_answering = 0;
-	int code = 0;
-	for (uint32_t i = 0; i < facts->managers->n; i++)
-		n_answering += facts->managers->items[i].has_answered;
-	for (uint32_t i = 0; code == 0 && n_answering > 0 && i < facts->managers->n; i++)
-		code = judge_manager(facts, &facts->managers->items[i], f);
-	if (code == 0 && has_lost_majority(facts->managers))
-		code =
-			findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
-		                 "there is no leader: nothing can be changed. If the others are lost, run `anantactl cluster "
-		                 "recover` on a surviving server. VIPs keep working, but no new SNAT ports are leased");
+	int code = report_split(view, f);
+	const bool is_split = f->n > 0;
+	for (uint32_t i = 0; i < view->n; i++)
+		n_answering += view->items[i].has_answered;
+	for (uint32_t i = 0; code == 0 && n_answering > 0 && i < view->n; i++)
+		code = judge_manager(facts, &view->items[i], f);
+	if (code == 0 && hidden != NULL)
+		code = report_hidden_leader(hidden, f);
+	else if (code == 0 && !is_split && has_lost_majority(view))
+		code = report_lost_majority(f);
 	else if (code == 0)
 		code = judge_leader(facts, n_answering, f);
 	if (code == 0)

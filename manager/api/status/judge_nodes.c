@@ -6,6 +6,7 @@
 #include "manager/api/status/judges.h"
 #include "manager/api/facts/host_nodes.h"
 #include "manager/api/facts/host_reach.h"
+#include "manager/api/status/servers.h"
 #include "manager/core/joining/dormant.h"
 
 struct node_words {
@@ -76,9 +77,9 @@ static int judge_absent_mux(const struct status_facts *facts, const struct node_
 		how = ": it closed its connection without shutting down";
 		repair = "it may no longer hear the managers: check its firewall, and run `anantactl doctor --local` there";
 	}
-	return findings_advise(
-		f, repair,
-		findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "it is not connected to the managers%s", how));
+	const int code =
+		findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "it is not connected to the managers%s", how);
+	return findings_blame(f, mux->name, findings_advise(f, repair, code));
 }
 
 static int judge_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
@@ -87,10 +88,10 @@ static int judge_mux(const struct status_facts *facts, const struct node_status 
 	const enum node_state state = node_state_parse(mux->state);
 	if (state == NODE_DOWN)
 		return judge_absent_mux(facts, mux, f);
-	if (state == NODE_UNREACHABLE)
-		return findings_advise(
-			f, busy_repair,
-			findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "it is connected but does not answer"));
+	if (state == NODE_UNREACHABLE) {
+		const int code = findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "it is connected but does not answer");
+		return findings_blame(f, mux->name, findings_advise(f, busy_repair, code));
+	}
 	if (state == NODE_FENCED)
 		return findings_add(f, FAULT_MUX_WITHDRAWN, 0, w.object, w.command,
 		                    "it acknowledged changes too late, and announces no VIP until it has caught up");
@@ -241,7 +242,8 @@ static int judge_paths(const struct status_facts *facts, enum path_state state, 
 	return code;
 }
 
-// By the name of a host: who suffers when it is gone, unless that is just its VMs.
+// The hosts whose loss hits more than their own VMs: true for one that is a DIP itself, false for one that forwards for
+// VMs that have moved away.
 static json_t *find_affected(const struct store *state)
 {
 	json_t *hosts = json_object();
@@ -250,9 +252,9 @@ static json_t *find_affected(const struct store *state)
 		const struct store_mark *gone =
 			dip->move.first_host[0] != '\0' ? store_lookup_gone_host(state, &dip->dip) : NULL;
 		if (gone != NULL && strcmp(dip->move.first_host, gone->key.name) == 0)
-			json_object_set_new(hosts, gone->key.name, json_string("its VMs, and those that it forwards for,"));
+			json_object_set_new(hosts, gone->key.name, json_false());
 		else if (dip_info_is_machine(dip) && json_object_get(hosts, dip->host) == NULL)
-			json_object_set_new(hosts, dip->host, json_string("its DIPs"));
+			json_object_set_new(hosts, dip->host, json_true());
 	}
 	return hosts;
 }
@@ -297,6 +299,20 @@ static struct diagnosis diagnose_host(const struct status_facts *facts, const st
 	return (struct diagnosis){ "", NULL };
 }
 
+// The other findings about that server follow from this one, which comes last so far.
+static void report_server_down(const char *name, struct findings *f)
+{
+	struct finding *last = &f->items[f->n - 1];
+	char effect[sizeof last->text];
+	memcpy(effect, last->text, sizeof effect);
+	(void)text_format(last->text, sizeof last->text,
+	                  "the server is down. Start it, or run `anantactl server replace %s` if it is lost. Meanwhile, %s",
+	                  name, effect);
+	last->repair = "check the server's power and network. If it is lost, run `anantactl server replace` with its name";
+	last->is_server_down = true;
+	(void)text_copy(last->server, sizeof last->server, name);
+}
+
 static int judge_host(const struct status_facts *facts, const json_t *affected, const struct node_status *host,
                       struct findings *f)
 {
@@ -306,7 +322,10 @@ static int judge_host(const struct status_facts *facts, const json_t *affected, 
 	if (gone != NULL ? mark_is_dormant(&gone->info) : !node_is_unreachable(host))
 		return 0;
 	const struct diagnosis d = diagnose_host(facts, host);
-	const char *who = json_string_value(json_object_get(affected, host->name));
+	const json_t *is_machine = json_object_get(affected, host->name);
+	const char *who = "its VMs";
+	if (is_machine != NULL)
+		who = json_is_true(is_machine) ? "its DIPs" : "its VMs, and those that it forwards for,";
 	int code;
 	host_reach_format(facts->state, host, reach);
 	if (gone != NULL && store_mark_is_awaited(gone))
@@ -314,11 +333,15 @@ static int judge_host(const struct status_facts *facts, const json_t *affected, 
 		                    "%s, so its DIPs get no connections", reach);
 	else if (gone != NULL)
 		code = findings_add(f, FAULT_HOST_GONE, gone->info.since_ms, w.object, w.command,
-		                    "%s get no new connections: %s%s", who != NULL ? who : "its VMs", d.sign,
+		                    "%s get no new connections: %s%s", who, d.sign,
 		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
 	else
 		code = findings_add(f, FAULT_HOST_AWAY, 0, w.object, w.command, "its agent does not answer the managers%s%s",
 		                    reach[0] != '\0' ? "; " : "", reach);
+	const bool is_server = server_has_mux(facts, host->name) || json_is_true(is_machine);
+	const bool is_silent = d.repair == NULL && (gone == NULL || !store_mark_is_awaited(gone));
+	if (code == 0 && is_server && is_silent && !facts->is_partial && !server_shows_life(facts, host->name))
+		report_server_down(host->name, f);
 	return findings_advise(f, d.repair, code);
 }
 

@@ -39,6 +39,20 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 	return repair;
 }
 
+// The first of the hosts whose loss explains all that the endpoint lacks. NULL: it has another fault, too.
+static const char *find_gone_host(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
+{
+	const char *host = NULL;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
+		if (h.gone == NULL && (h.is_detached || h.closed != NULL || h.unhealthy != NULL))
+			return NULL;
+		if (h.gone != NULL && host == NULL)
+			host = h.gone->key.name;
+	}
+	return host;
+}
+
 static const char *describe_new_connections(const struct endpoint_verdict *v)
 {
 	if (v->is_refusing)
@@ -67,14 +81,14 @@ static int judge_endpoint(const struct store *state, const struct vip_config *vi
 			f, "add a DIP to the endpoint, or remove the endpoint",
 			findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "it has no DIPs: new connections are refused"));
 	const char *repair = describe_dips(state, vip, e, dips, sizeof dips);
+	const uint32_t n_unfit = v.n_dips - v.n_fit - v.n_drained;
+	int code;
 	if (endpoint_grade(&v) == GRADE_DOWN)
-		return findings_advise(
-			f, repair,
-			findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "%s%s", describe_new_connections(&v), dips));
-	const int code = findings_add(f, FAULT_DIPS_DOWN, 0, object, command, "%u of %u DIPs get%s no new connections%s",
-	                              v.n_dips - v.n_fit - v.n_drained, v.n_dips,
-	                              v.n_dips - v.n_fit - v.n_drained == 1 ? "s" : "", dips);
-	return findings_advise(f, repair, code);
+		code = findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "%s%s", describe_new_connections(&v), dips);
+	else
+		code = findings_add(f, FAULT_DIPS_DOWN, 0, object, command, "%u of %u DIPs get%s no new connections%s", n_unfit,
+		                    v.n_dips, n_unfit == 1 ? "s" : "", dips);
+	return findings_blame(f, find_gone_host(state, vip, e), findings_advise(f, repair, code));
 }
 
 static int judge_vm(const struct store *state, const struct vip_config *vip, struct findings *f)

@@ -42,7 +42,7 @@ json_t *overview_make(const struct status_facts *facts, struct findings *finding
 	json_t *o =
 		json_pack("{s:o, s:s, s:o, s:I, s:o}", "time", json_from_time(facts->now_ms), "verdict",
 	              findings->n > 0 ? finding_severity_name(findings->items) : "ok", "findings", first, "more_findings",
-	              (json_int_t)n_more, "notes", facts->is_partial ? json_array() : cluster_notes_make(facts->managers));
+	              (json_int_t)n_more, "notes", facts->is_partial ? json_array() : cluster_notes_of_site(facts, &s));
 	status_json_put_counts(o, &s, facts->state != NULL);
 	if (facts->is_partial)
 		json_object_set_new(o, "managers", json_null());

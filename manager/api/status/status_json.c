@@ -63,6 +63,8 @@ json_t *status_json_finding(const struct finding *f)
 		json_pack("{s:s, s:s, s:s, s:s, s:o, s:s, s:s, s:o}", "severity", finding_severity_name(f), "what", f->what,
 	              "object", f->object, "text", f->text, "since", json_from_time(f->since_ms), "command", f->command,
 	              "repair", f->repair, "link", make_link(f));
+	if (f->cause[0] != '\0')
+		json_object_set_new(finding, "caused_by", json_string(f->cause));
 	if (finding_get_vip(f, &vip))
 		json_object_update_new(finding, json_pack("{s:o, s:s*, s:s*}", "vip", json_from_addr(&vip), "name",
 		                                          f->vip_name[0] != '\0' ? f->vip_name : NULL, "tenant",
@@ -160,6 +162,6 @@ json_t *status_json_make(const struct status_facts *facts, const struct findings
 	json_object_set_new(document, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "rollback", make_rollback(facts->managers));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
-	json_object_set_new(document, "notes", cluster_notes_make(facts->managers));
+	json_object_set_new(document, "notes", cluster_notes_of_site(facts, &s));
 	return document;
 }

@@ -17,6 +17,7 @@ static const struct shape shapes[] = {
 	{ "Finding",
 	  "{severity: 'fail'|'warn', what: string (its kind), object: string, text: string, since: time|null, "
 	  "command: string (the arguments of anantactl that tell more), repair: string, link: FindingLink|null, "
+	  "caused_by?: string (the object of the finding that explains this one), "
 	  "vip?: address (if it is about one), name?: string (of that VIP), tenant?: string}",
 	  "Something that is wrong." },
 	{ "FindingLink", "{kind: 'vip'|'mux'|'host'|'pool', name: string}", "The object that a finding is about." },

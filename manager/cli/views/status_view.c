@@ -18,17 +18,55 @@ static uint32_t count_of(const json_t *object, const char *field)
 	return (uint32_t)json_get_number(object, field);
 }
 
-static void print_verdict(uint32_t n, uint32_t n_away, bool has_colours, FILE *out)
+static bool has_note(const json_t *notes, enum note_type type)
 {
-	const char *colour = n > 0 ? COLOUR_RED : n_away > 0 ? COLOUR_YELLOW : COLOUR_GREEN;
+	for (size_t i = 0; i < json_array_size(notes); i++)
+		if (strcmp(json_get_text(json_array_get(notes, i), "what"), note_rows[type].word) == 0)
+			return true;
+	return false;
+}
+
+static void print_verdict(uint32_t n, uint32_t n_away, bool has_lost_manager, bool has_colours, FILE *out)
+{
+	const char *colour = n_away > 0 || has_lost_manager ? COLOUR_YELLOW : COLOUR_GREEN;
+	if (n > 0)
+		colour = COLOUR_RED;
 	fputs(has_colours ? colour : "", out);
-	if (n == 0 && n_away > 0)
-		fprintf(out, "nothing has failed, but %u VIP%s withdrawn or diverted", n_away, n_away == 1 ? " is" : "s are");
-	else if (n == 0)
-		fputs("all is well", out);
-	else
+	if (n > 0)
 		fprintf(out, "%u thing%s wrong", n, n == 1 ? " is" : "s are");
+	else if (n_away > 0)
+		fprintf(out, "nothing has failed, but %u VIP%s withdrawn or diverted", n_away, n_away == 1 ? " is" : "s are");
+	else
+		fputs(has_lost_manager ? "nothing has failed, but only one manager is left" : "all is well", out);
 	fprintf(out, "%s\n", has_colours ? COLOUR_NONE : "");
+}
+
+static void print_effects(const json_t *effects, FILE *out)
+{
+	char subject[FINDING_SUBJECT_BYTES];
+	const size_t n = json_array_size(effects);
+	for (size_t i = 0; i < n && i < FINDINGS_SHOWN_PER_KIND; i++) {
+		const json_t *f = json_array_get(effects, i);
+		finding_format_subject(json_get_text(f, "object"), json_get_text(f, "name"), json_get_text(f, "tenant"),
+		                       subject);
+		fprintf(out, "      %s: %s\n", subject, json_get_text(f, "text"));
+	}
+	if (n > FINDINGS_SHOWN_PER_KIND)
+		fprintf(out, "      and %zu more effects; `-o json` has all\n", n - FINDINGS_SHOWN_PER_KIND);
+}
+
+// Returns the findings that no other one explains. `effects` gets lists of the others, by the object of their cause.
+static json_t *sort_out_effects(const json_t *findings, json_t *effects)
+{
+	json_t *causes = json_array();
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		json_t *f = json_array_get(findings, i);
+		const char *cause = json_string_value(json_object_get(f, "caused_by"));
+		if (cause != NULL && json_object_get(effects, cause) == NULL)
+			json_object_set_new(effects, cause, json_array());
+		json_array_append(cause != NULL ? json_object_get(effects, cause) : causes, f);
+	}
+	return causes;
 }
 
 static void print_finding(const json_t *f, bool has_colours, FILE *out)
@@ -46,12 +84,16 @@ static const char *kind_at(const json_t *findings, size_t i)
 	return json_get_text(json_array_get(findings, i), "what");
 }
 
-static void print_findings(const json_t *findings, bool has_colours, FILE *out)
+static void print_findings(const json_t *findings, json_t *effects, bool has_colours, FILE *out)
 {
 	uint32_t n = 0; // of this kind, so far
 	for (size_t i = 0; i < json_array_size(findings); i++) {
-		if (n++ < FINDINGS_SHOWN_PER_KIND)
+		const char *object = json_get_text(json_array_get(findings, i), "object");
+		if (n++ < FINDINGS_SHOWN_PER_KIND) {
 			print_finding(json_array_get(findings, i), has_colours, out);
+			print_effects(json_object_get(effects, object), out);
+			json_object_del(effects, object);
+		}
 		if (strcmp(kind_at(findings, i + 1), kind_at(findings, i)) == 0)
 			continue;
 		if (n > FINDINGS_SHOWN_PER_KIND)
@@ -187,13 +229,18 @@ static void print_vips(const json_t *vips, FILE *out)
 
 void status_view_print(const json_t *status, bool has_colours, FILE *out)
 {
-	const json_t *findings = json_object_get(status, "findings");
+	json_t *effects = json_object();
+	json_t *findings = sort_out_effects(json_object_get(status, "findings"), effects);
+	const json_t *notes = json_object_get(status, "notes");
 	const json_t *managers = json_object_get(status, "managers");
 	const json_t *vips = json_object_get(status, "vips");
 	const json_t *certificate = json_object_get(status, "first_certificate");
-	print_verdict((uint32_t)json_array_size(findings), count_of(vips, "away"), has_colours, out);
-	print_findings(findings, has_colours, out);
-	status_view_print_notes(json_object_get(status, "notes"), "note  ", out);
+	print_verdict((uint32_t)json_array_size(findings), count_of(vips, "away"),
+	              has_note(notes, CLUSTER_NOTE_MANAGER_LOST), has_colours, out);
+	print_findings(findings, effects, has_colours, out);
+	json_decref(findings);
+	json_decref(effects);
+	status_view_print_notes(notes, "note  ", out);
 	fprintf(out, "\nmanagers      %u of %u answer, ", count_of(managers, "answering"), count_of(managers, "members"));
 	if (json_get_number(managers, "leader") != 0)
 		fprintf(out, "manager %llu leads\n", (unsigned long long)json_get_number(managers, "leader"));

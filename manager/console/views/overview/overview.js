@@ -37,7 +37,7 @@ function sample({ map }, time) {
 
 /** @param {Overview} overview */
 function headline({ findings, more_findings: more }) {
-  const n = findings.length + more;
+  const n = findings.filter((finding) => !finding.caused_by).length + more;
   return n ? `${more ? "At least " : ""}${counted(n, "problem needs", "problems need")} attention` : "All is well";
 }
 
@@ -53,7 +53,10 @@ function subjectOf({ link: target, object, vip, name, tenant }) {
 
 /** @param {Overview} overview @param {boolean} isStale */
 function summary(overview, isStale) {
-  const { findings } = overview;
+  // An effect is listed under its cause, unless the overview has cut that off.
+  const causes = new Set(overview.findings.filter((finding) => !finding.caused_by).map((finding) => finding.object));
+  const findings = overview.findings.filter((finding) => !causes.has(finding.caused_by ?? ""));
+  const effectsOf = (/** @type {string} */ object) => overview.findings.filter((finding) => finding.caused_by === object);
   if (!findings.length && isStale) {
     return verdict("idle", "The site's state is unknown", "All was well at the last update.");
   }
@@ -64,7 +67,9 @@ function summary(overview, isStale) {
       key: `${finding.what} ${finding.object}`,
       tone: finding.severity,
       title: [h("strong", {}, label(finding.what)), subjectOf(finding)],
-      text: [h("p", {}, prose(capital(finding.text))), seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
+      text: [h("p", {}, prose(capital(finding.text))),
+        effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(capital(`${effect.object}: ${effect.text}`)))),
+        seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
       time: finding.since,
     }))),
     findings.length > FIRST_FINDINGS && h("footer", {},
