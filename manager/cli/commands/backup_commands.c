@@ -1,97 +1,34 @@
-// anantactl cluster backup, restore. The file is one line of text, which says what it is, and the bytes of a snapshot:
-//
-//   ananta-backup 1 version=214 bytes=18344 hash=5b1f0c...
+// anantactl cluster backup, restore and inspect. common/wire/backup_file.h has the format.
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "common/base/check.h"
-#include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/input_file.h"
 #include "common/io/new_file.h"
 #include "common/model/schema.h"
+#include "common/wire/backup_file.h"
 #include "common/wire/changes.h"
+#include "manager/cli/commands/repair_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/documents/config_diff.h"
 #include "manager/cli/changes/apply_print.h"
 #include "manager/client/transaction.h"
 #include "manager/cli/commands/cluster_commands.h"
+#include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/state/cluster_state_adopt.h"
+#include "manager/documents/config_files.h"
 
-enum { LINE_BYTES = 128, PART_BYTES = 512 * 1024, FILE_MAX_BYTES = ADOPTION_MAX_BYTES };
+enum { PART_BYTES = 512 * 1024, FILE_MAX_BYTES = ADOPTION_MAX_BYTES };
 
-// ---- the file ----
-
-static int write_all(int fd, const void *data, size_t n)
-{
-	const uint8_t *at = data;
-	while (n > 0) {
-		ssize_t written = write(fd, at, n);
-		if (written <= 0)
-			return -1;
-		at += written;
-		n -= (size_t)written;
-	}
-	return 0;
-}
-
-// As a whole or not at all: under another name first.
-static enum status write_file(const char *path, uint64_t version, const uint8_t *bytes, size_t n)
-{
-	char line[LINE_BYTES];
-	char new_path[4096];
-	if (!text_format(new_path, sizeof new_path, "%s.new", path)) {
-		cli_complain("FILE: the path is too long");
-		return STATUS_USAGE;
-	}
-	CHECK(text_format(line, sizeof line, "ananta-backup 1 version=%" PRIu64 " bytes=%zu hash=%016" PRIx64 "\n", version,
-	                  n, hash_bytes(bytes, n, 0)));
-	if (strcmp(path, "-") == 0) {
-		if (write_all(STDOUT_FILENO, line, strlen(line)) == 0 && write_all(STDOUT_FILENO, bytes, n) == 0)
-			return STATUS_DONE;
-		cli_complain("the backup cannot be written to standard output: %s", strerror(errno));
-		return STATUS_USAGE;
-	}
-	int fd = new_file_create(new_path, 0600);
-	bool ok = fd >= 0 && write_all(fd, line, strlen(line)) == 0 && write_all(fd, bytes, n) == 0 && fsync(fd) == 0 &&
-	          rename(new_path, path) == 0;
-	int reason = errno;
-	if (fd >= 0)
-		close(fd);
-	if (ok)
-		return STATUS_DONE;
-	(void)unlink(new_path);
-	cli_complain("%s: %s", fd < 0 && reason == EEXIST ? new_path : path, strerror(reason));
-	return STATUS_USAGE;
-}
-
-// The snapshot inside the file's bytes, when it is whole.
-static int find_snapshot(const uint8_t *bytes, size_t n, const uint8_t **ret_snapshot, size_t *ret_n, struct error *err)
-{
-	char line[LINE_BYTES] = "";
-	uint64_t version;
-	uint64_t hash;
-	size_t n_snapshot;
-	const uint8_t *end = memchr(bytes, '\n', n < LINE_BYTES ? n : LINE_BYTES);
-	if (end != NULL)
-		memcpy(line, bytes, (size_t)(end - bytes));
-	if (sscanf(line, "ananta-backup 1 version=%" SCNu64 " bytes=%zu hash=%" SCNx64, &version, &n_snapshot, &hash) != 3)
-		return error_set(err, ERR_INVALID, "is not a backup of `anantactl cluster backup`");
-	size_t n_head = (size_t)(end - bytes) + 1;
-	if (n - n_head != n_snapshot || hash_bytes(bytes + n_head, n_snapshot, 0) != hash)
-		return error_set(err, ERR_INVALID, "is damaged: %zu bytes of %zu are present, or the checksum is wrong",
-		                 n - n_head, n_snapshot);
-	*ret_snapshot = bytes + n_head;
-	*ret_n = n_snapshot;
-	return 0;
-}
-
-// ---- the commands ----
+// ---- reading ----
 
 struct summary {
 	uint64_t version;
@@ -100,6 +37,8 @@ struct summary {
 	uint64_t last_manager;
 	struct cluster_info cluster;
 	struct cluster_settings settings;
+	struct lineage managers; // has only those
+	struct cluster_event last_event;
 };
 
 static int summarise(struct change *c, void *user)
@@ -110,6 +49,8 @@ static int summarise(struct change *c, void *user)
 		summary->cluster = c->cluster;
 	if (c->key.kind == OBJECT_SETTINGS && !c->is_delete)
 		summary->settings = c->settings;
+	if (c->key.kind == OBJECT_MANAGER && !c->is_delete)
+		lineage_remember(&summary->managers, c->manager.id, c->manager.api);
 	return 0;
 }
 
@@ -122,6 +63,8 @@ static int decode(const uint8_t *bytes, size_t n, struct summary *ret_summary, s
 		                             .schema = rest.schema,
 		                             .last_manager = rest.last_manager,
 		                             .settings = cluster_settings_default() };
+	if (rest.events.n > 0)
+		ret_summary->last_event = rest.events.items[rest.events.n - 1];
 	state_snapshot_fini(&rest);
 	return snapshot_decode_objects(bytes, n, summarise, ret_summary, err);
 }
@@ -138,11 +81,96 @@ static int read_backup(const char *path, struct backup_file *f, struct error *er
 	size_t n = 0;
 	if (input_file_read(path, FILE_MAX_BYTES, &f->bytes, &n, err) != 0)
 		return err->code;
-	if (find_snapshot((uint8_t *)f->bytes, n, &f->snapshot, &f->n_snapshot, err) != 0 ||
+	if (backup_file_find_snapshot((uint8_t *)f->bytes, n, &f->snapshot, &f->n_snapshot, err) != 0 ||
 	    decode(f->snapshot, f->n_snapshot, &f->summary, err) != 0)
 		return error_prefix(err, "%s: ", input_file_name(path));
 	return 0;
 }
+
+// ---- writing ----
+
+// A restore or a recovery goes back in the site's history, and its versions then overtake those of the lost changes. The
+// events tell the two apart, as far back as the state keeps them.
+static bool descends_from(const struct backup_file *fresh, const struct summary *old)
+{
+	struct state_snapshot rest;
+	if (snapshot_decode_rest(fresh->snapshot, fresh->n_snapshot, &rest, &(struct error){ 0 }) != 0)
+		return false;
+	bool is_so = old->last_event.seq <= fresh->summary.last_event.seq;
+	for (const struct cluster_event *e = rest.events.items; e < rest.events.items + rest.events.n; e++)
+		if (e->seq == old->last_event.seq)
+			is_so = e->time_ms == old->last_event.time_ms;
+	state_snapshot_fini(&rest);
+	return is_so;
+}
+
+struct kept_backup {
+	const char *why; // NULL: the new backup has all that the file had
+	char path[PATH_MAX];
+};
+
+static void compare_with_file(const char *path, const struct backup_file *fresh, struct kept_backup *kept)
+{
+	struct backup_file old = { 0 };
+	struct stat file;
+	if (stat(path, &file) != 0 || !S_ISREG(file.st_mode))
+		return;
+	const int code = read_backup(path, &old, &(struct error){ 0 });
+	if (code != 0)
+		kept->why = old.snapshot != NULL || old.bytes == NULL ? "cannot be compared with the new one" : NULL;
+	else if (old.summary.cluster.cluster_id != fresh->summary.cluster.cluster_id)
+		kept->why = "is from another cluster";
+	else if (old.summary.version > fresh->summary.version)
+		kept->why = "is from a later version of this cluster";
+	else if (!descends_from(fresh, &old.summary))
+		kept->why = "has changes that the cluster has lost since";
+	memory_free(old.bytes);
+	for (uint32_t i = 1; kept->why != NULL; i++)
+		if (!text_format(kept->path, sizeof kept->path, "%s.kept-%u", path, i) || lstat(kept->path, &file) != 0)
+			break;
+}
+
+static bool write_backup(int fd, const struct backup_file *f)
+{
+	char line[BACKUP_LINE_BYTES];
+	backup_file_format_line(f->summary.version, f->snapshot, f->n_snapshot, line);
+	return new_file_write(fd, line, strlen(line)) && new_file_write(fd, f->snapshot, f->n_snapshot);
+}
+
+// As a whole or not at all: under another name first.
+static enum status write_file(const char *path, const struct backup_file *f, struct kept_backup *kept)
+{
+	char new_path[PATH_MAX - 16]; // leaves room for the longer name of a file that is kept
+	if (!text_format(new_path, sizeof new_path, "%s.new", path)) {
+		cli_complain("FILE: the path is too long");
+		return STATUS_USAGE;
+	}
+	if (strcmp(path, "-") == 0) {
+		if (write_backup(STDOUT_FILENO, f))
+			return STATUS_DONE;
+		cli_complain("the backup cannot be written to standard output: %s", strerror(errno));
+		return STATUS_USAGE;
+	}
+	compare_with_file(path, f, kept);
+	const int fd = new_file_create(new_path, 0600);
+	bool ok = fd >= 0 && write_backup(fd, f) && fsync(fd) == 0;
+	if (ok && kept->why != NULL) {
+		ok = rename(path, kept->path) == 0;
+		if (ok)
+			cli_complain("warning: the earlier backup %s, so it is kept as %s", kept->why, kept->path);
+	}
+	ok = ok && rename(new_path, path) == 0;
+	const int reason = errno;
+	if (fd >= 0)
+		close(fd);
+	if (ok)
+		return STATUS_DONE;
+	(void)unlink(new_path);
+	cli_complain("%s: %s", fd < 0 && reason == EEXIST ? new_path : path, strerror(reason));
+	return STATUS_USAGE;
+}
+
+// ---- the commands ----
 
 // After a query, which has found the leader: a follower would answer too, and does not know.
 static bool needs_restore(struct cli *cli)
@@ -188,7 +216,8 @@ int backup_inspect(const char *path, struct backup_facts *ret_facts, struct erro
 		code = error_set(err, ERR_VERSION, "%s: was written by a newer release; install that one", path);
 	if (code == 0)
 		code = rehearse(f.snapshot, f.n_snapshot, err);
-	*ret_facts = (struct backup_facts){ f.summary.cluster.cluster_id, f.summary.last_manager, f.summary.n_vips };
+	*ret_facts = (struct backup_facts){ f.summary.cluster.cluster_id, f.summary.last_manager, f.summary.n_vips,
+		                                f.summary.managers };
 	memory_free(f.bytes);
 	return code;
 }
@@ -249,21 +278,26 @@ static void warn_of_walls(const struct store *before, const struct summary *back
 	plan_print_lost(&lost);
 }
 
-static enum status print_done(const struct cli *cli, const char *what, const char *path, uint64_t version,
-                              uint32_t n_vips, size_t n)
+// `kept` may be NULL.
+static void print_done(const struct cli *cli, const char *what, const char *path, uint64_t version,
+                       const struct backup_file *f, const char *kept)
 {
-	if (cli->options->is_json)
-		cli_print_json(json_pack("{s:s, s:s, s:I, s:i, s:I}", "result", what, "file", cli_shown(path), "version",
-		                         (json_int_t)version, "vips", (int)n_vips, "bytes", (json_int_t)n));
-	else
-		printf("%s %s: version %" PRIu64 ", %u VIPs, %zu bytes\n", cli_shown(path), what, version, n_vips, n);
-	return STATUS_DONE;
+	if (!cli->options->is_json) {
+		printf("%s %s: version %" PRIu64 ", %u VIPs, %zu bytes\n", cli_shown(path), what, version, f->summary.n_vips,
+		       f->n_snapshot);
+		return;
+	}
+	json_t *result = json_pack("{s:s, s:s, s:I, s:i, s:I}", "result", what, "file", cli_shown(path), "version",
+	                           (json_int_t)version, "vips", (int)f->summary.n_vips, "bytes", (json_int_t)f->n_snapshot);
+	if (kept != NULL)
+		json_object_set_new(result, "kept", json_string(cli_shown(kept)));
+	cli_print_json(result);
 }
 
 enum status backup_write(struct cli *cli, const char *operand)
 {
 	struct error err = { 0 };
-	struct summary snapshot;
+	struct kept_backup kept = { 0 };
 	uint8_t *bytes = NULL;
 	size_t n = 0;
 	const bool is_stdout = strcmp(operand, "-") == 0;
@@ -281,10 +315,11 @@ enum status backup_write(struct cli *cli, const char *operand)
 		status = cli_report(&err);
 	if (status != STATUS_DONE)
 		return status;
-	if (decode(bytes, n, &snapshot, &err) == 0) {
-		status = write_file(operand, snapshot.version, bytes, n);
+	struct backup_file f = { .snapshot = bytes, .n_snapshot = n };
+	if (decode(bytes, n, &f.summary, &err) == 0) {
+		status = write_file(operand, &f, &kept);
 		if (status == STATUS_DONE && !is_stdout)
-			print_done(cli, "written", operand, snapshot.version, snapshot.n_vips, n);
+			print_done(cli, "written", operand, f.summary.version, &f, kept.why != NULL ? kept.path : NULL);
 	} else {
 		cli_complain("%s: %s", operand, err.text);
 		status = STATUS_REFUSED;
@@ -319,13 +354,34 @@ enum status backup_restore(struct cli *cli, const char *operand)
 	if (read_backup(operand, &f, &err) != 0)
 		cli_complain("%s", err.text);
 	else
+		status = repair_found_cluster(cli);
+	if (status == STATUS_DONE)
 		status = prepare_cluster(cli, f.summary.schema, f.snapshot, f.n_snapshot);
 	if (status == STATUS_DONE)
 		status = send_parts(cli, f.snapshot, f.n_snapshot, &version);
 	if (status == STATUS_DONE) {
-		print_done(cli, "restored", operand, version, f.summary.n_vips, f.n_snapshot);
+		print_done(cli, "restored", operand, version, &f, NULL);
 		warn_of_walls(&cli->state, &f.summary);
 	}
 	memory_free(f.bytes);
 	return status;
+}
+
+enum status backup_print(struct cli *cli, const char *operand)
+{
+	struct backup_file f = { 0 };
+	struct state_snapshot rest;
+	struct error err = { 0 };
+	store_init(&cli->state);
+	int code = read_backup(operand, &f, &err);
+	if (code == 0)
+		code = snapshot_decode_store(f.snapshot, f.n_snapshot, &cli->state, &rest, &err);
+	memory_free(f.bytes);
+	if (code != 0) {
+		cli_complain("%s", err.text);
+		return STATUS_USAGE;
+	}
+	state_snapshot_fini(&rest);
+	cli_print_json(config_set_make(&cli->state, options_get(cli->options, OPTION_TENANT)));
+	return STATUS_DONE;
 }

@@ -5,6 +5,7 @@
 #include "common/base/reason.h"
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
+#include "manager/cli/commands/repair_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/shell/table.h"
@@ -14,7 +15,7 @@
 
 static const char *role_of(const struct replica_view *r)
 {
-	if (!r->has_answered)
+	if (!r->has_answered && !r->has_lost_data)
 		return "unreachable";
 	if (r->reply.is_leader)
 		return "leader";
@@ -85,6 +86,10 @@ static void print_notes(const struct cluster_view *v)
 	const struct cluster_reply *best = cluster_view_best(v);
 	if (cluster_reply_counter(best, "foreign_nodes", 0) != 0)
 		puts("\nsome nodes hold the state of another cluster, and may need a restore: see `anantactl status`");
+	for (const struct replica_view *r = v->items; r < v->items + v->n; r++)
+		for (uint32_t i = 0; r->has_answered && i < r->reply.n_rivals; i++)
+			printf("\nmanager %llu at %s runs apart from %s: see `anantactl status`\n",
+			       (unsigned long long)r->reply.rivals[i].id, r->reply.rivals[i].api, r->info.api);
 	print_passed_over(best);
 	json_t *notes = cluster_notes_make(v);
 	status_view_print_notes(notes, "\n", stdout);
@@ -96,11 +101,12 @@ static json_t *make_replica_json(const struct replica_view *r)
 	char digest[24];
 	json_t *document = json_pack("{s:I, s:s, s:s, s:s, s:s}", "id", (json_int_t)r->info.id, "api", r->info.api, "raft",
 	                             r->info.raft, "member", member_of(r), "role", role_of(r));
-	if (r->has_answered) {
+	if (r->has_answered || r->has_lost_data) {
 		json_object_set_new(document, "term", json_integer((json_int_t)r->reply.term));
 		json_object_set_new(document, "applied", json_integer((json_int_t)r->reply.applied_index));
 		json_object_set_new(document, "version", json_integer((json_int_t)r->reply.version));
 		json_object_set_new(document, "program_version", json_string(r->reply.program_version));
+		json_object_set_new(document, "rivals", repair_make_rivals_json(&r->reply));
 		json_object_set_new(document, "counters", json_from_counters(r->reply.counters, r->reply.n_counters));
 		if (r->reply.digest != 0) {
 			(void)text_format(digest, sizeof digest, "%016llx", (unsigned long long)r->reply.digest);
@@ -153,7 +159,9 @@ static void print_summary(const struct cluster_view *v)
 		       (unsigned long long)best->version, best->n_subscribers);
 	table_print_rows("<ID API RAFT MEMBER ROLE RELEASE <BEHIND", rows);
 	for (uint32_t i = 0; i < v->n; i++)
-		if (!v->items[i].has_answered)
+		if (v->items[i].has_lost_data)
+			printf("\n%s has lost its data: see `anantactl status`\n", v->items[i].info.api);
+		else if (!v->items[i].has_answered)
 			printf("\n%s does not answer: %s\n", v->items[i].info.api, v->items[i].err.text);
 	print_notes(v);
 	if (has_busy_queue(best))
@@ -193,7 +201,7 @@ static void print_json(const struct cluster_view *v)
 static bool any_has_answered(const struct cluster_view *v)
 {
 	for (uint32_t i = 0; i < v->n; i++)
-		if (v->items[i].has_answered)
+		if (v->items[i].has_answered || v->items[i].has_lost_data)
 			return true;
 	return false;
 }
@@ -251,7 +259,9 @@ static enum status reset_nodes(struct cli *cli, const char *operand)
 		             "have; add --yes to confirm");
 		return STATUS_USAGE;
 	}
-	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
+	enum status status = repair_found_cluster(cli);
+	if (status == STATUS_DONE)
+		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE && credentials_certificate(cli->credentials)->identity.role != IDENTITY_OPERATOR)
 		return cli_report(&(struct error){ .code = ERR_DENIED, .text = "cluster reset-nodes needs the role operator" });
 	if (status == STATUS_DONE && !client_totals(cli->client).judges_traffic) { // of the same release
@@ -331,6 +341,12 @@ const struct command cluster_commands[] = {
 	  "cluster backup monday.ananta", backup_write },
 	{ "cluster", "restore", "FILE", 0, OPTION_YES, "restore a backup into a new cluster",
 	  "cluster restore monday.ananta", backup_restore },
+	{ "cluster", "inspect", "FILE", 0, OPTION_TENANT,
+	  "print the configuration in a backup, as `export` prints a site's", "cluster inspect monday.ananta",
+	  backup_print },
+	{ "cluster", "keep", "MANAGER", 0, OPTION_YES | OPTION_FORCE,
+	  "end a split of the site: the side of the manager at this address stays, and the other side yields",
+	  "cluster keep 192.0.2.11:7400", repair_keep_history },
 	{ "cluster", "reset-nodes", NULL, 0, OPTION_YES,
 	  "begin afresh without a backup: make muxes and agents drop the state of another cluster",
 	  "cluster reset-nodes --yes", reset_nodes },

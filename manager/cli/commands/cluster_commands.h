@@ -12,11 +12,13 @@ enum status member_transfer(struct cli *cli, const char *operand);
 // Those that move the whole state.
 enum status backup_write(struct cli *cli, const char *operand);
 enum status backup_restore(struct cli *cli, const char *operand);
+enum status backup_print(struct cli *cli, const char *operand);
 
 struct backup_facts {
 	uint64_t cluster_id;
 	uint64_t last_manager; // the highest number that a manager had
 	uint32_t n_vips;
+	struct lineage managers; // has only those
 };
 
 // Reads a backup, and makes sure that this release can restore it.

@@ -216,9 +216,10 @@ static int count_operands(const struct command *c)
 // Is the output all that it is for? Others have made their change, whatever becomes of the sentence that says so.
 static bool only_prints(const struct command *c, const struct options *o)
 {
-	static const char *const verbs[] = { "list", "show", "history", "whohad", "lookup", "status", "plan", "check" };
+	static const char *const verbs[] = { "list",   "show", "history", "whohad", "lookup",
+		                                 "status", "plan", "check",   "inspect" };
 	if (c->verb == NULL)
-		return (c->optional & OPTION_DRY_RUN) == 0 || options_has(o, OPTION_DRY_RUN);
+		return (c->optional & (OPTION_DRY_RUN | OPTION_YES)) == 0 || options_has(o, OPTION_DRY_RUN);
 	for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
 		if (strcmp(c->verb, verbs[i]) == 0)
 			return true;

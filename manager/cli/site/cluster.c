@@ -55,11 +55,19 @@ int site_cluster_run(const char *const *words, struct error *err)
 	return context_read(SITE_DIR, &c, err) != 0 ? err->code : system_run(argv, err);
 }
 
-uint64_t site_cluster_own_id(void)
+bool site_cluster_read_own(struct replica_info *ret_own)
 {
 	struct manager_config config;
 	struct error err = { 0 };
-	return manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &err) == 0 ? config.id : 0;
+	const bool is_read = manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &err) == 0;
+	*ret_own = is_read ? *manager_config_lookup(&config, config.id) : (struct replica_info){ 0 };
+	return is_read;
+}
+
+uint64_t site_cluster_own_id(void)
+{
+	struct replica_info own;
+	return site_cluster_read_own(&own) ? own.id : 0;
 }
 
 int site_cluster_ask_agent(struct message *ret_reply, struct error *err)

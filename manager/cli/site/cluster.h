@@ -16,6 +16,7 @@ NODISCARD int site_cluster_run(const char *const *words, struct error *err);
 
 // 0: this machine has no manager.
 uint64_t site_cluster_own_id(void);
+bool site_cluster_read_own(struct replica_info *ret_own); // with its addresses; all 0 if it has none
 
 // *ret_reply is for message_fini on success.
 NODISCARD int site_cluster_ask_agent(struct message *ret_reply, struct error *err);

@@ -7,7 +7,7 @@
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/site/cluster.h"
-#include "manager/cli/site/consent.h"
+#include "manager/cli/shell/consent.h"
 #include "manager/cli/site/removal.h"
 #include "manager/cli/site/rotation.h"
 
@@ -36,6 +36,17 @@ static enum status check_expulsion(const struct cli *cli, const char *operand, c
 	return STATUS_REFUSED;
 }
 
+// The nodes leave last, so an expulsion that has revoked the manager and still finds them was interrupted. Nothing shows
+// that for a server without nodes, which is therefore expelled again in full.
+static bool was_interrupted(const struct cli *cli, const struct expulsion *e)
+{
+	const struct lost_server *lost = &e->removal.lost;
+	if (lost->former_manager_id == 0)
+		return false;
+	const bool is_revoked = store_lookup_standing(&cli->state, &e->identities[0]) != NULL;
+	return lost->name[0] == '\0' || (is_revoked && (lost->has_mux || lost->has_host));
+}
+
 // Nothing records the machine of a manager that has left, so any machine may hold the issuer of that time.
 static enum status decide_on_issuer(struct cli *cli, struct expulsion *e)
 {
@@ -43,12 +54,13 @@ static enum status decide_on_issuer(struct cli *cli, struct expulsion *e)
 	const uint64_t id = e->removal.lost.manager_id;
 	const uint64_t n_departed = cluster_view_best(&e->removal.managers)->last_manager - cli->state.managers.n;
 	const bool is_demanded = options_has(cli->options, OPTION_NEW_CA);
+	const bool has_key = id != 0 || was_interrupted(cli, e);
 	if (id == 0 && n_departed == 0 && !is_demanded)
 		return STATUS_DONE;
 	const enum status status = rotation_ask_managers(cli, id, &e->rotation);
 	for (const struct manager_issuers *m = r->managers; m < r->managers + r->n_managers; m++)
-		e->rotates |= m->has_issuer && (id != 0 || n_departed > m->list.n_departed || m->list.is_replacing);
-	if (status == STATUS_DONE && e->rotates && id == 0)
+		e->rotates |= m->has_issuer && (has_key || n_departed > m->list.n_departed || m->list.is_replacing);
+	if (status == STATUS_DONE && e->rotates && !has_key)
 		fprintf(stderr, "A manager has left since the issuer was made, and may have run on this machine.\n");
 	e->rotates |= is_demanded;
 	return status;
@@ -118,6 +130,7 @@ static enum status revoke_identities(struct cli *cli, struct expulsion *e)
 }
 
 // The manager leaves first, since it may have to hand its vote over, and a revoked one is not heard.
+// The nodes leave last, so that a repetition still finds the server by its address.
 static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 {
 	struct removal *r = &e->removal;
@@ -136,11 +149,15 @@ static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE)
 		status = revoke_identities(cli, e);
-	if (status == STATUS_DONE && r->changes.n > 0)
-		status = removal_submit(cli, r, &e->version);
 	if (status == STATUS_DONE && e->rotates)
 		status = rotation_run(cli, &e->rotation);
-	return status == STATUS_DONE ? rotation_replace_keys(cli) : status;
+	if (status == STATUS_DONE)
+		status = rotation_replace_keys(cli);
+	if (status == STATUS_DONE && r->changes.n > 0)
+		status = removal_submit(cli, r, &e->version);
+	if (status != STATUS_DONE)
+		cli_complain("the expulsion is unfinished; run the same command again");
+	return status;
 }
 
 static void print_expulsion(const struct cli *cli, const char *operand, const struct expulsion *e)

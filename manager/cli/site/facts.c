@@ -77,6 +77,7 @@ static void gather_unit(const struct site_role_info *info, struct role_facts *f)
 	f->is_installed =
 		unit != NULL && strstr(unit, "=loaded\n") != NULL && system_says(WORDS(info->program, "--version"), "");
 	f->is_started = unit != NULL && strstr(unit, "=active\n") != NULL && strstr(unit, "=enabled\n") != NULL;
+	f->is_restarting = unit != NULL && strstr(unit, "activating\n") != NULL;
 	memory_free(unit);
 }
 
@@ -152,23 +153,64 @@ static int gather_authority(const struct site_request *r, struct site_facts *f, 
 	return err->code;
 }
 
-static void count_managers(const struct cluster_view *view, uint64_t own_id, struct cluster_facts *c)
+// Raft's rule: the log whose last entry has the higher term, and then the longer one. What a manager has applied says
+// nothing after a restart, but it is all that an older release reports.
+static bool is_ahead(const struct cluster_reply *other, const struct cluster_reply *own)
 {
-	uint64_t applied = 0;
+	const uint64_t terms[] = { cluster_reply_counter(other, "log_last_term", 0),
+		                       cluster_reply_counter(own, "log_last_term", 0) };
+	if (terms[0] == 0 || terms[1] == 0)
+		return other->applied_index > own->applied_index;
+	if (terms[0] != terms[1])
+		return terms[0] > terms[1];
+	return cluster_reply_counter(other, "log_last_index", 0) > cluster_reply_counter(own, "log_last_index", 0);
+}
+
+static bool is_on_machine(const struct site *s, const char *api)
+{
+	struct ip_addr addr;
+	uint16_t port;
+	if (ip_endpoint_parse(api, &addr, &port, NULL) != 0)
+		return false;
+	return ip_addr_equal(&addr, &site_address(s, false)->addr) || ip_addr_equal(&addr, &site_address(s, true)->addr);
+}
+
+static void compare_with_others(const struct cluster_view *view, const struct cluster_reply *own,
+                                struct cluster_facts *c)
+{
+	const struct cluster_reply *best = own;
+	for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
+		if (m->is_member && m->has_answered && is_ahead(&m->reply, best))
+			best = &m->reply;
+	c->ahead_id = best != own ? best->id : 0;
+	for (uint32_t i = 0; i < own->n_rivals; i++)
+		if (own->rivals[i].leads)
+			memcpy(c->rival, own->rivals[i].api, sizeof c->rival);
+}
+
+// Another history of the site may have given this machine's number to another manager, so the address must fit, too.
+static void count_managers(const struct cluster_view *view, const struct site *s, struct cluster_facts *c)
+{
+	struct replica_info own = { 0 };
+	if (join_roles_have(s->roles, JOIN_MANAGER))
+		(void)site_cluster_read_own(&own);
 	for (const struct replica_view *m = view->items; m < view->items + view->n; m++) {
-		const bool is_own = m->info.id == own_id && own_id != 0;
+		const bool is_here = strcmp(m->info.api, own.api) == 0 || is_on_machine(s, m->info.api);
+		const bool is_own = is_here && m->info.id == own.id && own.id != 0;
 		const bool is_other = m->is_member && !is_own;
+		if (m->is_member && is_here)
+			c->listed_id = m->info.id;
 		c->is_member |= m->is_member && is_own;
 		c->is_up |= m->has_answered && is_own;
+		c->has_lost_data |= m->has_lost_data && is_here;
 		c->n_others += is_other;
 		c->n_others_up += is_other && m->has_answered;
 		if (m->has_answered && is_own)
-			applied = m->reply.applied_index;
+			compare_with_others(view, &m->reply, c);
 	}
-	for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
-		if (m->is_member && m->has_answered && m->reply.applied_index > applied)
-			c->ahead_id = m->info.id;
-	c->is_removed = c->has_leader && own_id != 0 && !c->is_member;
+	const struct replica_view *hidden = cluster_view_hidden_leader(view);
+	c->hidden_leader_id = hidden != NULL ? hidden->info.id : 0;
+	c->is_removed = c->has_leader && own.id != 0 && !c->is_member;
 	c->cluster_id = cluster_view_best(view)->cluster_id;
 }
 
@@ -192,19 +234,21 @@ static bool is_node_refused(const struct site_facts *f)
 	return false;
 }
 
-static void gather_cluster(struct site_facts *f)
+// A repair that was interrupted may have left this machine's manager restarting, so its repetition waits even if nobody
+// answers.
+static void gather_cluster(const struct site_request *r, struct site_facts *f)
 {
 	const char *tls_dir = f->has_operator ? SITE_OPERATOR_DIR : find_node_dir(f);
-	const uint64_t own_id = join_roles_have(f->site.roles, JOIN_MANAGER) ? site_cluster_own_id() : 0;
 	const struct cluster_view *view;
 	struct error err = { 0 };
+	const bool is_patient = r->verb == SITE_RECOVER || r->verb == SITE_UPGRADE;
 	struct polling polling = polling_begin(100, 500, ELECTION_MS);
 	do {
 		if (site_cluster_view(tls_dir, &view, &err) != 0)
 			return;
 		f->cluster.has_leader = cluster_view_leader(view) != NULL;
-	} while (!f->cluster.has_leader && cluster_view_best(view)->id != 0 && polling_pause(&polling));
-	count_managers(view, own_id, &f->cluster);
+	} while (!f->cluster.has_leader && (is_patient || cluster_view_best(view)->id != 0) && polling_pause(&polling));
+	count_managers(view, &f->site, &f->cluster);
 }
 
 static bool needs_cluster(const struct site_request *r, const struct site_facts *f)
@@ -240,7 +284,7 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 		f->roles[role].is_outdated = is_outdated(site_roles[role].program);
 	f->origin = origin_read();
 	if (needs_cluster(r, f))
-		gather_cluster(f);
+		gather_cluster(r, f);
 	if (r->verb == SITE_RESET && needs_cluster(r, f) && !f->cluster.is_member)
 		f->cluster.is_refused = is_node_refused(f);
 	if (r->verb == SITE_INIT && gather_authority(r, f, err) != 0)

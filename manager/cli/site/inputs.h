@@ -40,6 +40,7 @@ struct role_facts {
 	bool is_expired;
 	bool has_config;
 	bool is_started; // its unit is enabled and active
+	bool is_restarting; // its unit is on its way up or down
 	bool is_outdated; // its process runs a program that has been replaced on disk
 	const char *used_path; // one of its paths that is not empty
 	uint16_t taken_port;
@@ -52,9 +53,13 @@ struct cluster_facts {
 	uint32_t n_others; // managers
 	uint32_t n_others_up;
 	bool is_up; // a manager with this machine's number answers
+	bool has_lost_data; // that manager runs without its log
 	bool is_removed; // this machine has a manager that the leader does not list
 	bool is_refused; // the managers refuse the certificate of this machine's agent or mux
-	uint64_t ahead_id; // a manager that has applied more than this machine's; 0: none
+	uint64_t listed_id; // the member at this machine's address, whether that is its present manager or not; 0: none
+	uint64_t ahead_id; // a manager whose log has newer entries than this machine's; 0: none
+	uint64_t hidden_leader_id; // this machine's manager or another follows it, but it does not answer; 0: none
+	char rival[ENDPOINT_TEXT_BYTES]; // a leader of the site that this machine's manager has found elsewhere; "": none
 	uint64_t cluster_id;
 };
 

@@ -1,7 +1,7 @@
 // anantactl pki issuers and pki rotate: the issuers that the cluster accepts, and their replacement.
 #include <string.h>
 
-#include "manager/cli/site/consent.h"
+#include "manager/cli/shell/consent.h"
 #include "manager/cli/site/rotation.h"
 
 static void add_row(json_t *rows, const struct manager_issuers *m, const char *kind, const char *state,
@@ -47,6 +47,16 @@ static enum status list_issuers(struct cli *cli, const char *operand)
 	return status;
 }
 
+static enum status replace_issuer(struct cli *cli, struct rotation *r)
+{
+	enum status status = rotation_run(cli, r);
+	if (status == STATUS_DONE)
+		status = rotation_replace_keys(cli);
+	if (status != STATUS_DONE)
+		cli_complain("the replacement of the issuer is unfinished; run `anantactl pki rotate` to repeat it");
+	return status;
+}
+
 static enum status rotate_issuer(struct cli *cli, const char *operand)
 {
 	struct rotation r = { 0 };
@@ -59,9 +69,7 @@ static enum status rotate_issuer(struct cli *cli, const char *operand)
 	if (status == STATUS_DONE)
 		status = consent_ask(cli->options, "pki rotate", true);
 	if (status == STATUS_DONE)
-		status = rotation_run(cli, &r);
-	if (status == STATUS_DONE)
-		status = rotation_replace_keys(cli);
+		status = replace_issuer(cli, &r);
 	if (status == STATUS_DONE && cli->options->is_json)
 		cli_print_json(json_pack("{s:s, s:o}", "result", "replaced", "issuer", rotation_json(&r)));
 	else if (status == STATUS_DONE)

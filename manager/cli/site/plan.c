@@ -499,16 +499,27 @@ static int plan_reset(const struct site_facts *f, struct site_plan *p, struct er
 	return 0;
 }
 
-static int plan_maintenance(const struct site_request *r, const struct site_facts *f, struct site_plan *p,
-                            struct error *err)
+static int check_member(const struct site_facts *f, const char *guide, struct error *err)
 {
 	if (check_system(f, err) != 0 || check_not_clone(f, err) != 0)
 		return err->code;
-	if (f->site.stage != SITE_MEMBER)
-		return error_set(
-			err, ERR_CONFLICT,
-			"`init` or `join` has not set this machine up; for an installation by hand, see docs/guides/%s",
-			r->verb == SITE_RECOVER ? "cluster-members.md" : "upgrading.md");
+	if (f->site.stage == SITE_MEMBER)
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "`init` or `join` has not set this machine up; for an installation by hand, see docs/guides/%s",
+	                 guide);
+}
+
+int site_plan_check_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err)
+{
+	return check_member(f, "cluster-members.md", err) != 0 ? (int)err->code : site_plan_rejoin(f, ret_reason, err);
+}
+
+static int plan_maintenance(const struct site_request *r, const struct site_facts *f, struct site_plan *p,
+                            struct error *err)
+{
+	if (check_member(f, r->verb == SITE_RECOVER ? "cluster-members.md" : "upgrading.md", err) != 0)
+		return err->code;
 	warn_of_other_origin(f, p);
 	return r->verb == SITE_RECOVER ? site_plan_recovery(f, p, err) : site_plan_upgrade(f, p, err);
 }

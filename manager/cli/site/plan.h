@@ -17,3 +17,6 @@ NODISCARD int site_plan_identify(const struct site_request *r, const struct site
 
 // The roles that the record claims, and whose certificates are complete. A manager that was removed does not count.
 unsigned site_certified_roles(const struct site_facts *f);
+
+// May `rejoin` run on this machine? *ret_reason is NULL, or says why it has nothing to do.
+NODISCARD int site_plan_check_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err);

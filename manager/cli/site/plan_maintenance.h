@@ -6,3 +6,4 @@
 
 NODISCARD int site_plan_recovery(const struct site_facts *f, struct site_plan *p, struct error *err);
 NODISCARD int site_plan_upgrade(const struct site_facts *f, struct site_plan *p, struct error *err);
+NODISCARD int site_plan_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "manager/cli/shell/polling.h"
-#include "manager/cli/site/consent.h"
+#include "manager/cli/shell/consent.h"
 #include "manager/cli/site/site.h"
 #include "manager/cli/site/system.h"
 #include "manager/client/access_client.h"
@@ -35,7 +35,14 @@ enum status removal_ensure_leader(struct cli *cli, struct cluster_view *view)
 		cli_complain("the managers have no leader; run this command as root on a surviving server");
 		return STATUS_UNREACHABLE;
 	}
-	cli_complain("the managers have no leader, so the manager of this machine must go on without the others");
+	const struct replica_view *hidden = cluster_view_hidden_leader(view);
+	if (hidden != NULL) {
+		cli_complain("manager %llu leads, but does not answer at %s: %s", (unsigned long long)hidden->info.id,
+		             hidden->info.api, hidden->err.text);
+		return STATUS_UNREACHABLE;
+	}
+	cli_complain("the managers have no leader, so the manager of this machine must go on without the others. The "
+	             "site loses any change that it has not received");
 	const enum status consent = consent_ask(cli->options, "server", true);
 	if (consent != STATUS_DONE)
 		return consent;
@@ -66,7 +73,11 @@ enum status removal_find_server(struct cli *cli, const char *operand, struct rem
 		status = cli_query_more(cli, query_all(kinds[i], 0));
 	if (status != STATUS_DONE)
 		return status;
-	if (lost_server_find(&cli->state, operand, &r->lost))
+	const bool is_listed = lost_server_find(&cli->state, operand, &r->lost);
+	const struct lineage *lineage = &cluster_view_best(&r->managers)->lineage;
+	if (!is_listed)
+		r->lost = (struct lost_server){ 0 };
+	if (lost_server_find_former(&cli->state, lineage, operand, &r->lost) || is_listed)
 		return find_gateway(cli, r);
 	if (r->accepts_removed) {
 		const bool is_removed = lost_server_find_removed(&cli->state, operand, &r->lost);

@@ -2,6 +2,7 @@
 
 #include <limits.h>
 
+#include "manager/cli/commands/repair_commands.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/system.h"
 #include "manager/client/transaction.h"
@@ -15,6 +16,32 @@ static int load_backup(const struct site_request *r, struct error *err)
 	if (cluster_view_best(view)->cluster_id == r->backup.cluster_id)
 		return 0;
 	return site_cluster_run(WORDS("cluster", "restore", r->restore), err);
+}
+
+// The site's old managers yield to this one when they come back. If one of them leads at this very moment, the site was
+// not lost, and the operator may only be testing the backup. Then neither side ends by itself.
+static int supersede_site(const struct cli *cli, const struct site_request *r, struct error *warning, struct error *err)
+{
+	static struct cluster_view view;
+	struct replica_info own;
+	struct client_config old = cli_managers(cli);
+	const struct lineage *listed = &r->backup.managers;
+	if (!site_cluster_read_own(&own))
+		return error_set(err, ERR_IO, "%s cannot be read", site_roles[JOIN_MANAGER].config);
+	for (old.n_managers = 0; old.n_managers < listed->n_managers && old.n_managers < REPLICAS_MAX; old.n_managers++)
+		old.managers[old.n_managers] = listed->managers[old.n_managers].api;
+	if (cluster_view_ask(&old, false, &view, err) != 0)
+		return err->code;
+	for (const struct replica_view *m = view.items; m < view.items + view.n; m++)
+		if (m->has_answered && m->reply.is_leader && m->reply.cluster_id == r->backup.cluster_id &&
+		    strcmp(m->info.api, own.api) != 0) {
+			error_set(warning, ERR_CONFLICT,
+			          "the site of this backup still runs, with its leader at %s. `status` fails on both until you "
+			          "reset this machine, or choose one with `anantactl cluster keep`",
+			          m->info.api);
+			return 0;
+		}
+	return repair_send(cli, own.api, REPAIR_SUPERSEDE, "", err);
 }
 
 static int fetch_state(struct cli *cli, struct error *err)
@@ -65,7 +92,7 @@ static int admit_role(const struct store *state, const struct site *s, enum join
 	return site_cluster_run(WORDS("pki", "admit", identity_format(&who, text), "-f", certificate), err);
 }
 
-int restore_site(const struct site *s, const struct site_request *r, struct error *err)
+int restore_site(const struct site *s, const struct site_request *r, struct error *warning, struct error *err)
 {
 	char text[2][IP_ADDR_TEXT_BYTES];
 	const struct join_machine own = site_machine(s);
@@ -81,6 +108,8 @@ int restore_site(const struct site *s, const struct site_request *r, struct erro
 	SITE_EACH_ROLE (role, s->roles & ~(1u << JOIN_MANAGER))
 		if (code == 0)
 			code = admit_role(&cli.state, s, role, err);
+	if (code == 0)
+		code = supersede_site(&cli, r, warning, err);
 	cli_fini(&cli);
 	return code;
 }

@@ -17,6 +17,12 @@ enum {
 	NAMES_SHOWN = 8,
 };
 
+// The list of issuers is a comment in ca.crt, which only Ananta's programs read.
+static const char other_clients[] =
+	"Browsers, curl and other clients of the HTTP API trust the whole CA, so they still accept what the old issuer "
+	"signs. Whoever has its key can pose as the console to them. To end that, run `anantactl pki rotate --new-ca`, "
+	"and give those clients the new ca.crt";
+
 // ---- the managers ----
 
 static int ask_manager(const struct cli *cli, struct manager_issuers *m, const struct issuer_change *step,
@@ -125,8 +131,11 @@ static int choose_ca(const struct options *o, struct rotation *r, struct error *
 		                 "add --authority DIR");
 	if (given == NULL && !keys_has_file(SITE_AUTHORITY_DIR, "ca.key"))
 		return error_set(err, ERR_INVALID,
-		                 "a new issuer needs the CA's key, which is not on this machine. Run this on the first server, "
-		                 "or name a copy with --authority DIR. If the key is lost or stolen, use --new-ca");
+		                 "a new issuer needs the CA's key, %s. If the key is lost or stolen, use --new-ca",
+		                 keys_has_file(SITE_AUTHORITY_DIR, "ca.crt")
+		                     ? "which is no longer in " SITE_AUTHORITY_DIR ". Name your copy with --authority DIR"
+		                     : "which is not on this machine. Name a copy with --authority DIR, or run this where "
+		                       "`init` has left the key");
 	if (pki_read_authority(r->ca_dir, &r->ca, err) != 0)
 		return error_prefix(err, "--authority: ");
 	return check_kept_ca(r, err);
@@ -218,6 +227,8 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 	print_dropped_cas(r);
 	if (r->replaces_ca)
 		fprintf(stderr, "The CA is replaced too, so browsers must trust %s/ca.crt afterwards.\n", r->ca_dir);
+	else
+		fprintf(stderr, "The CA stays, so browsers and curl go on trusting the old issuer. --new-ca ends that too.\n");
 	if (!options_has(cli->options, OPTION_KEEP_TOKENS))
 		fprintf(stderr, "All join tokens and access tokens are revoked.\n");
 	return STATUS_DONE;
@@ -406,8 +417,6 @@ enum status rotation_run(struct cli *cli, struct rotation *r)
 		status = wait_for_holders(cli, r, "The managers refuse the old issuer, and pass that on to all machines.");
 	if (status == STATUS_DONE) // a CA that was dropped only now may have signed an operator
 		status = revoke_tokens(cli, r);
-	if (status != STATUS_DONE)
-		cli_complain("the replacement of the issuer is unfinished; run `anantactl pki rotate` to repeat it");
 	return status;
 }
 
@@ -433,9 +442,9 @@ enum status rotation_replace_keys(struct cli *cli)
 
 json_t *rotation_json(const struct rotation *r)
 {
-	return json_pack("{s:s, s:s?, s:i, s:o}", "fingerprint", r->managers[0].list.current.fingerprint, "new_ca",
+	return json_pack("{s:s, s:s?, s:i, s:o, s:b}", "fingerprint", r->managers[0].list.current.fingerprint, "new_ca",
 	                 r->replaces_ca ? cli_shown(r->ca_dir) : NULL, "revoked_tokens", (int)r->n_revoked_tokens,
-	                 "locked_out", holders_list_unreachable(&r->holders));
+	                 "locked_out", holders_list_unreachable(&r->holders), "clients_trust_old_issuer", !r->replaces_ca);
 }
 
 void rotation_print(const struct rotation *r)
@@ -445,7 +454,10 @@ void rotation_print(const struct rotation *r)
 		printf("tokens revoked: %u\n", r->n_revoked_tokens);
 	print_unreachable(r, stdout, "locked out: ", "");
 	if (r->replaces_ca)
-		printf("The new CA is in %s. Keep a copy of it elsewhere.\n", cli_shown(r->ca_dir));
+		printf("The new CA is in %s. Keep a copy of it elsewhere.\n"
+		       "Browsers and curl trust the old issuer until you replace the old ca.crt with the new one there.\n",
+		       cli_shown(r->ca_dir));
 	else
-		printf("%s/ca.crt now names the issuer. Update your copies of that file.\n", cli_shown(r->ca_dir));
+		printf("%s/ca.crt now names the issuer. Update your copies of that file.\n%s.\n", cli_shown(r->ca_dir),
+		       other_clients);
 }

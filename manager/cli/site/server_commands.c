@@ -14,7 +14,7 @@
 static bool does_manager_answer(const struct removal *r)
 {
 	for (const struct replica_view *m = r->managers.items; m < r->managers.items + r->managers.n; m++)
-		if (m->has_answered && m->reply.id == r->lost.manager_id)
+		if (m->is_member && m->has_answered && m->reply.id == r->lost.manager_id)
 			return true;
 	return false;
 }

@@ -59,6 +59,13 @@ int services_start(enum join_role role, struct error *err)
 	return system_run(WORDS("systemctl", "start", "--no-block", site_roles[role].program), err);
 }
 
+int services_restart(enum join_role role, struct error *err)
+{
+	if (pod_is_of_site())
+		return restart_in_pod(site_roles[role].config, err);
+	return system_run(WORDS("systemctl", "restart", "--no-block", site_roles[role].program), err);
+}
+
 int services_reload(enum join_role role, struct error *err)
 {
 	if (pod_is_of_site())

@@ -8,8 +8,9 @@
 #include <unistd.h>
 
 #include "manager/cli/shell/command.h"
-#include "manager/cli/site/consent.h"
+#include "manager/cli/shell/consent.h"
 #include "manager/cli/site/facts.h"
+#include "manager/cli/site/rejoin.h"
 #include "manager/cli/site/request.h"
 #include "manager/cli/site/steps.h"
 
@@ -122,7 +123,7 @@ static void print_outcome(const struct site_run *run)
 		puts("The managers have a leader, so the site takes changes. Next:");
 	else if (verb == SITE_RECOVER)
 		printf("\nThe site takes changes again, and %s has its only manager. If a lost server comes back, it forwards "
-		       "again, and `anantactl join` gives it a new manager. Next:\n",
+		       "again, and `anantactl rejoin` there gives it a new manager. Next:\n",
 		       name);
 	else if (run->request->restore != NULL)
 		printf("\nThe site is restored on %s. Next, replace each of the other servers:\n", name);
@@ -303,6 +304,8 @@ const struct command site_commands[] = {
 	{ "join", NULL, "MANAGER", 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_TOKEN | OPTION_TOKEN_FILE,
 	  "add this machine to a site, with a token from `token create`", "join 192.0.2.11:7400 --token-file token.txt",
 	  join },
+	{ "rejoin", NULL, NULL, 0, OPTION_YES,
+	  "give this server a new manager, after its own was removed or has lost its data", "rejoin", rejoin_server },
 	{ "reset", NULL, NULL, 0, PLAN_OPTIONS, "take this machine out of its site, and undo `init` or `join`",
 	  "reset --yes", reset },
 	{ "upgrade", NULL, NULL, 0, PLAN_OPTIONS,

@@ -134,7 +134,7 @@ static int make_settings(struct site_run *run, struct error *err)
 
 static int restore(struct site_run *run, struct error *err)
 {
-	const int code = restore_site(&run->site, run->request, err);
+	const int code = restore_site(&run->site, run->request, &run->warning, err);
 	return code != 0 ? code : save(run, SITE_MEMBER, err);
 }
 
@@ -276,20 +276,20 @@ static int leave(struct site_run *run, enum join_role role, struct error *err)
 
 // ---- cluster recover ----
 
-// The note must not outlast a failure, or some later start would take the others for lost.
+// The restart is one job of systemd, so the manager runs again even if this command is killed. The note must not outlast
+// a failure, or some later start would take the others for lost.
 static int go_alone(const struct site_run *run, struct error *err)
 {
 	char note[PATH_MAX];
 	struct manager_config config;
 	struct polling polling = polling_begin(50, 250, run->wait_ms);
 	const struct site_role_info *info = &site_roles[JOIN_MANAGER];
-	if (manager_config_read_file(info->config, &config, err) != 0 ||
-	    (!run->facts->is_pod && system_run(WORDS("systemctl", "stop", info->program), err) != 0))
+	if (manager_config_read_file(info->config, &config, err) != 0)
 		return err->code;
 	(void)text_format(note, sizeof note, "%s/" MANAGER_ALONE_NOTE, config.data_dir);
 	int code = credentials_write_text(config.data_dir, MANAGER_ALONE_NOTE, "\n", false, err);
 	if (code == 0)
-		code = services_start(JOIN_MANAGER, err);
+		code = services_restart(JOIN_MANAGER, err);
 	while (code == 0 && access(note, F_OK) == 0)
 		if (!polling_pause(&polling))
 			code =

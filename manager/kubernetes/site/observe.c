@@ -217,6 +217,7 @@ static void count_managers(struct site_round *r)
 	for (const struct replica_view *m = r->view.items; m < end; m++)
 		f->n_answering += m->has_answered && m->is_member;
 	for (const struct replica_view *m = r->view.items; m < end; m++) {
+		f->has_lost_data |= m->has_lost_data && has_endpoint(&r->own, m->info.api);
 		if (!counts_as_member(f, m))
 			continue;
 		f->n_managers++;

@@ -17,7 +17,7 @@ static bool are_others_lost(const struct site_member_facts *f)
 
 static enum site_next_step without_leader(const struct site_member_facts *f)
 {
-	const bool has_data = f->has_manager && f->is_of_site && f->is_manager_listed && !f->has_moved;
+	const bool has_data = f->has_manager && f->is_of_site && f->is_manager_listed && !f->has_moved && !f->has_lost_data;
 	const bool has_founder_failed = !f->is_published && !f->is_of_site && f->unpublished_s >= f->lost_after_s;
 	if (are_others_lost(f) && f->does_manager_answer)
 		return NEXT_RECOVER;
@@ -34,7 +34,7 @@ static enum site_next_step with_leader(const struct site_member_facts *f)
 		return NEXT_RESET;
 	if (!f->is_member)
 		return f->is_listed ? NEXT_RESET : NEXT_JOIN;
-	if (f->is_removed)
+	if (f->is_removed || f->has_lost_data)
 		return NEXT_RESET;
 	if (!f->is_set_up)
 		return f->was_founder && f->is_manager_listed ? NEXT_INIT : NEXT_JOIN;

@@ -45,6 +45,7 @@ struct site_member_facts {
 	bool has_leader;
 	bool is_manager_listed; // one has this node's address
 	bool does_manager_answer;
+	bool has_lost_data; // this node's manager runs without its log
 	uint32_t n_managers;
 	uint32_t n_answering;
 	uint32_t n_other_nodes; // Nodes that have one of the other managers

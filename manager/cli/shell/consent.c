@@ -1,4 +1,4 @@
-#include "manager/cli/site/consent.h"
+#include "manager/cli/shell/consent.h"
 
 #include <strings.h>
 #include <unistd.h>
