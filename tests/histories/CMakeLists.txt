@@ -1,0 +1,13 @@
+add_executable(on-virtual-time on_virtual_time.c)
+target_link_libraries(on-virtual-time PRIVATE virtual_time base)
+
+add_executable(ananta-subscriber subscriber.c)
+target_link_libraries(ananta-subscriber PRIVATE io)
+
+add_library(ananta-interrupt SHARED interrupt.c)
+target_compile_options(ananta-interrupt PRIVATE -fno-sanitize=all -U_FORTIFY_SOURCE)
+target_link_options(ananta-interrupt PRIVATE -fno-sanitize=all)
+target_link_libraries(ananta-interrupt PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(ananta-interrupt PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib)
+
+add_custom_target(histories DEPENDS on-virtual-time ananta-subscriber ananta-interrupt ananta-manager anantactl-dynamic)

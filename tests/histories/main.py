@@ -1,0 +1,82 @@
+"""A site has one history, and every repair can be repeated. Real managers and the real anantactl show both on the virtual clock.
+
+  tests/histories/run model [--count N] [--seed N]             random histories (model.py)
+  tests/histories/run repeats [--stride N] [--seed N] [NAME...]   interrupted repairs (repeats.py)
+
+A seed decides the steps of a history. Managers choose their own timeouts for elections, so a repetition can take another course.
+"""
+
+import argparse
+import collections
+import os
+import shutil
+import signal
+import sys
+import traceback
+
+import model
+import repeats
+from machines import World, Wrong
+
+N_MACHINES = 5
+FAILURES_MAX = 5
+
+
+def keep_evidence(world, name):
+    folder = os.path.join(os.path.dirname(os.environ["ANANTA_BIN"]), "..", "findings", name.replace(" ", "-").replace(",", ""))
+    os.makedirs(folder, exist_ok=True)
+    for machine in world.machines:
+        if machine.journal():
+            shutil.copy(machine.root / "var/journal", f"{folder}/{machine.name}.log")
+    return os.path.realpath(folder)
+
+
+def run_case(world, name, case):
+    try:
+        case()
+        crashed = [m.name for m in world.machines if any(f"has ended with {128 + number}" in m.journal() for number in (6, 11))]
+        if crashed:
+            raise Wrong(f"a program has crashed on {crashed[0]}")
+        return True
+    except Exception as error:
+        reason = str(error) if isinstance(error, Wrong) else traceback.format_exc()
+        print(f"WRONG: {name}: {reason}", *world.story, f"the logs are in {keep_evidence(world, name)}", sep="\n  ", flush=True)
+        return False
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="tests/histories/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("kind", choices=("model", "repeats"))
+    parser.add_argument("names", nargs="*", help=f"of repairs: {', '.join(repeats.REPAIRS)}")
+    parser.add_argument("--seed", type=int, default=int(os.environ.get("ANANTA_TEST_SEED", "1")))
+    parser.add_argument("--count", type=int, default=10, help="of histories, with the seeds from --seed on")
+    parser.add_argument("--stride", type=int, default=1, help="interrupt only at every N-th step")
+    parser.add_argument("--verbose", action="store_true", help="print each step")
+    args = parser.parse_intermixed_args()
+    if unknown := set(args.names) - set(repeats.REPAIRS):
+        parser.error(f"there is no repair {min(unknown)}")
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # Python's own handler waits on the real clock
+    counts = collections.Counter()
+    world = World(N_MACHINES)
+    world.is_verbose = args.verbose
+    if args.kind == "model":
+        cases = model.cases(world, range(args.seed, args.seed + args.count), counts)
+    else:
+        cases = repeats.cases(world, args.names, args.stride, args.seed, counts)
+    n_cases = n_failures = 0
+    for name, case in cases:
+        if args.verbose:
+            print(name, flush=True)
+        elif sys.stderr.isatty():
+            print(f"\033[K{name}", end="\r", file=sys.stderr, flush=True)
+        n_cases += 1
+        n_failures += not run_case(world, name, case)
+        if n_failures == FAILURES_MAX:
+            break
+    world.end()
+    print(*(f"{n:6}  {what}" for what, n in sorted((+counts).items())), f"{n_cases} cases, {n_failures} wrong", sep="\n")
+    return 1 if n_failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
