@@ -5,12 +5,13 @@
 //    '---the leader of a cluster answers: it does not count this one among those that vote ------------------------------> JOINS
 //    '---it does, or this number was used before ------------------------------------------------------------------------> refused
 //
-// A manager of `init` or `join` takes only the way to JOINS. It founds a cluster only while `init` makes the site, or when
-// an operator asks for that. If it has lost its data, it waits, so that `status` can name the repair.
+// A manager of `init` or `join` takes only the way to JOINS. It founds a cluster only while `init` makes the site, or
+// when an operator asks for that. If it has lost its data, it waits, so that `status` can name the repair.
 //
-// Any other cluster so begins once all of its managers run, and not before; one that is down, with data, can never be passed over by others
-// that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h), or at the first one when all of
-// their files say "defaults": "0.1.0". While the files differ in that, no cluster begins: one file must not open the walls of all.
+// Any other cluster so begins once all of its managers run, and not before; one that is down, with data, can never be
+// passed over by others that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h),
+// or at the first one when all of their files say "defaults": "0.1.0". While the files differ in that, no cluster
+// begins: one file must not open the walls of all.
 // "defaults": "0.2.0" or "0.3.0" also takes effect only if all files have it. It opens no wall, so files may differ.
 // Threads: the main one; runs the loop until it is settled, and answers on the api address meanwhile.
 #pragma once

@@ -245,7 +245,8 @@ static int transport_connect(struct raft_uv_transport *raft, struct raft_uv_conn
 
 // ---- connections that others make ----
 
-// Another history of the site may have given a member's number to a manager of its own, whose entries would ruin the log.
+// Another history of the site may have given a member's number to a manager of its own, whose entries would ruin the
+// log.
 static bool is_impostor(const struct transport *t, raft_id id, const char *address)
 {
 	for (unsigned i = 0; t->members != NULL && i < t->members->n; i++)

@@ -150,11 +150,11 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
 	if (code == 0 && call->state.schema >= SCHEMA_SITES)
 		code = api_query_more(call, query_all(OBJECT_POOL, 0));
+	const bool has_muxes = client_has_everything(call->client); // as from an old leader
 	facts->nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
 	if (code == 0)
 		code = client_list_nodes(call->client, &nodes, &call->nodes, &call->err);
 	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	const bool has_muxes = call->state.muxes.n > 0; // an old leader answers each query with its whole state
 	if (code == 0 && !facts->is_partial && !has_muxes && misses_program(g->managers, &call->nodes))
 		code = add_muxes(call);
 	if (code != 0)

@@ -89,8 +89,8 @@ static int read_backup(const char *path, struct backup_file *f, struct error *er
 
 // ---- writing ----
 
-// A restore or a recovery goes back in the site's history, and its versions then overtake those of the lost changes. The
-// events tell the two apart, as far back as the state keeps them.
+// A restore or a recovery goes back in the site's history, and its versions then overtake those of the lost changes.
+// The events tell the two apart, as far back as the state keeps them.
 static bool descends_from(const struct backup_file *fresh, const struct summary *old)
 {
 	struct state_snapshot rest;

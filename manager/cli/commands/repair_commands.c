@@ -125,7 +125,7 @@ static bool is_rival(const struct cluster_reply *kept, const char *api)
 }
 
 // A manager that is switched off is no rival yet, and `status` reports it when it comes back.
-static enum status tell_other(const struct cli *cli, struct decision *d, const char *api)
+static enum status make_yield(const struct cli *cli, struct decision *d, const char *api)
 {
 	struct error err = { 0 };
 	if (repair_send(cli, api, REPAIR_YIELD, d->keeper, &err) == 0) {
@@ -144,6 +144,16 @@ static enum status tell_other(const struct cli *cli, struct decision *d, const c
 	return repair_send(cli, d->keeper, REPAIR_FORGET, api, &err) == 0 ? STATUS_DONE : cli_report(&err);
 }
 
+// A manager answers for a moment after it has agreed to yield. It saves its state as soon as it has stopped.
+static bool has_one_side(const struct cli *cli, const struct decision *d)
+{
+	static struct cluster_reply other;
+	for (size_t i = 0; i < json_array_size(d->yielded); i++)
+		if (describe(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){ 0 }) == 0)
+			return false;
+	return d->kept.n_rivals == 0;
+}
+
 static enum status await_end_of_split(const struct cli *cli, struct decision *d)
 {
 	struct error err = { 0 };
@@ -153,7 +163,7 @@ static enum status await_end_of_split(const struct cli *cli, struct decision *d)
 	do {
 		if (describe(cli, d->keeper, &d->kept, &err) != 0)
 			return cli_report(&err);
-	} while (d->kept.n_rivals > 0 && polling_pause(&polling));
+	} while (!has_one_side(cli, d) && polling_pause(&polling));
 	if (d->kept.n_rivals == 0)
 		return STATUS_DONE;
 	cli_complain("the manager at %s still runs apart; run this command again", d->kept.rivals[0].api);
@@ -168,7 +178,7 @@ static enum status decide(struct cli *cli, struct decision *d)
 	if (status != STATUS_DONE)
 		return status;
 	for (uint32_t i = 0; i < d->others.n_managers; i++) {
-		const enum status told = tell_other(cli, d, d->others.managers[i].api);
+		const enum status told = make_yield(cli, d, d->others.managers[i].api);
 		status = status != STATUS_DONE ? status : told;
 	}
 	return status == STATUS_DONE ? await_end_of_split(cli, d) : status;
@@ -182,7 +192,7 @@ static void print_decision(const struct cli *cli, const struct decision *d)
 		                         "yielded", d->yielded));
 	} else if (is_changed) {
 		printf("The site has one history again, that of %s.\n"
-		       "Each manager that has yielded has saved its state as " MANAGER_YIELDED_FILE " in its data_dir, which "
+		       "Each manager that has yielded saves its state as " MANAGER_YIELDED_FILE " in its data_dir, which "
 		       "`anantactl cluster inspect` prints. `anantactl rejoin` gives its server a new manager.\n",
 		       d->keeper);
 	} else {

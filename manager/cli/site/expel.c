@@ -36,8 +36,8 @@ static enum status check_expulsion(const struct cli *cli, const char *operand, c
 	return STATUS_REFUSED;
 }
 
-// The nodes leave last, so an expulsion that has revoked the manager and still finds them was interrupted. Nothing shows
-// that for a server without nodes, which is therefore expelled again in full.
+// The nodes leave last, so an expulsion that has revoked the manager and still finds them was interrupted. Nothing
+// shows that for a server without nodes, which is therefore expelled again in full.
 static bool was_interrupted(const struct cli *cli, const struct expulsion *e)
 {
 	const struct lost_server *lost = &e->removal.lost;

@@ -276,8 +276,8 @@ static int leave(struct site_run *run, enum join_role role, struct error *err)
 
 // ---- cluster recover ----
 
-// The restart is one job of systemd, so the manager runs again even if this command is killed. The note must not outlast
-// a failure, or some later start would take the others for lost.
+// The restart is one job of systemd, so the manager runs again even if this command is killed. The note must not
+// outlast a failure, or some later start would take the others for lost.
 static int go_alone(const struct site_run *run, struct error *err)
 {
 	char note[PATH_MAX];

@@ -1,5 +1,5 @@
-// What a manager does once it is no member any more. Notes in its data_dir say what is left to do, so a crash loses none
-// of it:
+// What a manager does once it is no member any more. Notes in its data_dir say what is left to do, so a crash loses
+// none of it:
 //
 //   save      if it had a history of its own, it writes that state into MANAGER_YIELDED_FILE, as a backup
 //   guide     if its muxes and agents know no manager of the other side, it stays, and sends them there

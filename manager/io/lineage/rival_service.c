@@ -8,12 +8,13 @@
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/lineage/rival_table.h"
 #include "manager/io/lineage/departure.h"
-#include "manager/io/lineage/lineage_service.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/manager_poll.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/roster.h"
+#include "manager/io/services/members_service.h"
 #include "manager/io/snat_stats.h"
 #include "manager/io/trust/admission.h"
 
@@ -24,8 +25,7 @@ enum {
 	STUBBORN_MS = 15000, // before one is reported that should have yielded
 	SEEN_MS = 3000, // after its last word
 	REFUSED_MS = (MANAGER_POLL_DENIED_ROUNDS + 6) * ASK_MS, // likewise, if a certificate is refused
-	STRANGER_MS = 60000, // until an address is forgotten at which another site's manager seems to run
-	RECENT_MAX = 2 * REPLICAS_MAX,
+	FOREIGN_MS = 60000, // until an address is forgotten at which another site's manager seems to run
 };
 
 struct rival_service {
@@ -33,10 +33,8 @@ struct rival_service {
 	uint64_t led_ms; // when there was a leader last
 	struct manager_poll *poll; // NULL: this manager has no reason to look
 	struct rival_table rivals;
-	struct rival_table strangers; // never reported
+	struct rival_table foreigners; // never reported
 	struct rival_table yielded; // those that have had their event
-	uint32_t n_vouched;
-	uint64_t vouched[RECENT_MAX]; // members that the others know of; a ring
 	bool is_removed;
 	bool is_yielding; // and it has a history of its own to save
 };
@@ -49,6 +47,13 @@ static uint64_t now_ms(const struct server *s)
 static const struct replica_info *own_info(const struct server *s)
 {
 	return manager_config_lookup(&s->config, s->config.id);
+}
+
+static void describe_self(const struct server *s, struct cluster_reply *ret_reply)
+{
+	lineage_service_describe(s, ret_reply);
+	ret_reply->n_replicas = members_service_list(s, ret_reply->replicas);
+	ret_reply->is_yielding = s->rivals->is_yielding;
 }
 
 // `self` is NULL if the manager is no member even in its own eyes.
@@ -134,24 +139,14 @@ static void yield_to(struct server *s, const struct side *own, const struct side
 
 // ---- what others say ----
 
-static bool has_vouched(const struct rival_service *r, uint64_t id)
-{
-	for (size_t i = 0; i < RECENT_MAX; i++)
-		if (r->vouched[i] == id)
-			return true;
-	return false;
-}
-
 // A manager of an earlier history must not vouch: the Raft port would then admit that history's leader.
 static void note_vouches(struct server *s, const struct side *own, const struct side *other)
 {
-	struct rival_service *r = s->rivals;
 	const bool is_ours = own->cluster_id == 0 || own->cluster_id == other->cluster_id;
 	if (own->leads || !is_ours || other->term < own->lineage->began_term || !side_lists(other, own->self))
 		return;
 	for (uint32_t i = 0; i < other->n_members; i++)
-		if (!has_vouched(r, other->members[i].id))
-			r->vouched[r->n_vouched++ % RECENT_MAX] = other->members[i].id;
+		admission_vouch_for(s, other->members[i].id);
 }
 
 static void note_yielding(struct server *s, const struct replica_info *other)
@@ -228,7 +223,7 @@ static void on_reply(const struct conn *c, const struct cluster_reply *reply, vo
 {
 	struct server *s = user;
 	struct cluster_reply description = { 0 };
-	lineage_service_describe(s, &description);
+	describe_self(s, &description);
 	struct side own = side_of(&description);
 	const struct side other = side_of(reply);
 	own.self = own_info(s);
@@ -281,7 +276,7 @@ static void on_refusal(const char *address, const struct conn *c, const struct e
 	(void)text_copy(r.api, sizeof r.api, address);
 	if (c != NULL || may_be_former_site(s))
 		(void)rival_table_note(&s->rivals->rivals, &r, now_ms(s), REFUSED_MS, REFUSED_MS);
-	else if (rival_table_note(&s->rivals->strangers, &r, now_ms(s), 0, REFUSED_MS) >= STRANGER_MS)
+	else if (rival_table_note(&s->rivals->foreigners, &r, now_ms(s), 0, REFUSED_MS) >= FOREIGN_MS)
 		forget_address(s, address);
 }
 
@@ -330,9 +325,7 @@ static void on_redirect(const char *leader, void *user)
 
 static void describe_sender(struct cluster_reply *ret_sender, void *user)
 {
-	const struct server *s = user;
-	lineage_service_describe(s, ret_sender);
-	ret_sender->is_yielding = s->rivals->is_yielding;
+	describe_self(user, ret_sender);
 }
 
 static void start_looking(struct server *s)
@@ -377,15 +370,6 @@ static bool must_leader_look(const struct server *s)
 	return false;
 }
 
-bool rival_service_is_vouched_for(struct server *s, uint64_t id)
-{
-	if (has_vouched(s->rivals, id))
-		return true;
-	if (s->rivals->poll == NULL && !s->is_stopping && replica_leader_id(s->replica) == 0)
-		start_looking(s);
-	return false;
-}
-
 // A leader sends nothing to one that it has removed, which therefore does not learn it from its log.
 static void on_timer(uv_timer_t *timer)
 {
@@ -399,7 +383,8 @@ static void on_timer(uv_timer_t *timer)
 	if (!is_leaderless(s))
 		r->led_ms = now_ms(s);
 	const bool must_look = server_is_serving(s) ? must_leader_look(s) : decides(s);
-	if (must_look && r->poll == NULL)
+	const bool needs_vouch = admission_take_unknown(s) && replica_leader_id(s->replica) == 0;
+	if ((must_look || needs_vouch) && r->poll == NULL)
 		start_looking(s);
 	else if (!must_look && replica_leader_id(s->replica) != 0)
 		stop_looking(s);

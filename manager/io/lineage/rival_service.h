@@ -11,7 +11,4 @@ void rival_service_on_repair(struct peer *p, struct message *m);
 // Sets the reply's lineage, `is_yielding` and rivals.
 void rival_service_describe(const struct server *s, struct cluster_reply *reply);
 
-// Does another member list it as a member? If not, and this manager knows no leader, the others are asked.
-bool rival_service_is_vouched_for(struct server *s, uint64_t id);
-
 extern const struct service rival_service_hooks;

@@ -104,8 +104,8 @@ static bool is_due(const struct peer *p, uint64_t now_s)
 	return now_s >= first_good_s(p);
 }
 
-// A new list need not wait for the pause that follows a renewal. A node whose renewal is under way is not asked at once,
-// because it would make a second key, which the certificate on its way does not fit.
+// A new list need not wait for the pause that follows a renewal. A node whose renewal is under way is not asked at
+// once, because it would make a second key, which the certificate on its way does not fit.
 static void notice_new_list(struct server *s)
 {
 	if (s->renewal->generation == own_generation(s))

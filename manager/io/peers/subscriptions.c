@@ -8,7 +8,7 @@
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/joining/tenant_rules.h"
-#include "manager/io/lineage/lineage_service.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"

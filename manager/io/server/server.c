@@ -8,7 +8,7 @@
 #include "common/model/objects/compatibility.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage/departure.h"
-#include "manager/io/lineage/lineage_service.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"

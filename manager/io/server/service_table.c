@@ -2,7 +2,7 @@
 #include "manager/io/access/access_service.h"
 #include "manager/io/access/callers.h"
 #include "manager/io/joining/join_service.h"
-#include "manager/io/lineage/lineage_service.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/agent_queue.h"
 #include "manager/io/peers/audit_service.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/io/log.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/peer.h"
 #include "manager/raft/data_dir.h"
@@ -136,15 +137,25 @@ void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to)
 
 // ---- what is said of them ----
 
+// After a restart without a leader, only the lineage knows where the managers answer that joined after this one.
+// Another history may have given the number to another machine, so the address must fit, too.
+static const char *recall_api(const struct server *s, uint64_t id, const char *raft)
+{
+	const struct lineage *l = lineage_service_get(s);
+	struct ip_addr addrs[2];
+	uint16_t port;
+	for (const struct lineage_manager *m = l->managers; m < l->managers + l->n_managers; m++)
+		if (m->id == id && ip_endpoint_parse(m->api, &addrs[0], &port, NULL) == 0 &&
+		    ip_endpoint_parse(raft, &addrs[1], &port, NULL) == 0 && ip_addr_equal(&addrs[0], &addrs[1]))
+			return m->api;
+	return "";
+}
+
 static void fill(const struct server *s, uint64_t id, const char *raft, struct replica_info *ret_info)
 {
-	const struct manager_info *m = store_lookup_manager(&s->machine.state.store, id);
-	const struct replica_info *configured = manager_config_lookup(&s->config, id);
+	const char *api = server_api_of(s, id);
 	*ret_info = (struct replica_info){ .id = id };
-	if (m != NULL)
-		(void)text_copy(ret_info->api, sizeof ret_info->api, m->api);
-	else if (configured != NULL)
-		(void)text_copy(ret_info->api, sizeof ret_info->api, configured->api);
+	(void)text_copy(ret_info->api, sizeof ret_info->api, api[0] != '\0' ? api : recall_api(s, id, raft));
 	(void)text_copy(ret_info->raft, sizeof ret_info->raft, raft);
 }
 

@@ -8,7 +8,6 @@
 #include "common/base/reason.h"
 #include "common/io/log.h"
 #include "manager/core/joining/tenant_rules.h"
-#include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -20,7 +19,12 @@
 
 #define TENANT_CONNS_MAX 32 // of one certificate
 
+enum { VOUCHED_MAX = 2 * REPLICAS_MAX };
+
 struct admission {
+	uint32_t n_vouched;
+	uint64_t vouched[VOUCHED_MAX]; // members that other managers know of; a ring
+	bool has_met_unknown; // a manager was refused for which nobody has vouched
 	uint32_t generation; // of the credentials, at the last review
 	uint64_t n_refused; // counters
 	uint64_t n_refused_replicas;
@@ -170,6 +174,27 @@ static bool is_member(const struct server *s, uint64_t id)
 	return store_lookup_manager(&s->machine.state.store, id) != NULL;
 }
 
+static bool is_vouched_for(const struct admission *a, uint64_t id)
+{
+	for (size_t i = 0; i < VOUCHED_MAX; i++)
+		if (a->vouched[i] == id)
+			return true;
+	return false;
+}
+
+void admission_vouch_for(struct server *s, uint64_t id)
+{
+	if (!is_vouched_for(s->admission, id))
+		s->admission->vouched[s->admission->n_vouched++ % VOUCHED_MAX] = id;
+}
+
+bool admission_take_unknown(struct server *s)
+{
+	const bool has_met_unknown = s->admission->has_met_unknown;
+	s->admission->has_met_unknown = false;
+	return has_met_unknown;
+}
+
 // Numbers only rise. One that this manager has not seen yet may belong to a member that was added while this one was away: then its
 // configuration or another manager has to vouch for it. A leader that removes itself is heard until it has finished.
 static int check_replica(struct server *s, uint64_t id, bool is_open, struct error *err)
@@ -180,8 +205,9 @@ static int check_replica(struct server *s, uint64_t id, bool is_open, struct err
 		return 0;
 	if (id <= s->machine.state.last_manager)
 		return error_set(err, ERR_DENIED, "manager %llu was removed from the cluster", (unsigned long long)id);
-	if (is_open || manager_config_lookup(&s->config, id) != NULL || rival_service_is_vouched_for(s, id))
+	if (is_open || manager_config_lookup(&s->config, id) != NULL || is_vouched_for(s->admission, id))
 		return 0;
+	s->admission->has_met_unknown = true;
 	return error_set(err, ERR_DENIED, "manager %llu is not a member of the cluster", (unsigned long long)id);
 }
 

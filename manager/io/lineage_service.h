@@ -5,8 +5,8 @@
 
 const struct lineage *lineage_service_get(const struct server *s);
 
-// What this manager tells other managers about itself. A manager that has restarted without a leader has applied
-// nothing, so the cluster's identity and its last number then come from the file.
+// What this manager tells other managers about itself, apart from the members. A manager that has restarted without a
+// leader has applied nothing, so the cluster's identity and its last number then come from the file.
 void lineage_service_describe(const struct server *s, struct cluster_reply *ret_reply);
 
 // Replaces the lineage, with the leader's or with a changed copy.

@@ -1,4 +1,4 @@
-#include "manager/io/lineage/lineage_service.h"
+#include "manager/io/lineage_service.h"
 
 #include <limits.h>
 #include <sys/param.h>
@@ -7,7 +7,6 @@
 #include "common/io/input_file.h"
 #include "common/io/log.h"
 #include "manager/core/lineage/lineage_rules.h"
-#include "manager/io/services/members_service.h"
 #include "manager/raft/data_dir.h"
 
 #define LINEAGE_FILE "lineage" // in data_dir: an Envelope with a ClusterReply
@@ -36,7 +35,6 @@ void lineage_service_describe(const struct server *s, struct cluster_reply *ret_
 	ret_reply->term = replica_term(s->replica);
 	ret_reply->cluster_id = l->cluster_id != 0 ? l->cluster_id : state->store.cluster.cluster_id;
 	ret_reply->last_manager = MAX(l->last_manager, state->last_manager);
-	ret_reply->n_replicas = members_service_list(s, ret_reply->replicas);
 	ret_reply->lineage = l->lineage;
 }
 
