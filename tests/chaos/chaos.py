@@ -3,10 +3,11 @@
   tests/chaos/run [--seconds N] [--seed N] [--faults NAME,...] [--name PREFIX] [--keep]
 
 Brings up a lab of its own (3 managers, 2 muxes, 3 hosts), and for N seconds (default 60) lets clients apply, read and roll back VIPs, and VMs make
-connections that need new SNAT ports, while one fault follows the other. At last the disks of all managers are in trouble together (disks.py; not with
---faults). Then everything is healed, and judged: is the history of each VIP linearisable, do the acknowledged writes stand, was any port leased twice,
-are the states of all replicas equal? The seed is printed, and decides which faults come when; what the clients do in between depends on the machine,
-too. Exit code 0: all is well.
+connections that need new SNAT ports, while one fault follows the other. Some writes are conditional, and some change two VIPs in one transaction.
+At last the disks of all managers are in trouble together (disks.py), and then the managers lose their power (power.py); neither happens with --faults.
+Then everything is healed, and judged: is the history of each VIP linearisable, did the conditions hold, was half a transaction ever seen, do the
+acknowledged writes stand, was any port leased twice, are the states of all replicas equal? The seed is printed, and decides which faults come when;
+what the clients do in between depends on the machine, too. Exit code 0: all is well.
 """
 
 import argparse
@@ -16,6 +17,7 @@ import math
 import os
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -28,11 +30,13 @@ sys.path[:0] = [HERE, os.path.join(REPOSITORY, "tests", "lab")]
 
 import disks  # noqa: E402
 import history  # noqa: E402
+import power  # noqa: E402
 from harness import TOOLS, Lab, dip, eventually  # noqa: E402
 
 MANAGERS = ("mgr1", "mgr2", "mgr3")
 VMS = ("vm1-1", "vm2-1", "vm3-1")
 VIPS = [f"203.0.113.{n}" for n in range(201, 206)]
+PAIR = ("203.0.113.206", "203.0.113.207")  # always written together, so they are one register under the first address
 SNAT_VIP = "203.0.113.210"
 DISKS_VIP = "203.0.113.211"
 PEER = "198.51.100.11"
@@ -40,6 +44,7 @@ PEER_PORTS = range(7601, 7605)
 N_CLIENTS = 3
 UNREACHABLE = 3  # anantactl's exit code when it does not know what came of it
 OPERATION_S = 20
+N_POWER_CUTS = 6
 
 
 class Operator:
@@ -65,6 +70,11 @@ def value_of(shown):
     return json.loads(shown)["endpoints"][0]["name"]
 
 
+def document_of(vip, value, vms=VMS[:1], tenant="chaos"):
+    return {"vip": vip, "tenant": tenant, "endpoints": [
+        {"name": value, "protocol": "tcp", "port": 80, "dips": [{"dip": dip(vm), "port": 8080, "weight": 1} for vm in vms]}]}
+
+
 class OwnVip:
     """A VIP that one client alone writes, and rolls back: it must be what it was made last, or what a write of which nobody knows would make it."""
 
@@ -83,10 +93,8 @@ class OwnVip:
                                                                           "--to", str(version)))
             self.n_rollbacks += 1
         else:
-            document = {"vip": self.vip, "tenant": "chaos", "endpoints": [
-                {"name": value, "protocol": "tcp", "port": 80, "dips": [{"dip": dip(VMS[0]), "port": 8080, "weight": 1}]}]}
             self.settle(value, *self.client.operator.run(self.client.random.choice(MANAGERS), "-o", "json", "vip", "apply", "-f", "-",
-                                                         stdin=json.dumps(document)))
+                                                         stdin=json.dumps(document_of(self.vip, value))))
         self.look()
 
     def settle(self, value, code, said, complaint):
@@ -111,12 +119,13 @@ class OwnVip:
 class Client(threading.Thread):
     """Applies and reads VIPs, and notes what it saw."""
 
-    def __init__(self, number, operator, seed, over):
+    def __init__(self, number, operator, seed, over, versions):
         super().__init__(name=f"client{number}")
         self.number = number
         self.operator = operator
         self.random = random.Random(seed * 1000 + number)
         self.over = over
+        self.versions = versions  # by VIP, of a recent write of any client
         self.operations = []
         self.refusals = set()
         self.problems = []
@@ -127,11 +136,13 @@ class Client(threading.Thread):
         try:
             while not self.over.is_set():
                 n += 1
-                vip = self.random.choice(VIPS)
+                vip = self.random.choice([*VIPS, PAIR[0]])
                 if self.random.random() < 0.2:
                     self.own.step(f"c{self.number}-own{n}")
                 elif self.random.random() < 0.5:
                     self.write(vip, f"c{self.number}-{n}")
+                elif vip in PAIR:
+                    self.read_pair()
                 else:
                     self.read(vip)
         except Exception as error:  # the judge must hear of it: a client that died has seen nothing wrong
@@ -139,19 +150,35 @@ class Client(threading.Thread):
 
     def write(self, vip, value):
         vms = self.random.sample(VMS, self.random.randint(1, len(VMS)))
-        document = {"vip": vip, "tenant": "chaos", "endpoints": [
-            {"name": value, "protocol": "tcp", "port": 80, "dips": [{"dip": dip(vm), "port": 8080, "weight": 1} for vm in vms]}]}
+        replaces = self.versions.get(vip, 0) if vip not in PAIR and self.random.random() < 0.5 else 0
+        if vip in PAIR:
+            words, document = ["apply"], [document_of(half, value, vms, "pair") for half in PAIR]
+        else:
+            words, document = ["vip", "apply", *(("--if-version", str(replaces)) if replaces else ())], document_of(vip, value, vms)
         begin = time.monotonic()
-        code, said, complaint = self.operator.run(self.random.choice(MANAGERS), "-o", "json", "vip", "apply", "-f", "-",
-                                                  stdin=json.dumps(document))
+        code, said, complaint = self.operator.run(self.random.choice(MANAGERS), "-o", "json", *words, "-f", "-", stdin=json.dumps(document))
         end = time.monotonic()
         if code == 0:
-            self.note("write", vip, value, begin, end, history.ACKNOWLEDGED, json.loads(said)["version"])
+            version = self.versions[vip] = json.loads(said)["version"]
+            self.note("write", vip, value, begin, end, history.ACKNOWLEDGED, version, replaces)
         elif code == UNREACHABLE:
             self.note("write", vip, value, begin, math.inf, history.UNKNOWN)
+        elif replaces and f"not at {replaces};" in complaint:
+            self.note("write", vip, value, begin, end, history.REFUSED, 0, replaces)
         else:
             self.note("write", vip, value, begin, end, history.REFUSED)
-            self.refusals.add(complaint.strip())
+            self.refusals.add(re.sub(r"\d+", "N", complaint.strip()))
+
+    def read_pair(self):
+        begin = time.monotonic()
+        code, said, complaint = self.operator.run(self.random.choice(MANAGERS), "-o", "json", "export", "--tenant", "pair")
+        if code == UNREACHABLE:
+            return
+        assert code == 0, complaint
+        values = [document["endpoints"][0]["name"] for document in json.loads(said)["vips"]] or ["", ""]
+        if len(values) != len(PAIR) or values[0] != values[1]:
+            self.problems.append(f"half a transaction is seen: {values}")
+        self.note("read", PAIR[0], values[0], begin, time.monotonic())
 
     def read(self, vip):
         begin = time.monotonic()
@@ -320,6 +347,18 @@ class Nemesis:
     def slow_disk(self, node):
         self.disturb(node, "slow=150", 1, 4)
 
+    def lose_power(self, supply):
+        """The first cut only moves the managers to their own disks. Between two cuts, the cluster takes a change."""
+        for n in range(N_POWER_CUTS + 1):
+            supply.cut(*(MANAGERS if n % 2 == 0 else [self.lab_leader() or MANAGERS[0]]))
+            document = json.dumps(document_of(DISKS_VIP, f"power{n}"))
+            eventually(lambda d=document: self.operator.run("mgr1", "vip", "apply", "-f", "-", stdin=d)[0] == 0, "a change after the loss of power", 60)
+            self.wait(0.3, 1.5)
+        self.counts["lose_power"] += N_POWER_CUTS
+        print(f"{supply.n_losses} disks have lost data that was not synced")
+        if supply.n_losses == 0:
+            self.problems.append("no loss of power has lost anything: this says nothing")
+
     def clock(self, node):
         self.disturb(node, f"clock={self.random.choice((-86400000, -5000, 5000, 86400000))}", 1, 4)
 
@@ -357,10 +396,11 @@ def prepare(lab):
     lab.wait_announced(SNAT_VIP)
 
 
-def run(lab, args):
+def run(lab, args, supply):
     prepare(lab)
     operator, over = Operator(lab), threading.Event()
-    clients = [Client(n, operator, args.seed, over) for n in range(N_CLIENTS)]
+    versions = {}
+    clients = [Client(n, operator, args.seed, over, versions) for n in range(N_CLIENTS)]
     leases, nemesis = Leases(operator, over), Nemesis(lab, args.seed, args.faults.split(",") if args.faults else [])
     for thread in (*clients, leases):
         thread.start()
@@ -370,6 +410,7 @@ def run(lab, args):
             nemesis.one()
         if not args.faults:
             nemesis.problems += disks.Disks(operator, Managers(nemesis), DISKS_VIP, nemesis.random).run()
+            nemesis.lose_power(supply)
     finally:
         over.set()
         for thread in (*clients, leases):
@@ -377,7 +418,7 @@ def run(lab, args):
     lab.repair()
     eventually(lambda: replicas_that_agree(lab), "the replicas are equal", 60)
     final = {}
-    for vip in VIPS:
+    for vip in (*VIPS, PAIR[0]):
         code, said, _ = operator.run("mgr1", "-o", "json", "vip", "show", vip)
         final[vip] = value_of(said) if code == 0 else ""
     rows = json.loads(operator.run("mgr1", "-o", "json", "snat", "list", "--vip", SNAT_VIP)[1])
@@ -389,13 +430,19 @@ def run(lab, args):
     return clients, operations, nemesis, leases, problems
 
 
+def kind_of(operation):
+    if operation.kind == "write" and operation.key in PAIR:
+        return "transaction"
+    return "conditional write" if operation.replaces else operation.kind
+
+
 def report(args, clients, operations, nemesis, leases, problems):
-    outcomes = collections.Counter((operation.kind, operation.outcome) for operation in operations)
+    outcomes = collections.Counter((kind_of(operation), operation.outcome) for operation in operations)
     print(f"{len(operations)} operations: " + ", ".join(f"{n} {kind}s {outcome}" for (kind, outcome), n in sorted(outcomes.items())))
     print(f"{sum(nemesis.counts.values())} faults: " + ", ".join(f"{n} {name}" for name, n in sorted(nemesis.counts.items())))
     print(f"{sum(client.own.n_rollbacks for client in clients)} rollbacks")
     print(f"{leases.n_looks} looks at leases, at most {leases.most} at a time")
-    if not outcomes[("write", history.ACKNOWLEDGED)] or not outcomes[("read", history.ACKNOWLEDGED)] or not leases.n_looks:
+    if not all(outcomes[(kind, history.ACKNOWLEDGED)] for kind in ("write", "conditional write", "transaction", "read")) or not leases.n_looks:
         problems.append("nothing was written, read or leased: this says nothing")
     for problem in problems:
         print(f"wrong: {problem}")
@@ -424,13 +471,15 @@ def main():
     args.seed = random.SystemRandom().randrange(1 << 31) if args.seed is None else args.seed
     print(f"seed {args.seed}", flush=True)
     lab = Lab(args.name)
+    supply = power.Power(lab)
     try:
         lab.up("--preload", built("lib", "libananta-faults.so"))
-        return report(args, *run(lab, args))
+        return report(args, *run(lab, args, supply))
     finally:
         lab.reap()
         if not args.keep:
             lab.down()
+            supply.end()
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import json
 import threading
 import time
 
-PATIENCE_S = 20  # elections on a busy machine take seconds
+PATIENCE_S = 40  # on full disks, each of the two queries of `vip show` waits up to 3 s for its read barriers
 ANSWERS = 3  # in each state
 ENTRIES_MAX = 200  # until the disks are full; each manager has up to three files of 8 MB allotted ahead
 SPARE_BYTES = 64 << 10

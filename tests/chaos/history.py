@@ -6,7 +6,7 @@ Each VIP is a register. A write has a value that no other write has; it was ackn
 A history of a register with unique values is linearisable exactly when (Gibbons and Korach, "Testing shared memories", SIAM J. Comput. 1997):
 take each write together with its reads. From the first end to the last begin of these the register must have held the value (when that
 is a time forwards); no two such zones may overlap, and no cluster that fits into a moment may have to lie inside another's zone.
-Acknowledged writes have versions, too: these must rise with time.
+Acknowledged writes have versions, too: these must rise with time. A conditional write names the version that it replaces.
 """
 
 import collections
@@ -27,11 +27,12 @@ class Operation:
     end: float
     outcome: str = ACKNOWLEDGED
     version: int = 0
+    replaces: int = 0  # of a conditional write
 
     def text(self):
         end = "" if math.isinf(self.end) else f"{self.end:.3f}"
         return f"{self.kind} {self.key} = {self.value or 'nothing'} [{self.begin:.3f}, {end}] {self.outcome}" + (
-            f" version {self.version}" if self.version else "")
+            f" version {self.version}" if self.version else "") + (f" if at {self.replaces}" if self.replaces else "")
 
 
 def problems_of(operations):
@@ -62,7 +63,20 @@ def _problems_of_register(operations):
         if len(cluster) == 1 and cluster[0].outcome == UNKNOWN:
             continue  # it may never have happened
         zones.append((min(operation.end for operation in cluster), max(operation.begin for operation in cluster), value))
-    return problems + _problems_of_zones(operations[0].key, zones)
+    return problems + _problems_of_zones(operations[0].key, zones) + _problems_of_conditions(operations)
+
+
+def _problems_of_conditions(operations):
+    """A conditional write is refused exactly when another write has come between the version that it names and itself."""
+    writes = [operation for operation in operations if operation.kind == "write"]
+    problems = []
+    for write in (write for write in writes if write.replaces):
+        between = next((other for other in writes if write.replaces < other.version < write.version), None)
+        if between:
+            problems.append(f"{write.text()}: it has overwritten {between.text()}")
+        if write.outcome == REFUSED and not any(other.begin < write.end and (other.version > write.replaces or other.outcome == UNKNOWN) for other in writes):
+            problems.append(f"{write.text()}: nothing had changed")
+    return problems
 
 
 def _problems_of_zones(key, zones):

@@ -55,6 +55,15 @@ class Judge(unittest.TestCase):
         self.assert_wrong("later version", write("a", 0, 1, version=7, key="v"), write("b", 2, 3, version=5, key="w"))
         self.assert_wrong("same version", write("a", 0, 1, version=7, key="v"), write("b", 2, 3, version=7, key="w"))
 
+    def test_conditions_that_are_ignored_or_wrongly_refused_are_found(self):
+        first, second = write("a", 0, 1, version=1), write("b", 2, 3, version=2)
+        taken, refused = Operation("write", "v", "c", 4, 5, ACKNOWLEDGED, 3, replaces=1), Operation("write", "v", "c", 4, 5, REFUSED, replaces=1)
+        self.assert_sound(first, taken)
+        self.assert_sound(first, second, refused)
+        self.assert_sound(first, write("u", 2, 3, UNKNOWN), refused)
+        self.assert_wrong("has overwritten write v = b", first, second, taken)
+        self.assert_wrong("nothing had changed", first, refused, write("d", 6, 7, version=2))
+
     def test_lost_writes_are_found(self):
         history = [write("a", 0, 1, version=1), write("b", 2, 3, version=2), write("u", 4, 5, UNKNOWN)]
         self.assertEqual(lost_writes(history, {"v": "b"}), [])
