@@ -237,6 +237,15 @@ groups:
           description: >-
             Idle connections will be evicted early. `anantactl host show {{ $labels.host }}` has the counts; raise the agent's `max_flows`.
 
+      - alert: AnantaSiteSplit
+        expr: max(ananta_manager_rivals) > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: The Ananta site has two histories
+          description: >-
+            Two groups of managers take changes independently. `anantactl status` names both, and the command that chooses one.
+
       - alert: AnantaManagerDiskFull
         expr: min by (manager) (ananta_manager_log_room_bytes) < 2097152
         for: 15s

@@ -256,7 +256,7 @@ class World:
             machine.power_on()
         first.must_ctl("init", "--yes", "--address", first.address, *ROLES)
         for machine in self.machines[1:n_servers]:
-            joined = self.join(machine, first.ask("token", "create", *ROLES))
+            joined = self.join(machine, first.ask("token", "create", *ROLES), *ROLES)
             assert joined.code == 0, joined.err
         shutil.copytree(first.root / "etc/ananta/authority", self.safe / "authority")
         sleep(2)

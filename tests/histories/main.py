@@ -1,7 +1,7 @@
 """A site has one history, and every repair can be repeated. Real managers and the real anantactl show both on the virtual clock.
 
   tests/histories/run model [--count N] [--seed N]             random histories (model.py)
-  tests/histories/run repeats [--stride N] [--seed N] [NAME...]   interrupted repairs (repeats.py)
+  tests/histories/run repeats [--sample] [--seed N] [NAME...]     interrupted repairs (repeats.py)
 
 A seed decides the steps of a history. Managers choose their own timeouts for elections, so a repetition can take another course.
 """
@@ -50,7 +50,7 @@ def main():
     parser.add_argument("names", nargs="*", help=f"of repairs: {', '.join(repeats.REPAIRS)}")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("ANANTA_TEST_SEED", "1")))
     parser.add_argument("--count", type=int, default=10, help="of histories, with the seeds from --seed on")
-    parser.add_argument("--stride", type=int, default=1, help="interrupt only at every N-th step")
+    parser.add_argument("--sample", action="store_true", help="interrupt each repair only once, at a step that the seed chooses")
     parser.add_argument("--verbose", action="store_true", help="print each step")
     args = parser.parse_intermixed_args()
     if unknown := set(args.names) - set(repeats.REPAIRS):
@@ -62,7 +62,7 @@ def main():
     if args.kind == "model":
         cases = model.cases(world, range(args.seed, args.seed + args.count), counts)
     else:
-        cases = repeats.cases(world, args.names, args.stride, args.seed, counts)
+        cases = repeats.sample(world, args.names, args.seed, counts) if args.sample else repeats.cases(world, args.names, counts)
     n_cases = n_failures = 0
     for name, case in cases:
         if args.verbose:

@@ -4,8 +4,10 @@ A step is a durable write of any program: a file, or an entry of a manager's log
 """
 
 import functools
+import itertools
 import json
 import os
+import random
 
 from machines import BIN, DATA, ROLES, SAFE, Wrong, empty, eventually, sleep
 
@@ -96,6 +98,21 @@ def recover(world):
     return second, ("cluster", "recover", "--yes"), check
 
 
+def recover_of_five(world):
+    """Neither survivor has applied anything since its restart, so only their logs tell which one has the last change."""
+    first, behind, ahead, *_ = world.begin(5)
+    wait_until_well(first, 5)
+    behind.power_off()
+    eventually(lambda: first.ctl("pool", "create", "before", "198.51.100.0/28").code == 0, "the site takes a change")
+    sleep(1)
+    world.switch_off()
+    for machine in (behind, ahead):
+        machine.power_on()
+    refusal = behind.ctl("cluster", "recover", "--yes")
+    require(refusal.code == 1 and "manager 3 has newer changes" in refusal.err, "the manager with the shorter log refuses")
+    return ahead, ("cluster", "recover", "--yes"), lambda _: ahead.must_ctl("pool", "show", "before")
+
+
 def rejoin(world):
     first, second, _ = world.begin(3)
     wait_until_well(first, 3)
@@ -157,6 +174,7 @@ REPAIRS = {
     "replace-of-two": lambda world: replace(world, 2),
     "replace-of-three": lambda world: replace(world, 3),
     "recover": recover,
+    "recover-of-five": recover_of_five,
     "rejoin": rejoin,
     "restore": restore,
     "upgrade": upgrade,
@@ -183,12 +201,20 @@ def interrupt(world, repair, victim, write, counts, ended):
     check(done if done.code == 0 else machine.must_ctl(*words))
 
 
-def cases(world, names, stride, offset, counts):
-    """Takes every stride-th step, until the command has ended before it."""
+def case_of(world, repair, victim, write, counts, ended):
+    return f"{repair}, {victim} killed at write {write}", functools.partial(interrupt, world, repair, victim, write, counts, ended)
+
+
+def cases(world, names, counts):
+    """Takes one step after the other, until the command has ended before it."""
+    for repair, victim in itertools.product(names or REPAIRS, VICTIMS):
+        ended = []
+        for write in itertools.takewhile(lambda _, ended=ended: not ended, itertools.count(1)):
+            yield case_of(world, repair, victim, write, counts, ended)
+
+
+def sample(world, names, seed, counts):
+    """The repairs have between a few steps and over a hundred, so early steps are the likelier ones."""
+    chance = random.Random(seed)
     for repair in names or REPAIRS:
-        for victim in VICTIMS:
-            ended = []
-            write = 1 + offset % stride
-            while not ended:
-                yield f"{repair}, {victim} killed at write {write}", functools.partial(interrupt, world, repair, victim, write, counts, ended)
-                write += stride
+        yield case_of(world, repair, chance.choice(VICTIMS), int(100 ** chance.random()), counts, [])

@@ -1,5 +1,5 @@
-// Takes the place of ananta-mux on the virtual clock, which DPDK does not follow. It has the mux's link to the managers,
-// forwards nothing, and writes the VIPs that it holds into the file `config` of its state_dir.
+// Takes the place of ananta-mux on the virtual clock, which DPDK does not follow. It has the mux's link to the
+// managers, forwards nothing, and writes the VIPs that it holds into the file `config` of its state_dir.
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

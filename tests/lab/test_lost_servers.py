@@ -104,10 +104,42 @@ class LostServers(Site):
         first.power_on()
         eventually(lambda: manager_exit_code(first) == "3", "the old manager exits")
         self.wait_until_served_by(first, second)
-        run_printed_join(first, second.anantactl("token", "create"))
+        eventually(lambda: "`anantactl rejoin` on server1" in status(second), "status names the command")
+        follow(first, "One of two servers is lost", 1)
         self.wait_until_well(first, 2)
         first.anantactl("pool", "show", "later")
         held.assert_whole("the first server is back")
+
+    @long_tier
+    def test_the_first_manager_loses_its_data_and_rejoins_without_a_second_cluster(self):
+        first, second, third = self.make_site(3)
+        held = self.hold_connections()
+        first.systemctl("stop", "ananta-manager")
+        first.run("find", "/var/lib/ananta/manager/", "-mindepth", "1", "-delete")
+        first.systemctl("start", "ananta-manager")
+        for server in (first, second, third):
+            eventually(lambda server=server: "anantactl rejoin" in status(server), f"status on {server.name} names the command")
+            self.assertEqual(len(server.ask("vip", "list")), 1)
+        follow(first, "A manager has lost its data")
+        self.wait_until_well(first, 3)
+        held.assert_whole("the first server has a new manager")
+
+    @long_tier
+    def test_two_servers_that_have_given_each_other_up_wait_for_an_operator(self):
+        first, second = self.make_site(2)
+        with self.segment.partition(first):
+            second.anantactl("cluster", "recover")
+            first.anantactl("cluster", "remove", "2")
+            first.anantactl("pool", "create", "discarded", "192.0.2.224/28")
+        for server in (first, second):
+            eventually(lambda server=server: "`anantactl cluster keep 192.0.2.12:7400`" in status(server), f"status on {server.name} names the command")
+        follow(first, "Two histories of one site")
+        eventually(lambda: "event=history-saved" in first.journal(), "the manager that has yielded saves its state")
+        self.assertIn(VIP, follow(first, "Two histories of one site", 1).stdout)
+        run_printed_join(first, second.anantactl("token", "create"))
+        self.wait_until_well(first, 2)
+        self.assertNotIn("discarded", first.anantactl("pool", "list").stdout)
+        self.wait_until_served_by(first, second)
 
     @long_tier
     def test_a_recovery_during_a_partition_leaves_one_cluster_afterwards(self):

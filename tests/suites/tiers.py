@@ -15,12 +15,13 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "re
 STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "growth", "growth-ip6", "growth-networks", "lab-lengthy", "lab-ci",
-          "released", "behaviour", "reasons", "doors", "kubernetes", "console-lint", "console-lab"]
+          "released", "behaviour", "reasons", "doors", "histories", "repeats", "kubernetes", "console-lint", "console-lab"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0",
         "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines",
-        "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards", "packages", "distributions", "architectures", "defects"]
+        "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
+        "packages", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -65,6 +66,10 @@ COMMANDS = {
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
+    "histories": ("tests/histories/run model --count 8", LAB, ["histories"]),
+    "histories-long": ("tests/histories/run model --count 1000", LAB, ["histories"]),
+    "repeats": ("tests/histories/run repeats --sample", LAB, ["histories"]),
+    "repeats-long": ("tests/histories/run repeats", LAB, ["histories"]),
     "ownership": ("tests/property/ownership/run", ALONE, ["test-property-ownership"]),
     "networks": ("tests/property/ownership/run networks", ALONE, ["test-property-networks"]),
     "cards": ("tests/cards/check", ALONE, PROGRAMS),
@@ -114,7 +119,8 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-DEFECTS_TIMEOUT_S = 4 * 3600  # of one list
+HOURS_LONG = {"histories-long", "repeats-long"}
+LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": "asan", "fuzz-long": "asan"}  # and their presets
 
 
@@ -177,7 +183,7 @@ class Plan:
             name = f"{suite}: {command}"
             if suite in self.suites and bool(targets) == are_built and self.report.needs(name):
                 if not targets or self.schedule.build("release", suite, targets):
-                    self.add(suite, [self.command_job(name, command.split(), lane)])
+                    self.add(suite, [self.command_job(name, command.split(), lane, LONGEST_S if suite in HOURS_LONG else TIMEOUT_S)])
 
     def add_doors(self):
         name = "doors: tests/doors/check"
@@ -190,7 +196,7 @@ class Plan:
             name = f"defects: {path.stem}"
             needs_kubernetes = "lab:'kubernetes " in path.read_text(encoding="utf-8")
             if self.report.needs(name) and (not needs_kubernetes or conda_programs.provide(self.schedule, name, conda_programs.KUBERNETES)):
-                self.add("defects", [self.command_job(name, ["tests/mutate/run", path.stem], ALONE, DEFECTS_TIMEOUT_S)])
+                self.add("defects", [self.command_job(name, ["tests/mutate/run", path.stem], ALONE, LONGEST_S)])
 
     def command_job(self, name, argv, lane, timeout_s=TIMEOUT_S, preset="release"):
         def carry_out():

@@ -188,6 +188,7 @@ static void parse_node(struct words *w, struct node_info *node)
 {
 	next_text(w, node->name, sizeof node->name);
 	node->addr = addr_of(next(w));
+	node->is_shared = take_option(w, "shared", &(uint64_t){ 0 });
 	if (!ends_list(w))
 		node->addr6 = addr_of(next(w));
 }

@@ -38,6 +38,8 @@ static const struct {
 	{ "a founder whose manager was removed", { SITE, FILES, .has_leader = true, .was_founder = true }, NEXT_JOIN },
 	{ "another address", { WORKING, .has_moved = true }, NEXT_RESET },
 	{ "a removed node", { WORKING, .is_removed = true }, NEXT_RESET },
+	{ "a manager without its data", { WORKING, .is_manager_listed = true, .has_lost_data = true }, NEXT_RESET },
+	{ "the only manager without its data", { SURVIVOR, .has_lost_data = true, .stranded_s = LOST_S }, NEXT_FOUND },
 	{ "a spare", { WORKING, .may_serve = true, .n_managers = 3 }, NEXT_NOTHING },
 	{ "a spare that is needed", { WORKING, .may_serve = true, .n_managers = 2 }, NEXT_JOIN },
 	{ "a worker while a manager is missing", { WORKING, .n_managers = 2 }, NEXT_NOTHING },

@@ -797,7 +797,129 @@ START_TEST(the_survivor_of_two_servers_names_the_command_that_fits_the_loss)
 }
 END_TEST
 
-SUITE_MAIN("findings", the_survivor_of_two_servers_names_the_command_that_fits_the_loss,
+// ---- a site of three servers ----
+
+static struct cluster_state site;
+static struct node_status site_nodes[6];
+
+static void begin_site(void)
+{
+	char text[256];
+	ck_assert_int_eq(cluster_state_init(&site), 0);
+	must_apply(&site, "schema 13 ; cluster 7");
+	for (uint32_t n = 1; n <= 3; n++) {
+		(void)text_format(text, sizeof text, "mux server%u 10.0.0.1%u shared=1 ; host server%u 10.0.0.1%u shared=1", n,
+		                  n, n, n);
+		must_apply(&site, text);
+		(void)text_format(text, sizeof text, "server%u", n);
+		site_nodes[n - 1] = mux_in(text, "announcing");
+		site_nodes[n + 2] = host_in(text, "ready");
+	}
+	must_apply(&site, "dip 10.1.1.11 server1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.3.11 server3 vm3 if1 "
+	                  "02:00:00:00:00:03 ; vip 203.0.113.10 shop web tcp 80 10.1.1.11:80 10.1.3.11:80");
+	site.store.settings.announces_on_segment = true;
+	play_managers(3, 3, 1);
+}
+
+static uint32_t count_on_page(const char *text)
+{
+	uint32_t n = 0;
+	for (const char *at = page; (at = strstr(at, text)) != NULL; at++)
+		n++;
+	return n;
+}
+
+// Returns the number of repairs that differ.
+static uint32_t end_site(void)
+{
+	struct findings f;
+	const struct node_list nodes = { 6, site_nodes };
+	const bool has_leader = cluster_view_leader(&managers) != NULL;
+	const struct status_facts facts = { .managers = &managers,
+		                                .state = has_leader ? &site.store : NULL,
+		                                .nodes = has_leader ? &nodes : NULL };
+	uint32_t n_repairs = 0;
+	print_page(&facts);
+	ck_assert_int_eq(findings_make(&facts, &f), 0);
+	for (uint32_t i = 0; i < f.n; i++)
+		n_repairs += i == 0 || f.items[i].repair != f.items[i - 1].repair;
+	findings_fini(&f);
+	cluster_state_fini(&site);
+	return n_repairs;
+}
+
+#define CHECK_PAGE(text, n) ck_assert_msg(count_on_page(text) == (n), "%s is not %d times in:\n%s", text, n, page)
+
+START_TEST(a_dead_server_is_one_finding_with_one_repair)
+{
+	begin_site();
+	must_apply(&site, "gone server3 cause=silent");
+	site_nodes[2] = mux_in("server3", "down");
+	site_nodes[5] = host_in("server3", "unreachable");
+	play_managers(3, 2, 1);
+	ck_assert_uint_eq(end_site(), 1);
+	CHECK_PAGE("1 thing is wrong", 1);
+	CHECK_PAGE("`anantactl server replace server3`", 1);
+	CHECK_PAGE("server replace", 1);
+}
+END_TEST
+
+START_TEST(a_closed_port_never_suggests_replacing_a_server_that_runs)
+{
+	begin_site();
+	play_managers(3, 2, 1);
+	ck_assert_uint_eq(end_site(), 1);
+	CHECK_PAGE("open TCP port 7400", 1);
+	CHECK_PAGE("server replace", 0);
+
+	begin_site();
+	play_managers(3, 2, 0);
+	managers.items[0].reply.leader_id = managers.items[1].reply.leader_id = 3;
+	(void)end_site();
+	CHECK_PAGE("manager 3 leads, but cannot be reached", 1);
+	CHECK_PAGE("cluster recover", 0);
+}
+END_TEST
+
+START_TEST(a_site_that_is_one_fault_away_from_loss_is_not_called_well)
+{
+	for (uint32_t had_second = 0; had_second < 2; had_second++) {
+		begin_site();
+		play_managers(1, 1, 1);
+		struct cluster_reply *leader = &managers.items[0].reply;
+		leader->replicas[leader->n_replicas++] = managers.items[0].info;
+		leader->lineage = (struct lineage){ .n_managers = had_second, .managers = { { 2, "10.0.0.12:7400" } } };
+		ck_assert_uint_eq(end_site(), 0);
+		CHECK_PAGE("only one manager", had_second ? 2 : 1);
+		CHECK_PAGE(had_second ? "`anantactl rejoin` on server2" : "`anantactl token create --roles manager`", 1);
+		CHECK_PAGE("all is well", had_second ? 0 : 1);
+	}
+	for (uint64_t n_free = (8 << 20) - 1; n_free <= 8 << 20; n_free++) {
+		begin_site();
+		count_manager(0, "disk_free_bytes", n_free);
+		ck_assert_uint_eq(end_site(), n_free < 8 << 20);
+		CHECK_PAGE("manager 1: the disk that holds its log is full", n_free < 8 << 20);
+	}
+}
+END_TEST
+
+START_TEST(a_split_names_the_other_side_and_the_command_that_decides)
+{
+	begin_site();
+	struct cluster_reply *leader = &managers.items[0].reply;
+	leader->rivals[leader->n_rivals++] = (struct rival){ 5, "10.0.0.15:7400", RIVAL_HISTORY, false };
+	leader->rivals[leader->n_rivals++] = (struct rival){ 4, "10.0.0.14:7400", RIVAL_HISTORY, true };
+	ck_assert_uint_eq(end_site(), 1);
+	CHECK_PAGE("FAIL  site: ", 1);
+	CHECK_PAGE("`anantactl cluster keep 10.0.0.11:7400` or `anantactl cluster keep 10.0.0.14:7400`", 1);
+}
+END_TEST
+
+SUITE_MAIN("findings", a_dead_server_is_one_finding_with_one_repair,
+           a_closed_port_never_suggests_replacing_a_server_that_runs,
+           a_site_that_is_one_fault_away_from_loss_is_not_called_well,
+           a_split_names_the_other_side_and_the_command_that_decides,
+           the_survivor_of_two_servers_names_the_command_that_fits_the_loss,
            the_leader_and_status_read_one_verdict_on_a_vip,
            a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed,
            only_a_mux_that_was_shut_down_is_to_be_started, only_a_manager_whose_port_is_closed_is_to_be_started,

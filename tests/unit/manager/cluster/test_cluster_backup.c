@@ -273,7 +273,61 @@ START_TEST(an_opened_wall_is_an_event_before_the_cluster_is_finalized)
 }
 END_TEST
 
-SUITE_MAIN("cluster_backup", a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written,
+#define BACK_UP "ctl cluster backup $DIR/daily"
+
+START_TEST(a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it)
+{
+	begin(1);
+	cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:8080");
+	CHECK_RUN("echo notes > $DIR/daily && " BACK_UP " && cp $DIR/daily $DIR/first", 0, "1 VIPs");
+	cluster_must(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080");
+	CHECK_RUN(BACK_UP " && cp $DIR/daily $DIR/second && ls $DIR | grep -c kept", 1, "2 VIPs", "\n0\n");
+
+	lose_everything();
+	CHECK_RUN(BACK_UP " && cmp $DIR/daily.kept-1 $DIR/second", 0, "is from another cluster", "daily.kept-1", "0 VIPs");
+	CHECK_RUN("ctl cluster inspect $DIR/daily.kept-1", 0, "203.0.113.11");
+
+	// The restored cluster has the higher version, but lacks the second VIP.
+	CHECK_RUN("ctl cluster restore $DIR/first && cp $DIR/second $DIR/daily", 0, "restored");
+	CHECK_RUN(BACK_UP " -o json && cmp $DIR/daily.kept-2 $DIR/second", 0, "has lost since", "\"kept\": ");
+
+	// The manager's disk goes back to an earlier copy of itself.
+	cluster_kill(&cluster, 0, SIGTERM);
+	CHECK_RUN("cp -a $DIR/1 $DIR/disk", 0, "");
+	cluster_start(&cluster, 0);
+	cluster_must(&cluster, "vip 203.0.113.12 shop web tcp 80 10.1.1.11:8080");
+	CHECK_RUN(BACK_UP " && ! ls $DIR/daily.kept-3", 0, "2 VIPs");
+	cluster_kill(&cluster, 0, SIGTERM);
+	CHECK_RUN("rm -r $DIR/1 && mv $DIR/disk $DIR/1", 0, "");
+	cluster_start(&cluster, 0);
+	CHECK_RUN(BACK_UP " && ctl cluster inspect $DIR/daily.kept-3", 0, "a later version", "203.0.113.12");
+	cluster_end(&cluster);
+}
+END_TEST
+
+// Releases since 0.3.0 write the record. Without it, lose_everything() shows that a lone manager founds a cluster.
+START_TEST(the_only_manager_of_a_site_founds_no_cluster_until_a_restore_asks_for_it)
+{
+	begin(1);
+	cluster_must(&cluster, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:8080");
+	CHECK_RUN(BACK_UP " && cp $DIR/daily $DIR/first", 0, "1 VIPs");
+	cluster_kill(&cluster, 0, SIGKILL);
+	setenv("CONFIG", cluster.managers[0].config, 1);
+	CHECK_RUN("rm -r $DIR/1 && mv $CONFIG $DIR/manager.json && "
+	          "echo '{ \"stage\": \"member\", \"founder\": true }' > $DIR/site.json",
+	          0, "");
+	(void)text_format(cluster.managers[0].config, sizeof cluster.managers[0].config, "%s/manager.json", cluster.dir);
+	cluster_start(&cluster, 0);
+	CHECK_RUN("! " BACK_UP " && cmp $DIR/daily $DIR/first", 0, "");
+	CHECK_RUN("! ctl status", 0, "FAIL", "has lost its data", "`anantactl cluster restore FILE`");
+	CHECK_RUN("ctl cluster restore $DIR/daily && ctl vip list", 0, "founds a new cluster", "203.0.113.10");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cluster_backup", a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it,
+           the_only_manager_of_a_site_founds_no_cluster_until_a_restore_asks_for_it,
+           a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written,
            a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any,
            what_is_no_whole_backup_or_would_overwrite_something_is_refused,
            nodes_keep_their_state_until_the_restore_whatever_is_applied,

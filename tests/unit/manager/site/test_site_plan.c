@@ -554,8 +554,14 @@ START_TEST(only_the_best_survivor_of_a_minority_goes_on_alone)
 	begin_recovery(4, 1);
 	facts.cluster.ahead_id = 3;
 	must_refuse("manager 3 has newer changes");
+	(void)text_copy(facts.cluster.rival, sizeof facts.cluster.rival, "192.0.2.14:7400");
+	must_refuse("a leader with another history at 192.0.2.14:7400");
+	facts.cluster.hidden_leader_id = 2;
+	must_refuse("manager 2 leads, so it is not lost");
 	facts.cluster.is_up = false;
 	must_refuse("does not answer");
+	facts.cluster.has_lost_data = true;
+	must_refuse("no copy of the state");
 	facts.cluster.has_leader = true;
 	must_plan();
 	ck_assert(!site_plan_has_changes(&plan));

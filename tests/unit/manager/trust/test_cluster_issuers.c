@@ -396,7 +396,26 @@ START_TEST(an_outgoing_issuer_serves_only_those_that_await_their_renewal)
 }
 END_TEST
 
-SUITE_MAIN("cluster issuers", a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_somebody_has_added,
+START_TEST(a_node_that_has_waited_through_an_election_is_renewed)
+{
+	struct test_node host;
+	begin(3, "true");
+	begin_node(&host, "agent/host1", "10.0.0.101");
+	const uint32_t leader = cluster_leader(&cluster);
+	cluster_kill(&cluster, leader, SIGKILL);
+	RUN_UNTIL(&loop, host.n_ups > 1);
+	cluster_start(&cluster, leader);
+	cluster_wait_version(&cluster, leader, host.store.version);
+	run_beside_nodes("pki rotate" WITH_CA);
+	ck_assert_ptr_nonnull(strstr(ctl_output, "Browsers, curl and other clients"));
+	CHECK_RUN("cmp $DIR/host1/ca.crt $DIR/authority/ca.crt", 0, "");
+	test_node_end(&host);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cluster issuers", a_node_that_has_waited_through_an_election_is_renewed,
+           a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_somebody_has_added,
            a_leader_that_is_expelled_while_it_runs_exits_and_keeps_nothing_that_works,
            an_expelled_server_loses_its_connections_and_keeps_only_the_record_of_its_vms,
            a_removed_manager_exits_and_a_later_expulsion_retires_its_issuer,
