@@ -80,12 +80,12 @@ static void take_repair(struct lobby *l, struct conn *c, const struct message *m
 		error_set(&err, ERR_DENIED, "only an operator may repair a site");
 	else if (m->repair.step != REPAIR_FOUND || l->on_found == NULL)
 		error_set(&err, ERR_CONFLICT, "this manager has no state");
-	if (err.code != 0) {
+	else
+		l->on_found(l->user);
+	if (err.code != 0)
 		(void)conn_send_error(c, m->request_id, &err);
-		return;
-	}
-	l->on_found(l->user);
-	(void)conn_send(c, &(struct message){ .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id });
+	else
+		(void)conn_send(c, &(struct message){ .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id });
 }
 
 static void on_request(struct conn *c, struct message *m, void *user)

@@ -126,7 +126,7 @@ START_TEST(two_sides_never_both_yield_and_two_leaders_agree_on_the_outcome)
 	uint32_t n_seen[RIVALRY_UNDECIDED + 1] = { 0 };
 	seed = 1;
 	for (uint32_t i = 0; i < 200000; i++) {
-		char members[2][12];
+		char members[2][12] = { 0 };
 		const struct story a = random_story(members[0]);
 		const struct story b = random_story(members[1]);
 		const enum rivalry of_a = compare(&a, &b);
