@@ -28,6 +28,7 @@ class Status(ApiTest):
                 self.assertEqual((overview["verdict"], overview["vips"]["healthy"], overview["vips"]["down"]), (verdict, healthy, down))
                 self.assertEqual(overview["findings"], status["findings"])
                 self.assertEqual([finding["link"] for finding in status["findings"]], [{"kind": "vip", "name": self.vip6}] * down)
+        eventually(lambda: (muxes := self.operator.get("/v1/status")["muxes"])["bgp_sessions_up"] == muxes["bgp_sessions"], "a restarted mux has its sessions")
         ours, printed = self.operator.get("/v1/status").json, self.lab.ask("status", check=False)
         del ours["vips"]["advice"], printed["vips"]["advice"]  # it has an age
         self.assertEqual(ours, printed)
