@@ -51,6 +51,8 @@ def main():
     parser.add_argument("--seed", type=int, default=int(os.environ.get("ANANTA_TEST_SEED", "1")))
     parser.add_argument("--count", type=int, default=10, help="of histories, with the seeds from --seed on")
     parser.add_argument("--sample", action="store_true", help="interrupt each repair only once, at a step that the seed chooses")
+    parser.add_argument("--victim", choices=repeats.VICTIMS, help="kill only this one")
+    parser.add_argument("--steps", type=int, nargs=2, default=(1, 1), metavar=("FIRST", "STRIDE"), help="interrupt only at these")
     parser.add_argument("--verbose", action="store_true", help="print each step")
     args = parser.parse_intermixed_args()
     if unknown := set(args.names) - set(repeats.REPAIRS):
@@ -61,8 +63,10 @@ def main():
     world.is_verbose = args.verbose
     if args.kind == "model":
         cases = model.cases(world, range(args.seed, args.seed + args.count), counts)
+    elif args.sample:
+        cases = repeats.sample(world, args.names, args.seed, counts)
     else:
-        cases = repeats.sample(world, args.names, args.seed, counts) if args.sample else repeats.cases(world, args.names, counts)
+        cases = repeats.cases(world, args.names, [args.victim] if args.victim else repeats.VICTIMS, args.steps, counts)
     n_cases = n_failures = 0
     for name, case in cases:
         if args.verbose:

@@ -11,6 +11,7 @@ import random
 
 from machines import BIN, DATA, ROLES, SAFE, Wrong, empty, eventually, sleep
 
+RESTART_S = 0.25  # until systemd has started a killed manager again
 AUTHORITY = ("--authority", f"{SAFE}/authority")
 
 
@@ -198,6 +199,8 @@ def interrupt(world, repair, victim, write, counts, ended):
     counts[f"{repair}: {'interrupted' if done.code else 'finished at once'}"] += 1
     if done.code != 0 and ended:
         raise Wrong(f"the command fails without an interruption: {done.err}")
+    if victim == "leader":
+        sleep(RESTART_S)  # a new issuer is rightly refused while a manager is down
     check(done if done.code == 0 else machine.must_ctl(*words))
 
 
@@ -205,11 +208,11 @@ def case_of(world, repair, victim, write, counts, ended):
     return f"{repair}, {victim} killed at write {write}", functools.partial(interrupt, world, repair, victim, write, counts, ended)
 
 
-def cases(world, names, counts):
-    """Takes one step after the other, until the command has ended before it."""
-    for repair, victim in itertools.product(names or REPAIRS, VICTIMS):
+def cases(world, names, victims, steps, counts):
+    """Takes one of the steps after the other, until the command has ended before it."""
+    for repair, victim in itertools.product(names or REPAIRS, victims):
         ended = []
-        for write in itertools.takewhile(lambda _, ended=ended: not ended, itertools.count(1)):
+        for write in itertools.takewhile(lambda _, ended=ended: not ended, itertools.count(*steps)):
             yield case_of(world, repair, victim, write, counts, ended)
 
 
