@@ -49,7 +49,7 @@ static int check_member(const struct replica_view *v, struct error *err)
 {
 	const unsigned long long id = v->info.id;
 	if (v->info.state == MEMBER_LEAVES) // it must not get the new issuer
-		return error_set(err, ERR_UNAVAILABLE, "manager %llu is still leaving; see `anantactl cluster status`", id);
+		return error_set(err, ERR_UNAVAILABLE, "manager %llu is still leaving", id);
 	if (!v->has_answered)
 		return error_set(err, ERR_UNAVAILABLE,
 		                 "manager %llu does not answer (%s); start it, or remove it with `anantactl server remove`", id,
@@ -60,11 +60,24 @@ static int check_member(const struct replica_view *v, struct error *err)
 	return 0;
 }
 
+static bool is_one_leaving(const struct cluster_view *view, uint64_t except)
+{
+	for (const struct replica_view *v = view->items; v < view->items + view->n; v++)
+		if (v->is_member && v->info.id != except && v->info.state == MEMBER_LEAVES)
+			return true;
+	return false;
+}
+
+// An interrupted command may have begun a removal, which the managers finish by themselves.
 enum status rotation_ask_managers(struct cli *cli, uint64_t except, struct rotation *r)
 {
 	static struct cluster_view view;
 	struct error err = { 0 };
-	const enum status status = cli_ask_managers(cli, &view);
+	struct polling polling = polling_begin(100, 500, CONNECT_MS);
+	enum status status;
+	do
+		status = cli_ask_managers(cli, &view);
+	while (status == STATUS_DONE && is_one_leaving(&view, except) && polling_pause(&polling));
 	if (status != STATUS_DONE)
 		return status;
 	for (const struct replica_view *v = view.items; v < view.items + view.n && r->n_managers < REPLICAS_MAX; v++) {
