@@ -396,20 +396,34 @@ START_TEST(an_outgoing_issuer_serves_only_those_that_await_their_renewal)
 }
 END_TEST
 
+// A node that knows only one manager subscribes there, whether it leads or not, and waits for the election.
 START_TEST(a_node_that_has_waited_through_an_election_is_renewed)
 {
-	struct test_node host;
-	begin(3, "true");
-	begin_node(&host, "agent/host1", "10.0.0.101");
-	const uint32_t leader = cluster_leader(&cluster);
-	cluster_kill(&cluster, leader, SIGKILL);
-	RUN_UNTIL(&loop, host.n_ups > 1);
-	cluster_start(&cluster, leader);
-	cluster_wait_version(&cluster, leader, host.store.version);
+	struct test_node mux;
+	struct credentials *credentials;
+	begin(2, "true");
+	test_pki_write(path_of("mux1"), "mux/mux1");
+	ck_assert_int_eq(credentials_load(path_of("mux1"), &credentials, NULL), 0);
+	for (bool has_won = false; !has_won;) {
+		const uint32_t killed = cluster_leader(&cluster);
+		struct cluster known = { .n = 1, .managers = { cluster.managers[1 - killed] } };
+		const uint64_t restart_ms = clock_ms(CLOCK_MONOTONIC) + CONN_LEADER_SURE_MS;
+		cluster_kill(&cluster, killed, SIGKILL);
+		test_node_begin_with(&mux, &loop, &known, ROLE_MUX, "mux1", "10.0.0.31", credentials);
+		RUN_UNTIL(&loop, clock_ms(CLOCK_MONOTONIC) >= restart_ms);
+		cluster_start(&cluster, killed);
+		RUN_UNTIL(&loop, mux.n_ups > 0);
+		has_won = cluster_leader(&cluster) != killed;
+		if (!has_won) {
+			test_node_end(&mux);
+			uv_run(&loop, UV_RUN_DEFAULT);
+		}
+	}
 	run_beside_nodes("pki rotate" WITH_CA);
 	ck_assert_ptr_nonnull(strstr(ctl_output, "Browsers, curl and other clients"));
-	CHECK_RUN("cmp $DIR/host1/ca.crt $DIR/authority/ca.crt", 0, "");
-	test_node_end(&host);
+	CHECK_RUN("cmp $DIR/mux1/ca.crt $DIR/authority/ca.crt", 0, "");
+	credentials_unref(credentials);
+	test_node_end(&mux);
 	end();
 }
 END_TEST
