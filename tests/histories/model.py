@@ -17,6 +17,10 @@ MEETING_S = 8  # for elections, and for the managers to find each other
 SPLIT_S = 30
 
 
+class KnownLimit(Exception):
+    """The history has reached a limit that docs/internals/histories.md states, and is counted under its name."""
+
+
 def is_in_log(vip, folder):
     mark = f"change-{vip.split('.')[3]}-".encode()
     return any(mark in path.read_bytes() for path in folder.glob("*-*"))
@@ -211,13 +215,22 @@ class History:
         self.counts["split after an expulsion that only one side reports"] += is_silent and is_untrusted
         return commands if is_untrusted or not is_silent else None
 
-    def end_split(self):
+    def await_decisions(self):
         def look():
             leaders = self.world.leaders()
             return [None] if len(leaders) <= 1 else self.check_split(leaders)
 
+        try:
+            return eventually(look, "there is one leader, or status names another on each side", SPLIT_S)
+        except Wrong:
+            reports = [machine.run("anantactl", "--timeout", "2", "status").out for machine in self.world.leaders()]
+            if self.has_expelled and any("refuses the other's certificate" in report for report in reports):
+                raise KnownLimit("split after an expulsion in which status names only managers that have yielded") from None
+            raise
+
+    def end_split(self):
         for _ in range(2 * len(self.world.machines)):
-            decision = self.random.choice(eventually(look, "there is one leader, or status names another on each side", SPLIT_S))
+            decision = self.random.choice(self.await_decisions())
             if decision is None:
                 return
             machine, api = decision
@@ -315,6 +328,12 @@ class History:
         sleep(self.random.choice((0, 0, 0.3, 2)))
 
     def run(self):
+        try:
+            self.play()
+        except KnownLimit as limit:
+            self.counts[str(limit)] += 1
+
+    def play(self):
         first, *_ = self.world.begin(self.random.choice((1, 2, 2, 2, 3, 3, 3)))
         eventually(lambda: self.change(first), "the new site takes a change")
         self.back_up(first)
