@@ -259,7 +259,7 @@ class World:
             joined = self.join(machine, first.ask("token", "create", *ROLES), *ROLES)
             assert joined.code == 0, joined.err
         shutil.copytree(first.root / "etc/ananta/authority", self.safe / "authority")
-        sleep(2)
+        eventually(lambda: all(m.mux_vips() is not None for m in self.machines[:n_servers]) and first.ctl("status").code == 0, "the new site is well")
         for machine in self.machines[:n_servers]:
             machine.must("systemctl", "stop", "ananta-manager")
 

@@ -79,7 +79,11 @@ def replace(world, n_servers):
         require(world.join(world.machines[3], done.json()).code == 0, "the printed token works")
         wait_until_well(second, n_servers)
 
-    sleep(5)
+    def is_noticed():
+        status = second.ask("status")
+        return status and any(f["what"] == "mux-down" or "cluster recover" in f["text"] for f in status["findings"])
+
+    eventually(is_noticed, "the others notice the loss")
     return second, ("server", "replace", first.name, "--yes", "-o", "json", *ROLES), check
 
 
@@ -105,7 +109,7 @@ def recover_of_five(world):
     wait_until_well(first, 5)
     behind.power_off()
     eventually(lambda: first.ctl("pool", "create", "before", "198.51.100.0/28").code == 0, "the site takes a change")
-    sleep(1)
+    eventually(lambda: ahead.manager()["version"] == first.manager()["version"], "the third manager has the change")
     world.switch_off()
     for machine in (behind, ahead):
         machine.power_on()
