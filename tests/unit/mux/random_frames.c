@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "tests/unit/mux/fixture.h"
-
 enum { INET_TEXT = 16 };
 
 unsigned pick(unsigned *seed, unsigned n)
@@ -148,4 +146,30 @@ void random_damage(struct test_frame *f, unsigned *seed)
 	case 3: test_set_fragment(f, (uint16_t)pick(seed, 50), pick(seed, 2) == 0); return;
 	default: return;
 	}
+}
+
+// A flow of the few, pinned to any DIP that its endpoint has, or to none of them.
+static struct pin random_pin(const struct fixture *f, unsigned *seed)
+{
+	be32 vip = be32_from(0xcb007100u + pick(seed, N_VIPS + 3));
+	struct pin pin = { .remote = pin_addr_from_ip4(be32_from(0xc6336401u + pick(seed, N_FEW))),
+		               .vip = pin_addr_from_ip4(vip),
+		               .dip = pin_addr_from_ip4(test_ip4("10.1.9.9")),
+		               .remote_port = be16_from((uint16_t)(FEW_PORT + pick(seed, N_FEW))),
+		               .vip_port = be16_from((uint16_t)(80 + pick(seed, 5))),
+		               .protocol = pick(seed, 2) == 0 ? IP_PROTO_TCP : IP_PROTO_UDP };
+	const struct vip_entry *e = vip_lookup(f->tables, addr_ref_of_ip4(vip), pin.vip_port, pin.protocol);
+	if (e != NULL && e->dips->n > 0 && pick(seed, 10) > 0)
+		pin.dip = pin_addr_from_ip4(addr_ref_ip4(e->dips->items[pick(seed, e->dips->n)]));
+	return pin;
+}
+
+struct test_frame random_pins(const struct fixture *f, unsigned *seed)
+{
+	static uint64_t stamp = MUX_NOW_REAL_US;
+	struct pin pins[PINS_MAX];
+	uint32_t n = 1 + pick(seed, PINS_MAX);
+	for (uint32_t i = 0; i < n; i++)
+		pins[i] = random_pin(f, seed);
+	return fixture_pin_frame(f, RANDOM_HOST, stamp++, pins, n);
 }

@@ -1,7 +1,9 @@
 // Frames of all kinds for a mux whose VIPs are test_random_vip and test_random_vip6, numbered from 1 to N_VIPS.
 #pragma once
 
-#include "tests/support/packet_builder.h"
+#include "tests/unit/mux/fixture.h"
+
+#define RANDOM_HOST "10.0.1.1"
 
 enum {
 	N_VIPS = 30,
@@ -18,3 +20,6 @@ struct test_frame random_frame(unsigned *seed, unsigned of_100);
 
 // Cuts, flips or fragments one frame in four.
 void random_damage(struct test_frame *f, unsigned *seed);
+
+// A message from RANDOM_HOST that pins some flows of the few clients.
+struct test_frame random_pins(const struct fixture *f, unsigned *seed);

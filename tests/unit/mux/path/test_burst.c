@@ -12,15 +12,26 @@
 #include "tests/unit/mux/fixture.h"
 #include "tests/unit/mux/random_frames.h"
 
-#define HOST "10.0.1.1"
+#define REFUSING_VIP "203.0.113.31"
 
 enum { N_BURSTS = 3000, N_PINS = 600, BURST_US = 20000, MANY_ENDPOINTS = 5000 };
+
+// Some seeds make no random endpoint refuse, so this VIP has one of each protocol that does.
+static void put_refusing_vip(struct fixture *f)
+{
+	struct vip_config *vip = test_empty_vip(REFUSING_VIP);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, "10.1.1.11", 8080);
+	test_add_endpoint(vip, IP_PROTO_TCP, 81, 0, "10.1.1.11", 8080)->n_dips = 0;
+	test_add_endpoint(vip, IP_PROTO_UDP, 81, 0, "10.1.1.11", 8080)->n_dips = 0;
+	fixture_change(f, test_put_valid_vip(vip));
+}
 
 // Other histories for a third of the VIPs: most bursts have packets with and without.
 static void change_histories(struct fixture *f, unsigned seed)
 {
+	const struct ip_addr refusing = test_addr(REFUSING_VIP);
 	for (uint32_t i = 0; i < f->store.vips.n; i++)
-		if (pick(&seed, 3) == 0)
+		if (!ip_addr_equal(&store_vip(&f->store, i)->vip, &refusing) && pick(&seed, 3) == 0)
 			fixture_put_history(f, test_random_history(&seed, store_vip(&f->store, i)));
 }
 
@@ -33,7 +44,8 @@ static struct fixture *with_vips(unsigned seed)
 	encap_sources_init(&f->worker.settings.encap_sources, sources, 2, f->worker.settings.address);
 	for (unsigned i = 0; i < N_VIPS; i++)
 		fixture_put_vip(f, test_random_vip(&seed, i + 1));
-	fixture_put_host(f, "host1", HOST);
+	put_refusing_vip(f);
+	fixture_put_host(f, "host1", RANDOM_HOST);
 	change_histories(f, seed);
 	for (unsigned i = 0; i < N_VIPS; i++)
 		fixture_put_vip(f, test_random_vip6(&seed, i + 1));
@@ -76,32 +88,6 @@ static void set_ways(struct fixture *a, struct fixture *b, bool are_there)
 	fixture_put_via(b, "10.1.7.1", are_there ? "2001:db8:9::7:1" : NULL);
 	fixture_put_via(a, "2001:db8::10.1.7.1", are_there ? "10.9.7.1" : NULL);
 	fixture_put_via(b, "2001:db8::10.1.7.1", are_there ? "10.9.7.1" : NULL);
-}
-
-// A flow of the few, pinned to any DIP that its endpoint has, or to none of them.
-static struct pin random_pin(const struct fixture *f, unsigned *seed)
-{
-	be32 vip = be32_from(0xcb007100u + pick(seed, N_VIPS + 3));
-	struct pin pin = { .remote = pin_addr_from_ip4(be32_from(0xc6336401u + pick(seed, N_FEW))),
-		               .vip = pin_addr_from_ip4(vip),
-		               .dip = pin_addr_from_ip4(test_ip4("10.1.9.9")),
-		               .remote_port = be16_from((uint16_t)(FEW_PORT + pick(seed, N_FEW))),
-		               .vip_port = be16_from((uint16_t)(80 + pick(seed, 5))),
-		               .protocol = pick(seed, 2) == 0 ? IP_PROTO_TCP : IP_PROTO_UDP };
-	const struct vip_entry *e = vip_lookup(f->tables, addr_ref_of_ip4(vip), pin.vip_port, pin.protocol);
-	if (e != NULL && pick(seed, 10) > 0)
-		pin.dip = pin_addr_from_ip4(addr_ref_ip4(e->dips->items[pick(seed, e->dips->n)]));
-	return pin;
-}
-
-static struct test_frame random_pins(const struct fixture *f, unsigned *seed)
-{
-	static uint64_t stamp = MUX_NOW_REAL_US;
-	struct pin pins[PINS_MAX];
-	uint32_t n = 1 + pick(seed, PINS_MAX);
-	for (uint32_t i = 0; i < n; i++)
-		pins[i] = random_pin(f, seed);
-	return fixture_pin_frame(f, HOST, stamp++, pins, n);
 }
 
 static uint32_t n_over_ip6, n_across;
@@ -336,7 +322,7 @@ START_TEST(the_messages_of_a_host_are_taken_in_their_order)
 {
 	enum { N_MESSAGES = 8 };
 	static const char *const dips[] = { "10.1.0.1", NULL };
-	static const char *const senders[] = { HOST, "2001:db8:f::1:1" };
+	static const char *const senders[] = { RANDOM_HOST, "2001:db8:f::1:1" };
 	static struct test_frame messages[2 * N_MESSAGES];
 	for (int has_endpoint = 0; has_endpoint < 2; has_endpoint++) { // at the port of pins, which changes their path
 		struct mux_frame frames[2 * N_MESSAGES];
