@@ -28,6 +28,7 @@ ananta_pure_library(packet SOURCES
   packet/offload/gso.c
   packet/offload/large_watch.c
   packet/offload/moderation.c
+  packet/offload/refragment.c
   packet/segments.c
   packet/signed/fastpath.c
   packet/signed/path_probe.c

@@ -282,6 +282,9 @@ int node_ports_open(struct node_ports *p, const struct node_config *node, uint16
 	}
 	if (node->shared_port != NULL)
 		memcpy(p->uplink.mac.bytes, node->shared_mac, sizeof node->shared_mac);
+	for (struct frame_port *queue = p->uplink_frames; node->shared_port != NULL && queue != NULL;
+	     queue = queue->next_queue)
+		packet_port_cut_datagrams(queue, node->shared_mtu);
 	struct dpdk_port_config tap = { .driver = DPDK_TAP,
 		                            .interface = node->tap,
 		                            .mac = &p->uplink.mac,

@@ -6,6 +6,7 @@
 #include <linux/if_packet.h>
 #include <linux/virtio_net.h>
 #include <net/if.h>
+#include <rte_random.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -23,6 +24,7 @@
 #include "common/dpdk/sockets/packet_ring.h"
 #include "common/model/released_texts.h"
 #include "common/packet/offload/gso.h"
+#include "common/packet/offload/refragment.h"
 #include "common/packet/vlan.h"
 
 enum {
@@ -64,12 +66,14 @@ struct packet_port {
 	uint8_t tag[TAG_BYTES]; // of that VLAN, as it is sent
 	bool is_tap;
 	bool is_uplink;
+	uint32_t longest_frame; // a longer datagram has been reassembled; 0: none has
 	bool is_empty; // as the last receive found it
 	// Frames that were received and are to be given out first: since one of them must be cut.
 	uint16_t left_first;
 	uint16_t n_left;
 	uint32_t n_cut; // packets that were made of the first one
-	struct gso gso; // of the first one, once n_cut is above 0
+	struct gso gso; // of the first one, once n_cut is above 0, or else the next one
+	struct refragment datagram;
 	struct rte_mbuf *left[BATCH];
 };
 
@@ -178,6 +182,7 @@ static void put_tag(struct rte_mbuf *m, const struct tpacket_auxdata *aux)
 }
 
 // Until a frame that cannot pass whole is cut, it has this flag, and the offset of its innermost TCP or UDP header in hash.usr.
+// A reassembled datagram has it, too, but no segment size.
 #define TO_CUT RTE_MBUF_F_TX_UDP_SEG
 
 static bool is_to_cut(const struct rte_mbuf *m)
@@ -213,6 +218,22 @@ static bool mark_segmented(struct rte_mbuf *m, const struct virtio_net_hdr *h, b
 	return read_gso(m, &gso);
 }
 
+static bool read_datagram(const struct rte_mbuf *m, struct refragment *r)
+{
+	*r = (struct refragment){ .frame_bytes = m->pkt_len, .id = (uint32_t)rte_rand() };
+	return refragment_read(r, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len);
+}
+
+static bool mark_reassembled(const struct packet_port *p, struct rte_mbuf *m, const struct virtio_net_hdr *h)
+{
+	if (p->longest_frame == 0 || m->pkt_len <= p->longest_frame || h->gso_type != VIRTIO_NET_HDR_GSO_NONE ||
+	    (h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 || !read_datagram(m, &(struct refragment){ 0 }))
+		return false;
+	m->ol_flags |= TO_CUT;
+	m->tso_segsz = 0;
+	return true;
+}
+
 // Makes what the port promises of a frame, as the kernel describes it. False: it cannot be.
 static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const struct tpacket_auxdata *tag)
 {
@@ -230,21 +251,43 @@ static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const s
 	return tag == NULL && (is_tcp || gso_type == GSO_UDP_L4) && mark_segmented(m, h, is_tcp);
 }
 
-// NULL: no buffer is left.
-static struct rte_mbuf *cut_packet(const struct rte_mbuf *large, const struct gso *g, uint32_t idx,
-                                   struct rte_mempool *pool)
+// A copy of the frame's first bytes, and of n more from `off` on. NULL: no buffer is left.
+static struct rte_mbuf *copy_part(const struct rte_mbuf *large, uint32_t headers_bytes, uint32_t off, uint32_t n,
+                                  struct rte_mempool *pool)
 {
-	const uint32_t n = gso_payload_bytes(g, idx);
 	struct rte_mbuf *m = rte_pktmbuf_alloc(pool);
 	if (m == NULL)
 		return NULL;
-	uint8_t *packet = (uint8_t *)rte_pktmbuf_append(m, (uint16_t)(g->headers_bytes + n));
-	uint8_t *to = packet + g->headers_bytes;
-	memcpy(packet, rte_pktmbuf_mtod(large, uint8_t *), g->headers_bytes);
-	const void *payload = rte_pktmbuf_read(large, g->headers_bytes + idx * g->segment_bytes, n, to);
+	uint8_t *packet = (uint8_t *)rte_pktmbuf_append(m, (uint16_t)(headers_bytes + n));
+	uint8_t *to = packet + headers_bytes;
+	memcpy(packet, rte_pktmbuf_mtod(large, uint8_t *), headers_bytes);
+	const void *payload = rte_pktmbuf_read(large, off, n, to);
 	if (payload != to)
 		memcpy(to, payload, n);
-	gso_finish(g, packet, idx);
+	return m;
+}
+
+static struct rte_mbuf *cut_segment(struct packet_port *p, const struct rte_mbuf *large)
+{
+	const struct gso *g = &p->gso;
+	if (p->n_cut == 0)
+		(void)read_gso(large, &p->gso); // as it was when it came
+	struct rte_mbuf *m = copy_part(large, g->headers_bytes, g->headers_bytes + p->n_cut * g->segment_bytes,
+	                               gso_payload_bytes(g, p->n_cut), p->port.pool);
+	if (m != NULL)
+		gso_finish(g, rte_pktmbuf_mtod(m, uint8_t *), p->n_cut);
+	return m;
+}
+
+static struct rte_mbuf *cut_fragment(struct packet_port *p, const struct rte_mbuf *large)
+{
+	const struct refragment *r = &p->datagram;
+	if (p->n_cut == 0)
+		(void)read_datagram(large, &p->datagram);
+	struct rte_mbuf *m = copy_part(large, r->headers_bytes, r->payload_off + p->n_cut * REFRAGMENT_PAYLOAD_BYTES,
+	                               refragment_payload_bytes(r, p->n_cut), p->port.pool);
+	if (m != NULL)
+		refragment_finish(r, rte_pktmbuf_mtod(m, uint8_t *), p->n_cut);
 	return m;
 }
 
@@ -252,10 +295,9 @@ static struct rte_mbuf *next_left(struct packet_port *p)
 {
 	struct rte_mbuf *m = p->left[p->left_first];
 	if (is_to_cut(m)) {
-		if (p->n_cut == 0)
-			(void)read_gso(m, &p->gso); // as it was when it came
-		struct rte_mbuf *packet = cut_packet(m, &p->gso, p->n_cut, p->port.pool);
-		if (packet == NULL || ++p->n_cut < p->gso.n_packets)
+		const bool has_segments = m->tso_segsz != 0;
+		struct rte_mbuf *packet = has_segments ? cut_segment(p, m) : cut_fragment(p, m);
+		if (packet == NULL || ++p->n_cut < (has_segments ? p->gso.n_packets : p->datagram.n_fragments))
 			return packet;
 		p->n_cut = 0;
 		rte_pktmbuf_free(m);
@@ -286,7 +328,7 @@ static void take(struct packet_port *p, struct taken *t, struct rte_mbuf *m, con
 {
 	struct virtio_net_hdr header;
 	memcpy(&header, rte_pktmbuf_mtod(m, uint8_t *) - HEADER_BYTES, HEADER_BYTES);
-	if (m->pkt_len > ETH_BYTES && complete(m, &header, tag)) {
+	if (m->pkt_len > ETH_BYTES && (mark_reassembled(p, m, &header) || complete(m, &header, tag))) {
 		t->has_cut |= is_to_cut(m);
 		t->frames[t->n++] = m;
 		return;
@@ -654,6 +696,11 @@ int packet_port_open_uplink(struct packet_buffers *b, struct netlink *nl, const 
                             struct frame_port **ret_port, struct error *err)
 {
 	return open_port(b, nl, interface, true, ret_port, err);
+}
+
+void packet_port_cut_datagrams(struct frame_port *port, uint32_t mtu)
+{
+	((struct packet_port *)port)->longest_frame = ETH_BYTES + mtu_of(mtu);
 }
 
 int packet_port_take_tunnels(struct frame_port *port, struct netlink *nl, struct error *err)

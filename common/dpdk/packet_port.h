@@ -33,6 +33,9 @@ NODISCARD int packet_port_open(struct packet_buffers *b, struct netlink *nl, con
 NODISCARD int packet_port_open_uplink(struct packet_buffers *b, struct netlink *nl, const char *interface,
                                       struct frame_port **ret_port, struct error *err);
 
+// From now on the port cuts longer datagrams into fragments (common/packet/offload/refragment.h).
+void packet_port_cut_datagrams(struct frame_port *port, uint32_t mtu);
+
 // From now on the port takes large frames with an outer header, too (packet_tunnel.h). On failure it is as it was.
 NODISCARD int packet_port_take_tunnels(struct frame_port *port, struct netlink *nl, struct error *err);
 

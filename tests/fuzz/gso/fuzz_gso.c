@@ -1,4 +1,5 @@
-// Any bytes as a frame to cut, and as one that the watch of large frames sees. Each packet of a frame can be read like the frame.
+// Any bytes as a frame to cut into packets or fragments, and as one that the watch of large frames sees.
+// Each packet of a frame can be read like the frame.
 // Input: the segment size (2 bytes), l4_off (2), TCP or UDP (1), the frame.
 #include <stdlib.h>
 #include <string.h>
@@ -7,11 +8,29 @@
 #include "common/packet/headers.h"
 #include "common/packet/offload/gso.h"
 #include "common/packet/offload/large_watch.h"
+#include "common/packet/offload/refragment.h"
 #include "tests/fuzz/reached.h"
 
 enum { ARGUMENT_BYTES = 5 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void cut_into_fragments(const uint8_t *frame, uint32_t n_bytes)
+{
+	struct refragment r = { .frame_bytes = n_bytes };
+	if (!refragment_read(&r, frame, n_bytes))
+		return;
+	REACHED("a datagram to cut");
+	uint32_t n_left = n_bytes - r.payload_off;
+	for (uint32_t i = 0; i < r.n_fragments; i++) {
+		uint8_t *headers = malloc(r.headers_bytes);
+		memcpy(headers, frame, r.headers_bytes);
+		refragment_finish(&r, headers, i);
+		free(headers);
+		n_left -= refragment_payload_bytes(&r, i);
+	}
+	CHECK(n_left == 0);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -22,6 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		             .segment_bytes = load16(data),
 		             .l4_off = load16(data + 2),
 		             .protocol = data[4] % 2 ? IP_PROTO_TCP : IP_PROTO_UDP };
+	cut_into_fragments(frame, g.frame_bytes);
 	struct large_watch watch = { 0 };
 	large_watch_on_whole(&watch, frame, g.frame_bytes, 0);
 	large_watch_on_received(&watch, frame, g.frame_bytes);
