@@ -4,7 +4,6 @@ ananta_pure_library(packet SOURCES
   packet/addr_handles.c
   packet/address_nat.c
   packet/arp.c
-  packet/cache/flow_cache.c
   packet/capture/filter.c
   packet/capture/headers.c
   packet/capture/tap.c
@@ -88,6 +87,7 @@ ananta_pure_library(model SOURCES
   model/walls/dip_policy.c
   model/walls/security_group.c
   DEPENDS base)
+ananta_pure_library(cache SOURCES cache/board.c cache/cells.c cache/flow_cache.c DEPENDS packet model)
 
 add_subdirectory(tls)
 add_subdirectory(wire)

@@ -31,9 +31,11 @@ ananta_pure_library(agent_core SOURCES
   core/handle_sweeper.c
   core/maps/map.c
   core/path/agent.c
-  core/path/agent_cache.c
   core/path/burst/known.c
   core/path/burst/syn.c
+  core/path/cache/agent_cache.c
+  core/path/cache/reports.c
+  core/path/cache/services.c
   core/path/commit/commit.c
   core/path/commit/follow.c
   core/path/conntrack/datagrams.c
@@ -44,6 +46,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/owners.c
   core/path/conntrack/pinning.c
   core/path/conntrack/review.c
+  core/path/conntrack/room.c
   core/path/conntrack/unanswered.c
   core/path/explain/agent_explain.c
   core/path/fastpath/fastpath.c
@@ -120,11 +123,11 @@ ananta_pure_library(agent_core SOURCES
   core/walls/wall_peers.c
   core/walls/walls.c
   core/walls/walls_build.c
-  DEPENDS packet model)
+  DEPENDS cache packet model)
 ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c core/walls/walls.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
             known_burst_send_whole syn_burst_deliver syn_burst_prefetch_items syn_burst_prefetch_slots syn_burst_send
-            walls_check_routed walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow)
+            walls_check_routed walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow walls_need_only_list)
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c
   dpdk/data_plane.c

@@ -63,7 +63,7 @@ ananta_pure_library(mux_core SOURCES
   core/tables/vip_lines.c
   core/tables/vip_policies.c
   core/tables/vip_slots.c
-  DEPENDS model packet)
+  DEPENDS cache model packet)
 # Generic tuning clears the target of each tzcnt, which only CPUs before Skylake need. gcc's own vectors are slower than the scalars that they replace.
 set_property(SOURCE core/path/burst/classify.c core/path/burst/lists.c core/path/burst/resolve.c core/path/burst/send.c
              APPEND PROPERTY COMPILE_OPTIONS -mtune=znver2 -fno-tree-vectorize)

@@ -228,7 +228,7 @@ static int start(struct program *p, struct error *err)
 	if (code == 0)
 		code = bgp_config_use(&c->bgp, &c->node, &c->routes, err);
 	if (code == 0)
-		code = shared_uplink_create(&p->config.node, ROLE_MUX, 0, &p->shared, err);
+		code = shared_uplink_create(&p->config.node, ROLE_MUX, p->config.max_pins, &p->shared, err);
 	if (code == 0)
 		code = start_dpdk(p, err);
 	if (code == 0)

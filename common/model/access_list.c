@@ -1,5 +1,6 @@
 #include "common/model/access_list.h"
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 
 #define SMALL_LIST 16 // rules, up to which 4 roots do,
@@ -140,6 +141,9 @@ struct access_list *access_list_create(const struct access_rule *rules, uint32_t
 		return NULL;
 	l->n_users = 1;
 	l->n_rules = n;
+	for (const struct access_rule *r = rules; r < rules + n; r++)
+		l->fingerprint =
+			hash_bytes(&r->prefix.addr, sizeof r->prefix.addr, l->fingerprint + 2u * r->prefix.bits + r->allows);
 	l->root_bits = n <= SMALL_LIST ? 2 : n <= MEDIUM_LIST ? 8 : 14;
 	l->rules = memory_copy(rules, n * sizeof *rules);
 	l->roots = memory_array(1u << l->root_bits, sizeof *l->roots);

@@ -28,6 +28,7 @@ struct access_list {
 	uint32_t n_users;
 	uint32_t n_rules;
 	struct access_rule *rules; // what it was made from
+	uint64_t fingerprint; // of that
 	uint32_t root_bits; // so that the rest of 32 and of 128 bits are whole strides
 	uint32_t *roots; // 0: denied, 1: allowed, else a node, from ACCESS_FIRST_NODE on
 	uint32_t n_nodes;

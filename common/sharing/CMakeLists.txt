@@ -5,14 +5,14 @@ find_program(ANANTA_CLANG clang REQUIRED)
 set(filters ${CMAKE_CURRENT_BINARY_DIR}/filters.bpf.o)
 set(system_headers --sysroot=${CMAKE_SYSROOT}/ -idirafter ${CMAKE_SYSROOT}/usr/include/${CMAKE_LIBRARY_ARCHITECTURE})
 add_custom_command(OUTPUT ${filters}
-  COMMAND ${ANANTA_CLANG} -target bpf -std=gnu11 -O2 -g -Wall -Wextra -ffreestanding -fno-strict-aliasing -fdebug-compilation-dir=.
+  COMMAND ${ANANTA_CLANG} -target bpf -mcpu=v3 -std=gnu11 -O2 -g -Wall -Wextra -ffreestanding -fno-strict-aliasing -fdebug-compilation-dir=.
           -I. ${system_headers} -c common/sharing/bpf/filters.c -o ${filters}
-  DEPENDS bpf/cache.h bpf/filters.c bpf/flows.h bpf/maps.h bpf/overlaps.h bpf/parse.h bpf/rewrite.h bpf/routes.h bpf/sockets.h
-          ../packet/cache/layout.h
+  DEPENDS bpf/addresses.h bpf/cache.h bpf/filters.c bpf/flows.h bpf/maps.h bpf/overlaps.h bpf/parse.h bpf/rewrite.h bpf/routes.h
+          bpf/serve.h bpf/sockets.h bpf/wrap.h ../cache/layout.h
   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_custom_command(OUTPUT filters_object.c
   COMMAND ${CMAKE_COMMAND} -DINPUT=${filters} -DOUTPUT=filters_object.c -DNAME=filters_object -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
   DEPENDS ${filters} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
 
 ananta_library(sharing_inspect SOURCES inspect.c DEPENDS base)
-ananta_library(sharing SOURCES clean_up.c hook_watch.c other_links.c overlaps.c plumbing.c reply_tables.c route_choice.c shared_uplink.c steering.c tcx.c ${CMAKE_CURRENT_BINARY_DIR}/filters_object.c DEPENDS io sharing_inspect PkgConfig::BPF)
+ananta_library(sharing SOURCES clean_up.c hook_watch.c other_links.c overlaps.c plumbing.c reply_tables.c route_choice.c shared_uplink.c steering.c tcx.c unread_reports.c ${CMAKE_CURRENT_BINARY_DIR}/filters_object.c DEPENDS io sharing_inspect PkgConfig::BPF)

@@ -19,9 +19,10 @@ struct filter_place {
 NODISCARD int plumbing_make_veth(struct netlink *nl, const char *name, bool has_routes, struct veth *ret_veth,
                                  struct error *err);
 
-// Sets both ends up, with this MTU, and sets *is_changed if that changes anything. ERR_NOT_FOUND: the pair is gone. ERR_IO.
-NODISCARD int plumbing_restore_veth(struct netlink *nl, struct veth veth, uint32_t mtu, bool *is_changed,
-                                    struct error *err);
+// Sets both ends up, with these MTUs, and sets *is_changed if that changes anything. ERR_NOT_FOUND: the pair is gone.
+// ERR_IO.
+NODISCARD int plumbing_restore_veth(struct netlink *nl, struct veth veth, uint32_t port_mtu, uint32_t peer_mtu,
+                                    bool *is_changed, struct error *err);
 
 // A pair that is not there is fine. ERR_IO.
 NODISCARD int plumbing_remove_veth(struct netlink *nl, const char *name, struct error *err);

@@ -9,7 +9,9 @@
 
 #include "common/io/long_work.h"
 
-static const char *const names[SHARED_TABLES] = { [SHARED_SETTLED] = "settled", [SHARED_DATAGRAMS] = "datagrams" };
+static const char *const names[SHARED_TABLES] = {
+	[SHARED_SETTLED] = "settled", [SHARED_DATAGRAMS] = "datagrams", [SHARED_BUSY] = "busy"
+};
 
 static int map_fd(const struct reply_tables *r, const char *name)
 {
@@ -40,10 +42,11 @@ static int create_large(struct reply_tables *r, uint32_t table)
 int reply_tables_grow(struct reply_tables *r, struct error *err)
 {
 	for (uint32_t table = 0; r->object != NULL && table < SHARED_TABLES; table++) {
+		const uint32_t small = table == SHARED_BUSY ? SHARED_DATAGRAMS : table;
 		int32_t n = 0;
-		if (r->large_fds[table] != 0 || bpf_map_lookup_elem(map_fd(r, "small_counts"), &table, &n) != 0)
+		if (r->large_fds[table] != 0 || bpf_map_lookup_elem(map_fd(r, "small_counts"), &small, &n) != 0)
 			continue;
-		if (n + r->n_restored[table] < REPLY_TABLES_GROW_AT)
+		if (n + r->n_restored[small] < REPLY_TABLES_GROW_AT)
 			continue;
 		long_work_begin();
 		const int cause = create_large(r, table);
@@ -65,6 +68,9 @@ void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tup
 	}
 	if (++r->n_restored[table] == REPLY_TABLES_GROW_AT)
 		(void)!reply_tables_grow(r, NULL); // the next check reports a failure
-	const int fd = r->large_fds[table] != 0 ? r->large_fds[table] : map_fd(r, names[table]);
+	const bool is_busy = table == SHARED_DATAGRAMS && r->large_fds[SHARED_BUSY] != 0 &&
+	                     ++r->n_at_ports[tuple->local_port % SHARED_PORT_BINS] > r->full_sizes[table] / 8;
+	const int large_fd = r->large_fds[is_busy ? SHARED_BUSY : table];
+	const int fd = large_fd != 0 ? large_fd : map_fd(r, names[table]);
 	(void)bpf_map_update_elem(fd, tuple, &flow, BPF_ANY);
 }

@@ -1,6 +1,6 @@
 // Replaces the small tables of delivered connections (bpf/flows.h) with tables of the full size, when they begin to fill.
 //
-// The kernel allocates an LRU map whole, which takes 83 MB for the default max_flows. Many machines never need that.
+// The kernel allocates an LRU map whole, which takes 92 MB for the default max_flows. Many machines never need that.
 // A table is never given back. Threads: the control thread.
 #pragma once
 
@@ -20,6 +20,7 @@ struct reply_tables {
 	uint32_t full_sizes[SHARED_TABLES];
 	int large_fds[SHARED_TABLES]; // 0: there is none yet
 	int32_t n_restored[SHARED_TABLES]; // which the filters have not counted
+	uint32_t n_at_ports[SHARED_PORT_BINS]; // of those, the datagram flows
 };
 
 void reply_tables_fini(struct reply_tables *r); // attached filters keep their tables

@@ -125,6 +125,7 @@ int data_plane_vm_events_fd(const struct data_plane *dp);
 // Counters with their names, as agent_counters_read, and for each VM port vm_<interface>_rx_packets, _tx_packets. They are sums over
 // the shards. With several, there are also those of each worker, and each port's worker.
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max);
+uint64_t data_plane_count_drops(const struct data_plane *dp, enum drop_reason reason);
 
 // How many load-balanced flows a local DIP has.
 uint32_t data_plane_dip_flows(const struct data_plane *dp, struct addr_ref dip);

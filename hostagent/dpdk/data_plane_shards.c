@@ -50,6 +50,14 @@ static uint32_t read_sums(const struct data_plane *dp, struct counter *ret_value
 	return agent_counters_read(&sums, &gauges, ret_values, max);
 }
 
+uint64_t data_plane_count_drops(const struct data_plane *dp, enum drop_reason reason)
+{
+	uint64_t n = 0;
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		n += counter_read(&dp->loops[i]->agent.counters.drops[reason]);
+	return n;
+}
+
 bool data_plane_has_flows(const struct data_plane *dp)
 {
 	for (uint32_t i = 0; i < dp->n_shards; i++)

@@ -10,7 +10,7 @@
 #include "common/io/pages.h"
 #include "common/io/watchdog_counter.h"
 #include "common/sharing/shared_uplink.h"
-#include "hostagent/core/path/agent_cache.h"
+#include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/dpdk/data_plane_parts.h"
 #include "hostagent/dpdk/exchange.h"
 

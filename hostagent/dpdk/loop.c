@@ -8,7 +8,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/io/clock.h"
-#include "hostagent/core/path/agent_cache.h"
+#include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
@@ -204,6 +204,9 @@ void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t p
 		agent_outbound(&l->agent, packets, n);
 	if (__builtin_expect(is_captured, 0))
 		captured_end(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n);
+	for (uint16_t i = 0; l->agent.cache != NULL && i < n; i++)
+		if (packets[i].verdict == AGENT_TO_VM && packets[i].port == l->agent.config->machine_port)
+			services_on_delivered(&l->agent, &packets[i]);
 	for (uint16_t i = 0; i < n; i++)
 		loop_settle(l, &packets[i], mbufs[i], l->agent.now, port);
 }
@@ -227,6 +230,7 @@ static uint32_t note_received(struct loop *l, struct rte_mbuf *const *frames, ui
 
 static void show_cache(struct loop *l, struct rte_mbuf *const *frames, uint16_t n, enum cache_action action)
 {
+	l->n_reports += reports_replay(&l->agent);
 	for (uint16_t i = 0; i < n; i++)
 		flow_cache_on_frame(l->agent.cache, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action);
 }
@@ -346,6 +350,13 @@ static uint32_t turn_vms(struct loop *l)
 	return n_all;
 }
 
+static void begin_cache(struct loop *l)
+{
+	flow_cache_begin_iteration(l->agent.cache, mono_from_us(clock_us(CLOCK_MONOTONIC)),
+	                           l->capture.tap != NULL ? &l->capture.tap->filter : NULL);
+	l->n_reports += reports_replay(&l->agent);
+}
+
 // A packet that waits for the uplink has not left yet.
 static void update_cache(struct loop *l)
 {
@@ -367,8 +378,7 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	if (l->growth.is_on)
 		flow_growth_step(&l->growth, &l->agent.flows, view->has_room6, now);
 	if (l->agent.cache != NULL)
-		flow_cache_begin_iteration(l->agent.cache, mono_from_us(clock_us(CLOCK_MONOTONIC)),
-		                           l->capture.tap != NULL ? &l->capture.tap->filter : NULL);
+		begin_cache(l);
 	dpdk_errands_take(&l->errands);
 	uint32_t n = loop_take_orders(l);
 	if (l->shards != NULL)

@@ -11,6 +11,7 @@ struct mono_time loop_now(void)
 
 static void sleep_for(struct loop *l, uint32_t most_us)
 {
+	l->n_reports = 0;
 	if (l->shards != NULL && !inbox_sleep(loop_inbox(l)))
 		return;
 	dpdk_poller_wait(&l->poller, l->rcu, l->agent.shard.index, most_us);
@@ -24,6 +25,9 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 	const struct shaper *shaper = &l->agent.shaper;
 	if (shaper->n > 0)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
+	if (l->n_reports > 0) // they wake nobody, so the worker returns when they have filled a quarter of their ring
+		return (uint32_t)RTE_MIN(1 + mono_elapsed_us(l->awake.looked, now) * (CACHE_REPORTS / 4) / l->n_reports,
+		                         (uint64_t)AWAKE_IDLE_US);
 	const bool has_cached = l->agent.cache != NULL && flow_cache_totals(l->agent.cache)->n_used > 0;
 	const bool is_idle = !has_cached && l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
 	return is_idle && !l->has_sharers && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
@@ -50,6 +54,14 @@ static void release_view(struct loop *l)
 	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }
 
+// The next agent may be of a version that cannot fetch them.
+static void read_last_reports(struct loop *l)
+{
+	__atomic_store_n(&flow_cache_board(l->agent.cache)->is_listening, false, __ATOMIC_SEQ_CST);
+	(void)loop_turn(l, loop_now());
+	release_view(l);
+}
+
 int loop_run(void *arg)
 {
 	struct loop *l = arg;
@@ -70,6 +82,8 @@ int loop_run(void *arg)
 		release_view(l);
 		wait_or_look(l, now);
 	}
+	if (l->agent.cache != NULL)
+		read_last_reports(l);
 	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
 	atomic_store_explicit(&l->has_ended, true, memory_order_release);
 	return 0;

@@ -169,6 +169,24 @@ static void note_workers(struct control *c)
 		                   data_plane_shards(c->dp), c->config->n_workers, c->flows->shortage.text);
 }
 
+static void note_flows(struct control *c)
+{
+	const uint64_t n_of_table = data_plane_count_drops(c->dp, DROP_FLOW_TABLE_FULL);
+	const uint64_t n_of_dips = data_plane_count_drops(c->dp, DROP_DIP_FLOWS_FULL);
+	struct refused_flows *r = &c->refused_flows;
+	if (n_of_table != r->n_of_table)
+		node_trouble_begin(&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
+		                   "new flows are refused, because the table is full (max_flows is %u)", c->config->max_flows);
+	else if (n_of_dips != r->n_of_dips)
+		node_trouble_begin(&c->troubles, TROUBLE_FLOWS_REFUSED, "flows",
+		                   "new flows are refused, because a backend has as many as it may (max_dip_flows is %u)",
+		                   c->config->max_dip_flows);
+	else if (uv_now(c->loop) - r->at_ms >= REFUSED_FLOWS_MS)
+		node_trouble_end(&c->troubles, TROUBLE_FLOWS_REFUSED, "flows");
+	if (n_of_table != r->n_of_table || n_of_dips != r->n_of_dips)
+		*r = (struct refused_flows){ n_of_table, n_of_dips, uv_now(c->loop) };
+}
+
 void control_update_alarms(struct control *c)
 {
 	node_trouble_check_certificate(&c->troubles);
@@ -177,4 +195,5 @@ void control_update_alarms(struct control *c)
 	note_gateways(c, true);
 	note_refused(c);
 	note_workers(c);
+	note_flows(c);
 }

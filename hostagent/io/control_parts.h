@@ -26,6 +26,15 @@
 #include "hostagent/io/snat_control.h"
 #include "hostagent/io/traffic_control.h"
 
+#define REFUSED_FLOWS_MS 60000u // for which the alarm outlasts the last refusal
+
+// The drops for lack of room, when they last rose.
+struct refused_flows {
+	uint64_t n_of_table;
+	uint64_t n_of_dips;
+	uint64_t at_ms;
+};
+
 struct control {
 	const struct agent_file_config *config;
 	const struct state_dir *dir;
@@ -57,6 +66,7 @@ struct control {
 	struct attach_guard attachments;
 	struct vm_runs runs;
 	struct node_troubles troubles;
+	struct refused_flows refused_flows;
 	struct status_filler uplink_filler;
 	struct announcer announcer;
 	struct kernel_watch *kernel;
@@ -76,7 +86,7 @@ const char *control_dip_state(const struct control *c, const struct agent_dip *d
 // once is_settled is true.
 void control_update_prober(struct control *c, bool is_settled);
 
-// Raises and clears the alarms about the certificate, addresses, gateways, interfaces and workers.
+// Raises and clears the alarms about the certificate, addresses, gateways, interfaces, workers and the flow table.
 void control_update_alarms(struct control *c);
 
 // ---- control_status.c ----

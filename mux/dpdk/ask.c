@@ -15,7 +15,8 @@ static void answer(void *user)
 	struct question *q = user;
 	const struct loop *first = q->workers->loops[0];
 	mux_explain(q->explainer, &first->worker, first->gate, first->worker.tables, q->query, q->answer);
-	q->answer->is_cached = first->cache != NULL && mux_cache_has(first->cache, q->query);
+	q->answer->is_cached =
+		first->cache != NULL && q->answer->verdict == EXPLAIN_SENT && mux_cache_has(first->cache, q->query);
 }
 
 int ask_workers(struct workers *w, const struct explain_query *query, struct explain_answer *ret_answer,

@@ -45,6 +45,13 @@ static int make_pins(struct loop *l, uint32_t max_pins, struct error *err)
 	return 0;
 }
 
+void loop_move_pins(struct loop *l, void *sets)
+{
+	pages_destroy(l->pins.sets, l->n_pin_bytes);
+	l->n_pin_bytes = 0;
+	l->pins.sets = sets;
+}
+
 int loop_init(struct loop *l, const struct loop_config *config, struct error *err)
 {
 	struct vip_counters *vips = memory_aligned(64, sizeof *vips);

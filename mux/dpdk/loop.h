@@ -64,6 +64,10 @@ struct loop_config {
 NODISCARD int loop_init(struct loop *l, const struct loop_config *config, struct error *err);
 void loop_fini(struct loop *l);
 
+// Before the worker is launched: it keeps its pins in this memory, which is all 0, has as many sets, and stays the
+// caller's.
+void loop_move_pins(struct loop *l, void *sets);
+
 // One turn, as the worker makes one after the other. `now` never goes back, from l->worker.now on. Returns how many frames there were. For
 // tests, which have a clock of their own and no worker that runs.
 uint32_t loop_turn(struct loop *l, struct mono_time now);

@@ -131,6 +131,8 @@ void workers_watch_gateways(struct workers *w)
 int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err)
 {
 	struct loop *l = w->loops[0];
+	if (memory->pins != NULL)
+		loop_move_pins(l, memory->pins);
 	l->cache = mux_cache_create(memory, &l->worker, l->samples);
 	return l->cache != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the flow cache");
 }

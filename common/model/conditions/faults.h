@@ -166,6 +166,9 @@
 	  "mux, host", \
 	  "the kernel has refused the [flow cache](../internals/flow-cache.md) of its shared uplink, so forwarding takes " \
 	  "more CPU time") \
+	TROUBLE(FLOWS_REFUSED, "flows-refused", WARN, HOSTS, \
+	  "raise `max_flows` or `max_dip_flows` in the agent's configuration, or add backends on other hosts", "host", \
+	  "its [flow table](flows.md#when-the-table-fills) has refused new flows in the last minute") \
 	FINDING(MUX_OVERLOADED, "mux-overloaded", WARN, MUXES, \
 	  "find the busiest VIPs, give the mux more workers, or add muxes") \
 	FINDING(VIP_AWAY, "vip-away", WARN, VIPS, "when the flood is over: `anantactl vip restore`") \

@@ -20,7 +20,8 @@
 	X(outbound_packets, COUNTER, "Packets from DIPs that were translated to a VIP, excluding Fastpath.") \
 	X(outbound_bytes, COUNTER, "Bytes from DIPs that were translated to a VIP.") \
 	X(cached_packets, COUNTER, "Translated packets that the kernel carried by the flow cache of a shared uplink.") \
-	X(cache_entries, GAUGE, "Entries in the flow cache: one for each direction of a flow.") \
+	X(cache_opened, COUNTER, "Flows whose first packet the kernel carried by the flow cache.") \
+	X(cache_entries, GAUGE, "Entries in the flow cache: one for each port in use, and two for each long flow.") \
 	X(cache_full, COUNTER, "Times that a flow found no room in the flow cache, and stayed with the worker.") \
 	X(inbound_plain_packets, COUNTER, "Packets from the uplink to a DIP, delivered without translation.") \
 	X(whole_inbound_packets, COUNTER, "Packets delivered to a VM that has the whole VIP.") \
@@ -60,6 +61,7 @@
 	X(client_ports_changed, COUNTER, "Connections whose client port was remapped to avoid a conflict at the DIP.") \
 	X(flows_gave_way_loose, COUNTER, "Half-open, unanswered or closed flows evicted to make room.") \
 	X(flows_gave_way_idle, COUNTER, "Idle flows evicted to make room.") \
+	X(flows_gave_way_datagram, COUNTER, "UDP flows of a busy endpoint evicted to make room.") \
 	X(flows_left_lost, COUNTER, "UDP flows that went to another DIP because theirs was unhealthy, refused them, or was drained and never answered.") \
 	X(flows_left_silent, COUNTER, "UDP flows that went to another DIP because theirs no longer answered.") \
 	X(flows_restored, COUNTER, "Flows taken over from the previous process.") \

@@ -66,7 +66,7 @@ static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb,
 }
 
 // For a packet to a VIP. Later fragments follow the first one. Both sides get those that overtake it.
-static __always_inline enum receiver overlaps_find_receiver(struct __sk_buff *skb, const struct packet *p)
+static __noinline enum receiver overlaps_find_receiver(struct __sk_buff *skb, const struct packet *p)
 {
 	if (bpf_map_lookup_elem(&overlaps, &p->dst) == NULL)
 		return PROGRAM;

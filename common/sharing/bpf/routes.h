@@ -41,7 +41,7 @@ static __always_inline const struct shared_route *routes_lookup(const struct sha
 }
 
 // Sends an IP packet to its next hop.
-static __always_inline int routes_send(const struct packet *p, __u32 uplink)
+static __noinline int routes_send(const struct packet *p, __u32 uplink)
 {
 	const struct shared_route *route = routes_lookup(&p->dst);
 	if (route == NULL || route->exit == 0)

@@ -117,6 +117,12 @@ struct agent_endpoint {
 	};
 };
 
+// The DIP's port for this port of the endpoint. A range keeps the port.
+static inline be16 agent_endpoint_dip_port(const struct agent_endpoint *e, be16 vip_port)
+{
+	return vip_port == e->vip_port ? e->dip_port : vip_port;
+}
+
 #define AGENT_ENDPOINT_USERS_MAX 0xffffffu
 
 _Static_assert(LIMIT_VIPS *LIMIT_ENDPOINTS_PER_VIP <= AGENT_ENDPOINT_USERS_MAX,

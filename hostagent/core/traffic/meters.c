@@ -28,7 +28,7 @@ void meters_clear(struct meters *m)
 
 static uint16_t *n_of_dip(struct meters *m, struct addr_ref dip)
 {
-	return &m->n_of_dip[hash_mix64(dip.value) % (sizeof m->n_of_dip / sizeof *m->n_of_dip)];
+	return &m->n_of_dip[meters_bin_of(dip)];
 }
 
 static const struct ground *ground_of(const struct agent_config *c, struct meter_key key)

@@ -12,6 +12,8 @@
 #define METER_NONE 0u
 #define METERS_FEW 32u
 #define METERS_CHAINS 8192u
+#define METERS_DIP_BINS (4u * AGENT_PORTS_MAX)
+#define METERS_PAIR_BINS 256
 
 // By meter and direction. They lie apart from the meters, where the burst path reaches them without a pointer.
 struct meter_volumes {
@@ -59,8 +61,9 @@ struct meters {
 	uint64_t n_failing;
 	uint16_t first_free;
 	uint16_t chains[METERS_CHAINS];
-	uint16_t n_of_dip[4 * AGENT_PORTS_MAX]; // by the DIP's hash
-	uint16_t of_datagrams[256]; // by VIP and DIP: the meter of the latest first fragment
+	uint16_t n_of_dip[METERS_DIP_BINS]; // by meters_bin_of
+	uint16_t of_datagrams[METERS_PAIR_BINS]; // by meters_bin_of_pair: the meter of the latest first fragment
+	uint32_t n_datagram_flows[METERS_PAIR_BINS]; // likewise, with a meter or without
 	struct recent_hashes served; // meter and client
 	struct recent_hashes timed_out; // client
 	struct recent_hashes dropped; // attempt
@@ -76,6 +79,16 @@ struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes);
 void meters_clear(struct meters *m);
 
 uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter_key key);
+
+static inline uint32_t meters_bin_of(struct addr_ref dip)
+{
+	return (uint32_t)hash_mix64(dip.value) % METERS_DIP_BINS;
+}
+
+static inline uint32_t meters_bin_of_pair(struct addr_ref vip, struct addr_ref dip)
+{
+	return config_endpoint_start(vip, 0, 0, dip) % METERS_PAIR_BINS;
+}
 
 static inline uint32_t meters_chain_of(struct meter_key key)
 {

@@ -47,6 +47,17 @@ static int compile_addresses(struct ruleset *s, struct key_range *ranges, bool i
 	return range_trie_init(&s->addresses[is_ip6], ranges, n, s->rule_words);
 }
 
+bool ruleset_matches_all(const struct ruleset *s, const uint64_t *service, bool is_ip6)
+{
+	for (uint32_t i = 0; i < s->n_rules; i++) {
+		const struct optional_prefix *peers = &s->rules[i].traffic.peers;
+		if ((service[i / 64] >> i % 64 & 1) != 0 &&
+		    (!peers->is_set || (peers->prefix.bits == 0 && ip_addr_is_v4(&peers->prefix.addr) != is_ip6)))
+			return true;
+	}
+	return false;
+}
+
 static bool has_rules(const struct ruleset *s, const struct rule *rules, uint32_t n)
 {
 	if (s->n_rules != n)

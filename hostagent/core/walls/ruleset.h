@@ -82,6 +82,9 @@ static inline bool ruleset_matches_address(const struct ruleset *s, const uint64
 	return ruleset_rows_meet(service, row, s->rule_words);
 }
 
+// Does one rule match all addresses of this family?
+bool ruleset_matches_all(const struct ruleset *s, const uint64_t *service, bool is_ip6);
+
 // `groups`: a row with a bit for each of the tenant's groups.
 static inline bool ruleset_matches_groups(const struct ruleset *s, const uint64_t *service, const uint64_t *groups)
 {

@@ -108,6 +108,16 @@ enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *
 	return groups_allow(w, d, RULE_IN, t) ? DROP_NONE : DROP_GROUP_IN;
 }
 
+bool walls_need_only_list(const struct walls *w, const struct flow_tuple *t, const struct access_list **ret_list)
+{
+	const struct ruleset *rules = walls_find_dip(w, t->dip)->rules[RULE_IN];
+	struct list_search search = search_port(t, t->vip_port);
+	const struct wall_list *l = w->n_lists > 0 ? next_list(w, t, &search) : NULL;
+	*ret_list = l != NULL ? l->access : NULL;
+	return rules == NULL || ruleset_matches_all(rules, ruleset_find_service(rules, t->protocol, be16_to(t->dip_port)),
+	                                            addr_ref_is_ip6(t->dip));
+}
+
 // ---- the infrastructure ----
 
 APART static bool matches(const struct ruleset *rules, const struct flow_tuple *t)

@@ -125,8 +125,12 @@ void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_
 enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints);
 enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t);
 
-// The same for a remote behind a route of the DIP's network. It is neither the machine nor the DIP that may have the
-// same address in the fabric, so only the prefixes in the groups' rules apply.
+// Does walls_judge_in depend on nothing but one access list, for all clients of this endpoint? The tuple has no remote,
+// and its DIP is no member. *ret_list is NULL if every client may come.
+bool walls_need_only_list(const struct walls *w, const struct flow_tuple *t, const struct access_list **ret_list);
+
+// As walls_judge_in and walls_judge_out, for a remote behind a route of the DIP's network. It is neither the machine
+// nor the DIP that may have the same address in the fabric, so only the prefixes in the groups' rules apply.
 enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first);
 
 // Could a connection without translation be refused in either direction? Only then must it be remembered who began it.

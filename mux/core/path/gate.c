@@ -75,7 +75,8 @@ APART static const struct endpoint_policy *find_list_of_vm(const struct mux_tabl
 	                                                                                                       : list;
 }
 
-static bool is_denied(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p, uint32_t *ret_slot)
+static inline const struct endpoint_policy *find_list(const struct mux_tables *t, const uint8_t *frame,
+                                                      const struct parsed *p)
 {
 	const uint8_t protocol = ip_protocol_of_endpoint(p->protocol);
 	const uint64_t key = vip_key(p->dst, p->dst_port, protocol);
@@ -83,8 +84,12 @@ static bool is_denied(const struct mux_tables *t, const uint8_t *frame, const st
 	const struct vip_entry *range = e == NULL && t->n_ranges > 0 ? vip_lookup_range(t, p->dst, key) : NULL;
 	if (range != NULL) // its list is under its first port
 		e = vip_policies_lookup(t->vip_policies, range->key);
-	if (e == NULL && t->n_vms > 0)
-		e = find_list_of_vm(t, frame, p);
+	return e == NULL && t->n_vms > 0 ? find_list_of_vm(t, frame, p) : e;
+}
+
+static bool is_denied(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p, uint32_t *ret_slot)
+{
+	const struct endpoint_policy *e = find_list(t, frame, p);
 	if (e == NULL)
 		return false;
 	*ret_slot = e->slot;
@@ -189,18 +194,10 @@ enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux
 	return DROP_NONE;
 }
 
-bool gate_passes_flow(const struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame, uint32_t len,
-                      uint32_t *ret_slot)
+const struct access_list *gate_find_list(const struct mux_tables *t, const struct parsed *p)
 {
-	struct parsed p;
-	const struct vip_policies *policies = t->vip_policies;
-	if (!read_packet(w, t, frame, len, &p) || (policies->n_endpoints > 0 && is_denied(t, frame, &p, ret_slot)))
-		return false;
-	*ret_slot = slot_of(t, p.dst);
-	if (*ret_slot == VIP_SLOTS_MAX)
-		return false;
-	const uint32_t idx = policies->vips[*ret_slot].limits_idx;
-	return idx == 0 || (policies->limits[idx].packet == 0 && policies->limits[idx].bits == 0);
+	const struct endpoint_policy *e = t->vip_policies->n_endpoints > 0 ? find_list(t, NULL, p) : NULL;
+	return e != NULL ? e->list : NULL;
 }
 
 // ---- windows ----

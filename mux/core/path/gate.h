@@ -67,10 +67,15 @@ static inline bool gate_is_open(const struct gate *g, const struct mux_tables *t
 enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                           uint32_t len);
 
-// May all packets of this frame's flow enter without being asked, apart from its SYN? They may unless a list denies
-// them, or their VIP has a limit of packets or bits. It counts nothing, and returns the VIP's slot.
-bool gate_passes_flow(const struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame, uint32_t len,
-                      uint32_t *ret_slot);
+// The list that a TCP or UDP packet meets; NULL: there is none.
+const struct access_list *gate_find_list(const struct mux_tables *t, const struct parsed *p);
+
+// NULL: the VIP of this slot has none.
+static inline const struct policy_limits *gate_find_limits(const struct mux_tables *t, uint32_t slot)
+{
+	const uint32_t idx = t->vip_policies->vips[slot].limits_idx;
+	return idx != 0 ? &t->vip_policies->limits[idx] : NULL;
+}
 
 // ---- the steps of gate_ask, for the burst path ----
 

@@ -2,28 +2,29 @@
 
 #include "common/base/memory.h"
 #include "common/model/history.h"
-#include "common/packet/encap.h"
+#include "mux/core/path/encap_sources.h"
 #include "mux/core/path/gate.h"
+#include "mux/core/path/snat_path.h"
+#include "mux/core/tables/family.h"
+
+_Static_assert(sizeof(struct cache_pins) == sizeof(struct pin_set) &&
+                   offsetof(struct cache_pins, hints) == offsetof(struct pin_set, hints) &&
+                   offsetof(struct cache_pins, used) == offsetof(struct pin_set, used),
+               "the filters read the worker's pins");
+_Static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can choose each outer source");
 
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
-enum {
-	IS_LEASED = 1 << 0,
-	IS_WHOLE = 1 << 1,
-	HAS_HISTORY = 1 << 2,
-	IS_PINNED = 1 << 3,
-	AWAITS_AGENT = 1 << 4, // see awaits_agent
-};
+enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1 };
+
+enum { SAMPLES_PER_SWEEP = 256 };
 
 struct mux_cache {
-	struct mux_worker trial;
-	struct vip_counters trial_vips;
 	struct flow_cache *flows;
 	struct mux_worker *worker;
 	struct samples *samples;
+	uint64_t n_unsampled; // packets that no sample stands for yet
 	const struct store *store; // only during mux_cache_on_change, like the next one
 	const struct avoided *avoided;
-	uint64_t n_pins_reviewed;
-	struct mono_time pins_reviewed;
 };
 
 static struct ip_addr addr_of(const uint64_t words[2])
@@ -33,100 +34,223 @@ static struct ip_addr addr_of(const uint64_t words[2])
 	return addr;
 }
 
+// A packet with this key, without its source.
+static struct parsed packet_of(const struct mux_tables *t, const struct cache_key *key)
+{
+	const struct ip_addr dst = addr_of(key->dst);
+	struct parsed p = { .dst = family_lookup(t->handles, &dst),
+		                .dst_port = (be16)(key->ports >> 16),
+		                .protocol = (uint8_t)key->protocol,
+		                .is_ip6 = !ip_addr_is_v4(&dst) };
+	if (p.is_ip6)
+		p.dst = vip_of_destination6(t, p.dst, dst.bytes);
+	else if (addr_ref_is_handle(p.dst))
+		p.dst = ADDR_REF_NONE;
+	return p;
+}
+
+// ---- Endpoints ----
+
+static void put_way(const struct mux_tables *t, struct addr_ref dip, uint64_t ret_way[2])
+{
+	addr_handles_expand(t->handles, vias_way_to(&t->vias, dip), (uint8_t *)ret_way);
+}
+
+// 0: there is no room.
+static uint32_t copy_table(struct cells *cells, const struct mux_tables *t, const struct vip_entry *e)
+{
+	struct endpoint_table *const *of_vip = t->endpoints[e->slot].items;
+	while ((*of_vip)->dips != e->dips)
+		of_vip++;
+	const struct cache_table head = { .n_buckets = e->n_buckets,
+		                              .n_dips = (*of_vip)->is_unsettled ? 2u * e->dips->n : e->dips->n,
+		                              .n_pinnable = e->dips->n,
+		                              .mark = e->dips->mark,
+		                              .is_by_client = vip_entry_is_by_client(e) };
+	uint64_t id = (*of_vip)->fingerprint;
+	for (uint32_t i = 0; t->vias.n > 0 && i < e->dips->n; i++) // a table of IPv6 stays when a via comes or goes
+		hash_add_number(&id, vias_way_to(&t->vias, e->dips->items[i]).value);
+	uint32_t table = cells_find(cells, id);
+	if (table != 0 || (table = cells_add_table(cells, id, head)) == 0)
+		return table;
+	for (uint32_t i = 0; i < head.n_dips; i++) {
+		cells_dip(cells, table, i)->ref = e->dips->items[i].value;
+		put_way(t, e->dips->items[i], cells_dip(cells, table, i)->way);
+	}
+	for (uint32_t bucket = 0; bucket < e->n_buckets; bucket++)
+		*cells_owner(cells, table, bucket) = (uint16_t)vip_entry_bucket(e, bucket);
+	return table;
+}
+
 // A server whose agent restarts answers no probes, but its own filters still carry the cached connections. Is this the
 // DIP of such a server, as far as the mux can tell: silent, but not dead, and still in the endpoint?
-static bool awaits_agent(const struct mux_cache *c, const struct cache_entry *e)
+static bool awaits_agent(const struct mux_cache *c, const struct cache_key *key, struct ip_addr dip)
 {
-	const struct ip_addr vip = addr_of(e->key.dst);
-	const struct ip_addr dip = addr_of(e->addr);
-	const struct vip_config *config = store_lookup_vip(c->store, &vip);
-	const struct dip_info *attached = store_lookup_dip(c->store, &dip);
-	if (e->key.protocol != IP_PROTO_TCP || config == NULL || attached == NULL)
-		return false;
-	const uint16_t port = be16_to((be16)(e->key.ports >> 16));
-	const struct endpoint *endpoint = vip_config_match_endpoint(config, IP_PROTO_TCP, port);
-	const struct node_info *host = store_lookup_host(c->store, attached->host);
+	const struct ip_addr vip = addr_of(key->dst);
 	const struct vip_history *history = store_lookup_history(c->store, &vip);
 	const struct avoided_dip *avoided = keyed_array_lookup(&c->avoided->dips, &dip);
-	if (endpoint == NULL || endpoint_lookup_dip(endpoint, &dip) == NULL || host == NULL || !host->is_shared ||
-	    host->is_revoked || (history != NULL && vip_history_is_gone(history, &dip)))
+	if ((avoided == NULL || avoided->reach[REACH_FOR_TCP] != REACH_LOST) &&
+	    (history == NULL || !vip_history_is_silent(history, &dip)))
 		return false;
-	return (avoided != NULL && avoided->reach[REACH_FOR_TCP] == REACH_LOST) ||
-	       (history != NULL && vip_history_is_silent(history, &dip));
+	const struct vip_config *config = store_lookup_vip(c->store, &vip);
+	const struct dip_info *attached = store_lookup_dip(c->store, &dip);
+	if (config == NULL || attached == NULL)
+		return false;
+	const struct endpoint *endpoint =
+		vip_config_match_endpoint(config, IP_PROTO_TCP, be16_to((be16)(key->ports >> 16)));
+	const struct node_info *host = store_lookup_host(c->store, attached->host);
+	return endpoint != NULL && endpoint_lookup_dip(endpoint, &dip) != NULL && host != NULL && host->is_shared &&
+	       !host->is_revoked && (history == NULL || !vip_history_is_gone(history, &dip));
 }
 
-static uint16_t traits_of(const struct mux_counters *c)
+// Keeps the table under which such a server got its connections. Upgrades go one server at a time, so one will do.
+static void await_agent(const struct mux_cache *c, struct cache_trial *t)
 {
-	return (c->snat_packets != 0 ? IS_LEASED : 0) | (c->whole_packets != 0 ? IS_WHOLE : 0) |
-	       (c->history_packets != 0 ? HAS_HISTORY : 0) | (c->pin_hits != 0 ? IS_PINNED : 0);
+	const struct cache_entry *before = t->before;
+	struct cache_entry *e = &t->entry;
+	if (before->earlier_table != 0 && (c->store == NULL || awaits_agent(c, &e->key, addr_of(before->addr)))) {
+		memcpy(e->addr, before->addr, sizeof e->addr);
+		e->awaited = before->awaited;
+		e->earlier_table = before->earlier_table;
+		return;
+	}
+	const uint32_t n = c->store != NULL && before->table != 0 ? t->cells->items[before->table].table.n_pinnable : 0;
+	for (uint32_t i = 0; i < n && e->earlier_table == 0; i++) {
+		const struct cache_dip *dip = cells_dip(t->cells, before->table, i);
+		if (!awaits_agent(c, &e->key, addr_of(dip->way)))
+			continue;
+		memcpy(e->addr, dip->way, sizeof e->addr);
+		e->awaited = dip->ref;
+		e->earlier_table = before->table;
+	}
 }
 
-// A mark in the outer header is about one packet, and the segments of a large frame could not repeat it.
-static enum cache_verdict decide(void *user, struct cache_trial *t)
+static bool decide_endpoint(const struct mux_cache *c, struct cache_trial *t, const struct vip_entry *endpoint)
 {
-	struct mux_cache *c = user;
-	struct mux_counters *counters = &c->trial.counters;
+	const bool is_tcp = t->entry.key.protocol == IP_PROTO_TCP;
+	if (vip_entry_has_nobody(endpoint) || (vip_entry_is_refusing(endpoint) && !is_tcp))
+		return false;
+	t->entry.may_open &= !vip_entry_is_refusing(endpoint);
+	t->entry.table = copy_table(t->cells, c->worker->tables, endpoint);
+	t->lacks_cells = t->entry.table == 0;
+	if (is_tcp && t->before != NULL)
+		await_agent(c, t);
+	return !t->lacks_cells;
+}
+
+// ---- What the cache asks ----
+
+static bool decide(void *user, struct cache_trial *t)
+{
+	const struct mux_cache *c = user;
+	const struct mux_settings *settings = &c->worker->settings;
 	const struct mux_tables *tables = c->worker->tables;
-	struct mux_frame f = { .data = t->frame, .len = t->len };
-	uint32_t slot;
-	if (tables == NULL || c->worker->spreads_sources || !gate_passes_flow(c->worker, tables, f.data, f.len, &slot))
-		return CACHE_REFUSED;
-	memcpy(f.data, &c->trial.settings.mac, MAC_BYTES);
-	counters->forwarded_packets = counters->snat_packets = counters->whole_packets = 0;
-	counters->history_packets = counters->pin_hits = 0;
-	mux_pipeline_one(&c->trial, tables, &f);
-	const bool was_awaiting = (t->cookie.traits & AWAITS_AGENT) != 0;
-	const bool awaits = c->store != NULL ? awaits_agent(c, t->entry) : was_awaiting;
-	const uint32_t overhead = f.len - t->len;
-	t->cookie = (struct cache_cookie){ .flow = slot, .traits = traits_of(counters) | (awaits ? AWAITS_AGENT : 0) };
-	t->frame = f.data;
-	t->len = f.len;
-	t->mtu = c->trial.settings.mtu - overhead;
-	if (awaits && !t->is_stuck && counters->pin_hits == 0)
-		return CACHE_KEPT;
-	const bool is_tunnelled = counters->forwarded_packets != 0;
-	return is_tunnelled && load16(f.data + ETH_BYTES + (overhead == ENCAP6_BYTES ? 2 : 4)) == 0 ? CACHE_AS_TRIED
-	                                                                                            : CACHE_REFUSED;
+	struct cache_entry *e = &t->entry;
+	if (tables == NULL)
+		return false;
+	const struct parsed p = packet_of(tables, &e->key);
+	const struct vip_entry *vip = vip_lookup(tables, p.dst, 0, 0);
+	if (vip == NULL || (p.is_ip6 ? !settings->has_address6 : settings->address == 0))
+		return false;
+	const struct policy_limits *limits = gate_find_limits(tables, vip->slot);
+	const struct access_list *list = gate_find_list(tables, &p);
+	if (limits != NULL && (limits->packet != 0 || limits->bits != 0))
+		return false;
+	if (list != NULL && (e->list = cells_put_list(t->cells, list)) == 0) {
+		t->lacks_cells = true;
+		return false;
+	}
+	e->ports = e->key.ports;
+	e->mtu = (uint16_t)(settings->mtu - (p.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES));
+	e->may_open = limits == NULL || limits->syn == 0;
+	t->cookie.flow = vip->slot;
+	const struct vip_entry *endpoint = vip_lookup(tables, p.dst, p.dst_port, p.protocol);
+	if (endpoint != NULL)
+		return decide_endpoint(c, t, endpoint);
+	t->cookie.traits = addr_ref_is_none(vip->vm) ? IS_LEASED : IS_WHOLE;
+	const struct addr_ref dip = t->cookie.traits == IS_WHOLE ? vip->vm : lessee_of(vip, p.dst_port);
+	if (addr_ref_is_none(dip))
+		return false;
+	put_way(tables, dip, e->addr);
+	return cache_addr_is_ip6(e->addr) == p.is_ip6;
 }
 
 static void count(void *user, const struct cache_traffic *t)
 {
-	const struct mux_cache *c = user;
+	struct mux_cache *c = user;
 	struct mux_counters *counters = &c->worker->counters;
+	const struct cache_counts *n = &t->counts;
 	const uint16_t traits = t->cookie.traits;
-	const uint64_t in_bytes = t->bytes + t->packets * ETH_BYTES;
-	const uint64_t out_bytes = in_bytes + t->packets * (cache_addr_is_ip6(t->key->src) ? ENCAP6_BYTES : ENCAP_BYTES);
+	const uint64_t packets = n->packets;
+	const uint64_t in_bytes = n->bytes + packets * ETH_BYTES;
+	const uint64_t out_bytes = in_bytes + packets * (cache_addr_is_ip6(t->key->dst) ? ENCAP6_BYTES : ENCAP_BYTES);
 	struct vip_traffic *vips = (traits & IS_LEASED) != 0 ? c->worker->vips->snat : c->worker->vips->endpoints;
-	vips[t->cookie.flow].packets += t->packets;
-	vips[t->cookie.flow].bytes += t->bytes;
-	counters->cached_packets += t->packets;
-	counters->rx_packets += t->packets;
-	counters->rx_bytes += in_bytes;
-	counters->forwarded_packets += t->packets;
+	vips[t->cookie.flow].packets += packets;
+	vips[t->cookie.flow].bytes += n->bytes;
+	c->worker->vips->refused[t->cookie.flow].denied += n->denied;
+	c->worker->vips->refused[t->cookie.flow].bytes += n->denied_bytes;
+	counters->drops[DROP_ACCESS_DENIED] += n->denied;
+	counters->cached_packets += packets;
+	counters->rx_packets += packets + n->denied;
+	counters->rx_bytes += in_bytes + n->denied_bytes + (uint64_t)n->denied * ETH_BYTES;
+	counters->forwarded_packets += packets;
 	counters->forwarded_bytes += out_bytes;
-	counters->tx_packets += t->packets;
+	counters->tx_packets += packets;
 	counters->tx_bytes += out_bytes;
-	counters->snat_packets += (traits & IS_LEASED) != 0 ? t->packets : 0;
-	counters->snat_bytes += (traits & IS_LEASED) != 0 ? t->bytes : 0;
-	counters->whole_packets += (traits & IS_WHOLE) != 0 ? t->packets : 0;
-	counters->history_packets += (traits & HAS_HISTORY) != 0 ? t->packets : 0;
-	counters->pin_hits += (traits & IS_PINNED) != 0 ? t->packets : 0;
-	samples_put_counted(c->samples, &(struct sample){ addr_of(t->key->dst), addr_of(t->key->src), t->packets });
+	counters->snat_packets += (traits & IS_LEASED) != 0 ? packets : 0;
+	counters->snat_bytes += (traits & IS_LEASED) != 0 ? n->bytes : 0;
+	counters->whole_packets += (traits & IS_WHOLE) != 0 ? packets : 0;
+	counters->history_packets += n->with_history;
+	counters->pin_hits += n->pinned;
+	c->n_unsampled += packets + n->denied;
 }
+
+static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6)
+{
+	uint8_t header[IP6_BYTES];
+	memcpy(header + offsetof(struct ip6_header, src), key, 2 * IP6_ADDR_BYTES);
+	const uint32_t hash =
+		is_ip6 ? encap_sources_hash6(header) : encap_sources_hash_addrs4((be32)(key[1] >> 32), (be32)(key[3] >> 32));
+	return encap_sources_hash_ports(hash, (uint32_t)key[4]);
+}
+
+// A CRC is linear, so its values for single bits say everything.
+static void describe_sources(const struct encap_sources *s, bool is_ip6, struct cache_sources *ret_sources)
+{
+	const struct ip_addr first = is_ip6 ? s->ip6 : ip_addr_from_v4(s->ip4[0].addr);
+	*ret_sources = (struct cache_sources){ 0 };
+	memcpy(ret_sources->first, first.bytes, sizeof first.bytes);
+	for (uint32_t i = 0; i < 64 * CACHE_KEY_WORDS; i++) {
+		uint64_t key[CACHE_KEY_WORDS] = { 0 };
+		key[i / 64] = 1ull << i % 64;
+		for (uint32_t bit = 0; bit < CACHE_SOURCE_BITS; bit++)
+			ret_sources->masks[bit][i / 64] |= (hash_for_source(key, is_ip6) >> bit & 1) != 0 ? key[i / 64] : 0;
+	}
+}
+
+static void prepare(void *user, struct cache_board *board, struct cache_kept kept[2])
+{
+	const struct mux_worker *w = ((const struct mux_cache *)user)->worker;
+	board->sources[0].n = w->spreads_sources ? w->settings.encap_sources.n4 : 0;
+	board->sources[1].n = w->spreads_sources ? w->settings.encap_sources.n6 : 0;
+	if (w->tables == NULL)
+		return;
+	board->hash_seed = w->tables->hash.seed;
+	board->hash_of_identifier = w->tables->hash.of_identifier;
+}
+
+// ---- The worker's calls ----
 
 struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples)
 {
-	struct mux_cache *c = memory_array(1, sizeof *c); // so large that only what is used takes memory
-	if (c == NULL || (c->flows = flow_cache_create(memory, &(struct cache_program){ decide, count, c })) == NULL) {
+	struct mux_cache *c = memory_copy(&(struct mux_cache){ .worker = w, .samples = samples }, sizeof *c);
+	const struct cache_program program = { decide, count, prepare, c };
+	if (c == NULL || (c->flows = flow_cache_create(memory, &program)) == NULL) {
 		memory_free(c);
 		return NULL;
 	}
-	mux_worker_init(&c->trial, &w->settings, &c->trial_vips, w->now);
-	c->trial.neighbors = w->neighbors;
-	c->trial.neighbors6 = w->neighbors6;
-	c->trial.pins = w->pins; // a trial keeps its pin in use
-	c->worker = w;
-	c->samples = samples;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
+		describe_sources(&w->settings.encap_sources, is_ip6, &memory->board->sources[is_ip6]);
 	return c;
 }
 
@@ -149,21 +273,34 @@ bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)
 		                     .action = CACHE_WRAP };
 	memcpy(key.src, q->src.bytes, sizeof key.src);
 	memcpy(key.dst, q->dst.bytes, sizeof key.dst);
-	return flow_cache_has(c->flows, &key);
+	const struct cache_key of_port = cache_port_key(&key);
+	return flow_cache_find(c->flows, &of_port) != NULL && !board_keeps(flow_cache_board(c->flows), &key);
+}
+
+// The filters report packets at random, and these share all packets that were counted since the last ones.
+static void take_samples(struct mux_cache *c)
+{
+	struct cache_board *board = flow_cache_board(c->flows);
+	const uint32_t n_reports = board_count_reports(board);
+	const uint32_t n = n_reports < SAMPLES_PER_SWEEP ? n_reports : SAMPLES_PER_SWEEP;
+	for (uint32_t i = 0; i < n; i++) {
+		const struct cache_key *key = &board_report(board, i * n_reports / n)->key;
+		const uint64_t share = c->n_unsampled / (n - i);
+		samples_put_counted(c->samples, &(struct sample){ addr_of(key->dst), addr_of(key->src), share });
+		c->n_unsampled -= share;
+	}
+	board_release_reports(board, n_reports);
 }
 
 void mux_cache_update(struct mux_cache *c)
 {
-	struct mux_worker *w = c->worker;
-	if (w->counters.pins_taken != c->n_pins_reviewed &&
-	    mono_elapsed_us(c->pins_reviewed, w->now) >= MUX_CACHE_PINS_US) {
-		c->n_pins_reviewed = w->counters.pins_taken;
-		c->pins_reviewed = w->now;
-		flow_cache_review_some(c->flows, HAS_HISTORY);
-	}
-	flow_cache_sweep(c->flows);
-	w->counters.cache_entries = flow_cache_totals(c->flows)->n_open;
-	w->counters.cache_full = flow_cache_totals(c->flows)->n_without_room;
+	struct cache_board *board = flow_cache_board(c->flows);
+	if (board->has_pins != (c->worker->pins != NULL && c->worker->pins->n_pins > 0))
+		board->has_pins = !board->has_pins;
+	if (flow_cache_sweep(c->flows))
+		take_samples(c);
+	c->worker->counters.cache_entries = flow_cache_totals(c->flows)->n_open;
+	c->worker->counters.cache_full = flow_cache_totals(c->flows)->n_without_room;
 }
 
 void mux_cache_on_change(struct mux_cache *c, const struct store *store, const struct avoided *avoided)

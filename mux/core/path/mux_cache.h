@@ -1,25 +1,24 @@
-// What a mux contributes to the flow cache (common/packet/cache/flow_cache.h): the trial of a flow, and its counters.
-// The trial runs the pipeline on a second worker, so that no counter or rate limit notices it.
+// What a mux contributes to the flow cache (common/cache/flow_cache.h): a port entry for each port in
+// use, and the counters of what the filters have carried. The entry of an endpoint has a copy of its bucket table, and
+// the filters read the worker's own pins. A leased port and a port of a whole VIP have one DIP.
 // Threads: the worker.
 #pragma once
 
 #include "common/model/explain.h"
-#include "common/packet/cache/flow_cache.h"
+#include "common/cache/flow_cache.h"
 #include "mux/core/overload/samples.h"
 #include "mux/core/path/pipeline.h"
 #include "mux/core/tables/stand_ins.h"
 
-#define MUX_CACHE_PINS_US 10000u // between two reviews because of new pins
-
 struct mux_cache;
 
-// It borrows all three, and copies the worker's settings and gateways. NULL: memory is short.
+// It borrows all three. The worker keeps its pins in memory->pins. NULL: memory is short.
 struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples);
 void mux_cache_destroy(struct mux_cache *c); // NULL is fine
 
 struct flow_cache *mux_cache_flows(const struct mux_cache *c);
 
-// Has the flow of this packet an entry?
+// Has the port of this packet an entry that holds for its client?
 bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q);
 
 // Ends a turn of the worker.

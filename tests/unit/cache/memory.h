@@ -3,20 +3,28 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/packet/cache/flow_cache.h"
+#include "common/cache/flow_cache.h"
 #include "tests/support/packet_builder.h"
+
+enum { TEST_CACHE_CELLS = 8192 };
 
 static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 {
 	const uint32_t n_sets = n_entries / CACHE_WAYS;
-	return (struct cache_memory){ memory_array(1, sizeof(struct cache_head)),
-		                          memory_array(n_sets, sizeof(struct cache_set)), n_sets };
+	return (struct cache_memory){ .head = memory_array(1, sizeof(struct cache_head)),
+		                          .sets = memory_array(n_sets, sizeof(struct cache_set)),
+		                          .n_sets = n_sets,
+		                          .board = memory_aligned(_Alignof(struct cache_board), sizeof(struct cache_board)),
+		                          .cells = memory_array(TEST_CACHE_CELLS, sizeof(union cache_cell)),
+		                          .n_cells = TEST_CACHE_CELLS };
 }
 
 static inline void test_cache_memory_free(struct cache_memory *m)
 {
 	memory_free(m->head);
 	memory_free(m->sets);
+	memory_free(m->board);
+	memory_free(m->cells);
 }
 
 // The first open entry with this action; NULL: there is none.
@@ -36,19 +44,20 @@ static inline void test_cache_show(struct flow_cache *c, struct test_frame frame
 }
 
 // Shows the frame often enough for a trial, even if the last one has failed. Returns whether the cache has gained an
-// entry.
+// entry with this action.
 static inline bool test_cache_warm(struct flow_cache *c, struct test_frame frame, enum cache_action action)
 {
-	const uint32_t before = flow_cache_totals(c)->n_open;
+	const struct cache_totals *totals = flow_cache_totals(c);
+	const uint32_t *n = action == CACHE_WRAP ? &totals->n_open : &totals->n_of_flows;
+	const uint32_t before = *n;
 	test_cache_show(c, frame, action, 8 * CACHE_HOT_PACKETS);
-	return flow_cache_totals(c)->n_open > before;
+	return *n > before;
 }
 
-// The filters have carried so many new segments of 100 bytes.
+// The filters have carried so many packets of 100 bytes.
 static inline void test_cache_carry(struct cache_entry *e, uint32_t n_packets)
 {
 	CHECK(e != NULL);
-	e->packets += n_packets;
-	e->bytes += 100ull * n_packets;
-	e->position += n_packets;
+	e->counts.packets += n_packets;
+	e->counts.bytes += 100ull * n_packets;
 }

@@ -1,7 +1,7 @@
 // Which flows an agent leaves to the kernel, when it takes them back, and what it counts of them.
 #include "tests/support/suite.h"
 
-#include "hostagent/core/path/agent_cache.h"
+#include "hostagent/core/path/cache/agent_cache.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/hostagent/fixture.h"
 
@@ -57,7 +57,7 @@ static void send_reply(uint8_t flags)
 
 static uint32_t n_open(void)
 {
-	return flow_cache_totals(f.agent.cache)->n_open;
+	return flow_cache_totals(f.agent.cache)->n_of_flows;
 }
 
 // Returns how many directions are cached afterwards.
@@ -218,6 +218,84 @@ START_TEST(a_machine_that_is_its_own_client_is_not_cached)
 	end();
 }
 
+// Do the filters open the flows of the endpoint? The worker's review of its flows has ended by then.
+static bool may_open(void)
+{
+	(void)warm();
+	pass(2);
+	flow_cache_review(f.agent.cache);
+	const struct cache_entry *e = test_cache_entry(&memory, CACHE_SERVE);
+	return e != NULL && e->may_open;
+}
+
+START_TEST(the_filters_open_no_flow_that_needs_more_than_a_list)
+{
+	begin();
+	ck_assert(may_open());
+	fixture_add_access(&f, addr(VIP), 80, addr("198.51.100.9"), false);
+	ck_assert(may_open() && test_cache_entry(&memory, CACHE_SERVE)->list != 0);
+	fixture_change(&f, test_put_group("shop", "web", "in tcp 22 from anywhere"));
+	fixture_change(&f, test_put_policy(addr(MACHINE), "shop", "web"));
+	ck_assert(!may_open());
+	fixture_change(&f, test_put_group("shop", "web", "in tcp 8080 from anywhere"));
+	ck_assert(may_open());
+	f.agent.room.short_until_s = f.agent.flows.now_s + 10;
+	ck_assert(!may_open());
+	end();
+}
+
+START_TEST(a_datagram_for_an_earlier_port_of_the_machine_opens_no_second_flow)
+{
+	protocol = IP_PROTO_UDP;
+	begin();
+	send_request(0);
+	ck_assert(may_open());
+	struct vip_config *vip = fixture_service(addr(VIP), addr(MACHINE));
+	vip->endpoints[1].dips[0].port = 5354;
+	(void)change(test_put_valid_vip(vip));
+	ck_assert(!may_open());
+	pass(1000);
+	ck_assert_uint_eq(f.agent.flows.n_flows, 0);
+	ck_assert(may_open());
+	end();
+}
+
+// The earlier owner returns a new client's datagram with these further bits. True: the filters then open flows.
+static bool opens_after_detour(uint16_t bits)
+{
+	struct test_frame there = request(0), back = request(0);
+	const struct agent_packet p = fixture_inbound(&f, &there);
+	const uint32_t at = ETH_BYTES + (is_ip6 ? 2 : 4);
+	ck_assert_int_eq(p.verdict, AGENT_TO_UPLINK);
+	store16(test_data(&back) + at,
+	        be16_from((uint16_t)((be16_to(load16(p.frame + at)) + 1) | CHAIN_MARK_ADOPT | bits)));
+	test_fix_checksums(&back);
+	const struct agent_packet delivered = fixture_inbound(&f, &back);
+	ck_assert_int_eq(delivered.verdict, AGENT_TO_VM);
+	services_on_delivered(&f.agent, &delivered);
+	const struct cells cells = { .items = memory.cells };
+	return may_open() && *cells_owner(&cells, test_cache_entry(&memory, CACHE_SERVE)->table, 0) != 0;
+}
+
+START_TEST(new_datagrams_take_the_detour_until_the_earlier_owner_is_vacant)
+{
+	char generations[2][IP_ADDR_TEXT_BYTES];
+	protocol = IP_PROTO_UDP;
+	begin();
+	ck_assert(text_copy(generations[0], sizeof generations[0], addr("10.1.2.11")) &&
+	          text_copy(generations[1], sizeof generations[1], addr(MACHINE)));
+	fixture_change(&f, fixture_cluster());
+	fixture_change(&f, fixture_history(addr(VIP), IP_PROTO_UDP, 53,
+	                                   (const char *const[]){ generations[0], generations[1], NULL }));
+	ck_assert(!opens_after_detour(0));
+	client = "198.51.100.8";
+	ck_assert(opens_after_detour(1 << 6));
+	pass(30);
+	client = "198.51.100.9";
+	ck_assert(!opens_after_detour(0));
+	end();
+}
+
 int main(void)
 {
 	const TTest *const tests[] = {
@@ -228,6 +306,9 @@ int main(void)
 		a_change_closes_the_entries_of_a_flow_before_the_flow_itself_ends,
 		an_egress_limit_keeps_the_replies_with_the_agent,
 		a_machine_that_is_its_own_client_is_not_cached,
+		new_datagrams_take_the_detour_until_the_earlier_owner_is_vacant,
+		the_filters_open_no_flow_that_needs_more_than_a_list,
+		a_datagram_for_an_earlier_port_of_the_machine_opens_no_second_flow,
 	};
 	const int status = suite_run("agent-cache, IPv4", tests, sizeof tests / sizeof *tests);
 	is_ip6 = true;

@@ -1,13 +1,13 @@
 // An agent's real filters against its scalar path: the golden tables, the fuzz corpus, tunnels and large frames.
 //
 // Most of the tables are about VMs, whose flows are never cached. So each DIP takes its turn as the machine, for the
-// trial only.
+// trial only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
 
 #include "common/packet/ethernet.h"
-#include "hostagent/core/path/agent_cache.h"
+#include "hostagent/core/path/cache/agent_cache.h"
 #include "tests/golden/table.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/rig.h"
@@ -71,6 +71,9 @@ static struct rig *warm_as_machine(struct way w, struct test_frame frame)
 	a->settings.address = test_ip4(dips[w.port]);
 	memcpy(a->settings.address6, test_ip6(fixture_ip6(dips[w.port])), IP6_ADDR_BYTES);
 	rig_warm(r, frame);
+	const struct cache_entry *of_port = test_cache_entry(&r->steering.cache, CACHE_SERVE);
+	if (of_port != NULL)
+		flow_cache_close(r->cache, &of_port->key);
 	a->settings = settings;
 	w.f->config->machine_port = machine_port;
 	a->cache = NULL;
@@ -178,13 +181,6 @@ static struct test_frame reply(uint32_t n_payload)
 	return test_udp(&t, NULL, n_payload);
 }
 
-static bool carries(struct rig *r, struct test_frame frame, uint32_t gso_size)
-{
-	struct cache_entry *e = test_cache_entry(&r->steering.cache, r->action);
-	e->done_ticket = e->last_ticket;
-	return rig_run(r, &frame, gso_size);
-}
-
 START_TEST(only_a_mux_may_tunnel_and_a_large_frame_counts_as_its_packets)
 {
 	static struct agent_fixture f;
@@ -196,13 +192,13 @@ START_TEST(only_a_mux_may_tunnel_and_a_large_frame_counts_as_its_packets)
 	f.agent.uplink_mtu = 500;
 	ck_assert(scalar(&first[0], &(struct way){ &f, 0, false }) && scalar(&first[1], &(struct way){ &f, 0, true }));
 	struct rig *r = warm_as_machine((struct way){ &f, 0, false }, request(MUX));
-	ck_assert(carries(r, request(MUX), 0) && !carries(r, request("10.0.0.22"), 0));
-	ck_assert(steering_put(&r->steering, STEERING_MUXES, &mux, 0) && !carries(r, request(MUX), 0));
+	ck_assert(rig_carries(r, request(MUX), 0) && !rig_carries(r, request("10.0.0.22"), 0));
+	ck_assert(steering_put(&r->steering, STEERING_MUXES, &mux, 0) && !rig_carries(r, request(MUX), 0));
 	flow_cache_destroy(r->cache);
 	r = warm_as_machine((struct way){ &f, 0, true }, reply(10));
-	ck_assert(!carries(r, reply(473), 0) && !carries(r, reply(1000), 473) && carries(r, reply(1000), 472));
+	ck_assert(!rig_carries(r, reply(473), 0) && !rig_carries(r, reply(1000), 473) && rig_carries(r, reply(1000), 472));
 	const struct cache_entry *e = test_cache_entry(&r->steering.cache, CACHE_REPLY);
-	ck_assert(e->packets == 3 && e->bytes == 1000 + 3 * 28);
+	ck_assert(e->counts.packets == 3 && e->counts.bytes == 1000 + 3 * 28);
 	flow_cache_destroy(r->cache);
 	fixture_fini(&f);
 	unload();

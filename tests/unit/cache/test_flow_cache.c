@@ -18,23 +18,28 @@ static struct {
 	uint64_t n_packets;
 } program;
 
-static enum cache_verdict decide(void *user, struct cache_trial *t)
+static bool decide(void *user, struct cache_trial *t)
 {
 	program.n_trials++;
-	t->frame[ETH_BYTES + 15] = program.vip;
-	t->mtu = 1500;
-	return program.vip != 0 ? CACHE_AS_TRIED : CACHE_REFUSED;
+	memcpy(t->entry.addr, t->entry.key.src, sizeof t->entry.addr);
+	((uint8_t *)t->entry.addr)[15] = program.vip;
+	t->entry.ports = t->entry.key.ports;
+	return program.vip != 0;
 }
 
 static void count(void *user, const struct cache_traffic *t)
 {
-	program.n_packets += t->packets;
+	program.n_packets += t->counts.packets;
+}
+
+static void prepare(void *user, struct cache_board *board, struct cache_kept kept[2])
+{
 }
 
 static void begin(uint32_t n_entries)
 {
 	memory = test_cache_memory(n_entries);
-	cache = flow_cache_create(&memory, &(struct cache_program){ decide, count, NULL });
+	cache = flow_cache_create(&memory, &(struct cache_program){ decide, count, prepare, NULL });
 	program.vip = 1;
 	now = mono_from_us(1000000000);
 	flow_cache_begin_iteration(cache, now, NULL);
@@ -51,7 +56,7 @@ static void sweep(uint32_t n)
 	for (uint32_t i = 0; i < n; i++) {
 		now = mono_add_us(now, CACHE_SWEEP_US);
 		flow_cache_begin_iteration(cache, now, capture);
-		flow_cache_sweep(cache);
+		(void)flow_cache_sweep(cache);
 	}
 }
 
@@ -123,15 +128,14 @@ START_TEST(a_refused_flow_is_seldom_tried_again)
 START_TEST(the_filters_take_over_only_after_the_last_ticket_has_left)
 {
 	begin(N_ENTRIES);
-	ck_assert(warm(0) && entry()->last_ticket != entry()->done_ticket);
+	const struct cache_lane *lane = &memory.board->lanes[5];
 	struct test_frame f = segment(0, TCP_ACK);
-	store16(test_data(&f), CACHE_TICKET_MARK);
-	store32(test_data(&f) + 2, 7);
+	memcpy(test_data(&f), (const uint16_t[]){ CACHE_TICKET_MARK, 5, 7 }, MAC_BYTES);
 	flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY);
 	ck_assert_mem_eq(test_data(&f), ((const uint8_t[]){ SHARED_NEXT_HOP }), MAC_BYTES);
-	ck_assert_uint_eq(entry()->done_ticket, 0);
+	ck_assert_uint_eq(lane->done, 0);
 	flow_cache_on_sent(cache);
-	ck_assert_uint_eq(entry()->done_ticket, 7);
+	ck_assert_uint_eq(lane->done, 7);
 	end();
 }
 
@@ -167,18 +171,19 @@ START_TEST(an_entry_lasts_while_packets_come_and_for_a_minute_after)
 	end();
 }
 
-START_TEST(a_review_closes_what_has_changed_and_nothing_else)
+START_TEST(a_review_ends_all_grants_and_replaces_what_has_changed)
 {
 	begin(N_ENTRIES);
 	ck_assert(warm(0));
+	const struct cache_entry *first = entry();
+	const uint64_t grant = flow_cache_grant(cache, first);
 	flow_cache_review(cache);
-	ck_assert_uint_eq(n_open(), 1);
+	ck_assert(entry() == first && flow_cache_grant(cache, first) != grant);
 	program.vip = 2;
 	flow_cache_review_some(cache, 1);
-	ck_assert_uint_eq(n_open(), 1);
+	ck_assert_ptr_eq(entry(), first);
 	flow_cache_review(cache);
-	ck_assert_uint_eq(n_open(), 0);
-	ck_assert(warm(0));
+	ck_assert(n_open() == 1 && entry() != first && ((const uint8_t *)entry()->addr)[15] == 2);
 	program.vip = 0;
 	test_cache_carry(entry(), 1);
 	sweep(1);
@@ -217,7 +222,39 @@ START_TEST(floods_evict_nothing_and_leave_room_for_another_vip)
 	for (uint32_t i = 0; i < 1000; i++)
 		n_admitted += warm(2 * N_ALL + i);
 	printf("beside a flood, %u of 1000 flows of another VIP get an entry\n", n_admitted);
-	ck_assert(flow_cache_has(cache, &first) && n_admitted > 900);
+	ck_assert(flow_cache_find(cache, &first) != NULL && n_admitted > 900);
+	end();
+}
+
+START_TEST(a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept)
+{
+	static union cache_cell items[100];
+	static struct cells cells = { .items = items, .n = 100 };
+	const struct cache_table of_50 = { .n_buckets = 49 * CELL_OWNERS };
+	ck_assert_uint_eq(cells_add_table(&cells, 1, (struct cache_table){ .n_buckets = 49 * CELL_OWNERS + 1 }), 0);
+	const uint32_t first = cells_add_table(&cells, 1, of_50);
+	ck_assert(first != 0 && cells_add_table(&cells, 2, of_50) == 0);
+	ck_assert_uint_eq(cells_add_table(&cells, 3, (struct cache_table){ .n_dips = 24 }), first + 50);
+	cells_sweep(&cells);
+	cells_keep(&cells, first + 50);
+	cells_sweep(&cells);
+	ck_assert(cells_find(&cells, 1) == 0 && cells_find(&cells, 3) == first + 50 && cells.n_used == 25);
+	ck_assert_uint_eq(cells_add_table(&cells, 4, (struct cache_table){ .n_dips = 30 }), first);
+}
+
+START_TEST(one_prefix_too_many_keeps_all_clients_with_the_program)
+{
+	struct cache_kept kept[2];
+	const struct cache_key key = { .src = { 0x20, 1 }, .dst = { 0x20, 2 }, .ports = 1 };
+	begin(N_ENTRIES);
+	board_begin_kept(kept, NULL);
+	for (uint32_t n = kept[1].n; n <= CACHE_KEPT_MAX; n++) {
+		board_put_kept(memory.board, kept);
+		ck_assert(!board_keeps(memory.board, &key));
+		board_keep(kept, (const uint64_t[]){ 0x20, 100 + n }, 128);
+	}
+	board_put_kept(memory.board, kept);
+	ck_assert(board_keeps(memory.board, &key));
 	end();
 }
 
@@ -225,5 +262,8 @@ SUITE_MAIN("flow-cache", a_short_connection_gets_no_entry_even_if_its_port_comes
            flows_that_take_turns_all_get_entries_beside_a_syn_flood, a_refused_flow_is_seldom_tried_again,
            the_filters_take_over_only_after_the_last_ticket_has_left,
            a_syn_a_fin_and_a_rst_each_close_the_entry_and_lose_no_count,
-           an_entry_lasts_while_packets_come_and_for_a_minute_after, a_review_closes_what_has_changed_and_nothing_else,
-           a_capture_takes_only_its_own_flows_from_the_kernel, floods_evict_nothing_and_leave_room_for_another_vip)
+           an_entry_lasts_while_packets_come_and_for_a_minute_after,
+           a_review_ends_all_grants_and_replaces_what_has_changed, a_capture_takes_only_its_own_flows_from_the_kernel,
+           floods_evict_nothing_and_leave_room_for_another_vip,
+           a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept,
+           one_prefix_too_many_keeps_all_clients_with_the_program)

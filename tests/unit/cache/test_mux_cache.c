@@ -1,4 +1,4 @@
-// Which flows a mux leaves to the kernel, when it takes them back, and what it counts of them.
+// Which ports a mux leaves to the kernel, when it takes them back, and what it counts of them.
 #include "tests/support/suite.h"
 
 #include "mux/core/path/mux_cache.h"
@@ -54,10 +54,14 @@ static struct cache_entry *entry(void)
 static bool leads_to(char letter)
 {
 	const struct ip_addr dip = test_letter(letter);
-	return entry() != NULL && memcmp(entry()->addr, &dip, sizeof dip) == 0;
+	const struct cache_entry *e = entry();
+	if (e == NULL || e->table == 0)
+		return e != NULL && memcmp(e->addr, &dip, sizeof dip) == 0;
+	const struct cells cells = { .items = memory.cells };
+	return memcmp(cells_dip(&cells, e->table, *cells_owner(&cells, e->table, 0) / 2)->way, &dip, sizeof dip) == 0;
 }
 
-// As the control thread does after each change. True: the entry has stayed.
+// As the control thread does after each change. True: the port still has an entry.
 static bool review(void)
 {
 	f->worker.tables = f->tables;
@@ -123,6 +127,10 @@ static void assert_counts_alike(uint16_t port)
 	memset(&f->vips, 0, sizeof f->vips);
 	ck_assert(warm(port));
 	test_cache_carry(entry(), 3);
+	entry()->counts.with_history = entry()->counts.pinned = (uint32_t)wanted.pin_hits;
+	struct cache_report sample = { .key = entry()->key };
+	memcpy(sample.key.src, test_addr(CLIENT).bytes, sizeof sample.key.src);
+	board_add_report(memory.board, &sample);
 	pass_us(CACHE_SWEEP_US);
 	const struct vip_sums of_cache = vip_counts_sum(&counts, slot);
 	ck_assert_mem_eq(&f->worker.counters, &wanted, sizeof wanted);
@@ -144,17 +152,17 @@ START_TEST(cached_packets_count_as_the_workers_own_would)
 	end();
 }
 
-START_TEST(a_change_closes_the_entries_that_it_ends_or_redirects)
+START_TEST(a_change_redirects_or_closes_an_entry_at_once)
 {
 	begin();
 	ck_assert(warm(80) && leads_to('a'));
 	fixture_put_vip(f, test_letters_vip("203.0.113.11", "c"));
 	ck_assert(review());
 	change_to_b();
-	ck_assert(!review() && warm(80) && leads_to('b'));
+	ck_assert(review() && leads_to('b') && !memory.board->has_pins);
 	pin_to('a');
-	pass_us(MUX_CACHE_PINS_US);
-	ck_assert(entry() == NULL && warm(80) && leads_to('a'));
+	pass_us(0);
+	ck_assert(memory.board->has_pins);
 	fixture_delete_history(f, VIP);
 	fixture_delete_vip(f, VIP);
 	ck_assert(!review() && !warm(80));
@@ -185,14 +193,13 @@ static bool stays_with(struct vip_limits limits, const char *denied)
 	return review() || warm(80);
 }
 
-START_TEST(lists_and_limits_that_concern_a_flow_keep_it_with_the_worker)
+START_TEST(the_filters_get_lists_and_the_worker_keeps_what_a_limit_counts)
 {
 	begin();
-	ck_assert(!stays_with((struct vip_limits){ 0 }, "198.51.100.0/24"));
-	ck_assert(stays_with((struct vip_limits){ 0 }, "198.51.101.0/24"));
+	ck_assert(stays_with((struct vip_limits){ 0 }, "198.51.100.0/24") && entry()->list != 0 && entry()->may_open);
 	ck_assert(!stays_with((struct vip_limits){ .pps = 100000 }, NULL));
 	ck_assert(!stays_with((struct vip_limits){ .bps = 100000000 }, NULL));
-	ck_assert(stays_with((struct vip_limits){ .syn_per_s = 1000 }, NULL));
+	ck_assert(stays_with((struct vip_limits){ .syn_per_s = 1000 }, NULL) && entry()->list == 0 && !entry()->may_open);
 	end();
 }
 
@@ -210,38 +217,44 @@ static void begin_with_silent_host(bool is_server)
 	fixture_put_vip(f, test_letters_vip(VIP, "a b"));
 }
 
-START_TEST(a_connection_stays_with_a_silent_server_until_it_gets_stuck)
+static bool awaits_a(void)
+{
+	const struct ip_addr dip = test_letter('a');
+	ck_assert(review());
+	return entry()->earlier_table != 0 && memcmp(entry()->addr, &dip, sizeof dip) == 0;
+}
+
+START_TEST(an_entry_remembers_the_connections_of_a_silent_server_until_it_answers)
 {
 	begin_with_silent_host(true);
-	ck_assert(review());
-	for (int i = 0; i < 3; i++) {
+	ck_assert(awaits_a() && leads_to('b'));
+	for (int i = 0; i < 5; i++) {
 		test_cache_carry(entry(), 1);
 		pass_us(CACHE_SWEEP_US);
-		ck_assert(leads_to('a'));
 	}
-	entry()->packets++; // a retransmission
-	pass_us(CACHE_SWEEP_US);
-	ck_assert(entry() == NULL && !warm(80));
+	const struct cells cells = { .items = memory.cells };
+	ck_assert(awaits_a() && cells_dip(&cells, entry()->earlier_table, 0)->ref == entry()->awaited);
+	keyed_array_remove(&avoided.dips, (const struct ip_addr[]){ test_letter('a') });
+	ck_assert(!awaits_a());
 	end();
 }
 
 START_TEST(a_connection_stays_with_no_dead_or_removed_server_and_no_other_host)
 {
 	begin_with_silent_host(false);
-	ck_assert(!review());
+	ck_assert(!awaits_a());
 	end();
 	begin_with_silent_host(true);
 	fixture_put_history(f, test_history(VIP, "a b, b; a"));
-	ck_assert(!review());
+	ck_assert(!awaits_a());
 	end();
 	begin_with_silent_host(true);
 	fixture_put_vip(f, test_letters_vip(VIP, "b"));
-	ck_assert(!review());
+	ck_assert(!awaits_a());
 	end();
 }
 
-SUITE_MAIN("mux-cache", cached_packets_count_as_the_workers_own_would,
-           a_change_closes_the_entries_that_it_ends_or_redirects, the_end_of_a_lease_closes_its_entries,
-           lists_and_limits_that_concern_a_flow_keep_it_with_the_worker,
-           a_connection_stays_with_a_silent_server_until_it_gets_stuck,
+SUITE_MAIN("mux-cache", cached_packets_count_as_the_workers_own_would, a_change_redirects_or_closes_an_entry_at_once,
+           the_end_of_a_lease_closes_its_entries, the_filters_get_lists_and_the_worker_keeps_what_a_limit_counts,
+           an_entry_remembers_the_connections_of_a_silent_server_until_it_answers,
            a_connection_stays_with_no_dead_or_removed_server_and_no_other_host)

@@ -1,25 +1,33 @@
-// A mux's real filters against its scalar path: the golden tables, the fuzz corpus, and the tickets.
+// A mux's real filters against its scalar path: the golden tables, the fuzz corpus, random sites, and the tickets.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
 
+#include "mux/core/path/encap_sources.h"
+#include "mux/core/path/gate.h"
 #include "mux/core/path/mux_cache.h"
 #include "tests/golden/table.h"
+#include "tests/support/wall_builder.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/rig.h"
 #include "tests/unit/dpdk/netns.h"
-#include "tests/unit/mux/fixture.h"
+#include "tests/unit/mux/random_frames.h"
 
 static struct rig rig = { .action = CACHE_WRAP };
 static struct rig_totals totals;
 static struct samples samples;
+static struct gate gate;
 static struct fixture *mux;
+static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
+	                              .reports = KEYED_ARRAY(struct backend_report, key) };
 
 static bool scalar(struct test_frame *frame, void *user)
 {
 	struct fixture *f = user;
 	struct mux_frame m = { .data = test_data(frame), .len = frame->len };
 	memcpy(m.data, &MUX_MAC, MAC_BYTES);
+	if (gate_ask(&gate, &f->worker, f->tables, m.data, m.len) != DROP_NONE)
+		return false;
 	mux_pipeline_one(&f->worker, f->tables, &m);
 	frame->offset = (uint32_t)(m.data - frame->buf);
 	frame->len = m.len;
@@ -37,9 +45,6 @@ static struct mux_cache *make_cache(struct fixture *f)
 
 static void offer(struct fixture *f, struct test_frame frame)
 {
-	struct parsed p;
-	if (test_parse(test_data(&frame), frame.len, &p) == DROP_NONE && p.protocol == IP_PROTO_TCP)
-		test_data(&frame)[p.l4_off + offsetof(struct tcp_header, flags)] &= (uint8_t) ~(TCP_SYN | TCP_FIN | TCP_RST);
 	struct mux_cache *cache = make_cache(f);
 	rig_warm(&rig, frame);
 	rig_compare(&rig, &frame, scalar, f, &totals);
@@ -48,21 +53,39 @@ static void offer(struct fixture *f, struct test_frame frame)
 
 static void finish(const char *what, unsigned least_flows)
 {
-	printf("%s: %u flows, %u frames carried, %u left to the mux\n", what, totals.n_flows, totals.n_carried,
-	       totals.n_left);
+	printf("%s: %u flows, %u frames carried, %u denied, %u left to the mux\n", what, totals.n_flows, totals.n_carried,
+	       totals.n_denied, totals.n_left);
 	ck_assert_uint_ge(totals.n_flows, least_flows);
 	steering_fini(&rig.steering);
 }
 
+// On a shared uplink the kernel finds the gateway, so a mux never lacks one.
+static bool has_gateway;
+
+static bool note_gateway(void *world, const char *words)
+{
+	has_gateway &= strcmp(words, "no gateway") != 0;
+	return golden_world.set(world, words);
+}
+
+static void *create_with_gateway(void)
+{
+	has_gateway = true;
+	return golden_world.create();
+}
+
 static const char *offer_and_send(void *world, const char *port, struct test_frame *frame, struct test_frame *ret_out)
 {
-	offer(world, *frame);
+	if (has_gateway)
+		offer(world, *frame);
 	return golden_world.send(world, port, frame, ret_out);
 }
 
 START_TEST(the_filters_agree_with_the_mux_on_the_golden_tables)
 {
 	struct golden_world world = golden_world;
+	world.create = create_with_gateway;
+	world.set = note_gateway;
 	world.send = offer_and_send;
 	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
 	ck_assert_uint_eq(golden_run_all(TESTS_DIR "/golden/mux*.golden", &world).n_failed, 0);
@@ -95,6 +118,96 @@ START_TEST(the_filters_agree_with_the_mux_on_the_fuzz_corpus)
 	finish("fuzz corpus", 50);
 }
 
+// Denies one of the few clients, and many short runs of the others.
+static void add_lists(struct vip_config *vip, unsigned *seed)
+{
+	char prefix[64];
+	const bool is_ip6 = !ip_addr_is_v4(&vip->vip);
+	for (unsigned i = 0; i < 16; i++) {
+		ck_assert(text_format(prefix, sizeof prefix, is_ip6 ? "2001:db8:c::%x/%u" : "198.51.100.%u/%u", 4 + 16 * i,
+		                      (is_ip6 ? 126 : 30) + pick(seed, 3)));
+		test_add_access(&vip->endpoints[0], prefix, false);
+	}
+}
+
+static void avoid(struct ip_addr dip)
+{
+	struct avoided_dip *a = keyed_array_put(&avoided.dips, &dip);
+	a->reach[REACH_FOR_TCP] = a->reach[REACH_FOR_OTHERS] = REACH_LOST;
+}
+
+static void make_random_site(unsigned *seed)
+{
+	const struct ip_prefix sources[] = { { test_addr("10.0.4.0"), 28 }, { test_addr("2001:db8:4::"), 124 } };
+	struct change host = test_put_node(OBJECT_HOST, "host1", RANDOM_HOST);
+	host.node.knows_stand_ins = true;
+	mux = fixture_create(MUX_ADDRESS);
+	mux->avoided = &avoided;
+	memory_free(mux->pins.sets);
+	pins_init(&mux->pins, RIG_PINS, rig.steering.cache.pins);
+	ck_assert_uint_eq(mux->pins.n_sets, rig.steering.cache.n_pin_sets);
+	encap_sources_init(&mux->worker.settings.encap_sources, sources, 2, mux->worker.settings.address);
+	fixture_change(mux, host);
+	for (unsigned i = 0; i < 2 * N_VIPS; i++) {
+		struct vip_config *vip = (i < N_VIPS ? test_random_vip : test_random_vip6)(seed, i % N_VIPS + 1);
+		if (i % 3 == 0)
+			add_lists(vip, seed);
+		if (i % 5 == 0)
+			avoid(vip->endpoints[0].dips[0].dip);
+		fixture_change(mux, test_put_valid_vip(vip));
+		if (i % 2 == 0)
+			fixture_put_history(mux, test_random_history(seed, store_lookup_vip(&mux->store, &vip->vip)));
+	}
+}
+
+// Most random frames are for ports that no endpoint has.
+static struct test_frame frame_to_endpoint(unsigned *seed)
+{
+	for (;;) {
+		struct parsed p;
+		struct test_frame frame = random_frame(seed, 30);
+		if (test_parse(test_data(&frame), frame.len, &p) == DROP_NONE && be16_to(p.dst_port) - 80u < 2)
+			return frame;
+	}
+}
+
+START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources)
+{
+	unsigned seed = test_seed();
+	struct mux_counters of_filters = { 0 };
+	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
+	make_random_site(&seed);
+	for (int round = 0; round < 400; round++) {
+		struct test_frame pins = random_pins(mux, &seed);
+		(void)fixture_send(mux, &pins);
+		mux->worker.spreads_sources = round % 2 == 0;
+		struct mux_cache *cache = make_cache(mux);
+		mux_cache_update(cache);
+		for (int i = 0; i < 100; i++) {
+			const struct test_frame frame = i % 10 == 0 ? random_frame(&seed, 30) : frame_to_endpoint(&seed);
+			rig_warm(&rig, frame);
+			const struct mux_counters before = mux->worker.counters;
+			if (!rig_compare_one(&rig, frame, scalar, mux, &totals))
+				continue;
+			of_filters.pin_hits += mux->worker.counters.pin_hits - before.pin_hits;
+			of_filters.history_packets += mux->worker.counters.history_packets - before.history_packets;
+		}
+		const struct mux_counters before = mux->worker.counters;
+		flow_cache_begin_iteration(rig.cache, mono_from_us(UINT64_MAX / 2000), NULL);
+		mux_cache_update(cache);
+		ck_assert_uint_eq(mux->worker.counters.pin_hits - before.pin_hits, of_filters.pin_hits);
+		ck_assert_uint_eq(mux->worker.counters.history_packets - before.history_packets, of_filters.history_packets);
+		totals.n_flows += (unsigned)of_filters.pin_hits;
+		of_filters = (struct mux_counters){ 0 };
+		mux_cache_destroy(cache);
+	}
+	ck_assert(totals.n_carried > 1000 && totals.n_denied > 10);
+	mux->pins.sets = NULL;
+	fixture_destroy(mux);
+	keyed_array_fini(&avoided.dips);
+	finish("random site, pinned", 1);
+}
+
 static struct test_frame segment(uint32_t n_bytes)
 {
 	const struct test_tuple t = { .src = "198.51.100.7", .dst = "203.0.113.10", .src_port = 40000, .dst_port = 80 };
@@ -108,25 +221,70 @@ static bool carries(struct test_frame frame)
 
 START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 {
-	struct test_frame queue[3] = { segment(100), segment(100), segment(MUX_MTU - 19) };
+	struct test_frame queue[2] = { segment(100), segment(100) };
 	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = golden_world.create();
 	struct mux_cache *cache = make_cache(mux);
 	rig_warm(&rig, queue[0]);
-	ck_assert(!rig_run(&rig, &queue[0], 0) && !rig_run(&rig, &queue[1], 0));
-	rig_hand_back(&rig, &queue[0]);
+	struct test_frame too_long = segment(MUX_MTU - 19);
+	ck_assert(!rig_run(&rig, &too_long, 0) && !rig_run(&rig, &queue[1], 0));
+	rig_hand_back(&rig, &too_long);
 	ck_assert(!rig_run(&rig, &queue[0], 0)); // the second one is still on its way
 	rig_hand_back(&rig, &queue[1]);
 	rig_hand_back(&rig, &queue[0]);
 	ck_assert(carries(segment(100)) && carries(segment(MUX_MTU - 20)));
-	ck_assert(!rig_run(&rig, &queue[2], 0) && !rig_run(&rig, &queue[1], 0)); // too long, and the one behind it
-	rig_hand_back(&rig, &queue[2]);
-	rig_hand_back(&rig, &queue[1]);
-	ck_assert(carries(segment(100)));
 	rig.steering.cache.head->until_ns -= (CACHE_LEASE_US + 1000000) * 1000ull;
 	ck_assert(!carries(segment(100)));
 	mux_cache_destroy(cache);
 	fixture_destroy(mux);
+	steering_fini(&rig.steering);
+}
+
+// The last byte of the DIP to which the filters send this segment.
+static uint8_t dip_of(uint16_t client_port, uint8_t flags, uint32_t seq)
+{
+	const struct test_tuple t = {
+		.src = "198.51.100.7", .dst = "203.0.113.10", .src_port = client_port, .dst_port = 80
+	};
+	struct test_frame frame = test_tcp(&t, flags, NULL, 10);
+	((struct tcp_header *)(test_data(&frame) + ETH_BYTES + IP4_BYTES))->seq = be32_from(seq);
+	ck_assert(rig_run(&rig, &frame, 0));
+	return test_data(&frame)[ETH_BYTES + IP4_BYTES - 1];
+}
+
+// The filters go by the kernel's clock, so a test moves what they have noted.
+static void age_waiters(uint32_t by_ms)
+{
+	for (uint32_t i = 0; i < CACHE_WAITERS; i++)
+		rig.steering.cache.board->waiters[i].seen_ms -= by_ms;
+}
+
+START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment)
+{
+	struct change host = test_put_node(OBJECT_HOST, "server1", "10.1.1.1");
+	host.node.is_shared = host.node.knows_stand_ins = true;
+	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
+	rig.steering.cache.head->seed = 1; // with which these connections share no waiter
+	mux = fixture_create(MUX_ADDRESS);
+	mux->avoided = &avoided;
+	fixture_change(mux, host);
+	fixture_change(mux, test_put_dip("10.1.1.1", "server1", "eth"));
+	fixture_put_vip(mux, test_letters_vip("203.0.113.10", "a"));
+	struct mux_cache *cache = make_cache(mux);
+	rig_warm(&rig, segment(100));
+	avoid(test_letter('a'));
+	fixture_put_vip(mux, test_letters_vip("203.0.113.10", "a b"));
+	mux->worker.tables = mux->tables;
+	mux_cache_on_change(cache, &mux->store, &avoided);
+	for (uint32_t seq = 100; seq < 200; seq += 10) {
+		ck_assert(dip_of(1, TCP_ACK, seq) == 1 && dip_of(2, TCP_ACK, seq) == 1);
+		age_waiters(200);
+	}
+	ck_assert(dip_of(3, TCP_SYN, 1) == 2 && dip_of(3, TCP_ACK, 2) == 2);
+	ck_assert(dip_of(1, TCP_ACK, 190) == 2 && dip_of(1, TCP_ACK, 200) == 2 && dip_of(2, TCP_ACK, 200) == 1);
+	mux_cache_destroy(cache);
+	fixture_destroy(mux);
+	keyed_array_fini(&avoided.dips);
 	steering_fini(&rig.steering);
 }
 
@@ -144,7 +302,10 @@ int main(void)
 {
 	const TTest *const tests[] = { the_filters_agree_with_the_mux_on_the_golden_tables,
 		                           the_filters_agree_with_the_mux_on_the_fuzz_corpus,
+		                           the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources,
+		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
 		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends,
 		                           the_filters_load_without_a_cache_that_the_kernel_refuses };
+	gate_init(&gate, 0, mono_from_us(0));
 	return netns_enter() ? suite_run("cache-mux-filters", tests, sizeof tests / sizeof *tests) : SKIPPED_EXIT;
 }

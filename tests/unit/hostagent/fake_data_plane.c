@@ -231,6 +231,11 @@ uint32_t data_plane_shards(const struct data_plane *dp)
 	return 1;
 }
 
+uint64_t data_plane_count_drops(const struct data_plane *dp, enum drop_reason reason)
+{
+	return dp->drops[reason];
+}
+
 bool data_plane_has_flows(const struct data_plane *dp)
 {
 	return false;

@@ -47,6 +47,8 @@ void commit_inbound(struct agent *a, const struct packet *p, struct flow_entry *
 		if (tcp_is_syn(p->ip.tcp_flags))
 			metering_on_syn(a, flow, p);
 		agent_flow_touch(a, flow, FLOW_INBOUND, p->ip.tcp_flags);
+		if ((p->ip.tcp_flags & (TCP_FIN | TCP_RST)) != 0)
+			metering_on_client_end(a, flow, p);
 	} else if (has_fastpath) {
 		flow_entry_see(&a->flows, flow);
 		if (may_pack)

@@ -3,6 +3,7 @@
 
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/packet/decision.h"
 
 // Gives d->tuple a leased port. False: the packet is held or refused instead.
@@ -56,7 +57,7 @@ static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct age
                                                bool is_snat)
 {
 	struct snat_choice choice;
-	const enum drop_reason no_room = agent_flows_make_room(a, d->tuple.dip);
+	const enum drop_reason no_room = agent_flows_make_room(a, &d->tuple, d->by == BY_ENDPOINT);
 	if (no_room == DROP_NONE && is_snat && !commit_choose_port(a, a->snat, io, d, &choice)) {
 		counter_add(&a->counters.snat_held, d->action == ACTION_AS_IS && !io->was_held);
 		return NULL;

@@ -32,7 +32,7 @@ struct cache_key agent_flow_cache_key(const struct agent *a, const struct flow_e
 
 void agent_flow_close_entries(struct agent *a, const struct flow_entry *e)
 {
-	if (flow_cache_totals(a->cache)->n_open == 0 || !flow_state_is_steady(flow_entry_state(e), FLOW_INBOUND, 0))
+	if (flow_cache_totals(a->cache)->n_of_flows == 0 || !flow_state_is_steady(flow_entry_state(e), FLOW_INBOUND, 0))
 		return;
 	for (enum cache_action action = CACHE_UNWRAP; action <= CACHE_REPLY; action++) {
 		const struct cache_key key = agent_flow_cache_key(a, e, action);
@@ -170,62 +170,14 @@ void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state stat
 	bool was_evictable = flow_entry_is_evictable(e);
 	bool was_over = flow_state_is_over(flow_entry_state(e));
 	agent_flow_uncache(a, e);
+	if (a->cache != NULL) {
+		const struct cache_key key = agent_flow_cache_key(a, e, CACHE_UNWRAP);
+		flow_cache_recall(a->cache, &key);
+	}
 	if (flow_entry_has_fastpath(e))
 		(void)fastpath_unpack(a, e);
 	flow_entry_turn(&a->flows, e, state);
 	note_over(a, e, was_over);
 	note_evictable(a, e, was_evictable);
 	metering_on_state(a, e);
-}
-
-// Forgets a flow of the DIP in this place: the oldest evictable one, or with `takes_idle` one that is idle. False: there is none.
-// Where evictable ones of others are by far the most, notes are not worth the search: the entries are looked through.
-static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
-{
-	const struct dip_flows *f = &a->dip_flows;
-	if (at == DIP_FLOWS_NO_PLACE)
-		return false;
-	struct addr_ref dip = dip_flows_dip_at(f, at);
-	struct flow_entry *e = NULL;
-	if (f->n_evictable[at] > f->n_evictable_all / 64)
-		e = flow_table_take_evictable(&a->flows, dip, FLOWS_NOTES_BUDGET);
-	if (e == NULL)
-		e = flow_table_find_idle(&a->flows, dip, takes_idle, FLOWS_GIVE_WAY_BUDGET);
-	if (e == NULL)
-		return false;
-	counter_add(flow_entry_is_evictable(e) ? &a->counters.flows_gave_way_loose : &a->counters.flows_gave_way_idle, 1);
-	agent_flow_remove(a, e);
-	return true;
-}
-
-static bool table_gives_way(struct agent *a)
-{
-	(void)agent_flows_expire(a, FLOWS_FULL_BUDGET, false);
-	if (!flow_table_is_full(&a->flows))
-		return true;
-	const struct dip_flows *f = &a->dip_flows;
-	uint32_t flooded = dip_flows_most(f->n_evictable);
-	if (f->n_evictable[flooded] > a->flows.capacity / 64 && give_way(a, flooded, false))
-		return true;
-	return give_way(a, dip_flows_most(f->n_flows), true);
-}
-
-// So many notes are out of date that the search for evictable flows would take long.
-static bool notes_are_stale(const struct agent *a)
-{
-	uint64_t n_evictable = a->dip_flows.n_evictable_all;
-	return a->flows.n_noted - a->flows.n_taken > n_evictable + n_evictable / 16 + FLOWS_TIDY_BUDGET;
-}
-
-COLD_PATH enum drop_reason agent_flows_give_way(struct agent *a, struct addr_ref dip)
-{
-	const struct dip_flows *f = &a->dip_flows;
-	uint32_t at = dip_flows_place(&a->dip_flows, dip);
-	if (notes_are_stale(a))
-		flow_table_tidy(&a->flows, FLOWS_TIDY_BUDGET);
-	if (f->n_evictable[at] >= a->settings.max_dip_evictable && !give_way(a, at, false))
-		return DROP_DIP_FLOWS_FULL;
-	if (f->n_flows[at] >= a->settings.max_dip_flows && !give_way(a, at, true))
-		return DROP_DIP_FLOWS_FULL;
-	return flow_table_is_full(&a->flows) && !table_gives_way(a) ? DROP_FLOW_TABLE_FULL : DROP_NONE;
 }

@@ -1,26 +1,10 @@
 // Flows of an agent come, turn and go: through these, so that SNAT, draining and quotas count them; internal to the core.
-//
-// Who gets room, so that no tenant can take another's:
-//
-//   a DIP has max_dip_evictable evictable flows --> its own oldest evictable one gives way
-//   a DIP has max_dip_flows flows       --> its own: an evictable one, else an idle one; else the new one is refused (DROP_DIP_FLOWS_FULL)
-//   the table is full                   --> what has expired; then, when a DIP has evictable flows in more than a 64th of the table, the
-//                                           oldest of them; then, of the DIP that has the most flows, an evictable one, else an idle
-//                                           one; else the new one is refused (DROP_FLOW_TABLE_FULL)
-//
-// So a flood of SYNs costs nobody an established connection, nor does it keep a handshake from ending: the oldest go first.
-// Cost: three comparisons for a new flow; the search for room is bounded, and the next one goes on from there.
-// So that it finds what it looks for, each new flow removes some notes that are out of date as soon as little room is left.
 #pragma once
 
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/snat/snat_state.h"
 
-#define FLOWS_FULL_BUDGET 64 // entries that are looked at for one that has expired, when the table is full
-#define FLOWS_GIVE_WAY_BUDGET 256 // and for one that gives way
-#define FLOWS_NOTES_BUDGET 1024 // and notes for the same, while there are many that may be what is wanted
 #define FLOWS_END_BUDGET 2048 // flows of VMs that are gone, which are removed together
-#define FLOWS_TIDY_BUDGET 64 // and notes for those that are out of date
 
 static inline bool agent_flow_is_over(const struct flow_entry *e)
 {
@@ -91,22 +75,3 @@ uint32_t agent_flows_expire(struct agent *a, uint32_t budget, bool has_time);
 // large table, the others with agent_flows_go_on_ending: so that the connections of other VMs do not wait. What begins meanwhile goes, too.
 void agent_flows_end(struct agent *a, struct addr_ref dip);
 void agent_flows_go_on_ending(struct agent *a, uint32_t budget);
-
-// The last 32nd of the room, when it is time to think of more.
-static inline uint32_t agent_flows_early(uint32_t limit)
-{
-	return limit - limit / 32;
-}
-
-// The same when a quota or the table is nearly used up.
-enum drop_reason agent_flows_give_way(struct agent *a, struct addr_ref dip);
-
-// Makes room for one more flow of a DIP, at the expense of whom the picture above says. DROP_NONE: there is room.
-static inline enum drop_reason agent_flows_make_room(struct agent *a, struct addr_ref dip)
-{
-	uint32_t at = dip_flows_place(&a->dip_flows, dip);
-	bool has_room = a->dip_flows.n_evictable[at] < agent_flows_early(a->settings.max_dip_evictable) &&
-	                a->dip_flows.n_flows[at] < a->settings.max_dip_flows &&
-	                a->flows.n_flows < agent_flows_early(a->flows.capacity);
-	return __builtin_expect(has_room, 1) ? DROP_NONE : agent_flows_give_way(a, dip);
-}

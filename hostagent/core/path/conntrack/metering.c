@@ -20,7 +20,7 @@ struct __attribute__((may_alias)) handshake {
 	uint32_t is_open : 1; // it counts among the meter's open ones
 	uint32_t credibility : 2; // enum credibility, should it time out
 	uint32_t isn : 8; // the lowest bits of the client's
-	uint32_t begun : TICK_BITS;
+	uint32_t begun : TICK_BITS; // after the handshake: metering_on_client_end
 };
 
 static struct handshake *handshake_of(const struct agent *a, const struct flow_entry *e)
@@ -95,8 +95,15 @@ static HOT_PATH struct meter *join_meter(struct agent *a, const struct flow_entr
 	return meter;
 }
 
+static HOT_PATH void count_datagram_flow(struct agent *a, const struct flow_entry *e, uint32_t change)
+{
+	if (e->protocol != IP_PROTO_TCP && a->meters != NULL)
+		a->meters->n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += change;
+}
+
 void metering_on_opened(struct agent *a, const struct flow_entry *e, const struct packet *first)
 {
+	count_datagram_flow(a, e, 1);
 	struct meter *meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip) ? join_meter(a, e) : NULL;
 	if (meter == NULL)
 		return;
@@ -118,6 +125,7 @@ void metering_on_opened(struct agent *a, const struct flow_entry *e, const struc
 
 void metering_on_adopted(struct agent *a, const struct flow_entry *e)
 {
+	count_datagram_flow(a, e, 1);
 	const bool wants_meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip);
 	a->flows.meters[e - a->flows.entries] = METER_NONE;
 	*handshake_of(a, e) = (struct handshake){ .phase = wants_meter ? PHASE_NO_METER_YET : PHASE_DONE };
@@ -131,6 +139,12 @@ uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct ad
 	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
 }
 
+uint16_t metering_meter_of_endpoint(struct agent *a, const struct flow_tuple *t)
+{
+	const struct meter_key key = endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip);
+	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
+}
+
 void metering_keep_whole(struct agent *a, const struct agent_whole *w)
 {
 	const uint16_t number = metering_meter_of_whole(a, w->vip, w->dip);
@@ -140,7 +154,7 @@ void metering_keep_whole(struct agent *a, const struct agent_whole *w)
 
 static uint16_t *datagram_meter(struct meters *m, struct addr_ref vip, struct addr_ref dip)
 {
-	return &m->of_datagrams[config_endpoint_start(vip, 0, 0, dip) % (sizeof m->of_datagrams / sizeof *m->of_datagrams)];
+	return &m->of_datagrams[meters_bin_of_pair(vip, dip)];
 }
 
 void metering_on_first_fragment(struct agent *a, const struct flow_entry *e)
@@ -302,10 +316,28 @@ void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct p
 		h->credibility = CREDIBLE_NOT;
 }
 
+static uint32_t end_of(const struct packet *p)
+{
+	const uint32_t payload = packet_end(p) - p->ip.l4_off - (packet_tcp(p)->data_offset >> 4) * 4u;
+	return (be32_to(packet_tcp(p)->seq) + payload + ((p->ip.tcp_flags & TCP_FIN) != 0)) & TICK_MASK;
+}
+
+void metering_on_client_end(struct agent *a, const struct flow_entry *e, const struct packet *p)
+{
+	if (handshake_of(a, e)->phase < PHASE_ASKED)
+		handshake_of(a, e)->begun = end_of(p) & TICK_MASK;
+}
+
+bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p)
+{
+	return handshake_of(a, e)->begun == end_of(p);
+}
+
 void metering_on_removed(struct agent *a, const struct flow_entry *e)
 {
 	struct handshake *h = handshake_of(a, e);
 	const uint16_t number = metering_meter_of(a, e);
+	count_datagram_flow(a, e, UINT32_MAX);
 	if (h->phase == PHASE_NO_METER_YET)
 		stop_waiting(a, h);
 	else if (h->phase != PHASE_DONE)
@@ -325,7 +357,7 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 	if (a->meters == NULL || (is_tcp && !tcp_is_syn(p->ip.tcp_flags)))
 		return;
 	const uint64_t attempt = hash_mix64(p->hash + (is_tcp ? isn_of(p) : a->flows.now_s / EVIDENCE_PERIOD_S));
-	const uint16_t number = meters_get(a->meters, a->config, endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip));
+	const uint16_t number = metering_meter_of_endpoint(a, t);
 	if (number == METER_NONE || recent_note(&a->meters->dropped, attempt))
 		return;
 	// A flood can fill the table, but cannot close a wall.

@@ -41,6 +41,14 @@ static inline uint16_t metering_meter_of(const struct agent *a, const struct flo
 	return a->flows.meters[e - a->flows.entries];
 }
 
+// False may also mean that it cannot tell.
+static inline bool metering_has_no_datagrams(const struct agent *a, struct addr_ref vip, struct addr_ref dip)
+{
+	return a->meters != NULL && a->meters->n_datagram_flows[meters_bin_of_pair(vip, dip)] == 0;
+}
+
+// These two begin the meter if there is none.
+uint16_t metering_meter_of_endpoint(struct agent *a, const struct flow_tuple *t);
 uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct addr_ref dip);
 __attribute__((cold)) void metering_keep_whole(struct agent *a, const struct agent_whole *w);
 
@@ -74,6 +82,12 @@ void metering_on_state(struct agent *a, const struct flow_entry *e);
 
 // The client has sent another SYN.
 void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct packet *p);
+
+// The client has sent a FIN or a RST. The handshake's word is free by then, and keeps where the client's bytes end.
+void metering_on_client_end(struct agent *a, const struct flow_entry *e, const struct packet *p);
+
+// Does this segment of the client end there, too? Its last acknowledgement and a repeated FIN do.
+bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p);
 
 // The VM has responded in a way that the flow's state does not show.
 void metering_on_response(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome);

@@ -33,6 +33,16 @@ static inline void opening_decide(struct decision *d, uint32_t state, enum openi
 	d->keeps_client = false;
 }
 
+// A SYN replaces a connection that is over (TIME_WAIT reuse). After a RST that came in, both may have been forged. The
+// VM knows, and answers a SYN that it does not want with an ACK (RFC 5961 section 4). Another DIP than the flow's would
+// not know, and no SYN from outside begins a flow of SNAT.
+static inline bool opening_is_new_connection(const struct packet *p, const struct flow_entry *flow)
+{
+	if (!tcp_is_syn(p->ip.tcp_flags) || !flow_state_is_over(flow_entry_state(flow)))
+		return false;
+	return flow_entry_state(flow) != FLOW_RESET_IN || (!addr_ref_equal(flow->dip, p->dip) && !flow_entry_is_snat(flow));
+}
+
 // The counter of a flow that a remote's packet begins in this state.
 static inline enum opening opening_of_state(enum flow_state state)
 {

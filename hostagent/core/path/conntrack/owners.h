@@ -83,12 +83,3 @@ enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *
 
 // Is it CHAIN_OUT? That takes less.
 bool chain_is_out(const struct agent *a, const struct flow_entry *flow);
-
-// Has the flow's connection ended a while ago? A packet that fits it then may be of the client's next connection from that port, which began
-// at another owner. The last packets of its own connection come sooner, and are spared the question.
-#define CHAIN_ENDED_S 2u
-static inline bool chain_has_ended(const struct agent *a, const struct flow_entry *flow)
-{
-	return flow_state_is_over(flow_entry_state(flow)) && flow_entry_is_balanced(flow) &&
-	       flow_entry_idle_s(&a->flows, flow) >= CHAIN_ENDED_S;
-}

@@ -99,11 +99,26 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 	return meets_walls(a, e) && walls_judge(a->config, &admitted, flow_first_direction(e)) != DROP_NONE;
 }
 
+static uint64_t bit_of_endpoint(struct addr_ref vip, be16 port)
+{
+	return 1ull << config_service_start(vip, port, IP_PROTO_UDP) % 64;
+}
+
+static void note_earlier_port(struct agent *a, const struct flow_tuple *t)
+{
+	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
+	if (e != NULL && (e->as_is != t->as_is || agent_endpoint_dip_port(e, t->vip_port) != t->dip_port) &&
+	    agent_config_is_machine(a->config, t->dip))
+		a->review.earlier_ports |= bit_of_endpoint(t->vip, t->vip_port);
+}
+
 // True: it has ended.
 static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
+	if (a->cache != NULL && tuple.protocol == IP_PROTO_UDP)
+		note_earlier_port(a, &tuple);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
 	if (has_its_vm && meets_walls(a, e)) {
@@ -142,7 +157,14 @@ static bool is_older_than_flows(struct agent *a)
 
 static bool is_due(const struct agent *a)
 {
-	return a->config != NULL && (a->review.at < a->review.end || a->review.serial != a->config->serial);
+	const struct flow_review *r = &a->review;
+	return a->config != NULL && (r->at < r->end || r->serial != a->config->serial ||
+	                             (r->earlier_ports != 0 && mono_elapsed_us(r->last, a->now) >= REVIEW_EARLIER_US));
+}
+
+bool flow_review_may_find_earlier(const struct agent *a, struct addr_ref vip, be16 port)
+{
+	return a->flows.n_flows > 0 && (is_due(a) || (a->review.earlier_ports & bit_of_endpoint(vip, port)) != 0);
 }
 
 static void review_portion(struct agent *a, uint32_t least_flows)
@@ -153,6 +175,7 @@ static void review_portion(struct agent *a, uint32_t least_flows)
 		r->done_handover = r->handover;
 		r->handover = a->config->grounds.last_handover;
 		r->at = 0;
+		r->earlier_ports = 0;
 		r->end = a->flows.high_water;
 		r->last = a->now;
 	}

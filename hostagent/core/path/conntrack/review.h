@@ -22,6 +22,11 @@ bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry 
 // Will the pass end this flow when it gets there?
 bool flow_review_would_end(const struct agent *a, const struct flow_entry *e);
 
+// May this UDP endpoint have flows to the machine that began before its DIP's port or its as_is changed? While any has,
+// a pass runs every REVIEW_EARLIER_US. Only an agent with a flow cache looks for them.
+#define REVIEW_EARLIER_US 8000000u
+bool flow_review_may_find_earlier(const struct agent *a, struct addr_ref vip, be16 port);
+
 // Reviews up to `budget` flows at once if a handover is pending. True: none is, so a flow that begins now will not be
 // taken for an earlier owner's.
 bool flow_review_finish_handovers(struct agent *a, uint32_t budget);

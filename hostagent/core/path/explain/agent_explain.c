@@ -129,7 +129,7 @@ static void note_flow(const struct agent *a, const struct flow_entry *e, struct 
 	r->silent_s = flow_entry_idle_s(&a->flows, e);
 	for (enum cache_action action = CACHE_UNWRAP; a->cache != NULL && action <= CACHE_REPLY; action++) {
 		const struct cache_key key = agent_flow_cache_key(a, e, action);
-		r->is_cached |= flow_cache_has(a->cache, &key);
+		r->is_cached |= flow_cache_find(a->cache, &key) != NULL;
 	}
 	r->is_direct = flow_entry_has_fastpath(e) && a->fastpath != NULL &&
 	               (flow_entry_is_packed(e) || fastpath_flow_of(a, e)->state == FASTPATH_DIRECT);

@@ -1,4 +1,4 @@
-#include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/filter/filter.h"
 
 #include "hostagent/core/path/packet/read_only.h"
@@ -9,7 +9,7 @@ static bool is_for_one_packet(const struct agent *a, const struct packet *p, con
 	if (d->by >= BY_CHAIN || decision_opens(d) || (d->notes & NOTE_STALE) != 0)
 		return true;
 	return d->flow_op == OP_FOLLOW && p->origin == FROM_MUX &&
-	       (flow_entry_is_half_open(d->flow) || chain_has_ended(a, d->flow) || chain_is_detour(p->mark));
+	       (flow_entry_is_half_open(d->flow) || agent_flow_is_over(d->flow) || chain_is_detour(p->mark));
 }
 
 void filter_large(const struct agent *a, const struct packet *p, struct decision *d)

@@ -5,6 +5,7 @@
 
 #include "common/base/crc32c.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 
 enum { AHEAD_BYTES = 4096 }; // processors do not load ahead across pages by themselves
@@ -211,7 +212,7 @@ static bool take(struct agent *a, struct addr_ref dip, const struct flow_record 
 	if (!make_way(a, &tuple, replaces))
 		return true;
 	struct flow_entry *e =
-		agent_flows_make_room(a, dip) == DROP_NONE ? flow_table_insert(&a->flows, &tuple, r->state) : NULL;
+		agent_flows_make_room(a, &tuple, false) == DROP_NONE ? flow_table_insert(&a->flows, &tuple, r->state) : NULL;
 	if (e == NULL)
 		return false;
 	const uint32_t ahead_s = a->flows.now_s + FLOW_COPY_SEEN_S;

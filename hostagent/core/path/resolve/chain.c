@@ -2,6 +2,7 @@
 
 #include "common/packet/icmp.h"
 #include "common/packet/sctp.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/resolve/affinity.h"
 #include "hostagent/core/path/resolve/stand_in_search.h"
 #include "hostagent/core/path/resolve/target.h"
@@ -47,6 +48,8 @@ static struct chain_step walk(const struct agent *a, const struct packet *p, str
 		c.name = chain_name_of(a, d->dip);
 		c.is_present = owners_is_present(owners, d->dip);
 		c.can_adopt = chain_is_served(a, f, d->dip);
+		c.is_vacant =
+			f->kind == CHAIN_UDP && !c.is_present && !moves_any(a) && metering_has_no_datagrams(a, f->vip, d->dip);
 		struct chain_step step = chain_decide(&bucket, &c);
 		if (step.action == CHAIN_FORWARD)
 			chain_asked_add(asked, c.name);

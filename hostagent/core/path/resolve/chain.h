@@ -11,7 +11,10 @@
 // *ret_target. That is so when all owners were asked or the endpoint's DIPs have not changed, and the packet has come for a while (chain/strays.h).
 bool chain_resolve(const struct agent *a, const struct packet *p, struct decision *d, struct packet_target *ret_target);
 
-// A packet of d->flow, which has ended a while ago. The other owners are asked first, but only by the present one, to which the chain brings back what nobody knows.
+#define CHAIN_ENDED_S 2u // after which no packet of an ended connection is expected any more
+
+// A packet of d->flow, which has ended. The other owners are asked first, but only by the present one, to which the
+// chain brings back what nobody knows.
 // A search passes it by. False: it is the flow's.
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d);
 

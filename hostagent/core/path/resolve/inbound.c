@@ -1,5 +1,6 @@
 // The resolvers of packets on their way to a VM. Their order is at the end of the file.
 #include "common/packet/sctp.h"
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/resolve/chain.h"
@@ -51,15 +52,6 @@ static inline uint16_t port_of_other_dip(const struct agent *a, const struct pac
 	return agent_config_lookup_dip(a->config, flow->dip);
 }
 
-// A SYN replaces a connection that is over (TIME_WAIT reuse). After a RST that came in, both may have been forged. The VM knows, and answers a SYN
-// that it does not want with an ACK (RFC 5961 section 4). Another DIP than the flow's would not know, and no SYN from outside begins a flow of SNAT.
-static bool is_new_connection(const struct packet *p, const struct flow_entry *flow)
-{
-	if (!tcp_is_syn(p->ip.tcp_flags) || !flow_state_is_over(flow_entry_state(flow)))
-		return false;
-	return flow_entry_state(flow) != FLOW_RESET_IN || (!addr_ref_equal(flow->dip, p->dip) && !flow_entry_is_snat(flow));
-}
-
 // The flow was only guessed from the VM's packets (adoption.c), and the client knows nothing of it: its connection is a
 // plain one. The RST answers our mistake and must not reach the VM.
 COLD_PATH static bool withdraw_guess(const struct agent *a, const struct packet *p, struct decision *d)
@@ -85,13 +77,22 @@ static bool split_handshake(const struct agent *a, const struct packet *p, struc
 	return chain_resolve(a, p, d, &ignored);
 }
 
+// A packet that fits an ended flow may be of the client's next connection from that port, which began at another owner.
+// The last packets of the flow's own connection come soon and have its sequence number, so they are spared the
+// question.
+static bool may_be_next_connection(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
+{
+	return flow_state_is_over(flow_entry_state(flow)) && flow_entry_is_balanced(flow) &&
+	       (flow_entry_idle_s(&a->flows, flow) >= CHAIN_ENDED_S || !metering_is_client_end(a, flow, p));
+}
+
 // A known flow goes to its own DIP, whatever the endpoint's DIPs are by now, and whichever of this host's DIPs the mux chose. One whose VM has
 // left this host gives way to whoever serves the endpoint now. The copy of a flow whose VM moves counts as none.
 APART static bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct flow_entry *flow = d->flow;
 	const uint16_t port = addr_ref_equal(flow->dip, p->dip) ? p->port : port_of_other_dip(a, p, flow);
-	if (port == AGENT_NO_PORT || is_new_connection(p, flow)) {
+	if (port == AGENT_NO_PORT || opening_is_new_connection(p, flow)) {
 		if (!moves_is_away(a, flow->dip))
 			decide_stale(d, NOTE_REPLACED);
 		return false;
@@ -103,7 +104,7 @@ APART static bool known_flow(const struct agent *a, const struct packet *p, stru
 		return false;
 	}
 	if (flow_entry_is_half_open(flow) ? split_handshake(a, p, d)
-	                                  : chain_has_ended(a, flow) && chain_resolve_ended(a, p, d))
+	                                  : may_be_next_connection(a, p, flow) && chain_resolve_ended(a, p, d))
 		return true;
 	if ((p->ip.tcp_flags & TCP_RST) != 0 && flow_entry_is_guess(flow) && !flow_entry_is_as_is(flow))
 		return withdraw_guess(a, p, d);

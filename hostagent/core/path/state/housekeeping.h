@@ -82,4 +82,23 @@ struct flow_review {
 	uint32_t end;
 	struct mono_time last;
 	struct mono_time ended; // when it last ended a flow
+	uint64_t
+		earlier_ports; // a bit for each hash of an endpoint that has datagram flows to an earlier port of the machine
+};
+
+// ---- cache/services.h ----
+
+enum { VACANCIES = 256 };
+
+struct vacancy {
+	uint32_t tag;
+	uint32_t until_s;
+};
+
+// ---- conntrack/room.h ----
+
+struct flow_room {
+	uint32_t cursor; // where the search for datagram flows goes on
+	uint32_t short_until_s; // a flow was refused lately
+	uint16_t last_meter; // of the last datagram flow that gave way
 };

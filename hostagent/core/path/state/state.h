@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/base/token_shares.h"
-#include "common/packet/cache/flow_cache.h"
+#include "common/cache/flow_cache.h"
 #include "common/packet/fragments.h"
 #include "common/packet/neighbor.h"
 #include "hostagent/core/chain/pin_reports.h"
@@ -96,6 +96,7 @@ struct agent {
 	struct duplicates duplicates;
 	struct refusal_log *refusals; // borrowed, one for each VM port; NULL: refusals are counted by reason only
 	struct flow_review review;
+	struct flow_room room;
 	struct pinning pinning;
 	struct refusers refusers;
 	struct probe_ports probe_ports;
@@ -106,6 +107,7 @@ struct agent {
 	struct meter_volumes volumes;
 	struct agent_shard shard;
 	struct flow_cache *cache; // borrowed; NULL: the kernel carries no flows (agent_cache.h)
+	struct vacancy vacancies[VACANCIES];
 	uint64_t n_cached[2]; // packets that it has carried, by direction
 	uint64_t n_scalar; // frames that took the scalar path
 };
@@ -158,6 +160,12 @@ static inline const uint8_t *agent_addr_bytes(const struct agent *a, const struc
 static inline const uint8_t *agent_own_addr(const struct agent *a, bool is_ip6)
 {
 	return is_ip6 ? a->settings.address6 : (const uint8_t *)&a->settings.address;
+}
+
+// The DIP of a shared host's own machine; 0: it has none of this family.
+static inline struct addr_ref agent_machine_dip(const struct agent *a, bool is_ip6)
+{
+	return is_ip6 ? agent_lookup_handle(a, a->settings.address6) : addr_ref_of_ip4(a->settings.address);
 }
 
 // How many packets were forwarded for the DIP, by this host or to it, and for those few that share its counter.

@@ -987,6 +987,27 @@ START_TEST(another_machine_with_the_hosts_address_is_a_trouble_that_names_both)
 }
 END_TEST
 
+static uint32_t count_troubles(void)
+{
+	const uint32_t n_tended = w.dp.n_tended;
+	RUN_UNTIL(w.dp.n_tended > n_tended);
+	ask(&(struct message){ .type = MESSAGE_STATUS_REQUEST, .request_id = 5 });
+	RUN_UNTIL(w.reply.type != 0);
+	return w.reply.status.n_troubles;
+}
+
+START_TEST(a_table_that_refuses_flows_is_a_trouble_that_names_its_limit)
+{
+	set_up();
+	start_control();
+	w.dp.drops[DROP_DIP_FLOWS_FULL] = 1;
+	ck_assert_uint_eq(count_troubles(), 1);
+	ck_assert_str_eq(w.reply.status.troubles[0].what, "flows-refused");
+	ck_assert_ptr_nonnull(strstr(w.reply.status.troubles[0].cause, "max_dip_flows"));
+	tear_down();
+}
+END_TEST
+
 START_TEST(a_client_that_leaves_with_a_command_under_way_does_no_harm)
 {
 	set_up();
@@ -1028,4 +1049,5 @@ SUITE_MAIN("agent control", another_machine_with_the_hosts_address_is_a_trouble_
            without_probes_the_leader_learns_at_once_that_the_host_is_whole,
            a_missing_interface_is_told_and_told_again_to_the_next_leader,
            a_vm_without_a_mac_is_attached_again_with_the_one_that_was_seen, why_nothing_reaches_a_vm_is_told_in_words,
+           a_table_that_refuses_flows_is_a_trouble_that_names_its_limit,
            a_client_that_leaves_with_a_command_under_way_does_no_harm)

@@ -276,6 +276,60 @@ static uint32_t take_pins(struct pin_message *ret_message)
 	return n;
 }
 
+static struct test_frame segment_at(uint8_t flags, uint32_t seq)
+{
+	const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = 40000, .dst_port = 80 };
+	struct test_frame inner = test_tcp(&t, flags, NULL, 0);
+	((struct tcp_header *)(test_data(&inner) + ETH_BYTES + IP4_BYTES))->seq = be32_from(seq);
+	return marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0);
+}
+
+// The client's next connection began while the bucket was elsewhere.
+START_TEST(a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners)
+{
+	const struct test_tuple t = vm_tuple("10.1.1.11", 8080, CLIENT, 40000);
+	struct test_frame fin = test_tcp(&t, TCP_FIN | TCP_ACK, NULL, 0);
+	uint16_t mark;
+	set_up();
+	(void)next_of(segment_at(TCP_SYN, 100), &mark);
+	vm_answers(0, "10.1.1.11", 40000);
+	(void)next_of(segment_at(TCP_ACK, 101), &mark);
+	(void)next_of(segment_at(TCP_FIN | TCP_ACK, 101), &mark);
+	ck_assert_int_eq(fixture_outbound(&f, 0, &fin).verdict, AGENT_TO_UPLINK);
+	ck_assert_mem_eq(next_of(segment_at(TCP_ACK, 102), &mark), TO_VM1, strlen(TO_VM1));
+	ck_assert_str_eq(next_of(segment_at(TCP_ACK, 900001), &mark), "10.1.2.11");
+	fixture_fini(&f);
+}
+END_TEST
+
+// The mark with which this host returns a datagram that the present owner has sent here first.
+static uint16_t return_datagram(uint16_t client_port)
+{
+	const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = client_port, .dst_port = 53 };
+	const struct test_frame inner = test_udp(&t, NULL, 20);
+	uint16_t mark;
+	(void)next_of(marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0), &mark); // which has the hash of the owners
+	const uint16_t of_owner = (uint16_t)(CHAIN_MARK | (mark & 0x3f80) | 1 << 3 | 1);
+	ck_assert_str_eq(next_of(marked(fixture_encapsulate(HOST2, "10.1.1.11", &inner), of_owner), &mark), "10.1.2.11");
+	return mark;
+}
+
+START_TEST(a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow)
+{
+	const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = 39999, .dst_port = 53 };
+	const struct test_frame inner = test_udp(&t, NULL, 20);
+	struct test_frame first = marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0);
+	fixture_init(&f, 64);
+	fixture_change(&f, fixture_cluster());
+	ck_assert_int_eq(fixture_inbound(&f, &first).verdict, AGENT_TO_VM);
+	fixture_change(&f, fixture_history(VIP, IP_PROTO_UDP, 53, (const char *const[]){ "10.1.1.11", "10.1.2.11", NULL }));
+	const uint16_t with_flow = return_datagram(40000);
+	fixture_pass(&f, 1000);
+	ck_assert_uint_eq(return_datagram(40001) - with_flow, 1u << 6);
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux)
 {
 	struct pin_message m;
@@ -463,6 +517,8 @@ SUITE_MAIN("agent chained", what_is_unknown_goes_to_the_next_owner_in_a_header_o
            a_packet_goes_around_over_the_dips_of_this_host_without_leaving_it,
            who_was_asked_stands_behind_the_packet_where_there_is_room, a_vm_gets_its_packet_without_the_names,
            every_kind_of_packet_has_its_way, a_drained_dip_gets_no_connection_but_keeps_those_that_it_has,
+           a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners,
+           a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow,
            a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux,
            an_icmp_error_follows_the_chain_of_the_packet_inside, a_flood_of_strays_is_limited,
            a_flood_of_strays_at_one_vip_stops_no_connection_of_another,

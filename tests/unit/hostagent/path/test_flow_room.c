@@ -1,5 +1,6 @@
 // Who gives way when there is no room for a new flow: quotas of a DIP, and the full table.
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/room.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -155,6 +156,58 @@ START_TEST(unanswered_udp_gives_way_and_answered_udp_does_not)
 }
 END_TEST
 
+// The n-th client's question or SYN, and the VM's answer. True: both have passed.
+static bool exchange(const char *dip, uint16_t vip_port, uint32_t n)
+{
+	char client[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr addr = ip_addr_from_v4(be32_from(0x2d000000u + n));
+	const uint16_t port = strcmp(dip, VM1) == 0 ? 0 : 1;
+	struct clients c = clients_make(dip, vip_port, TCP_SYN);
+	struct test_tuple t = vm_tuple(dip, vip_port == 53 ? 5353 : 8080, ip_addr_format(&addr, client), 40000);
+	t.src_mac = port == 0 ? &FIXTURE_VM1_MAC : &FIXTURE_VM2_MAC;
+	struct test_frame answer = vip_port == 53 ? test_udp(&t, "answer", 6) : test_tcp(&t, TCP_SYN | TCP_ACK, NULL, 0);
+	return deliver(&c, n) && fixture_outbound(&f, port, &answer).verdict == AGENT_TO_UPLINK;
+}
+
+static bool connect_to(const char *dip, uint16_t vip_port, uint32_t n)
+{
+	struct clients acks = clients_make(dip, vip_port, TCP_ACK);
+	return exchange(dip, vip_port, n) && deliver(&acks, n);
+}
+
+START_TEST(a_busy_dns_server_answers_everybody_and_leaves_room_for_connections)
+{
+	for (int has_quota = 0; has_quota < 2; has_quota++) {
+		set_up(1024, has_quota ? 512 : UINT32_MAX, 256);
+		for (uint32_t i = 0; i < 20000; i++) {
+			ck_assert(exchange(VM1, 53, i));
+			ck_assert(i % 200 != 0 || (connect_to(VM1, 80, i) && connect_to(VM2, 81, i)));
+		}
+		ck_assert_uint_eq(n_established(), 200);
+		ck_assert(f.agent.counters.flows_gave_way_datagram > 19000 && !agent_flows_were_refused(&f.agent));
+		check_counts();
+		fixture_check_meters(&f.agent);
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(an_endpoint_that_fills_its_dips_room_with_connections_shuts_out_no_other)
+{
+	set_up(1024, 512, 256);
+	for (uint32_t i = 0; i < 512; i++)
+		ck_assert(connect_to(VM2, 81, i));
+	ck_assert(!connect_to(VM2, 81, 512) && agent_flows_were_refused(&f.agent));
+	uint32_t n = 0;
+	while (connect_to(VM2, 82, 1000 + n))
+		n++;
+	ck_assert(n > 512 / 16 && n <= 512 / 8 && n_established() == 512 + n);
+	fixture_pass(&f, FLOWS_REFUSED_S);
+	ck_assert(!agent_flows_were_refused(&f.agent));
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_full_table_takes_idle_flows_of_the_heaviest_dip_only)
 {
 	set_up(64, 64, 64);
@@ -306,7 +359,9 @@ END_TEST
 SUITE_MAIN("agent flow room", the_flows_of_a_vm_that_is_gone_end_by_and_by_and_those_of_others_stay,
            a_syn_flood_costs_none_of_100000_established_connections,
            half_open_flows_of_a_dip_stay_within_its_quota_and_the_oldest_go,
-           unanswered_udp_gives_way_and_answered_udp_does_not, a_full_table_takes_idle_flows_of_the_heaviest_dip_only,
-           a_syn_flood_takes_no_idle_flow_of_a_heavier_dip, a_dip_at_its_quota_is_refused_and_others_are_not,
-           counts_are_those_of_the_table_whatever_happens, a_drain_does_not_wait_for_connections_that_are_over,
-           a_vms_packet_of_a_lost_flow_is_dropped_without_room)
+           unanswered_udp_gives_way_and_answered_udp_does_not,
+           a_busy_dns_server_answers_everybody_and_leaves_room_for_connections,
+           an_endpoint_that_fills_its_dips_room_with_connections_shuts_out_no_other,
+           a_full_table_takes_idle_flows_of_the_heaviest_dip_only, a_syn_flood_takes_no_idle_flow_of_a_heavier_dip,
+           a_dip_at_its_quota_is_refused_and_others_are_not, counts_are_those_of_the_table_whatever_happens,
+           a_drain_does_not_wait_for_connections_that_are_over, a_vms_packet_of_a_lost_flow_is_dropped_without_room)

@@ -1,11 +1,9 @@
-#include "common/packet/cache/flow_cache.h"
+#include "common/cache/flow_cache.h"
 
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/packet/ethernet.h"
 #include "common/packet/parse.h"
-#include "common/packet/sample_packet.h"
 
 enum {
 	HEAT_SLOTS = 65536,
@@ -17,10 +15,9 @@ enum {
 
 // What only the worker knows of an entry.
 struct note {
-	uint64_t packets; // that have been counted
-	uint64_t bytes;
+	struct cache_counts counted;
 	struct cache_cookie cookie;
-	uint32_t position; // at the last sweep with packets
+	bool has_packets; // the worker has seen some since the last sweep
 	uint16_t n_quiet_sweeps; // since the last packet, or since it was closed
 	uint16_t owner;
 };
@@ -32,8 +29,8 @@ struct heat {
 };
 
 struct ticket {
-	uint32_t place;
-	uint32_t number;
+	uint16_t lane;
+	uint16_t number;
 };
 
 // An entry's place is its set times CACHE_WAYS, plus its way.
@@ -47,10 +44,12 @@ struct flow_cache {
 	struct mono_time now;
 	struct mono_time swept;
 	uint64_t n_rivals;
+	uint32_t version; // the last one
 	uint32_t n_tickets;
 	struct ticket tickets[CACHE_TICKETS_MAX];
 	uint32_t n_owned[CACHE_OWNERS];
 	struct heat heat[HEAT_SLOTS];
+	struct cells cells;
 	struct note *notes; // by place
 	uint64_t used[]; // a bit for each place that is not free, so that a sweep touches only those
 };
@@ -65,6 +64,9 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 	}
 	c->memory = *memory;
 	c->program = *program;
+	c->cells.items = memory->cells;
+	c->cells.n = memory->n_cells;
+	c->memory.board->is_listening = true;
 	return c;
 }
 
@@ -80,11 +82,16 @@ const struct cache_totals *flow_cache_totals(const struct flow_cache *c)
 	return &c->totals;
 }
 
+struct cache_board *flow_cache_board(const struct flow_cache *c)
+{
+	return c->memory.board;
+}
+
 // ---- Keys and places ----
 
-static uint32_t ports_of(const struct capture_ends *e)
+static bool is_of_port(const struct cache_key *key)
 {
-	return e->src_port | (uint32_t)e->dst_port << 16;
+	return key->action == CACHE_WRAP || key->action == CACHE_SERVE;
 }
 
 // Fastpath's messages use port 0. An IPv6 packet with mapped addresses must not pass for one of IPv4.
@@ -94,11 +101,13 @@ static bool key_of(const uint8_t *frame, const struct capture_headers *h, enum c
 	if (h->n != (action == CACHE_UNWRAP ? 2 : 1))
 		return false;
 	const struct capture_ends *e = &h->ends[h->n - 1];
-	*ret_key = (struct cache_key){ .ports = ports_of(e), .protocol = e->protocol, .action = (uint16_t)action };
+	*ret_key = (struct cache_key){ .ports = e->src_port | (uint32_t)e->dst_port << 16,
+		                           .protocol = e->protocol,
+		                           .action = (uint16_t)action };
 	memcpy(ret_key->src, e->src, sizeof ret_key->src);
 	memcpy(ret_key->dst, e->dst, sizeof ret_key->dst);
 	const bool is_ip6 = frame_ether_type(frame) == be16_from(ETHER_IP6);
-	return e->src_port != 0 && e->dst_port != 0 && !e->is_quoted && cache_addr_is_ip6(ret_key->src) == is_ip6;
+	return e->src_port != 0 && e->dst_port != 0 && !e->is_quoted && cache_addr_is_ip6(ret_key->dst) == is_ip6;
 }
 
 static uint16_t *tag_at(const struct flow_cache *c, uint32_t place)
@@ -138,66 +147,60 @@ static uint32_t next_used(const struct flow_cache *c, uint32_t place)
 	return NO_PLACE;
 }
 
-bool flow_cache_has(const struct flow_cache *c, const struct cache_key *key)
+const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key)
 {
-	return find(c, hash_of(c, key), key) != NO_PLACE;
+	const uint32_t place = find(c, hash_of(c, key), key);
+	return place != NO_PLACE ? entry_at(c, place) : NULL;
+}
+
+uint64_t flow_cache_grant(const struct flow_cache *c, const struct cache_entry *e)
+{
+	return cache_grant(find(c, hash_of(c, &e->key), &e->key), e->version);
 }
 
 // ---- Trials ----
 
-static uint32_t write_trial_frame(uint8_t *frame, const struct cache_key *key)
+static uint32_t find_conditions(const struct flow_cache *c, const struct cache_key *key, const uint64_t addr[2],
+                                uint32_t ports)
 {
-	static const struct mac none;
-	const struct sample_packet sample = { .src = (const uint8_t *)key->src,
-		                                  .dst = (const uint8_t *)key->dst,
-		                                  .src_port = be16_to((be16)key->ports),
-		                                  .dst_port = be16_to((be16)(key->ports >> 16)),
-		                                  .protocol = (uint8_t)key->protocol,
-		                                  .tcp_flags = TCP_ACK,
-		                                  .is_ip6 = cache_addr_is_ip6(key->src) };
-	eth_put(frame, &none, &none, sample.is_ip6);
-	return ETH_BYTES + sample_packet_write(frame + ETH_BYTES, &sample);
+	struct capture_headers h = { .n = 2 };
+	for (uint32_t i = 0; i < h.n; i++) {
+		const uint32_t both = i == 0 ? key->ports : ports;
+		h.ends[i] = (struct capture_ends){ .src_port = (be16)both,
+			                               .dst_port = (be16)(both >> 16),
+			                               .protocol = (uint8_t)key->protocol,
+			                               .has_ports = true };
+		memcpy(h.ends[i].src, key->src, sizeof key->src);
+		memcpy(h.ends[i].dst, i == 0 ? key->dst : addr, sizeof key->dst);
+	}
+	return capture_filter_find(c->capture, &h);
 }
 
-// Reads the action off the frame that has left. False: it is none that the filters know, such as a tunnel of the other
-// family.
-static bool read_action(const struct capture_headers *left, struct cache_entry *e)
+// Is the capture about all packets of the entry? Where that depends on the client, the board keeps that client.
+static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 {
-	if (left->n != (e->key.action == CACHE_WRAP ? 2 : 1))
-		return false;
-	const struct capture_ends *outer = &left->ends[0];
-	const uint8_t *addr = e->key.action == CACHE_REPLY ? outer->src : outer->dst;
-	memcpy(e->addr, addr, sizeof e->addr);
-	e->ports = ports_of(&left->ends[left->n - 1]);
-	return cache_addr_is_ip6(e->addr) == cache_addr_is_ip6(e->key.src);
+	uint32_t found = find_conditions(c, &e->key, e->addr, e->ports);
+	for (uint32_t i = 0; e->table != 0 && i < c->cells.items[e->table].table.n_dips; i++)
+		found |= find_conditions(c, &e->key, cells_dip(&c->cells, e->table, i)->way, e->ports);
+	if (e->key.action == CACHE_UNWRAP || e->key.action == CACHE_SERVE) // the tunnel names the DIP
+		found |= c->capture->conditions & CAPTURE_DIP;
+	return found == c->capture->conditions;
 }
 
-// Fills the key and the action of *ret_entry, and the cookie of the trial.
-static bool run_trial(const struct flow_cache *c, struct cache_trial *t, struct cache_entry *ret_entry)
+static bool run_trial(struct flow_cache *c, struct cache_trial *t)
 {
-	uint8_t room[CACHE_HEADROOM + ETH_BYTES + SAMPLE_PACKET_BYTES + CACHE_HEADROOM];
-	struct capture_headers h;
-	uint32_t captured = 0;
-	t->frame = room + CACHE_HEADROOM;
-	t->len = write_trial_frame(t->frame, t->key);
-	if (c->capture != NULL) {
-		capture_read_headers(t->frame, t->len, &h);
-		captured = capture_filter_find(c->capture, &h);
-	}
-	const enum cache_verdict verdict = c->program.decide(c->program.user, t);
-	if (verdict == CACHE_REFUSED)
-		return false;
-	capture_read_headers(t->frame, t->len, &h);
-	t->frame = NULL;
-	if (c->capture != NULL) {
-		captured |= capture_filter_find(c->capture, &h);
-		if (t->key->action == CACHE_UNWRAP) // the tunnel, which a trial lacks, names the DIP
-			captured |= c->capture->conditions & CAPTURE_DIP;
-		if (captured == c->capture->conditions)
-			return false;
-	}
-	*ret_entry = verdict == CACHE_KEPT ? *t->entry : (struct cache_entry){ .key = *t->key, .mtu = t->mtu };
-	return verdict == CACHE_KEPT || read_action(&h, ret_entry);
+	t->cells = &c->cells;
+	const bool is_accepted = c->program.decide(c->program.user, t);
+	c->totals.n_without_room += t->lacks_cells;
+	return is_accepted && (c->capture == NULL || !is_captured(c, &t->entry));
+}
+
+static void prepare(const struct flow_cache *c)
+{
+	struct cache_kept kept[2];
+	board_begin_kept(kept, c->capture);
+	c->program.prepare(c->program.user, c->memory.board, kept);
+	board_put_kept(c->memory.board, kept);
 }
 
 // ---- The life of an entry ----
@@ -213,26 +216,33 @@ static uint16_t owner_of(const struct flow_cache *c, const struct cache_entry *e
 	return (uint16_t)((cache_mix(cache_mix(c->memory.head->seed, vip[0]), vip[1]) >> 32) % CACHE_OWNERS);
 }
 
-// A VIP gets another entry only while it has fewer than are free, so a flood always leaves room for the other VIPs.
-static bool open_entry(struct flow_cache *c, const struct cache_key *key, uint64_t hash)
+static void count_in_lane(struct flow_cache *c, const struct cache_key *key, int change)
 {
-	struct cache_trial trial = { .key = key };
-	struct cache_entry e;
-	if (!run_trial(c, &trial, &e))
-		return false;
-	const uint16_t owner = owner_of(c, &e);
+	uint16_t *n = &c->memory.board->lanes[cache_lane_of(hash_of(c, key))].n_entries;
+	if (is_of_port(key))
+		return;
+	__atomic_store_n(n, (uint16_t)(*n + change), __ATOMIC_RELAXED);
+	c->totals.n_of_flows += (uint32_t)change;
+}
+
+// A VIP gets another entry only while it has fewer than are free, so a flood always leaves room for the other VIPs.
+static bool open_entry(struct flow_cache *c, const struct cache_trial *t)
+{
+	const uint64_t hash = hash_of(c, &t->entry.key);
+	const uint16_t owner = owner_of(c, &t->entry);
 	const uint32_t place = find(c, hash, NULL);
 	if (place == NO_PLACE || c->n_owned[owner] >= c->memory.n_sets * CACHE_WAYS - c->totals.n_used) {
 		c->totals.n_without_room++;
 		return false;
 	}
-	e.last_ticket = 1; // the program may have packets without tickets
-	*entry_at(c, place) = e;
-	c->notes[place] = (struct note){ .cookie = trial.cookie, .owner = owner };
+	*entry_at(c, place) = t->entry;
+	entry_at(c, place)->version = ++c->version;
+	c->notes[place] = (struct note){ .cookie = t->cookie, .owner = owner };
 	c->used[place / 64] |= 1ull << place % 64;
 	c->n_owned[owner]++;
 	c->totals.n_used++;
 	c->totals.n_open++;
+	count_in_lane(c, &t->entry.key, 1);
 	renew_lease(c);
 	__atomic_store_n(tag_at(c, place), cache_tag_of(hash), __ATOMIC_RELEASE);
 	return true;
@@ -243,15 +253,20 @@ static bool count_traffic(struct flow_cache *c, uint32_t place)
 {
 	const struct cache_entry *e = entry_at(c, place);
 	struct note *n = &c->notes[place];
+	const struct cache_counts now = *(const volatile struct cache_counts *)&e->counts;
+	const struct cache_counts then = n->counted;
+	if (memcmp(&now, &then, sizeof now) == 0)
+		return false;
+	n->counted = now;
 	const struct cache_traffic traffic = { .key = &e->key,
 		                                   .cookie = n->cookie,
-		                                   .packets = __atomic_load_n(&e->packets, __ATOMIC_RELAXED) - n->packets,
-		                                   .bytes = __atomic_load_n(&e->bytes, __ATOMIC_RELAXED) - n->bytes,
+		                                   .counts = { .bytes = now.bytes - then.bytes,
+		                                               .denied_bytes = now.denied_bytes - then.denied_bytes,
+		                                               .packets = now.packets - then.packets,
+		                                               .denied = now.denied - then.denied,
+		                                               .with_history = now.with_history - then.with_history,
+		                                               .pinned = now.pinned - then.pinned },
 		                                   .is_open = *tag_at(c, place) != CACHE_CLOSED };
-	if (traffic.packets == 0 && traffic.bytes == 0)
-		return false;
-	n->packets += traffic.packets;
-	n->bytes += traffic.bytes;
 	c->program.count(c->program.user, &traffic);
 	return true;
 }
@@ -260,6 +275,7 @@ static void close_entry(struct flow_cache *c, uint32_t place)
 {
 	__atomic_store_n(tag_at(c, place), CACHE_CLOSED, __ATOMIC_SEQ_CST);
 	c->totals.n_open--;
+	count_in_lane(c, &entry_at(c, place)->key, -1);
 	c->notes[place].n_quiet_sweeps = 0;
 	(void)count_traffic(c, place);
 }
@@ -280,30 +296,36 @@ static void free_entry(struct flow_cache *c, uint32_t place)
 	c->totals.n_used--;
 }
 
-static void repeat_trial(struct flow_cache *c, uint32_t place, bool is_stuck)
+static void repeat_trial(struct flow_cache *c, uint32_t place)
 {
 	const struct cache_entry *e = entry_at(c, place);
-	struct cache_trial trial = { .key = &e->key, .entry = e, .is_stuck = is_stuck, .cookie = c->notes[place].cookie };
-	struct cache_entry fresh;
-	if (run_trial(c, &trial, &fresh) && memcmp(&fresh, e, offsetof(struct cache_entry, last_ticket)) == 0)
+	struct cache_trial trial = { .entry.key = e->key, .before = e };
+	const bool is_accepted = run_trial(c, &trial);
+	if (is_accepted && memcmp(&trial.entry, e, offsetof(struct cache_entry, version)) == 0) {
 		c->notes[place].cookie = trial.cookie;
-	else
-		close_entry(c, place);
+		return;
+	}
+	close_entry(c, place);
+	if (is_accepted)
+		(void)open_entry(c, &trial);
 }
 
 // ---- Frames ----
 
-// Returns the frame's ticket, or 0. It lies in the source of a frame from the wire, and in the destination of one from
-// the machine.
-static uint32_t take_ticket(uint8_t *frame, enum cache_action action)
+// The ticket lies in the source of a frame from the wire, and in the destination of one from the machine. One that
+// finds no room is lost. The flow's next packet then comes here, too, and brings another one.
+static void take_ticket(struct flow_cache *c, uint8_t *frame, enum cache_action action)
 {
 	static const struct mac next_hop = { { SHARED_NEXT_HOP } };
 	uint8_t *mac = action == CACHE_REPLY ? frame : frame + MAC_BYTES;
 	if (load16(mac) != CACHE_TICKET_MARK)
-		return 0;
-	const uint32_t ticket = load32(mac + 2);
+		return;
+	const struct ticket ticket = { load16(mac + 2) % CACHE_LANES, load16(mac + 4) };
 	memcpy(mac, &next_hop, sizeof next_hop);
-	return ticket;
+	if (c->n_tickets > 0 && c->tickets[c->n_tickets - 1].lane == ticket.lane)
+		c->n_tickets--;
+	if (c->n_tickets < CACHE_TICKETS_MAX)
+		c->tickets[c->n_tickets++] = ticket;
 }
 
 static bool begins_or_ends(const uint8_t *frame, uint32_t n_bytes, const struct capture_headers *h)
@@ -323,19 +345,35 @@ static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t has
 			return;
 		*heat = (struct heat){ .tag = tag };
 	}
-	if (starts_over)
+	if (starts_over) {
 		heat->n = 0;
-	else if (++heat->n == CACHE_HOT_PACKETS)
-		heat->n = open_entry(c, key, hash) ? 0 : -REFUSED_PACKETS;
+	} else if (++heat->n == CACHE_HOT_PACKETS) {
+		struct cache_trial trial = { .entry.key = *key };
+		heat->n = 0;
+		if (find(c, hash, key) != NO_PLACE) // reports can be older than the entry
+			return;
+		if (c->totals.n_used == 0) // sweeps rest meanwhile
+			prepare(c);
+		heat->n = run_trial(c, &trial) && open_entry(c, &trial) ? 0 : -REFUSED_PACKETS;
+	}
 }
 
-// A ticket that finds no room is lost. The flow's next packet then comes here, too, and brings another one.
-static void note_ticket(struct flow_cache *c, uint32_t place, uint32_t number)
+static void on_packet(struct flow_cache *c, const struct cache_key *key, bool is_boundary)
 {
-	if (c->n_tickets > 0 && c->tickets[c->n_tickets - 1].place == place)
-		c->n_tickets--;
-	if (c->n_tickets < CACHE_TICKETS_MAX)
-		c->tickets[c->n_tickets++] = (struct ticket){ place, number };
+	const uint64_t hash = hash_of(c, key);
+	const uint32_t place = is_of_port(key) || c->totals.n_of_flows > 0 ? find(c, hash, key) : NO_PLACE;
+	if (place == NO_PLACE)
+		warm(c, key, hash, is_boundary);
+	else if (is_boundary)
+		close_entry(c, place);
+	else
+		c->notes[place].has_packets = true;
+}
+
+static void on_packet_to_port(struct flow_cache *c, const struct cache_key *key)
+{
+	const struct cache_key of_port = cache_port_key(key);
+	on_packet(c, &of_port, false);
 }
 
 void flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
@@ -344,28 +382,38 @@ void flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes,
 	struct cache_key key;
 	if (n_bytes < ETH_BYTES)
 		return;
-	const uint32_t ticket = take_ticket(frame, action);
+	take_ticket(c, frame, action);
 	capture_read_headers(frame, n_bytes, &h);
 	if (!key_of(frame, &h, action, &key))
 		return;
-	const uint64_t hash = hash_of(c, &key);
-	const uint32_t place = find(c, hash, &key);
-	const bool is_boundary = begins_or_ends(frame, n_bytes, &h);
-	if (place == NO_PLACE) {
-		warm(c, &key, hash, is_boundary);
-	} else if (is_boundary) {
-		close_entry(c, place);
-	} else if (ticket != 0) {
-		c->notes[place].n_quiet_sweeps = 0;
-		note_ticket(c, place, ticket);
-	}
+	if (action != CACHE_REPLY)
+		on_packet_to_port(c, &key);
+	if (action != CACHE_WRAP)
+		on_packet(c, &key, begins_or_ends(frame, n_bytes, &h));
+}
+
+// Most flows end after a packet or two, so the first one does not count towards an entry of their own.
+void flow_cache_on_report(struct flow_cache *c, const struct cache_report *report)
+{
+	if ((report->traits & CACHE_OPENED) != 0)
+		on_packet_to_port(c, &report->key);
+	else
+		warm(c, &report->key, hash_of(c, &report->key), (report->tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST)) != 0);
 }
 
 void flow_cache_on_sent(struct flow_cache *c)
 {
 	for (const struct ticket *t = c->tickets; t < c->tickets + c->n_tickets; t++)
-		__atomic_store_n(&entry_at(c, t->place)->done_ticket, t->number, __ATOMIC_RELEASE);
+		__atomic_store_n(&c->memory.board->lanes[t->lane].done, t->number, __ATOMIC_RELEASE);
 	c->n_tickets = 0;
+}
+
+void flow_cache_recall(struct flow_cache *c, const struct cache_key *key)
+{
+	const uint64_t hash = hash_of(c, key);
+	struct cache_lane *lane = &c->memory.board->lanes[cache_lane_of(hash)];
+	__atomic_store_n(&lane->tag, (uint16_t)hash, __ATOMIC_RELAXED);
+	__atomic_store_n(&lane->last, (uint16_t)(__atomic_load_n(&lane->last, __ATOMIC_RELAXED) + 1), __ATOMIC_RELAXED);
 }
 
 // ---- Time and changes ----
@@ -379,37 +427,44 @@ void flow_cache_begin_iteration(struct flow_cache *c, struct mono_time now, cons
 static void sweep_entry(struct flow_cache *c, uint32_t place)
 {
 	struct note *n = &c->notes[place];
+	cells_keep(&c->cells, entry_at(c, place)->table);
+	cells_keep(&c->cells, entry_at(c, place)->earlier_table);
+	cells_keep(&c->cells, entry_at(c, place)->list);
 	if (*tag_at(c, place) == CACHE_CLOSED) {
 		if (++n->n_quiet_sweeps >= CLOSED_SWEEPS)
 			free_entry(c, place);
-	} else if (count_traffic(c, place)) {
-		const uint32_t position = __atomic_load_n(&entry_at(c, place)->position, __ATOMIC_RELAXED);
-		const bool is_stuck = position == n->position;
-		n->position = position;
+	} else if (count_traffic(c, place) || n->has_packets) {
+		n->has_packets = false;
 		n->n_quiet_sweeps = 0;
 		if (*tag_at(c, place) != CACHE_CLOSED) // the program may have closed it while counting
-			repeat_trial(c, place, is_stuck);
+			repeat_trial(c, place);
 	} else if (++n->n_quiet_sweeps >= IDLE_SWEEPS) {
 		close_entry(c, place);
 	}
 }
 
-void flow_cache_sweep(struct flow_cache *c)
+bool flow_cache_sweep(struct flow_cache *c)
 {
-	if (c->totals.n_used == 0 || mono_elapsed_us(c->swept, c->now) < CACHE_SWEEP_US)
-		return;
+	if (c->totals.n_used + c->cells.n_used == 0 || mono_elapsed_us(c->swept, c->now) < CACHE_SWEEP_US)
+		return false;
 	c->swept = c->now;
-	c->n_tickets = 0; // their places may become free
+	prepare(c);
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1))
 		sweep_entry(c, place);
+	cells_sweep(&c->cells);
 	renew_lease(c);
+	return true;
 }
 
 void flow_cache_review_some(struct flow_cache *c, uint16_t traits)
 {
-	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1))
-		if ((traits == 0 || (c->notes[place].cookie.traits & traits) != 0) && *tag_at(c, place) != CACHE_CLOSED)
-			repeat_trial(c, place, false);
+	prepare(c);
+	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
+		if ((traits != 0 && (c->notes[place].cookie.traits & traits) == 0) || *tag_at(c, place) == CACHE_CLOSED)
+			continue;
+		__atomic_store_n(&entry_at(c, place)->version, ++c->version, __ATOMIC_RELEASE);
+		repeat_trial(c, place);
+	}
 }
 
 void flow_cache_review(struct flow_cache *c)

@@ -1,0 +1,114 @@
+// The flow cache: the tc filters of a shared uplink repeat a worker's decision for the rest of a flow, or for all
+// clients of a port (docs/internals/flow-cache.md).
+//
+//   CACHE_HOT_PACKETS with one key come --> the program decides for that key, in a *trial* --> that is the entry
+//
+// The cache knows no rules. It repeats the trial whenever the answer may have changed, and replaces or closes the entry
+// if it has. An entry also closes after CACHE_IDLE_US without a packet, and that of a flow with a SYN, a FIN or a RST.
+// No entry ever gives way to another.
+// Pure: the memory is the caller's. Threads: one worker, beside the filters on any CPU.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/cache/board.h"
+#include "common/cache/cells.h"
+
+#define CACHE_HOT_PACKETS 8
+#define CACHE_SWEEP_US 200000u // between two readings of the filters' counts
+#define CACHE_IDLE_US 60000000u
+#define CACHE_TICKETS_MAX 256u // that wait for the end of a turn
+#define CACHE_OWNERS 4096u // VIPs are hashed to so many shares of the room
+
+// The mapped memory of the filters.
+struct cache_memory {
+	struct cache_head *head;
+	struct cache_set *sets;
+	uint32_t n_sets; // 0: there is no cache
+	struct cache_board *board;
+	union cache_cell *cells;
+	uint32_t n_cells;
+	struct cache_pins *pins; // of a mux; NULL: it has none
+	uint32_t n_pin_sets;
+};
+
+// What the program wants to remember of an entry.
+struct cache_cookie {
+	uint32_t flow;
+	uint16_t meter;
+	uint16_t traits; // bits for flow_cache_review_some
+};
+
+struct cache_trial {
+	struct cache_entry entry; // all 0 but for its key. The program fills it in, up to `version`
+	const struct cache_entry *before; // NULL: the key has no entry yet
+	struct cache_cookie cookie;
+	struct cells *cells;
+	bool lacks_cells; // the program sets it if that is why it refuses
+};
+
+struct cache_traffic {
+	const struct cache_key *key;
+	struct cache_cookie cookie;
+	struct cache_counts counts;
+	bool is_open; // otherwise the flow may be ending, or gone
+};
+
+struct cache_program {
+	// False: the program needs to see these packets. It changes nothing but the trial.
+	bool (*decide)(void *user, struct cache_trial *trial);
+	void (*count)(void *user, const struct cache_traffic *traffic);
+	// Brings the board up to date, and adds to the clients that stay with the program. It precedes each round of
+	// trials.
+	void (*prepare)(void *user, struct cache_board *board, struct cache_kept kept[2]);
+	void *user;
+};
+
+struct flow_cache;
+
+// NULL: memory is short. `memory` has no entries yet, and outlives the cache.
+struct flow_cache *flow_cache_create(const struct cache_memory *memory, const struct cache_program *program);
+void flow_cache_destroy(struct flow_cache *c); // NULL is fine; the filters go on until the lease ends
+
+struct cache_board *flow_cache_board(const struct flow_cache *c);
+
+// Begins a turn of the worker. `now` is of CLOCK_MONOTONIC. Packets that `capture` may be about stay with the program;
+// it can be NULL.
+void flow_cache_begin_iteration(struct flow_cache *c, struct mono_time now, const struct capture_filter *capture);
+
+// The worker has received a frame, and is about to process it. If the frame has a ticket, it gets a MAC address again.
+void flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
+
+// The same for a packet that an agent's filters have reported.
+void flow_cache_on_report(struct flow_cache *c, const struct cache_report *report);
+
+// All frames so far have left the worker, so the filters may carry the next packets of their flows.
+void flow_cache_on_sent(struct flow_cache *c);
+
+// Counts what the filters have carried, and repeats the trials of those entries. It does that once in CACHE_SWEEP_US,
+// and returns true then.
+bool flow_cache_sweep(struct flow_cache *c);
+
+// Repeats the trials of all entries, or of those whose cookie has one of these traits. Their grants end.
+void flow_cache_review(struct flow_cache *c);
+void flow_cache_review_some(struct flow_cache *c, uint16_t traits);
+
+// A key without an entry is fine.
+void flow_cache_close(struct flow_cache *c, const struct cache_key *key);
+
+// The next packet of this flow comes to the worker, and ends the flow's grant. That may fail if it takes long to come.
+void flow_cache_recall(struct flow_cache *c, const struct cache_key *key);
+
+// NULL: there is none.
+const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key);
+
+// The grant of a CACHE_SERVE entry.
+uint64_t flow_cache_grant(const struct flow_cache *c, const struct cache_entry *e);
+
+struct cache_totals {
+	uint32_t n_open; // entries
+	uint32_t n_of_flows; // of them, those that are no port entries
+	uint32_t n_used; // the open ones, and closed ones that are not free yet
+	uint64_t n_without_room; // trials
+};
+
+const struct cache_totals *flow_cache_totals(const struct flow_cache *c);

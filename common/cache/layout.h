@@ -1,0 +1,275 @@
+// The memory of the flow cache (flow_cache.h). A worker and the tc filters (common/sharing/bpf/cache.h) both map it,
+// and both are compiled with this file. It lasts only as long as one program's filters. Another version reads nothing
+// of it but the reports, which it asks for with a struct cache_request.
+#pragma once
+
+#include <stdint.h>
+
+// A program on a shared uplink sends to this MAC address what the kernel is to route. It never appears on the wire.
+#define SHARED_NEXT_HOP 0x02, 0x41, 0x6e, 0x61, 0x6e, 0x74
+
+#define CACHE_LEASE_US 60000000u // for which the filters go on without a worker
+
+enum { CACHE_WAYS = 8 };
+enum { CACHE_FREE, CACHE_CLOSED, CACHE_FIRST_TAG };
+
+// ---- Entries ----
+
+// CACHE_WRAP and CACHE_SERVE have *port entries*, which hold for all clients of one port of a VIP.
+enum cache_action {
+	CACHE_WRAP, // a mux tunnels the packet to `addr`, or to the DIP that `table` chooses
+	CACHE_UNWRAP, // an agent takes it out of the tunnel, and delivers it with `addr` as its destination
+	CACHE_REPLY, // an agent sends the machine's packet on with `addr` as its source
+	CACHE_SERVE, // both of these, for flows without entries of their own. The filters report each packet
+};
+
+// The packet as it arrives, without its tunnel. IPv4 addresses are mapped into IPv6, and everything is in the order of
+// the wire. In a port entry, the source and its port are 0.
+struct cache_key {
+	uint64_t src[2];
+	uint64_t dst[2];
+	uint32_t ports;
+	uint16_t protocol;
+	uint16_t action; // enum cache_action
+};
+
+// Bytes are those of the packets without their tunnels. The counts wrap around.
+struct cache_counts {
+	uint64_t bytes;
+	uint64_t denied_bytes;
+	uint32_t packets;
+	uint32_t denied; // by the list
+	uint32_t with_history; // of `packets`: those whose bucket had other owners
+	uint32_t pinned; // and of these, those that followed a pin
+};
+
+struct cache_entry {
+	// The worker writes these before the tag, and never changes them.
+	struct cache_key key;
+	uint64_t addr[2];
+	uint32_t ports; // with which the packet leaves
+	uint16_t mtu; // of the packet without its tunnel
+	uint16_t reply_mtu; // of CACHE_SERVE, like the next one
+	uint16_t mss;
+	uint16_t may_open; // the filters also carry packets that begin a flow
+	// The first cells of a bucket table and of an access list. 0: there is none.
+	uint32_t table;
+	uint32_t list;
+	// While the agent of the server `addr` may be restarting: the table from before, and that DIP as pins name it.
+	uint32_t earlier_table;
+	uint32_t awaited;
+	// The worker changes this whenever it takes back what it has granted (cache_grant).
+	uint32_t version;
+	struct cache_counts counts; // the filters write these
+};
+
+struct cache_set {
+	uint16_t tags[CACHE_WAYS];
+	struct cache_entry entries[CACHE_WAYS];
+};
+
+// Other versions write zeros over it to end the lease, so it must keep its size.
+struct cache_head {
+	uint64_t until_ns; // CLOCK_MONOTONIC. The worker keeps this ahead, and the filters carry nothing after it
+	uint64_t forwards_until_ns; // the filters keep this ahead while the machine forwards delivered packets
+	uint64_t seed;
+};
+
+// ---- Cells: copies of bucket tables and access lists (cells.h) ----
+
+enum { CELL_OWNERS = 16, CELL_ROOTS = 8 };
+
+// The cells of its DIPs follow it, and then those of its owners. A mux's owners are as in endpoint_table.h. An agent's
+// table has no DIPs, and an owner is 1 if a flow of that bucket cannot be anywhere else.
+struct cache_table {
+	uint32_t n_buckets;
+	uint32_t n_dips;
+	uint16_t n_pinnable; // the first ones; the others are stand-ins
+	uint16_t mark;
+	uint16_t is_by_client;
+};
+
+struct cache_dip {
+	uint64_t way[2];
+	uint32_t ref; // as pins name it
+};
+
+// The cells of its roots follow it, and then one for each node (common/model/access_list.h).
+struct cache_list {
+	uint32_t root_bits;
+	uint32_t first_node; // a cell
+};
+
+struct cache_node {
+	uint64_t has_node;
+	uint64_t allows;
+	uint32_t first_node;
+};
+
+union cache_cell {
+	struct cache_table table;
+	struct cache_dip dip;
+	uint16_t owners[CELL_OWNERS];
+	struct cache_list list;
+	uint32_t roots[CELL_ROOTS];
+	struct cache_node node;
+};
+
+// A struct pin_set of the mux, which keeps its pins in this memory.
+enum { CACHE_PIN_WAYS = 6 };
+struct cache_pins {
+	uint32_t tags[CACHE_PIN_WAYS];
+	uint32_t dips[CACHE_PIN_WAYS];
+	uint16_t hints[CACHE_PIN_WAYS];
+	uint32_t used;
+};
+
+// ---- The board: what belongs to no entry ----
+
+// The filters give a packet for the program a ticket, in the place of a MAC address that the program does not need:
+// these two bytes, the lane, and the number.
+enum { CACHE_TICKET_MARK = 0xa7fe, CACHE_LANES = 8192 };
+
+// The flow with this tag waits while both numbers differ, since the program may still have one of its packets.
+struct cache_lane {
+	uint16_t tag;
+	uint16_t n_entries; // of all flows of the lane. Most have none, and the filters then spare themselves the search
+	uint16_t last; // ticket that the filters gave out
+	uint16_t done; // ticket of the last packet that has left the worker
+};
+
+// A connection to a server whose agent may be restarting.
+enum { CACHE_WAITERS = 4096 };
+struct cache_waiter {
+	uint32_t tag;
+	uint32_t position; // of its last segment
+	uint32_t seen_ms;
+	uint32_t has_left; // it takes the way of the present table
+};
+
+enum { CACHE_KEPT_MAX = 32 };
+struct cache_prefix {
+	uint64_t addr[2];
+	uint64_t mask[2];
+};
+
+// The clients of one family that port entries leave to the program.
+struct cache_kept {
+	uint32_t n;
+	uint32_t port; // and those with this source port
+	struct cache_prefix prefixes[CACHE_KEPT_MAX];
+};
+
+// A mux's outer sources of one family. A CRC chooses among them, so each bit of the choice is the parity of some bits
+// of the flow's key.
+enum { CACHE_SOURCE_BITS = 4, CACHE_KEY_WORDS = 5 };
+struct cache_sources {
+	uint64_t first[2];
+	uint64_t n; // a power of two; 0: the mux uses its own address
+	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
+};
+
+enum { CACHE_REPORTS = 8192, CACHE_REPORTS_SPARE = 1024 }; // so many CPUs may find room at once
+enum { CACHE_OPENED = 1, CACHE_CLAMPED = 2 };
+
+// A packet that the filters have carried. A mux's filters report only samples, of which the key alone counts.
+struct cache_report {
+	struct cache_key key;
+	uint64_t addr[2]; // as in an entry, like the next one
+	uint32_t ports;
+	uint32_t bytes;
+	uint64_t time_ns; // CLOCK_BOOTTIME, only of a packet that may begin a flow or answer its beginning; otherwise 0
+	uint32_t seq;
+	uint32_t ack;
+	uint16_t n_packets;
+	uint16_t payload_bytes;
+	uint8_t l4_bytes; // of the header of TCP or UDP
+	uint8_t tcp_flags;
+	uint16_t traits; // CACHE_OPENED, CACHE_CLAMPED
+	uint64_t number; // counts from 1, and is written last
+};
+
+struct cache_board {
+	uint64_t hash_seed; // a struct flow_hash_key
+	uint64_t hash_of_identifier;
+	uint64_t is_listening; // somebody will read further reports
+	uint64_t has_pins; // of a mux. A look into an empty table would still wait for memory
+	struct cache_kept kept[2]; // IPv4, IPv6
+	struct cache_sources sources[2];
+	struct cache_lane lanes[CACHE_LANES];
+	struct cache_waiter waiters[CACHE_WAITERS];
+	_Alignas(64) uint64_t n_reported;
+	_Alignas(64) uint64_t n_read;
+	_Alignas(64) struct cache_report reports[CACHE_REPORTS];
+};
+
+// A new agent sends this frame to the filters of its predecessor. They stop reporting, fill in an unread report, and
+// send the frame back. Change the format's number with any change of a report.
+enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1 };
+struct cache_request {
+	uint8_t macs[12];
+	uint16_t ether_type;
+	uint16_t format; // 0 in the answer: there is no such report
+	uint64_t index; // among the unread ones
+	struct cache_report report;
+};
+
+// ---- Keys and places ----
+
+static inline uint64_t cache_mix(uint64_t hash, uint64_t word)
+{
+	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
+	return (hash ^ hash >> 32) * 0xff51afd7ed558ccdull;
+}
+
+static inline uint64_t cache_hash(const struct cache_key *k, uint64_t seed)
+{
+	const uint64_t rest = k->ports | (uint64_t)k->protocol << 32 | (uint64_t)k->action << 48;
+	const uint64_t of_src = cache_mix(cache_mix(seed, k->src[0]), k->src[1]);
+	return cache_mix(cache_mix(cache_mix(of_src, k->dst[0]), k->dst[1]), rest);
+}
+
+static inline uint32_t cache_set_of(uint64_t hash, uint32_t n_sets)
+{
+	return (uint32_t)((hash >> 32) * n_sets >> 32);
+}
+
+static inline uint16_t cache_tag_of(uint64_t hash)
+{
+	return (uint16_t)(hash >> 16 | CACHE_FIRST_TAG);
+}
+
+static inline uint32_t cache_lane_of(uint64_t hash)
+{
+	return (uint32_t)(hash >> 40) % CACHE_LANES;
+}
+
+static inline int cache_key_equal(const struct cache_key *a, const struct cache_key *b)
+{
+	const uint64_t addrs =
+		(a->src[0] ^ b->src[0]) | (a->src[1] ^ b->src[1]) | (a->dst[0] ^ b->dst[0]) | (a->dst[1] ^ b->dst[1]);
+	return addrs == 0 && a->ports == b->ports && a->protocol == b->protocol && a->action == b->action;
+}
+
+// The key of the port entry for a client's packet.
+static inline struct cache_key cache_port_key(const struct cache_key *k)
+{
+	return (struct cache_key){ .dst = { k->dst[0], k->dst[1] },
+		                       .ports = k->ports & 0xffff0000u,
+		                       .protocol = k->protocol,
+		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
+}
+
+// A *grant* lets the filters carry one flow by a CACHE_SERVE entry. They keep it beside the flow's tuple, and the
+// worker sends it as the source MAC of a packet that it delivers. No real source MAC has the lowest bit.
+enum { CACHE_PLACE_BITS = 20, CACHE_VERSION_BITS = 27 };
+
+static inline uint64_t cache_grant(uint32_t place, uint32_t version)
+{
+	return ((uint64_t)(version % (1u << CACHE_VERSION_BITS)) << CACHE_PLACE_BITS | place) << 1 | 1;
+}
+
+static inline uint32_t cache_place_of_grant(uint64_t grant)
+{
+	return (uint32_t)(grant >> 1) % (1u << CACHE_PLACE_BITS);
+}

@@ -1,0 +1,55 @@
+#include "common/sharing/unread_reports.h"
+
+#include <arpa/inet.h>
+#include <netpacket/packet.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends; filters up to 0.4.0 never do
+
+// A frame to the machine's own MAC address never reaches the wire, whichever version the filter has.
+static bool ask(int fd, const uint8_t mac[6], uint64_t index, struct cache_report *ret_report)
+{
+	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = CACHE_REPORT_FORMAT, .index = index };
+	memcpy(q.macs, mac, 6);
+	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
+		return false;
+	*ret_report = q.report;
+	return true;
+}
+
+// Whether the connection is established shows with its next packet.
+static void restore(struct reply_tables *tables, const struct cache_report *r)
+{
+	const bool is_reply = r->key.action == CACHE_REPLY;
+	struct shared_tuple t = { .local_port = (be16)(is_reply ? r->key.ports : r->ports >> 16),
+		                      .remote_port = (be16)(is_reply ? r->key.ports >> 16 : r->ports),
+		                      .protocol = r->key.protocol };
+	memcpy(&t.local, is_reply ? r->key.src : r->addr, sizeof t.local);
+	memcpy(&t.remote, is_reply ? r->key.dst : r->key.src, sizeof t.remote);
+	reply_tables_restore(tables, &t, !is_reply && r->tcp_flags != 0 && (r->tcp_flags & TCP_SYN) == 0);
+}
+
+uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6])
+{
+	const struct sockaddr_ll port = { .sll_family = AF_PACKET,
+		                              .sll_protocol = htons(CACHE_REQUEST_TYPE),
+		                              .sll_ifindex = (int)port_index };
+	const struct timeval timeout = { .tv_usec = TIMEOUT_US };
+	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	struct cache_report report;
+	uint32_t n = 0;
+	if (fd < 0)
+		return 0;
+	if (bind(fd, (const struct sockaddr *)&port, sizeof port) == 0 &&
+	    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0) {
+		for (; n < CACHE_REPORTS && ask(fd, mac, n, &report); n++) {
+			restore(&s->replies, &report);
+			if (s->cache.board != NULL)
+				board_add_report(s->cache.board, &report);
+		}
+	}
+	close(fd);
+	return n;
+}

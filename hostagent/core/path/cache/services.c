@@ -1,0 +1,184 @@
+#include "hostagent/core/path/cache/services.h"
+
+#include "hostagent/core/path/cache/reports.h"
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/conntrack/review.h"
+#include "hostagent/core/path/conntrack/room.h"
+#include "hostagent/core/path/output/rewrite.h"
+
+#define VACANT_S 30u // for which an earlier owner's word holds, unless the configuration changes
+
+// ---- Vacant owners (chain/chain.h) ----
+
+static uint64_t hash_vacancy(const struct agent *a, const struct endpoint_owners *o, struct addr_ref dip)
+{
+	return hash_mix64(hash_mix64(a->config->serial << 32 | o->vip.value) ^ ((uint64_t)o->vip_port << 32 | dip.value));
+}
+
+static bool is_vacant(const struct agent *a, const struct endpoint_owners *o, struct addr_ref dip)
+{
+	const uint64_t hash = hash_vacancy(a, o, dip);
+	const struct vacancy *v = &a->vacancies[hash % VACANCIES];
+	return v->tag == hash >> 32 && a->flows.now_s < v->until_s;
+}
+
+static void hear_vacancy(struct agent *a, const struct flow_entry *flow, uint16_t mark)
+{
+	const struct endpoint_owners *o = chain_owners_of_flow(a, flow);
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
+	struct bucket_owners bucket;
+	if (o == NULL || o->history.is_by_client || !chain_owners(a, &tuple, &bucket) ||
+	    !chain_says_vacant(&bucket, mark) || owners_is_present(o, bucket.dips[1]))
+		return;
+	const uint64_t hash = hash_vacancy(a, o, bucket.dips[1]);
+	a->vacancies[hash % VACANCIES] = (struct vacancy){ (uint32_t)(hash >> 32), a->flows.now_s + VACANT_S };
+}
+
+// ---- Where a flow may begin ----
+
+static bool is_alone_in(const struct agent *a, const struct endpoint_owners *o, uint32_t bucket, struct addr_ref dip)
+{
+	const uint16_t *owners = o->history.owners[bucket];
+	if (!addr_ref_equal(o->dips[owners[0]], dip) || (o->history.has_more != NULL && o->history.has_more[bucket]))
+		return false;
+	for (uint32_t i = 1; i < OWNERS_MAX && owners[i] != OWNER_NONE; i++)
+		if (!is_vacant(a, o, o->dips[owners[i]]))
+			return false;
+	return true;
+}
+
+// Marks the buckets whose flows can only be at this DIP. 0: there is no room.
+static uint32_t copy_buckets(const struct agent *a, struct cells *cells, const struct endpoint_owners *o,
+                             struct addr_ref dip)
+{
+	const struct cache_table head = { .n_buckets = o->history.n_buckets, .is_by_client = o->history.is_by_client };
+	uint64_t id = hash_mix64(o->fingerprint) ^ dip.value;
+	for (uint32_t i = 0; i < o->n_dips; i++)
+		if (!o->by_dip[i].is_present && is_vacant(a, o, o->by_dip[i].dip))
+			hash_add_number(&id, o->by_dip[i].dip.value);
+	uint32_t table = cells_find(cells, id);
+	if (table != 0 || (table = cells_add_table(cells, id, head)) == 0)
+		return table;
+	for (uint32_t bucket = 0; bucket < head.n_buckets; bucket++)
+		*cells_owner(cells, table, bucket) = is_alone_in(a, o, bucket, dip);
+	return table;
+}
+
+// A SYN begins at any DIP that gets new connections, unless its client may be elsewhere. A datagram may belong to a
+// flow at any owner of its bucket (resolve/chain.c).
+static bool chain_lets_begin(const struct agent *a, struct cache_trial *t, const struct flow_tuple *flow)
+{
+	const bool is_tcp = flow->protocol == IP_PROTO_TCP;
+	const struct endpoint_owners *o = agent_config_lookup_owners(a->config, flow->vip, flow->vip_port, flow->protocol);
+	if (o == NULL && !is_tcp)
+		o = agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
+	if (o == NULL)
+		return true;
+	if (!owners_is_present(o, flow->dip))
+		return false;
+	if (is_tcp && !o->history.is_by_client)
+		return true;
+	if (o->history.earlier != NULL || o->history.all_have_more)
+		return false;
+	t->entry.table = copy_buckets(a, t->cells, o, flow->dip);
+	t->lacks_cells = t->entry.table == 0;
+	return !t->lacks_cells;
+}
+
+static bool walls_let_begin(const struct agent *a, struct cache_trial *t, const struct flow_tuple *flow)
+{
+	const struct access_list *list = NULL;
+	if (a->config->has_walls[a->config->machine_port] && !walls_need_only_list(a->config->walls, flow, &list))
+		return false;
+	t->entry.list = list != NULL ? cells_put_list(t->cells, list) : 0;
+	t->lacks_cells = list != NULL && t->entry.list == 0;
+	return !t->lacks_cells;
+}
+
+// A datagram for an earlier port of the DIP would look like the first one of a new flow.
+static bool may_have_earlier_flows(const struct agent *a, const struct cache_trial *t, const struct flow_tuple *flow)
+{
+	const struct cache_entry *before = t->before;
+	if (flow->protocol == IP_PROTO_TCP || (before != NULL && before->may_open && before->ports == t->entry.ports &&
+	                                       memcmp(before->addr, t->entry.addr, sizeof before->addr) == 0))
+		return false;
+	return flow_review_may_find_earlier(a, flow->vip, flow->vip_port);
+}
+
+bool services_decide(const struct agent *a, struct cache_trial *t)
+{
+	struct cache_entry *e = &t->entry;
+	const bool is_ip6 = cache_addr_is_ip6(e->key.dst);
+	const struct addr_ref vip =
+		is_ip6 ? agent_lookup_handle(a, (const uint8_t *)e->key.dst) : arp_addr_ref((be32)(e->key.dst[1] >> 32));
+	struct flow_tuple flow = { .vip = vip,
+		                       .dip = agent_machine_dip(a, is_ip6),
+		                       .vip_port = (be16)(e->key.ports >> 16),
+		                       .protocol = (uint8_t)e->key.protocol };
+	const struct agent_endpoint *endpoint =
+		agent_config_lookup_endpoint(a->config, vip, flow.vip_port, flow.protocol, flow.dip);
+	if (endpoint == NULL || !agent_config_is_machine(a->config, flow.dip) || addr_ref_equal(vip, flow.dip))
+		return false;
+	flow.dip_port = agent_endpoint_dip_port(endpoint, flow.vip_port);
+	flow.as_is = endpoint->as_is;
+	reports_translate(a, &flow, CACHE_UNWRAP, e->addr, &e->ports);
+	e->mtu = services_machine_mtu(a);
+	e->reply_mtu = a->uplink_mtu;
+	e->mss = rewrite_mss(a, a->config->machine_port, flow.dip);
+	e->may_open = !agent_flows_were_refused(a) && !may_have_earlier_flows(a, t, &flow) &&
+	              walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
+	return true;
+}
+
+static void keep_prefixes(struct cache_kept kept[2], const struct agent_prefixes *p)
+{
+	for (uint32_t i = 0; i < p->n; i++)
+		board_keep(kept, ip_addr_from_v4(p->list[i].addr).bytes, 96 + (uint32_t)__builtin_popcount(p->list[i].mask));
+	for (uint32_t i = 0; i < p->n6; i++)
+		board_keep_masked(kept, p->list6[i].addr, p->list6[i].mask);
+}
+
+// The filters know the machine's own addresses and those of its VMs.
+void services_keep_clients(const struct agent *a, struct cache_kept kept[2])
+{
+	board_keep(kept, ip_addr_from_v4(a->settings.probe_address).bytes, 128);
+	board_keep(kept, a->settings.probe_address6, 128);
+	keep_prefixes(kept, &a->config->network_prefixes);
+	if (a->config->fastpath_vips.n > 0)
+		keep_prefixes(kept, &a->config->fastpath_peers);
+}
+
+// ---- Grants ----
+
+// The flow of a frame that has been translated for the machine, or NULL.
+static const struct flow_entry *find_delivered(const struct agent *a, const struct agent_packet *io)
+{
+	struct parsed ip;
+	if (frame_parse(io->frame, io->len, ETH_BYTES, io->in.ip.is_ip6, &ip) != DROP_NONE || !packet_has_ports(&ip))
+		return NULL;
+	if (ip.is_ip6)
+		parsed_handle_inbound(a, io->frame, &ip);
+	struct flow_key key = flow_key_make(ip.dst, ip.src, ip.dst_port, ip.src_port, ip.protocol, FLOW_REPLY);
+	key.remote6 = packet_remote6(io->frame, &ip, FLOW_INBOUND);
+	return flow_of_key(a, key);
+}
+
+void services_on_delivered(struct agent *a, const struct agent_packet *io)
+{
+	const struct flow_entry *flow = io->in.origin == FROM_MUX ? find_delivered(a, io) : NULL;
+	if (flow == NULL || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
+	    flow_entry_has_fastpath(flow) || flow_entry_is_guess(flow))
+		return;
+	if (flow->protocol == IP_PROTO_UDP && (io->in.mark & be16_from(CHAIN_MARK)) != 0)
+		hear_vacancy(a, flow, be16_to(io->in.mark));
+	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
+	const struct cache_key of_port = cache_port_key(&key);
+	const struct cache_entry *e = flow_cache_find(a->cache, &of_port);
+	if (e == NULL || e->ports >> 16 != flow->dip_port ||
+	    (memcmp(e->addr, e->key.dst, sizeof e->addr) == 0) != flow_entry_is_as_is(flow) ||
+	    flow_review_would_end(a, flow))
+		return;
+	const uint64_t grant = flow_cache_grant(a->cache, e);
+	memcpy(io->frame + MAC_BYTES, &grant, MAC_BYTES);
+}

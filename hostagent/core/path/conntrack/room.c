@@ -1,0 +1,147 @@
+#include "hostagent/core/path/conntrack/room.h"
+
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering.h"
+
+// ---- Large and small endpoints ----
+
+// From so many flows on, an endpoint of the DIP in this place is large.
+static uint32_t least_of_large(const struct agent *a, uint32_t at)
+{
+	const uint32_t n_meters = a->meters->n_of_dip[meters_bin_of(dip_flows_dip_at(&a->dip_flows, at))];
+	return a->dip_flows.n_flows[at] / (n_meters > 16 ? n_meters : 16);
+}
+
+// Is the DIP's room taken by flows that cannot simply go? Only then does the size of an endpoint count.
+static bool is_crowded(const struct agent *a, uint32_t at)
+{
+	return a->meters != NULL && at != DIP_FLOWS_NO_PLACE && a->dip_flows.n_evictable[at] < a->dip_flows.n_flows[at] / 4;
+}
+
+static bool is_small(const struct agent *a, uint32_t at, uint16_t meter)
+{
+	return meter != METER_NONE && is_crowded(a, at) && a->meters->items[meter].n_flows < least_of_large(a, at);
+}
+
+// ---- Evictable and idle flows ----
+
+// Where evictable flows of others are by far the most, notes are not worth the search: the entries are looked through.
+static struct flow_entry *find_evictable(struct agent *a, uint32_t at, bool takes_idle)
+{
+	const struct dip_flows *f = &a->dip_flows;
+	const struct addr_ref dip = dip_flows_dip_at(f, at);
+	struct flow_entry *e = NULL;
+	if (f->n_evictable[at] > f->n_evictable_all / 64)
+		e = flow_table_take_evictable(&a->flows, dip, FLOWS_NOTES_BUDGET);
+	return e != NULL ? e : flow_table_find_idle(&a->flows, dip, takes_idle, FLOWS_GIVE_WAY_BUDGET);
+}
+
+// Forgets a flow of the DIP in this place: the oldest evictable one, or with `takes_idle` one that is idle. That search
+// spares the live flows of small endpoints. False: there is none.
+static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
+{
+	for (uint32_t i = 0; i < FLOWS_CHOICE && at != DIP_FLOWS_NO_PLACE; i++) {
+		struct flow_entry *e = find_evictable(a, at, takes_idle);
+		if (e == NULL)
+			return false;
+		if (takes_idle && !flow_state_is_over(flow_entry_state(e)) && is_small(a, at, metering_meter_of(a, e))) {
+			flow_table_note(&a->flows, e);
+			continue;
+		}
+		counter_add(flow_entry_is_evictable(e) ? &a->counters.flows_gave_way_loose : &a->counters.flows_gave_way_idle,
+		            1);
+		agent_flow_remove(a, e);
+		return true;
+	}
+	return false;
+}
+
+// ---- Datagram flows of large endpoints ----
+
+static bool has_many_datagrams(const struct agent *a, uint16_t number, struct addr_ref dip, uint32_t least)
+{
+	const struct meter *m = &a->meters->items[number];
+	return m->key.kind == TRAFFIC_OF_ENDPOINT && m->key.protocol != IP_PROTO_TCP && addr_ref_equal(m->key.dip, dip) &&
+	       m->n_flows >= least && m->n_flows > 0;
+}
+
+// `own` is the meter of the new flow. The search goes beyond its budget only if it is sure to find such a flow.
+static bool datagram_gives_way(struct agent *a, uint32_t at, uint16_t own)
+{
+	struct flow_room *room = &a->room;
+	if (!is_crowded(a, at))
+		return false;
+	const struct addr_ref dip = dip_flows_dip_at(&a->dip_flows, at);
+	const uint32_t least = least_of_large(a, at);
+	const bool is_sure = has_many_datagrams(a, own, dip, least) || has_many_datagrams(a, room->last_meter, dip, least);
+	struct flow_entry *found = NULL;
+	for (uint32_t i = 0, n_found = 0; i < a->flows.high_water && n_found < FLOWS_CHOICE; i++) {
+		if (i >= FLOWS_GIVE_WAY_BUDGET && (found != NULL || !is_sure))
+			break;
+		room->cursor = room->cursor + 1 < a->flows.high_water ? room->cursor + 1 : 0;
+		struct flow_entry *e = &a->flows.entries[room->cursor];
+		if (!has_many_datagrams(a, metering_meter_of(a, e), dip, least))
+			continue;
+		n_found++;
+		found = found == NULL || e->seen_s < found->seen_s ? e : found;
+	}
+	if (found == NULL)
+		return false;
+	room->last_meter = metering_meter_of(a, found);
+	counter_add(&a->counters.flows_gave_way_datagram, 1);
+	agent_flow_remove(a, found);
+	return true;
+}
+
+// ---- The order ----
+
+static bool table_gives_way(struct agent *a, uint16_t own)
+{
+	(void)agent_flows_expire(a, FLOWS_FULL_BUDGET, false);
+	if (!flow_table_is_full(&a->flows))
+		return true;
+	const struct dip_flows *f = &a->dip_flows;
+	uint32_t flooded = dip_flows_most(f->n_evictable);
+	if (f->n_evictable[flooded] > a->flows.capacity / 64 && give_way(a, flooded, false))
+		return true;
+	const uint32_t largest = dip_flows_most(f->n_flows);
+	return datagram_gives_way(a, largest, own) || give_way(a, largest, true);
+}
+
+// So many notes are out of date that the search for evictable flows would take long.
+static bool notes_are_stale(const struct agent *a)
+{
+	uint64_t n_evictable = a->dip_flows.n_evictable_all;
+	return a->flows.n_noted - a->flows.n_taken > n_evictable + n_evictable / 16 + FLOWS_TIDY_BUDGET;
+}
+
+// Connections cannot give way, so an endpoint that has filled the DIP's room with them would shut out all others.
+static bool may_exceed_limit(const struct agent *a, uint32_t at, uint16_t own)
+{
+	const uint32_t limit = a->settings.max_dip_flows;
+	return is_small(a, at, own) && a->dip_flows.n_flows[at] - limit < limit / 8;
+}
+
+static enum drop_reason find_room(struct agent *a, uint32_t at, uint16_t own)
+{
+	const struct dip_flows *f = &a->dip_flows;
+	if (notes_are_stale(a))
+		flow_table_tidy(&a->flows, FLOWS_TIDY_BUDGET);
+	if (f->n_evictable[at] >= a->settings.max_dip_evictable && !give_way(a, at, false))
+		return DROP_DIP_FLOWS_FULL;
+	if (f->n_flows[at] >= a->settings.max_dip_flows && !datagram_gives_way(a, at, own) &&
+	    !may_exceed_limit(a, at, own) && !give_way(a, at, true))
+		return DROP_DIP_FLOWS_FULL;
+	return flow_table_is_full(&a->flows) && !table_gives_way(a, own) ? DROP_FLOW_TABLE_FULL : DROP_NONE;
+}
+
+COLD_PATH enum drop_reason agent_flows_give_way(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint)
+{
+	const uint32_t at = dip_flows_place(&a->dip_flows, t->dip);
+	const bool needs_meter = a->dip_flows.n_flows[at] >= a->settings.max_dip_flows || flow_table_is_full(&a->flows);
+	const enum drop_reason reason =
+		find_room(a, at, is_to_endpoint && needs_meter ? metering_meter_of_endpoint(a, t) : METER_NONE);
+	if (reason != DROP_NONE)
+		a->room.short_until_s = a->flows.now_s + FLOWS_REFUSED_S;
+	return reason;
+}
