@@ -1,6 +1,8 @@
 #include "common/sharing/unread_reports.h"
 
 #include <arpa/inet.h>
+#include <linux/filter.h>
+#include <linux/if_ether.h>
 #include <netpacket/packet.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -31,19 +33,31 @@ static void restore(struct reply_tables *tables, const struct cache_report *r)
 	reply_tables_restore(tables, &t, !is_reply && r->tcp_flags != 0 && (r->tcp_flags & TCP_SYN) == 0);
 }
 
-uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6])
+// The port drops all that it receives, before any socket sees it but those for all protocols.
+static bool listen_for_answers(int fd, uint32_t port_index)
 {
+	struct sock_filter only_answers[] = { BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(struct cache_request, ether_type)),
+		                                  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHE_REQUEST_TYPE, 0, 1),
+		                                  BPF_STMT(BPF_RET | BPF_K, sizeof(struct cache_request)),
+		                                  BPF_STMT(BPF_RET | BPF_K, 0) };
+	const struct sock_fprog filter = { sizeof only_answers / sizeof *only_answers, only_answers };
 	const struct sockaddr_ll port = { .sll_family = AF_PACKET,
-		                              .sll_protocol = htons(CACHE_REQUEST_TYPE),
+		                              .sll_protocol = htons(ETH_P_ALL),
 		                              .sll_ifindex = (int)port_index };
 	const struct timeval timeout = { .tv_usec = TIMEOUT_US };
+	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 &&
+	       setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
+	       bind(fd, (const struct sockaddr *)&port, sizeof port) == 0;
+}
+
+uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6])
+{
 	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 	struct cache_report report;
 	uint32_t n = 0;
 	if (fd < 0)
 		return 0;
-	if (bind(fd, (const struct sockaddr *)&port, sizeof port) == 0 &&
-	    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0) {
+	if (listen_for_answers(fd, port_index)) {
 		for (; n < CACHE_REPORTS && ask(fd, mac, n, &report); n++) {
 			restore(&s->replies, &report);
 			if (s->cache.board != NULL)
