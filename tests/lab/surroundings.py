@@ -278,9 +278,6 @@ class Fault:
 
 
 FAULTS = (
-    Fault("the flow cache delivers on the bridge, where br_netfilter does not translate a known flow again, and status sees only handshakes",
-          (bridge,), (LONG, UDP, STATUS), unless=(no_cache,)),
-    Fault("br_netfilter reassembles fragments before the filters see them, and the mux drops the whole datagram", (bridge,), (FRAGMENTS, STATUS)),
     Fault("firewalld's reverse-path filter drops IPv6 clients that arrive on another NIC than that of the default route", (firewall, second_nic), TRAFFIC),
     Fault("replies leave from another server than the one whose firewall has seen the SYN", (stateful_filter,), (SHORT, LONG)),
     Fault("only the holder of a VIP can serve it, so clients fail until the muxes avoid the other servers, and whenever the holder is not a backend",

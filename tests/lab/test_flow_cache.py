@@ -1,4 +1,4 @@
-"""The flow cache on shared uplinks: the kernel carries known flows, and everything that the programs promise still holds."""
+"""The flow cache on shared uplinks: the kernel carries flows, and everything that the programs promise still holds."""
 
 import hashlib
 import itertools
@@ -8,8 +8,10 @@ import signal
 import socket
 
 from classes import in_ci, long_tier
-from harness import TOOLS, document, eventually, in_url
-from test_sharing import CLIENT, ONE, PROGRAMS, TWO, GuestTest, SharingTest
+from harness import DEADLINE_S, TOOLS, document, eventually, in_url
+from machine import BUILD
+from scripts import build
+from test_sharing import CLIENT, ONE, PROGRAMS, TWO, GuestTest, SharingTest, socket_in
 
 HEAD_BYTES = 24  # of a struct cache_head
 
@@ -56,6 +58,35 @@ class CacheTest(SharingTest):
         endpoints = [{"name": name, "protocol": name, "port": 80, "dips": [{"dip": ONE[":" in vip], "port": self.port}], **fields} for name in ("tcp", "udp")]
         self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps({**document(vip, *endpoints), **of_vip}))
 
+    def serve(self):
+        """The service answers by TCP and by UDP."""
+        self.listen()
+        self.answerer = self.socket("server1", "::", socket.SOCK_DGRAM)
+        self.answerer.bind(("::", self.port))
+        self.client_ports = itertools.count(2000)
+        self.publish()
+
+    def visit(self, vip, n_clients=1, protocols=(socket.SOCK_STREAM, socket.SOCK_DGRAM)):
+        """So many new clients each get one answer, and leave."""
+        for _, kind in itertools.product(range(n_clients), protocols):
+            with socket_in(f"{self.lab.prefix}-client1", socket.AF_INET6 if ":" in vip else socket.AF_INET, kind) as client:
+                client.settimeout(DEADLINE_S)
+                client.bind(("", next(self.client_ports)))
+                client.connect((vip, 80))
+                client.send(b"?")
+                if kind == socket.SOCK_DGRAM:
+                    self.answerer.sendto(b"!", self.answerer.recvfrom(9)[1])
+                else:
+                    with self.listener.accept()[0] as server:
+                        server.sendall(server.recv(9).replace(b"?", b"!"))
+                self.assertEqual(client.recv(9), b"!")
+
+    def wait_opening(self, vip):
+        """Until the filters open the flows of both protocols."""
+        for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+            before = self.lab.counters("host", "server1")["cache_opened"]
+            eventually(lambda: self.visit(vip, 10, [kind]) or self.lab.counters("host", "server1")["cache_opened"] > before + 10, "the filters open flows")
+
     def assert_dropped(self, ends, kind, reason):
         """The very next datagram must meet the change, since the nodes have acknowledged it."""
         before = self.lab.counters(kind, "server1")[reason]
@@ -86,6 +117,22 @@ class Carrying(CacheTest):
         self.assert_dropped(datagrams, "mux", "drop_access_denied")
         self.assertFalse(self.entries(streams[0][0])[0])
         self.assertEqual(self.entries(streams[1][0]), (True, True))
+
+    def test_connections_that_begin_while_the_programs_are_away_outlast_their_return(self):
+        self.serve()
+        for vip in self.vips:
+            self.wait_opening(vip)
+        self.stop_all()
+        for vip in self.vips:
+            self.visit(vip, 20)
+        kept = [self.connect(vip) for vip in self.vips]
+        for program in PROGRAMS:
+            self.start(program)
+        self.assertIn("event=reports-fetched", pathlib.Path(self.lab.directory, "server1", "ananta-agent.log").read_text())
+        for ends in kept:
+            self.assert_carries(ends, 1 << 16)
+        eventually(lambda: self.lab.counters("host", "server1")["cache_opened"] == 2 * 41, "the new agent knows each flow that began without it")
+        self.assertEqual(self.lab.counters("host", "server1")["flows_adopted"], 0)
 
 
 @long_tier
@@ -176,6 +223,59 @@ class Promises(CacheTest):
 
 
 @long_tier
+class FirstPackets(CacheTest):
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.lab.reap)
+        self.serve()
+
+    def test_a_busy_udp_service_takes_nobodys_room_and_status_reports_a_table_that_refuses(self):
+        vip = self.vips[0]
+        self.lab.configure("server1", "agent", max_flows=1024, max_dip_flows=256)
+        self.signal("ananta-agent", "KILL")
+        self.start("ananta-agent")
+        kept = self.connect(vip)
+        for _ in range(20):
+            self.visit(vip, 50, [socket.SOCK_DGRAM])
+            self.visit(vip)
+        self.assert_carries(kept)
+        eventually(lambda: self.lab.counters("host", "server1")["flows_gave_way_datagram"] > 500, "the service's own flows give way")
+        self.assertNotIn("refused", self.lab.anantactl("status", check=False).stdout)
+
+        self.listener.listen(1024)
+        for _ in range(400):
+            client = self.socket("client1", vip)
+            client.settimeout(0)
+            client.connect_ex((vip, 80))
+        eventually(lambda: "max_dip_flows is 256" in self.lab.anantactl("status", check=False).stdout, "status names the limit")
+
+    def test_the_filters_of_a_mux_with_many_sources_serve_those_of_an_agent(self):
+        self.lab.configure("server2", encap_sources=["10.0.4.0/28", "2001:db8:4::/124"])
+        self.sh(f"ip route add 10.0.4.0/28 via {TWO[0]}; ip route add 2001:db8:4::/124 via {TWO[1]}")
+        self.publish(mux=TWO)
+        eventually(lambda: self.lab.counters("mux", "server2")["encap_sources"] == 32, "both prefixes are in use")
+        for vip in self.vips:
+            self.wait_opening(vip)
+            self.wait_counted(lambda: self.visit(vip, 20), mux="server2")
+
+    def test_an_upgrade_from_0_4_0_and_the_way_back_keep_connections(self):
+        old, new = build("0.4.0"), f"{BUILD}/bin"
+        self.processes = {}
+        self.stop_all()
+        for program in PROGRAMS:
+            self.run_by_hand(program, old)
+        kept = []
+        for by, programs in itertools.product((signal.SIGTERM, signal.SIGKILL), (PROGRAMS, PROGRAMS[::-1])):
+            for binaries, program in itertools.product((new, old), programs):
+                for vip in self.vips:
+                    self.visit(vip, 20)
+                    kept.append(self.connect(vip))
+                self.replace(program, binaries, by)
+                for ends in kept:
+                    self.talk(ends)
+
+
+@long_tier
 class DebiansKernels(GuestTest, CacheTest):
     """Each kernel has its own verifier, and its own idea of a large frame in a tunnel."""
 
@@ -199,6 +299,7 @@ class DebiansKernels(GuestTest, CacheTest):
                     guest.run("kill -STOP $(cat /mux.pid /agent.pid)")
                     client.sendall(b"!")
                     self.assertEqual(stream.read(1), b"!")
+                    self.socket("client1", vip).connect((vip, 80))
                     guest.run("kill -CONT $(cat /mux.pid /agent.pid)")
         self.assertNotIn("no-flow-cache", guest.run("cat /mux.log /agent.log").stdout)
 

@@ -14,10 +14,12 @@
 #define OTHER_ISN 77000u // of the VM on host2
 
 static struct agent_fixture f;
+static uint32_t client_seq; // only its FIN moves it on
 
 static void set_up(void)
 {
 	static const char *const web[] = { "10.1.2.11", "10.1.1.11", NULL };
+	client_seq = 1;
 	fixture_init(&f, 64);
 	fixture_change(&f, fixture_cluster());
 	fixture_change(&f, fixture_keys());
@@ -43,7 +45,8 @@ static struct test_frame marked(struct test_frame frame, uint16_t mark)
 static struct test_frame from_client(const char *dip, uint8_t flags, uint32_t ack)
 {
 	struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = 40000, .dst_port = 80 };
-	struct test_frame inner = numbered(test_tcp(&t, flags, NULL, (flags & TCP_SYN) ? 0 : 20), 1, ack);
+	struct test_frame inner = numbered(test_tcp(&t, flags, NULL, (flags & TCP_SYN) ? 0 : 20), client_seq, ack);
+	client_seq += (flags & TCP_FIN) != 0;
 	return marked(fixture_encapsulate(MUX, dip, &inner), 0);
 }
 
@@ -153,7 +156,7 @@ START_TEST(the_handshake_that_is_not_this_vms_leaves_its_own_as_it_is)
 	vm_sends(TCP_ACK | TCP_PSH, ISN + 1);
 	vm_sends(TCP_ACK | TCP_RST, ISN + 1);
 	ck_assert_int_eq(state(), FLOW_RESET);
-	client_sends(TCP_ACK, OTHER_ISN + 1, "vm0");
+	client_sends(TCP_ACK, OTHER_ISN + 1, "10.1.2.11"); // the client may have used its port again
 	fixture_fini(&f);
 }
 END_TEST
@@ -262,9 +265,10 @@ static const struct {
 	uint8_t of_vm; // flags, after the handshake; 0: nothing
 	uint8_t of_client; // likewise, after that
 	enum flow_state state;
-} ends[] = { { TCP_ACK | TCP_FIN, TCP_ACK | TCP_FIN, FLOW_CLOSED },
-	         { TCP_ACK | TCP_RST, 0, FLOW_RESET },
-	         { 0, TCP_RST, FLOW_RESET_IN } };
+	const char *of_last_ack; // it makes no detour if the client has shown where its bytes end
+} ends[] = { { TCP_ACK | TCP_FIN, TCP_ACK | TCP_FIN, FLOW_CLOSED, "vm0" },
+	         { TCP_ACK | TCP_RST, 0, FLOW_RESET, "10.1.2.11" },
+	         { 0, TCP_RST, FLOW_RESET_IN, "vm0" } };
 
 static void end_connection(size_t i)
 {
@@ -288,7 +292,7 @@ START_TEST(an_ended_flow_leaves_the_clients_next_connection_to_the_owner_that_ha
 		set_up();
 		end_connection(i);
 		pass_seconds(1);
-		client_sends(TCP_ACK, ISN + 2, "vm0"); // the last ACK makes no detour
+		client_sends(TCP_ACK, ISN + 2, ends[i].of_last_ack);
 		pass_seconds(2);
 		for (int k = 0; k < 3; k++)
 			client_sends(TCP_ACK | TCP_PSH, OTHER_ISN + 1, "10.1.2.11");
@@ -310,7 +314,7 @@ START_TEST(what_nobody_else_has_comes_to_the_ended_flow_without_a_wait)
 		pass_seconds(5);
 		ck_assert_str_eq(fate_of(marked(from_client("10.1.1.11", TCP_ACK, ISN + 2), CHAIN_MARK | CHAIN_MARK_ADOPT)),
 		                 "vm0");
-		client_sends(TCP_ACK, ISN + 2, "vm0");
+		client_sends(TCP_ACK, ISN + 2, ends[i].of_last_ack);
 		fixture_fini(&f);
 	}
 }
@@ -352,13 +356,10 @@ START_TEST(a_large_frame_is_cut_when_its_flow_has_ended)
 {
 	set_up();
 	end_connection(0);
-	for (int is_late = 0; is_late < 2; is_late++) {
-		struct test_frame frame = from_client("10.1.1.11", TCP_ACK, OTHER_ISN + 1);
-		struct agent_packet p = { .frame = test_data(&frame), .len = frame.len | AGENT_LARGE, .segment_bytes = 10 };
-		agent_inbound(&f.agent, &p, 1);
-		ck_assert_int_eq(p.verdict, is_late ? AGENT_CUT : AGENT_TO_VM);
-		pass_seconds(2);
-	}
+	struct test_frame frame = from_client("10.1.1.11", TCP_ACK, OTHER_ISN + 1);
+	struct agent_packet p = { .frame = test_data(&frame), .len = frame.len | AGENT_LARGE, .segment_bytes = 10 };
+	agent_inbound(&f.agent, &p, 1);
+	ck_assert_int_eq(p.verdict, AGENT_CUT);
 	fixture_fini(&f);
 }
 END_TEST
