@@ -9,7 +9,7 @@ from .part import number
 from .record import BEFORE, OURS, REPOSITORY, Figure, Run
 
 PUBLISHED = REPOSITORY / "docs/images/performance.png"
-SITE_PIXELS, OTHER_PIXELS = 260, 620  # the heights of the two rows of panels
+SITE_PIXELS, OTHER_PIXELS = 380, 620  # the heights of the two rows of panels
 
 Bars = dict[str, dict[str, float]]  # by label and contender
 

@@ -1,0 +1,1 @@
+ananta_program(clients-bench SOURCES main.c DEPENDS packet base)
