@@ -124,9 +124,11 @@ ananta_pure_library(agent_core SOURCES
   core/walls/walls.c
   core/walls/walls_build.c
   DEPENDS cache packet model)
-ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c core/walls/walls.c
+ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c
+          core/snat/snat_ports.c core/walls/walls.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
             known_burst_send_whole syn_burst_deliver syn_burst_prefetch_items syn_burst_prefetch_slots syn_burst_send
+            snat_choose snat_guess_hash snat_has_port snat_take_answer
             walls_check_routed walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow walls_need_only_list)
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c

@@ -158,9 +158,12 @@ enum { TCP_OPTION_END = 0, TCP_OPTION_NOP = 1, TCP_OPTION_MSS = 2, TCP_OPTION_MS
 
 bool nat_clamp_mss(uint8_t *frame, const struct parsed *p, uint16_t max_mss)
 {
-	if (p->protocol != IP_PROTO_TCP || (p->tcp_flags & TCP_SYN) == 0)
-		return false;
-	struct tcp_header *tcp = (struct tcp_header *)(frame + p->l4_off);
+	return p->protocol == IP_PROTO_TCP && (p->tcp_flags & TCP_SYN) != 0 &&
+	       nat_clamp_syn((struct tcp_header *)(frame + p->l4_off), max_mss);
+}
+
+bool nat_clamp_syn(struct tcp_header *tcp, uint16_t max_mss)
+{
 	uint8_t *options = (uint8_t *)(tcp + 1);
 	uint32_t n = (uint32_t)(tcp->data_offset >> 4) * 4u - (uint32_t)sizeof *tcp;
 	for (uint32_t i = 0; i < n;) {

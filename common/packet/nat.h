@@ -44,3 +44,4 @@ void nat6_rewrite_fragment_src(uint8_t *frame, const struct parsed *p, const uin
 // Lowers the MSS option of a TCP SYN to max_mss when it is above; adds none (RFC 9293 3.7.1: without one the peer
 // assumes 536; over IPv6 1220). Malformed options are left as they are. Returns true when it changed the packet. Of both families.
 bool nat_clamp_mss(uint8_t *frame, const struct parsed *p, uint16_t max_mss);
+bool nat_clamp_syn(struct tcp_header *tcp, uint16_t max_mss); // the same of a header that is known to be a SYN's

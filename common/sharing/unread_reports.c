@@ -36,10 +36,11 @@ static void restore(struct reply_tables *tables, const struct cache_report *r)
 // The port drops all that it receives, before any socket sees it but those for all protocols.
 static bool listen_for_answers(int fd, uint32_t port_index)
 {
-	struct sock_filter only_answers[] = { BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(struct cache_request, ether_type)),
-		                                  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHE_REQUEST_TYPE, 0, 1),
-		                                  BPF_STMT(BPF_RET | BPF_K, sizeof(struct cache_request)),
-		                                  BPF_STMT(BPF_RET | BPF_K, 0) };
+	struct sock_filter only_answers[] = {
+		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(struct cache_request, ether_type)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHE_REQUEST_TYPE, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, sizeof(struct cache_request)), BPF_STMT(BPF_RET | BPF_K, 0)
+	};
 	const struct sock_fprog filter = { sizeof only_answers / sizeof *only_answers, only_answers };
 	const struct sockaddr_ll port = { .sll_family = AF_PACKET,
 		                              .sll_protocol = htons(ETH_P_ALL),

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "hostagent/core/flows/flow_table_layout.h"
+#include "hostagent/core/flows/flow_insert.h"
 #include "hostagent/core/flows/rewrite.h"
 
 static int header_validate(const struct flow_table_header *h, uint32_t capacity, uint64_t owner, struct error *err)

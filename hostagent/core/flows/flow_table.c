@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "hostagent/core/flows/flow_table_layout.h"
-#include "hostagent/core/flows/rewrite.h"
+#include "hostagent/core/flows/flow_insert.h"
 
 #define LOAD_PER_BUCKET 5 // references per bucket when the table is full; half of the slots
 
@@ -185,11 +184,6 @@ uint64_t flow_entry_hash(const struct flow_table *t, const struct flow_entry *e,
 	return flow_table_hash(t, &key);
 }
 
-static uint32_t check_of_hashes(uint64_t inbound_hash, uint64_t reply_hash)
-{
-	return (uint32_t)(inbound_hash ^ (inbound_hash >> 32)) + (uint32_t)(reply_hash ^ (reply_hash >> 29));
-}
-
 // Handles are another process's tomorrow: the check is of the addresses themselves.
 static uint32_t check_of_ip6(const struct flow_table *t, const struct flow_entry *e)
 {
@@ -202,7 +196,7 @@ static uint32_t check_of_addrs(const struct flow_table *t, const struct flow_ent
 {
 	if (flow_entry_is_ip6(e))
 		return check_of_ip6(t, e);
-	return check_of_hashes(flow_entry_hash(t, e, FLOW_INBOUND), flow_entry_hash(t, e, FLOW_REPLY));
+	return flow_check_of_hashes(flow_entry_hash(t, e, FLOW_INBOUND), flow_entry_hash(t, e, FLOW_REPLY));
 }
 
 uint32_t flow_entry_check(const struct flow_table *t, const struct flow_entry *e)
@@ -220,17 +214,6 @@ uint32_t flow_entry_check(const struct flow_table *t, const struct flow_entry *e
 }
 
 enum { REF_ALTERNATIVE = 2 };
-
-static bool bucket_put(struct flow_bucket *b, uint16_t signature, uint32_t ref)
-{
-	uint32_t empty = flow_bucket_match(b, 0);
-	if (empty == 0)
-		return false;
-	uint32_t slot = flow_match_slot(empty);
-	b->signatures[slot] = signature;
-	b->refs[slot] = ref;
-	return true;
-}
 
 static void note_departure(struct flow_bucket *home, uint16_t signature)
 {
@@ -251,7 +234,7 @@ static bool bucket_make_room(struct flow_table *t, uint32_t bucket_idx)
 	for (uint32_t slot = 0; slot < FLOW_BUCKET_SLOTS; slot++) {
 		uint16_t signature = b->signatures[slot];
 		struct flow_bucket *other = &t->buckets[flow_table_alternative(t, bucket_idx, signature)];
-		if (other == b || !bucket_put(other, signature, b->refs[slot] ^ REF_ALTERNATIVE))
+		if (other == b || !flow_bucket_put(other, signature, b->refs[slot] ^ REF_ALTERNATIVE))
 			continue;
 		if (b->refs[slot] & REF_ALTERNATIVE)
 			note_return(other);
@@ -263,23 +246,17 @@ static bool bucket_make_room(struct flow_table *t, uint32_t bucket_idx)
 	return false;
 }
 
-APART static bool index_put_elsewhere(struct flow_table *t, uint64_t hash, uint32_t ref)
+bool flow_index_put_elsewhere(struct flow_table *t, uint64_t hash, uint32_t ref)
 {
 	uint16_t signature = flow_signature(hash);
 	struct flow_bucket *b = flow_table_bucket(t, hash);
 	uint32_t bucket_idx = (uint32_t)(b - t->buckets);
 	struct flow_bucket *other = &t->buckets[flow_table_alternative(t, bucket_idx, signature)];
-	if (bucket_put(other, signature, ref | REF_ALTERNATIVE)) {
+	if (flow_bucket_put(other, signature, ref | REF_ALTERNATIVE)) {
 		note_departure(b, signature);
 		return true;
 	}
-	return bucket_make_room(t, bucket_idx) && bucket_put(b, signature, ref);
-}
-
-static HOT_PATH bool index_put(struct flow_table *t, uint64_t hash, uint32_t ref)
-{
-	return __builtin_expect(bucket_put(flow_table_bucket(t, hash), flow_signature(hash), ref), 1) ||
-	       index_put_elsewhere(t, hash, ref);
+	return bucket_make_room(t, bucket_idx) && flow_bucket_put(b, signature, ref);
 }
 
 static bool bucket_take(struct flow_bucket *b, uint16_t signature, uint32_t ref)
@@ -294,7 +271,7 @@ static bool bucket_take(struct flow_bucket *b, uint16_t signature, uint32_t ref)
 	return false;
 }
 
-static void index_take(struct flow_table *t, uint64_t hash, uint32_t ref)
+void flow_index_take(struct flow_table *t, uint64_t hash, uint32_t ref)
 {
 	uint16_t signature = flow_signature(hash);
 	struct flow_bucket *b = flow_table_bucket(t, hash);
@@ -340,30 +317,9 @@ struct flow_entry *flow_table_lookup(const struct flow_table *t, const struct fl
 	const struct flow_bucket *b = flow_table_bucket(t, hash);
 	uint16_t signature = flow_signature(hash);
 	struct flow_entry *e = bucket_find(t, b, k, signature);
-	if (e != NULL || (b->elsewhere_bits & flow_signature_bit(signature)) == 0)
+	if (e != NULL || !flow_bucket_may_have_sent(b, signature))
 		return e;
 	return bucket_find(t, &t->buckets[flow_table_alternative(t, (uint32_t)(b - t->buckets), signature)], k, signature);
-}
-
-static uint32_t ref_of(uint32_t entry_idx, enum flow_direction direction)
-{
-	return entry_idx << 2 | (uint32_t)direction;
-}
-
-static HOT_PATH bool index_put_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash,
-                                    uint64_t reply_hash)
-{
-	if (!index_put(t, inbound_hash, ref_of(entry_idx, FLOW_INBOUND)))
-		return false;
-	if (index_put(t, reply_hash, ref_of(entry_idx, FLOW_REPLY)))
-		return true;
-	index_take(t, inbound_hash, ref_of(entry_idx, FLOW_INBOUND));
-	return false;
-}
-
-bool flow_table_index_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash, uint64_t reply_hash)
-{
-	return index_put_both(t, entry_idx, inbound_hash, reply_hash);
 }
 
 // ---- Flows ----
@@ -380,7 +336,7 @@ struct flow_entry *flow_table_insert(struct flow_table *t, const struct flow_tup
 	                                tuple_hash(t, tuple, FLOW_REPLY));
 }
 
-APART static void put_addrs6(const struct flow_table *t, struct flow_entry *e, const uint8_t *remote)
+static void put_addrs6(const struct flow_table *t, struct flow_entry *e, const uint8_t *remote)
 {
 	struct flow_addrs *a = flow_table_addrs(t, e);
 	memcpy(a->dip, addr_handle_address(t->handles, e->dip), IP6_ADDR_BYTES);
@@ -395,48 +351,18 @@ __attribute__((noinline, cold)) static void put_escape(struct flow_table *t, str
 	CHECK(tuple->as_is ? tuple->shown_port == 0 : e->protocol == IP_PROTO_TCP || e->protocol == IP_PROTO_UDP);
 	flow_entry_escape(e, tuple);
 	e->check = flow_entry_check(t, e);
-	flow_entry_set_deltas(t, e);
 	t->n_escaped++;
 	t->n_as_is += tuple->as_is;
 }
 
-struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct flow_tuple *tuple, uint32_t state,
-                                            uint64_t inbound_hash, uint64_t reply_hash)
+void flow_entry_complete(struct flow_table *t, struct flow_entry *e, const uint8_t *remote6, be16 shown_port,
+                         bool as_is)
 {
-	CHECK((state & ~FLOW_IS_SNAT) > FLOW_FREE && (state & ~FLOW_IS_SNAT) < FLOW_STATE_COUNT);
-	if (t->free_head == NO_ENTRY || (t->lacks_room6 && tuple->remote6 != NULL))
-		return NULL;
-	uint32_t entry_idx = t->free_head;
-	if (!index_put_both(t, entry_idx, inbound_hash, reply_hash))
-		return NULL;
-	struct flow_entry *e = &t->entries[entry_idx];
-	t->free_head = e->next_free;
-	if (t->free_head != NO_ENTRY) {
-		cache_prefetch(&t->entries[t->free_head]);
-		cache_prefetch(&t->handshakes[t->free_head]);
-		cache_prefetch(&t->meters[t->free_head]);
-	}
-	e->dip = tuple->dip;
-	e->remote = tuple->remote;
-	e->vip = tuple->vip;
-	e->dip_port = tuple->dip_port;
-	e->remote_port = tuple->remote_port;
-	e->vip_port = tuple->vip_port;
-	e->protocol = tuple->protocol;
-	e->seen_s = t->now_s;
-	e->check = check_of_hashes(inbound_hash, reply_hash);
-	if (__builtin_expect(tuple->remote6 != NULL, 0))
-		put_addrs6(t, e, tuple->remote6);
-	flow_entry_put_deltas(e, flow_entry_make_vip_deltas(t, e));
-	if (__builtin_expect(tuple->shown_port + tuple->as_is != 0, 0)) // with ||, one load would span several fresh stores
-		put_escape(t, e, tuple);
-	if (entry_idx >= t->high_water)
-		t->high_water = entry_idx + 1;
-	t->n_flows++;
-	flow_table_note(t, e);
-	atomic_signal_fence(memory_order_release); // killed before this store: there never was such a flow
-	e->state = (uint8_t)state;
-	return e;
+	if (remote6 != NULL)
+		put_addrs6(t, e, remote6);
+	if (shown_port != 0 || as_is)
+		put_escape(t, e, &(struct flow_tuple){ .protocol = e->protocol, .as_is = as_is, .shown_port = shown_port });
+	flow_entry_set_deltas(t, e);
 }
 
 void flow_table_remove(struct flow_table *t, struct flow_entry *e)
@@ -445,8 +371,8 @@ void flow_table_remove(struct flow_table *t, struct flow_entry *e)
 	uint32_t entry_idx = (uint32_t)(e - t->entries);
 	e->state = FLOW_FREE;
 	atomic_signal_fence(memory_order_release);
-	index_take(t, flow_entry_hash(t, e, FLOW_INBOUND), ref_of(entry_idx, FLOW_INBOUND));
-	index_take(t, flow_entry_hash(t, e, FLOW_REPLY), ref_of(entry_idx, FLOW_REPLY));
+	flow_index_take(t, flow_entry_hash(t, e, FLOW_INBOUND), flow_index_ref(entry_idx, FLOW_INBOUND));
+	flow_index_take(t, flow_entry_hash(t, e, FLOW_REPLY), flow_index_ref(entry_idx, FLOW_REPLY));
 	e->next_free = t->free_head;
 	t->free_head = entry_idx;
 	t->n_flows--;

@@ -242,10 +242,6 @@ void flow_table_set_now(struct flow_table *t, struct mono_time now);
 // NULL when the table is full.
 struct flow_entry *flow_table_insert(struct flow_table *t, const struct flow_tuple *tuple, uint32_t state);
 
-// The same, when the hashes of its keys are known already.
-struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct flow_tuple *tuple, uint32_t state,
-                                            uint64_t inbound_hash, uint64_t reply_hash);
-
 void flow_table_remove(struct flow_table *t, struct flow_entry *entry);
 
 // What that will look at is on its way.
@@ -292,6 +288,22 @@ static inline void flow_entry_escape(struct flow_entry *e, const struct flow_tup
 	e->protocol = t->protocol == IP_PROTO_TCP ? FLOW_TCP_SHOWN_PORT : FLOW_UDP_SHOWN_PORT;
 	e->shown_port = t->shown_port;
 	e->as_is_protocol = t->protocol;
+}
+
+// The entry that a flow would have, outside of any table and without its deltas.
+static HOT_PATH struct flow_entry flow_entry_of(const struct flow_tuple *t, uint8_t state)
+{
+	struct flow_entry e = { .dip = t->dip,
+		                    .remote = t->remote,
+		                    .vip = t->vip,
+		                    .dip_port = t->dip_port,
+		                    .remote_port = t->remote_port,
+		                    .vip_port = t->vip_port,
+		                    .protocol = t->protocol,
+		                    .state = state };
+	if (t->shown_port != 0 || t->as_is)
+		flow_entry_escape(&e, t);
+	return e;
 }
 
 // The VM's own address in the flow's packets.
@@ -403,13 +415,17 @@ static inline uint64_t flow_table_hash(const struct flow_table *t, const struct 
 
 static inline uint16_t flow_signature(uint64_t hash)
 {
-	uint16_t signature = (uint16_t)hash;
-	return signature == 0 ? 1 : signature;
+	return (uint16_t)(hash | 0x8000); // never that of an empty slot
 }
 
 static inline uint16_t flow_signature_bit(uint16_t signature)
 {
 	return (uint16_t)(1u << signature % 16);
+}
+
+static inline bool flow_bucket_may_have_sent(const struct flow_bucket *b, uint16_t signature)
+{
+	return ((uint32_t)b->elsewhere_bits >> signature % 16 & 1) != 0;
 }
 
 static inline struct flow_bucket *flow_table_bucket(const struct flow_table *t, uint64_t hash)
@@ -452,7 +468,7 @@ static HOT_PATH uint32_t flow_table_candidate(const struct flow_table *t, uint64
 	const uint32_t match = flow_bucket_match(b, flow_signature(hash));
 	if (__builtin_expect(match != 0, 1))
 		return b->refs[flow_match_slot(match)] >> 2;
-	return __builtin_expect((b->elsewhere_bits & flow_signature_bit(flow_signature(hash))) == 0, 1)
+	return __builtin_expect(!flow_bucket_may_have_sent(b, flow_signature(hash)), 1)
 	           ? FLOW_NO_CANDIDATE
 	           : flow_table_candidate_elsewhere(t, hash);
 }
@@ -580,9 +596,14 @@ static inline bool flow_state_lacks_deltas(enum flow_state state)
 }
 
 // Notes that a flow is evictable from now on; those that begin are noted by insert.
+static inline void flow_table_note_at(struct flow_table *t, uint32_t entry_idx)
+{
+	t->notes[t->n_noted++ & t->notes_mask] = entry_idx;
+}
+
 static inline void flow_table_note(struct flow_table *t, const struct flow_entry *e)
 {
-	t->notes[t->n_noted++ & t->notes_mask] = (uint32_t)(e - t->entries);
+	flow_table_note_at(t, (uint32_t)(e - t->entries));
 }
 
 // The state moves on as the packet says.

@@ -33,9 +33,6 @@ void flow_table_rebuild_free_list(struct flow_table *t);
 uint32_t flow_entry_check(const struct flow_table *t, const struct flow_entry *e);
 uint64_t flow_entry_hash(const struct flow_table *t, const struct flow_entry *e, enum flow_direction direction);
 
-// Puts both keys of an entry into the index. False: there is no room.
-bool flow_table_index_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash, uint64_t reply_hash);
-
 // The tuple that a flow of `from` has in `t`, which has another seed.
 struct flow_tuple flow_entry_tuple_for(const struct flow_table *t, const struct flow_table *from,
                                        const struct flow_entry *e);

@@ -59,33 +59,49 @@ static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
 	return tcp_is_syn(is_ip6 ? burst_tcp_flags(ip + IP6_BYTES, ip[6]) : burst_tcp_flags(ip + IP4_BYTES, ip[9]));
 }
 
-// Of these packets of a group, a bit for each. Returns whether any will begin a connection.
-APART static bool prefetch_rest(const struct agent *a, struct agent_packet *first, uint32_t rest)
+// The SYNs of a burst for which SNAT may choose a port.
+struct new_connections {
+	uint32_t n;
+	uint32_t n_followed; // of them
+	uint8_t n_of_group[AGENT_BURST / ROUNDS_GROUP];
+	const struct agent_packet *packets;
+	struct snat_lead leads[AGENT_BURST];
+};
+
+// Of these packets of a group, a bit for each.
+APART static void prefetch_rest(const struct agent *a, struct new_connections *news, struct agent_packet *first,
+                                uint32_t rest)
 {
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
+	struct snat_lead *leads = news->leads + news->n;
 	for (; rest != 0; rest &= rest - 1) {
 		struct agent_packet *p = first + __builtin_ctz(rest);
+		const struct parsed *ip = &p->in.ip;
 		if (p->wait == WAIT_SCALAR)
 			lookup_prefetch_flow(a, &p->in);
 		else
 			leave_burst_path(a, p, p->wait == WAIT_PLAIN6);
-		if (lookup_expects_snat(a, &p->in))
-			lines.at[lines.n++] = snat_destination_line(a->snat, p->in.ip.src, p->in.ip.dst, p->in.ip.dst_port);
+		if (!lookup_expects_snat(a, &p->in))
+			continue;
+		const struct snat_lead lead = snat_lead_of(a->snat, snat_dip_lookup(a->snat, ip->src), ip->dst, ip->dst_port);
+		leads[lines.n] = lead;
+		lines.at[lines.n++] = snat_lead_line(a->snat, &lead);
 	}
-	return round_lines_prefetch(&lines);
+	news->n += (uint32_t)lines.n;
+	news->n_of_group[(first - news->packets) / ROUNDS_GROUP] = (uint8_t)lines.n;
+	(void)round_lines_prefetch(&lines);
 }
 
-APART static void prefetch_ports(const struct agent *a, const struct agent_packet *p, const struct agent_packet *end)
+APART static void prefetch_ports(const struct agent *a, struct new_connections *news, const struct agent_packet *first)
 {
+	const uint32_t n = news->n_of_group[(first - news->packets) / ROUNDS_GROUP];
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
-	for (; p != end; p++) {
-		if (p->wait != WAIT_SCALAR || !lookup_expects_snat(a, &p->in))
-			continue;
-		round_lines_add_bucket(&lines, a,
-		                       snat_guess_hash(a->snat, &a->flows, p->in.ip.src, p->in.ip.dst, p->in.ip.dst_port));
-	}
+	const struct snat_lead *leads = news->leads + news->n_followed;
+	while (lines.n < n)
+		round_lines_add_bucket(&lines, a, snat_guess_hash(a->snat, &a->flows, &leads[lines.n]));
+	news->n_followed += n;
 	(void)round_lines_prefetch(&lines);
 }
 
@@ -97,8 +113,8 @@ APART static void prefetch_group(struct agent *a, void *state, struct agent_pack
 	for (struct agent_packet *p = first; p != end; p++)
 		if (prefetch(a, p))
 			rest |= 1u << (p - first);
-	if (rest != 0 && prefetch_rest(a, first, rest))
-		burst->has_new = true;
+	if (rest != 0)
+		prefetch_rest(a, burst->news, first, rest);
 }
 
 static inline void follow_group(struct agent *a, void *state, struct agent_packet *first,
@@ -106,8 +122,8 @@ static inline void follow_group(struct agent *a, void *state, struct agent_packe
 {
 	const struct outbound_burst *burst = state;
 	rounds_follow_flows(a, first, end, FLOW_REPLY);
-	if (burst->has_new)
-		prefetch_ports(a, first, end);
+	if (burst->news->n_followed < burst->news->n)
+		prefetch_ports(a, burst->news, first);
 }
 
 // ---- Round 3 ----
@@ -226,7 +242,11 @@ APART static bool enter_group_with_wholes(struct agent *a, void *state, struct a
 
 APART static void forward_burst(struct agent *a, struct agent_packet *packets, uint32_t n)
 {
+	struct new_connections news;
+	memset(&news, 0, offsetof(struct new_connections, packets));
+	news.packets = packets;
 	struct outbound_burst burst = outbound_burst_of(a);
+	burst.news = &news;
 	const bool has_wholes = n > 0 && a->config->may_have_whole[packets[0].port]; // a burst is mostly of one VM
 	rounds_run(a, &burst, packets, n,
 	           (struct burst_rounds){ has_wholes ? enter_group_with_wholes : enter_group, prefetch_group, follow_group,

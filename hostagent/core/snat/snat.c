@@ -105,11 +105,6 @@ void snat_destroy(struct snat *s)
 	memory_free(s);
 }
 
-uint32_t snat_leased_ports(const struct snat_dip *d)
-{
-	return d->n_blocks * SNAT_UNIT_PORTS;
-}
-
 struct snat_need snat_need_of(const struct snat *s, const struct snat_dip *d)
 {
 	return (struct snat_need){

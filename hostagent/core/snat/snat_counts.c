@@ -48,6 +48,15 @@ static struct snat_busy *note_busy(const struct snat *s, struct snat_dip *d, con
 	return b;
 }
 
+// A destination that has just grown to so many ports is among the busiest only if one of those has fewer.
+static bool may_be_busy(const struct snat_dip *d, uint32_t n_ports)
+{
+	for (uint32_t i = 0; i < SNAT_BUSIEST_DESTINATIONS; i++)
+		if (d->busiest[i].n_ports < n_ports)
+			return true;
+	return false;
+}
+
 // More ports are in use: is it time to ask for others?
 static void ask_ahead(struct snat *s, uint16_t slot, const struct snat_pace *pace)
 {
@@ -56,7 +65,7 @@ static void ask_ahead(struct snat *s, uint16_t slot, const struct snat_pace *pac
 		snat_ask(s, slot);
 }
 
-static void count_block(struct snat *s, uint32_t block, uint32_t offset)
+static HOT_PATH void count_block(struct snat *s, uint32_t block, uint32_t offset)
 {
 	struct snat_block *b = &s->blocks[block];
 	struct snat_dip *d = &s->dips[b->slot];
@@ -80,7 +89,8 @@ static const struct snat_busy *count_destination(struct snat *s, uint16_t slot, 
 	if (dest == NULL)
 		return NULL;
 	dest->cursor = cursor;
-	return note_busy(s, &s->dips[slot], dest, tuple->remote6, dest->n_used);
+	struct snat_dip *d = &s->dips[slot];
+	return may_be_busy(d, dest->n_used) ? note_busy(s, d, dest, tuple->remote6, dest->n_used) : NULL;
 }
 
 static bool count_mapping(struct snat *s, uint16_t slot, const struct flow_tuple *tuple, uint32_t block,

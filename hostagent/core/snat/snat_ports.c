@@ -8,21 +8,20 @@
 // ---- The way through the window ----
 
 // A permutation of the numbers of `bits` bits: each step can be undone. The cursor counts, the ports do not (RFC 6056).
-static uint32_t permute(uint64_t key, uint32_t bits, uint32_t x)
+static HOT_PATH uint32_t permute(const struct snat_round_key keys[SNAT_ROUNDS], uint32_t bits, uint32_t x)
 {
 	uint32_t mask = (1u << bits) - 1;
 	uint32_t shift = bits / 2 + 1;
-	for (uint32_t round = 0; round < 3; round++) {
-		x = (x + (uint32_t)key) & mask;
-		x ^= x >> shift;
-		x = (x * ((uint32_t)(key >> 32) | 1)) & mask;
-		key = key * 0x9e3779b97f4a7c15ULL + 1;
+	for (uint32_t round = 0; round < SNAT_ROUNDS; round++) {
+		x = (x + keys[round].addend) & mask;
+		x = (x ^ x >> shift) * keys[round].factor;
 	}
-	return x ^ (x >> shift);
+	x &= mask;
+	return x ^ x >> shift;
 }
 
 struct walk {
-	uint64_t key;
+	const struct snat_round_key *keys;
 	uint32_t bits;
 	uint32_t n_ports;
 	uint32_t n_left; // steps
@@ -30,12 +29,12 @@ struct walk {
 	uint32_t cursor;
 };
 
-static struct walk walk_begin(const struct snat *s, const struct snat_dip *d, uint32_t cursor)
+static struct walk walk_begin(const struct snat_dip *d, uint32_t cursor)
 {
 	uint32_t n_ports = d->window * SNAT_UNIT_PORTS;
 	return (struct walk){
-		.key = s->seed ^ ((uint64_t)d->dip.value << 32 | d->dip.value),
-		.bits = n_ports < 2 ? 1 : 32u - (uint32_t)__builtin_clz(n_ports - 1),
+		.keys = d->keys,
+		.bits = 32u - (uint32_t)__builtin_clz((n_ports - 1) | 1),
 		.n_ports = n_ports,
 		.n_left = 2 * SNAT_PROBES,
 		.cursor = cursor,
@@ -47,7 +46,7 @@ static HOT_PATH bool walk_next(struct walk *w, uint32_t *ret_place)
 {
 	while (w->n_left > 0 && w->n_probes < SNAT_PROBES) {
 		w->n_left--;
-		uint32_t place = permute(w->key, w->bits, w->cursor++ & ((1u << w->bits) - 1));
+		uint32_t place = permute(w->keys, w->bits, w->cursor++);
 		if (place >= w->n_ports)
 			continue;
 		w->n_probes++;
@@ -108,13 +107,9 @@ static void take_place(const struct snat *s, const struct snat_dip *d, uint32_t 
 }
 
 // Where a destination goes on; one that is new begins at a place of its own, and each time at another.
-static uint32_t cursor_of(const struct snat *s, const struct snat_dip *d, const struct snat_destination *known,
-                          const struct flow_tuple *tuple)
+static uint32_t cursor_of(const struct snat_dip *d, const struct snat_destination *known, const struct snat_lead *lead)
 {
-	if (known != NULL)
-		return known->cursor;
-	uint16_t slot = (uint16_t)(d - s->dips);
-	return (uint32_t)(snat_destination_hash(s, slot, tuple->remote, tuple->remote_port) >> 32) + d->n_begun;
+	return known != NULL ? known->cursor : (uint32_t)(lead->hash >> 32) + d->n_begun;
 }
 
 // A port towards this destination: any that is in use towards others only.
@@ -122,13 +117,14 @@ static enum search choose_tcp(struct snat *s, const struct flow_table *flows, co
                               struct flow_tuple *tuple, struct snat_choice *choice)
 {
 	struct snat_dip *d = &s->dips[choice->slot];
-	struct snat_destination *known = snat_destination_lookup(s, choice->slot, tuple->remote, tuple->remote_port);
+	const struct snat_lead lead = snat_lead_of(s, choice->slot, tuple->remote, tuple->remote_port);
+	struct snat_destination *known = snat_destination_of(s, &lead);
 	uint32_t n_used = known == NULL ? 0 : known->n_used;
 	choice->destination = known;
 	widen_window(d, policy, n_used + 1);
 	if (d->n_blocks == 0 || n_used >= snat_leased_ports(d))
 		return NOTHING_FREE; // without a search
-	struct walk w = walk_begin(s, d, cursor_of(s, d, known, tuple));
+	struct walk w = walk_begin(d, cursor_of(d, known, &lead));
 	enum search found = SEARCH_GOES_ON;
 	for (uint32_t place; found != FOUND && walk_next(&w, &place);) {
 		take_place(s, d, place, choice);
@@ -161,7 +157,7 @@ APART static enum search choose_mapped(struct snat *s, const struct flow_table *
 	widen_window(d, policy, d->n_mapped[protocol] + 1);
 	if (d->n_mapped[protocol] >= snat_leased_ports(d) || s->n_mappings == s->limits.n_mappings)
 		return NOTHING_FREE;
-	struct walk w = walk_begin(s, d, d->cursor[protocol]);
+	struct walk w = walk_begin(d, d->cursor[protocol]);
 	enum search found = SEARCH_GOES_ON;
 	for (uint32_t place; found != FOUND && walk_next(&w, &place);) {
 		take_place(s, d, place, choice);
@@ -179,8 +175,8 @@ APART static enum search choose_mapped(struct snat *s, const struct flow_table *
 
 // ---- When there is none ----
 
-static enum snat_outcome refuse(struct snat *s, struct snat_choice *choice, const struct flow_tuple *tuple,
-                                enum error_code code)
+APART static enum snat_outcome refuse(struct snat *s, struct snat_choice *choice, const struct flow_tuple *tuple,
+                                      enum error_code code)
 {
 	struct snat_dip *d = &s->dips[choice->slot];
 	choice->code = code;
@@ -196,8 +192,8 @@ static enum snat_outcome refuse(struct snat *s, struct snat_choice *choice, cons
 	return SNAT_REFUSED;
 }
 
-static enum snat_outcome hold_or_refuse(struct snat *s, struct snat_choice *choice, const struct flow_tuple *tuple,
-                                        enum search search, bool is_last)
+APART static enum snat_outcome hold_or_refuse(struct snat *s, struct snat_choice *choice,
+                                              const struct flow_tuple *tuple, enum search search, bool is_last)
 {
 	struct snat_dip *d = &s->dips[choice->slot];
 	bool is_unreachable = !s->is_up && mono_elapsed_us(s->link_since, s->now) >= SNAT_HOLD_US;
@@ -232,7 +228,8 @@ enum snat_outcome snat_choose(struct snat *s, const struct flow_table *flows, co
                               const struct agent_snat *policy, struct flow_tuple *tuple, bool is_last,
                               struct snat_choice *ret_choice)
 {
-	snat_settle(s, flows);
+	if (__builtin_expect(s->is_unsettled, 0))
+		snat_settle(s, flows);
 	memset(ret_choice, 0, sizeof *ret_choice);
 	ret_choice->slot = snat_slot_lookup(s, tuple);
 	if (ret_choice->slot == SNAT_NO_SLOT)
@@ -251,32 +248,19 @@ enum snat_outcome snat_choose(struct snat *s, const struct flow_table *flows, co
 	return hold_or_refuse(s, ret_choice, tuple, search, is_last);
 }
 
-const void *snat_destination_line(const struct snat *s, struct addr_ref dip, struct addr_ref remote, be16 remote_port)
+uint64_t snat_guess_hash(const struct snat *s, const struct flow_table *flows, const struct snat_lead *lead)
 {
-	uint16_t slot = snat_dip_lookup(s, dip);
-	if (slot == SNAT_NO_SLOT)
-		return s;
-	uint64_t hash = snat_destination_hash(s, slot, remote, remote_port);
-	return &s->destinations[(uint32_t)hash & s->destination_mask];
-}
-
-uint64_t snat_guess_hash(const struct snat *s, const struct flow_table *flows, struct addr_ref dip,
-                         struct addr_ref remote, be16 remote_port)
-{
-	uint16_t slot = snat_dip_lookup(s, dip);
-	if (slot == SNAT_NO_SLOT || s->dips[slot].window == 0)
+	if (lead->slot == SNAT_NO_SLOT || s->dips[lead->slot].window == 0)
 		return 0;
-	const struct snat_dip *d = &s->dips[slot];
-	const struct snat_destination *known = snat_destination_lookup(s, slot, remote, remote_port);
-	struct walk w =
-		walk_begin(s, d, cursor_of(s, d, known, &(struct flow_tuple){ .remote = remote, .remote_port = remote_port }));
+	const struct snat_dip *d = &s->dips[lead->slot];
+	struct walk w = walk_begin(d, cursor_of(d, snat_destination_of(s, lead), lead));
 	uint32_t place;
 	if (!walk_next(&w, &place))
 		return 0;
 	const struct snat_block *b = &s->blocks[snat_list_at(s, d, place / SNAT_UNIT_PORTS)];
 	struct flow_key key =
-		flow_key_make(remote, b->vip, remote_port, be16_from((uint16_t)(b->first_port + place % SNAT_UNIT_PORTS)),
-	                  IP_PROTO_TCP, FLOW_INBOUND);
+		flow_key_make(lead->remote, b->vip, lead->remote_port,
+	                  be16_from((uint16_t)(b->first_port + place % SNAT_UNIT_PORTS)), IP_PROTO_TCP, FLOW_INBOUND);
 	return flow_table_hash(flows, &key);
 }
 

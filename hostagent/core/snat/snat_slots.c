@@ -10,14 +10,6 @@ static uint16_t *head_of(const struct snat *s, struct addr_ref dip, struct addr_
 	return &heads[(addr_map_start(dip) ^ addr_map_start(source) >> 8) & s->dip_mask];
 }
 
-uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip)
-{
-	uint16_t slot = *head_of(s, dip, ADDR_REF_NONE);
-	while (slot != SNAT_NO_SLOT && !addr_ref_equal(s->dips[slot].dip, dip))
-		slot = s->dips[slot].next;
-	return slot;
-}
-
 uint16_t snat_source_lookup(const struct snat *s, struct addr_ref dip, struct addr_ref vip)
 {
 	uint16_t slot = *head_of(s, dip, vip);
@@ -43,6 +35,9 @@ static uint16_t take_slot(struct snat *s, struct addr_ref dip, struct addr_ref s
 	d->dip = dip;
 	d->source = source;
 	d->common = slot;
+	uint64_t key = s->seed ^ ((uint64_t)dip.value << 32 | dip.value);
+	for (uint32_t i = 0; i < SNAT_ROUNDS; i++, key = key * 0x9e3779b97f4a7c15ULL + 1)
+		d->keys[i] = (struct snat_round_key){ (uint32_t)key, (uint32_t)(key >> 32) | 1 };
 	d->sibling = SNAT_NO_SLOT;
 	d->period = s->now;
 	d->max_ports = UINT32_MAX;

@@ -83,6 +83,13 @@ struct snat_busy {
 	struct snat_pace pace; // the worker's alone
 };
 
+// Of the permutation by which a DIP goes through its ports.
+enum { SNAT_ROUNDS = 3 };
+struct snat_round_key {
+	uint32_t addend;
+	uint32_t factor; // odd
+};
+
 struct snat_dip {
 	struct addr_ref dip;
 	bool is_used;
@@ -108,6 +115,7 @@ struct snat_dip {
 	uint32_t used_ports;
 	uint32_t n_mapped[MAPPED_PROTOCOLS]; // ports of the list's blocks
 	uint32_t cursor[MAPPED_PROTOCOLS];
+	struct snat_round_key keys[SNAT_ROUNDS];
 	uint64_t n_refused;
 	struct snat_busy busiest[SNAT_BUSIEST_DESTINATIONS];
 	struct snat_pace mapped_pace[MAPPED_PROTOCOLS];
@@ -232,11 +240,16 @@ void snat_settle(struct snat *s, const struct flow_table *flows);
 // Counts all flows anew; what cannot be counted loses FLOW_IS_SNAT.
 void snat_rebuild(struct snat *s, struct flow_table *flows);
 
-// For prefetching. The first returns the line that snat_choose will read for a new TCP connection. The second reads it, and returns the
-// inbound hash of the port that will most likely be chosen, or 0.
-const void *snat_destination_line(const struct snat *s, struct addr_ref dip, struct addr_ref remote, be16 remote_port);
-uint64_t snat_guess_hash(const struct snat *s, const struct flow_table *flows, struct addr_ref dip,
-                         struct addr_ref remote, be16 remote_port);
+// What leads to the destination of a TCP connection.
+struct snat_lead {
+	uint64_t hash; // of its destination
+	struct addr_ref remote;
+	be16 remote_port;
+	uint16_t slot;
+};
+
+// The inbound hash of the port that a new connection will most likely get, or 0. This is for prefetching, and reads snat_lead_line.
+uint64_t snat_guess_hash(const struct snat *s, const struct flow_table *flows, const struct snat_lead *lead);
 
 // Is it a port that this DIP has, or had, leased?
 bool snat_has_port(const struct snat *s, struct addr_ref vip, be16 vip_port, struct addr_ref dip);
@@ -256,15 +269,27 @@ void snat_tend(struct snat *s, const struct agent_config *config, struct mono_ti
 // all that came until then (snat_demand.h).
 void snat_ask(struct snat *s, uint16_t slot);
 void snat_stop_asking(struct snat *s, uint16_t slot);
-uint32_t snat_leased_ports(const struct snat_dip *d);
 struct snat_need snat_need_of(const struct snat *s, const struct snat_dip *d);
 void snat_make_ready(struct snat *s, uint16_t slot);
 void snat_lease_unused(struct snat *s, uint32_t head); // its last flow is over
 void snat_report_due(struct snat *s, uint16_t slot, enum snat_report_kind kind);
 
+static inline uint32_t snat_leased_ports(const struct snat_dip *d)
+{
+	return d->n_blocks * SNAT_UNIT_PORTS;
+}
+
 // ---- Slots (snat_slots.c); SNAT_NO_SLOT: there is none, or no room ----
 
-uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip); // the common one
+// The common one.
+static inline uint16_t snat_dip_lookup(const struct snat *s, struct addr_ref dip)
+{
+	uint16_t slot = s->dip_heads[addr_map_start(dip) & s->dip_mask];
+	while (slot != SNAT_NO_SLOT && !addr_ref_equal(s->dips[slot].dip, dip))
+		slot = s->dips[slot].next;
+	return slot;
+}
+
 uint16_t snat_source_lookup(const struct snat *s, struct addr_ref dip, struct addr_ref vip);
 uint16_t snat_slot_ensure(struct snat *s, struct addr_ref dip, struct addr_ref source); // source 0: the common one
 void snat_slot_remove(struct snat *s, uint16_t slot);
@@ -308,17 +333,36 @@ static inline uint64_t snat_destination_hash(const struct snat *s, uint16_t slot
 	return flow_mix(key ^ s->seed, s->seed ^ 0xa0761d6478bd642fULL);
 }
 
-// NULL when there is none; snat_destination_add: NULL when the table is full. Both are valid until the next removal.
-static inline struct snat_destination *snat_destination_lookup(const struct snat *s, uint16_t slot,
-                                                               struct addr_ref remote, be16 remote_port)
+// `slot` may be SNAT_NO_SLOT.
+static inline struct snat_lead snat_lead_of(const struct snat *s, uint16_t slot, struct addr_ref remote,
+                                            be16 remote_port)
 {
-	uint32_t i = (uint32_t)snat_destination_hash(s, slot, remote, remote_port) & s->destination_mask;
-	for (; s->destinations[i].n_used > 0; i = (i + 1) & s->destination_mask) {
+	return (struct snat_lead){ snat_destination_hash(s, slot, remote, remote_port), remote, remote_port, slot };
+}
+
+// The line at which the search for its destination begins.
+static inline const void *snat_lead_line(const struct snat *s, const struct snat_lead *l)
+{
+	return &s->destinations[(uint32_t)l->hash & s->destination_mask];
+}
+
+// NULL when there is none; snat_destination_add: NULL when the table is full. Both are valid until the next removal.
+static inline struct snat_destination *snat_destination_of(const struct snat *s, const struct snat_lead *l)
+{
+	for (uint32_t i = (uint32_t)l->hash & s->destination_mask; s->destinations[i].n_used > 0;
+	     i = (i + 1) & s->destination_mask) {
 		struct snat_destination *d = &s->destinations[i];
-		if (addr_ref_equal(d->remote, remote) && d->remote_port == remote_port && d->slot == slot)
+		if (addr_ref_equal(d->remote, l->remote) && d->remote_port == l->remote_port && d->slot == l->slot)
 			return d;
 	}
 	return NULL;
+}
+
+static inline struct snat_destination *snat_destination_lookup(const struct snat *s, uint16_t slot,
+                                                               struct addr_ref remote, be16 remote_port)
+{
+	const struct snat_lead lead = snat_lead_of(s, slot, remote, remote_port);
+	return snat_destination_of(s, &lead);
 }
 
 struct snat_destination *snat_destination_add(struct snat *s, uint16_t slot, struct addr_ref remote, be16 remote_port);

@@ -26,6 +26,7 @@ INSTRUCTIONS = {
     "known flow of a network's member": "agent inbound, member",
     "its reply": "agent reply",
     "new flow": "agent new connection",
+    "new flow of a network's member": "agent new connection, member",
     "known SNAT flow": "agent snat",
     "new SNAT flow": "agent snat new connection",
     "Fastpath": "agent direct",

@@ -16,7 +16,7 @@ struct outbound_burst {
 	uint32_t beyond_max; // by which a frame may be longer than the least one: the uplink takes it
 	uint32_t beyond6_max; // the same of IPv6
 	struct encap_template outer; // of those, to no host
-	bool has_new; // a packet will begin a connection
+	struct new_connections *news; // of path/outbound.c
 	uint32_t n_gateways;
 	const struct mac *gateways[NEIGHBOR_MAX]; // those that answer
 };

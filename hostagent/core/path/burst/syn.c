@@ -2,7 +2,6 @@
 
 #include "common/packet/nat.h"
 #include "hostagent/core/path/commit/open.h"
-#include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/output/output.h"
 #include "hostagent/core/path/output/rewrite.h"
 #include "hostagent/core/path/resolve/self_call.h"
@@ -39,109 +38,211 @@ static HOT_PATH bool is_free(const struct agent *a, uint64_t hash)
 	return flow_table_candidate(&a->flows, hash) == FLOW_NO_CANDIDATE;
 }
 
-// Opens the flow and rewrites the packet. False: there is no room or no port, and the packet has its verdict.
-static HOT_PATH bool open_flow(struct agent *a, struct agent_packet *io, struct decision *d,
-                               enum flow_direction direction)
+// ---- Opening the flow ----
+
+// The functions that are not inline each make their own, so the usual one stays in registers.
+FOR_EACH_FAMILY struct flow_tuple tuple_of(const struct packet *p, enum flow_direction direction, bool is_ip6)
+{
+	struct flow_tuple t;
+	packet_put_tuple(p, direction, &t);
+	t.protocol = IP_PROTO_TCP;
+	t.remote6 = is_ip6 ? t.remote6 : NULL;
+	if (direction == FLOW_INBOUND) {
+		t.dip = p->dip;
+		t.dip_port = p->target.dip_port;
+	}
+	return t;
+}
+
+APART static bool walls_allow(const struct agent *a, const struct packet *p, enum flow_direction direction)
+{
+	const struct walls *w = a->config->walls;
+	const struct flow_tuple t = tuple_of(p, direction, p->ip.is_ip6);
+	return (direction == FLOW_INBOUND ? walls_judge_in(w, &t, 0) : walls_judge_out(w, &t)) == DROP_NONE;
+}
+
+// These two give the packet its verdict, and return true.
+APART static bool lack_room(struct agent *a, struct agent_packet *io, enum drop_reason reason)
 {
 	const struct packet *p = &io->in;
-	const bool is_snat = direction == FLOW_REPLY;
-	io->reason = DROP_NONE;
-	d->by = is_snat ? BY_SNAT : BY_ENDPOINT;
-	d->hashes[direction] = p->hash;
-	const struct flow_entry *flow = commit_open(a, io, d, is_snat);
-	if (__builtin_expect(flow == NULL, 0)) {
-		output(a, io, d);
-		return false;
-	}
-	if (is_snat)
-		rewrite_reply_as(&a->flows, io->frame, &p->ip, flow, flow_entry_deltas(flow), p->ip.is_ip6);
-	else
-		rewrite_inbound_as(&a->flows, io->frame, &p->ip, flow, flow_entry_deltas(flow), p->ip.is_ip6);
-	if (nat_clamp_mss(io->frame, &p->ip, rewrite_mss(a, p->port, p->dip)))
-		counter_add(&a->counters.mss_clamped, 1);
-	metering_count(a, metering_meter_of(a, flow), direction, 1, p->ip.l3_bytes);
-	counter_add(is_snat ? &a->counters.outbound_packets : &a->counters.inbound_packets, 1);
-	counter_add(is_snat ? &a->counters.outbound_bytes : &a->counters.inbound_bytes, p->ip.l3_bytes);
+	struct decision d;
+	decision_begin(&d, p);
+	d.by = p->origin == FROM_VM ? BY_SNAT : BY_ENDPOINT;
+	d.tuple = tuple_of(p, packet_direction(p), p->ip.is_ip6);
+	commit_lack_room(a, p, &d, reason);
+	output(a, io, &d);
 	return true;
 }
 
-// The one question that most packets ask about martians and private networks. False: neither is concerned.
-static HOT_PATH bool is_unusual(const struct agent *a, const struct packet *p, bool is_inbound)
+APART static bool lack_port(struct agent *a, struct agent_packet *io, enum snat_outcome outcome,
+                            const struct snat_choice *choice)
 {
-	if (__builtin_expect(packet_network(a, p) != NULL, 0))
-		return true;
-	if (p->ip.is_ip6)
+	struct decision d;
+	decision_begin(&d, &io->in);
+	d.by = BY_SNAT;
+	commit_lack_port(io, &d, outcome, choice);
+	commit_count_held(a, io, &d);
+	output(a, io, &d);
+	return true;
+}
+
+// False: nothing gives way, and the packet has its verdict.
+APART static bool make_room(struct agent *a, struct agent_packet *io)
+{
+	const struct packet *p = &io->in;
+	const struct flow_tuple t = tuple_of(p, packet_direction(p), p->ip.is_ip6);
+	const enum drop_reason reason = agent_flows_give_way(a, &t, p->origin != FROM_VM);
+	return reason == DROP_NONE || !lack_room(a, io, reason);
+}
+
+FOR_EACH_FAMILY void rewrite(const struct agent *a, struct agent_packet *io, const struct flow_entry *e, bool is_reply,
+                             bool is_ip6)
+{
+	uint8_t *ip = io->frame + io->in.ip.l3_off;
+	struct tcp_header *tcp = (struct tcp_header *)(io->frame + io->in.ip.l4_off);
+	const uint16_t sign = is_reply ? UINT16_MAX : 0;
+	const struct addr_ref addr = is_reply ? e->vip : e->dip;
+	if (is_ip6) {
+		memcpy(ip + (is_reply ? 8 : 24), agent_addr6(a, addr), IP6_ADDR_BYTES);
+	} else {
+		store16(ip + 10, burst_checksum_apply(load16(ip + 10), e->ip_delta ^ sign));
+		store32(ip + (is_reply ? 12 : 16), addr_ref_ip4(addr));
+	}
+	tcp->checksum = burst_checksum_apply(tcp->checksum, e->l4_delta ^ sign);
+	store16(is_reply ? &tcp->src_port : &tcp->dst_port, is_reply ? e->vip_port : e->dip_port);
+}
+
+FOR_EACH_FAMILY void translate(struct agent *a, struct agent_packet *io, const struct flow_entry *flow, uint32_t place,
+                               enum flow_direction direction, bool is_ip6)
+{
+	const struct packet *p = &io->in;
+	const bool is_snat = direction == FLOW_REPLY;
+	const uint32_t n_bytes = p->ip.l3_bytes;
+	rewrite(a, io, flow, is_snat, is_ip6);
+	metering_count_at(a, place, direction, n_bytes);
+	counter_add(is_snat ? &a->counters.outbound_packets : &a->counters.inbound_packets, 1);
+	counter_add(is_snat ? &a->counters.outbound_bytes : &a->counters.inbound_bytes, n_bytes);
+	if (nat_clamp_syn((struct tcp_header *)(io->frame + p->ip.l4_off), rewrite_mss(a, p->port, p->dip)))
+		counter_add(&a->counters.mss_clamped, 1);
+}
+
+// ---- Which SYNs are usual ----
+
+// The one question that most packets ask about martians and the networks' prefixes. False: neither is concerned.
+FOR_EACH_FAMILY bool is_unusual(const struct agent *a, const struct packet *p, bool is_inbound, bool is_ip6)
+{
+	if (is_ip6)
 		return a->config->is_unusual[true][(is_inbound ? packet_src(p) : packet_dst(p))[0]];
 	return a->config->is_unusual[false][be32_to(addr_ref_ip4(is_inbound ? p->ip.src : p->ip.dst)) >> 24];
 }
 
-APART static bool may_come(const struct agent *a, const struct packet *p)
+APART static bool may_come_from_unusual(const struct agent *a, const struct packet *p)
 {
 	return !packet_is_from_martian(p) && network_allows_client(a, p, p->port);
 }
 
-// A member also uses SNAT towards the plain VMs of this host.
-APART static bool may_leave(const struct agent *a, const struct packet *p)
+FOR_EACH_FAMILY bool may_come(const struct agent *a, const struct packet *p, bool is_ip6)
 {
-	return !packet_is_to_martian(p) && agent_config_lookup_dip(a->config, p->peer) == AGENT_NO_PORT &&
-	       !packet_is_routed(a, p);
+	if (__builtin_expect(is_unusual(a, p, true, is_ip6), 0))
+		return may_come_from_unusual(a, p);
+	const struct agent_network *n = packet_network(a, p);
+	const uint8_t *src = p->frame + p->ip.l3_off + (is_ip6 ? 8 : 12);
+	return __builtin_expect(n == NULL, 1) || network_allows_vip(a->config, n, src + (is_ip6 ? 16 : 4), src, is_ip6);
+}
+
+// A member also uses SNAT towards the plain VMs of this host.
+FOR_EACH_FAMILY bool may_leave(const struct agent *a, const struct packet *p, bool is_ip6)
+{
+	if (__builtin_expect(is_unusual(a, p, false, is_ip6), 0)) {
+		if (packet_is_to_martian(p))
+			return false;
+	} else if (__builtin_expect(packet_network(a, p) == NULL, 1)) {
+		return true;
+	}
+	return agent_config_lookup_dip(a->config, p->peer) == AGENT_NO_PORT && !packet_is_routed(a, p);
 }
 
 // Equal ports may be those of a "land" packet, and a local DIP may repeat a call to itself.
-static HOT_PATH bool has_usual_source(const struct agent *a, const struct packet *p)
+FOR_EACH_FAMILY bool has_usual_source(const struct agent *a, const struct packet *p, bool is_ip6)
 {
-	if (__builtin_expect(is_unusual(a, p, true), 0) && !may_come(a, p))
+	if (!may_come(a, p, is_ip6))
 		return false;
 	return p->ip.src_port != p->ip.dst_port && !packet_is_from_prober(a, p) && !self_call_is_one(a, p, p->dip) &&
 	       (!a->has_self_calls || agent_config_lookup_dip(a->config, packet_sender(a, p)) == AGENT_NO_PORT);
 }
 
-bool syn_burst_deliver(struct agent *a, struct agent_packet *io)
+// ---- Both directions ----
+
+FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_ip6)
 {
 	const struct agent_config *c = a->config;
 	const struct packet *p = &io->in;
 	const struct packet_target *target = &p->target;
-	struct decision d;
 	if ((p->mark & be16_from(ENCAP_STAND_IN)) != 0)
 		return false;
 	if (target->endpoint == NULL || target->endpoint->as_is || !is_free(a, p->hash) ||
-	    !is_free(a, target->reply_hash) || !has_usual_source(a, p) || !burst_port_takes(a, p->port, p->ip.l3_bytes) ||
-	    agent_config_lookup_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != NULL)
+	    !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
+	    !burst_port_takes(a, p->port, p->ip.l3_bytes) ||
+	    agent_config_lookup_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != NULL ||
+	    (c->has_walls[p->port] && !walls_allow(a, p, FLOW_INBOUND)))
 		return false;
-	decision_begin(&d, p);
-	packet_put_tuple(p, FLOW_INBOUND, &d.tuple);
-	d.tuple.dip = p->dip;
-	d.tuple.dip_port = target->dip_port;
-	if (c->has_walls[p->port] && walls_judge_in(c->walls, &d.tuple, 0) != DROP_NONE)
-		return false;
-	opening_decide(&d, FLOW_SYN, OPENS_NEW);
-	d.hashes[FLOW_REPLY] = target->reply_hash;
-	d.keeps_client = target->endpoint->keeps_clients;
-	if (open_flow(a, io, &d, FLOW_INBOUND))
-		burst_give(a, io, io->frame + p->ip.l3_off, p->ip.l3_bytes, p->port, p->ip.is_ip6);
+	io->reason = DROP_NONE;
+	if (!agent_flows_have_room(a, p->dip) && !make_room(a, io))
+		return true;
+	const struct flow_tuple t = tuple_of(p, FLOW_INBOUND, is_ip6);
+	const uint64_t hashes[] = { [FLOW_INBOUND] = p->hash, [FLOW_REPLY] = target->reply_hash };
+	const uint32_t place = a->flows.free_head;
+	struct flow_entry *flow = commit_add_flow(a, p, &t, FLOW_SYN, hashes, OPENS_NEW);
+	if (flow == NULL)
+		return lack_room(a, io, DROP_NONE);
+	if (target->endpoint->keeps_clients)
+		client_flows_note(&a->flows, flow);
+	translate(a, io, flow, place, FLOW_INBOUND, is_ip6);
+	burst_give(a, io, io->frame + p->ip.l3_off, p->ip.l3_bytes, p->port, is_ip6);
 	return true;
 }
 
-bool syn_burst_send(struct agent *a, struct agent_packet *io)
+FOR_EACH_FAMILY bool send(struct agent *a, struct agent_packet *io, bool is_ip6)
 {
 	const struct packet *p = &io->in;
 	const struct mac *gateway =
-		neighbor_table_select(p->ip.is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->hash >> 32));
-	struct decision d;
-	d.policy = a->snat != NULL && !packet_is_from_vip(p) ? packet_snat(a, p) : NULL;
-	if (d.policy == NULL || gateway == NULL || !is_free(a, p->hash) || p->ip.l3_bytes > a->uplink_mtu ||
+		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->hash >> 32));
+	const struct agent_snat *policy = a->snat != NULL && !packet_is_from_vip(p) ? packet_snat(a, p) : NULL;
+	if (policy == NULL || gateway == NULL || !is_free(a, p->hash) || p->ip.l3_bytes > a->uplink_mtu ||
 	    moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return false;
-	if (__builtin_expect(is_unusual(a, p, false), 0) && !may_leave(a, p))
+	if (!may_leave(a, p, is_ip6) || (walls_are_concerned(a, p, p->port) && !walls_allow(a, p, FLOW_REPLY)))
 		return false;
-	decision_begin(&d, p);
-	packet_put_tuple(p, FLOW_REPLY, &d.tuple);
-	if (walls_are_concerned(a, p, p->port) && walls_judge_out(a->config->walls, &d.tuple) != DROP_NONE)
-		return false;
-	opening_decide(&d, FLOW_SYN_OUT | FLOW_IS_SNAT, OPENS_SNAT);
-	if (open_flow(a, io, &d, FLOW_REPLY)) {
-		eth_put(io->frame, gateway, &a->settings.uplink_mac, p->ip.is_ip6);
-		io->verdict = AGENT_TO_UPLINK;
-	}
+	io->reason = DROP_NONE;
+	if (!agent_flows_have_room(a, p->dip) && !make_room(a, io))
+		return true;
+	struct snat_choice choice;
+	struct flow_tuple chosen = tuple_of(p, FLOW_REPLY, is_ip6);
+	const enum snat_outcome outcome =
+		snat_choose(a->snat, &a->flows, a->config, policy, &chosen, io->held_too_long, &choice);
+	if (outcome != SNAT_CHOSEN)
+		return lack_port(a, io, outcome, &choice);
+	struct flow_tuple t = tuple_of(p, FLOW_REPLY, is_ip6);
+	t.vip = chosen.vip;
+	t.vip_port = chosen.vip_port;
+	const uint64_t hashes[] = { [FLOW_INBOUND] = choice.inbound_hash, [FLOW_REPLY] = p->hash };
+	const uint32_t place = a->flows.free_head;
+	struct flow_entry *flow = commit_add_flow(a, p, &t, FLOW_SYN_OUT | FLOW_IS_SNAT, hashes, OPENS_SNAT);
+	if (flow == NULL)
+		return lack_room(a, io, DROP_NONE);
+	commit_take_port(a, p, flow, &chosen, &choice);
+	translate(a, io, flow, place, FLOW_REPLY, is_ip6);
+	eth_put(io->frame, gateway, &a->settings.uplink_mac, is_ip6);
+	io->verdict = AGENT_TO_UPLINK;
 	return true;
+}
+
+__attribute__((flatten)) bool syn_burst_deliver(struct agent *a, struct agent_packet *io)
+{
+	return io->in.ip.is_ip6 ? deliver(a, io, true) : deliver(a, io, false);
+}
+
+__attribute__((flatten)) bool syn_burst_send(struct agent *a, struct agent_packet *io)
+{
+	return io->in.ip.is_ip6 ? send(a, io, true) : send(a, io, false);
 }

@@ -1,39 +1,64 @@
-// The one place where a packet opens a flow.
+// The one place where a packet opens a flow. The burst path of SYNs takes the same steps without a decision, and the
+// compiler then drops all that a usual SYN does not need.
 #pragma once
 
+#include "hostagent/core/flows/flow_insert.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/conntrack/metering_begin.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/packet/decision.h"
 
-// Gives d->tuple a leased port. False: the packet is held or refused instead.
-static HOT_PATH bool commit_choose_port(const struct agent *a, struct snat *snat, const struct agent_packet *io,
-                                        struct decision *d, struct snat_choice *ret_choice)
+// The packet is held or refused, since SNAT has found no port for it.
+static inline void commit_lack_port(const struct agent_packet *io, struct decision *d, enum snat_outcome outcome,
+                                    const struct snat_choice *choice)
 {
-	const enum snat_outcome outcome =
-		snat_choose(snat, &a->flows, a->config, d->policy, &d->tuple, io->held_too_long, ret_choice);
-	if (outcome == SNAT_CHOSEN) {
-		d->hashes[FLOW_INBOUND] = ret_choice->inbound_hash;
-		if (__builtin_expect(d->tuple.as_is, 0)) { // its reply key depends on the port
-			const struct flow_key reply = flow_tuple_key(&d->tuple, FLOW_REPLY);
-			d->hashes[FLOW_REPLY] = flow_table_hash(&a->flows, &reply);
-		}
-		return true;
-	}
 	d->flow_op = OP_NONE;
 	if (outcome == SNAT_REFUSED) {
 		decide_refusal(&io->in, d, io->held_too_long ? DROP_SNAT_HOLD_TIMEOUT : DROP_SNAT_EXHAUSTED);
 	} else {
 		decide_as_is(d, AGENT_HOLD);
-		d->hold_slot = ret_choice->slot;
+		d->hold_slot = choice->slot;
 	}
-	return false;
 }
 
-static HOT_PATH void commit_note_opening(struct agent *a, const struct decision *d)
+static inline void commit_count_held(struct agent *a, const struct agent_packet *io, const struct decision *d)
+{
+	counter_add(&a->counters.snat_held, d->action == ACTION_AS_IS && !io->was_held);
+}
+
+// Gives d->tuple a leased port. False: the packet is held or refused instead.
+static inline bool commit_choose_port(const struct agent *a, struct snat *snat, const struct agent_packet *io,
+                                      struct decision *d, struct snat_choice *ret_choice)
+{
+	const enum snat_outcome outcome =
+		snat_choose(snat, &a->flows, a->config, d->policy, &d->tuple, io->held_too_long, ret_choice);
+	if (outcome != SNAT_CHOSEN) {
+		commit_lack_port(io, d, outcome, ret_choice);
+		return false;
+	}
+	d->hashes[FLOW_INBOUND] = ret_choice->inbound_hash;
+	if (__builtin_expect(d->tuple.as_is, 0)) { // its reply key depends on the port
+		const struct flow_key reply = flow_tuple_key(&d->tuple, FLOW_REPLY);
+		d->hashes[FLOW_REPLY] = flow_table_hash(&a->flows, &reply);
+	}
+	return true;
+}
+
+// `reason` is DROP_NONE if only the index had no room.
+static inline void commit_lack_room(struct agent *a, const struct packet *p, struct decision *d,
+                                    enum drop_reason reason)
+{
+	if (d->by == BY_ENDPOINT)
+		metering_on_dropped(a, &d->tuple, p, TRAFFIC_LIMITED);
+	if (d->flow_op != OP_TRY_OPEN)
+		decide_drop(d, reason != DROP_NONE ? reason : DROP_FLOW_TABLE_FULL);
+}
+
+static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tuple *t, enum opening opening)
 {
 	struct agent_counters *c = &a->counters;
-	switch ((enum opening)d->opening) {
+	switch (opening) {
 	case OPENS_UNCOUNTED: break;
 	case OPENS_NEW: counter_add(&c->flows_created, 1); break;
 	case OPENS_ADOPTED: counter_add(&c->flows_adopted, 1); break;
@@ -46,10 +71,35 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct decision 
 		break;
 	case OPENS_OTHER_PORT: counter_add(&c->flows_followed, 1); return;
 	}
-	if (d->tuple.shown_port != 0)
+	if (t->shown_port != 0)
 		counter_add(&c->client_ports_changed, 1);
-	if (d->tuple.as_is)
+	if (t->as_is)
 		counter_add(&c->flows_as_is, 1);
+}
+
+// Inserts the flow and counts it, once it has its room and its port. NULL: the index has no room.
+static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct packet *p, const struct flow_tuple *t,
+                                                   uint8_t state, const uint64_t hashes[2], enum opening opening)
+{
+	const uint32_t place = a->flows.free_head;
+	struct flow_entry *flow = flow_table_insert_hashed(&a->flows, t, state, hashes[FLOW_INBOUND], hashes[FLOW_REPLY]);
+	if (__builtin_expect(flow == NULL, 0))
+		return NULL;
+	const struct flow_entry copy = flow_entry_of(t, state); // of which the compiler knows more
+	agent_flow_began(a, &copy);
+	metering_on_opened(a, &copy, place, opening != OPENS_OTHER_PORT ? p : NULL);
+	commit_note_opening(a, t, opening);
+	if (t->remote_port == FASTPATH_PORT && opening != OPENS_SELF_CALL)
+		fastpath_watch(a, flow);
+	return flow;
+}
+
+static HOT_PATH void commit_take_port(struct agent *a, const struct packet *p, struct flow_entry *flow,
+                                      const struct flow_tuple *t, const struct snat_choice *choice)
+{
+	snat_flow_began(a->snat, t, choice);
+	if (a->fastpath != NULL && t->remote_port != FASTPATH_PORT)
+		fastpath_on_begun(a, p, flow);
 }
 
 // NULL: there is no room or no port, and the decision says what becomes of the packet.
@@ -59,31 +109,19 @@ static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct age
 	struct snat_choice choice;
 	const enum drop_reason no_room = agent_flows_make_room(a, &d->tuple, d->by == BY_ENDPOINT);
 	if (no_room == DROP_NONE && is_snat && !commit_choose_port(a, a->snat, io, d, &choice)) {
-		counter_add(&a->counters.snat_held, d->action == ACTION_AS_IS && !io->was_held);
+		commit_count_held(a, io, d);
 		return NULL;
 	}
 	struct flow_entry *flow =
-		no_room != DROP_NONE
-			? NULL
-			: flow_table_insert_hashed(&a->flows, &d->tuple, d->state, d->hashes[FLOW_INBOUND], d->hashes[FLOW_REPLY]);
+		no_room == DROP_NONE ? commit_add_flow(a, &io->in, &d->tuple, d->state, d->hashes, d->opening) : NULL;
 	if (__builtin_expect(flow == NULL, 0)) {
-		if (d->by == BY_ENDPOINT)
-			metering_on_dropped(a, &d->tuple, &io->in, TRAFFIC_LIMITED);
-		if (d->flow_op != OP_TRY_OPEN)
-			decide_drop(d, no_room != DROP_NONE ? no_room : DROP_FLOW_TABLE_FULL);
+		commit_lack_room(a, &io->in, d, no_room);
 		return NULL;
 	}
 	if (is_snat)
-		snat_flow_began(a->snat, &d->tuple, &choice);
-	agent_flow_began(a, flow);
-	metering_on_opened(a, flow, d->opening != OPENS_OTHER_PORT ? &io->in : NULL);
-	commit_note_opening(a, d);
+		commit_take_port(a, &io->in, flow, &d->tuple, &choice);
 	if (d->keeps_client)
 		client_flows_note(&a->flows, flow);
-	if (flow->remote_port == FASTPATH_PORT && d->opening != OPENS_SELF_CALL)
-		fastpath_watch(a, flow);
-	else if (is_snat && a->fastpath != NULL)
-		fastpath_on_begun(a, &io->in, flow);
 	d->flow = flow;
 	return flow;
 }

@@ -28,7 +28,7 @@ static inline enum flow_direction flow_opposite(enum flow_direction direction)
 	return direction == FLOW_INBOUND ? FLOW_REPLY : FLOW_INBOUND;
 }
 
-static inline void agent_flow_began(struct agent *a, const struct flow_entry *e)
+static HOT_PATH void agent_flow_began(struct agent *a, const struct flow_entry *e)
 {
 	dip_flows_add(&a->dip_flows, e->dip, flow_entry_is_balanced(e), flow_entry_is_evictable(e));
 	if (__builtin_expect(agent_flow_is_over(e), 0))

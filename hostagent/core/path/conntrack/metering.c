@@ -1,52 +1,18 @@
 #include "hostagent/core/path/conntrack/metering.h"
 
-#include "hostagent/core/path/packet/addresses.h"
+#include "hostagent/core/path/conntrack/metering_begin.h"
 
 #define ROUND_US 1000000u
-#define TICK_US 32u
-#define TICK_BITS 19u // they wrap after 16 s
-#define TICK_MASK ((1u << TICK_BITS) - 1)
 #define RETRANSMIT_US 750000u // no TCP sends its SYN again much sooner than after 1 s (RFC 6298 section 2.1)
-
-#define OPEN_STATES                                                                                             \
-	(1u << FLOW_ESTABLISHED | 1u << FLOW_FIN_IN | 1u << FLOW_FIN_OUT | 1u << FLOW_DISPUTED | 1u << FLOW_ASKED | \
-	 1u << FLOW_UDP | 1u << FLOW_UDP_IN | 1u << FLOW_UDP_DOUBTED | 1u << FLOW_ICMP | FLOW_QUERY_STATES)
-
-enum phase { PHASE_DONE, PHASE_NO_METER_YET, PHASE_ASKED, PHASE_ANSWERED };
-
-// A flow's word in flow_table.handshakes.
-struct __attribute__((may_alias)) handshake {
-	uint32_t phase : 2; // enum phase
-	uint32_t is_open : 1; // it counts among the meter's open ones
-	uint32_t credibility : 2; // enum credibility, should it time out
-	uint32_t isn : 8; // the lowest bits of the client's
-	uint32_t begun : TICK_BITS; // after the handshake: metering_on_client_end
-};
 
 static struct handshake *handshake_of(const struct agent *a, const struct flow_entry *e)
 {
-	return (struct handshake *)&a->flows.handshakes[e - a->flows.entries];
-}
-
-static uint32_t ticks_of(struct mono_time time)
-{
-	return (uint32_t)(time.us / TICK_US);
+	return handshake_at(a, (size_t)(e - a->flows.entries));
 }
 
 static uint32_t age_us(const struct handshake *h, struct mono_time now)
 {
-	return ((ticks_of(now) - h->begun) & TICK_MASK) * TICK_US;
-}
-
-// Operating systems offer at least MSS, window scaling and SACK. Scanners and floods mostly send no option, or only the MSS.
-static bool looks_like_a_client(const struct packet *p)
-{
-	return p->ip.protocol != IP_PROTO_TCP || (packet_tcp(p)->data_offset >> 4) * 4u >= sizeof(struct tcp_header) + 12;
-}
-
-static uint32_t isn_of(const struct packet *p)
-{
-	return p->ip.protocol == IP_PROTO_TCP ? be32_to(packet_tcp(p)->seq) : 0;
+	return ((handshake_ticks(now) - h->begun) & TICK_MASK) * TICK_US;
 }
 
 static uint64_t hash_client(const struct agent *a, struct addr_ref client, uint16_t meter)
@@ -56,76 +22,9 @@ static uint64_t hash_client(const struct agent *a, struct addr_ref client, uint1
 
 // ---- Meters of flows ----
 
-static HOT_PATH struct meter_key endpoint_key(const struct agent *a, struct addr_ref vip, be16 port,
-                                              uint8_t ip_protocol, struct addr_ref dip)
-{
-	const uint8_t protocol =
-		__builtin_expect(ip_protocol == IP_PROTO_TCP, 1) ? IP_PROTO_TCP : ip_protocol_of_endpoint(ip_protocol);
-	if (a->config->ranges.n > 0)
-		port = agent_config_first_port(a->config, vip, port, protocol);
-	return (struct meter_key){ vip, dip, port, protocol, TRAFFIC_OF_ENDPOINT };
-}
-
-static HOT_PATH bool is_open(const struct flow_entry *e)
-{
-	return (OPEN_STATES >> flow_entry_state(e) & 1) != 0;
-}
-
-static HOT_PATH struct meter_key key_of_flow(const struct agent *a, const struct flow_entry *e)
-{
-	if (flow_entry_is_begun_by_vm(e))
-		return (struct meter_key){ .vip = e->vip, .dip = e->dip, .kind = TRAFFIC_OF_SNAT };
-	if (whole_has_flow(a, e))
-		return (struct meter_key){ .vip = e->vip, .dip = e->dip, .kind = TRAFFIC_OF_WHOLE };
-	return endpoint_key(a, e->vip, e->vip_port, flow_entry_protocol(e), e->dip);
-}
-
-// NULL: there is no room.
-static HOT_PATH struct meter *join_meter(struct agent *a, const struct flow_entry *e)
-{
-	const uint16_t number = meters_get(a->meters, a->config, key_of_flow(a, e));
-	if (number == METER_NONE) {
-		counter_add(&a->counters.flows_unmetered, 1);
-		return NULL;
-	}
-	struct meter *meter = &a->meters->items[number];
-	meter->n_flows++;
-	meter->counts.open += is_open(e);
-	a->flows.meters[e - a->flows.entries] = number;
-	return meter;
-}
-
-static HOT_PATH void count_datagram_flow(struct agent *a, const struct flow_entry *e, uint32_t change)
-{
-	if (e->protocol != IP_PROTO_TCP && a->meters != NULL)
-		a->meters->n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += change;
-}
-
-void metering_on_opened(struct agent *a, const struct flow_entry *e, const struct packet *first)
-{
-	count_datagram_flow(a, e, 1);
-	struct meter *meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip) ? join_meter(a, e) : NULL;
-	if (meter == NULL)
-		return;
-	if (first == NULL || meter->key.kind == TRAFFIC_OF_WHOLE || (e->state != FLOW_SYN && e->state != FLOW_UDP_IN)) {
-		meter->counts.begun += flow_entry_is_begun_by_vm(e);
-		*handshake_of(a, e) = (struct handshake){ .is_open = is_open(e) };
-		return;
-	}
-	meter->counts.begun++;
-	meter->n_pending++;
-	a->meters->n_waiting_flows++;
-	*handshake_of(a, e) =
-		(struct handshake){ .phase = PHASE_ASKED,
-		                    .is_open = e->state == FLOW_UDP_IN,
-		                    .credibility = looks_like_a_client(first) ? CREDIBLE_HARDLY : CREDIBLE_NOT,
-		                    .isn = (uint8_t)isn_of(first),
-		                    .begun = ticks_of(a->now) & TICK_MASK };
-}
-
 void metering_on_adopted(struct agent *a, const struct flow_entry *e)
 {
-	count_datagram_flow(a, e, 1);
+	metering_count_datagram_flow(a, e, 1);
 	const bool wants_meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip);
 	a->flows.meters[e - a->flows.entries] = METER_NONE;
 	*handshake_of(a, e) = (struct handshake){ .phase = wants_meter ? PHASE_NO_METER_YET : PHASE_DONE };
@@ -141,7 +40,7 @@ uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct ad
 
 uint16_t metering_meter_of_endpoint(struct agent *a, const struct flow_tuple *t)
 {
-	const struct meter_key key = endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip);
+	const struct meter_key key = metering_endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip);
 	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
 }
 
@@ -296,8 +195,8 @@ void metering_on_state(struct agent *a, const struct flow_entry *e)
 	if (number == METER_NONE)
 		return;
 	struct handshake *h = handshake_of(a, e);
-	a->meters->items[number].counts.open += (uint64_t)is_open(e) - h->is_open;
-	h->is_open = is_open(e);
+	a->meters->items[number].counts.open += (uint64_t)metering_is_open(e) - h->is_open;
+	h->is_open = metering_is_open(e);
 	if (h->phase != PHASE_DONE)
 		follow_handshake(a, e, h);
 }
@@ -309,7 +208,7 @@ void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct p
 	struct handshake *h = handshake_of(a, e);
 	if (h->phase < PHASE_ASKED || h->credibility != CREDIBLE_HARDLY)
 		return;
-	const bool is_same = h->isn == (uint8_t)isn_of(p);
+	const bool is_same = h->isn == (uint8_t)metering_isn_of(p, IP_PROTO_TCP);
 	if (is_same && age_us(h, a->now) >= RETRANSMIT_US)
 		h->credibility = CREDIBLE_SURELY;
 	else if (!is_same || !flow_entry_is_as_is(e))
@@ -337,7 +236,7 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e)
 {
 	struct handshake *h = handshake_of(a, e);
 	const uint16_t number = metering_meter_of(a, e);
-	count_datagram_flow(a, e, UINT32_MAX);
+	metering_count_datagram_flow(a, e, UINT32_MAX);
 	if (h->phase == PHASE_NO_METER_YET)
 		stop_waiting(a, h);
 	else if (h->phase != PHASE_DONE)
@@ -356,7 +255,8 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
 	if (a->meters == NULL || (is_tcp && !tcp_is_syn(p->ip.tcp_flags)))
 		return;
-	const uint64_t attempt = hash_mix64(p->hash + (is_tcp ? isn_of(p) : a->flows.now_s / EVIDENCE_PERIOD_S));
+	const uint64_t attempt =
+		hash_mix64(p->hash + (is_tcp ? metering_isn_of(p, IP_PROTO_TCP) : a->flows.now_s / EVIDENCE_PERIOD_S));
 	const uint16_t number = metering_meter_of_endpoint(a, t);
 	if (number == METER_NONE || recent_note(&a->meters->dropped, attempt))
 		return;
@@ -365,7 +265,8 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 	a->meters->items[number].counts.begun++;
 	note_failure(a, number, t->remote,
 	             (struct failed_attempt){ .outcome = outcome,
-	                                      .credibility = looks_like_a_client(p) ? at_best : CREDIBLE_NOT,
+	                                      .credibility =
+	                                          metering_looks_like_a_client(p, p->ip.protocol) ? at_best : CREDIBLE_NOT,
 	                                      .begun = a->now });
 }
 
@@ -379,7 +280,7 @@ static void tend_flow(struct agent *a, const struct flow_entry *e)
 			give_up(a, e, h->credibility);
 	} else if (agent_config_lookup_dip(a->config, e->dip) != AGENT_NO_PORT) {
 		stop_waiting(a, h);
-		h->is_open = join_meter(a, e) != NULL && is_open(e);
+		h->is_open = metering_join(a, e, (uint32_t)(e - a->flows.entries)) != NULL && metering_is_open(e);
 	}
 }
 

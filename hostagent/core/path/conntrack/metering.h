@@ -72,8 +72,6 @@ static HOT_PATH void metering_count_whole(struct agent *a, const struct agent_wh
 void metering_on_first_fragment(struct agent *a, const struct flow_entry *e);
 uint16_t metering_meter_of_fragment(struct agent *a, struct addr_ref vip, struct addr_ref dip);
 
-// `first`: the packet with which its connection begins; NULL: it began earlier.
-void metering_on_opened(struct agent *a, const struct flow_entry *e, const struct packet *first);
 void metering_on_adopted(struct agent *a, const struct flow_entry *e);
 void metering_on_removed(struct agent *a, const struct flow_entry *e);
 

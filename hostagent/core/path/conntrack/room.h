@@ -31,17 +31,22 @@ static inline uint32_t agent_flows_early(uint32_t limit)
 	return limit - limit / 32;
 }
 
-// The same when a quota or the table is nearly used up.
+// As agent_flows_make_room, when a quota or the table is nearly used up.
 enum drop_reason agent_flows_give_way(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint);
+
+static inline bool agent_flows_have_room(struct agent *a, struct addr_ref dip)
+{
+	const uint32_t at = dip_flows_place(&a->dip_flows, dip);
+	const bool has_room = a->dip_flows.n_evictable[at] < agent_flows_early(a->settings.max_dip_evictable) &&
+	                      a->dip_flows.n_flows[at] < a->settings.max_dip_flows &&
+	                      a->flows.n_flows < agent_flows_early(a->flows.capacity);
+	return __builtin_expect(has_room, 1);
+}
 
 // Makes room for one more flow, at the expense of whom the picture above says. DROP_NONE: there is room.
 static inline enum drop_reason agent_flows_make_room(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint)
 {
-	uint32_t at = dip_flows_place(&a->dip_flows, t->dip);
-	bool has_room = a->dip_flows.n_evictable[at] < agent_flows_early(a->settings.max_dip_evictable) &&
-	                a->dip_flows.n_flows[at] < a->settings.max_dip_flows &&
-	                a->flows.n_flows < agent_flows_early(a->flows.capacity);
-	return __builtin_expect(has_room, 1) ? DROP_NONE : agent_flows_give_way(a, t, is_to_endpoint);
+	return agent_flows_have_room(a, t->dip) ? DROP_NONE : agent_flows_give_way(a, t, is_to_endpoint);
 }
 
 static inline bool agent_flows_were_refused(const struct agent *a)

@@ -256,7 +256,7 @@ static void explain_reply(struct agent_explainer *x, const struct agent *a, stru
 	decision_begin(&d, p);
 	d.flow = decision_spares(first, lookup_flow(a, p));
 	if (decision_opens(first)) {
-		opened = rewrite_entry_of(&first->tuple, first->state);
+		opened = flow_entry_of(&first->tuple, first->state);
 		d.flow = &opened;
 	}
 	if (local_is_concerned(p))

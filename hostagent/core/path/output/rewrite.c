@@ -11,25 +11,10 @@
 
 // ---- Translation ----
 
-struct flow_entry rewrite_entry_of(const struct flow_tuple *t, uint8_t state)
-{
-	struct flow_entry e = { .dip = t->dip,
-		                    .remote = t->remote,
-		                    .vip = t->vip,
-		                    .dip_port = t->dip_port,
-		                    .remote_port = t->remote_port,
-		                    .vip_port = t->vip_port,
-		                    .protocol = t->protocol,
-		                    .state = state };
-	if (t->shown_port != 0 || t->as_is)
-		flow_entry_escape(&e, t);
-	return e;
-}
-
 // By a table of one flow, so that the bytes are those that a real flow gives.
 static void translate(const struct agent *a, struct agent_packet *io, const struct flow_tuple *t)
 {
-	struct flow_entry entry = rewrite_entry_of(t, FLOW_ESTABLISHED);
+	struct flow_entry entry = flow_entry_of(t, FLOW_ESTABLISHED);
 	struct flow_addrs addrs;
 	const struct flow_table table = { .entries = &entry, .handles = a->flows.handles, .addrs6 = &addrs };
 	addr_handles_expand(agent_handles(a), t->vip, addrs.vip);

@@ -38,9 +38,6 @@ static inline uint16_t rewrite_mss(const struct agent *a, uint16_t port, struct 
 	return (uint16_t)(mtu > headers && mtu - headers < mss ? mtu - headers : mss);
 }
 
-// The entry that a flow would have, outside of any table and without its deltas.
-struct flow_entry rewrite_entry_of(const struct flow_tuple *t, uint8_t state);
-
 // Any rewrite. It may still drop the packet.
 void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decision *d);
 

@@ -227,8 +227,10 @@ static HOT_PATH bool packet_is_forwarded(const struct agent *a, const struct pac
 // Must a VM's packet take a tunnel to a member, unless it belongs to a translated flow?
 static HOT_PATH bool packet_is_routed(const struct agent *a, const struct packet *p)
 {
-	return __builtin_expect(packet_network(a, p) != NULL, 0) && (!packet_is_from_vip(p) || packet_is_forwarded(a, p)) &&
-	       routes_find_next_hop(a, p) != NULL;
+	const struct agent_network *n = packet_network(a, p);
+	if (__builtin_expect(n == NULL, 1) || (n->routes == NULL && !agent_network_has(n, packet_dst(p), p->ip.is_ip6)))
+		return false;
+	return (!packet_is_from_vip(p) || packet_is_forwarded(a, p)) && routes_find_next_hop(a, p) != NULL;
 }
 
 // ---- SNAT and endpoints ----

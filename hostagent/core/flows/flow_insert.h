@@ -1,0 +1,98 @@
+// How a flow enters the table (flow_table.h). It is inline, so that the burst path of SYNs pays for no other kind of
+// flow.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "common/base/check.h"
+#include "hostagent/core/flows/flow_table_layout.h"
+#include "hostagent/core/flows/rewrite.h"
+
+// ---- The index ----
+
+bool flow_index_put_elsewhere(struct flow_table *t, uint64_t hash, uint32_t ref);
+void flow_index_take(struct flow_table *t, uint64_t hash, uint32_t ref);
+
+static inline uint32_t flow_index_ref(uint32_t entry_idx, enum flow_direction direction)
+{
+	return entry_idx << 2 | (uint32_t)direction;
+}
+
+static HOT_PATH bool flow_bucket_put(struct flow_bucket *b, uint16_t signature, uint32_t ref)
+{
+	uint32_t empty = flow_bucket_match(b, 0);
+	if (__builtin_expect(empty == 0, 0))
+		return false;
+	uint32_t slot = flow_match_slot(empty);
+	b->signatures[slot] = signature;
+	b->refs[slot] = ref;
+	return true;
+}
+
+static HOT_PATH bool flow_index_put(struct flow_table *t, uint64_t hash, uint32_t ref)
+{
+	return flow_bucket_put(flow_table_bucket(t, hash), flow_signature(hash), ref) ||
+	       flow_index_put_elsewhere(t, hash, ref);
+}
+
+// Puts both keys of an entry into the index. False: there is no room.
+static HOT_PATH bool flow_table_index_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash,
+                                           uint64_t reply_hash)
+{
+	if (!flow_index_put(t, inbound_hash, flow_index_ref(entry_idx, FLOW_INBOUND)))
+		return false;
+	if (flow_index_put(t, reply_hash, flow_index_ref(entry_idx, FLOW_REPLY)))
+		return true;
+	flow_index_take(t, inbound_hash, flow_index_ref(entry_idx, FLOW_INBOUND));
+	return false;
+}
+
+// ---- The entry ----
+
+static inline uint32_t flow_check_of_hashes(uint64_t inbound_hash, uint64_t reply_hash)
+{
+	return (uint32_t)(inbound_hash ^ (inbound_hash >> 32)) + (uint32_t)(reply_hash ^ (reply_hash >> 29));
+}
+
+// Adds what an entry needs unless it is a plain one over IPv4: its whole addresses, its escape and its deltas.
+void flow_entry_complete(struct flow_table *t, struct flow_entry *e, const uint8_t *remote6, be16 shown_port,
+                         bool as_is);
+
+// As flow_table_insert, when the hashes of its keys are known already.
+static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct flow_tuple *tuple,
+                                                            uint32_t state, uint64_t inbound_hash, uint64_t reply_hash)
+{
+	CHECK((state & ~FLOW_IS_SNAT) > FLOW_FREE && (state & ~FLOW_IS_SNAT) < FLOW_STATE_COUNT);
+	const uint32_t entry_idx = t->free_head;
+	if (entry_idx == NO_ENTRY || (tuple->remote6 != NULL && t->lacks_room6) ||
+	    !flow_table_index_both(t, entry_idx, inbound_hash, reply_hash))
+		return NULL;
+	struct flow_entry *e = &t->entries[entry_idx];
+	const uint32_t next = e->next_free;
+	if (next != NO_ENTRY) {
+		cache_prefetch(&t->entries[next]);
+		cache_prefetch(&t->handshakes[next]);
+		cache_prefetch(&t->meters[next]);
+	}
+	t->free_head = next;
+	e->dip = tuple->dip;
+	e->remote = tuple->remote;
+	e->vip = tuple->vip;
+	e->dip_port = tuple->dip_port;
+	e->remote_port = tuple->remote_port;
+	e->vip_port = tuple->vip_port;
+	e->protocol = tuple->protocol;
+	e->seen_s = t->now_s;
+	e->check = flow_check_of_hashes(inbound_hash, reply_hash);
+	if (tuple->remote6 != NULL || tuple->protocol == IP_PROTO_ICMP || tuple->shown_port + tuple->as_is != 0)
+		flow_entry_complete(t, e, tuple->remote6, tuple->shown_port, tuple->as_is);
+	else
+		flow_entry_put_deltas(e, flow_entry_make_deltas4(e));
+	if (entry_idx >= t->high_water)
+		t->high_water = entry_idx + 1;
+	t->n_flows++;
+	flow_table_note_at(t, entry_idx);
+	atomic_signal_fence(memory_order_release); // killed before this store: there never was such a flow
+	e->state = (uint8_t)state;
+	return e;
+}
