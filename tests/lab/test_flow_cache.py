@@ -87,6 +87,12 @@ class CacheTest(SharingTest):
             before = self.lab.counters("host", "server1")["cache_opened"]
             eventually(lambda: self.visit(vip, 10, [kind]) or self.lab.counters("host", "server1")["cache_opened"] > before + 10, "the filters open flows")
 
+    def turn_off(self, program):
+        path = pathlib.Path(self.lab.directory, "server1", f"{program.removeprefix('ananta-')}.json")
+        config = json.loads(path.read_text())
+        config["uplink"]["cache_entries"] = 0
+        path.write_text(json.dumps(config))
+
     def assert_dropped(self, ends, kind, reason):
         """The very next datagram must meet the change, since the nodes have acknowledged it."""
         before = self.lab.counters(kind, "server1")[reason]
@@ -205,10 +211,7 @@ class Promises(CacheTest):
     def test_one_field_turns_it_off(self):
         self.stop_all()
         for program in PROGRAMS:
-            path = pathlib.Path(self.lab.directory, "server1", f"{program.removeprefix('ananta-')}.json")
-            config = json.loads(path.read_text())
-            config["uplink"]["cache_entries"] = 0
-            path.write_text(json.dumps(config))
+            self.turn_off(program)
             self.start(program)
         ends = self.connect(self.vips[0])
         self.talk(ends, 200)
@@ -283,6 +286,7 @@ class DebiansKernels(GuestTest, CacheTest):
         guest = self.boot(version)
         self.assertRegex(guest.run("uname -r").stdout, rf"^{version}\.")
         self.share(guest, "card", "true")
+        self.assertNotIn("BPF program load failed", guest.run("cat /mux.log /agent.log").stdout)
         data = hashlib.shake_128().digest(1 << 15)
         for mux, vip in itertools.product((ONE, TWO), self.vips):
             self.publish(mux=mux)
@@ -301,7 +305,11 @@ class DebiansKernels(GuestTest, CacheTest):
                     self.assertEqual(stream.read(1), b"!")
                     self.socket("client1", vip).connect((vip, 80))
                     guest.run("kill -CONT $(cat /mux.pid /agent.pid)")
-        self.assertNotIn("no-flow-cache", guest.run("cat /mux.log /agent.log").stdout)
+        guest.run("kill -9 $(cat /mux.pid /agent.pid); ip address flush dev card")
+        eventually(lambda: guest.run("ananta-mux --clean-up && ananta-agent --clean-up"), "the programs have ended")
+        for program in PROGRAMS:
+            self.turn_off(program)
+        self.share(guest, "card", "true")  # the filters then lack the cache's maps
 
     def test_linux_6_1(self):
         self.check("6.1")

@@ -25,7 +25,7 @@ struct way {
 static __always_inline __u32 follow_pin(const struct visit *v, __u32 is_ip6, __u32 *ret_hint)
 {
 	const struct cache_board *board = find_board();
-	if (board == NULL || !board->has_pins)
+	if (settings.n_pin_sets == 0 || board == NULL || !board->has_pins) // Linux 6.1 checks this for an agent, too
 		return 0;
 	const __u64 hash = hash_flow(&v->key, (int)is_ip6, false);
 	struct cache_pins *s = bpf_map_lookup_elem(&cache_pins, &(__u32){ (__u64)(__u32)hash * settings.n_pin_sets >> 32 });
