@@ -246,6 +246,20 @@ START_TEST(a_deny_stops_a_flow_that_the_worker_has_not_heard_of_yet)
 	end();
 }
 
+START_TEST(a_datagram_that_an_earlier_owner_may_know_opens_no_flow)
+{
+	begin();
+	warm_both_ports();
+	for (int i = 0; i < 2; i++) {
+		fixture_change(i == 0 ? &plain : &cached, fixture_cluster());
+		const char *const owners[] = { addr("10.1.2.11"), addr(MACHINE), NULL };
+		fixture_change(i == 0 ? &plain : &cached, fixture_history(addr(VIP), IP_PROTO_UDP, 53, owners));
+	}
+	flow_cache_review(rig.cache);
+	ck_assert(!step(&(struct talk){ 1, 1000, IP_PROTO_UDP, .script = "D" }));
+	end();
+}
+
 START_TEST(the_worker_gets_the_packets_that_find_the_ring_of_reports_full)
 {
 	begin();
@@ -319,6 +333,7 @@ int main(void)
 {
 	const TTest *const tests[] = { short_connections_questions_and_floods_never_reach_the_worker,
 		                           a_deny_stops_a_flow_that_the_worker_has_not_heard_of_yet,
+		                           a_datagram_that_an_earlier_owner_may_know_opens_no_flow,
 		                           the_worker_gets_the_packets_that_find_the_ring_of_reports_full,
 		                           random_conversations_end_alike_whenever_the_worker_reads_its_reports,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };

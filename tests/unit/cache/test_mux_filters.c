@@ -240,14 +240,15 @@ START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 	steering_fini(&rig.steering);
 }
 
-// The last byte of the DIP to which the filters send this segment.
+// The last byte of the DIP to which the filters send this segment. Only one with PSH has data.
 static uint8_t dip_of(uint16_t client_port, uint8_t flags, uint32_t seq)
 {
 	const struct test_tuple t = {
 		.src = "198.51.100.7", .dst = "203.0.113.10", .src_port = client_port, .dst_port = 80
 	};
-	struct test_frame frame = test_tcp(&t, flags, NULL, 10);
-	((struct tcp_header *)(test_data(&frame) + ETH_BYTES + IP4_BYTES))->seq = be32_from(seq);
+	struct test_frame frame = test_tcp(&t, flags, NULL, (flags & TCP_PSH) != 0 ? 10 : 0);
+	struct tcp_header *tcp = (struct tcp_header *)(test_data(&frame) + ETH_BYTES + IP4_BYTES);
+	tcp->seq = tcp->ack = be32_from(seq);
 	ck_assert(rig_run(&rig, &frame, 0));
 	return test_data(&frame)[ETH_BYTES + IP4_BYTES - 1];
 }
@@ -279,9 +280,11 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 	for (uint32_t seq = 100; seq < 200; seq += 10) {
 		ck_assert(dip_of(1, TCP_ACK, seq) == 1 && dip_of(2, TCP_ACK, seq) == 1);
 		age_waiters(200);
+		ck_assert(dip_of(1, TCP_ACK | TCP_PSH, seq) == 1); // the next request has the numbers of that ACK
+		age_waiters(200);
 	}
 	ck_assert(dip_of(3, TCP_SYN, 1) == 2 && dip_of(3, TCP_ACK, 2) == 2);
-	ck_assert(dip_of(1, TCP_ACK, 190) == 2 && dip_of(1, TCP_ACK, 200) == 2 && dip_of(2, TCP_ACK, 200) == 1);
+	ck_assert(dip_of(1, TCP_ACK | TCP_PSH, 190) == 2 && dip_of(1, TCP_ACK, 200) == 2 && dip_of(2, TCP_ACK, 200) == 1);
 	mux_cache_destroy(cache);
 	fixture_destroy(mux);
 	keyed_array_fini(&avoided.dips);
