@@ -189,6 +189,7 @@ struct cache_report {
 	uint64_t number; // counts from 1, and is written last
 };
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the writers and the reader of reports share no line
 struct cache_board {
 	uint64_t hash_seed; // a struct flow_hash_key
 	uint64_t hash_of_identifier;

@@ -56,7 +56,6 @@ def headlines(run: Run) -> Table:
     return [["measured", "result"],
             ["default installation: a TCP stream", f"upload {site['upload']} and download {site['download']} times nftables' NAT"],
             ["its HTTP requests on 64, one and new connections", f"{site['requests']}, {site['single']} and {site['connections']} times"],
-            ["its new connections beside a SYN flood, and UDP from new clients", f"{site['flooded']} and {site['datagrams']} times"],
             ["its CPU time at 1 Gbit/s and 4,000 requests/s", f"{site['stream-cpu']} and {site['requests-cpu']} times"],
             ["one mux core, 64-byte frames, lossless through a shared-memory port",
              f"{number(memif[OURS].median)} Mpps, {number(ratio(memif, OURS, 'testpmd'))} times DPDK's testpmd"],
