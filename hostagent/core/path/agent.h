@@ -78,7 +78,7 @@ void agent_set_now(struct agent *a, struct mono_time now);
 // Frames from the uplink; n up to AGENT_BURST. Verdicts are in the packets.
 void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n);
 
-// Frames from VM ports (packets[i].port).
+// The same for frames from VM ports (packets[i].port).
 void agent_outbound(struct agent *a, struct agent_packet *packets, uint32_t n);
 
 // The two above call these twins if the CPU has AVX2. CMake compiles them from the same files (ananta_compile_twice).
