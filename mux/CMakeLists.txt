@@ -45,6 +45,7 @@ ananta_pure_library(mux_core SOURCES
   core/segment/election.c
   core/segment/hello.c
   core/segment/keepers.c
+  core/segment/ranking.c
   core/segment/segment.c
   core/tables/dip_users.c
   core/tables/endpoint_table.c

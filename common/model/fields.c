@@ -256,6 +256,7 @@ static const struct field_word when_all_down[] = {
 static const struct field_word announce_words[] = {
 	{ "default", ANNOUNCE_DEFAULT }, { "bgp", ANNOUNCE_BGP }, { "segment", ANNOUNCE_SEGMENT }, { NULL, 0 }
 };
+static const struct field_word serve_words[] = { { "all", false }, { "holder", true }, { NULL, 0 } };
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
 
 static const struct field label_fields[] = {
@@ -278,6 +279,11 @@ static const struct field vip_fields[] = {
 	  .since = "0.3.0", .feature = FEATURE_SEGMENT, .otherwise = "`default`: the setting `vips.announce`",
 	  .if_null = "the setting vips.announce decides where it is announced; if that is intended, omit it",
 	  .text = "`bgp`: muxes announce a route. `segment`: one mux [answers ARP or ND](../guides/segment.md)" },
+	{ "serve", .type = FIELD_WORD, AT(vip_config, stays_at_holder), .words = serve_words, .example = "\"holder\"",
+	  .since = "0.5.0", .feature = FEATURE_HOLDER, .is_alternative = true,
+	  .if_null = "all backends get connections, and none stands by; if that is intended, omit it",
+	  .text = "`holder`: only the server that holds the address [gets new connections](../guides/holder.md), and the "
+	          "others stand by. It cannot be combined with `snat` or `vm`" },
 	{ "name", .type = FIELD_TEXT, AT(vip_config, name), .example = "\"prod/shop/web\"", .since = "0.3.0",
 	  .feature = FEATURE_POOLS,
 	  .text = "A-Z a-z 0-9 . _ - / with at least one letter. A tenant has one VIP of each family under a name" },

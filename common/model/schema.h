@@ -35,7 +35,7 @@
 #define SCHEMA_CALLERS 11 // access tokens and gateways
 #define SCHEMA_EVENT_TEXTS 12 // plainer texts for the events of VIPs and endpoints, which are part of the state
 #define SCHEMA_STAYS 13 // of 0.4.0: SNAT requests and blocks of outside addresses stay right when a VM moves
-#define SCHEMA_SEAMS 14 // of 0.5.0: the behaviour of 0.3.0, and the policies of undefined domains
+#define SCHEMA_SEAMS 14 // of 0.5.0: the behaviour of 0.3.0, policies of undefined domains, `serve`, and outliers
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
 #define SCHEMA_KNOWN 14

@@ -18,6 +18,8 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(HOLDER, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "the value `holder` of `serve`", \
+	  "serve: all programs must support this value") \
 	X(RELEASE_0_3_0, SCHEMA_SEAMS, 0, RAISES, "the value `0.3.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(NETWORKS, SCHEMA_STAYS, SCHEMA_STAYS, RAISES, "private networks", "networks: all programs must support them") \

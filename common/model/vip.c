@@ -553,6 +553,12 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 			err, ERR_INVALID,
 			"when_all_down: \"withdraw\" would cut the outbound connections of \"%s\"; use another VIP for those",
 			has_vm ? "vm" : "snat");
+	if (vip->stays_at_holder && (has_vm || vip->n_snat_dips > 0))
+		return error_set(
+			err, ERR_INVALID,
+			"serve: \"holder\" cannot be combined with \"%s\", whose packets must reach other servers; use "
+			"another VIP for that",
+			has_vm ? "vm" : "snat");
 	code = validate_endpoints(vip, err);
 	if (code == 0 && has_vm)
 		code = validate_vm(vip, err);

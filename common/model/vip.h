@@ -174,6 +174,7 @@ struct vip_config {
 	uint8_t when_all_down; // enum all_down
 	bool refuses_other_ports; // what comes for no endpoint and no lease is refused, instead of dropped in silence
 	uint8_t announce; // enum announce; store_is_on_segment says what holds
+	bool stays_at_holder; // a mux gives new connections to the backends on its own server, as long as one is usable
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre
 	uint32_t idle_tcp_s; // after which an agent forgets an established connection; 0: as flow_state.h says
 	uint32_t idle_udp_s; // likewise a flow of UDP, or of another protocol without connections

@@ -590,6 +590,8 @@ ROWS(announce_status) = {
 	{ LIST(FIELD_ARRAY, announce_status, network_prefixes), .most = LIMIT_NETWORK_PREFIXES, .is_closed = true,
 	  .record = &prefix_record },
 	{ NUMBER(announce_status, segment_vips) },
+	{ NUMBER(announce_status, holder_vips) },
+	{ ADDR_OR_NONE(announce_status, tunnelled_vip) },
 	{ NUMBER(announce_status, held_vips) },
 	{ LIST(FIELD_ADDRS, announce_status, held), .most = ANNOUNCE_HELD_MAX },
 	{ LIST(FIELD_ADDRS, announce_status, unheard), .most = ANNOUNCE_UNHEARD_MAX },
@@ -899,14 +901,23 @@ ROWS(rollback) = {
 RECORD_OF(rollback, "a rollback");
 
 ROWS(vip_edit) = {
-	{ ADDR(vip_edit, vip) },           { NUMBER(vip_edit, kind) },
-	{ FLAG(vip_edit, is_dry_run) },    { FLAG(vip_edit, has_expect) },
-	{ NUMBER(vip_edit, expect) },      { NUMBER(vip_edit, to_version) },
-	{ NUMBER(vip_edit, on_overload) }, { .type = FIELD_ADDR, AS("dip", vip_edit, dip) },
-	{ TEXT(vip_edit, tenant) },        { NUMBER(vip_edit, prefix_bits) },
-	{ FLAG(vip_edit, as_is) },         { FLAG(vip_edit, is_direct) },
-	{ TEXT(vip_edit, endpoint) },      { NUMBER(vip_edit, port) },
-	{ NUMBER(vip_edit, weight) },      { FLAG(vip_edit, reserves) },
+	{ ADDR(vip_edit, vip) },
+	{ NUMBER(vip_edit, kind) },
+	{ FLAG(vip_edit, is_dry_run) },
+	{ FLAG(vip_edit, has_expect) },
+	{ NUMBER(vip_edit, expect) },
+	{ NUMBER(vip_edit, to_version) },
+	{ NUMBER(vip_edit, on_overload) },
+	{ .type = FIELD_ADDR, AS("dip", vip_edit, dip) },
+	{ TEXT(vip_edit, tenant) },
+	{ NUMBER(vip_edit, prefix_bits) },
+	{ FLAG(vip_edit, as_is) },
+	{ FLAG(vip_edit, is_direct) },
+	{ TEXT(vip_edit, endpoint) },
+	{ NUMBER(vip_edit, port) },
+	{ NUMBER(vip_edit, weight) },
+	{ FLAG(vip_edit, reserves) },
+	{ FLAG(vip_edit, stays_at_holder) },
 };
 RECORD_OF(vip_edit, "an edit of a VIP");
 

@@ -135,3 +135,14 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 	status->arrivals.is_held = holds(f, &asked->vip);
 	status->arrivals.is_probing = segment_is_probing(&f->segments[!ip_addr_is_v4(&asked->vip)], &asked->vip, f->now);
 }
+
+void announce_report_tunnels(struct announce_status *a, const struct store *store)
+{
+	for (uint32_t i = store->vips.n; i-- > 0;) {
+		const struct vip_config *vip = store_vip(store, i);
+		if (vip->stays_at_holder)
+			a->holder_vips++;
+		else if (vip->n_endpoints > 0 || vip->n_snat_dips > 0 || vip_config_has_vm(vip))
+			a->tunnelled_vip = vip->vip;
+	}
+}

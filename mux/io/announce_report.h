@@ -8,3 +8,6 @@
 // In a brief status about one VIP, the lists cover only the next ANNOUNCE_HELD_MAX VIPs of its tenant, from that one on. Each run is then one VIP, and
 // `held` has those that the mux announces now, also by BGP.
 void announce_report_fill(struct node_status *status, const struct status_facts *f);
+
+// Says whether any VIP needs tunnels between the servers.
+void announce_report_tunnels(struct announce_status *a, const struct store *store);

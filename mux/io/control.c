@@ -108,6 +108,8 @@ static void fill_status(struct node_status *s, void *user)
 	session_watch_fill(c->sessions, s);
 	if (s->vip_page <= 1)
 		announce_report_fill(s, &facts);
+	if (s->vip_page <= 1 && c->parts.shared != NULL)
+		announce_report_tunnels(&s->announce, &c->updater.store);
 	if (s->vip_page == 1 && c->parts.shared != NULL)
 		overlaps_fill_status(shared_uplink_overlaps(c->parts.shared), &s->announce);
 }
@@ -636,6 +638,7 @@ static void take_updates(struct control *c)
 		                                 .on_done = on_done,
 		                                 .user = c };
 	updater_init(&c->updater, c->loop, &parts);
+	c->updater.avoidance.avoided.own = c->parts.config->node.address.addr;
 }
 
 static void release(void *user)

@@ -163,6 +163,7 @@ static void fill_path_counters(const struct path_probes *p, struct node_status *
 static void fill_segment_counters(const struct segment *ip4, const struct segment *ip6, struct node_status *s)
 {
 	put(s, MUX_segment_vips, ip4->claims.n + ip6->claims.n);
+	put(s, MUX_segment_vips_unserved, claims_count_unserved(&ip4->claims) + claims_count_unserved(&ip6->claims));
 	put(s, MUX_segment_vips_held, claims_count_held(&ip4->claims) + claims_count_held(&ip6->claims));
 	put(s, MUX_segment_peers, election_count_alive(&ip4->election) + election_count_alive(&ip6->election));
 	put(s, MUX_segment_peers_lost, ip4->election.n_lost + ip6->election.n_lost);

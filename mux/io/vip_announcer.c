@@ -50,6 +50,10 @@ static void update_segment(struct vip_announcer *a, uint32_t slot, const struct 
 	const struct vip_config *config = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : NULL;
 	const bool is_new = a->has_begun && !ip_addr_equal(&a->known[slot], &owner->vip);
 	segment_speaker_set_vip(p->speaker, slot, vip, is_new);
+	if (vip != NULL) {
+		const struct mux_tables *live = p->tables->live;
+		segment_speaker_set_service(p->speaker, slot, live->endpoints[mux_tables_lookup_vip(live, vip)->slot].service);
+	}
 	if (config == NULL || !store_is_on_segment(p->store, config))
 		a->known[slot] = (struct ip_addr){ { 0 } };
 	else if (vip != NULL || !a->has_begun)

@@ -43,11 +43,12 @@ class Changes(ApiTest):
         self.assertEqual(changed.plan["vips"][0]["endpoints"][0]["buckets_moved"], planned["vips"][0]["endpoints"][0]["buckets_moved"])
         self.assertEqual(changed.etag, tenant.get(path).etag)
         for method, tail, body in [("put", "", first), ("delete", "", None), ("post", "/rollback", {"to": made["version"]}),
-                                   ("put", "/vm", {"dip": dip("vm1-1"), "tenant": "test"}), ("put", "/policy", {"on_overload": "divert"})]:
+                                   ("put", "/vm", {"dip": dip("vm1-1"), "tenant": "test"}), ("put", "/policy", {"on_overload": "divert"}),
+                                   ("put", "/serve", {"serve": "holder"})]:
             self.both(getattr(self.operator, method), path + tail, body, 412, if_match=made.etag)
             self.both(getattr(self.viewer, method), path + tail, body, 403)
             self.both(getattr(self.placer, method), path + tail, body, 403)
-            self.both(getattr(self.tenant("bank"), method), path + tail, body, 404 if tail in ("/rollback", "/policy") else 403)
+            self.both(getattr(self.tenant("bank"), method), path + tail, body, 404 if tail in ("/rollback", "/policy", "/serve") else 403)
 
         self.both(tenant.delete, f"{path}/vm", expect=404)
         self.both(self.viewer.delete, f"{path}/vm", expect=403)
@@ -58,6 +59,8 @@ class Changes(ApiTest):
         self.assertEqual(tenant.get(f"{path}/versions/{made['version']}")["endpoints"], tenant.get(path)["endpoints"])
         self.assertEqual(self.viewer.pages(f"{path}/versions", limit=2), self.lab.ask("vip", "history", self.vip))
         self.tenant("bank").get(f"{path}/versions", expect=404)
+        self.both(tenant.put, f"{path}/serve", {"serve": "holder"})
+        self.assertEqual(tenant.get(path)["serve"], "holder")
         self.both(tenant.put, f"{path}/policy", {"on_overload": "divert"}, 403)
         self.both(self.operator.put, f"{path}/policy", {"on_overload": "divert"})
         self.assertEqual(self.both(self.operator.delete, path).plan["delete"], 1)

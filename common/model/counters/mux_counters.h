@@ -76,6 +76,7 @@
 	X(drops, COUNTER, "Packets dropped, by reason.") \
 	X(segment_vips, GAUGE, "Segment VIPs in the mux's subnets that it could hold.") \
 	X(segment_vips_held, GAUGE, "Segment VIPs for which the mux answers ARP or ND.") \
+	X(segment_vips_unserved, GAUGE, "Segment VIPs for which the mux lacks a usable backend, and so ranks lower.") \
 	X(segment_peers, GAUGE, "Other muxes with which the mux exchanges hellos, counted once for each address family.") \
 	X(segment_peers_lost, COUNTER, "Times that another mux's hellos stopped.") \
 	X(segment_hellos_sent, COUNTER, "Hellos sent to other muxes.") \

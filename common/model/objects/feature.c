@@ -33,6 +33,7 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 	case FEATURE_NETWORKS: return vip->network[0] != '\0' || vip->is_private;
 	case FEATURE_SNAT_AS_IS: return vip->snat.as_is;
 	case FEATURE_WITHDRAW: return vip->when_all_down == ALL_DOWN_WITHDRAW;
+	case FEATURE_HOLDER: return vip->stays_at_holder;
 	case FEATURE_RESERVED: return vip->is_reserved;
 	case FEATURE_VM: return vip_config_has_vm(vip);
 	case FEATURE_POOLS: return vip_has_naming(vip);

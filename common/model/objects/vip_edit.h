@@ -10,6 +10,7 @@ enum vip_edit_kind {
 	VIP_EDIT_POLICY,
 	VIP_EDIT_ADD_BACKEND, // leaders know these two from SCHEMA_STAYS on
 	VIP_EDIT_REMOVE_BACKEND,
+	VIP_EDIT_SERVE, // from SCHEMA_SEAMS on
 };
 
 struct vip_edit {
@@ -20,6 +21,7 @@ struct vip_edit {
 	uint64_t expect; // the version that the VIP must be at; 0: deleted
 	uint64_t to_version; // VIP_EDIT_ROLLBACK
 	uint32_t on_overload; // VIP_EDIT_POLICY: enum overload_policy
+	bool stays_at_holder; // VIP_EDIT_SERVE
 	struct ip_addr dip; // the VM or the backend
 	// VIP_EDIT_GIVE:
 	char tenant[NAME_BYTES]; // "": it stays

@@ -32,6 +32,8 @@ struct announce_status {
 	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES];
 	uint32_t segment_vips; // that it could hold
 	uint32_t held_vips;
+	uint32_t holder_vips; // VIPs with "serve": "holder". Only a mux on a shared uplink reports this and the next field
+	struct ip_addr tunnelled_vip; // the first of the other VIPs that is in use; unspecified: there is none
 	uint32_t n_held;
 	struct ip_addr *held; // some of them, as mux/io/announce_report.h says
 	uint32_t n_unheard;

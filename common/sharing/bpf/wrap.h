@@ -54,7 +54,8 @@ __noinline int choose_dip(__u32 at, const struct visit *v, __u32 is_ip6, struct 
 	if (dip == NULL)
 		return false;
 	if (pinned != 0) {
-		const bool must_move = (v->flags & SYN) != 0 && head->table.mark != 0 && dip->dip.ref != pinned;
+		const bool is_unsettled = head->table.n_dips != head->table.n_pinnable;
+		const bool must_move = (v->flags & SYN) != 0 && is_unsettled && dip->dip.ref != pinned;
 		dip = find_cell(at + 1 + hint);
 		if (must_move || hint >= head->table.n_pinnable || dip == NULL || dip->dip.ref != pinned)
 			return false;

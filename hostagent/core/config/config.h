@@ -335,6 +335,7 @@ struct agent_config {
 	struct agent_dhcp *dhcp; // as `dips`
 	uint16_t dhcp_of_port[AGENT_PORTS_MAX][2]; // of its lowest DIP of IPv4, and of IPv6: the index + 1; 0: it has none
 	uint32_t dips_of_port[AGENT_PORTS_MAX][2]; // begins a list of its DIPs of a family: the index + 1; 0: the end
+	uint32_t holder_digest; // changes when a VIP gains or loses stays_at_holder
 	uint32_t n_as_is; // such entries of by_vip, and all of as_is_sources
 	struct source_map as_is_sources;
 	struct own_dips own;

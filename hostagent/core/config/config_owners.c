@@ -53,13 +53,18 @@ const struct endpoint_owners *agent_config_find_first_present(const struct agent
 static int add_owners(struct config_build *b, struct owners_map *m, const struct owners_map *previous,
                       const struct vip_history *vip, const struct endpoint_history *h)
 {
+	const struct vip_config *config = store_lookup_vip(b->store, &vip->vip);
+	const bool stays_at_holder = config != NULL && config->stays_at_holder;
 	struct endpoint_owners *before =
 		previous == NULL ? NULL : *owners_slot(previous, config_handle(b, &vip->vip), be16_from(h->port), h->protocol);
-	struct endpoint_owners *o =
-		before != NULL && before->fingerprint == owners_fingerprint(vip, h) ? owners_ref(before) : NULL;
-	int code = o == NULL ? owners_create_next(b->handles, vip, h, before, &o) : 0;
+	const bool is_same = before != NULL && before->fingerprint == owners_fingerprint(vip, h) &&
+	                     before->stays_at_holder == stays_at_holder;
+	struct endpoint_owners *o = is_same ? owners_ref(before) : NULL;
+	int code = is_same ? 0 : owners_create_next(b->handles, vip, h, before, &o);
 	if (code != 0)
 		return code;
+	if (!is_same)
+		o->stays_at_holder = stays_at_holder;
 	code = map_insert(MAP_OF(&owners_kind, m), &o);
 	if (code != 0)
 		owners_unref(o);

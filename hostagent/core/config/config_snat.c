@@ -208,7 +208,7 @@ void config_count_fastpath(struct config_build *b, const struct vip_config *vip,
 	const struct agent_prefixes *peers = &b->config->fastpath_peers;
 	bool is_peer = ip_addr_is_v4(&vip->vip) ? agent_prefixes_hold(peers, ip_addr_to_v4(&vip->vip))
 	                                        : agent_prefixes_hold6(peers, vip->vip.bytes);
-	if (!is_peer || vip->avoids_fastpath || vip->is_private)
+	if (!is_peer || vip->avoids_fastpath || vip->stays_at_holder || vip->is_private)
 		return;
 	if (by > 0)
 		config_map_insert(b, &b->config->fastpath_vips, config_handle(b, &vip->vip), 0);

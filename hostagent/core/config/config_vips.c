@@ -205,6 +205,8 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 		config_count_sources(b, vip, by);
 	else
 		count_snat(b, vip, by);
+	if (vip->stays_at_holder)
+		b->config->holder_digest ^= (uint32_t)hash_bytes(&vip->vip, sizeof vip->vip, 0);
 	count_idle(b, vip, by);
 	config_count_fastpath(b, vip, by);
 	config_count_whole(b, vip, by);

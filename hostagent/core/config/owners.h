@@ -25,6 +25,7 @@ struct endpoint_owners {
 	struct addr_ref vip;
 	be16 vip_port;
 	uint8_t protocol;
+	bool stays_at_holder; // of its VIP: buckets do not decide, so a flow begins at the DIP that the mux has chosen
 	uint32_t n_refs;
 	uint64_t fingerprint; // of the history that it was made from
 	uint32_t n_dips; // of all generations

@@ -45,6 +45,8 @@ static int send_edit(struct api_call *call, const struct vip_edit *edit, struct 
 
 static bool leader_knows(const struct api_call *call, const struct vip_edit *edit)
 {
+	if (edit->kind == VIP_EDIT_SERVE)
+		return call->state.schema >= SCHEMA_SEAMS;
 	return call->state.schema >= (vip_edit_is_of_backend(edit) || edit->reserves ? SCHEMA_STAYS : SCHEMA_CALLERS);
 }
 
@@ -93,7 +95,7 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		vip_change_warn_of_owner(call, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
-	if (knows_edit || (edit.is_dry_run && !is_of_backend))
+	if (knows_edit || (edit.is_dry_run && edit.kind <= VIP_EDIT_POLICY))
 		return send_edit(call, &edit, s);
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		return client_roll_back(call->client, &edit.vip, edit.to_version, &edit.expect, &s->version, &s->is_unchanged,
@@ -161,6 +163,13 @@ int vip_editing_set_policy(struct api_call *call, json_t *args, json_t **ret_res
 	enum overload_policy policy = OVERLOAD_POLICE;
 	(void)overload_policy_parse(json_get_text(args, "on_overload"), &policy);
 	return run(call, args, (struct vip_edit){ .kind = VIP_EDIT_POLICY, .on_overload = policy }, "applied", ret_result);
+}
+
+int vip_editing_set_serve(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct vip_edit edit = { .kind = VIP_EDIT_SERVE,
+		                           .stays_at_holder = strcmp(json_get_text(args, "serve"), "holder") == 0 };
+	return run(call, args, edit, "applied", ret_result);
 }
 
 int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_result)

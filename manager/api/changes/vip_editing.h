@@ -6,6 +6,7 @@
 int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result);
 int vip_editing_take(struct api_call *call, json_t *args, json_t **ret_result);
 int vip_editing_set_policy(struct api_call *call, json_t *args, json_t **ret_result);
+int vip_editing_set_serve(struct api_call *call, json_t *args, json_t **ret_result);
 int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_result);
 int vip_editing_add_backend(struct api_call *call, json_t *args, json_t **ret_result);
 int vip_editing_remove_backend(struct api_call *call, json_t *args, json_t **ret_result);

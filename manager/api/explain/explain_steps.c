@@ -179,6 +179,8 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 		say(steps, "endpoint", "%s has no DIP available", e != NULL ? e->name : "it");
 	if (e != NULL && a->n_buckets > 0)
 		say_endpoint(steps, t, e);
+	if (e != NULL && t->vip->stays_at_holder)
+		say(steps, "holder", "the VIP stays at its holder, so this mux prefers the backends on its own server");
 	if (has_mark(a, ENCAP_STAND_IN))
 		say(steps, "stand-in",
 		    "this mux avoids an owner of the bucket, whose host it cannot reach or whose probe fails");

@@ -443,7 +443,8 @@ static enum status vip_create(struct cli *cli, const char *name)
 const struct command vip_create_commands[] = {
 	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
 	  OPTION_NETWORK | OPTION_PRIVATE | OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS |
-	      OPTION_LABELS | OPTION_PROBE | OPTION_WHEN_ALL_DOWN | OPTION_REPLACE | OPTION_WAIT | OPTION_DRY_RUN,
+	      OPTION_LABELS | OPTION_PROBE | OPTION_WHEN_ALL_DOWN | OPTION_SERVE | OPTION_REPLACE | OPTION_WAIT |
+	      OPTION_DRY_RUN,
 	  "create a VIP without a document, wait until it is served, and print its address",
 	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
 	{ 0 },

@@ -251,11 +251,8 @@ static int take_fields(struct parser *p)
 		option_set bit;
 		const char *field;
 	} rows[] = {
-		{ OPTION_ADDRESS, "vip" },
-		{ OPTION_POOL, "pool" },
-		{ OPTION_TENANT, "tenant" },
-		{ OPTION_ANNOUNCE, "announce" },
-		{ OPTION_WHEN_ALL_DOWN, "when_all_down" },
+		{ OPTION_ADDRESS, "vip" },       { OPTION_POOL, "pool" },   { OPTION_TENANT, "tenant" },
+		{ OPTION_ANNOUNCE, "announce" }, { OPTION_SERVE, "serve" }, { OPTION_WHEN_ALL_DOWN, "when_all_down" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		const char *text = options_get(p->options, rows[i].bit);

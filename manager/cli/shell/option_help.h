@@ -147,6 +147,7 @@ static const struct option_help option_helps[] = {
 	  "gives "
 	  "each port its own. A single TCP port gets tcp by "
 	  "default, or passive health with --as-is" },
+	{ OPTION_SERVE, "", "all servers get connections (the default), or only the one that holds the address" },
 	{ OPTION_WHEN_ALL_DOWN, "", "send (the default), refuse or withdraw" },
 	{ OPTION_NAME, "", "the VM's name" },
 	{ OPTION_DIP, "capture", "only packets of this DIP" },

@@ -109,7 +109,8 @@ static const char *const usages[OPTION_BITS] = { "-f FILE",
 	                                             "--max-addresses N",
 	                                             "--max-networks N",
 	                                             "--between VM,...",
-	                                             "--reserve" };
+	                                             "--reserve",
+	                                             "--serve all|holder" };
 
 static unsigned bit_index(option_set bit)
 {

@@ -114,8 +114,9 @@ typedef unsigned __int128 option_set;
 #define OPTION_MAX_NETWORKS OPTION_BIT(99)
 #define OPTION_BETWEEN OPTION_BIT(100)
 #define OPTION_RESERVE OPTION_BIT(101)
+#define OPTION_SERVE OPTION_BIT(102)
 
-#define OPTION_BITS 102 // at most 127
+#define OPTION_BITS 103 // at most 127
 #define OPTION_VALUES_MAX 8192 // on one command line
 #define FILES_MAX 256 // that -f may name
 

@@ -86,7 +86,7 @@ static const char *switch_of(const struct store *state, const struct vip_config 
 	const struct cluster_settings *s = &state->settings;
 	if (!s->fastpath_is_on)
 		return "off";
-	if (vip->avoids_fastpath)
+	if (vip->avoids_fastpath || vip->stays_at_holder)
 		return "off here";
 	for (uint32_t i = 0; i < s->n_fastpath; i++)
 		if (prefix_holds(&s->fastpath[i], &vip->vip))

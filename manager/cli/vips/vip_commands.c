@@ -221,6 +221,18 @@ static enum status set_vip_policy(struct cli *cli, const char *operand)
 	return args != NULL ? cli_change(cli, "vip.policy", args, "vip") : STATUS_USAGE;
 }
 
+static enum status set_vip(struct cli *cli, const char *operand)
+{
+	const char *word = options_get(cli->options, OPTION_SERVE);
+	if (strcmp(word, "all") != 0 && strcmp(word, "holder") != 0) {
+		cli_complain("--serve: must be all or holder, got \"%.40s\"", word);
+		return STATUS_USAGE;
+	}
+	json_t *args = read_vip(operand, false);
+	json_object_set_new(args, "serve", json_string(word));
+	return args != NULL ? cli_change(cli, "vip.serve", args, "vip") : STATUS_USAGE;
+}
+
 const struct command vip_commands[] = {
 	{ "vip", "check", "FILE...", 0, OPTION_FILE, "validate documents, or directories of them, without a cluster",
 	  "vip check vips/", check_documents },
@@ -228,6 +240,9 @@ const struct command vip_commands[] = {
 	  "preview `vip apply`, and exit with 4 if it would change anything", "vip plan -f shop.json", plan_vip },
 	{ "vip", "apply", NULL, OPTION_FILE, OPTION_TAKE_OVER | OPTION_IF_VERSION | OPTION_WAIT | OPTION_DRY_RUN,
 	  "create or replace a VIP from a JSON or YAML document", "vip apply -f shop.json --wait", apply_vip },
+	{ "vip", "set", "VIP", OPTION_SERVE, OPTION_IF_VERSION | OPTION_WAIT,
+	  "keep a VIP's connections at the server that holds its address, or spread them again",
+	  "vip set web --serve holder", set_vip },
 	{ "vip", "add-backend", "VIP DIP[:PORT]", 0, OPTION_ENDPOINT | OPTION_WEIGHT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "add one backend to a VIP's endpoints, or set its port and weight", "vip add-backend shop 10.1.1.13:8080",
 	  add_backend },

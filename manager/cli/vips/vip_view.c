@@ -41,6 +41,8 @@ static void print_policies(const json_t *document, const json_t *segment)
 		if (json_get_flag(json_array_get(endpoints, i), "as_is"))
 			printf("as_is    endpoint %s delivers with the VIP as the destination\n",
 			       json_get_text(json_array_get(endpoints, i), "name"));
+	if (is_word(document, "serve", "holder"))
+		puts("serve    holder: only the server that holds the address gets new connections");
 	if (segment != NULL)
 		printf("announce segment: %s\n", json_get_text(segment, "text"));
 	else if (is_word(document, "announce", "bgp") || is_word(document, "announce", "segment"))

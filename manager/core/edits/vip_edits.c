@@ -123,7 +123,7 @@ static int check(const struct vip_edit *edit, const struct vip_config *now, cons
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(&edit->vip, text);
-	if (edit->kind > VIP_EDIT_REMOVE_BACKEND)
+	if (edit->kind > VIP_EDIT_SERVE)
 		return error_set(err, ERR_INVALID, "this manager does not know edits of kind %u", edit->kind);
 	if (edit->kind == VIP_EDIT_GIVE && ip_addr_is_unspecified(&edit->dip))
 		return error_set(err, ERR_INVALID, "vm.dip: must not be all zeros");
@@ -131,7 +131,7 @@ static int check(const struct vip_edit *edit, const struct vip_config *now, cons
 		return error_set(err, ERR_INVALID, "tenant: is missing, and %s is not configured yet", text);
 	if (edit->kind == VIP_EDIT_TAKE && (now == NULL || !vip_config_has_vm(now)))
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is given to no VM", text);
-	if ((edit->kind == VIP_EDIT_POLICY || vip_edit_is_of_backend(edit)) && now == NULL)
+	if ((edit->kind == VIP_EDIT_POLICY || edit->kind == VIP_EDIT_SERVE || vip_edit_is_of_backend(edit)) && now == NULL)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured", text);
 	if (edit->kind == VIP_EDIT_ROLLBACK && now == NULL && then == NULL)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s was deleted at version %llu, and is not configured now", text,
@@ -153,6 +153,8 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
 		take_from_vm(edit, &draft);
 	else if (edit->kind == VIP_EDIT_POLICY)
 		draft.on_overload = (enum overload_policy)edit->on_overload;
+	else if (edit->kind == VIP_EDIT_SERVE)
+		draft.stays_at_holder = edit->stays_at_holder;
 	else if (then != NULL)
 		restore(now, then, &draft);
 	const bool is_unused = edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0 && !draft.is_reserved;

@@ -18,6 +18,7 @@ void avoidance_init(struct avoidance *a)
 		                                  .reports = KEYED_ARRAY(struct backend_report, key) },
 		                     .hosts = KEYED_ARRAY(struct avoided_host, name),
 		                     .due_vips = KEYED_ARRAY(struct ip_addr, bytes),
+		                     .holder_vips = KEYED_ARRAY(struct ip_addr, bytes),
 		                     .reports_expire_us = UINT64_MAX };
 }
 
@@ -26,6 +27,7 @@ void avoidance_fini(struct avoidance *a)
 	keyed_array_fini(&a->avoided.dips);
 	keyed_array_fini(&a->avoided.reports);
 	keyed_array_fini(&a->hosts);
+	keyed_array_fini(&a->holder_vips);
 	keyed_array_fini(&a->due_vips);
 }
 
@@ -192,9 +194,26 @@ static const uint8_t *reach_of(const struct avoidance *a, const struct dip_info 
 	return reach != NULL && reach[REACH_FOR_TCP] != REACH_WHOLE ? reach : NULL;
 }
 
+// If memory is short, a VIP's table follows a move of its DIP only with the next change of the VIP.
+static void follow_holder_vips(struct avoidance *a, const struct store *store, const struct tables_change *change)
+{
+	if (change->is_all)
+		keyed_array_fini(&a->holder_vips);
+	for (uint32_t i = 0; i < (change->is_all ? store->vips.n : change->n_vips); i++) {
+		const struct vip_config *vip = change->is_all ? store_vip(store, i) : store_lookup_vip(store, &change->vips[i]);
+		if (vip != NULL && vip->stays_at_holder)
+			(void)keyed_array_put(&a->holder_vips, &vip->vip);
+		else if (!change->is_all)
+			keyed_array_remove(&a->holder_vips, &change->vips[i]);
+	}
+	for (uint32_t i = 0; (change->has_hosts || change->dips.n > 0) && i < a->holder_vips.n; i++)
+		(void)keyed_array_put(&a->due_vips, keyed_array_at(&a->holder_vips, i));
+}
+
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change)
 {
 	const struct table_dip *dips = change->dips.items;
+	follow_holder_vips(a, store, change);
 	a->is_stale |= a->hosts.n > 0 && change->is_all;
 	for (uint32_t i = 0; a->hosts.n > 0 && i < change->dips.n; i++)
 		a->is_stale |= keyed_array_lookup(&a->avoided.dips, &dips[i].dip) != NULL ||

@@ -26,7 +26,8 @@
 struct avoidance {
 	struct avoided avoided;
 	struct keyed_array hosts;
-	struct keyed_array due_vips; // whose reports have changed
+	struct keyed_array due_vips; // whose reports have changed, or whose DIPs may have come to this server or left it
+	struct keyed_array holder_vips; // all that stay at their holder
 	uint64_t reports_expire_us; // none does so earlier
 	bool is_stale; // `avoided.dips` does not follow from `hosts` any more
 };

@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/history.h"
+#include "common/model/objects/machine.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/gate.h"
 #include "mux/core/path/snat_path.h"
@@ -99,6 +100,8 @@ static bool awaits_agent(const struct mux_cache *c, const struct cache_key *key,
 	const struct endpoint *endpoint =
 		vip_config_match_endpoint(config, IP_PROTO_TCP, be16_to((be16)(key->ports >> 16)));
 	const struct node_info *host = store_lookup_host(c->store, attached->host);
+	if (config->stays_at_holder && !node_info_shares(host, &c->avoided->own))
+		return false;
 	return endpoint != NULL && endpoint_lookup_dip(endpoint, &dip) != NULL && host != NULL && host->is_shared &&
 	       !host->is_revoked && (history == NULL || !vip_history_is_gone(history, &dip));
 }

@@ -27,16 +27,35 @@ bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool
 		return false;
 	c->n -= claim->edition != 0;
 	c->digest -= claim->hash;
+	c->has_new_ranks = true;
 	*claim = (struct claim){ 0 };
 	if (vip == NULL)
 		return true;
 	*claim = (struct claim){ .vip = *vip, .hash = election_hash(vip), .edition = edition, .is_new = is_new };
 	claim->trial_ends = claim->probation_ends = never;
+	claim->tenure = TENURE_FRESH;
 	c->n++;
 	c->digest += claim->hash;
 	c->n_high = slot < c->n_high ? c->n_high : slot + 1;
 	c->due = mono_from_us(0);
 	return true;
+}
+
+void claims_set_service(struct claims *c, uint32_t slot, struct vip_service service)
+{
+	struct claim *claim = &c->items[slot];
+	const bool has_same_mode = claim->stays_at_holder == service.stays_at_holder;
+	if (claim->edition == 0 || (has_same_mode && claim->shortfall == service.shortfall))
+		return;
+	const bool has_failed = service.stays_at_holder && service.shortfall > claim->shortfall && !service.awaits_agent;
+	if (!has_same_mode || has_failed) {
+		claim->tenure = has_same_mode ? TENURE_FAILED : TENURE_FRESH;
+		claim->steady_s = 0;
+	}
+	claim->shortfall = service.shortfall;
+	claim->stays_at_holder = service.stays_at_holder;
+	c->has_tenures |= service.stays_at_holder;
+	c->has_new_ranks = true;
 }
 
 // A yielded VIP keeps the time at which it is to be handed back.
@@ -85,6 +104,7 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 		const enum hold hold = hold_of(claim, e);
 		if (hold != claim->hold) {
 			claim->is_urgent = hold == HOLD_FULL;
+			claim->steady_s = 0;
 			claim->owes_assertion = false;
 		}
 		if (hold != claim->hold || e->doubts_caches)
@@ -104,6 +124,14 @@ uint32_t claims_count_held(const struct claims *c)
 	uint32_t n = 0;
 	for (uint32_t slot = 0; slot < c->n_high; slot++)
 		n += claim_is_held(&c->items[slot]);
+	return n;
+}
+
+uint32_t claims_count_unserved(const struct claims *c)
+{
+	uint32_t n = 0;
+	for (uint32_t slot = 0; slot < c->n_high; slot++)
+		n += c->items[slot].shortfall != SHORTFALL_NONE;
 	return n;
 }
 

@@ -16,11 +16,12 @@
 //
 // A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the neighbors back from a mux
 // that cannot receive. It also tells a mux that has yielded after its restart that the VIP was ours first.
-// Pure; one owner. Memory: 80 bytes a slot (mux/core/tables/vip_slots.h).
+// Pure; one owner. Memory: 88 bytes a slot (mux/core/tables/vip_slots.h).
 #pragma once
 
 #include "common/base/token_bucket.h"
 #include "mux/core/segment/election.h"
+#include "mux/core/tables/stand_ins.h"
 #include "mux/core/tables/vip_slots.h"
 
 #define CLAIM_PROBE_NUM 3 // RFC 5227 section 1.1
@@ -54,7 +55,11 @@ struct claim {
 	bool owes_assertion : 1;
 	bool is_local : 1; // this mux's machine has the address on an interface, so the mux holds it
 	bool has_keeper : 1; // another mux's machine has it (keepers.h), so this mux does not
+	bool stays_at_holder : 1;
 	uint8_t hold; // enum hold
+	uint8_t shortfall; // enum shortfall
+	uint8_t tenure; // enum tenure
+	uint8_t steady_s; // since `hold` last changed, up to RANKING_TENURE_S
 	uint8_t n_probes; // of the probation
 	uint8_t n_announced; // of the present series
 };
@@ -66,6 +71,11 @@ struct claims {
 	uint64_t digest;
 	struct mono_time due;
 	struct token_bucket pace;
+	// Of ranking.h:
+	bool has_new_ranks; // `penalties` is out of date
+	bool has_tenures;
+	struct mono_time next_second;
+	struct penalties penalties;
 	struct claim items[VIP_SLOTS_MAX];
 };
 
@@ -82,6 +92,9 @@ void claims_init(struct claims *c, struct mono_time now);
 
 // `vip` NULL frees the slot. True: that was a change.
 bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t edition);
+
+// Says how well the mux can serve the slot's VIP. A free slot stays as it is.
+void claims_set_service(struct claims *c, uint32_t slot, struct vip_service service);
 
 // Carries out what has changed in the election.
 void claims_follow(struct claims *c, struct election *e, struct mono_time now);
@@ -100,6 +113,7 @@ void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max);
 
 uint32_t claims_count_held(const struct claims *c);
+uint32_t claims_count_unserved(const struct claims *c); // those with any shortfall
 
 static inline struct mono_time mono_earlier(struct mono_time a, struct mono_time b)
 {

@@ -12,6 +12,7 @@ void election_init(struct election *e, const struct ip_addr *addr, uint64_t rand
 	memset(e, 0, sizeof *e);
 	e->addr = *addr;
 	e->hash = election_hash(addr);
+	e->penalties = PENALTIES_NEUTRAL;
 	e->stamp_base = (random >> 2) + ELECTION_ECHO_US + 1; // stamps never wrap, and an echo of 0 is always too old
 }
 
@@ -23,6 +24,10 @@ static bool outranks(const struct election *e, const struct election_peer *p, ui
 	const uint32_t level = p->last.seen_level > e->level ? p->last.seen_level : e->level;
 	if (p->last.level != level)
 		return p->last.level > level;
+	const uint32_t own_penalty = penalties_lookup(&e->penalties, vip_hash);
+	const uint32_t penalty = penalties_lookup(&p->last.penalties, vip_hash);
+	if (penalty != own_penalty)
+		return penalty < own_penalty;
 	return hash_mix64(vip_hash ^ p->hash) > hash_mix64(vip_hash ^ e->hash);
 }
 
@@ -160,10 +165,12 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 	p->echo = h->stamp;
 	p->mac = h->mac;
 	p->has_mac = true;
+	p->knows_penalties = h->has_penalties;
 	p->heard = now;
 	if (!counts)
 		return;
-	if (!p->is_alive || h->level != p->last.level || h->n_returns != p->last.n_returns)
+	if (!p->is_alive || h->level != p->last.level || h->n_returns != p->last.n_returns ||
+	    !penalties_equal(&h->penalties, &p->last.penalties))
 		doubt_all(e);
 	if (h->seen_level != p->last.seen_level)
 		recount(e, 0);
@@ -187,14 +194,31 @@ void election_expire(struct election *e, struct mono_time now)
 
 // ---- this mux ----
 
+static void on_new_rank(struct election *e)
+{
+	recount(e, 0);
+	for (uint32_t i = 0; i < e->n_peers; i++)
+		e->peers[i].greet_at = mono_from_us(0);
+}
+
 void election_set_level(struct election *e, enum hello_level level)
 {
 	if (level == e->level)
 		return;
 	e->level = level;
-	recount(e, 0);
+	on_new_rank(e);
+}
+
+void election_set_penalties(struct election *e, const struct penalties *wanted)
+{
+	const struct penalties neutral = PENALTIES_NEUTRAL;
 	for (uint32_t i = 0; i < e->n_peers; i++)
-		e->peers[i].greet_at = mono_from_us(0);
+		if (e->peers[i].is_alive && !e->peers[i].knows_penalties)
+			wanted = &neutral;
+	if (penalties_equal(wanted, &e->penalties))
+		return;
+	e->penalties = *wanted;
+	on_new_rank(e);
 }
 
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now)
@@ -219,7 +243,9 @@ struct hello election_greet(const struct election *e, struct election_peer *p, s
 		                   .stamp = e->stamp_base + now.us,
 		                   .echo = p->echo,
 		                   .digest = e->digests[e->edition % ELECTION_EDITIONS],
-		                   .version = e->version };
+		                   .version = e->version,
+		                   .has_penalties = true,
+		                   .penalties = p->knows_penalties ? e->penalties : PENALTIES_NEUTRAL };
 }
 
 struct mono_time election_due(const struct election *e)

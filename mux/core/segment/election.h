@@ -2,7 +2,7 @@
 //
 // A mux holds a VIP unless it has proof that a mux of higher rank is alive and has that VIP, too. Every doubt therefore adds a holder.
 //
-//   rank     the level, then a hash of the VIP and the mux's address (rendezvous hashing)
+//   rank     the level, then the penalty for the VIP, then a hash of the VIP and the mux's address (rendezvous hashing)
 //   alive    its hellos keep coming and echo a recent stamp of ours, which no replay does
 //   has it   its digest is that of one of our recent sets of VIPs, and the VIP was in that set
 //
@@ -33,6 +33,7 @@ struct election_peer {
 	struct mac mac;
 	bool has_mac;
 	bool is_alive;
+	bool knows_penalties;
 	bool is_ahead; // it has a newer configuration, with VIPs that we cannot tell
 	uint8_t n_returns;
 	struct hello last; // that counted
@@ -50,6 +51,7 @@ struct election {
 	uint64_t hash;
 	uint64_t stamp_base;
 	enum hello_level level;
+	struct penalties penalties; // as our hellos have them
 	uint64_t version;
 	uint64_t edition; // numbers our sets of VIPs, from 1
 	uint64_t digests[ELECTION_EDITIONS];
@@ -74,6 +76,10 @@ bool election_is_heard_by(const struct election *e, const struct mac *mac, struc
 uint32_t election_count_alive(const struct election *e);
 
 void election_set_level(struct election *e, enum hello_level level);
+
+// They count only while all live peers know penalties. An older one ranks without them, so three muxes could each
+// leave a VIP to the next.
+void election_set_penalties(struct election *e, const struct penalties *wanted);
 
 // Begins the next edition. The digest is the sum of election_hash over the VIPs.
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now);

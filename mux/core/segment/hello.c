@@ -30,21 +30,50 @@ struct hello_wire { // numbers are in network byte order
 
 _Static_assert(sizeof(struct hello_wire) == HELLO_BYTES, "a hello on the wire");
 
-enum { DATAGRAM_BYTES = sizeof(struct udp_header) + HELLO_BYTES };
+// The trailer has the usual penalty, the number of listed ones, the list, and a tag over all that precedes it.
+enum { AT_USUAL = HELLO_BYTES, AT_COUNT, AT_LIST, TAG_BYTES = sizeof(uint64_t) };
 
-static uint64_t tag_of(const struct hello_wire *w, const struct cluster_key *key)
+_Static_assert(AT_LIST + sizeof(be32) * PENALTIES_LISTED_MAX + TAG_BYTES == HELLO_BYTES_MAX, "the longest hello");
+
+static uint64_t tag_of(const void *bytes, size_t n_bytes, const struct cluster_key *key)
 {
 	const struct cluster_key own =
 		cluster_key_for_host(key, cluster_keys_host_id("/hello")); // no host can have this name
-	return __builtin_bswap64(siphash24(cluster_key_own_bytes(&own), w, offsetof(struct hello_wire, tag)));
+	return __builtin_bswap64(siphash24(cluster_key_own_bytes(&own), bytes, n_bytes));
+}
+
+// Returns the length of the whole hello.
+static uint32_t write_trailer(const struct penalties *p, const struct cluster_key *key, uint8_t *hello)
+{
+	uint32_t at = AT_LIST;
+	hello[AT_USUAL] = p->usual;
+	hello[AT_COUNT] = p->n;
+	for (uint32_t i = 0; i < p->n; i++, at += sizeof(be32))
+		store32(hello + at, be32_from(p->listed[i]));
+	store64(hello + at, tag_of(hello, at, key));
+	return at + TAG_BYTES;
+}
+
+static bool read_trailer(const uint8_t *hello, uint32_t n_bytes, const struct cluster_key *key, struct penalties *p)
+{
+	if (n_bytes < AT_LIST || hello[AT_COUNT] > PENALTIES_LISTED_MAX)
+		return false;
+	const size_t at_tag = AT_LIST + hello[AT_COUNT] * sizeof(be32);
+	if (n_bytes < at_tag + TAG_BYTES || load64(hello + at_tag) != tag_of(hello, at_tag, key))
+		return false;
+	p->usual = hello[AT_USUAL];
+	p->n = hello[AT_COUNT];
+	for (uint32_t i = 0; i < p->n; i++)
+		p->listed[i] = be32_to(load32(hello + AT_LIST + i * sizeof(be32)));
+	return true;
 }
 
 // Both write the Ethernet and IP headers, and return the sum of UDP's pseudo-header.
-static uint32_t write_ip4(const struct hello *h, const struct mac *next_hop, uint8_t *frame)
+static uint32_t write_ip4(const struct hello *h, uint16_t udp_bytes, const struct mac *next_hop, uint8_t *frame)
 {
 	struct ip4_header ip = { .version_ihl = 0x45,
 		                     .tos = NETWORK_CONTROL,
-		                     .total_length = be16_from(IP4_BYTES + DATAGRAM_BYTES),
+		                     .total_length = be16_from(IP4_BYTES + udp_bytes),
 		                     .ttl = 1,
 		                     .protocol = IP_PROTO_UDP,
 		                     .src = ip_addr_to_v4(&h->from),
@@ -53,28 +82,25 @@ static uint32_t write_ip4(const struct hello *h, const struct mac *next_hop, uin
 	eth_write_ip4(frame, next_hop, &h->mac);
 	memcpy(frame + ETH_BYTES, &ip, sizeof ip);
 	return checksum_add(frame + ETH_BYTES + offsetof(struct ip4_header, src), 8,
-	                    (uint32_t)be16_from(IP_PROTO_UDP) + be16_from(DATAGRAM_BYTES));
+	                    (uint32_t)be16_from(IP_PROTO_UDP) + be16_from(udp_bytes));
 }
 
-static uint32_t write_ip6(const struct hello *h, const struct mac *next_hop, uint8_t *frame)
+static uint32_t write_ip6(const struct hello *h, uint16_t udp_bytes, const struct mac *next_hop, uint8_t *frame)
 {
 	struct ip6_header ip = { .version_class_label = be32_from(6u << 28 | NETWORK_CONTROL << 20),
-		                     .payload_length = be16_from(DATAGRAM_BYTES),
+		                     .payload_length = be16_from(udp_bytes),
 		                     .next_header = IP_PROTO_UDP,
 		                     .hop_limit = 1 };
 	memcpy(ip.src, h->from.bytes, sizeof ip.src);
 	memcpy(ip.dst, h->to.bytes, sizeof ip.dst);
 	eth_write_ip6(frame, next_hop, &h->mac);
 	memcpy(frame + ETH_BYTES, &ip, sizeof ip);
-	return checksum_pseudo_ip6(frame + ETH_BYTES + offsetof(struct ip6_header, src), DATAGRAM_BYTES, IP_PROTO_UDP);
+	return checksum_pseudo_ip6(frame + ETH_BYTES + offsetof(struct ip6_header, src), udp_bytes, IP_PROTO_UDP);
 }
 
 uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct cluster_key *key,
                       const struct mac *next_hop, uint8_t *frame)
 {
-	struct udp_header udp = { .src_port = be16_from(HELLO_PORT),
-		                      .dst_port = be16_from(HELLO_PORT),
-		                      .length = be16_from(DATAGRAM_BYTES) };
 	struct hello_wire w = { .magic = be32_from(HELLO_MAGIC),
 		                    .format = HELLO_FORMAT,
 		                    .level = h->level,
@@ -89,29 +115,42 @@ uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct c
 		                    .mac = h->mac,
 		                    .seen_level = h->seen_level,
 		                    .n_returns = h->n_returns };
-	w.tag = tag_of(&w, key);
+	w.tag = tag_of(&w, offsetof(struct hello_wire, tag), key);
 	const bool is_ip4 = ip_addr_is_v4(&h->from);
 	const uint32_t l4_off = ETH_BYTES + (is_ip4 ? IP4_BYTES : IP6_BYTES);
-	const uint32_t pseudo = is_ip4 ? write_ip4(h, next_hop, frame) : write_ip6(h, next_hop, frame);
-	const be16 checksum = (be16)~checksum_fold(checksum_add(&w, sizeof w, checksum_add(&udp, sizeof udp, pseudo)));
+	uint8_t *hello = frame + l4_off + sizeof(struct udp_header);
+	memcpy(hello, &w, sizeof w);
+	const uint32_t n_bytes = h->has_penalties ? write_trailer(&h->penalties, key, hello) : HELLO_BYTES;
+	const uint16_t udp_bytes = (uint16_t)(sizeof(struct udp_header) + n_bytes);
+	struct udp_header udp = { .src_port = be16_from(HELLO_PORT),
+		                      .dst_port = be16_from(HELLO_PORT),
+		                      .length = be16_from(udp_bytes) };
+	const uint32_t pseudo =
+		is_ip4 ? write_ip4(h, udp_bytes, next_hop, frame) : write_ip6(h, udp_bytes, next_hop, frame);
+	const be16 checksum = (be16)~checksum_fold(checksum_add(hello, n_bytes, checksum_add(&udp, sizeof udp, pseudo)));
 	udp.checksum = checksum != 0 ? checksum : 0xffff; // RFC 768
 	memcpy(frame + l4_off, &udp, sizeof udp);
-	memcpy(frame + l4_off + sizeof udp, &w, sizeof w);
-	return l4_off + DATAGRAM_BYTES;
+	return l4_off + udp_bytes;
 }
 
 bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster_id, const struct cluster_keys *keys,
                   struct hello *ret_hello)
 {
 	struct hello_wire w;
-	if (p->l3_off + p->l3_bytes < p->l4_off + DATAGRAM_BYTES)
+	struct penalties penalties = PENALTIES_NEUTRAL;
+	const uint32_t start = p->l4_off + (uint32_t)sizeof(struct udp_header);
+	const uint32_t end = (uint32_t)p->l3_off + p->l3_bytes;
+	if (end < start + HELLO_BYTES)
 		return false;
-	memcpy(&w, frame + p->l4_off + sizeof(struct udp_header), sizeof w);
+	memcpy(&w, frame + start, sizeof w);
 	const struct cluster_key *key = cluster_keys_lookup(keys, be16_to(w.key_id));
 	if (w.magic != be32_from(HELLO_MAGIC) || w.format != HELLO_FORMAT ||
 	    w.cluster_id != __builtin_bswap64(cluster_id) || w.level > HELLO_SERVING || w.seen_level > HELLO_SERVING)
 		return false;
-	if (key == NULL || w.tag != tag_of(&w, key))
+	if (key == NULL || w.tag != tag_of(&w, offsetof(struct hello_wire, tag), key))
+		return false;
+	const bool has_penalties = end > start + HELLO_BYTES;
+	if (has_penalties && !read_trailer(frame + start, end - start, key, &penalties))
 		return false;
 	*ret_hello = (struct hello){ .from = w.from,
 		                         .to = w.to,
@@ -122,6 +161,8 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
 		                         .stamp = __builtin_bswap64(w.stamp),
 		                         .echo = __builtin_bswap64(w.echo),
 		                         .digest = __builtin_bswap64(w.digest),
-		                         .version = __builtin_bswap64(w.version) };
+		                         .version = __builtin_bswap64(w.version),
+		                         .has_penalties = has_penalties,
+		                         .penalties = penalties };
 	return true;
 }

@@ -1,15 +1,19 @@
 // The datagram by which two muxes of a subnet tell each other that they are alive (docs/internals/segment.md).
 //
 // It is signed with a key that is derived from the cluster's. Where ownership is enforced, agents cannot derive it.
+// The penalties follow in a trailer with a signature of its own. Muxes before 0.5.0 ignore a trailer that lists no VIP,
+// but have no room for a longer one.
 // Pure. Fuzz target: tests/fuzz/fuzz_segment.c.
 #pragma once
 
 #include "common/model/cluster_keys.h"
 #include "common/model/ip_addr.h"
 #include "common/packet/parse.h"
+#include "mux/core/segment/penalties.h"
 
 #define HELLO_PORT 7405
-#define HELLO_BYTES 96
+#define HELLO_BYTES 96 // without the trailer
+#define HELLO_BYTES_MAX (HELLO_BYTES + 10 + 4 * PENALTIES_LISTED_MAX)
 
 // How much a mux wants to hold VIPs. A higher level wins whatever the hashes are.
 enum hello_level { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };
@@ -25,6 +29,8 @@ struct hello {
 	uint64_t echo; // the last stamp that the sender has had from the receiver
 	uint64_t digest; // of the VIPs that the sender could hold
 	uint64_t version; // of its configuration
+	bool has_penalties; // false: the hello has no trailer, and decodes with PENALTIES_NEUTRAL
+	struct penalties penalties;
 };
 
 static inline bool hello_has_port(const struct parsed *p)

@@ -6,6 +6,7 @@
 #include "common/packet/arp.h"
 #include "common/packet/martian.h"
 #include "common/packet/nd.h"
+#include "mux/core/segment/ranking.h"
 
 #define FLOW_LABEL_MASK 0xfffffu
 #define MARK_FRAME_MASK 3u // these bits of a mark hold an enum claim_frame
@@ -13,7 +14,8 @@
 #define SHORTEST_FRAME_BYTES 60
 #define RESOLVE_US 1000000 // between requests for the MAC of a peer that is not alive
 
-_Static_assert(ETH_BYTES + IP6_BYTES + sizeof(struct udp_header) + HELLO_BYTES <= SEGMENT_FRAME_BYTES, "a hello fits");
+_Static_assert(ETH_BYTES + IP6_BYTES + sizeof(struct udp_header) + HELLO_BYTES_MAX <= SEGMENT_FRAME_BYTES,
+               "a hello fits");
 
 void segment_init(struct segment *s, const struct segment_config *config, struct mono_time now)
 {
@@ -375,6 +377,7 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 		return mono_from_us(UINT64_MAX);
 	election_expire(e, now);
 	const struct mono_time keepers_due = step_keepers(s, now);
+	const struct mono_time ranking_due = ranking_step(&s->claims, e, now);
 	claims_follow(&s->claims, e, now);
 	for (uint32_t i = 0; i < e->n_peers; i++)
 		if (!mono_is_before(now, e->peers[i].greet_at))
@@ -389,5 +392,5 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 		else
 			announce(s, &actions[i].vip, actions[i].frame);
 	}
-	return mono_earlier(mono_earlier(election_due(e), s->claims.due), keepers_due);
+	return mono_earlier(mono_earlier(election_due(e), s->claims.due), mono_earlier(keepers_due, ranking_due));
 }

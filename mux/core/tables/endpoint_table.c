@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/packet/encap.h"
 #include "mux/core/tables/family.h"
 
 void endpoint_table_unref(struct endpoint_table *e)
@@ -54,7 +53,7 @@ static uint64_t settled_fingerprint(const struct endpoint_source *from)
 
 static struct stand_in_source stand_in_source_of(const struct endpoint_source *from)
 {
-	return (struct stand_in_source){ from->store, from->avoided, from->vip, from->config };
+	return (struct stand_in_source){ from->store, from->avoided, from->vip, from->config, from->stays_at_holder };
 }
 
 // Odd if the endpoint is unsettled. Its table may then list any DIP of the configuration.
@@ -202,7 +201,7 @@ static int fill_unsettled(struct endpoint_table *e, const struct endpoint_source
 		memcpy(e->dips->items + t.n_dips, e->dips->items, t.n_dips * sizeof *e->dips->items);
 		for (uint32_t b = 0; b < t.n_buckets; b++)
 			set_bucket(e->owners, e->is_wide, b, t.owners[b], true);
-		e->dips->mark = ENCAP_UNSETTLED | (t.asks_silent ? ENCAP_ASKS_SILENT : 0);
+		e->dips->mark = t.mark;
 		e->n_flagged = t.n_buckets;
 		e->is_by_client = t.is_by_client;
 		e->is_unsettled = true;

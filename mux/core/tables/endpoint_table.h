@@ -58,6 +58,7 @@ struct endpoint_source {
 	const struct vias *vias;
 	const struct store *store; // with `avoided`
 	const struct avoided *avoided; // NULL: nothing is
+	bool stays_at_holder;
 };
 
 // With one reference; NULL when memory is short.

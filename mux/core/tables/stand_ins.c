@@ -5,8 +5,9 @@
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/model/history.h"
+#include "common/model/objects/machine.h"
 #include "common/model/vip.h"
-#include "common/packet/headers.h"
+#include "common/packet/encap.h"
 
 enum rank { RANK_USUAL, RANK_RETURNING, RANK_SPARE, RANK_FAILING, RANK_LOST, RANK_NONE };
 
@@ -25,6 +26,7 @@ struct backend {
 	bool is_present;
 	bool is_listed; // by the configuration, and attached
 	bool stands_in;
+	bool is_remote; // the VIP stays at its holder, and this DIP is not on the mux's server
 };
 
 // ---- one DIP ----
@@ -53,6 +55,12 @@ static const struct backend_report *lookup_report(const struct stand_in_source *
 	return keyed_array_lookup(&from->avoided->reports, &key);
 }
 
+static bool is_local(const struct stand_in_source *from, const struct ip_addr *dip)
+{
+	const struct dip_info *attached = store_lookup_dip(from->store, dip);
+	return attached != NULL && node_info_shares(store_lookup_host(from->store, attached->host), &from->avoided->own);
+}
+
 static struct backend backend_of(const struct view *v, const struct ip_addr *dip)
 {
 	const struct endpoint *config = v->from->config;
@@ -72,7 +80,14 @@ static struct backend backend_of(const struct view *v, const struct ip_addr *dip
 	if (avoided != NULL && v->may_avoid)
 		b.reach = avoided->reach[config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
 	b.rank = rank_of(v, &b, v->may_avoid && report != NULL && report->until_us[BACKEND_FAILS] != 0);
+	b.is_remote = v->from->stays_at_holder && !is_local(v->from, dip);
 	return b;
+}
+
+// The DIPs with the lowest value get the new connections.
+static uint32_t order_of(const struct backend *b)
+{
+	return 2 * b->rank + b->is_remote;
 }
 
 static bool is_written_off(const struct view *v, const struct ip_addr *dip)
@@ -114,6 +129,8 @@ static const struct ip_addr *next_dip(const struct view *v, struct dip_walk *w)
 
 static bool is_concerned(const struct view *v)
 {
+	if (v->from->stays_at_holder)
+		return true;
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(v, &w)) != NULL;)
 		if (keyed_array_lookup(&v->from->avoided->dips, dip) != NULL || lookup_report(v->from, dip) != NULL)
@@ -146,24 +163,64 @@ static uint32_t count_members(const struct view *v)
 	return v->from->config->n_dips + (v->history != NULL ? endpoint_history_count_members(v->history) : 0);
 }
 
+static bool may_be_unsettled(const struct stand_in_source *from)
+{
+	if (from->avoided == NULL || from->config->n_dips == 0)
+		return false;
+	return from->stays_at_holder || from->avoided->dips.n + from->avoided->reports.n > 0;
+}
+
 uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 {
-	if (from->avoided == NULL || from->avoided->dips.n + from->avoided->reports.n == 0 || from->config->n_dips == 0)
+	if (!may_be_unsettled(from))
 		return 0;
 	struct view v = view_of(from);
 	if (!is_concerned(&v))
 		return 0;
 	v.may_avoid = all_know_stand_ins(&v);
-	uint64_t f = from->avoided->has_leader;
-	bool is_unsettled = false;
+	uint64_t f = from->avoided->has_leader + 2u * from->stays_at_holder;
+	bool is_unsettled = from->stays_at_holder;
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
 		const struct backend b = backend_of(&v, dip);
-		const uint64_t facts = (uint64_t)b.weight << 24 | (uint64_t)b.is_listed << 16 | b.reach << 8 | b.rank;
+		const uint64_t facts = (uint64_t)b.weight << 24 | (uint64_t)b.is_listed << 16 | b.reach << 8 | order_of(&b);
 		is_unsettled |= unsettles(&v, dip, &b);
 		f = hash_bytes(dip, sizeof *dip, hash_mix64(f + facts));
 	}
 	return is_unsettled ? f | 1 : 0;
+}
+
+// ---- the VIP ----
+
+static enum shortfall assess_endpoint(const struct stand_in_source *from, bool *awaits_agent)
+{
+	if (!may_be_unsettled(from))
+		return SHORTFALL_NONE;
+	struct view v = view_of(from);
+	struct backend best = { .rank = RANK_NONE };
+	v.may_avoid = all_know_stand_ins(&v);
+	for (uint32_t i = 0; i < from->config->n_dips; i++) {
+		const struct ip_addr *dip = &from->config->dips[i].dip;
+		const struct backend b = backend_of(&v, dip);
+		if (order_of(&b) < order_of(&best))
+			best = b;
+		*awaits_agent |= keyed_array_lookup(&from->avoided->dips, dip) != NULL && is_local(from, dip);
+	}
+	if (best.is_remote || best.rank > RANK_SPARE)
+		return SHORTFALL_TOTAL;
+	return best.rank == RANK_SPARE ? SHORTFALL_PARTIAL : SHORTFALL_NONE;
+}
+
+struct vip_service stand_ins_assess(const struct store *store, const struct avoided *avoided,
+                                    const struct vip_config *vip)
+{
+	struct vip_service service = { .stays_at_holder = vip->stays_at_holder };
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct stand_in_source from = { store, avoided, &vip->vip, &vip->endpoints[i], vip->stays_at_holder };
+		const enum shortfall shortfall = assess_endpoint(&from, &service.awaits_agent);
+		service.shortfall = (uint8_t)(i == 0 || shortfall == service.shortfall ? shortfall : SHORTFALL_PARTIAL);
+	}
+	return service;
 }
 
 // ---- its table ----
@@ -173,7 +230,7 @@ struct draft {
 	uint32_t n_dips;
 	struct ip_addr *dips; // of the configuration and the history, ascending
 	struct backend *backends; // of each
-	enum rank best;
+	uint32_t best; // the lowest order_of
 	struct owner_history owners;
 	uint16_t *idx_of_owner; // where `dips` has each DIP of `owners`
 	bool has_lost_owner;
@@ -192,12 +249,12 @@ static int list_dips(struct draft *d)
 	for (const struct ip_addr *dip; (dip = next_dip(&d->view, &w)) != NULL;)
 		d->dips[n++] = *dip;
 	qsort(d->dips, n, sizeof *d->dips, ip_addr_compare_items);
-	d->best = RANK_NONE;
+	d->best = UINT32_MAX;
 	for (uint32_t i = 0; i < n; i++) {
 		if (d->n_dips > 0 && ip_addr_equal(&d->dips[i], &d->dips[d->n_dips - 1]))
 			continue;
 		const struct backend b = backend_of(&d->view, &d->dips[i]);
-		d->best = b.rank < d->best ? b.rank : d->best;
+		d->best = order_of(&b) < d->best ? order_of(&b) : d->best;
 		d->dips[d->n_dips] = d->dips[i];
 		d->backends[d->n_dips++] = b;
 	}
@@ -215,7 +272,7 @@ static uint32_t list_members(const struct draft *d, bool are_present, struct mag
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < d->n_dips; i++)
-		if (are_present ? d->backends[i].is_present : d->backends[i].rank == d->best)
+		if (are_present ? d->backends[i].is_present : order_of(&d->backends[i]) == d->best)
 			ret_members[n++] = (struct maglev_member){ .dip = d->dips[i], .weight = d->backends[i].weight };
 	return n;
 }
@@ -272,13 +329,15 @@ static bool has_lost_owner(const struct draft *d, uint32_t bucket)
 	return false;
 }
 
-// May packets go there, if only by a pin? TCP connections stay with a DIP whose probe fails, and other flows leave it.
+// May packets go there, if only by a pin? TCP connections stay with a DIP whose probe fails or whose server stands by,
+// and other flows leave it.
 static bool takes_packets(const struct draft *d, uint32_t idx)
 {
 	const struct backend *b = &d->backends[idx];
-	if (b->rank == d->best)
+	if (order_of(b) == d->best)
 		return true;
-	if (b->reach == REACH_LOST || (b->rank == RANK_FAILING && d->view.from->config->protocol != IP_PROTO_TCP))
+	const bool keeps_only_tcp = b->rank == RANK_FAILING || b->is_remote;
+	if (b->reach == REACH_LOST || (keeps_only_tcp && d->view.from->config->protocol != IP_PROTO_TCP))
 		return false;
 	if (!is_written_off(&d->view, &d->dips[idx]) || may_serve_apart(&d->view, &d->dips[idx], b))
 		return true;
@@ -288,18 +347,35 @@ static bool takes_packets(const struct draft *d, uint32_t idx)
 // Sizes nest (maglev.h), so a bucket of the larger table lies in one bucket of the smaller.
 static void fill_buckets(const struct draft *d, const uint16_t *places, struct stand_in_table *t)
 {
+	// If the VIP stays at its holder, agents begin every flow where it arrives, and need no mark for that.
+	const uint32_t marked = d->view.from->stays_at_holder ? 0 : t->n_dips;
 	for (uint32_t b = 0; b < t->n_buckets; b++) {
 		const uint32_t bucket = b / (t->n_buckets / d->owners.n_buckets);
 		const uint16_t owner = d->idx_of_owner[d->owners.owners[bucket][0]];
-		if (d->backends[owner].rank != d->best)
-			t->owners[b] = (uint16_t)(places[d->stand_ins[b / (t->n_buckets / d->n_stand_in_buckets)]] + t->n_dips);
+		if (order_of(&d->backends[owner]) != d->best)
+			t->owners[b] = (uint16_t)(places[d->stand_ins[b / (t->n_buckets / d->n_stand_in_buckets)]] + marked);
 		else
-			t->owners[b] = (uint16_t)(places[owner] + (has_lost_owner(d, bucket) ? t->n_dips : 0));
+			t->owners[b] = (uint16_t)(places[owner] + (has_lost_owner(d, bucket) ? marked : 0));
 	}
+}
+
+// A holder that reaches only one DIP asks for no search. The search would get lost, and the clients of the former
+// holder would never get a RST.
+static uint16_t choose_mark(const struct draft *d)
+{
+	uint16_t mark = ENCAP_UNSETTLED;
+	uint32_t n_reached = 0;
+	for (uint32_t i = 0; i < d->n_dips; i++) {
+		if (may_serve_apart(&d->view, &d->dips[i], &d->backends[i]))
+			mark |= ENCAP_ASKS_SILENT;
+		n_reached += d->backends[i].reach != REACH_LOST;
+	}
+	return d->view.from->stays_at_holder && n_reached <= 1 ? 0 : mark;
 }
 
 static int fill_table(const struct draft *d, struct stand_in_table *t)
 {
+	t->mark = choose_mark(d);
 	t->is_by_client = d->owners.is_by_client;
 	t->n_buckets = d->owners.n_buckets > d->n_stand_in_buckets ? d->owners.n_buckets : d->n_stand_in_buckets;
 	t->owners = memory_array(t->n_buckets, sizeof *t->owners);
@@ -307,7 +383,6 @@ static int fill_table(const struct draft *d, struct stand_in_table *t)
 	uint16_t *places = memory_array(d->n_dips, sizeof *places);
 	const bool has_memory = t->owners != NULL && t->dips != NULL && places != NULL;
 	for (uint32_t i = 0; has_memory && i < d->n_dips; i++) {
-		t->asks_silent |= may_serve_apart(&d->view, &d->dips[i], &d->backends[i]);
 		places[i] = (uint16_t)t->n_dips;
 		if (takes_packets(d, i))
 			t->dips[t->n_dips++] = d->dips[i];

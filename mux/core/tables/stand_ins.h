@@ -12,6 +12,9 @@
 //   5  the mux does not reach its host
 //
 // They share these buckets as the managers' next generation would, so that generation moves no connection again.
+//
+// The endpoints of a VIP that stays at its holder are always unsettled. If the mux's own server has DIPs of the best
+// rank, these get all buckets.
 // Pure. Cost: a lookup for each DIP while anything is avoided, and a second Maglev table for an unsettled endpoint.
 #pragma once
 
@@ -50,6 +53,7 @@ struct avoided {
 	struct keyed_array dips; // struct avoided_dip
 	struct keyed_array reports; // struct backend_report
 	bool has_leader;
+	struct ip_addr own; // the mux's address, by which it recognises its own server
 };
 
 struct stand_in_source {
@@ -57,6 +61,7 @@ struct stand_in_source {
 	const struct avoided *avoided; // NULL: nothing is
 	const struct ip_addr *vip;
 	const struct endpoint *config;
+	bool stays_at_holder;
 };
 
 struct stand_in_table {
@@ -65,8 +70,20 @@ struct stand_in_table {
 	uint32_t n_buckets;
 	uint16_t *owners; // indices into `dips`, plus n_dips where new flows must begin without asking another owner
 	bool is_by_client;
-	bool asks_silent; // a search must include the DIPs that the managers have found silent or dead
+	uint16_t mark; // of all its packets (encap.h)
 };
+
+// How well this mux can serve a VIP's clients. A spare DIP counts as a partial shortfall.
+enum shortfall { SHORTFALL_NONE, SHORTFALL_PARTIAL, SHORTFALL_TOTAL };
+
+struct vip_service {
+	uint8_t shortfall; // enum shortfall
+	bool stays_at_holder;
+	bool awaits_agent; // the agent of the mux's own server does not answer, and may only be restarting
+};
+
+struct vip_service stand_ins_assess(const struct store *store, const struct avoided *avoided,
+                                    const struct vip_config *vip);
 
 // 0: the endpoint is settled. Otherwise it covers all that the table is made of, except the history.
 uint64_t stand_ins_fingerprint(const struct stand_in_source *from);

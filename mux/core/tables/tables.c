@@ -77,6 +77,7 @@ static struct endpoint_table *add_endpoint(struct mux_tables *t, const struct mu
 	struct endpoint_source source = { .vip = &vip->vip, .config = config, .handles = from->handles, .vias = &t->vias };
 	source.store = from->store;
 	source.avoided = from->avoided;
+	source.stays_at_holder = vip->stays_at_holder;
 	source.vip_history = store_lookup_history(from->store, &vip->vip);
 	source.history = vip_history_lookup(source.vip_history, config->protocol, config->port);
 	struct endpoint_table *old = find_before(before, config);
@@ -169,6 +170,7 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 		                       .slot = (uint16_t)slot,
 		                       .prefix_bits = vip->vm.prefix_bits & 127 };
 	entry.traits = (uint8_t)(own_traits(vip, &entry) | policy_traits(t, &entry));
+	t->endpoints[slot].service = stand_ins_assess(from->store, from->avoided, vip);
 	count_vm(t, &entry, 1);
 	if (addr_ref_is_handle(addr))
 		t->shortcuts[vip_shortcut_at(vip->vip.bytes)] = (struct vip_shortcut){ vip->vip, addr };

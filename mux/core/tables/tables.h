@@ -96,6 +96,7 @@ _Static_assert(sizeof(struct vip_line) == 64, "an entry is half a cache line");
 // The bucket tables of one VIP, by protocol and port; shared with other snapshots.
 struct vip_endpoints {
 	uint32_t n;
+	struct vip_service service;
 	struct endpoint_table **items;
 };
 

@@ -146,6 +146,12 @@ void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const str
 		(void)node_groups_join(&s->groups, slot, &claim6->vip); // review_groups reports a failure
 }
 
+void segment_speaker_set_service(struct segment_speaker *s, uint32_t slot, struct vip_service service)
+{
+	for (int i = 0; i < 2; i++)
+		claims_set_service(&s->segments[i].claims, slot, service);
+}
+
 void segment_speaker_commit(struct segment_speaker *s)
 {
 	for (int i = 0; i < 2; i++)

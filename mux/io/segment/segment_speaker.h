@@ -33,8 +33,9 @@ NODISCARD int segment_speaker_create(uv_loop_t *loop, const struct segment_speak
                                      struct segment_speaker **ret_speaker, struct error *err);
 void segment_speaker_destroy(struct segment_speaker *s); // NULL is fine
 
-// As segment_set_vip and segment_commit.
+// As segment_set_vip, claims_set_service and segment_commit.
 void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const struct ip_addr *vip, bool is_new);
+void segment_speaker_set_service(struct segment_speaker *s, uint32_t slot, struct vip_service service);
 void segment_speaker_commit(struct segment_speaker *s);
 
 void segment_speaker_set_state(struct segment_speaker *s, enum node_state state);

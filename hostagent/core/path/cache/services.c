@@ -73,7 +73,7 @@ static bool chain_lets_begin(const struct agent *a, struct cache_trial *t, const
 	const struct endpoint_owners *o = agent_config_lookup_owners(a->config, flow->vip, flow->vip_port, flow->protocol);
 	if (o == NULL && !is_tcp)
 		o = agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
-	if (o == NULL)
+	if (o == NULL || o->stays_at_holder)
 		return true;
 	if (!owners_is_present(o, flow->dip))
 		return false;

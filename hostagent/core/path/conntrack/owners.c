@@ -32,9 +32,10 @@ bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct 
 	const struct endpoint_owners *owners = agent_config_lookup_owners(a->config, f.vip, f.vip_port, protocol);
 	if (owners == NULL)
 		owners = agent_config_find_present(a->config, f.vip, f.vip_port, protocol);
-	if (owners != NULL)
-		*ret_owners = chain_find_owners(a, owners, &f);
-	return owners != NULL;
+	if (owners == NULL || owners->stays_at_holder)
+		return false;
+	*ret_owners = chain_find_owners(a, owners, &f);
+	return true;
 }
 
 // Does a search for the flow come to its DIP?
@@ -88,6 +89,8 @@ enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *
 		return CHAIN_HERE;
 	if (!owners_is_present(owners, flow->dip))
 		return CHAIN_OUT;
+	if (owners->stays_at_holder)
+		return CHAIN_HERE;
 	const struct flow_tuple tuple = chain_tuple_of(a, flow);
 	const struct chain_flow f = chain_flow_of(a, &tuple);
 	const struct bucket_owners bucket = chain_find_owners(a, owners, &f);

@@ -67,7 +67,8 @@ static inline uint64_t chain_search_key(const struct agent *a, struct addr_ref d
 enum chain_way { CHAIN_NOT_BACK, CHAIN_BY_CHAIN, CHAIN_FROM_MUXES };
 enum chain_way chain_way_back(const struct agent *a, const struct flow_tuple *tuple);
 
-// Who owned the bucket of this flow, as far as they are known here: the present owner first. False: it is of no endpoint that this host serves.
+// Who owned the bucket of this flow, as far as they are known here: the present owner first.
+// False: it is of no endpoint that this host serves, or its VIP stays at its holder.
 bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct bucket_owners *ret_owners);
 
 // The flow as the muxes see it. A VM's call to itself is stored without a remote, but comes from its DIP.

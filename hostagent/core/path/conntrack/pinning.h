@@ -26,6 +26,16 @@ static inline void pinning_on_foreign_flows(struct agent *a)
 	a->pinning.is_on = a->pinning.has_found = true;
 }
 
+// When a VIP stops staying at its holder, most of its flows are not where their buckets lead.
+static inline void pinning_follow_config(struct agent *a)
+{
+	if (a->config == NULL || a->config->holder_digest == a->pinning.holder_digest)
+		return;
+	a->pinning.holder_digest = a->config->holder_digest;
+	a->pinning.due = a->now;
+	pinning_on_foreign_flows(a);
+}
+
 // A mux says that it may lack pins.
 static inline void pinning_on_asked(struct agent *a)
 {
@@ -40,5 +50,6 @@ bool pinning_go_on(struct agent *a);
 // Goes on with a pass, if one is due. Call it before the pins of a loop iteration are sent. True: call it again soon.
 static inline bool agent_renew_pins(struct agent *a)
 {
+	pinning_follow_config(a);
 	return __builtin_expect(a->pinning.is_on, 0) && pinning_go_on(a);
 }

@@ -315,6 +315,8 @@ static bool take_step(const struct agent *a, const struct packet *p, struct deci
 			mark = 0;
 		}
 	}
+	if (__builtin_expect(owners->stays_at_holder, 0))
+		return true;
 	read_names(a, p, mark, &asked);
 	const bool is_by_client = __builtin_expect(owners->history.is_by_client, 0);
 	if (is_by_client && f->kind == CHAIN_SYN)

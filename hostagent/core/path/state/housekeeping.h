@@ -66,6 +66,7 @@ struct pinning {
 	bool is_on; // there may be stand-in flows
 	bool has_found; // a reason for another pass
 	bool has_stood_in; // since `is_on`
+	uint32_t holder_digest; // of the configuration that was last seen
 	uint32_t at; // the entry that is looked at next
 	struct mono_time due;
 	struct token_bucket limit;

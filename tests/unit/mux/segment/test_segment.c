@@ -477,8 +477,11 @@ START_TEST(the_most_muxes_agree_on_one_holder)
 		election_set_digest(&e, 7, now);
 		election_set_level(&e, HELLO_SERVING);
 		for (uint32_t k = 0; k < e.n_peers; k++)
-			election_on_hello(&e, &e.peers[k],
-			                  &(struct hello){ .level = HELLO_SERVING, .echo = e.stamp_base, .digest = 7 }, now);
+			election_on_hello(
+				&e, &e.peers[k],
+				&(struct hello){
+					.level = HELLO_SERVING, .echo = e.stamp_base, .digest = 7, .penalties = PENALTIES_NEUTRAL },
+				now);
 		for (uint32_t i = 0; i < N_VIPS; i++)
 			n_holders[i] += election_hold(&e, i, 1) == HOLD_FULL;
 	}

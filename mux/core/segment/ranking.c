@@ -1,0 +1,98 @@
+#include "mux/core/segment/ranking.h"
+
+#define SECOND_US 1000000
+#define LISTEN_S 2 // by then a new process has heard all its peers
+
+enum { PENALTIES = (SHORTFALL_TOTAL + 1) * TENURES };
+
+_Static_assert(PENALTIES <= PENALTY_MASK + 1, "a penalty fits beside its tag");
+
+// ---- tenure ----
+
+// TENURES: no peer is alive.
+static uint32_t best_tenure_of_peers(const struct election *e, const struct claim *claim)
+{
+	uint32_t best = TENURES;
+	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
+		const uint32_t tenure = penalties_lookup(&p->last.penalties, claim->hash) % TENURES;
+		if (p->is_alive && claim->edition <= p->edition && tenure < best)
+			best = tenure;
+	}
+	return best;
+}
+
+static enum tenure next_tenure(const struct election *e, const struct claim *claim)
+{
+	const bool is_held = claim->hold != HOLD_NONE;
+	if (claim->steady_s >= RANKING_TENURE_S && is_held)
+		return TENURE_ACTIVE;
+	if (claim->steady_s >= RANKING_TENURE_S && claim->tenure != TENURE_FAILED)
+		return TENURE_STANDBY;
+	if (claim->tenure != TENURE_FRESH || claim->steady_s < LISTEN_S)
+		return claim->tenure;
+	const uint32_t best = best_tenure_of_peers(e, claim);
+	if (best == TENURE_ACTIVE)
+		return TENURE_STANDBY;
+	return is_held && (best == TENURE_STANDBY || best == TENURE_FAILED) ? TENURE_ACTIVE : TENURE_FRESH;
+}
+
+// False: no VIP has a tenure.
+static bool count_second(struct claims *c, const struct election *e)
+{
+	bool has_any = false;
+	for (struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
+		if (!claim->stays_at_holder)
+			continue;
+		has_any = true;
+		if (claim->steady_s < RANKING_TENURE_S)
+			claim->steady_s++;
+		const enum tenure next = next_tenure(e, claim);
+		c->has_new_ranks |= next != claim->tenure;
+		claim->tenure = (uint8_t)next;
+	}
+	return has_any;
+}
+
+// ---- penalties ----
+
+static uint32_t penalty_of(const struct claim *claim)
+{
+	return claim->shortfall * (uint32_t)TENURES + claim->tenure;
+}
+
+static void list_exceptions(const struct claims *c, bool of_shortfall, struct penalties *p)
+{
+	for (const struct claim *claim = c->items; claim < c->items + c->n_high && p->n < PENALTIES_LISTED_MAX; claim++) {
+		const bool has_other_shortfall = claim->shortfall != p->usual / TENURES;
+		if (claim->edition != 0 && penalty_of(claim) != p->usual && has_other_shortfall == of_shortfall)
+			p->listed[p->n++] = penalties_tag(claim->hash) | penalty_of(claim);
+	}
+}
+
+// If the list fills, a wrong tenure does less harm than a wrong shortfall.
+static struct penalties make_penalties(const struct claims *c)
+{
+	struct penalties p = { 0 };
+	uint32_t n_with[PENALTIES] = { 0 };
+	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++)
+		n_with[penalty_of(claim)] += claim->edition != 0;
+	for (uint32_t penalty = 0; penalty < PENALTIES; penalty++)
+		if (n_with[penalty] > n_with[p.usual])
+			p.usual = (uint8_t)penalty;
+	list_exceptions(c, true, &p);
+	list_exceptions(c, false, &p);
+	return p;
+}
+
+struct mono_time ranking_step(struct claims *c, struct election *e, struct mono_time now)
+{
+	if (c->has_tenures && !mono_is_before(now, c->next_second)) {
+		c->next_second = mono_add_us(now, SECOND_US);
+		c->has_tenures = count_second(c, e);
+	}
+	if (c->has_new_ranks)
+		c->penalties = make_penalties(c);
+	c->has_new_ranks = false;
+	election_set_penalties(e, &c->penalties);
+	return c->has_tenures ? c->next_second : mono_from_us(UINT64_MAX);
+}

@@ -1,0 +1,20 @@
+// Works out this mux's penalties (penalties.h). Its shortfall for a VIP counts first, and then its tenure.
+//
+// Only a VIP that stays at its holder has a tenure other than FRESH. Moving such a VIP can break its connections, so
+// it returns to a mux that was only restarted, but not to one that has failed:
+//
+//   FRESH ---- it holds the VIP, and all others stand by -------> ACTIVE
+//   FRESH ---- another mux is ACTIVE ---------------------------> STANDBY
+//   any ------ it has held the VIP for RANKING_TENURE_S --------> ACTIVE
+//   ACTIVE, FRESH -- it has not held the VIP for so long -------> STANDBY
+//   any ------ it loses a backend while its agent answers ------> FAILED
+//
+// Nothing is saved, so a new process is FRESH. Pure. Cost: a pass over the slots after each change, and one a second.
+#pragma once
+
+#include "mux/core/segment/claims.h"
+
+#define RANKING_TENURE_S 15
+
+// Call it before each claims_follow. Returns when it is due again.
+struct mono_time ranking_step(struct claims *c, struct election *e, struct mono_time now);
