@@ -15,7 +15,7 @@
 #include "common/base/text.h"
 #include "common/sharing/bpf/maps.h"
 
-enum { MAPS_MAX = 64, SENT_PKTS_COLUMN = 9, RECEIVED_PKTS_COLUMN = 1 };
+enum { MAPS_MAX = 64, FEATURE_WORDS = 8, SENT_PKTS_COLUMN = 9, RECEIVED_PKTS_COLUMN = 1 };
 
 bool inspect_tcx(uint32_t link_index, bool is_egress, struct tcx_list *ret_list)
 {
@@ -139,15 +139,40 @@ struct activity inspect_activity(int map_fd, const char *interface, bool is_egre
 	return a;
 }
 
-bool inspect_has_lro(const char *interface)
+// ---- Offloads ----
+
+static bool query_ethtool(const char *interface, void *query)
 {
-	struct ethtool_value flags = { .cmd = ETHTOOL_GFLAGS };
-	struct ifreq request = { .ifr_data = (void *)&flags };
+	struct ifreq request = { .ifr_data = query };
 	const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
 	(void)text_copy(request.ifr_name, sizeof request.ifr_name, interface);
-	(void)ioctl(fd, SIOCETHTOOL, &request);
+	const bool is_answered = ioctl(fd, SIOCETHTOOL, &request) == 0;
 	close(fd);
-	return (flags.data & ETH_FLAG_LRO) != 0;
+	return is_answered;
+}
+
+bool inspect_has_lro(const char *interface)
+{
+	struct ethtool_value flags = { .cmd = ETHTOOL_GFLAGS };
+	return query_ethtool(interface, &flags) && (flags.data & ETH_FLAG_LRO) != 0;
+}
+
+bool inspect_lacks_offload(const char *interface, const char *name)
+{
+	union {
+		struct ethtool_gstrings list;
+		char room[sizeof(struct ethtool_gstrings) + (size_t)FEATURE_WORDS * 32 * ETH_GSTRING_LEN];
+	} names = { .list = { .cmd = ETHTOOL_GSTRINGS, .string_set = ETH_SS_FEATURES } };
+	union {
+		struct ethtool_gfeatures list;
+		char room[sizeof(struct ethtool_gfeatures) + FEATURE_WORDS * sizeof(struct ethtool_get_features_block)];
+	} states = { .list = { .cmd = ETHTOOL_GFEATURES, .size = FEATURE_WORDS } };
+	if (!query_ethtool(interface, &names) || !query_ethtool(interface, &states))
+		return false;
+	for (size_t i = 0; i < names.list.len; i++)
+		if (strcmp((const char *)names.list.data + i * ETH_GSTRING_LEN, name) == 0)
+			return (states.list.features[i / 32].available & 1u << i % 32) == 0;
+	return true;
 }

@@ -41,3 +41,6 @@ struct activity inspect_activity(int map_fd, const char *interface, bool is_egre
 
 // Large receive offload merges packets into frames that no veth passes on.
 bool inspect_has_lro(const char *interface);
+
+// Is it impossible to turn on the offload that `ethtool -k` lists under this name? False without such an interface.
+bool inspect_lacks_offload(const char *interface, const char *name);

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
-#include <sys/utsname.h>
 
 #include "common/base/text.h"
 #include "common/io/clock.h"
 #include "common/model/limits.h"
 #include "common/model/shared_names.h"
+#include "common/sharing/inspect.h"
 #include "common/tls/credentials_check.h"
 #include "manager/cli/doctor/local_network.h"
 #include "manager/cli/doctor/local_peers.h"
@@ -202,21 +202,19 @@ static void check_hugepages(struct machine *m, struct report *r)
 		           needs_hugepages ? "the NIC has them" : "transparent hugepages are available");
 }
 
-// docs/guides/vms.md: no kernel before 6.2 can hand over frames of several datagrams.
+// docs/guides/vms.md. Packet sockets and taps learned frames of several datagrams together, and a tap shows it.
 static void check_offloads(struct machine *m, struct report *r)
 {
-	struct utsname kernel;
-	unsigned major = 0;
-	unsigned minor = 0;
 	if (m->node.uplink_is_shared) // its containers are behind the machine's port, for which the kernel segments
 		return;
-	if (uname(&kernel) != 0 || sscanf(kernel.release, "%u.%u", &major, &minor) != 2 || major > 6 ||
-	    (major == 6 && minor >= 2))
+	if (!m->is_running) // there is no tap
+		return;
+	if (!inspect_lacks_offload(m->node.tap, "tx-udp-segmentation"))
 		report_add(r, "offloads", CHECK_OK, NULL, "VMs and containers can keep their offloads");
 	else
 		report_add(r, "offloads", CHECK_WARN,
 		           "in containers: ethtool -K eth0 tx-udp-segmentation off tx-sctp-segmentation off",
-		           "Linux %u.%u loses UDP frames of several datagrams that containers send", major, minor);
+		           "this kernel loses UDP frames of several datagrams that containers send");
 }
 
 static void check_disk(struct machine *m, struct report *r)
