@@ -14,8 +14,10 @@
 #include "common/io/pages.h"
 #include "common/io/program.h"
 #include "common/io/reload.h"
+#include "common/io/system_calls.h"
 #include "common/io/watchdog_process.h"
 #include "common/sharing/clean_up.h"
+#include "common/sharing/kernel_test.h"
 #include "hostagent/dpdk/flow_growth.h"
 #include "hostagent/io/control.h"
 #include "hostagent/io/flow_files.h"
@@ -176,11 +178,13 @@ static int reload_peers(json_t *running, json_t *fresh, void *user, struct error
 static int run(struct program *p, const char *path)
 {
 	struct error err = { 0 };
+	if (system_calls_check(&err) != 0)
+		return program_fail("ananta-agent", err.code, &err);
 	reload_init(&p->reload, path);
 	p->dir.lock_fd = -1;
 	raise_descriptor_limit();
 	card_numa_place("", &p->config.node, p->config.n_workers);
-	uv_loop_init(&p->loop);
+	program_init_loop(&p->loop);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	program_watch_signals(&p->signals, &p->loop, on_signal, p); // one that comes early is kept until the loop runs
 	int code = start(p, &err);
@@ -223,9 +227,10 @@ int main(int argc, char **argv)
 	struct program_options o;
 	struct error err = { 0 };
 	int status;
-	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, N_FLAGS };
+	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, TEST_KERNEL, N_FLAGS };
 	static struct program_flag flags[N_FLAGS] = {
-		[PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG, [CLEAN_UP] = CLEAN_UP_FLAG, [RELEASE] = RELEASE_FLAG
+		[PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG,        [CLEAN_UP] = CLEAN_UP_FLAG,
+		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG,
 	};
 	if (argc == 2 && strcmp(argv[1], WATCHDOG_ARGUMENT) == 0)
 		return run_watchdog();
@@ -238,6 +243,8 @@ int main(int argc, char **argv)
 		return clean_up("ananta-agent", ROLE_AGENT, o.config);
 	if (flags[RELEASE].given != NULL)
 		return clean_up_release("ananta-agent", ROLE_AGENT);
+	if (flags[TEST_KERNEL].given != NULL)
+		return kernel_test_run(ROLE_AGENT);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-agent", AGENT_WORKERS_MAX);
 	int code = agent_file_config_read(o.config, &p.config, &err);

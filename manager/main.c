@@ -162,7 +162,7 @@ static int run(const struct manager_config *config, const char *path, bool is_al
 	mallopt(M_MMAP_THRESHOLD, 4 << 20);
 	mallopt(M_TRIM_THRESHOLD, 8 << 20);
 	reload_init(&p.reload, path);
-	uv_loop_init(&p.loop);
+	program_init_loop(&p.loop);
 	program_watch_signals(&p.signals, &p.loop, on_signal, &p); // one that comes early is kept until the loop runs
 	int code = start_server(&p, config, is_alone, &err);
 	if (code != 0)
@@ -186,7 +186,7 @@ static int depart(const struct manager_config *config)
 	static struct program p;
 	struct credentials *credentials = NULL;
 	struct error err = { 0 };
-	uv_loop_init(&p.loop);
+	program_init_loop(&p.loop);
 	int code = load_credentials(config, &credentials, &err);
 	if (code == 0)
 		departure_save(config, credentials);

@@ -15,7 +15,9 @@
 #include "common/io/pages.h"
 #include "common/io/program.h"
 #include "common/io/reload.h"
+#include "common/io/system_calls.h"
 #include "common/sharing/clean_up.h"
+#include "common/sharing/kernel_test.h"
 #include "mux/core/path/burst/vectors.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/io/control.h"
@@ -295,11 +297,13 @@ static void on_reloaded(void *user)
 static int run(struct program *p, const char *path)
 {
 	struct error err = { 0 };
+	if (system_calls_check(&err) != 0)
+		return program_fail("ananta-mux", err.code, &err);
 	reload_init(&p->reload, path);
 	signal(SIGPIPE, SIG_IGN); // a peer that goes away is an error of its connection, not the end of the program
 	heap_configure();
 	card_numa_place("", &p->config.node, p->config.n_workers);
-	uv_loop_init(&p->uv);
+	program_init_loop(&p->uv);
 	p->dir.lock_fd = -1;
 	p->routes.tun_fd = -1; // stop() finds what start() did not get to
 	int code = start(p, &err);
@@ -327,12 +331,10 @@ static int run(struct program *p, const char *path)
 int main(int argc, char **argv)
 {
 	static struct program p;
-	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, N_FLAGS };
+	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, TEST_KERNEL, N_FLAGS };
 	static struct program_flag flags[N_FLAGS] = {
-		[PRINT_BIRD] = BGP_PRINT_FLAG,
-		[PROBE] = CARD_PROBE_FLAG,
-		[CLEAN_UP] = CLEAN_UP_FLAG,
-		[RELEASE] = RELEASE_FLAG,
+		[PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG,        [CLEAN_UP] = CLEAN_UP_FLAG,
+		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG,
 	};
 	struct program_options o;
 	struct error err = { 0 };
@@ -348,6 +350,8 @@ int main(int argc, char **argv)
 		return clean_up("ananta-mux", ROLE_MUX, o.config);
 	if (flags[RELEASE].given != NULL)
 		return clean_up_release("ananta-mux", ROLE_MUX);
+	if (flags[TEST_KERNEL].given != NULL)
+		return kernel_test_run(ROLE_MUX);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-mux", MUX_WORKERS_MAX);
 	const bool prints_bird = flags[PRINT_BIRD].given != NULL;

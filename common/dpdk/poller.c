@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/io/system_calls.h"
+
 #define ALL_QUEUES UINT32_MAX
 #define SLACK_NS 1000 // of timers: the kernel's 50 us would double a nap
 
@@ -108,10 +110,28 @@ int dpdk_poller_add_number(struct dpdk_poller *p, int fd, uint16_t number, struc
 	return 0;
 }
 
+// epoll_wait counts milliseconds, which is too coarse, so ppoll does the waiting.
+static int wait_with_ppoll(int epoll_fd, struct epoll_event *events, const struct timespec *timeout)
+{
+	const bool waits = timeout->tv_sec != 0 || timeout->tv_nsec != 0;
+	if (waits && ppoll(&(struct pollfd){ .fd = epoll_fd, .events = POLLIN }, 1, timeout, NULL) < 0 && errno != EINTR)
+		system_calls_fail("ppoll");
+	const int n = epoll_wait(epoll_fd, events, POLLER_EVENTS, 0);
+	if (n < 0 && errno != EINTR)
+		system_calls_fail("epoll_wait");
+	return n;
+}
+
 static void take_events(struct dpdk_poller *p, const struct timespec *timeout)
 {
 	struct epoll_event events[POLLER_EVENTS];
-	const int n = epoll_pwait2(p->epoll_fd, events, POLLER_EVENTS, timeout, NULL);
+	int n = 0;
+	if (!p->lacks_pwait2) {
+		n = epoll_pwait2(p->epoll_fd, events, POLLER_EVENTS, timeout, NULL);
+		p->lacks_pwait2 = n < 0 && errno != EINTR;
+	}
+	if (p->lacks_pwait2)
+		n = wait_with_ppoll(p->epoll_fd, events, timeout);
 	p->n_ready = 0;
 	for (int i = 0; i < n; i++)
 		if (events[i].data.u32 != 0)

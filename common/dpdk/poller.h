@@ -40,6 +40,7 @@ struct dpdk_poller {
 	struct idling idling;
 	bool is_napping;
 	bool has_set_batch; // the poller has moved the thread to SCHED_BATCH
+	bool lacks_pwait2; // the kernel or a seccomp filter refuses epoll_pwait2, as that of systemd 247 does
 	uint16_t n_ready; // of the worker: numbers that it was not told yet
 	uint16_t ready[POLLER_EVENTS];
 	_Atomic uint32_t n_blind_ports;

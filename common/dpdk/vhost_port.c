@@ -18,6 +18,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/vhost/setup.h"
 #include "common/io/clock.h"
+#include "common/io/file_access.h"
 #include "common/io/log.h"
 #include "common/model/released_texts.h"
 #include "common/packet/offload/large_watch.h"
@@ -567,8 +568,7 @@ static const char *find_socket_trouble(const struct vhost_port *p)
 		return errno == ENOENT ? PORT_NO_SOCKET : "the agent may not access the socket";
 	if (!S_ISSOCK(file.st_mode))
 		return "that path is not a socket";
-	if (faccessat(AT_FDCWD, p->path, W_OK, AT_EACCESS) !=
-	    0) // access() ignores the capabilities of a user other than root
+	if (!file_is_accessible(p->path, W_OK))
 		return "the agent has no permission to write to the socket";
 	return p->is_unanswered ? PORT_NO_LISTENER : NULL;
 }

@@ -1,6 +1,7 @@
 // May this process use a file? access(2) cannot say: for a user other than root it ignores capabilities, which the units grant.
 #pragma once
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
 #include <unistd.h>
@@ -8,5 +9,7 @@
 // `mode` as of access(2). False sets errno.
 static inline bool file_is_accessible(const char *path, int mode)
 {
-	return faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0;
+	if (faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0)
+		return true;
+	return errno == EPERM && access(path, mode) == 0; // glibc falls back from faccessat2 only after ENOSYS
 }

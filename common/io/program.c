@@ -124,6 +124,16 @@ int program_check_credentials(const char *name, const char *tls_dir, enum identi
 	return status;
 }
 
+void program_init_loop(uv_loop_t *loop)
+{
+	struct error err = { 0 };
+	const int status = uv_loop_init(loop);
+	if (status == 0)
+		return;
+	error_set(&err, ERR_IO, "cannot make an event loop (epoll_create1, eventfd2): %s", uv_strerror(status));
+	exit(program_fail(program_invocation_short_name, ERR_IO, &err));
+}
+
 void program_watch_signals(struct program_signals *s, uv_loop_t *loop, uv_signal_cb on_signal, void *user)
 {
 	static const int numbers[] = { SIGTERM, SIGINT };

@@ -27,7 +27,7 @@ struct program_flag {
 
 // `name` is the program's, `about` what --help says of it, `flags` its own options, up to PROGRAM_FLAGS_MAX. True to go on; else the program ends
 // with *ret_status.
-enum { PROGRAM_FLAGS_MAX = 4 };
+enum { PROGRAM_FLAGS_MAX = 5 };
 bool program_parse_options(int argc, char **argv, const char *name, const char *about, struct program_flag *flags,
                            uint32_t n_flags, struct program_options *ret_options, int *ret_status);
 
@@ -37,6 +37,9 @@ const char *program_take_value(const char *name, const char *option, const char 
 // For --check-config, once the configuration was read: says on stderr what is wrong with the certificate of `role`/`owner` in `tls_dir`, a sentence
 // each. Returns the exit status; what is only a warning makes none.
 int program_check_credentials(const char *name, const char *tls_dir, enum identity_role role, const char *owner);
+
+// Ends the program through program_fail if the kernel refuses.
+void program_init_loop(uv_loop_t *loop);
 
 // SIGTERM and SIGINT, for `on_signal`, whose handle has `user` as its data; from the loop's next turn on. They keep the loop running until
 // they are closed.

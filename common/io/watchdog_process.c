@@ -18,6 +18,7 @@
 #include "common/io/log.h"
 #include "common/io/long_work.h"
 #include "common/io/periodic.h"
+#include "common/io/system_calls.h"
 
 #define PAGE_FD 3 // in the watchdog
 #define LIFE_FD 4 // the end of a pipe: at its end the program is dead
@@ -276,7 +277,7 @@ const struct watchdog_page *watchdog_process_attach(const struct watchdog_progra
 	signal(SIGINT, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
 	prctl(PR_SET_NAME, program->process_name);
-	close_range(LIFE_FD + 1, ~0U, 0); // the program's ports and devices go with the program alone
+	closefrom(LIFE_FD + 1); // the program's ports and devices go with the program alone
 	return page;
 }
 
@@ -284,7 +285,10 @@ const struct watchdog_page *watchdog_process_attach(const struct watchdog_progra
 static bool await_death(const struct watchdog_page *page)
 {
 	struct pollfd life = { .fd = LIFE_FD, .events = POLLIN };
-	return poll(&life, 1, (int)(watchdog_look_us(page->limit_ms) / 1000)) > 0 || !is_program_there(page);
+	const int n = poll(&life, 1, (int)(watchdog_look_us(page->limit_ms) / 1000));
+	if (n < 0 && errno != EINTR)
+		system_calls_fail("poll");
+	return n > 0 || !is_program_there(page);
 }
 
 static uint64_t longest_still_us(const struct watchdog_page *page, const struct watchdog *w)
@@ -304,8 +308,8 @@ static void kill_program(const struct watchdog_program *program, const struct wa
 	log_error("watchdog-kills", "%s=%s pid=%d thread=%s still_ms=%llu limit_ms=%u text=\"%s\"", program->node_key,
 	          page->name, page->pid, is_worker ? "worker" : "control", (unsigned long long)(still_us / 1000),
 	          page->limit_ms, program->kill_text);
-	if (is_program_there(page))
-		kill(page->pid, SIGKILL);
+	if (is_program_there(page) && kill(page->pid, SIGKILL) != 0 && errno != ESRCH)
+		system_calls_fail("kill");
 }
 
 void watchdog_process_watch(const struct watchdog_program *program, const struct watchdog_page *page)

@@ -5,6 +5,7 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -97,7 +98,7 @@ bool credentials_find_ignored(const char *dir, struct error *ret_warning)
 static bool has_file(const char *dir, const char *name)
 {
 	char path[PATH_BYTES];
-	return name_file(dir, name, path, NULL) == 0 && faccessat(AT_FDCWD, path, F_OK, AT_EACCESS) == 0;
+	return name_file(dir, name, path, NULL) == 0 && stat(path, &(struct stat){ 0 }) == 0;
 }
 
 static void read_file(const char *dir, int file, struct credentials_file *files)

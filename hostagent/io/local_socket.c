@@ -1,5 +1,6 @@
 #include "hostagent/io/local_socket.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -318,7 +319,8 @@ int local_socket_create(uv_loop_t *loop, const struct local_socket_config *confi
 		memory_free(s);
 		return error_prefix(err, "local_socket: ");
 	}
-	(void)chmod(config->path, 0600);
+	if (chmod(config->path, 0600) != 0)
+		log_warn("system-call-failed", "text=\"chmod of %s: %s\"", config->path, strerror(errno));
 	uv_timer_init(loop, &s->tick);
 	s->tick.data = s;
 	*ret_socket = s;

@@ -57,7 +57,7 @@ static int run(struct gateway_config *config, const char *path)
 	mallopt(M_MMAP_THRESHOLD, 1 << 20); // bodies and answers grow without a copy, and go back to the kernel
 	signal(SIGPIPE, SIG_IGN);
 	reload_init(&p.reload, path);
-	uv_loop_init(&p.loop);
+	program_init_loop(&p.loop);
 	const int code = gateway_create(&p.loop, config, &p.gateway, &err);
 	if (code == 0) {
 		program_watch_signals(&p.signals, &p.loop, on_signal, &p);

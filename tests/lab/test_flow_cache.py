@@ -220,7 +220,8 @@ class Promises(CacheTest):
 
     def test_a_mux_serves_without_a_cache_that_the_kernel_refuses(self):
         self.signal("ananta-mux", "KILL")
-        self.lab.spawn("server1", "python3", f"{TOOLS}/refuse_mmap.py", HEAD_BYTES, "ananta-mux", "--config", f"{self.lab.directory}/server1/mux.json")
+        self.lab.spawn("server1", "python3", f"{TOOLS}/refuse.py", "EPERM", f"mmap={HEAD_BYTES}",
+                       "ananta-mux", "--config", f"{self.lab.directory}/server1/mux.json")
         eventually(lambda: "refuses the flow cache" in self.lab.anantactl("doctor", check=False).stdout, "doctor names the refusal")
         self.wait_cached(self.connect(self.vips[0]), (False, True))
 

@@ -10,8 +10,9 @@ import subprocess
 import tempfile
 import unittest
 
-from classes import lengthy
-from harness import REPOSITORY, LabTest, endpoint
+from classes import in_ci, lengthy
+from harness import DEADLINE_S, REPOSITORY, TOOLS, LabTest, endpoint, eventually
+from test_sharing import PROGRAMS, SharingTest
 
 BIN = os.environ["ANANTA_BIN"]
 BUILD = os.path.dirname(BIN)
@@ -76,12 +77,51 @@ class Units(unittest.TestCase):
                 with self.subTest(service):
                     [unit] = pathlib.Path(root).rglob(f"{service}.service")
                     lines = unit.read_text(encoding="utf-8").splitlines()
-                    self.assertLessEqual({f"User={service}", "ProtectSystem=strict", "NoNewPrivileges=yes"}, set(lines))
+                    self.assertLessEqual({f"User={service}", "ProtectSystem=strict", "NoNewPrivileges=yes", "SystemCallErrorNumber=ENOSYS"}, set(lines))
                     self.assertTrue(any(line.startswith("SystemCallFilter=@system-service") for line in lines))
                     [bounds] = [line for line in lines if line.startswith("CapabilityBoundingSet=")]
                     self.assertNotRegex(bounds, "~|CAP_SYS_(?!ADMIN)|CAP_SET")
                     exposure = re.search(r"exposure level for \S+ ([0-9.]+)", output_of("systemd-analyze", "security", "--offline=true", unit))
                     self.assertLessEqual(float(exposure[1]), most)
+
+
+def refusing(error, calls, *argv):
+    return ["python3", f"{TOOLS}/refuse.py", error, calls, *argv]
+
+
+class Kernel(unittest.TestCase):
+    def test_its_features_count_and_its_version_does_not(self):
+        for program in PROGRAMS:
+            test = ["unshare", "--net", f"{BIN}/{program}", "--test-kernel"]
+            self.assertEqual(output_of("setarch", "--uname-2.6", *test), "")
+            refused = subprocess.run(refusing("ENOSYS", "bpf", *test), capture_output=True, text=True, check=False)
+            self.assertEqual(refused.returncode, 1)
+            self.assertRegex(refused.stderr, r"^the kernel refuses the filters.*bpf\(\)")
+
+
+@in_ci
+class SystemCalls(SharingTest):
+    def command(self, program, error, calls):
+        return refusing(error, calls, program, "--config", f"{self.lab.directory}/server1/{program.removeprefix('ananta-')}.json")
+
+    def test_programs_serve_without_the_new_calls_and_name_a_refused_one_that_they_need(self):
+        self.listen()
+        self.publish()
+        self.stop_all()
+        for program in PROGRAMS:
+            for calls in ("sendmmsg", "epoll_create1", "epoll_pwait2,ppoll"):
+                ended = self.lab.exec("server1", *self.command(program, "EPERM", calls), check=False, timeout_s=DEADLINE_S)
+                self.assertEqual(ended.returncode, 1)
+                self.assertIn(calls.split(",")[-1], ended.stderr)
+        new = "epoll_pwait2,close_range,faccessat2,openat2,io_uring_setup,pidfd_open,rseq,statx"
+        for error, calls in (("EPERM", new), ("ENOSYS", f"{new},clone3")):  # glibc makes no thread after EPERM from clone3
+            for program in PROGRAMS:
+                log = pathlib.Path(self.lab.directory, "server1", f"{program}-{error}.log")
+                log.touch()
+                self.lab.spawn("server1", "sh", "-c", f"exec {shlex.join(self.command(program, error, calls))} 2> {log}")
+                eventually(lambda log=log: "event=subscribed" in log.read_text(), f"{program} subscribes")
+            self.assert_serves()
+            self.lab.reap()
 
 
 class Files(LabTest):

@@ -72,7 +72,7 @@ class Machines(unittest.TestCase):
         exposure = re.search(r"exposure level for \S+ ([0-9.]+)", machine.run("systemd-analyze", "security", machine.service).stdout)
         self.assertLessEqual(float(exposure[1]), EXPOSURE_MAX[machine.service])
         self.assertEqual(user_of(machine), machine.service)
-        self.assertEqual(re.findall(".*(?:Permission denied|not permitted|Read-only file system|daemon-reload).*", machine.journal()), [])
+        self.assertEqual(re.findall(".*(?:Permission denied|not permitted|not implemented|Read-only file system|daemon-reload).*", machine.journal()), [])
 
     def assert_writes_only(self, machine, *directories):
         """Runs a script in the service's sandbox, as a part of its reload. Other programs have secrets on that machine."""

@@ -1,5 +1,6 @@
 #include "common/dpdk/uplink/own_groups.h"
 
+#include <errno.h>
 #include <net/if.h>
 #include <netpacket/packet.h>
 #include <rte_ethdev.h>
@@ -57,7 +58,9 @@ int own_groups_join(const struct dpdk_port *port, const struct node_config *node
 			                           .mr_type = PACKET_MR_MULTICAST,
 			                           .mr_alen = MAC_BYTES };
 		memcpy(request.mr_address, &groups[i], MAC_BYTES);
-		(void)setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &request, sizeof request);
+		if (setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &request, sizeof request) != 0)
+			log_warn("system-call-failed", "text=\"PACKET_ADD_MEMBERSHIP on %s: %s\"", port->interface,
+			         strerror(errno));
 	}
 	return fd;
 }

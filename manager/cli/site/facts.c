@@ -1,11 +1,13 @@
 #include "manager/cli/site/facts.h"
 
 #include <limits.h>
+#include <stdlib.h>
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/child.h"
 #include "common/io/json_reader.h"
 #include "common/io/pod.h"
 #include "common/packet/signed/path_probe.h"
@@ -19,7 +21,7 @@
 
 #define RECORD_PATH SITE_DIR "/" SITE_RECORD
 
-enum { RECORD_BYTES_MAX = 1 << 16, ELECTION_MS = 3000 };
+enum { RECORD_BYTES_MAX = 1 << 16, ELECTION_MS = 3000, KERNEL_TEST_MS = 30000 };
 
 static int read_record(struct site *s, struct error *err)
 {
@@ -115,6 +117,16 @@ uint64_t facts_memory_mb(void)
 	return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) >> 20;
 }
 
+// A program of an older release lacks the option, and exits with 2.
+static void test_kernel(enum join_role role, struct role_facts *f)
+{
+	const char *const *argv = WORDS(site_roles[role].program, "--test-kernel");
+	struct child_output out;
+	if (child_run(argv, ERROR_TEXT_BYTES, KERNEL_TEST_MS, &out, NULL) == 0 && out.status == EXIT_FAILURE)
+		memcpy(f->kernel_refusal, out.complaint, strcspn(out.complaint, "\n"));
+	memory_free(out.text);
+}
+
 static void gather_machine(const struct site_request *r, struct site_facts *f)
 {
 	struct statvfs disk;
@@ -125,6 +137,9 @@ static void gather_machine(const struct site_request *r, struct site_facts *f)
 	                      statvfs("/var/lib/ananta", &disk) == 0 || statvfs("/var/lib", &disk) == 0;
 	f->free_disk_mb = has_disk ? disk.f_bavail * disk.f_frsize >> 20 : UINT32_MAX;
 	f->firewall = find_firewall();
+	SITE_EACH_ROLE (role, 1u << JOIN_MUX | 1u << JOIN_AGENT)
+		if (!f->roles[role].is_started)
+			test_kernel(role, &f->roles[role]);
 	const uint16_t port = choice_gateway_port(r, f);
 	if (!f->roles[JOIN_GATEWAY].has_config && network_is_port_taken(port, false))
 		f->roles[JOIN_GATEWAY].taken_port = port;

@@ -44,6 +44,7 @@ struct role_facts {
 	bool is_outdated; // its process runs a program that has been replaced on disk
 	const char *used_path; // one of its paths that is not empty
 	uint16_t taken_port;
+	char kernel_refusal[ERROR_TEXT_BYTES]; // why the program cannot run on this kernel; "": it can
 };
 
 // All 0 if the command has no need to ask the managers.

@@ -112,6 +112,9 @@ static int check_machine(const struct site_facts *f, unsigned roles, struct erro
 			return error_set(err, ERR_NOT_FOUND,
 			                 "%s or its unit is not installed; install the package ananta, or choose other --roles",
 			                 site_roles[role].program);
+		if (facts->kernel_refusal[0] != '\0')
+			return error_set(err, ERR_IO, "the %s cannot run on this machine: %s", site_roles[role].name,
+			                 facts->kernel_refusal);
 		if (!facts->has_config && facts->taken_port != 0)
 			return error_set(
 				err, ERR_CONFLICT, "the %s needs port %u, which another program uses; `ss -lntup` names it%s",

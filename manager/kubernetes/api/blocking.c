@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/io/program.h"
 
 enum { PATH_BYTES = 1024 };
 
@@ -20,7 +21,7 @@ int kube_blocking_init(struct kube_blocking *api, struct error *err)
 	if (kube_access_load(NULL, NULL, &access, err) != 0)
 		return err->code;
 	(void)text_copy(api->namespace, sizeof api->namespace, access.namespace != NULL ? access.namespace : "");
-	uv_loop_init(&api->loop);
+	program_init_loop(&api->loop);
 	return kube_client_create(&api->loop, &access, &api->client, err);
 }
 

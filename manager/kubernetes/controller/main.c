@@ -43,7 +43,7 @@ static int run(const struct kube_config *config, const char *path)
 {
 	struct program p = { 0 };
 	reload_init(&p.reload, path);
-	uv_loop_init(&p.loop);
+	program_init_loop(&p.loop);
 	signal(SIGPIPE, SIG_IGN);
 	if (controller_create(&p.loop, config, on_end, &p, &p.controller, &p.failure) == 0) {
 		program_watch_signals(&p.signals, &p.loop, on_signal, &p);

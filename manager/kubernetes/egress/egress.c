@@ -257,7 +257,7 @@ int kube_egress_main(int argc, char **argv)
 		                .monitor = { .add_samples = add_samples, .find_unreadiness = find_unreadiness, .user = &e },
 		                .facts.config = o.config };
 	signal(SIGPIPE, SIG_IGN);
-	uv_loop_init(&e.loop);
+	program_init_loop(&e.loop);
 	int code = egress_table_init(&e.table, &err);
 	if (code == 0)
 		code = o.cleans_up ? write_table(&e, &(struct egress_plan){ 0 }, false, &err) : serve(&e, &o, &err);

@@ -265,6 +265,7 @@ START_TEST(a_machine_that_is_unfit_gets_no_step)
 {
 	REFUSES(facts.is_root = false, "sudo");
 	REFUSES(facts.has_systemd = false, "systemd");
+	REFUSES(strcpy(facts.roles[JOIN_MUX].kernel_refusal, "no veth"), "the mux cannot run on this machine: no veth");
 	REFUSES(facts.has_jq = false, "jq");
 	REFUSES(facts.memory_mb--, "399 MB of memory");
 	REFUSES(facts.free_disk_mb--, "149 MB free");
