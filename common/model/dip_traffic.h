@@ -90,6 +90,21 @@ struct traffic_failures {
 	struct traffic_failure *items;
 };
 
+#define DIP_SAMPLE_S 30u // for which an agent remembers when a DIP has served clients
+
+// The leader's query about one DIP of an endpoint, which has the first two fields, and the agent's answer.
+struct dip_sample {
+	struct traffic_key key;
+	uint32_t window_s; // the last seconds, at most DIP_SAMPLE_S
+	uint32_t n_served; // connections that were completed in the window
+	uint32_t n_clients; // at least so many addresses were among them
+	// All 0 unless real clients fail there, and none has been served since:
+	uint32_t n_failed;
+	uint32_t age_s; // of the latest failure
+	uint32_t unserved_s; // for how long no client has been served
+	bool is_failing; // for all clients, or for many
+};
+
 #define TRAFFIC_PAGE_ROWS 128
 #define TRAFFIC_PAGES_MAX ((TRAFFIC_METERS_MAX + TRAFFIC_PAGE_ROWS - 1) / TRAFFIC_PAGE_ROWS)
 #define TRAFFIC_ASK_VIPS_MAX 32

@@ -195,8 +195,7 @@ static const struct field endpoint_fields[] = {
 	  .feature = FEATURE_SLOW_START },
 	{ "passive_health", .type = FIELD_NOT, AT(endpoint, ignores_refusals), .example = "false", .since = "0.2.0",
 	  .feature = FEATURE_IGNORABLE,
-	  .text = "for a single `udp` port without a probe: a DIP that answers three clients with \"port unreachable\" "
-	          "gets no new ones for 30 s" },
+	  .text = "`false`: a DIP keeps its share even if it [fails its clients](../guides/endpoints.md#passive-health)" },
 	{ "eject_after", NUMBER(endpoint, eject_after), 3, 100, 0, "connections", "5",
 	  "passive health for one `tcp` port without a probe: a DIP that refuses or ignores this many connections in a row "
 	  "gets no new ones for 30 s",

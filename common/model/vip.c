@@ -8,6 +8,7 @@
 #include "common/model/fields.h"
 #include "common/model/lease.h"
 #include "common/model/limits.h"
+#include "common/model/schema.h"
 
 enum { PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ANY = 255 };
 
@@ -99,6 +100,13 @@ bool overload_policy_parse(const char *name, enum overload_policy *ret_policy)
 	if (word != NULL)
 		*ret_policy = (enum overload_policy)word->value;
 	return word != NULL;
+}
+
+bool endpoint_has_health(const struct endpoint *e, uint32_t schema)
+{
+	if (e->probe.type != PROBE_NONE || (schema >= SCHEMA_SERVICES && endpoint_is_watched(e)))
+		return true;
+	return schema >= SCHEMA_SEAMS && e->protocol == PROTOCOL_TCP && !e->ignores_refusals;
 }
 
 bool endpoint_is_watched(const struct endpoint *e)

@@ -100,6 +100,9 @@ static inline uint16_t endpoint_last_port(const struct endpoint *e)
 // Do agents report a DIP that fails its clients? They do for one port without a probe: of UDP by default, of TCP with eject_after.
 bool endpoint_is_watched(const struct endpoint *e);
 
+// May a DIP be marked as unhealthy in it? From SCHEMA_SEAMS on, the leader also ejects outliers of TCP without a probe.
+bool endpoint_has_health(const struct endpoint *e, uint32_t schema);
+
 // "443", "5000-5999" or "all", into ENDPOINT_PORTS_BYTES.
 #define ENDPOINT_PORTS_BYTES 12
 const char *endpoint_ports_format(const struct endpoint *e, char *buf);

@@ -95,6 +95,8 @@ enum message_type {
 	MESSAGE_ISSUER_REQUEST, // issuer_change.h
 	MESSAGE_ISSUER_REPLY,
 	MESSAGE_REPAIR_REQUEST, // to one manager, leader or not; answered by a COMMAND_REPLY
+	MESSAGE_SAMPLE_REQUEST, // leader to an agent that knows SCHEMA_SEAMS: has this DIP served clients just now?
+	MESSAGE_SAMPLE_REPORT,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -478,6 +480,7 @@ struct message {
 			struct cluster_reply sender; // a manager describes itself, without counters; id 0 from anybody else
 		};
 		struct repair_request repair;
+		struct dip_sample sample; // SAMPLE_REQUEST, SAMPLE_REPORT
 		uint64_t transfer_to; // TRANSFER_REQUEST: a replica, or 0 for any
 		struct state_part state_part; // BACKUP_REPLY, RESTORE_REQUEST
 		struct explain_query explain; // EXPLAIN_REQUEST

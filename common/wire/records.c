@@ -653,6 +653,13 @@ ROWS(traffic_failure) = {
 };
 RECORD_OF(traffic_failure, "a failure of clients");
 
+ROWS(dip_sample) = {
+	{ BLOCK(traffic_key, dip_sample, key) }, { NUMBER(dip_sample, window_s) }, { NUMBER(dip_sample, n_served) },
+	{ NUMBER(dip_sample, n_clients) },       { NUMBER(dip_sample, n_failed) }, { NUMBER(dip_sample, age_s) },
+	{ NUMBER(dip_sample, unserved_s) },      { FLAG(dip_sample, is_failing) },
+};
+RECORD_OF(dip_sample, "a sample of traffic");
+
 ROWS(traffic_failures) = {
 	{ FLAG(traffic_failures, is_known) },
 	{ LIST_AT("items", FIELD_LIST, traffic_failures, n, items), .most = TRAFFIC_FAILURES_MAX,
@@ -1297,5 +1304,7 @@ const struct message_body message_bodies[] = {
 	PART(ISSUER_REQUEST, ISSUER_REQUEST, issuer_change, issuer_change),
 	PART(ISSUER_REPLY, ISSUER_REPLY, issuer_change, issuer_change),
 	PART(REPAIR_REQUEST, REPAIR_REQUEST, repair_request, repair),
+	PART(SAMPLE_REQUEST, SAMPLE_REQUEST, dip_sample, sample),
+	PART(SAMPLE_REPORT, SAMPLE_REPORT, dip_sample, sample),
 	{ 0 },
 };

@@ -282,6 +282,11 @@ static void on_notice(const struct message *m, void *user)
 		explain(c, m);
 	if (m->type == MESSAGE_CAPTURE_REQUEST)
 		capture_node_on_request(c->capture, &m->capture_request);
+	if (m->type == MESSAGE_SAMPLE_REQUEST) {
+		const struct message report = { .type = MESSAGE_SAMPLE_REPORT,
+			                            .sample = traffic_control_sample(&c->traffic, &m->sample) };
+		(void)manager_link_send(c->link, &report); // the leader asks again
+	}
 	if (m->type != MESSAGE_SNAT_REPLY)
 		return;
 	snat_control_on_reply(&c->snat, m, uv_now(c->loop));

@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/conntrack/metering.h"
 
 #define METERS_TOGETHER 512u // in one errand, so that packets do not wait for long
 
@@ -73,4 +74,17 @@ void traffic_control_fill(const struct traffic_control *t, struct node_status *s
 	struct reading r = { 0 };
 	if (status->traffic_ask != NULL && read_all(t->dp, &r) == 0)
 		status->traffic = traffic_page_select(status->traffic_ask, r.rows, r.n);
+}
+
+static void read_sample(struct agent *a, void *sample)
+{
+	metering_sample(a, sample);
+}
+
+struct dip_sample traffic_control_sample(const struct traffic_control *t, const struct dip_sample *query)
+{
+	struct dip_sample sample = { .key = query->key, .window_s = query->window_s };
+	for (uint32_t shard = 0; shard < data_plane_shards(t->dp); shard++)
+		(void)data_plane_run(t->dp, shard, read_sample, &sample);
+	return sample;
 }

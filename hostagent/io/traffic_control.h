@@ -17,3 +17,6 @@ void traffic_control_tend(struct traffic_control *t);
 
 // Adds the rows that the status is asked for, if any. The page stays unknown if the worker does not answer.
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status);
+
+// If a worker does not answer, the counts are 0, which proves nothing to the leader.
+struct dip_sample traffic_control_sample(const struct traffic_control *t, const struct dip_sample *query);

@@ -138,6 +138,8 @@
 	X(refused_frame, COUNTER, "Connections closed because of a message that was too long or malformed.") \
 	X(refused_role, COUNTER, "Messages refused because the certificate's role does not allow them.") \
 	X(endpoints_failing, GAUGE, "Endpoints whose clients fail, and VIPs whose limits cut connections.") \
+	X(outliers_ejected, GAUGE, "Backends that get no new connections because they have failed all their clients.") \
+	X(outlier_ejections, COUNTER, "Times that this leader has ejected such a backend.") \
 	X(failure_reports, COUNTER, "Reports of failing clients from agents and muxes.") \
 	X(failures_dropped, COUNTER, "Reported failures that were ignored, because the DIP is not on that host or in that endpoint.") \
 	X(requests_waiting, GAUGE, "Requests that wait because their client is at the limit of its share.") \

@@ -15,6 +15,7 @@ struct probe_result {
 	uint16_t port; // of the VIP
 	bool is_healthy;
 	bool is_passive; // no probe says so, but what the VM answers its clients (endpoint_is_watched)
+	bool is_outlier; // the leader's own verdict (manager/core/health/outliers.h), which is never on the wire
 	char cause[CAUSE_BYTES]; // of what is unhealthy: "tcp 8080: connection refused"
 };
 

@@ -24,6 +24,8 @@ void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt
 	}
 	if (attempt->credibility == CREDIBLE_NOT)
 		return;
+	if (e->failed_at.us == 0)
+		e->first_tried_at = attempt->begun;
 	e->failed_at = now;
 	if (attempt->credibility == CREDIBLE_SURELY)
 		tally(&e->period.sure, attempt);
@@ -86,4 +88,18 @@ bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now
 	*ret_failure = sum_up(e, &e->last_period, now);
 	return ret_failure->age_s < 2 && ret_failure->n_served > 0 && ret_failure->n_failed >= EVIDENCE_SHARE_FAILURES &&
 	       3ull * ret_failure->n_failed >= ret_failure->n_served;
+}
+
+// If the DIP has never served a client, the time is rounded up, so that it covers the clients that came with the first.
+void evidence_sample(const struct evidence *e, struct mono_time now, struct dip_sample *sample)
+{
+	const struct traffic_failure f = sum_up(e, &e->streak, now);
+	if (f.n_failed == 0)
+		return;
+	sample->n_failed = f.n_failed;
+	sample->age_s = f.age_s;
+	if (e->has_served)
+		sample->unserved_s = (uint32_t)(mono_elapsed_us(e->served_at, now) / SECOND_US);
+	else
+		sample->unserved_s = (uint32_t)(mono_elapsed_us(e->first_tried_at, now) / SECOND_US) + 2;
 }

@@ -42,6 +42,7 @@ struct evidence {
 	bool has_served;
 	struct mono_time served_at;
 	struct mono_time failed_at;
+	struct mono_time first_tried_at; // by an attempt that has failed
 	struct mono_time flood_end;
 	struct failure_tally streak;
 	struct failure_tally last_period;
@@ -67,3 +68,6 @@ void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt
 
 // Once a second. `n_pending`: handshakes without an outcome yet. True: clients fail, and all of *ret_failure but its key says how.
 bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct traffic_failure *ret_failure);
+
+// Fills in the fields about the streak.
+void evidence_sample(const struct evidence *e, struct mono_time now, struct dip_sample *sample);

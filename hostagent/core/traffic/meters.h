@@ -8,6 +8,7 @@
 
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/traffic/evidence.h"
+#include "hostagent/core/traffic/successes.h"
 
 #define METER_NONE 0u
 #define METERS_FEW 32u
@@ -46,6 +47,7 @@ struct meter {
 	struct traffic_failure failure; // without its key
 	uint32_t handover; // of its ground
 	be16 dip_port; // that the evidence is about
+	struct successes successes;
 };
 
 // Remembers some thousand hashes; a later one replaces an earlier one.
@@ -102,13 +104,19 @@ static inline bool meter_key_equal(const struct meter_key *a, struct meter_key b
 	       load32(&a->port) == (b.port | (uint32_t)b.protocol << 16 | (uint32_t)b.kind << 24);
 }
 
-// The meter of this key, which begins if there is none. METER_NONE: there is no room.
-static inline uint16_t meters_get(struct meters *m, const struct agent_config *c, struct meter_key key)
+static inline uint16_t meters_lookup(const struct meters *m, struct meter_key key)
 {
 	for (uint16_t i = m->chains[meters_chain_of(key)]; i != METER_NONE; i = m->items[i].next)
 		if (meter_key_equal(&m->items[i].key, key))
 			return i;
-	return meters_add(m, c, key);
+	return METER_NONE;
+}
+
+// The meter of this key, which begins if there is none. METER_NONE: there is no room.
+static inline uint16_t meters_get(struct meters *m, const struct agent_config *c, struct meter_key key)
+{
+	const uint16_t number = meters_lookup(m, key);
+	return number != METER_NONE ? number : meters_add(m, c, key);
 }
 
 // Once a second for each number: judges the meter, restarts it or ends it.

@@ -201,7 +201,9 @@ static bool counts(const struct cluster_state *s, const struct health_result *r,
 	if (dip == NULL || strcmp(dip->host, r->host->name) != 0)
 		return false;
 	const struct endpoint *e = marks_lookup_endpoint(&s->store, key);
-	return e != NULL ? (e->probe.type == PROBE_NONE) == r->probe.is_passive : marks_may_be_unhealthy(&s->store, key);
+	if (e == NULL || r->probe.is_outlier)
+		return marks_may_be_unhealthy(&s->store, key);
+	return r->probe.is_passive ? endpoint_is_watched(e) : e->probe.type != PROBE_NONE;
 }
 
 // What the agent has seen absent it probes anew.
@@ -264,6 +266,15 @@ static int append(const struct object_key *key, const char *cause, struct change
 	return change_list_append(changes, &c);
 }
 
+// The agent's result and the leader's verdict on an outlier share one mark. Returns the other one, if it is unhealthy.
+static const struct health_result *find_failing_twin(const struct health_view *v, const struct health_host *h,
+                                                     struct probe_result probe)
+{
+	probe.is_outlier = !probe.is_outlier;
+	const struct health_result *twin = health_results_lookup(&v->results, h, &probe);
+	return twin != NULL && !twin->probe.is_healthy && twin->absent_version == 0 ? twin : NULL;
+}
+
 // Takes a result that may be due. When the state has to change it stays due, as the last one, unless its host does instead.
 static int take_result(struct health_view *v, const struct cluster_state *s, struct health_result *r,
                        struct change_list *changes)
@@ -273,6 +284,11 @@ static int take_result(struct health_view *v, const struct cluster_state *s, str
 	bool is_right = (store_lookup_mark(&s->store, &key) == NULL) == r->probe.is_healthy;
 	if (!does_count && r->absent_version == 0)
 		r->absent_version = s->store.version;
+	const struct health_result *twin = r->probe.is_healthy ? find_failing_twin(v, r->host, r->probe) : NULL;
+	if (does_count && !is_right && twin != NULL) { // the mark stays, with the cause that remains
+		health_results_remove(&v->results, r);
+		return append(&key, twin->probe.cause, changes);
+	}
 	if (does_count && !is_right) {
 		health_results_set_due(&v->results, r, !r->host->is_due);
 		return append(&key, r->probe.is_healthy ? NULL : r->probe.cause, changes);
@@ -291,7 +307,7 @@ static bool is_confirmed(const struct health_view *v, const struct health_host *
 	if (key->name[0] != '\0' && endpoint_key_parse(key->name, &probe.vip, &probe.protocol, &probe.port) != 0)
 		return false;
 	const struct health_result *r = health_results_lookup(&v->results, h, &probe);
-	return r != NULL && !r->probe.is_healthy;
+	return (r != NULL && !r->probe.is_healthy) || find_failing_twin(v, h, probe) != NULL;
 }
 
 static int append_unconfirmed(const struct health_view *v, const struct cluster_state *s, const struct health_host *h,

@@ -85,6 +85,7 @@ void traffic_judge_fini(struct traffic_judge *j)
 	paged_array_fini(&j->endpoints);
 	name_table_fini(&j->hosts);
 	name_table_fini(&j->muxes);
+	outliers_fini(&j->outliers);
 	*j = (struct traffic_judge){ 0 };
 }
 
@@ -135,6 +136,7 @@ static struct assessment assess_dip(const struct store *store, const struct endp
 	    !is_eligible(store, &f->key, e, ignores_probe))
 		return (struct assessment){ .setting = 1 };
 	struct assessment a = { .counts = true, .cause = causes[f->cause], .dip_port = d->port, .setting = 2u + d->port };
+	a.setting += store_lookup_vip(store, &f->key.vip)->stays_at_holder ? 1u << 17 : 0;
 	if (a.cause == FINDING_DENIED && store_groups_block(store, e, d)) {
 		a.cause = FINDING_BLOCKED;
 		a.setting <<= 32;
@@ -198,13 +200,15 @@ static bool is_enough(const struct tally *t, const struct store *store, const st
 }
 
 // Those of a node that has gone silent expire as they would at the node.
-static void drop_old_failures(struct watched *w, struct mono_time now)
+static void drop_old_failures(const struct traffic_judge *j, struct watched *w, struct mono_time now)
 {
 	uint32_t n = 0;
-	for (const struct known_failure *k = w->failures; w->n > 0; k++, w->n--)
-		if (k->serial == k->reporter->serial &&
-		    mono_elapsed_us(k->reported_at, now) / SECOND_US + k->said.age_s < TRAFFIC_FAILURE_S + TRAFFIC_REFRESH_S)
+	for (const struct known_failure *k = w->failures; w->n > 0; k++, w->n--) {
+		const uint64_t age_s = mono_elapsed_us(k->reported_at, now) / SECOND_US + k->said.age_s;
+		const bool holds = k->serial == k->reporter->serial && age_s < TRAFFIC_FAILURE_S + TRAFFIC_REFRESH_S;
+		if (holds || outliers_is_ejected(&j->outliers, &k->said.key))
 			memmove(&w->failures[n++], k, sizeof *k);
+	}
 	w->n = n;
 }
 
@@ -226,16 +230,20 @@ static uint32_t judge(struct traffic_judge *j, const struct store *store, struct
 	struct tally faults = { 0 };
 	struct tally denials = { 0 };
 	uint32_t work = 1 + w->n;
-	drop_old_failures(w, now);
+	drop_old_failures(j, w, now);
 	const bool ignores_probe = w->n > 0 && is_probe_overruled(store, vip, e, &work);
 	for (uint32_t i = 0; i < w->n; i++) {
 		struct known_failure *k = &w->failures[i];
+		const bool ignores_mark = ignores_probe || outliers_is_ejected(&j->outliers, &k->said.key);
 		struct assessment a =
-			vip != NULL && is_of_limits ? assess_limits(&vip->limits) : assess_dip(store, e, k, ignores_probe);
+			vip != NULL && is_of_limits ? assess_limits(&vip->limits) : assess_dip(store, e, k, ignores_mark);
 		if (a.cause == FINDING_NO_RETURN && is_limited(j, &key.vip)) // the limit has dropped the clients' ACKs
 			a = (struct assessment){ .setting = 1 };
-		if (is_current(k, &a, now) && a.counts)
-			add_to_tally(a.cause == FINDING_DENIED ? &denials : &faults, &k->said, &a);
+		if (!is_current(k, &a, now) || !a.counts)
+			continue;
+		add_to_tally(a.cause == FINDING_DENIED ? &denials : &faults, &k->said, &a);
+		if (k->said.n_served == 0 && k->said.n_failed >= OUTLIERS_FAILURES)
+			outliers_suspect(&j->outliers, store, &k->said.key, a.cause, now);
 	}
 	const bool is_fault = is_enough(&faults, store, vip, e, &work);
 	if (!w->is_announced && (!w->has_finding || is_fault != has_fault(w)))

@@ -11,6 +11,7 @@
 #include "common/base/mono.h"
 #include "common/model/traffic_finding.h"
 #include "manager/core/distribution/sight.h"
+#include "manager/core/health/outliers.h"
 #include "manager/core/state/name_table.h"
 
 #define TRAFFIC_JUDGE_FAILURES 3
@@ -27,6 +28,7 @@ struct traffic_judge {
 	uint64_t clock_ms; // since 1970, as of the last step
 	struct mono_time events_tat;
 	uint32_t n_faults;
+	struct outliers outliers; // the judge names the suspects, and keeps the finding while a DIP is ejected
 };
 
 struct failure_origin {

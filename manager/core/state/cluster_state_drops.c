@@ -48,7 +48,7 @@ static int drop_of_endpoint(struct cluster_state *s, const char *vip, const stru
 {
 	char key[NAME_BYTES];
 	const bool has_probe = e->probe.type != PROBE_NONE;
-	const bool has_marks = s->store.unhealthy.n > 0 && (has_probe || endpoint_is_watched(e));
+	const bool has_marks = s->store.unhealthy.n > 0 && endpoint_has_health(e, s->store.schema);
 	endpoint_key_format(addr, e->protocol, e->port, key);
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		if (s->store.drains.n > 0 && drop_drains(s, &e->dips[i].dip, vip, p) != 0)

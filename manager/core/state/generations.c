@@ -182,7 +182,7 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
                          struct verdict_work *w)
 {
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
-	bool has_unhealthy = store->unhealthy.n > 0 && (e->probe.type != PROBE_NONE || endpoint_is_watched(e));
+	bool has_unhealthy = store->unhealthy.n > 0 && endpoint_has_health(e, store->schema);
 	if (has_unhealthy)
 		endpoint_key_format(vip, e->protocol, e->port, key.name);
 	for (uint32_t i = 0; i < e->n_dips; i++) {

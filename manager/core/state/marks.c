@@ -20,7 +20,7 @@ const struct endpoint *marks_lookup_endpoint(const struct store *store, const st
 	const struct endpoint *e = vip == NULL ? NULL : vip_config_lookup_endpoint(vip, protocol, port);
 	if (e == NULL || endpoint_lookup_dip(e, &key->addr) == NULL)
 		return NULL;
-	if (e->probe.type == PROBE_NONE && (store->schema < SCHEMA_SERVICES || !endpoint_is_watched(e)))
+	if (!endpoint_has_health(e, store->schema))
 		return NULL;
 	return store_lookup_member(store, &addr, &key->addr) == NULL ? NULL : e;
 }

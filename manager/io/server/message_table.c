@@ -217,6 +217,8 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                       .take_of_node = on_snat_ask },
 		[MESSAGE_HEALTH] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
 		                     .take_of_node = on_health },
+		[MESSAGE_SAMPLE_REPORT] = { TO(IDENTITY_AGENT), .needs_leader = true, .is_report = true, .from = ROLE_AGENT,
+		                            .take_of_node = traffic_service_on_sample },
 		[MESSAGE_EXPLAIN_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_explain_reply },
 		// The leader answers without a read barrier: muxes and agents say it, not the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },
@@ -270,6 +272,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_NODES_REPLY] = { TO_ALL },
 		[MESSAGE_CLUSTER_REPLY] = { TO_ALL },
 		[MESSAGE_FENCE] = { TO_ALL },
+		[MESSAGE_SAMPLE_REQUEST] = { TO_ALL },
 		[MESSAGE_PATH_ASK] = { TO_ALL },
 		[MESSAGE_SNAT_REPLY] = { TO_ALL },
 		[MESSAGE_LEASES_REPLY] = { TO_ALL },

@@ -1,5 +1,6 @@
 #include "manager/io/services/traffic_service.h"
 
+#include "common/model/schema.h"
 #include "manager/core/health/traffic_judge.h"
 #include "manager/core/query/vip_census.h"
 #include "manager/io/peers/commands.h"
@@ -7,10 +8,13 @@
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/services/health_service.h"
 #include "manager/io/snat_stats.h"
 
 struct traffic_service {
 	struct traffic_judge judge;
+	struct outlier_actions actions;
 	uint64_t n_reports;
 	uint64_t n_dropped;
 };
@@ -47,6 +51,33 @@ static void on_status(struct node *node, const struct node_status *status)
 	take(node, &status->failures);
 }
 
+static struct outlier_facts facts_of(const struct server *s)
+{
+	return (struct outlier_facts){ &s->machine.state.store, server_now(), server_clock_ms() };
+}
+
+static void carry_out_actions(struct server *s)
+{
+	struct outlier_actions *actions = &s->traffic->actions;
+	for (struct outlier_action *a = actions->items; a < actions->items + actions->n; a++) {
+		struct node *node = roster_lookup(s->roster, ROLE_AGENT, a->host);
+		if (node == NULL || node->schema < SCHEMA_SEAMS)
+			continue;
+		if (a->is_query)
+			(void)node_send(node, &(struct message){ .type = MESSAGE_SAMPLE_REQUEST, .sample = a->query });
+		else
+			health_service_on_report(node, &(struct health_report){ .n = 1, .items = &a->verdict });
+	}
+}
+
+void traffic_service_on_sample(struct node *node, struct message *m)
+{
+	struct server *s = node->server;
+	const struct outlier_facts facts = facts_of(s);
+	outliers_on_sample(&s->traffic->judge.outliers, &facts, node->name, &m->sample, &s->traffic->actions);
+	carry_out_actions(s);
+}
+
 static void tick(struct server *s)
 {
 	struct event_list events = { 0 };
@@ -56,6 +87,9 @@ static void tick(struct server *s)
 	for (uint32_t i = 0; i < events.n; i++)
 		event_service_add(s, &events.items[i]);
 	event_list_fini(&events);
+	const struct outlier_facts facts = facts_of(s);
+	outliers_step(&s->traffic->judge.outliers, &facts, &s->traffic->actions);
+	carry_out_actions(s);
 }
 
 void traffic_service_answer(struct peer *p, struct message *request)
@@ -76,6 +110,8 @@ void traffic_service_answer(struct peer *p, struct message *request)
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "endpoints_failing", s->traffic->judge.n_faults);
+	snat_stats_put(counters, n, "outliers_ejected", s->traffic->judge.outliers.n_ejected);
+	snat_stats_put(counters, n, "outlier_ejections", s->traffic->judge.outliers.n_ejections);
 	snat_stats_put(counters, n, "failure_reports", s->traffic->n_reports);
 	snat_stats_put(counters, n, "failures_dropped", s->traffic->n_dropped);
 }

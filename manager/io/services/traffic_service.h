@@ -5,4 +5,6 @@
 
 void traffic_service_answer(struct peer *p, struct message *request);
 
+void traffic_service_on_sample(struct node *node, struct message *m);
+
 extern const struct service traffic_service_hooks;

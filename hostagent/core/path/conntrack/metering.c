@@ -110,7 +110,9 @@ static void note_success(struct agent *a, uint16_t number, struct addr_ref clien
 	meter->counts.outcomes[TRAFFIC_COMPLETED]++;
 	meter->counts.handshakes[bucket]++;
 	meter->counts.handshake_us += took_us;
-	(void)recent_note(&a->meters->served, hash_client(a, client, number));
+	const uint64_t client_hash = hash_client(a, client, number);
+	(void)recent_note(&a->meters->served, client_hash);
+	successes_note(&meter->successes, client_hash, a->flows.now_s);
 	evidence_on_served(&meter->evidence, a->now);
 }
 
@@ -268,6 +270,29 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 	                                      .credibility =
 	                                          metering_looks_like_a_client(p, p->ip.protocol) ? at_best : CREDIBLE_NOT,
 	                                      .begun = a->now });
+}
+
+static struct addr_ref ref_of(const struct agent *a, const struct ip_addr *addr)
+{
+	return ip_addr_is_v4(addr) ? addr_ref_of_ip4(ip_addr_to_v4(addr)) : agent_lookup_handle(a, addr->bytes);
+}
+
+void metering_sample(const struct agent *a, struct dip_sample *sample)
+{
+	if (a->meters == NULL || a->config == NULL)
+		return;
+	const struct meter_key key = { .vip = ref_of(a, &sample->key.vip),
+		                           .dip = ref_of(a, &sample->key.dip),
+		                           .port = be16_from(sample->key.port),
+		                           .protocol = sample->key.protocol };
+	const uint16_t number = meters_lookup(a->meters, key);
+	if (number == METER_NONE || !agent_owns_dip(a, key.dip))
+		return;
+	const struct meter *meter = &a->meters->items[number];
+	successes_count(&meter->successes, a->flows.now_s, sample);
+	sample->is_failing = meter->is_failing;
+	if (meter->is_failing)
+		evidence_sample(&meter->evidence, a->now, sample);
 }
 
 // ---- Time ----

@@ -99,3 +99,6 @@ void metering_tend(struct agent *a, uint64_t elapsed_us);
 
 // The egress limit has dropped a packet of this VM port.
 void metering_on_egress_dropped(struct agent *a, uint16_t port);
+
+// Answers the query, if this shard has its DIP.
+void metering_sample(const struct agent *a, struct dip_sample *sample);

@@ -1,0 +1,68 @@
+// Ejects a DIP that fails all its clients while other DIPs of the endpoint serve theirs, whatever its probe says.
+//
+//   suspect --> its agent says for how long it has served nobody --> witnesses say how many they have served in that time
+//      ^                                                                          | too many for chance
+//      '-- after OUTLIERS_EJECTION_S, doubling -- ejected <-- it has still served nobody
+//
+// Anybody can forge a failure, so failures only make a suspect. The proof is completed handshakes, which need a real
+// address: the hash gives each DIP its share of them, and a suspect must have missed so many that chance cannot
+// explain it. The proof must be stronger if the handshakes are merely incomplete, as those of forged SYNs are.
+//
+// An ejection ends early if no other DIP is left, or if the DIP's part of the configuration changes.
+// Nothing is replicated but the marks, which a new leader drops (health_view.h).
+// Pure. All 0 is empty. Beyond OUTLIERS_MAX, or OUTLIERS_PER_VIP, further DIPs keep their share.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/model/objects/health.h"
+#include "common/model/objects/store.h"
+#include "common/model/traffic_finding.h"
+
+#define OUTLIERS_MAX 4096
+#define OUTLIERS_PER_VIP 64
+#define OUTLIERS_PER_STEP 128 // the next step continues with the rest
+#define OUTLIERS_WITNESSES 3
+#define OUTLIERS_FAILURES 3
+#define OUTLIERS_ODDS 1000 // against chance
+#define OUTLIERS_ODDS_INCOMPLETE 1000000
+#define OUTLIERS_EJECTION_S 30
+#define OUTLIERS_DOUBLINGS 3
+#define OUTLIERS_FORGET_S 120 // after an ejection has ended, without a further failure
+
+struct outliers {
+	uint32_t n;
+	uint32_t capacity;
+	struct outlier *items; // ascending by key
+	uint32_t next_idx;
+	uint32_t n_ejected;
+	uint64_t n_ejections;
+};
+
+struct outlier_facts {
+	const struct store *store;
+	struct mono_time now;
+	uint64_t clock_ms; // that of the generations
+};
+
+struct outlier_actions {
+	uint32_t n;
+	struct outlier_action {
+		char host[NAME_BYTES];
+		bool is_query;
+		struct dip_sample query; // for the host's agent, or else
+		struct probe_result verdict; // for the health view, as if the host had reported it
+	} items[OUTLIERS_PER_STEP];
+};
+
+void outliers_fini(struct outliers *o); // leaves it empty
+
+// All clients of this DIP fail, as far as its agent has reported. Repeat it for as long as that holds.
+void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_key *key,
+                      enum finding_cause cause, struct mono_time now);
+
+bool outliers_is_ejected(const struct outliers *o, const struct traffic_key *key);
+
+// Both overwrite the actions. Step about twice a second.
+void outliers_step(struct outliers *o, const struct outlier_facts *f, struct outlier_actions *ret_actions);
+void outliers_on_sample(struct outliers *o, const struct outlier_facts *f, const char *host,
+                        const struct dip_sample *sample, struct outlier_actions *ret_actions);
