@@ -62,6 +62,7 @@ ananta_pure_library(model SOURCES
   model/routes/bird_config.c
   model/routes/bird_sessions.c
   model/routes/routes_plan.c
+  model/routes/takeover.c
   model/settings.c
   model/traffic.c
   model/traffic_finding.c

@@ -19,10 +19,15 @@ enum {
 
 int netlink_open(struct netlink **ret_netlink, struct error *err)
 {
+	return netlink_open_bus(NETLINK_ROUTE, ret_netlink, err);
+}
+
+int netlink_open_bus(int bus, struct netlink **ret_netlink, struct error *err)
+{
 	struct netlink *nl = memory_array(1, sizeof *nl);
 	if (nl == NULL)
 		return error_set(err, ERR_NO_MEMORY, "netlink: no memory");
-	nl->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+	nl->socket = mnl_socket_open2(bus, SOCK_CLOEXEC);
 	if (nl->socket == NULL || mnl_socket_bind(nl->socket, 0, MNL_SOCKET_AUTOPID) < 0) {
 		int code = error_set(err, ERR_IO, "netlink: cannot open a socket: %s", strerror(errno));
 		netlink_close(nl);

@@ -17,6 +17,9 @@ struct netlink {
 	bool has_overflown; // the kernel says so once, and goes on dropping until the socket is empty
 };
 
+// As netlink_open, for another bus than NETLINK_ROUTE.
+NODISCARD int netlink_open_bus(int bus, struct netlink **ret_netlink, struct error *err);
+
 struct nlmsghdr *netlink_begin_request(struct netlink *nl, void *buf, uint16_t type, uint16_t flags);
 
 // Sends the request, and calls on_message for each answer. Returns 0 or errno.

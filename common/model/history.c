@@ -89,7 +89,7 @@ bool generation_equal(const struct generation *a, const struct generation *b)
 static bool endpoint_equal(const struct endpoint_history *a, const struct endpoint_history *b)
 {
 	if (a->port != b->port || a->protocol != b->protocol || a->n_generations != b->n_generations ||
-	    a->is_refusing != b->is_refusing || a->n_starts != b->n_starts)
+	    a->is_refusing != b->is_refusing || a->is_down != b->is_down || a->n_starts != b->n_starts)
 		return false;
 	if (a->starts_have_room != b->starts_have_room || a->n_merged != b->n_merged ||
 	    (a->n_merged > 0 && memcmp(a->merged, b->merged, a->n_merged * sizeof *a->merged) != 0))

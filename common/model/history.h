@@ -54,6 +54,7 @@ struct endpoint_history {
 	uint16_t port; // of the VIP
 	uint8_t protocol;
 	bool is_refusing; // all its DIPs are unhealthy, and the VIP wants new connections refused then
+	bool is_down; // no DIP is eligible. Only of a segment VIP, from SCHEMA_SEAMS on (common/model/routes/takeover.h)
 	bool starts_have_room; // it has slow starts, and their steps need no room, since generations merge
 	uint32_t n_generations; // at least 1
 	struct generation *generations; // oldest first; the last is the present one

@@ -4,12 +4,20 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
+#include "common/io/log.h"
+#include "common/io/netlink_listeners.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/routes/overlap.h"
+
+#define LISTENERS_FRESH_MS 100
 
 void overlaps_fini(struct overlaps *o)
 {
 	memory_free(o->addrs);
+	memory_free(o->listeners.items);
+	for (uint32_t i = 0; i < o->n; i++)
+		memory_free(o->ports[i].items);
 }
 
 static const struct netlink_addr *lookup_addr(const struct overlaps *o, const struct ip_addr *addr)
@@ -28,7 +36,65 @@ static const struct vip_config *find_overlap(const struct overlaps *o, const str
 	return overlap_exists(vip, store_is_on_segment(store, vip), own->link_index == o->uplink_index) ? vip : NULL;
 }
 
-bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const struct ip_addr *vip)
+// Without the list, probes alone decide when a port is taken over.
+static void read_listeners(struct overlaps *o, uint64_t now_ms)
+{
+	struct error err = { 0 };
+	if (o->listed_ms != 0 && now_ms - o->listed_ms < LISTENERS_FRESH_MS)
+		return;
+	memory_free(o->listeners.items);
+	if (netlink_list_listeners(&o->listeners, &err) != 0 && o->listed_ms == 0)
+		log_warn("listeners-unknown", "text=\"%s\"", err.text);
+	o->listed_ms = now_ms;
+}
+
+// An endpoint that is not new has been probed long ago, and may have connections.
+static struct takeover find_takeover(const struct overlap_ports *ports, const struct endpoint *e, bool is_new)
+{
+	for (uint32_t i = 0; i < ports->n; i++)
+		if (ports->items[i].port == e->port && ports->items[i].protocol == e->protocol)
+			return ports->items[i];
+	return (struct takeover){ e->port, e->protocol, is_new ? TAKEOVER_DOWN : TAKEOVER_PROBING, .has_served = !is_new };
+}
+
+static bool put_ports(struct overlaps *o, const struct store *store, const struct vip_config *vip,
+                      struct overlap_ports *ports, bool may_be_new)
+{
+	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
+	read_listeners(o, now_ms);
+	const struct takeover_facts facts = { .vip = vip,
+		                                  .history = store_lookup_history(store, &vip->vip),
+		                                  .listeners = o->listeners,
+		                                  .own = o->own[!ip_addr_is_v4(&vip->vip)],
+		                                  .now = mono_from_us(now_ms * 1000) };
+	struct takeover *items = memory_array(vip->n_endpoints, sizeof *items);
+	for (uint32_t i = 0; items != NULL && i < vip->n_endpoints; i++) {
+		items[i] = find_takeover(ports, &vip->endpoints[i], may_be_new || ports->items != NULL);
+		takeover_step(&items[i], &facts, &vip->endpoints[i]);
+	}
+	if (items == NULL || !steering_put_overlap(o->steering, &vip->vip, vip, items)) {
+		memory_free(items);
+		return false;
+	}
+	memory_free(ports->items);
+	*ports = (struct overlap_ports){ vip->n_endpoints, items };
+	return true;
+}
+
+static bool remove_overlap(struct overlaps *o, uint32_t i)
+{
+	if (!steering_put_overlap(o->steering, &o->vips[i], NULL, NULL))
+		return false;
+	memory_free(o->ports[i].items);
+	o->version++;
+	o->n--;
+	o->vips[i] = o->vips[o->n];
+	o->ports[i] = o->ports[o->n];
+	o->ports[o->n] = (struct overlap_ports){ 0 };
+	return true;
+}
+
+bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const struct ip_addr *vip, bool may_be_new)
 {
 	const struct vip_config *config = find_overlap(o, store, vip);
 	uint32_t i = 0;
@@ -36,13 +102,28 @@ bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const st
 		i++;
 	if (i == o->n && (config == NULL || o->n == STEERING_OVERLAPS))
 		return true;
-	if (!steering_put_overlap(o->steering, vip, config))
-		return false;
-	o->version += config == NULL || i == o->n;
 	if (config == NULL)
-		o->vips[i] = o->vips[--o->n];
-	else if (i == o->n)
+		return remove_overlap(o, i);
+	if (!put_ports(o, store, config, &o->ports[i], may_be_new))
+		return false;
+	if (i == o->n) {
+		o->version++;
 		o->vips[o->n++] = *vip;
+	}
+	return true;
+}
+
+// An update may be under way, so a VIP that is gone keeps its overlap until the filters have lost the VIP.
+bool overlaps_poll(struct overlaps *o, const struct store *store)
+{
+	for (uint32_t i = 0; i < o->n; i++) {
+		bool is_done = true;
+		for (uint32_t k = 0; k < o->ports[i].n; k++)
+			is_done &= o->ports[i].items[k].state == TAKEOVER_DONE;
+		const struct vip_config *vip = is_done ? NULL : find_overlap(o, store, &o->vips[i]);
+		if (vip != NULL && !put_ports(o, store, vip, &o->ports[i], true))
+			return false;
+	}
 	return true;
 }
 
@@ -50,11 +131,11 @@ bool overlaps_follow_all(struct overlaps *o, const struct store *store)
 {
 	for (uint32_t i = o->n; i-- > 0;) {
 		const struct ip_addr vip = o->vips[i];
-		if (find_overlap(o, store, &vip) == NULL && !overlaps_follow_vip(o, store, &vip))
+		if (find_overlap(o, store, &vip) == NULL && !overlaps_follow_vip(o, store, &vip, false))
 			return false;
 	}
 	for (uint32_t i = 0; i < o->n_addrs; i++)
-		if (!overlaps_follow_vip(o, store, &o->addrs[i].addr))
+		if (!overlaps_follow_vip(o, store, &o->addrs[i].addr, false))
 			return false;
 	return true;
 }
@@ -88,6 +169,18 @@ int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, const struct
 
 // ---- Reports ----
 
+// The first port that a service of the machine keeps for a cause that needs an operator; NULL: there is none.
+static const struct takeover *find_kept_port(const struct overlaps *o, uint32_t idx)
+{
+	for (uint32_t i = 0; i < o->ports[idx].n; i++) {
+		const struct takeover *t = &o->ports[idx].items[i];
+		const struct listener service = { o->vips[idx], t->port, t->protocol };
+		if (t->state == TAKEOVER_BOUND || (t->state == TAKEOVER_DOWN && listeners_accept(&o->listeners, &service)))
+			return t;
+	}
+	return NULL;
+}
+
 void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
 {
 	char objects[OVERLAPS_REPORTED][NAME_BYTES];
@@ -95,8 +188,15 @@ void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
 	const uint32_t n = o->n < OVERLAPS_REPORTED ? o->n : OVERLAPS_REPORTED;
 	for (uint32_t i = 0; i < n; i++) {
 		(void)text_format(objects[i], NAME_BYTES, "vip %s", ip_addr_format(&o->vips[i], text));
-		node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i],
-		                   "this server already has the address, and keeps the ports that the VIP does not serve");
+		const struct takeover *kept = find_kept_port(o, i);
+		if (kept == NULL)
+			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i],
+			                   "this server already has the address, and keeps the ports that the VIP does not serve");
+		else
+			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i], "this server keeps %s port %u until %s",
+			                   protocol_name(kept->protocol), kept->port,
+			                   kept->state == TAKEOVER_BOUND ? "its service also listens on the server's own address"
+			                                                 : "a backend is healthy");
 	}
 	node_troubles_end_others(troubles, TROUBLE_VIP_OVERLAP, objects, n);
 }
@@ -111,8 +211,25 @@ static struct ip_addr *list_addrs(const struct overlaps *o, bool is_on_uplink, u
 	return list;
 }
 
+static void list_bound_services(const struct overlaps *o, struct announce_status *status)
+{
+	struct listeners all;
+	struct error err = { 0 };
+	if (netlink_list_listeners(&all, &err) == 0)
+		status->bound_services = memory_array(ANNOUNCE_ADDRS_MAX, sizeof *status->bound_services);
+	for (uint32_t i = 0; status->bound_services != NULL && i < all.n && status->n_bound_services < ANNOUNCE_ADDRS_MAX;
+	     i++) {
+		const struct listener *s = &all.items[i];
+		const struct listener at_own = { o->own[!ip_addr_is_v4(&s->addr)], s->port, s->protocol };
+		if (ip_addr_is_usable(&s->addr) && !listeners_accept(&all, &at_own))
+			status->bound_services[status->n_bound_services++] = *s;
+	}
+	memory_free(all.items);
+}
+
 void overlaps_fill_status(const struct overlaps *o, struct announce_status *status)
 {
+	list_bound_services(o, status);
 	status->uplink_addrs = list_addrs(o, true, &status->n_uplink_addrs);
 	status->other_addrs = list_addrs(o, false, &status->n_other_addrs);
 }

@@ -1,6 +1,6 @@
 // Follows the machine's addresses for a mux, and finds the VIPs among them (common/model/routes/overlap.h).
 // The filters learn which ports each of those VIPs serves, and leave all other packets to the machine.
-// Threads: the control thread. Memory: 24 bytes an address.
+// Threads: the control thread. Memory: 24 bytes an address, and 16 bytes an endpoint of an overlap.
 #pragma once
 
 #include "common/io/netlink.h"
@@ -14,11 +14,18 @@
 struct overlaps {
 	struct steering *steering; // borrowed
 	uint32_t uplink_index;
+	struct ip_addr own[2]; // the mux's addresses of IPv4 and IPv6
+	struct listeners listeners;
+	uint64_t listed_ms; // when they were read
 	uint32_t n_addrs;
 	struct netlink_addr *addrs; // ascending, and each address once
 	uint32_t version; // rises whenever the list below changes
 	uint32_t n;
 	struct ip_addr vips[STEERING_OVERLAPS];
+	struct overlap_ports {
+		uint32_t n;
+		struct takeover *items;
+	} ports[STEERING_OVERLAPS]; // of each VIP's endpoints
 };
 
 void overlaps_fini(struct overlaps *o);
@@ -28,11 +35,15 @@ NODISCARD int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, co
                                       struct error *err);
 
 // Call these before the filters take a new VIP. False: the kernel refuses, and errno has the cause.
-bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const struct ip_addr *vip);
+// `may_be_new`: an update has changed the VIP, so its backends may not have been probed yet.
+bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const struct ip_addr *vip, bool may_be_new);
 bool overlaps_follow_all(struct overlaps *o, const struct store *store);
+
+// Looks again at the ports that are still left to the machine. Call it a few times a second. False as above.
+bool overlaps_poll(struct overlaps *o, const struct store *store);
 
 // Begins and ends the trouble vip-overlap.
 void overlaps_report(const struct overlaps *o, struct node_troubles *troubles);
 
-// Lists the machine's addresses for plans. The lists stay empty when out of memory.
+// Lists the machine's addresses and bound services for plans. The lists stay empty when out of memory.
 void overlaps_fill_status(const struct overlaps *o, struct announce_status *status);

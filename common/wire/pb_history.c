@@ -121,6 +121,7 @@ static bool fill_endpoint(struct arena *a, const struct addresses *all, const st
 	pb->protocol = e->protocol;
 	pb->port = e->port;
 	pb->is_refusing = e->is_refusing;
+	pb->is_down = e->is_down;
 	pb->starts_have_room = e->starts_have_room;
 	pb->n_generations = e->n_generations;
 	pb->generations = arena_array(a, e->n_generations, sizeof *pb->generations);
@@ -288,6 +289,7 @@ static int read_endpoint(struct reading *r, const Ananta__EndpointHistory *pb, s
 	e->protocol = (uint8_t)pb->protocol;
 	e->port = (uint16_t)pb->port;
 	e->is_refusing = pb->is_refusing;
+	e->is_down = pb->is_down;
 	e->starts_have_room = pb->starts_have_room;
 	e->generations = memory_array(pb->n_generations, sizeof *e->generations);
 	if (e->generations == NULL)

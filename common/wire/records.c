@@ -583,6 +583,9 @@ RECORD_OF(vip_arrivals, "a mux's arrivals");
 ROWS(vip_run) = { { ADDR(vip_run, first) }, { ADDR(vip_run, last) }, { FLAG(vip_run, is_on_segment) } };
 RECORD_OF(vip_run, "a run of VIPs");
 
+ROWS(listener) = { { ADDR(listener, addr) }, { NUMBER(listener, port) }, { NUMBER(listener, protocol) } };
+RECORD_OF(listener, "a listening socket");
+
 ROWS(announce_status) = {
 	{ NUMBER(announce_status, routing), 0, ROUTING_BGP, ROUTING_UNKNOWN },
 	{ .type = FIELD_PREFIX, AT(announce_status, subnet), .record = &prefix_record },
@@ -598,6 +601,7 @@ ROWS(announce_status) = {
 	{ LIST(FIELD_LIST, announce_status, unannounced), .most = ANNOUNCE_RUNS_MAX, .record = &vip_run_record },
 	{ LIST(FIELD_ADDRS, announce_status, uplink_addrs), .most = ANNOUNCE_ADDRS_MAX },
 	{ LIST(FIELD_ADDRS, announce_status, other_addrs), .most = ANNOUNCE_ADDRS_MAX },
+	{ LIST(FIELD_LIST, announce_status, bound_services), .most = ANNOUNCE_ADDRS_MAX, .record = &listener_record },
 };
 RECORD_OF(announce_status, "a mux's announcements");
 

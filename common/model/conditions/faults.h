@@ -158,7 +158,8 @@
 	  "tell the machine's network tools to leave it alone: docs/guides/other-software.md", "mux, host", \
 	  "the node has [restored its network configuration](../guides/other-software.md)") \
 	TROUBLE(VIP_OVERLAP, "vip-overlap", WARN, ADDRESSES, \
-	  "remove the address from that server once nothing else uses it, or give the VIP another address", "mux", \
+	  "remove the address from that server once the VIP serves its ports and nothing else uses it, or give the VIP " \
+	  "another address", "mux", \
 	  "its machine [has a VIP's address](../guides/other-software.md#a-vip-on-an-address-of-a-server), too. Up to 8 " \
 	  "VIPs") \
 	TROUBLE(NO_FLOW_CACHE, "no-flow-cache", WARN, OTHERS, \

@@ -24,6 +24,13 @@ struct vip_run {
 	bool is_on_segment;
 };
 
+// A socket of the machine that takes new connections or datagrams.
+struct listener {
+	struct ip_addr addr; // 0.0.0.0 or :: stands for all addresses of that family
+	uint16_t port;
+	uint8_t protocol;
+};
+
 struct announce_status {
 	uint8_t routing; // enum routing
 	struct optional_prefix subnet; // the mux's address with its prefix length
@@ -44,6 +51,8 @@ struct announce_status {
 	struct ip_addr *uplink_addrs; // the machine's, on a shared uplink; only with vip_page 1
 	uint32_t n_other_addrs;
 	struct ip_addr *other_addrs; // likewise, on its other interfaces
+	uint32_t n_bound_services;
+	struct listener *bound_services; // likewise: those that do not listen on the mux's own address, too
 };
 
 // Do the neighbors of a machine with this address ask for `addr` by ARP or ND? They never do for the first and last address of an IPv4 subnet.

@@ -20,14 +20,31 @@ struct { // the loader sets the size
 	__type(value, __u32); // the enum receiver of its first fragment
 } receivers SEC(".maps");
 
-static __always_inline bool has_endpoint(const struct shared_service *service, __u16 protocol, __u16 port)
+#define NO_ENDPOINT (-1)
+
+// Returns its enum shared_leaves, or NO_ENDPOINT.
+static __always_inline int find_endpoint(const struct shared_service *service, __u16 protocol, __u16 port)
 {
 	for (__u32 i = 0; i < SHARED_ENDPOINTS_MAX && i < service->n_endpoints; i++) {
 		const struct shared_endpoint *e = &service->endpoints[i];
 		if (e->protocol == protocol && e->first_port <= port && port <= e->last_port)
-			return true;
+			return e->leaves;
 	}
-	return false;
+	return NO_ENDPOINT;
+}
+
+// A listening socket would reset the VIP's own connections, so it gets only SYNs if there may be any. Otherwise it also
+// gets the acknowledgements of its SYN cookies.
+__noinline int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int leaves)
+{
+	struct segment s;
+	if (p == NULL || match == NO_SOCKET)
+		return false;
+	if (leaves == SHARED_LEAVES_NOTHING)
+		return match == OPEN_SOCKET || match == OPENING_SOCKET;
+	if (leaves == SHARED_LEAVES_ALL || match != SERVICE_SOCKET || p->protocol != IPPROTO_TCP)
+		return true;
+	return p->l4_off != 0 && LOAD(skb, p->l4_off, &s) && (s.flags & (SYN | ACK)) == SYN;
 }
 
 // A connection that the machine has open stays with it, even at an endpoint's port. Leases and a whole VIP's VM cover
@@ -42,13 +59,14 @@ __noinline int is_served(struct __sk_buff *skb, const struct packet *p)
 		return true;
 	const bool has_ports = p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP;
 	const __u16 port = has_ports ? bpf_ntohs(p->l4.dst_port) : 0;
-	const bool is_endpoint = has_endpoint(service, has_ports ? p->protocol : SHARED_OTHER_PROTOCOLS, port);
+	const int leaves = find_endpoint(service, has_ports ? p->protocol : SHARED_OTHER_PROTOCOLS, port);
+	const bool is_endpoint = leaves != NO_ENDPOINT;
 	if (!is_endpoint && port < service->first_spare_port)
 		return false;
 	if (!has_ports)
 		return true;
 	const int match = p->protocol == IPPROTO_TCP ? match_tcp_socket(skb, p) : match_udp_socket(skb, p);
-	return is_endpoint ? match != OPEN_SOCKET : match == NO_SOCKET;
+	return is_endpoint ? !stays_with_machine(skb, p, match, leaves) : match == NO_SOCKET;
 }
 
 // An ICMP error goes where an answer to the packet that it quotes would go.
@@ -59,6 +77,7 @@ static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb,
 	if (parse_quoted(skb, p, &quoted)) {
 		flow.src = quoted.dst;
 		flow.protocol = quoted.protocol;
+		flow.l4_off = 0; // it has no TCP header of its own
 		flow.l4.src_port = quoted.l4.dst_port;
 		flow.l4.dst_port = quoted.l4.src_port;
 	}

@@ -5,7 +5,9 @@
 
 enum socket_match {
 	NO_SOCKET,
-	SERVICE_SOCKET, // it listens or is unconnected, or its connection is not yet or no longer open
+	SERVICE_SOCKET, // it listens or is unconnected
+	OPENING_SOCKET,
+	ENDED_SOCKET,
 	OPEN_SOCKET,
 };
 
@@ -29,9 +31,11 @@ static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 		return NO_SOCKET;
 	const __u32 state = socket->state;
 	bpf_sk_release(socket);
-	const __u32 not_open =
-		1 << BPF_TCP_LISTEN | 1 << BPF_TCP_CLOSE | 1 << BPF_TCP_TIME_WAIT | 1 << BPF_TCP_NEW_SYN_RECV;
-	return (not_open >> state & 1) != 0 ? SERVICE_SOCKET : OPEN_SOCKET;
+	if (state == BPF_TCP_NEW_SYN_RECV)
+		return OPENING_SOCKET;
+	if (state == BPF_TCP_TIME_WAIT)
+		return ENDED_SOCKET;
+	return state == BPF_TCP_LISTEN || state == BPF_TCP_CLOSE ? SERVICE_SOCKET : OPEN_SOCKET;
 }
 
 // Both return an enum socket_match. The verifier would refuse one function for both types of socket.

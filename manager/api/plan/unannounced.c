@@ -2,6 +2,7 @@
 
 #include "common/io/mux_verdict.h"
 #include "common/model/routes/overlap.h"
+#include "common/model/routes/takeover.h"
 #include "manager/client/client.h"
 #include "manager/documents/json_values.h"
 #include "manager/api/facts/host_nodes.h"
@@ -67,18 +68,50 @@ static bool is_listed(const struct ip_addr *addrs, uint32_t n, const struct ip_a
 	return false;
 }
 
+// A keepalived pair often binds its service to the shared address, also on the backup, which does not have it.
+static void warn_of_bound_services(const struct node_status *mux, const struct vip_config *vip, bool has_address,
+                                   json_t *sentences)
+{
+	char shared[IP_ENDPOINT_TEXT_BYTES];
+	char own[IP_ENDPOINT_TEXT_BYTES];
+	const struct announce_status *a = &mux->announce;
+	const struct takeover_facts f = { .vip = vip,
+		                              .listeners = { a->n_bound_services, a->bound_services },
+		                              .own = (ip_addr_is_v4(&vip->vip) ? a->subnet : a->subnet6).prefix.addr };
+	bool needs_address = false;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		const struct listener *bound = takeover_find_bound(&f, e);
+		needs_address |= e->as_is && endpoint_lookup_dip(e, &f.own) != NULL &&
+		                 listeners_accept(&f.listeners, &(struct listener){ vip->vip, e->port, e->protocol });
+		if (bound != NULL)
+			json_array_append_new(
+				sentences,
+				json_sprintf(
+					"the %s service on %s listens only on %s, but the VIP delivers to %s. Make it listen there, too%s",
+					protocol_name(e->protocol), mux->name, ip_endpoint_format(&vip->vip, bound->port, shared),
+					ip_endpoint_format(&f.own, bound->port, own),
+					has_address ? ". That server keeps the port until a backend is healthy" : ""));
+	}
+	if (needs_address && !has_address)
+		json_array_append_new(sentences,
+		                      json_sprintf("server %s lacks this address, so it drops the connections that as_is "
+		                                   "delivers. Run `ip address add %s dev lo` there",
+		                                   mux->name, ip_addr_format(&vip->vip, shared)));
+}
+
 static void warn_of_overlaps(const struct review *r, const struct vip_config *vip, json_t *sentences)
 {
 	for (uint32_t i = 0; i < r->muxes.n; i++) {
 		const struct announce_status *a = &r->muxes.items[i].announce;
 		const bool is_on_uplink = is_listed(a->uplink_addrs, a->n_uplink_addrs, &vip->vip);
-		if (!is_on_uplink && !is_listed(a->other_addrs, a->n_other_addrs, &vip->vip))
-			continue;
-		if (overlap_exists(vip, store_is_on_segment(&r->after, vip), is_on_uplink))
+		const bool has_address = is_on_uplink || is_listed(a->other_addrs, a->n_other_addrs, &vip->vip);
+		if (has_address && overlap_exists(vip, store_is_on_segment(&r->after, vip), is_on_uplink))
 			json_array_append_new(
 				sentences, json_sprintf("server %s already has this address: the VIP takes new connections to its "
 			                            "own ports, and the server keeps all others",
 			                            r->muxes.items[i].name));
+		warn_of_bound_services(&r->muxes.items[i], vip, has_address, sentences);
 	}
 }
 

@@ -392,6 +392,8 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 	if (generations_had(before, h) != 0 || next_members(store, vip, e, h, now_ms, &g, ret_verdict) != 0)
 		return ERR_NO_MEMORY;
 	h->is_refusing = ret_verdict->is_refusing;
+	h->is_down =
+		ret_verdict->state != ENDPOINT_SERVED && store->schema >= SCHEMA_SEAMS && store_is_on_segment(store, vip);
 	g.is_by_client = store->schema >= SCHEMA_AFFINITY && e->affinity == AFFINITY_CLIENT;
 	const struct slow_start_facts facts = { .vip = vip,
 		                                    .endpoint = e,
@@ -482,7 +484,7 @@ static bool is_plain(const struct endpoint_history *h, const struct endpoint *co
 {
 	if (h->n_generations == 0)
 		return true;
-	if (h->n_merged > 0)
+	if (h->n_merged > 0 || h->is_down)
 		return false;
 	return h->n_generations == 1 && !h->is_refusing && h->n_starts == 0 && !h->generations[0].is_by_client &&
 	       is_all_of(&h->generations[0], config);

@@ -23,9 +23,8 @@
 //                   with the most members goes
 //   merged          from SCHEMA_SCALE on, the members of a generation that goes at a limit stay as merged owners, until it would have
 //                   expired or they are detached. Only if these alone fill the history are the oldest of them forgotten
-//   not listed      an endpoint whose only generation is its whole configuration, unless it refuses or is by client; one that never
-//                   had a DIP; a VIP without
-//                   any other has no history
+//   not listed      an endpoint whose only generation is its whole configuration, unless it refuses, is_down or is by
+//                   client; one that never had a DIP; a VIP without any other has no history
 //   begin anew      an endpoint that was not there before the command, and all of a VIP that was not there all the time
 //
 // since_ms is exact for the present generation; for an older one it is when the one before it in the list was last present.

@@ -1,0 +1,50 @@
+// When a VIP takes a port over from the server that has its address (overlap.h). A service that listens there keeps its
+// clients until the VIP has a healthy backend for them.
+//
+// The managers count a backend as healthy until its first probe fails. So a port also waits for that probe, after the
+// endpoint was created or was down. Pure.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/model/history.h"
+#include "common/model/routes/announce.h"
+#include "common/model/vip.h"
+
+#define TAKEOVER_VERDICT_MS \
+	1500 // beyond the probe's timeout: agents spread first probes, and the result must come here
+
+enum takeover_state {
+	TAKEOVER_DONE,
+	TAKEOVER_PROBING,
+	TAKEOVER_DOWN, // no backend is healthy
+	TAKEOVER_BOUND, // the server is a backend, but its service listens only on the VIP
+};
+
+struct takeover {
+	uint16_t port; // with the protocol, the key of its endpoint
+	uint8_t protocol;
+	uint8_t state; // enum takeover_state. A new endpoint begins as TAKEOVER_DOWN
+	bool has_served; // the VIP may have connections at the port
+	struct mono_time probed_at;
+};
+
+struct listeners {
+	uint32_t n;
+	struct listener *items;
+};
+
+struct takeover_facts {
+	const struct vip_config *vip;
+	const struct vip_history *history; // may be NULL
+	struct listeners listeners;
+	struct ip_addr own; // the server's address in the VIP's family
+	struct mono_time now;
+};
+
+// Does any socket take packets for this address and port?
+bool listeners_accept(const struct listeners *l, const struct listener *wanted);
+
+// Finds a socket at one of the endpoint's ports of the VIP, whose service the endpoint expects at `own` in vain.
+const struct listener *takeover_find_bound(const struct takeover_facts *f, const struct endpoint *e);
+
+void takeover_step(struct takeover *t, const struct takeover_facts *f, const struct endpoint *e);
