@@ -8,6 +8,10 @@
 
 #define LOOK_THERE "run `anantactl doctor --local` there to see whether the program is stopped or cut off"
 
+// The format of a repair, which takes a VIP.
+#define KEEP_AT_HOLDER \
+	"keep the connections at the server that holds the address: `anantactl vip set %s --serve holder`"
+
 // clang-format off
 #define FAULTS(FINDING, TROUBLE) \
 	FINDING(SITE_SPLIT, "site-split", FAIL, MANAGERS, \

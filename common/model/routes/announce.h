@@ -55,6 +55,17 @@ struct announce_status {
 	struct listener *bound_services; // likewise: those that do not listen on the mux's own address, too
 };
 
+static inline bool announce_needs_no_tunnels(const struct announce_status *mux)
+{
+	return mux->holder_vips > 0 && ip_addr_is_unspecified(&mux->tunnelled_vip);
+}
+
+// The mux's own address in the family of the VIP.
+static inline const struct ip_addr *announce_own_addr(const struct announce_status *mux, const struct ip_addr *vip)
+{
+	return ip_addr_is_v4(vip) ? &mux->subnet.prefix.addr : &mux->subnet6.prefix.addr;
+}
+
 // Do the neighbors of a machine with this address ask for `addr` by ARP or ND? They never do for the first and last address of an IPv4 subnet.
 static inline bool announce_is_on_link(const struct optional_prefix *subnet, const struct ip_addr *addr)
 {

@@ -77,7 +77,7 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 	const struct announce_status *a = &mux->announce;
 	const struct takeover_facts f = { .vip = vip,
 		                              .listeners = { a->n_bound_services, a->bound_services },
-		                              .own = (ip_addr_is_v4(&vip->vip) ? a->subnet : a->subnet6).prefix.addr };
+		                              .own = *announce_own_addr(a, &vip->vip) };
 	bool needs_address = false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];

@@ -52,7 +52,7 @@ int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, co
 	f->items = items;
 	struct finding *item = &items[f->n++];
 	*item = (struct finding){ .kind = &fault_rows[type], .since_ms = since_ms };
-	item->repair = item->kind->repair;
+	(void)text_copy(item->repair, sizeof item->repair, item->kind->repair);
 	(void)text_format(item->what, sizeof item->what, "%s", item->kind->word);
 	(void)text_format(item->object, sizeof item->object, "%s", object);
 	(void)text_format(item->command, sizeof item->command, "%s", command);
@@ -66,8 +66,20 @@ int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, co
 int findings_advise(struct findings *f, const char *repair, int code)
 {
 	if (code == 0 && repair != NULL)
-		f->items[f->n - 1].repair = repair;
+		(void)text_copy(f->items[f->n - 1].repair, sizeof f->items->repair, repair);
 	return code;
+}
+
+int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int code)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	if (code != 0)
+		return code;
+	struct finding *last = &f->items[f->n - 1];
+	(void)text_format(last->repair, sizeof last->repair,
+	                  "%s. Behind a provider's or hypervisor's filter, " KEEP_AT_HOLDER, last->kind->repair,
+	                  ip_addr_format(vip, text));
+	return 0;
 }
 
 int findings_blame(struct findings *f, const char *server, int code)
@@ -90,7 +102,7 @@ static void link_effects(struct findings *f)
 			continue;
 		const struct finding *cause = &f->items[json_integer_value(index)];
 		memcpy(effect->cause, cause->object, sizeof effect->cause);
-		effect->repair = cause->repair;
+		memcpy(effect->repair, cause->repair, sizeof effect->repair);
 	}
 	json_decref(down);
 }

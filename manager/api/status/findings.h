@@ -46,7 +46,7 @@ static inline struct query_totals status_facts_totals(const struct status_facts 
 
 struct finding {
 	const struct fault_row *kind;
-	const char *repair; // that of the kind, unless the facts allow a better one
+	char repair[384]; // that of the kind, unless the facts allow a better one
 	char what[32]; // as kind->word, but for troubles that this program does not know
 	char object[80]; // "mux mux1", "vip 203.0.113.10"
 	char text[400];
@@ -94,6 +94,9 @@ NODISCARD int findings_add(struct findings *f, enum fault_type type, uint64_t si
 
 // Replaces the repair of the finding that was just added. `code` is the result of that findings_add, and is returned. NULL changes nothing.
 NODISCARD int findings_advise(struct findings *f, const char *repair, int code);
+
+// Extends the repair of the finding that was just added by the advice to keep this VIP at its holder. `code` as above.
+NODISCARD int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int code);
 
 // Names the server whose loss would explain the finding that was just added. `code` as above; NULL changes nothing.
 NODISCARD int findings_blame(struct findings *f, const char *server, int code);

@@ -224,6 +224,16 @@ static bool is_path_at_fault(const struct status_facts *facts, const struct host
 	       !(path->ip6 == state && lacks_gateway(host, true));
 }
 
+// Two servers need no tunnel between them while every VIP stays at its holder.
+static int judge_tunnel(const struct host_path *path, const struct node_status *mux, struct findings *f)
+{
+	const struct announce_status *a = &mux->announce;
+	if (announce_needs_no_tunnels(a))
+		return 0;
+	const int code = judge_path(path, PATH_SILENT, mux->name, f);
+	return ip_addr_is_unspecified(&a->tunnelled_vip) ? code : findings_advise_holder(f, &a->tunnelled_vip, code);
+}
+
 // For each host that has a path in this state, the first mux that says so.
 static int judge_paths(const struct status_facts *facts, enum path_state state, struct findings *f)
 {
@@ -233,9 +243,15 @@ static int judge_paths(const struct status_facts *facts, enum path_state state, 
 		const struct node_status *mux = &facts->nodes->items[i];
 		for (uint32_t k = 0; code == 0 && k < mux->n_paths; k++) {
 			const struct host_path *path = &mux->paths[k];
-			if (json_object_get(seen, path->host) == NULL && is_path_at_fault(facts, path, state))
-				code = json_object_set_new(seen, path->host, json_true()) != 0 ? ERR_NO_MEMORY
-				                                                               : judge_path(path, state, mux->name, f);
+			if (json_object_get(seen, path->host) != NULL || !is_path_at_fault(facts, path, state))
+				continue;
+			const uint32_t n_before = f->n;
+			if (state == PATH_SILENT && strcmp(path->host, mux->name) != 0 && server_has_mux(facts, path->host))
+				code = judge_tunnel(path, mux, f);
+			else
+				code = judge_path(path, state, mux->name, f);
+			if (f->n > n_before && json_object_set_new(seen, path->host, json_true()) != 0)
+				code = ERR_NO_MEMORY;
 		}
 	}
 	json_decref(seen);
@@ -308,7 +324,9 @@ static void report_server_down(const char *name, struct findings *f)
 	(void)text_format(last->text, sizeof last->text,
 	                  "the server is down. Start it, or run `anantactl server replace %s` if it is lost. Meanwhile, %s",
 	                  name, effect);
-	last->repair = "check the server's power and network. If it is lost, run `anantactl server replace` with its name";
+	(void)text_copy(
+		last->repair, sizeof last->repair,
+		"check the server's power and network. If it is lost, run `anantactl server replace` with its name");
 	last->is_server_down = true;
 	(void)text_copy(last->server, sizeof last->server, name);
 }

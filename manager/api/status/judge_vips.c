@@ -1,3 +1,4 @@
+#include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
 #include "manager/api/status/judges.h"
 #include "manager/api/facts/dip_health.h"
@@ -63,9 +64,19 @@ static const char *describe_new_connections(const struct endpoint_verdict *v)
 	                                   : "no DIP is available, so new connections go to the same DIPs as before";
 }
 
-static int judge_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
+// Of an endpoint that still has eligible DIPs. An unhealthy DIP keeps its finding only if the leader has ejected it.
+static bool has_outlier(const struct status_facts *facts, const struct vip_config *vip, const struct endpoint *e)
+{
+	const struct traffic_key key = { .vip = vip->vip, .port = e->port, .protocol = e->protocol };
+	const struct traffic_finding *t =
+		sorted_lookup(&key, facts->failing.items, facts->failing.n, sizeof *t, traffic_key_compare_endpoints);
+	return t != NULL && store_lookup_unhealthy(facts->state, &t->key.dip, &vip->vip, e) != NULL;
+}
+
+static int judge_endpoint(const struct status_facts *facts, const struct vip_config *vip, const struct endpoint *e,
                           struct findings *f)
 {
+	const struct store *state = facts->state;
 	char object[80];
 	char command[96];
 	char addr[IP_ADDR_TEXT_BYTES];
@@ -81,6 +92,8 @@ static int judge_endpoint(const struct store *state, const struct vip_config *vi
 			f, "add a DIP to the endpoint, or remove the endpoint",
 			findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "it has no DIPs: new connections are refused"));
 	const char *repair = describe_dips(state, vip, e, dips, sizeof dips);
+	if (v.n_fit > 0 && has_outlier(facts, vip, e))
+		repair = "see the finding about this endpoint's clients. The DIP gets another try within four minutes";
 	const uint32_t n_unfit = v.n_dips - v.n_fit - v.n_drained;
 	int code;
 	if (endpoint_grade(&v) == GRADE_DOWN)
@@ -136,7 +149,17 @@ static int judge_marks(const struct paged_array *marks, const char *word, struct
 	return code;
 }
 
-static int judge_traffic(const struct traffic_finding *t, struct findings *f)
+// Only a mux on a shared uplink names a tunnelled VIP, and only such a mux can have backends on its own server.
+static bool may_stay_at_holder(const struct status_facts *facts, const struct ip_addr *addr)
+{
+	const struct vip_config *vip = store_lookup_vip(facts->state, addr);
+	for (uint32_t i = 0; (vip == NULL || !vip->stays_at_holder) && i < facts->nodes->n; i++)
+		if (!ip_addr_is_unspecified(&facts->nodes->items[i].announce.tunnelled_vip))
+			return true;
+	return false;
+}
+
+static int judge_traffic(const struct status_facts *facts, const struct traffic_finding *t, struct findings *f)
 {
 	char name[NAME_BYTES];
 	char text[TRAFFIC_FINDING_TEXT_BYTES];
@@ -149,8 +172,11 @@ static int judge_traffic(const struct traffic_finding *t, struct findings *f)
 		(void)text_format(command, sizeof command, "dip show %s", ip_addr_format(&t->key.dip, name));
 	else
 		(void)text_format(command, sizeof command, "vip show %s", ip_addr_format(&t->key.vip, name));
-	return findings_add(f, traffic_finding_fault(t), t->since_ms, object, command, "%s",
-	                    traffic_finding_format(t, text));
+	const int code =
+		findings_add(f, traffic_finding_fault(t), t->since_ms, object, command, "%s", traffic_finding_format(t, text));
+	if (t->cause == FINDING_NO_RETURN && may_stay_at_holder(facts, &t->key.vip))
+		return findings_advise_holder(f, &t->key.vip, code);
+	return code;
 }
 
 // A single address that is in use is no shortage: the pool was made for one VIP.
@@ -178,13 +204,13 @@ int judge_vips(const struct status_facts *facts, struct findings *f)
 	if (code == 0)
 		code = judge_marks(&state->diverted_vips, "diverted", f);
 	for (uint32_t i = 0; code == 0 && i < facts->failing.n; i++)
-		code = judge_traffic(&facts->failing.items[i], f);
+		code = judge_traffic(facts, &facts->failing.items[i], f);
 	for (uint32_t i = 0; code == 0 && i < state->pools.n; i++)
 		code = judge_pool(store_at(&state->pools, i), f);
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)
-			code = judge_endpoint(state, vip, &vip->endpoints[k], f);
+			code = judge_endpoint(facts, vip, &vip->endpoints[k], f);
 		if (code == 0 && generations_is_withdrawn(state, vip))
 			code = add_withdrawn(vip, f);
 		if (code == 0 && vip_config_has_vm(vip))

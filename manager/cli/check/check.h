@@ -60,4 +60,7 @@ struct check {
 	bool is_captured; // every node captured all the time, and lost nothing
 	bool may_miss_nat; // the capture was only of the local address
 	struct error blind; // why there is no whole capture; code 0: there is one
+	// A server's own connections pass other filters than those of its clients. Both are "" unless the clients fail:
+	char outside_fault[256];
+	char outside_advice[256];
 };

@@ -144,6 +144,8 @@ void check_view_print(const struct check *c, const struct check_verdict *v, FILE
 		if (p->cause != NULL && (i + 1 == v->n_paths || !is_same_failure(p, p + 1)))
 			print_cause(p, out);
 	}
+	if (c->outside_fault[0] != '\0')
+		fprintf(out, "\nFAIL  outside clients fail: %s\n      %s\n", c->outside_fault, c->outside_advice);
 	json_t *notes = make_notes(c, v);
 	for (size_t i = 0; i < json_array_size(notes); i++)
 		fprintf(out, "%snote  %s\n", i == 0 ? "\n" : "", json_string_value(json_array_get(notes, i)));
@@ -167,9 +169,12 @@ json_t *check_view_json(const struct check *c, const struct check_verdict *v)
 	json_t *paths = json_array();
 	for (uint32_t i = 0; i < v->n_paths; i++)
 		json_array_append_new(paths, make_path(c, &v->paths[i]));
-	return json_pack("{s:b, s:o, s:o, s:i, s:s, s:i, s:i, s:b, s:o, s:o}", "well", (int)(v->n_succeeded == c->n),
-	                 "client", ip_addr_is_unspecified(&c->local) ? json_null() : json_from_addr(&c->local), "vip",
+	json_t *outside = NULL;
+	if (c->outside_fault[0] != '\0')
+		outside = json_pack("{s:s, s:s}", "text", c->outside_fault, "advice", c->outside_advice);
+	return json_pack("{s:b, s:o, s:o, s:i, s:s, s:i, s:i, s:b, s:o, s:o, s:o*}", "well", (int)v->is_well, "client",
+	                 ip_addr_is_unspecified(&c->local) ? json_null() : json_from_addr(&c->local), "vip",
 	                 json_from_addr(&c->vip), "port", (int)c->port, "protocol", protocol_name(c->protocol),
 	                 "connections", (int)c->n, "succeeded", (int)v->n_succeeded, "captured", (int)c->is_captured,
-	                 "paths", paths, "notes", make_notes(c, v));
+	                 "paths", paths, "notes", make_notes(c, v), "outside", outside);
 }

@@ -98,7 +98,7 @@ static enum status check_vip(struct cli *cli, const char *operand)
 		cli_print_json(check_view_json(&c, &verdict));
 	else
 		check_view_print(&c, &verdict, stdout);
-	return verdict.n_succeeded == c.n ? STATUS_DONE : STATUS_WRONG;
+	return verdict.is_well ? STATUS_DONE : STATUS_WRONG;
 }
 
 const struct command connection_commands[] = {

@@ -9,6 +9,7 @@
 #include "common/model/objects/machine.h"
 #include "manager/cli/check/dialer.h"
 #include "manager/cli/check/evidence.h"
+#include "manager/cli/check/outside.h"
 #include "manager/api/explain/explain_trace.h"
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/core/state/generations.h"
@@ -194,6 +195,7 @@ void check_follow(struct cli *cli, struct check *c, const struct ip_addr *client
 	}
 	const struct arrivals_sum before = ask_muxes(cli, c);
 	note_routes(cli, c);
+	outside_examine(cli, c);
 	c->is_unused = before.is_whole && before.n_packets == 0;
 	c->may_miss_nat = ip_addr_is_unspecified(client) && before.pps > BUSY_PPS;
 	dial_captured(cli, &dialer, c->may_miss_nat ? &c->local : client);

@@ -139,5 +139,6 @@ void check_judge(const struct check *c, struct check_verdict *ret_verdict)
 		p->has_one_mux &= strcmp(p->first->mux, k->mux) == 0;
 		p->slowest_us = k->time_us > p->slowest_us ? k->time_us : p->slowest_us;
 	}
+	v->is_well = v->n_succeeded == c->n && c->outside_fault[0] == '\0';
 	qsort(v->paths, v->n_paths, sizeof *v->paths, compare_paths);
 }

@@ -14,6 +14,7 @@ struct check_path {
 };
 
 struct check_verdict {
+	bool is_well;
 	uint32_t n_succeeded;
 	uint32_t n_paths;
 	struct check_path paths[CHECK_COUNT_MAX]; // the successful ones first, then by cause and DIP

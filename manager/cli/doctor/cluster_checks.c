@@ -75,6 +75,14 @@ static void advise_on_compatibility(const struct store *state, struct report *r)
 	           "could displace others' events or audit lines, or use up the managers' connections or memory");
 }
 
+static bool needs_no_tunnels(const struct status_facts *facts)
+{
+	for (uint32_t i = 0; i < facts->nodes->n; i++)
+		if (announce_needs_no_tunnels(&facts->nodes->items[i].announce))
+			return true;
+	return false;
+}
+
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)
 {
 	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
@@ -85,6 +93,8 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 		if (checks[i].needs_leader && facts->state == NULL)
 			report_add(r, checks[i].name, CHECK_WARN, NULL,
 			           "unknown without a leader; run `anantactl doctor --local` on the machine");
+		else if (checks[i].subject == SUBJECT_PATHS && needs_no_tunnels(facts))
+			report_add(r, checks[i].name, CHECK_OK, NULL, "every VIP stays at its holder, and needs no tunnel");
 		else
 			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
 	}

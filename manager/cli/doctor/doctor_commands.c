@@ -5,6 +5,7 @@
 #include "manager/cli/bundle/bundle.h"
 #include "manager/cli/doctor/cluster_checks.h"
 #include "manager/cli/doctor/local_checks.h"
+#include "manager/cli/doctor/reply_test.h"
 #include "manager/api/status/gather.h"
 #include "manager/cli/views/status_view.h"
 
@@ -21,6 +22,27 @@ static enum status finish(const struct cli *cli, struct report *report)
 	return status;
 }
 
+// If this machine is one of several servers, it can find a filter before the first client fails.
+static void test_replies(const struct node_list *nodes, struct report *report)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	char repair[sizeof KEEP_AT_HOLDER + sizeof text];
+	const bool has_peers = nodes != NULL && nodes->n > 1 && nodes->items[1].role == ROLE_MUX; // muxes come first
+	for (uint32_t i = 0; has_peers && i < nodes->n; i++) {
+		const struct announce_status *a = &nodes->items[i].announce;
+		const struct ip_addr *vip = &a->tunnelled_vip;
+		if (ip_addr_is_unspecified(vip))
+			continue;
+		const struct ip_addr *source =
+			announce_is_on_link(ip_addr_is_v4(vip) ? &a->subnet : &a->subnet6, vip) ? vip : NULL;
+		const char *fault = reply_test_fault(reply_test_run(announce_own_addr(a, vip), source).verdict);
+		if (fault == NULL)
+			continue;
+		(void)text_format(repair, sizeof repair, KEEP_AT_HOLDER, ip_addr_format(vip, text));
+		report_add(report, "replies", CHECK_FAIL, repair, "%s", fault);
+	}
+}
+
 static enum status examine_cluster(struct cli *cli)
 {
 	struct gathering g;
@@ -33,6 +55,7 @@ static enum status examine_cluster(struct cli *cli)
 	if (gathering_init(&g, &call, GATHER_ALL) == 0) {
 		report_begin(&report);
 		cluster_checks_run(&g.facts, &g.findings, &report);
+		test_replies(g.facts.nodes, &report);
 		status = finish(cli, &report);
 		if (g.facts.state == NULL)
 			status = STATUS_UNREACHABLE;

@@ -3,7 +3,8 @@
 
 #include "common/model/pools/pool.h"
 #include "manager/cli/commands/cluster_commands.h"
-#include "manager/cli/site/network.h"
+#include "manager/cli/doctor/network.h"
+#include "manager/cli/site/site.h"
 
 enum site_verb { SITE_INIT, SITE_JOIN, SITE_RESET, SITE_RECOVER, SITE_UPGRADE };
 

@@ -10,6 +10,7 @@
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/consent.h"
 #include "manager/cli/site/facts.h"
+#include "manager/cli/site/filters.h"
 #include "manager/cli/site/rejoin.h"
 #include "manager/cli/site/request.h"
 #include "manager/cli/site/steps.h"
@@ -153,6 +154,30 @@ static void warn_if_context_is_hidden(json_t *report)
 		add_warning(report, "your own context comes before this machine's; see `anantactl context show`");
 }
 
+static void warn_of_filter(json_t *report, const char *fault)
+{
+	char text[384];
+	if (fault == NULL)
+		return;
+	(void)text_format(text, sizeof text,
+	                  "%s. Open that filter, or give each VIP the field \"serve\": \"holder\", by `--serve holder` in "
+	                  "`anantactl vip create` or `vip set`",
+	                  fault);
+	add_warning(report, text);
+}
+
+static void test_filters(const struct site *s, FILE *progress, json_t *report)
+{
+	fputs("testing whether tunnels and direct replies pass\n", progress);
+	(void)fflush(progress);
+	const struct filter_findings f = filters_test(s);
+	warn_of_filter(report, f.tunnels);
+	warn_of_filter(report, f.replies);
+	if (f.doubt != NULL)
+		fprintf(progress, "Direct replies could not be tested, because %s. If clients fail, run `anantactl doctor`.\n",
+		        f.doubt);
+}
+
 // ---- running ----
 
 static enum status confirm(const struct options *o, enum site_verb verb, const struct site_plan *p)
@@ -189,6 +214,8 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 			             site_verb_sets_up(verb) ? ", or `anantactl reset` to undo it" : "");
 		return status_of(&err);
 	}
+	if (verb == SITE_JOIN && !run->facts->is_pod && join_roles_have(run->site.roles, JOIN_AGENT))
+		test_filters(&run->site, progress, report);
 	if (verb != SITE_RESET) {
 		if (!run->facts->is_pod)
 			warn_if_context_is_hidden(report);

@@ -1,4 +1,4 @@
-#include "manager/cli/site/network.h"
+#include "manager/cli/doctor/network.h"
 
 #include <errno.h>
 #include <net/if.h>
@@ -9,6 +9,7 @@
 #include <linux/rtnetlink.h>
 
 #include "common/base/memory.h"
+#include "common/base/text.h"
 #include "common/model/shared_names.h"
 #include "manager/cli/shell/socket_addr.h"
 
@@ -125,7 +126,7 @@ int network_read(struct machine_network *n, struct error *err)
 
 bool network_find_source(const struct ip_addr *to, struct ip_addr *ret_source)
 {
-	union socket_addr a = socket_addr_of(to, SITE_API_PORT);
+	union socket_addr a = socket_addr_of(to, DISCARD_PORT);
 	socklen_t size = sizeof a;
 	const int fd = socket(a.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)

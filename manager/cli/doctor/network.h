@@ -1,11 +1,15 @@
 // The machine's addresses and routes, read from the kernel without sending a packet.
 #pragma once
 
+#include "common/base/error.h"
+#include "common/model/ip_addr.h"
 #include "manager/cli/doctor/hooks.h"
-#include "manager/cli/site/site.h"
+
+#define MACHINE_INTERFACE_BYTES 16 // IFNAMSIZ
+#define DISCARD_PORT 9 // RFC 863
 
 struct machine_address {
-	char interface[SITE_INTERFACE_BYTES];
+	char interface[MACHINE_INTERFACE_BYTES];
 	struct ip_prefix prefix;
 	bool is_up; // its interface
 	bool is_ethernet;
@@ -16,7 +20,7 @@ struct machine_address {
 };
 
 struct default_route {
-	char interface[SITE_INTERFACE_BYTES]; // "": there is none
+	char interface[MACHINE_INTERFACE_BYTES]; // "": there is none
 	struct ip_addr gateway;
 	uint32_t metric;
 };
