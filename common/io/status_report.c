@@ -43,7 +43,7 @@ bool failure_report_take(struct failure_report *last, const struct traffic_failu
 	for (uint32_t i = 0; i < failures->n; i++) {
 		const struct traffic_failure *f = &failures->items[i];
 		const uint64_t magnitude = f->n_failed < 4 ? f->n_failed : 33 - (uint32_t)__builtin_clz(f->n_failed);
-		const uint64_t flags = (f->hits_served_client ? 2u : 0u) | (f->has_ever_served ? 1u : 0u);
+		const uint64_t flags = 4u * f->is_early + 2u * f->hits_served_client + f->has_ever_served;
 		next.outline += hash_bytes(&f->key, sizeof f->key, magnitude << 40 | flags << 32 | f->cause);
 		has_recent |= f->age_s * 1000ull <= now_ms - last->at_ms;
 	}

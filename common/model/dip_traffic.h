@@ -78,6 +78,7 @@ struct traffic_failure {
 	uint32_t age_s; // of the latest failure
 	bool hits_served_client; // a client that this DIP has served is among them
 	bool has_ever_served;
+	bool is_early; // only new clients have failed, and not for long: that makes a suspect, but no finding
 };
 
 #define TRAFFIC_FAILURES_MAX 1024 // that a node reports
@@ -90,6 +91,7 @@ struct traffic_failures {
 	struct traffic_failure *items;
 };
 
+#define DIP_SAMPLE_FAILURES 3u // in a row, which make the leader compare a DIP with others
 #define DIP_SAMPLE_S 30u // for which an agent remembers when a DIP has served clients
 
 // The leader's query about one DIP of an endpoint, which has the first two fields, and the agent's answer.

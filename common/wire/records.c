@@ -653,7 +653,7 @@ ROWS(traffic_failure) = {
 	{ BLOCK(traffic_key, traffic_failure, key) }, { NUMBER(traffic_failure, cause) },
 	{ NUMBER(traffic_failure, n_failed) },        { NUMBER(traffic_failure, n_served) },
 	{ NUMBER(traffic_failure, age_s) },           { FLAG(traffic_failure, hits_served_client) },
-	{ FLAG(traffic_failure, has_ever_served) },
+	{ FLAG(traffic_failure, has_ever_served) },   { FLAG(traffic_failure, is_early) },
 };
 RECORD_OF(traffic_failure, "a failure of clients");
 

@@ -230,7 +230,7 @@ static void on_refusing(const struct snat_report *report, void *user)
 
 static void tend_traffic(struct control *c)
 {
-	traffic_control_tend(&c->traffic);
+	traffic_control_tend(&c->traffic, manager_link_schema(c->link));
 	manager_link_report_failures(c->link, c->traffic.failures, c->traffic.n_failures);
 	for (uint32_t i = 0; i < c->traffic.n_failures; i++)
 		(void)ejections_add_failing(&c->ejections, &c->store, &c->traffic.failures[i],

@@ -1,6 +1,7 @@
 #include "hostagent/io/traffic_control.h"
 
 #include "common/base/memory.h"
+#include "common/model/schema.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/conntrack/metering.h"
 
@@ -8,6 +9,7 @@
 
 struct reading {
 	bool wants_failures;
+	bool wants_early; // an older leader would make findings of them
 	uint32_t last; // the number of the meter that was read last
 	bool is_done;
 	uint32_t n;
@@ -23,7 +25,8 @@ static bool read_one(const struct agent *a, uint16_t number, const struct readin
 	if (agent_config_shard_of(a->config, a->meters->items[number].key.dip) != a->shard.index)
 		return false; // the DIP has left it behind
 	if (r->wants_failures)
-		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
+		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]) &&
+		       (r->wants_early || !r->failures[r->n].is_early);
 	return meters_read(a->meters, number, a->config, &r->rows[r->n]);
 }
 
@@ -59,9 +62,9 @@ void traffic_control_fini(struct traffic_control *t)
 	t->n_failures = 0;
 }
 
-void traffic_control_tend(struct traffic_control *t)
+void traffic_control_tend(struct traffic_control *t, uint32_t schema)
 {
-	struct reading r = { .wants_failures = true };
+	struct reading r = { .wants_failures = true, .wants_early = schema >= SCHEMA_SEAMS };
 	if (data_plane_has_failures(t->dp) && read_all(t->dp, &r) != 0)
 		return;
 	memory_free(t->failures);

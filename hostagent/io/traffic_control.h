@@ -13,7 +13,7 @@ struct traffic_control {
 void traffic_control_fini(struct traffic_control *t);
 
 // About once a second. It does not disturb the worker while nothing fails.
-void traffic_control_tend(struct traffic_control *t);
+void traffic_control_tend(struct traffic_control *t, uint32_t schema);
 
 // Adds the rows that the status is asked for, if any. The page stays unknown if the worker does not answer.
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status);

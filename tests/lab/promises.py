@@ -96,9 +96,9 @@ class Clients:
         for flow in (*self.held[LONG], *self.held[UDP]):
             flow.socket.close()
 
-    def give_up(self, server):
+    def give_up(self, server, promises=(LONG, UDP)):
         """Closes the flows of a server that is lost."""
-        for flows in self.held.values():
+        for flows in (self.held[promise] for promise in promises):
             for flow in [flow for flow in flows if flow.server == server]:
                 flow.socket.close()
                 flows.remove(flow)

@@ -18,6 +18,7 @@ from promises import LONG, SHORT, TRAFFIC, UDP
 STATUS = "status"  # the promise that `status` reports a fault exactly when clients fail
 SERVERS = ("server1", "server2", "server3")
 PORTS = range(7000, 7010)  # of the services, on the VIPs and on the backends
+NO_TUNNELS = "table bridge provider { chain frames { type filter hook forward priority 0; meta l4proto { 4, 41 } drop; }; }"
 
 
 @dataclasses.dataclass
@@ -39,6 +40,8 @@ class Site:
         self.uplink = "eth0"  # the interface with a server's address
         self.nics = ["eth0"]  # all that lead out of a server
         self.when_started = []  # steps that need the agents
+        self.serve_field = "all"  # of the VIPs
+        self.is_filtered = False  # a connection cannot go on when its packets arrive at another server
 
     @staticmethod
     def addresses(server):
@@ -155,13 +158,11 @@ def firewall(site):
         }}""")
 
 
-def stateful_filter(site):
-    """Each server is a VM behind its hypervisor's firewall, which allows everything, but only in connections whose start it has seen."""
-    macs = [site.mac(server) for server in SERVERS]
+def stateful_rules(macs):
+    """For a bridge with br_netfilter. Each of these machines has connection tracking of its own."""
     everybody = f"{{ {', '.join(macs)} }}"
     zones = "\n".join(f"ether {end} {mac} ct zone set {zone}" for zone, mac in enumerate(macs, 1) for end in ("saddr", "daddr"))
-    site.shell("fabric", "sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1")
-    site.nft("fabric", f"""table inet hypervisors {{
+    return f"""table inet hypervisors {{
         chain zones {{
           type filter hook prerouting priority raw
           ether saddr {everybody} ether daddr {everybody} notrack accept
@@ -169,12 +170,25 @@ def stateful_filter(site):
           {zones}
         }}
         chain frames {{ type filter hook forward priority filter; meta l4proto {{ tcp, udp }} ct state invalid drop; }}
-    }}""")
+    }}"""
+
+
+def stateful_filter(site):
+    """Each server is a VM behind its hypervisor's firewall, which allows everything, but only in connections whose start it has seen."""
+    site.serve_field, site.is_filtered = "holder", True
+    site.shell("fabric", "sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1")
+    site.nft("fabric", stateful_rules([site.mac(server) for server in SERVERS]))
 
 
 def no_tunnels(site):
     """The network drops IP-in-IP, as some providers' networks do."""
-    site.nft("fabric", "table bridge provider { chain frames { type filter hook forward priority 0; meta l4proto { 4, 41 } drop; }; }")
+    site.serve_field, site.is_filtered = "holder", True
+    site.nft("fabric", NO_TUNNELS)
+
+
+def holder(site):
+    """The VIPs stay at their holders, for active and standby."""
+    site.serve_field = "holder"
 
 
 def second_nic(site):
@@ -258,7 +272,7 @@ def no_cache(site):
         site.configure(program, lambda config: config["uplink"].update(cache_entries=0))
 
 
-ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, second_nic, real_wire, plugin, as_is, members, no_cache)
+ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, holder, second_nic, real_wire, plugin, as_is, members, no_cache)
 
 
 # ---- What fails today
@@ -279,8 +293,5 @@ class Fault:
 
 FAULTS = (
     Fault("firewalld's reverse-path filter drops IPv6 clients that arrive on another NIC than that of the default route", (firewall, second_nic), TRAFFIC),
-    Fault("replies leave from another server than the one whose firewall has seen the SYN", (stateful_filter,), (SHORT, LONG)),
-    Fault("only the holder of a VIP can serve it, so clients fail until the muxes avoid the other servers, and whenever the holder is not a backend",
-          (no_tunnels,), (*TRAFFIC, STATUS)),
     Fault("the plugin restores replies behind the agent's filter, so the agent never sees a flow being answered", (plugin,), (SHORT, LONG, UDP)),
 )

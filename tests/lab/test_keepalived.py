@@ -40,11 +40,11 @@ class Moving(unittest.TestCase):
         """Returns all that the commands have printed."""
         return "".join(server.run("sh", "-ec", f"exec 2>&1\n{script}").stdout for server, script in self.scripts_of(heading))
 
-    def wait_until_served_by(self, *servers):
+    def wait_until_served_by(self, *servers, ports=(80, 443)):
         def names(client, port):
             return set(curl(client, ADDRESS, f":{port}/[1-60]", "--header", "Connection: close", "--fail-early", "--connect-timeout", "1").split())
 
-        for client, port in zip(self.clients, (80, 443)):
+        for client, port in zip(self.clients, ports):
             eventually(lambda client=client, port=port: names(client, port) == {server.name for server in servers}, f"{len(servers)} servers answer")
 
     def hold(self, port):
@@ -60,6 +60,37 @@ class Moving(unittest.TestCase):
             done = self.master.anantactl(*command.split(), check=False)
             self.assertNotEqual(done.returncode, 2, done.stderr)
             self.assertNotRegex(done.stdout + done.stderr, r"\bVM[sS]?\b|\bvm ", command)
+
+    def test_a_haproxy_that_is_bound_to_the_address_keeps_its_clients_until_the_vip_can_serve_them(self):
+        heading = "A service that listens only on the shared address"
+        servers = (self.master, self.backup)
+        for server in servers:
+            server.write("/etc/nginx/nginx.conf", NGINX.replace("listen 8080 ", "listen 127.0.0.1:80; listen 8080 "))  # for keepalived's script
+            server.write("/etc/haproxy/haproxy.cfg", blocks(PAGE, heading, "haproxy")[0])
+            server.run("sh", "-ec", "sysctl -qw net.ipv4.ip_nonlocal_bind=1; systemctl restart nginx; systemctl start haproxy")
+        self.master.anantactl("init")
+        self.backup.join(self.master)
+        self.wait_until_served_by(self.master, ports=[80])
+        held = self.hold(80)
+        prompt, *shown = blocks(PAGE, heading, "console")[0].splitlines()
+        create = prompt.split()[2:]
+        warnings = [line.removeprefix(f"warning: {ADDRESS}: ") for line in shown if line.startswith("warning")]
+        self.assertIn("server2 lacks this address", self.master.anantactl(*create, "--as-is", "--dry-run", check=False).stdout)
+        for options in (["--dry-run"], []):
+            done = self.master.anantactl(*create, *options, check=False)
+            self.assertEqual([warning for warning in warnings if warning not in done.stdout + done.stderr], [])
+        self.wait_until_served_by(self.master, ports=[80])
+        eventually(lambda: "keeps tcp port 80 until its service" in self.master.anantactl("status", check=False).stdout, "status names the cause")
+
+        self.master.anantactl("vip", "create", "web", "--replace", "--address", ADDRESS, "--port", "80:81", "--to", "server1,server2")
+        eventually(lambda: "until a backend is healthy" in self.master.anantactl("status", check=False).stdout, "status names the other cause")
+        self.wait_until_served_by(self.master, ports=[80])
+        held.assert_whole("the VIP has a wrong port")
+        held.close()  # HAProxy's reload would end them
+
+        self.master.anantactl(*create, "--replace")
+        self.follow(heading)
+        self.wait_until_served_by(*servers, ports=[80])
 
     def test_the_address_moves_to_ananta_and_back_while_ssh_stays_up(self):
         master, backup = self.master, self.backup

@@ -14,7 +14,7 @@ import unittest
 
 from classes import every_pair, in_ci
 from harness import STEADY_DEADLINE_S, Labs, document, eventually, lifecycle
-from promises import SHORT, TRAFFIC, Clients
+from promises import LONG, SHORT, TRAFFIC, UDP, Clients
 from surroundings import FAULTS, PORTS, ROWS, SERVERS, STATUS, Site
 
 PAIRS = list(itertools.combinations(ROWS, 2))
@@ -82,12 +82,26 @@ class Surroundings(unittest.TestCase):
         for service, family in itertools.product(self.site.services, range(2)):
             dips = [{"dip": service.dips[server][family], **({} if service.as_is else {"port": service.port})} for server in servers]
             endpoints = [{"name": name, "protocol": name, "port": service.port, "dips": dips, "as_is": service.as_is} for name in ("tcp", "udp")]
-            documents.append({**document(service.vips[family], *endpoints, tenant="default"), "announce": "segment", **service.of_vip})
+            fields = {"announce": "segment", "serve": self.site.serve_field, **service.of_vip}
+            documents.append({**document(service.vips[family], *endpoints, tenant="default"), **fields})
         self.lab.anantactl("--timeout", STEADY_DEADLINE_S, "apply", "-f", "-", "--wait", stdin=json.dumps(documents))
         self.backends = servers
 
-    def find_holder(self):
-        known = self.lab.exec("router1", "ip", "neighbour", "show", self.site.services[0].vips[0]).stdout
+    def change_backends(self, servers):
+        """That moves VIPs which stay at their holders. Their UDP flows follow them, and behind a filter their connections end."""
+        self.publish(servers)
+        for server in SERVERS if self.site.serve_field == "holder" else ():
+            self.clients.give_up(server, (LONG, UDP) if self.site.is_filtered else (UDP,))
+
+    def find_holders(self):
+        """Of the VIPs that stay at their holders, once each mux can serve them."""
+        if self.site.serve_field == "all":
+            return {}
+        assert all(self.lab.ask("mux", "show", server)["counters"]["segment_vips_unserved"] == 0 for server in self.backends)
+        return {vip: self.find_holder(vip) for vip, _ in self.clients.targets}
+
+    def find_holder(self, vip):
+        known = self.lab.exec("router1", "ip", "neighbour", "show", vip).stdout
         return next(server for server in SERVERS if self.site.mac(server) in known)
 
     # --- the events
@@ -95,10 +109,12 @@ class Surroundings(unittest.TestCase):
     def go_through_events(self):
         self.publish(SERVERS)
         self.check("at the start")
+        holders = self.find_holders()
         for program in NODE_PROGRAMS:
             for server in SERVERS:
                 self.kill(server, program)
                 self.start(server, program)
+                eventually(lambda: self.find_holders() == holders, "the VIPs are back at their holders")
             self.check(f"after each {program} was killed and started")
         self.kill("mgr1", "ananta-manager")
         self.check_traffic("without a manager")
@@ -106,11 +122,11 @@ class Surroundings(unittest.TestCase):
         eventually(self.lab.is_well, "the muxes and agents are back at the manager")
         self.check("when the manager is back")
         for absent in SERVERS:
-            self.publish([server for server in SERVERS if server != absent])
+            self.change_backends([server for server in SERVERS if server != absent])
             self.check(f"while {absent} is not a backend")
-        self.publish(SERVERS)
+        self.change_backends(SERVERS)
         self.publish_a_closed_port()
-        self.lose_server(self.find_holder())
+        self.lose_server(self.find_holder(self.site.services[0].vips[0]))
 
     def publish_a_closed_port(self):
         """Clients fail for a reason that has nothing to do with the rows, and `status` must still notice that."""

@@ -36,7 +36,7 @@ bool ejections_add_failing(struct ejections *e, const struct store *store, const
 	const struct endpoint *endpoint =
 		vip != NULL ? vip_config_lookup_endpoint(vip, f->key.protocol, f->key.port) : NULL;
 	if (endpoint == NULL || endpoint->eject_after == 0 || f->n_failed < endpoint->eject_after || f->n_served > 0 ||
-	    f->age_s > FRESH_S || (f->cause != TRAFFIC_REFUSED && f->cause != TRAFFIC_UNANSWERED))
+	    f->is_early || f->age_s > FRESH_S || (f->cause != TRAFFIC_REFUSED && f->cause != TRAFFIC_UNANSWERED))
 		return false;
 	struct probe_result service = {
 		.dip = f->key.dip, .vip = f->key.vip, .protocol = f->key.protocol, .port = f->key.port

@@ -81,13 +81,18 @@ static void move_on(struct evidence *e, uint64_t n_pending, struct mono_time now
 bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct traffic_failure *ret_failure)
 {
 	move_on(e, n_pending, now);
+	const uint64_t unserved_s = mono_elapsed_us(e->served_at, now) / SECOND_US;
 	*ret_failure = sum_up(e, &e->streak, now);
-	if (ret_failure->n_failed > 0 &&
-	    (!e->has_served || mono_elapsed_us(e->served_at, now) >= patience_s(&e->streak) * SECOND_US))
+	if (ret_failure->n_failed > 0 && (!e->has_served || unserved_s >= patience_s(&e->streak)))
 		return true;
-	*ret_failure = sum_up(e, &e->last_period, now);
-	return ret_failure->age_s < 2 && ret_failure->n_served > 0 && ret_failure->n_failed >= EVIDENCE_SHARE_FAILURES &&
-	       3ull * ret_failure->n_failed >= ret_failure->n_served;
+	const struct traffic_failure share = sum_up(e, &e->last_period, now);
+	if (share.age_s < 2 && share.n_served > 0 && share.n_failed >= EVIDENCE_SHARE_FAILURES &&
+	    3ull * share.n_failed >= share.n_served) {
+		*ret_failure = share;
+		return true;
+	}
+	ret_failure->is_early = true;
+	return ret_failure->n_failed >= DIP_SAMPLE_FAILURES && unserved_s > 0;
 }
 
 // If the DIP has never served a client, the time is rounded up, so that it covers the clients that came with the first.

@@ -67,6 +67,7 @@ static inline void evidence_on_served(struct evidence *e, struct mono_time now)
 void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt, struct mono_time now);
 
 // Once a second. `n_pending`: handshakes without an outcome yet. True: clients fail, and all of *ret_failure but its key says how.
+// A failure that is_early is no verdict yet.
 bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct traffic_failure *ret_failure);
 
 // Fills in the fields about the streak.

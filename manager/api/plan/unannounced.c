@@ -84,14 +84,18 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 		const struct listener *bound = takeover_find_bound(&f, e);
 		needs_address |= e->as_is && endpoint_lookup_dip(e, &f.own) != NULL &&
 		                 listeners_accept(&f.listeners, &(struct listener){ vip->vip, e->port, e->protocol });
-		if (bound != NULL)
-			json_array_append_new(
-				sentences,
-				json_sprintf(
-					"the %s service on %s listens only on %s, but the VIP delivers to %s. Make it listen there, too%s",
-					protocol_name(e->protocol), mux->name, ip_endpoint_format(&vip->vip, bound->port, shared),
-					ip_endpoint_format(&f.own, bound->port, own),
-					has_address ? ". That server keeps the port until a backend is healthy" : ""));
+		if (bound == NULL)
+			continue;
+		const char *protocol = protocol_name(e->protocol);
+		ip_endpoint_format(&vip->vip, bound->port, shared);
+		ip_endpoint_format(&f.own, bound->port, own);
+		json_array_append_new(sentences, json_sprintf("the %s service on %s listens only on %s, but the VIP delivers "
+		                                              "to %s. Make it listen there, too",
+		                                              protocol, mux->name, shared, own));
+		if (has_address)
+			json_array_append_new(sentences,
+			                      json_sprintf("%s keeps serving %s port %u itself until a backend is healthy",
+			                                   mux->name, protocol, bound->port));
 	}
 	if (needs_address && !has_address)
 		json_array_append_new(sentences,

@@ -225,7 +225,7 @@ static bool is_path_at_fault(const struct status_facts *facts, const struct host
 }
 
 // Two servers need no tunnel between them while every VIP stays at its holder.
-static int judge_tunnel(const struct host_path *path, const struct node_status *mux, struct findings *f)
+static int evaluate_tunnel(const struct host_path *path, const struct node_status *mux, struct findings *f)
 {
 	const struct announce_status *a = &mux->announce;
 	if (announce_needs_no_tunnels(a))
@@ -246,8 +246,9 @@ static int judge_paths(const struct status_facts *facts, enum path_state state, 
 			if (json_object_get(seen, path->host) != NULL || !is_path_at_fault(facts, path, state))
 				continue;
 			const uint32_t n_before = f->n;
-			if (state == PATH_SILENT && strcmp(path->host, mux->name) != 0 && server_has_mux(facts, path->host))
-				code = judge_tunnel(path, mux, f);
+			const struct node_status *peer = node_list_lookup(facts->nodes, ROLE_MUX, path->host);
+			if (state == PATH_SILENT && peer != NULL && peer != mux)
+				code = evaluate_tunnel(path, mux, f);
 			else
 				code = judge_path(path, state, mux->name, f);
 			if (f->n > n_before && json_object_set_new(seen, path->host, json_true()) != 0)

@@ -1,7 +1,8 @@
 #include "manager/cli/site/filters.h"
 
-#include "common/model/pools/pool.h"
+#include "common/model/pools/addr_range.h"
 #include "common/model/routes/announce.h"
+#include "manager/api/table/operations.h"
 #include "manager/cli/doctor/reply_test.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/cluster.h"
@@ -38,19 +39,26 @@ static bool muxes_lose_tunnels(struct cli *cli, const struct site *s)
 	return reach.n_failing > 0;
 }
 
-// An address of the site's pools in this server's subnet, or NULL. The test must not pose as another machine.
-static const struct ip_addr *find_pool_address(struct cli *cli, const struct optional_prefix *subnet)
+// Finds an address of the site's pools in this server's subnet. The test must not pose as another machine.
+static bool find_pool_address(struct cli *cli, const struct optional_prefix *subnet, struct ip_addr *ret_addr)
 {
-	struct error err = { 0 };
-	if (client_query(cli->client, query_all(OBJECT_POOL, 0), &cli->state, &err) != 0)
-		return NULL;
-	for (uint32_t i = 0; i < cli->state.pools.n; i++) {
-		const struct pool *pool = store_at(&cli->state.pools, i);
-		for (uint32_t k = 0; k < pool->n_ranges; k++)
-			if (announce_is_on_link(subnet, &pool->ranges[k].first))
-				return &pool->ranges[k].first;
+	struct api_call call = { .client = cli->client };
+	struct addr_range range = { 0 };
+	json_t *args = json_object();
+	json_t *page = NULL;
+	bool is_found = false;
+	const int code = operation_run(operation_lookup("pool.list"), &call, args, &page);
+	const json_t *pools = json_object_get(page, "items");
+	for (size_t i = 0; code == 0 && !is_found && i < json_array_size(pools); i++) {
+		const json_t *ranges = json_object_get(json_array_get(pools, i), "addresses");
+		for (size_t k = 0; !is_found && k < json_array_size(ranges); k++)
+			is_found = addr_range_parse(json_string_value(json_array_get(ranges, k)), &range, NULL) == 0 &&
+			           announce_is_on_link(subnet, &range.first);
 	}
-	return NULL;
+	json_decref(args);
+	json_decref(page);
+	*ret_addr = range.first;
+	return is_found;
 }
 
 // Only a server with a manager has an operator's certificate. The others judge tunnels by the way to their router.
@@ -60,7 +68,9 @@ struct filter_findings filters_test(const struct site *s)
 	struct error err = { 0 };
 	const struct optional_prefix *own = &s->addresses[!s->addresses[0].is_set];
 	const bool can_ask = system_is_used(SITE_OPERATOR_DIR) && site_cluster_connect(SITE_OPERATOR_DIR, &cli, &err) == 0;
-	const struct reply_test test = reply_test_run(&own->prefix.addr, can_ask ? find_pool_address(&cli, own) : NULL);
+	struct ip_addr vip;
+	const bool has_vip = can_ask && find_pool_address(&cli, own, &vip);
+	const struct reply_test test = reply_test_run(&own->prefix.addr, has_vip ? &vip : NULL);
 	struct filter_findings f = { .replies = reply_test_fault(test.verdict) };
 	if (can_ask && muxes_lose_tunnels(&cli, s))
 		f.tunnels = "the network drops the tunnels from the other servers (IP protocols 4 and 41)";

@@ -266,13 +266,12 @@ static int append(const struct object_key *key, const char *cause, struct change
 	return change_list_append(changes, &c);
 }
 
-// The agent's result and the leader's verdict on an outlier share one mark. Returns the other one, if it is unhealthy.
-static const struct health_result *find_failing_twin(const struct health_view *v, const struct health_host *h,
-                                                     struct probe_result probe)
+// The agent's result and the leader's verdict on an outlier share one mark. Does the other one need it?
+static bool has_failing_twin(const struct health_view *v, const struct health_host *h, struct probe_result probe)
 {
 	probe.is_outlier = !probe.is_outlier;
 	const struct health_result *twin = health_results_lookup(&v->results, h, &probe);
-	return twin != NULL && !twin->probe.is_healthy && twin->absent_version == 0 ? twin : NULL;
+	return twin != NULL && !twin->probe.is_healthy && twin->absent_version == 0;
 }
 
 // Takes a result that may be due. When the state has to change it stays due, as the last one, unless its host does instead.
@@ -282,13 +281,9 @@ static int take_result(struct health_view *v, const struct cluster_state *s, str
 	struct object_key key = probe_result_key(&r->probe);
 	bool does_count = counts(s, r, &key);
 	bool is_right = (store_lookup_mark(&s->store, &key) == NULL) == r->probe.is_healthy;
+	is_right |= r->probe.is_healthy && has_failing_twin(v, r->host, r->probe);
 	if (!does_count && r->absent_version == 0)
 		r->absent_version = s->store.version;
-	const struct health_result *twin = r->probe.is_healthy ? find_failing_twin(v, r->host, r->probe) : NULL;
-	if (does_count && !is_right && twin != NULL) { // the mark stays, with the cause that remains
-		health_results_remove(&v->results, r);
-		return append(&key, twin->probe.cause, changes);
-	}
 	if (does_count && !is_right) {
 		health_results_set_due(&v->results, r, !r->host->is_due);
 		return append(&key, r->probe.is_healthy ? NULL : r->probe.cause, changes);
@@ -307,7 +302,7 @@ static bool is_confirmed(const struct health_view *v, const struct health_host *
 	if (key->name[0] != '\0' && endpoint_key_parse(key->name, &probe.vip, &probe.protocol, &probe.port) != 0)
 		return false;
 	const struct health_result *r = health_results_lookup(&v->results, h, &probe);
-	return (r != NULL && !r->probe.is_healthy) || find_failing_twin(v, h, probe) != NULL;
+	return (r != NULL && !r->probe.is_healthy) || has_failing_twin(v, h, probe);
 }
 
 static int append_unconfirmed(const struct health_view *v, const struct cluster_state *s, const struct health_host *h,

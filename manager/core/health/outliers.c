@@ -22,6 +22,7 @@ struct outlier {
 	char host[NAME_BYTES];
 	uint64_t setting; // see setting_of
 	enum finding_cause cause;
+	bool is_forgeable;
 	struct mono_time suspected_until;
 	struct mono_time ejected_until; // the end of the last ejection; 0: there was none
 	bool is_ejected;
@@ -140,17 +141,18 @@ static struct outlier *insert_outlier(struct outliers *o, const struct store *st
 	return &items[i];
 }
 
-void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_key *key,
+void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_failure *f,
                       enum finding_cause cause, struct mono_time now)
 {
-	if (causes[cause] == NULL)
+	if (causes[cause] == NULL || f->n_served > 0 || f->n_failed < DIP_SAMPLE_FAILURES)
 		return;
-	struct outlier *x = lookup_outlier(o, key);
+	struct outlier *x = lookup_outlier(o, &f->key);
 	if (x == NULL)
-		x = insert_outlier(o, store, key);
+		x = insert_outlier(o, store, &f->key);
 	if (x == NULL)
 		return;
 	x->cause = cause;
+	x->is_forgeable = cause == FINDING_NO_RETURN || (f->has_ever_served && !f->hits_served_client);
 	x->suspected_until = mono_add_us(now, SUSPICION_US);
 }
 
@@ -189,7 +191,7 @@ static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, 
 // How unlikely is it that a working DIP gets none of the connections that it shares with the witnesses?
 static bool is_beyond_chance(const struct outlier *x)
 {
-	const double wanted = x->cause == FINDING_NO_RETURN ? OUTLIERS_ODDS_INCOMPLETE : OUTLIERS_ODDS;
+	const double wanted = x->is_forgeable ? OUTLIERS_ODDS_FORGEABLE : OUTLIERS_ODDS;
 	uint64_t n_served = 0;
 	double weight = 0;
 	double odds = 1;
@@ -231,7 +233,7 @@ static void hear_suspect(struct outliers *o, struct outlier *x, const struct out
 	x->weight = present_weight(h, endpoint_lookup_dip(endpoint_of(f->store, key), &key->dip));
 	const uint32_t in_service_s = time_in_service_s(h, x, f->clock_ms);
 	x->window_s = sample->unserved_s < in_service_s ? sample->unserved_s : in_service_s;
-	if (x->weight == 0 || sample->n_failed < OUTLIERS_FAILURES || sample->age_s >= x->window_s)
+	if (x->weight == 0 || sample->n_failed < DIP_SAMPLE_FAILURES || sample->age_s >= x->window_s)
 		return;
 	if (!is_proven) {
 		ask_witnesses(x, f->store, h, actions);

@@ -6,7 +6,8 @@
 //
 // Anybody can forge a failure, so failures only make a suspect. The proof is completed handshakes, which need a real
 // address: the hash gives each DIP its share of them, and a suspect must have missed so many that chance cannot
-// explain it. The proof must be stronger if the handshakes are merely incomplete, as those of forged SYNs are.
+// explain it. The proof must be stronger for failures that forged SYNs cause at a working DIP: incomplete handshakes,
+// and those of unknown clients, which its firewall may keep out.
 //
 // An ejection ends early if no other DIP is left, or if the DIP's part of the configuration changes.
 // Nothing is replicated but the marks, which a new leader drops (health_view.h).
@@ -22,9 +23,8 @@
 #define OUTLIERS_PER_VIP 64
 #define OUTLIERS_PER_STEP 128 // the next step continues with the rest
 #define OUTLIERS_WITNESSES 3
-#define OUTLIERS_FAILURES 3
 #define OUTLIERS_ODDS 1000 // against chance
-#define OUTLIERS_ODDS_INCOMPLETE 1000000
+#define OUTLIERS_ODDS_FORGEABLE 1000000
 #define OUTLIERS_EJECTION_S 30
 #define OUTLIERS_DOUBLINGS 3
 #define OUTLIERS_FORGET_S 120 // after an ejection has ended, without a further failure
@@ -56,8 +56,8 @@ struct outlier_actions {
 
 void outliers_fini(struct outliers *o); // leaves it empty
 
-// All clients of this DIP fail, as far as its agent has reported. Repeat it for as long as that holds.
-void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_key *key,
+// Makes a suspect if all clients of the DIP fail. Repeat it for as long as the agent's report holds.
+void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_failure *f,
                       enum finding_cause cause, struct mono_time now);
 
 bool outliers_is_ejected(const struct outliers *o, const struct traffic_key *key);

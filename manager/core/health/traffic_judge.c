@@ -234,16 +234,16 @@ static uint32_t judge(struct traffic_judge *j, const struct store *store, struct
 	const bool ignores_probe = w->n > 0 && is_probe_overruled(store, vip, e, &work);
 	for (uint32_t i = 0; i < w->n; i++) {
 		struct known_failure *k = &w->failures[i];
-		const bool ignores_mark = ignores_probe || outliers_is_ejected(&j->outliers, &k->said.key);
-		struct assessment a =
-			vip != NULL && is_of_limits ? assess_limits(&vip->limits) : assess_dip(store, e, k, ignores_mark);
+		const bool is_ejected = outliers_is_ejected(&j->outliers, &k->said.key);
+		struct assessment a = vip != NULL && is_of_limits ? assess_limits(&vip->limits)
+		                                                  : assess_dip(store, e, k, ignores_probe || is_ejected);
 		if (a.cause == FINDING_NO_RETURN && is_limited(j, &key.vip)) // the limit has dropped the clients' ACKs
 			a = (struct assessment){ .setting = 1 };
 		if (!is_current(k, &a, now) || !a.counts)
 			continue;
-		add_to_tally(a.cause == FINDING_DENIED ? &denials : &faults, &k->said, &a);
-		if (k->said.n_served == 0 && k->said.n_failed >= OUTLIERS_FAILURES)
-			outliers_suspect(&j->outliers, store, &k->said.key, a.cause, now);
+		if (!k->said.is_early || is_ejected)
+			add_to_tally(a.cause == FINDING_DENIED ? &denials : &faults, &k->said, &a);
+		outliers_suspect(&j->outliers, store, &k->said, a.cause, now);
 	}
 	const bool is_fault = is_enough(&faults, store, vip, e, &work);
 	if (!w->is_announced && (!w->has_finding || is_fault != has_fault(w)))

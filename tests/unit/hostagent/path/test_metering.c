@@ -171,7 +171,7 @@ static struct traffic_failure failure(void)
 {
 	struct traffic_failure found;
 	for (uint16_t i = 1; f.agent.meters->n_failing > 0 && i <= FIXTURE_METERS; i++)
-		if (meters_read_failure(f.agent.meters, i, f.config, &found))
+		if (meters_read_failure(f.agent.meters, i, f.config, &found) && !found.is_early)
 			return found;
 	return (struct traffic_failure){ 0 };
 }

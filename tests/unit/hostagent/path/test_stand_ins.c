@@ -268,6 +268,41 @@ START_TEST(lost_connections_do_not_shorten_the_wait_of_others)
 	ck_assert_uint_eq(n_due, 500);
 }
 
+static void set_stays_at_holder(bool stays)
+{
+	const struct ip_addr addr = test_addr(VIP);
+	struct vip_config *vip = vip_config_clone(store_lookup_vip(&f.store, &addr));
+	vip->stays_at_holder = stays;
+	fixture_change(&f, test_put_vip(vip));
+}
+
+START_TEST(flows_begin_at_a_holder_without_pins_until_the_vip_is_spread_again)
+{
+	set_up(only_there);
+	set_stays_at_holder(true);
+	ck_assert_int_eq(arrive(tcp(1000, TCP_SYN), HERE, ENCAP_UNSETTLED).verdict, AGENT_TO_VM);
+	ck_assert_int_eq(arrive(udp(1000), HERE, 0).verdict, AGENT_TO_VM);
+	for (int i = 0; i < 2; i++) {
+		pass_us(PINNING_PASS_US);
+		ck_assert_uint_eq(count_pins(PIN_STAND_IN), 0);
+	}
+	set_stays_at_holder(false);
+	ck_assert_uint_eq(count_pins(PIN_STAND_IN), 2);
+	fixture_fini(&f);
+}
+
+START_TEST(a_holder_searches_for_an_unknown_connection_or_lets_its_backend_reset_it)
+{
+	set_up(only_there);
+	set_stays_at_holder(true);
+	memset(&f.agent.strays, 0, sizeof f.agent.strays);
+	ck_assert_uint_eq(arrive(tcp(1000, TCP_ACK), HERE, ENCAP_UNSETTLED).to, test_ip4(THERE));
+	ck_assert_int_eq(arrive(tcp(1001, TCP_ACK), HERE, 0).reason, DROP_CHAIN_SKEW);
+	pass_us(STRAY_PATIENCE_US);
+	ck_assert_int_eq(arrive(tcp(1001, TCP_ACK), HERE, 0).verdict, AGENT_TO_VM);
+	fixture_fini(&f);
+}
+
 SUITE_MAIN("stand_ins", a_new_flow_begins_at_a_stand_in_only_if_the_mux_says_so,
            its_flows_are_reported_in_each_pass_and_when_a_mux_asks_until_they_have_ended,
            a_new_process_finds_them_in_its_table_and_keeps_to_its_rate,
@@ -277,4 +312,6 @@ SUITE_MAIN("stand_ins", a_new_flow_begins_at_a_stand_in_only_if_the_mux_says_so,
            a_search_asks_every_dip_and_some_retransmissions_get_past_any_dead_one,
            a_search_ends_at_a_silent_or_dead_dip_only_if_the_mux_wants_it,
            the_owner_picks_up_an_unknown_connection_only_after_the_search,
-           lost_connections_do_not_shorten_the_wait_of_others)
+           lost_connections_do_not_shorten_the_wait_of_others,
+           flows_begin_at_a_holder_without_pins_until_the_vip_is_spread_again,
+           a_holder_searches_for_an_unknown_connection_or_lets_its_backend_reset_it)

@@ -842,7 +842,7 @@ static uint32_t end_site(void)
 	print_page(&facts);
 	ck_assert_int_eq(findings_make(&facts, &f), 0);
 	for (uint32_t i = 0; i < f.n; i++)
-		n_repairs += i == 0 || f.items[i].repair != f.items[i - 1].repair;
+		n_repairs += i == 0 || strcmp(f.items[i].repair, f.items[i - 1].repair) != 0;
 	findings_fini(&f);
 	cluster_state_fini(&site);
 	return n_repairs;

@@ -23,6 +23,7 @@
 
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
+	[FEATURE_HOLDER] = VIP("serve: holder, " WEB),
 	[FEATURE_RELEASE_0_3_0] = "ctl settings set compatibility.release=0.3.0",
 	[FEATURE_NETWORKS] = "ctl settings set networks.prefixes=198.18.0.0/15",
 	[FEATURE_NETWORK_QUOTAS] = "ctl tenant set shop --max-networks 4",

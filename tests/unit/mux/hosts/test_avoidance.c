@@ -522,6 +522,96 @@ START_TEST(the_burst_path_chooses_and_marks_as_the_scalar_path_does)
 	ck_assert(n_in_bursts > 40 * BURST_FRAMES / 2 || vectors_best() == MUX_VECTORS_OFF);
 }
 
+// ---- VIPs that stay at their holder, and the mux's rank ----
+
+// The mux runs on hosta.
+static void stay_at_holder(void)
+{
+	struct change host = test_put_node(OBJECT_HOST, "hosta", "10.0.1.1");
+	host.node.answers_probes = host.node.knows_stand_ins = host.node.is_shared = true;
+	w.avoidance.avoided.own = host.node.addr;
+	fixture_change(w.mux, host);
+	struct vip_config *vip = test_letters_vip(VIP, "a b c");
+	vip->endpoints[0].protocol = w.protocol;
+	vip->stays_at_holder = true;
+	fixture_put_vip(w.mux, vip);
+	avoidance_on_change(&w.avoidance, &w.mux->store, &(struct tables_change){ .is_all = true });
+}
+
+static struct vip_service service(void)
+{
+	const struct mux_tables *t = w.mux->worker.tables;
+	const struct ip_addr vip = test_addr(VIP);
+	return t->endpoints[mux_tables_lookup_vip(t, &vip)->slot].service;
+}
+
+START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
+{
+	begin();
+	stay_at_holder();
+	ck_assert_str_eq(receivers(), "a");
+	ck_assert(send_from(1, TCP_ACK).mark == ENCAP_UNSETTLED && service().shortfall == SHORTFALL_NONE);
+	report(PIN_FAILING, 'a', 0);
+	pass_ms(100);
+	ck_assert_str_eq(receivers(), "bc");
+	ck_assert(service().shortfall == SHORTFALL_TOTAL && !service().awaits_agent);
+	w.lost = "a";
+	pass_ms(5000);
+	ck_assert(service().shortfall == SHORTFALL_TOTAL && service().awaits_agent);
+	w.lost = "bc";
+	pass_ms(5000);
+	ck_assert_str_eq(receivers(), "a");
+	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE);
+	end();
+}
+
+START_TEST(only_tcp_connections_stay_with_a_former_holder)
+{
+	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
+		begin_with(is_tcp ? IP_PROTO_TCP : IP_PROTO_UDP, NULL);
+		stay_at_holder();
+		report(PIN_DETOUR, 'b', 7);
+		ck_assert_int_eq(send_from(7, TCP_ACK).to, is_tcp ? 'b' : 'a');
+		ck_assert_int_eq(send_from(7, TCP_SYN).to, 'a');
+		end();
+	}
+}
+
+START_TEST(a_vm_that_moves_to_the_holder_gets_its_share)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr dip = test_letter('b');
+	struct tables_change change;
+	begin();
+	stay_at_holder();
+	const struct change move = test_put_dip(ip_addr_format(&dip, addr), "hosta", "vm");
+	tables_change_begin(&change, false);
+	ck_assert_int_eq(tables_change_note(&change, &w.mux->store, &move), 0);
+	ck_assert_int_eq(store_apply(&w.mux->store, &(struct change){ .key = move.key, .dip = move.dip }), 0);
+	fixture_use_change(w.mux, &change);
+	avoidance_on_change(&w.avoidance, &w.mux->store, &change);
+	tables_change_fini(&change);
+	pass_ms(100);
+	ck_assert_str_eq(receivers(), "ab");
+	end();
+}
+
+START_TEST(a_mux_that_reaches_no_eligible_backend_falls_short)
+{
+	begin_with(IP_PROTO_TCP, "b c");
+	w.has_leader = true;
+	w.lost = "b";
+	pass_ms(2000);
+	ck_assert_int_eq(service().shortfall, SHORTFALL_NONE);
+	w.lost = "bc";
+	pass_ms(2000);
+	ck_assert_int_eq(service().shortfall, SHORTFALL_TOTAL);
+	w.has_leader = false; // a is a spare now
+	pass_ms(100);
+	ck_assert_int_eq(service().shortfall, SHORTFALL_PARTIAL);
+	end();
+}
+
 SUITE_MAIN("avoidance", a_lost_host_gets_no_new_connections_after_one_and_a_half_seconds_whenever_it_fails,
            only_its_buckets_move_and_they_go_where_the_next_generation_sends_them,
            a_host_that_returns_is_asked_for_its_pins_and_waits_two_seconds,
@@ -538,4 +628,6 @@ SUITE_MAIN("avoidance", a_lost_host_gets_no_new_connections_after_one_and_a_half
            a_report_about_a_dip_of_another_endpoint_is_ignored,
            a_mux_that_never_saw_the_fault_follows_the_pins_of_a_stand_in_for_as_long_as_they_come,
            a_client_that_reuses_its_port_leaves_the_stand_in_which_cannot_call_it_back,
-           the_burst_path_chooses_and_marks_as_the_scalar_path_does)
+           the_burst_path_chooses_and_marks_as_the_scalar_path_does,
+           a_holder_uses_other_servers_only_while_its_own_cannot_serve, only_tcp_connections_stay_with_a_former_holder,
+           a_vm_that_moves_to_the_holder_gets_its_share, a_mux_that_reaches_no_eligible_backend_falls_short)

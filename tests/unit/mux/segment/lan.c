@@ -183,6 +183,17 @@ static void answer(struct lan *l, uint32_t machine, uint32_t asker, struct segme
 	lan_deliver(l, asker, &f);
 }
 
+// 0.4.0 has room for frames of 188 bytes. IPv6 has no header checksum that would need a correction.
+static void deliver_without_trailer(struct lan *l, uint32_t to, struct segment_frame f)
+{
+	if (!l->is_ip6 || f.len > 188)
+		abort();
+	const uint16_t n_bytes = sizeof(struct udp_header) + HELLO_BYTES;
+	((struct ip6_header *)(f.data + ETH_BYTES))->payload_length = be16_from(n_bytes);
+	((struct udp_header *)(f.data + ETH_BYTES + IP6_BYTES))->length = be16_from(n_bytes);
+	lan_deliver(l, to, &f);
+}
+
 static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 {
 	struct saying s = { 0 };
@@ -204,6 +215,10 @@ static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 		const struct ip_addr addr = addr_of(l, to);
 		if (to == from || !(is_to_all || f->data[5] == to) || rand_r(&l->seed) % 100 < l->loss_percent[from][to])
 			continue;
+		if (is_hello && (l->muxes[from].is_old || l->muxes[to].is_old)) {
+			deliver_without_trailer(l, to, *f);
+			continue;
+		}
 		if (is_hello)
 			l->hellos[from][to] = *f;
 		lan_deliver(l, to, f);

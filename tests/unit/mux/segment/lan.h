@@ -8,6 +8,7 @@
 
 struct lan_mux {
 	bool is_up;
+	bool is_old; // as 0.4.0: it neither sends nor reads the trailer of a hello
 	struct store store; // with the keys and the muxes
 	struct segment *segment;
 	struct segment_ring out;

@@ -164,13 +164,14 @@ END_TEST
 START_TEST(a_hello_that_is_changed_or_meant_for_another_mux_is_refused)
 {
 	struct lan *l = settled(false, 3);
-	for (uint32_t i = 1; i <= HELLO_BYTES; i++) {
+	const uint32_t n_bytes = l->hellos[0][1].len - ETH_BYTES - IP4_BYTES - sizeof(struct udp_header);
+	for (uint32_t i = 1; i <= n_bytes; i++) {
 		struct segment_frame f = l->hellos[0][1];
 		f.data[f.len - i] ^= 1;
 		lan_deliver(l, 1, &f);
 	}
 	lan_deliver(l, 1, &l->hellos[0][2]);
-	ck_assert_uint_eq(l->muxes[1].segment->counters.hellos_refused, HELLO_BYTES + 1);
+	ck_assert_uint_eq(l->muxes[1].segment->counters.hellos_refused, n_bytes + 1);
 	lan_destroy(l);
 }
 END_TEST

@@ -1,0 +1,114 @@
+// Muxes whose backends fail and return, and VIPs that stay at their holder.
+#include "tests/support/suite.h"
+
+#include "mux/core/segment/ranking.h"
+#include "tests/unit/mux/segment/lan.h"
+
+enum { TENURE_MS = (RANKING_TENURE_S + 2) * 1000, N_EXACT = 2 * PENALTIES_LISTED_MAX };
+
+static void set_service(struct lan *l, uint32_t mux, uint32_t vip, struct vip_service service)
+{
+	claims_set_service(&l->muxes[mux].segment->claims, vip, service);
+	l->muxes[mux].due = l->now;
+}
+
+static uint32_t holder_after(struct lan *l, uint32_t ms)
+{
+	lan_run(l, ms);
+	ck_assert(lan_is_settled(l));
+	return (uint32_t)l->cache[0];
+}
+
+START_TEST(each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit)
+{
+	unsigned seed = test_seed();
+	for (uint32_t n_vips = N_EXACT; n_vips <= 2 * N_EXACT; n_vips += N_EXACT) {
+		struct lan *l = lan_create(seed % 2, 3, n_vips, seed);
+		for (int round = 0; round < 8; round++) {
+			uint32_t able[2 * N_EXACT]; // a bit for each mux
+			for (uint32_t vip = 0; vip < n_vips; vip++) {
+				able[vip] = round == 0 ? vip % 8 : (uint32_t)rand_r(&seed) % 8;
+				for (uint32_t m = 0; m < 3; m++)
+					set_service(l, m, vip,
+					            (struct vip_service){ .shortfall = (able[vip] >> m & 1) != 0 ? SHORTFALL_NONE
+					                                                                         : SHORTFALL_TOTAL });
+			}
+			(void)holder_after(l, 2000);
+			for (uint32_t vip = 0; n_vips == N_EXACT && vip < n_vips; vip++)
+				ck_assert(able[vip] == 0 || (lan_holders(l, vip) & able[vip]) != 0);
+		}
+		lan_destroy(l);
+	}
+}
+
+START_TEST(beside_an_older_mux_all_rank_as_it_does)
+{
+	struct lan *l = lan_create(true, 3, 60, 1);
+	l->muxes[2].is_old = true;
+	lan_start(l, 2);
+	for (uint32_t vip = 0; vip < l->n_vips; vip += 2)
+		set_service(l, 0, vip, (struct vip_service){ .shortfall = SHORTFALL_TOTAL });
+	(void)holder_after(l, 3000);
+	l->muxes[2].is_up = false;
+	(void)holder_after(l, 2000);
+	for (uint32_t vip = 0; vip < l->n_vips; vip += 2)
+		ck_assert_uint_eq(lan_holders(l, vip), 2);
+	lan_destroy(l);
+}
+
+// ---- tenure ----
+
+static const struct vip_service serving = { .stays_at_holder = true };
+
+static void restart_after(struct lan *l, uint32_t mux, uint32_t ms)
+{
+	l->muxes[mux].is_up = false;
+	ck_assert_uint_ne(holder_after(l, ms), mux);
+	lan_start(l, mux);
+	set_service(l, mux, 0, serving);
+}
+
+static struct lan *create_site(uint32_t n_muxes)
+{
+	struct lan *l = lan_create(false, n_muxes, 1, 1);
+	const uint32_t holder = holder_after(l, 2000);
+	for (uint32_t m = 0; m < n_muxes; m++)
+		set_service(l, m, 0, serving);
+	ck_assert_uint_eq(holder_after(l, TENURE_MS), holder);
+	return l;
+}
+
+START_TEST(a_vip_returns_after_a_restart_but_not_after_a_loss)
+{
+	for (uint32_t n = 2; n <= 3; n++) {
+		struct lan *l = create_site(n);
+		const uint32_t favourite = holder_after(l, 0);
+		restart_after(l, favourite, TENURE_MS);
+		const uint32_t successor = holder_after(l, 4000);
+		ck_assert_uint_ne(successor, favourite);
+		for (uint32_t i = 0; i < 2 * n; i++) { // as in two upgrades
+			restart_after(l, i % n, 10000);
+			ck_assert_uint_eq(holder_after(l, 4000), successor);
+		}
+		lan_destroy(l);
+	}
+}
+
+START_TEST(a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
+{
+	for (int is_agent = 0; is_agent < 2; is_agent++) {
+		struct lan *l = create_site(2);
+		const uint32_t first = holder_after(l, 0);
+		set_service(l, first, 0, (struct vip_service){ SHORTFALL_TOTAL, true, is_agent });
+		ck_assert_uint_ne(holder_after(l, 50), first);
+		lan_run(l, 3000);
+		set_service(l, first, 0, serving);
+		for (int second = 0; second < 3 * RANKING_TENURE_S; second++)
+			ck_assert_int_eq(holder_after(l, 1000) == first, is_agent);
+		lan_destroy(l);
+	}
+}
+
+SUITE_MAIN("ranking", each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit,
+           beside_an_older_mux_all_rank_as_it_does, a_vip_returns_after_a_restart_but_not_after_a_loss,
+           a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
