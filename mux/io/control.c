@@ -633,6 +633,7 @@ static void take_updates(struct control *c)
 	const struct updater_parts parts = { .workers = c->parts.workers,
 		                                 .handles = c->parts.handles,
 		                                 .announcer = c->announcer,
+		                                 .speaker = c->speaker,
 		                                 .on_slots = on_slots,
 		                                 .on_published = on_published,
 		                                 .on_done = on_done,

@@ -250,6 +250,11 @@ bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool ha
 	struct path_note report;
 	for (uint32_t i = 0; i < PATH_NOTES_MAX && path_notes_take(&u->parts.workers->backend_reports, &report); i++)
 		avoidance_on_report(&u->avoidance, &u->store, &report, now);
+	const struct segment *segments = segment_speaker_segments(u->parts.speaker);
+	for (uint32_t i = 0; i < u->avoidance.avoided.holder_vips.n; i++) {
+		struct holder_vip *held = keyed_array_at(&u->avoidance.avoided.holder_vips, i);
+		avoidance_set_active(&u->avoidance, held, segment_is_active(&segments[!ip_addr_is_v4(&held->vip)], &held->vip));
+	}
 	return avoidance_step(&u->avoidance, &u->store, paths, has_leader, now);
 }
 

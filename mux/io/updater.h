@@ -23,6 +23,7 @@ struct updater_parts { // borrowed
 	struct workers *workers;
 	struct addr_handles *handles;
 	struct vip_announcer *announcer;
+	const struct segment_speaker *speaker;
 	void (*on_slots)(void *user); // they were assigned; no worker counts for the new VIPs yet
 	void (*on_published)(const struct tables_change *change, void *user);
 	void (*on_done)(int code, void *user); // after a failure, the next update must be a snapshot

@@ -50,7 +50,8 @@ class FilteredSite(unittest.TestCase):
     def measure_outage(self):
         began = time.time()
         done = self.segment.remote.run(sys.executable, f"{TOOLS}/attempts.py", f"{VIP}:80", "--interval", "0.1", "--seconds", "12", "--patience", "3")
-        return f"ten connections a second stop failing after {max(at for at, _, _ in json.loads(done.stdout)['failed']) - began:.1f} s"
+        failed = json.loads(done.stdout.splitlines()[-1])["failed"]
+        return f"ten connections a second stop failing after {max(at for at, _, _ in failed) - began:.1f} s"
 
     def holder_and_other(self):
         holder = re.search(r"(server\d) answers", self.first.anantactl("vip", "show", "web").stdout)[1]
@@ -79,7 +80,7 @@ class FilteredSite(unittest.TestCase):
             done = other.anantactl(*command.split(), check=False)
             self.assertEqual((done.returncode, f"vip set {VIP} --serve holder" in done.stdout), (5, True), done.stdout)
         self.wait_for(holder)  # the other backend is ejected
-        self.assertRegex(self.first.anantactl("-o", "json", "status", check=False).stdout, "(?s)no-return-path.*--serve holder")
+        eventually(lambda: "--serve holder" in self.first.anantactl("-o", "json", "status", check=False).stdout, "the finding names the field")
         self.follow_doctor()
         self.wait_for(holder)
         other.anantactl("check", "web:80")

@@ -15,10 +15,10 @@ struct avoided_host {
 void avoidance_init(struct avoidance *a)
 {
 	*a = (struct avoidance){ .avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
-		                                  .reports = KEYED_ARRAY(struct backend_report, key) },
+		                                  .reports = KEYED_ARRAY(struct backend_report, key),
+		                                  .holder_vips = KEYED_ARRAY(struct holder_vip, vip) },
 		                     .hosts = KEYED_ARRAY(struct avoided_host, name),
 		                     .due_vips = KEYED_ARRAY(struct ip_addr, bytes),
-		                     .holder_vips = KEYED_ARRAY(struct ip_addr, bytes),
 		                     .reports_expire_us = UINT64_MAX };
 }
 
@@ -27,7 +27,7 @@ void avoidance_fini(struct avoidance *a)
 	keyed_array_fini(&a->avoided.dips);
 	keyed_array_fini(&a->avoided.reports);
 	keyed_array_fini(&a->hosts);
-	keyed_array_fini(&a->holder_vips);
+	keyed_array_fini(&a->avoided.holder_vips);
 	keyed_array_fini(&a->due_vips);
 }
 
@@ -198,16 +198,22 @@ static const uint8_t *reach_of(const struct avoidance *a, const struct dip_info 
 static void follow_holder_vips(struct avoidance *a, const struct store *store, const struct tables_change *change)
 {
 	if (change->is_all)
-		keyed_array_fini(&a->holder_vips);
+		keyed_array_fini(&a->avoided.holder_vips);
 	for (uint32_t i = 0; i < (change->is_all ? store->vips.n : change->n_vips); i++) {
 		const struct vip_config *vip = change->is_all ? store_vip(store, i) : store_lookup_vip(store, &change->vips[i]);
 		if (vip != NULL && vip->stays_at_holder)
-			(void)keyed_array_put(&a->holder_vips, &vip->vip);
+			(void)keyed_array_put(&a->avoided.holder_vips, &vip->vip);
 		else if (!change->is_all)
-			keyed_array_remove(&a->holder_vips, &change->vips[i]);
+			keyed_array_remove(&a->avoided.holder_vips, &change->vips[i]);
 	}
-	for (uint32_t i = 0; (change->has_hosts || change->dips.n > 0) && i < a->holder_vips.n; i++)
-		(void)keyed_array_put(&a->due_vips, keyed_array_at(&a->holder_vips, i));
+	for (uint32_t i = 0; (change->has_hosts || change->dips.n > 0) && i < a->avoided.holder_vips.n; i++)
+		(void)keyed_array_put(&a->due_vips, keyed_array_at(&a->avoided.holder_vips, i));
+}
+
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active)
+{
+	if (held->is_active != is_active && keyed_array_put(&a->due_vips, &held->vip) != NULL)
+		held->is_active = is_active;
 }
 
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change)

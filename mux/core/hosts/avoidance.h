@@ -27,7 +27,6 @@ struct avoidance {
 	struct avoided avoided;
 	struct keyed_array hosts;
 	struct keyed_array due_vips; // whose reports have changed, or whose DIPs may have come to this server or left it
-	struct keyed_array holder_vips; // all that stay at their holder
 	uint64_t reports_expire_us; // none does so earlier
 	bool is_stale; // `avoided.dips` does not follow from `hosts` any more
 };
@@ -41,6 +40,9 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 
 // After an update of the store, in which DIPs may have come to other hosts.
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change);
+
+// Of one of avoided.holder_vips. If memory is short, nothing changes.
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active);
 
 // Follows the probes and the time. Call it after each path_probes_step. True: avoidance_collect is due.
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,

@@ -99,6 +99,12 @@ bool segment_holds(const struct segment *s, const struct ip_addr *vip)
 	return slot != VIP_SLOT_NONE && claim_is_held(&s->claims.items[slot]);
 }
 
+bool segment_is_active(const struct segment *s, const struct ip_addr *vip)
+{
+	const uint32_t slot = slot_of(s, vip);
+	return slot != VIP_SLOT_NONE && s->claims.items[slot].tenure == TENURE_ACTIVE;
+}
+
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now)
 {
 	const uint32_t slot = slot_of(s, vip);

@@ -56,6 +56,7 @@ void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, str
 struct mono_time segment_step(struct segment *s, struct mono_time now);
 
 bool segment_holds(const struct segment *s, const struct ip_addr *vip);
+bool segment_is_active(const struct segment *s, const struct ip_addr *vip); // by its tenure (ranking.h)
 
 // True until the VIP may be announced.
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now);

@@ -170,6 +170,12 @@ static bool may_be_unsettled(const struct stand_in_source *from)
 	return from->stays_at_holder || from->avoided->dips.n + from->avoided->reports.n > 0;
 }
 
+static bool is_active_holder(const struct stand_in_source *from)
+{
+	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, from->vip);
+	return from->stays_at_holder && held != NULL && held->is_active;
+}
+
 uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 {
 	if (!may_be_unsettled(from))
@@ -178,7 +184,7 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	if (!is_concerned(&v))
 		return 0;
 	v.may_avoid = all_know_stand_ins(&v);
-	uint64_t f = from->avoided->has_leader + 2u * from->stays_at_holder;
+	uint64_t f = from->avoided->has_leader + 2u * from->stays_at_holder + 4u * is_active_holder(from);
 	bool is_unsettled = from->stays_at_holder;
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
@@ -359,8 +365,8 @@ static void fill_buckets(const struct draft *d, const uint16_t *places, struct s
 	}
 }
 
-// A holder that reaches only one DIP asks for no search. The search would get lost, and the clients of the former
-// holder would never get a RST.
+// If a holder reaches only one DIP, a search gets lost. That protects the connections of a former holder that is only
+// restarting. Afterwards it would keep their clients from getting a RST.
 static uint16_t choose_mark(const struct draft *d)
 {
 	uint16_t mark = ENCAP_UNSETTLED;
@@ -370,7 +376,7 @@ static uint16_t choose_mark(const struct draft *d)
 			mark |= ENCAP_ASKS_SILENT;
 		n_reached += d->backends[i].reach != REACH_LOST;
 	}
-	return d->view.from->stays_at_holder && n_reached <= 1 ? 0 : mark;
+	return is_active_holder(d->view.from) && n_reached <= 1 ? 0 : mark;
 }
 
 static int fill_table(const struct draft *d, struct stand_in_table *t)

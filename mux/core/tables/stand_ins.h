@@ -48,10 +48,16 @@ struct backend_report {
 	uint64_t until_us[BACKEND_FACTS]; // 0: it does not hold
 };
 
+struct holder_vip {
+	struct ip_addr vip;
+	bool is_active; // this mux has held it for so long that no former holder will get it back
+};
+
 // What a mux knows beyond its store. mux/core/hosts/avoidance.h keeps it up to date.
 struct avoided {
 	struct keyed_array dips; // struct avoided_dip
 	struct keyed_array reports; // struct backend_report
+	struct keyed_array holder_vips; // struct holder_vip: all that stay at their holder
 	bool has_leader;
 	struct ip_addr own; // the mux's address, by which it recognises its own server
 };

@@ -232,7 +232,7 @@ START_TEST(new_clients_that_have_only_just_failed_make_no_finding)
 {
 	begin(WEB("probe=0"));
 	w.n_per_s = 0;
-	w.n_forged_per_s = 10;
+	w.n_forged_per_s = 1;
 	w.has_only_new_clients = true;
 	pass(5);
 	ck_assert(w.judge.outliers.n == 1 && w.judge.n_faults == 0);

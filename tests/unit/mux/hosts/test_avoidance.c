@@ -561,6 +561,9 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	w.lost = "bc";
 	pass_ms(5000);
 	ck_assert_str_eq(receivers(), "a");
+	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
+	pass_ms(100);
 	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE);
 	end();
 }
