@@ -725,7 +725,7 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 void control_drain(struct control *c, uint32_t timeout_ms, control_drained_fn on_drained, void *user)
 {
 	announcement_stop(&c->announcement, vip_packets(c), now_of_clock());
-	bool waits = timeout_ms > 0 && (c->parts.routes->counts.n_announced > 0 || segment_speaker_attracts(c->speaker));
+	bool waits = timeout_ms > 0 && (c->parts.routes->counts.n_announced > 0 || segment_speaker_needs_drain(c->speaker));
 	if (!waits)
 		c->announcement.is_quiet = true;
 	announce(c);

@@ -174,8 +174,14 @@ void segment_speaker_set_state(struct segment_speaker *s, enum node_state state)
 	step(s);
 }
 
-bool segment_speaker_attracts(const struct segment_speaker *s)
+bool segment_speaker_needs_drain(const struct segment_speaker *s)
 {
+	for (int i = 0; i < 2; i++) {
+		const struct claims *claims = &s->segments[i].claims;
+		for (const struct claim *c = claims->items; c < claims->items + claims->n_high; c++)
+			if (c->stays_at_holder && claim_is_held(c))
+				return false;
+	}
 	return has_vips(s) && s->segments[0].election.level != HELLO_OUT;
 }
 

@@ -40,8 +40,9 @@ void segment_speaker_commit(struct segment_speaker *s);
 
 void segment_speaker_set_state(struct segment_speaker *s, enum node_state state);
 
-// Could neighbors be sending packets for a segment VIP here?
-bool segment_speaker_attracts(const struct segment_speaker *s);
+// Should a stopping mux wait until neighbors send their packets elsewhere? Not if it holds a VIP that stays at its
+// holder, because behind a filter that VIP's connections pause until the mux is back.
+bool segment_speaker_needs_drain(const struct segment_speaker *s);
 
 // Those of IPv4 and IPv6, in this order.
 const struct segment *segment_speaker_segments(const struct segment_speaker *s);

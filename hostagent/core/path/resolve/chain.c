@@ -286,6 +286,7 @@ COLD_PATH static bool ask_stand_ins(const struct agent *a, const struct packet *
 		const struct bucket_owners bucket = chain_find_owners(a, owners, f);
 		note_lost(d, f, &bucket);
 		d->notes |= NOTE_STAND_IN_SEARCH;
+		d->notes |= owners->stays_at_holder ? NOTE_STRAY : 0; // the search may get lost for want of tunnels
 	}
 	if (step.action == CHAIN_ADOPT)
 		return false;
