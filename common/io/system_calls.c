@@ -8,9 +8,9 @@
 
 #include "common/io/log.h"
 
-#define CALL(name)        \
-	{                     \
-#name, SYS_##name \
+#define CALL(call)                          \
+	{                                       \
+		.name = #call, .number = SYS_##call \
 	}
 #define ADVICE "allow it in the service's SystemCallFilter or the container's seccomp profile"
 
