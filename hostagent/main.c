@@ -69,7 +69,12 @@ static int open_flows(struct program *p, struct error *err)
 {
 	const struct agent_file_config *c = &p->config;
 	const struct flow_file_config config = {
-		.dir = &p->dir, .host = c->node.name, .capacity = c->max_flows, .handles = p->handles, .now = boot_time()
+		.dir = &p->dir,
+		.host = c->node.name,
+		.capacity = c->max_flows,
+		.handles = p->handles,
+		.now = boot_time(),
+		.keeps_holes = c->node.uplink_is_shared && c->n_workers == 1,
 	};
 	const int code = flow_files_open(&p->flows, &config, c->n_workers, err);
 	if (code == 0 && c->node.uplink_is_shared && flow_files_is_single(&p->flows))

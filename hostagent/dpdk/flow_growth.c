@@ -10,7 +10,8 @@ static uint32_t add_steps(const struct flow_table *t, uint32_t n, uint32_t n_ste
 
 void flow_growth_begin(struct flow_table *t)
 {
-	const uint32_t n = add_steps(t, t->high_water, 2);
+	const uint32_t n_wanted = add_steps(t, t->high_water, 2);
+	const uint32_t n = n_wanted < t->n_usable ? n_wanted : t->n_usable;
 	flow_table_set_usable(t, n);
 	pages_punch(t->entries + n, (t->capacity - n) * sizeof *t->entries);
 	pages_punch(t->addrs6 + n, (t->capacity - n) * sizeof *t->addrs6);

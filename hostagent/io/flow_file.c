@@ -27,14 +27,14 @@ static uint8_t *reserve_block(struct flow_file *f, uint32_t capacity, struct err
 }
 
 // Puts the file's pages in the place of the block's persistent part.
-static int map_entries(uint8_t *block, int fd, uint32_t capacity, struct error *err)
+static int map_entries(uint8_t *block, int fd, uint32_t capacity, size_t used_bytes, struct error *err)
 {
 	size_t bytes = flow_table_persistent_bytes(capacity);
 	void *at = mmap(block, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, fd, 0);
 	if (at == MAP_FAILED)
 		return error_set(err, ERR_IO, "cannot map the flow table: %s", strerror(errno));
 	(void)madvise(block, bytes, MADV_HUGEPAGE);
-	if (pages_populate(block, flow_table_persistent_bytes_ip4(capacity)) != 0)
+	if (pages_populate(block, used_bytes) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the flow table's file");
 	return 0;
 }
@@ -102,6 +102,21 @@ static void set_aside(const struct flow_file_config *c, const char *path, const 
 		unlink(path);
 }
 
+// Each usable entry has been written, so no flow lies beyond the first hole. Filling the holes only to punch them again
+// would take most of a restart's time.
+static int attach_sparse(uint8_t *block, const struct flow_file_config *c, int fd, size_t used_bytes,
+                         struct flow_table *t, struct error *err)
+{
+	const bool had_room6 = has_addrs6(fd, c->capacity);
+	(void)madvise(block, flow_table_bytes(c->capacity), MADV_NOHUGEPAGE); // else each flow would bring 2 MB of index
+	int code = map_entries(block, fd, c->capacity, used_bytes, err);
+	if (code == 0)
+		code = flow_table_attach_sparse(t, block, used_bytes, c->capacity, owner_of(c->host), c->handles, c->now, err);
+	if (code == 0)
+		t->lacks_room6 = !had_room6 || pages_populate(t->addrs6, t->n_usable * sizeof *t->addrs6) != 0;
+	return code;
+}
+
 // Attaches to the file as it is. 0: *ret_table is ready.
 static int attach(struct flow_file *f, const struct flow_file_config *c, int fd, size_t file_bytes, uint32_t capacity,
                   struct flow_table *ret_table, struct error *err)
@@ -116,8 +131,11 @@ static int attach(struct flow_file *f, const struct flow_file_config *c, int fd,
 		return error_set(err, ERR_MALFORMED, "it has %zu bytes, not %zu", file_bytes,
 		                 flow_table_persistent_bytes(capacity));
 	}
+	const off_t hole = c->keeps_holes && capacity == c->capacity ? lseek(fd, 0, SEEK_HOLE) : 0;
+	if (hole > 0 && (size_t)hole < flow_table_persistent_bytes_ip4(capacity))
+		return attach_sparse(block, c, fd, (size_t)hole, ret_table, err);
 	bool has_room6 = has_addrs6(fd, capacity);
-	int code = map_entries(block, fd, capacity, err);
+	int code = map_entries(block, fd, capacity, flow_table_persistent_bytes_ip4(capacity), err);
 	if (code == 0 && has_room6) // a process that found the directory full has left some of the pages
 		has_room6 = populate_addrs6(block, capacity, NULL) == 0;
 	if (code == 0)
@@ -162,7 +180,7 @@ static int make_table(struct flow_file *f, const struct flow_file_config *c, con
 	if (fd < 0)
 		return fd;
 	bool has_room6 = carry_over != NULL && !carry_over->lacks_room6;
-	int code = map_entries(block, fd, capacity, err);
+	int code = map_entries(block, fd, capacity, flow_table_persistent_bytes_ip4(capacity), err);
 	close(fd);
 	if (code == 0 && has_room6)
 		code = populate_addrs6(block, capacity, err);

@@ -65,7 +65,7 @@ static bool has_key_already(const struct flow_table *t, const struct flow_entry 
 static int entries_validate(const struct flow_table *t, struct error *err)
 {
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < t->capacity; i++)
+	for (uint32_t i = 0; code == 0 && i < t->n_usable; i++)
 		if (t->entries[i].state != FLOW_FREE)
 			code = entry_validate(t, &t->entries[i], err);
 	return code;
@@ -93,7 +93,7 @@ static bool entry_rename(const struct flow_table *t, struct flow_entry *e)
 // Builds the index; of the persistent part only handles are written.
 static int entries_index(struct flow_table *t, struct error *err)
 {
-	for (uint32_t i = 0; i < t->capacity; i++) {
+	for (uint32_t i = 0; i < t->n_usable; i++) {
 		struct flow_entry *e = &t->entries[i];
 		if (e->state == FLOW_FREE)
 			continue;
@@ -132,14 +132,24 @@ int flow_table_attach(struct flow_table *t, void *block, size_t n_bytes, uint32_
                       struct addr_handles *handles, struct mono_time now, struct error *err)
 {
 	CHECK(capacity >= FLOW_TABLE_CAPACITY_MIN && capacity <= FLOW_TABLE_CAPACITY_MAX);
-	struct flow_table_header *h = block;
 	if (n_bytes < flow_table_bytes(capacity))
 		return error_set(err, ERR_MALFORMED, "the flow table is truncated");
+	flow_table_clear_index(block, capacity);
+	return flow_table_attach_sparse(t, block, n_bytes, capacity, owner, handles, now, err);
+}
+
+int flow_table_attach_sparse(struct flow_table *t, void *block, size_t used_bytes, uint32_t capacity, uint64_t owner,
+                             struct addr_handles *handles, struct mono_time now, struct error *err)
+{
+	struct flow_table_header *h = block;
+	CHECK(used_bytes >= sizeof *h);
+	const size_t n_used = (used_bytes - sizeof *h) / sizeof(struct flow_entry);
 	int code = header_validate(h, capacity, owner, err);
 	if (code != 0)
 		return code;
 	struct flow_table found;
 	flow_table_map(&found, block, capacity, h->seed, handles);
+	found.n_usable = n_used < capacity ? (uint32_t)n_used : capacity;
 	code = entries_validate(&found, err);
 	if (code == 0)
 		code = entries_index(&found, err);

@@ -72,14 +72,19 @@ void flow_table_map(struct flow_table *t, void *block, uint32_t capacity, uint64
 	t->n_buckets = buckets_of(capacity);
 	t->notes = (uint32_t *)(void *)(t->buckets + t->n_buckets);
 	t->notes_mask = notes_of(capacity) - 1;
-	t->links = memset(t->notes + notes_of(capacity), 0, links_bytes(capacity));
-	t->handshakes = memset((uint8_t *)t->links + links_bytes(capacity), 0, metering_bytes(capacity));
+	t->links = (void *)(t->notes + notes_of(capacity));
+	t->handshakes = (void *)((uint8_t *)t->links + links_bytes(capacity));
 	t->meters = (uint16_t *)(t->handshakes + capacity);
 	t->capacity = capacity;
 	t->n_usable = capacity;
 	t->seed = seed;
 	t->free_head = NO_ENTRY;
-	memset(t->buckets, 0, (size_t)t->n_buckets * sizeof *t->buckets + ((size_t)t->notes_mask + 1) * sizeof *t->notes);
+}
+
+void flow_table_clear_index(void *block, uint32_t capacity)
+{
+	const size_t from = flow_table_persistent_bytes(capacity);
+	memset((uint8_t *)block + from, 0, flow_table_bytes(capacity) - from);
 }
 
 // Puts the unused entries from `first` on into the free list, the lowest first, so that a table that is mostly empty stays compact.
@@ -127,6 +132,7 @@ void flow_table_init(struct flow_table *t, void *block, uint32_t capacity, uint6
 	h->magic = 0; // a half-made table is none
 	atomic_signal_fence(memory_order_seq_cst);
 	memset((uint8_t *)block + sizeof h->magic, 0, flow_table_persistent_bytes_ip4(capacity) - sizeof h->magic);
+	flow_table_clear_index(block, capacity);
 	flow_table_map(t, block, capacity, seed, handles);
 	flow_table_rebuild_free_list(t);
 	flow_table_set_now(t, now);

@@ -218,6 +218,12 @@ void flow_table_init(struct flow_table *t, void *block, uint32_t capacity, uint6
 NODISCARD int flow_table_attach(struct flow_table *t, void *block, size_t n_bytes, uint32_t capacity, uint64_t owner,
                                 struct addr_handles *handles, struct mono_time now, struct error *err);
 
+// The same for a block whose flows lie in its first `used_bytes`, and which is all zero after its persistent part.
+// Only those entries become usable, and the others are not touched.
+NODISCARD int flow_table_attach_sparse(struct flow_table *t, void *block, size_t used_bytes, uint32_t capacity,
+                                       uint64_t owner, struct addr_handles *handles, struct mono_time now,
+                                       struct error *err);
+
 // The process ends as it should: its block becomes one that an agent of the version before can attach, too, unless a flow is escaped
 // or is one of the walls', which that one does not know. The table is of no use any more.
 void flow_table_leave(struct flow_table *t);

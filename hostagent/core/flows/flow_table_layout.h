@@ -25,8 +25,9 @@ _Static_assert(sizeof(struct flow_table_header) == 64, "entries stay aligned to 
 // Of the header's fields above `check`, whatever the layout's version.
 uint64_t flow_table_header_check(const struct flow_table_header *h);
 
-// A table over a block, with an empty index and no free list.
+// A table without a free list, over a block whose index is clear.
 void flow_table_map(struct flow_table *t, void *block, uint32_t capacity, uint64_t seed, struct addr_handles *handles);
+void flow_table_clear_index(void *block, uint32_t capacity); // all that is not persistent
 void flow_table_rebuild_free_list(struct flow_table *t);
 
 // What an entry's `check` must be: of addresses, ports and protocol.

@@ -21,7 +21,12 @@ static struct flow_growth growth;
 static void restart(void)
 {
 	const struct flow_file_config config = {
-		.dir = &dir, .host = "host1", .capacity = CAPACITY, .handles = test_handles(), .now = at_s(1000)
+		.dir = &dir,
+		.host = "host1",
+		.capacity = CAPACITY,
+		.handles = test_handles(),
+		.now = at_s(1000),
+		.keeps_holes = true,
 	};
 	flow_file_close(&file);
 	ck_assert_int_eq(flow_file_open(&file, &config, &table, NULL), 0);
@@ -112,7 +117,9 @@ START_TEST(a_restart_keeps_the_flows_and_takes_no_more_than_they_need)
 	open_flows(3 * STEP, true, at_s(1000));
 	restart();
 	expect_flows(3 * STEP);
-	expect_file_to_hold(table.high_water + 2 * STEP, sizeof(struct flow_entry) + sizeof(struct flow_addrs));
+	ck_assert(!table.lacks_room6);
+	ck_assert_uint_lt(table.n_usable, 3 * STEP + PAGE / sizeof(struct flow_entry)); // no hole was filled
+	expect_file_to_hold(table.n_usable, sizeof(struct flow_entry) + sizeof(struct flow_addrs));
 	open_flows(CAPACITY, true, at_s(1000));
 	expect_flows(CAPACITY);
 	end();
