@@ -53,6 +53,8 @@ static void on_signal(uv_signal_t *handle, int number)
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
 	watchdog_process_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
+	if (program_restarts_unchanged())
+		data_plane_keep_opening(p->dp);
 	reload_stop(&p->reload);
 	program_close_signals(&p->signals);
 	failover_watch_destroy(p->failover_watch);
@@ -112,6 +114,8 @@ static int start_data_plane(struct program *p, struct error *err)
 		.probe_address = c->probe_address,
 		.probe_address6 = c->probe_address6,
 		.cache = shared_uplink_cache(p->shared),
+		.before_ports = shared_uplink_fetch_reports,
+		.user = p->shared,
 	};
 	for (uint32_t i = 0; i < config.n_workers; i++)
 		config.shards[i] = (struct shard_memory){ p->flows.tables.of[i], p->flows.files[i].is_restored, p->snats[i] };

@@ -1,5 +1,5 @@
-// The filters of an agent that was killed go on opening flows, and nobody reads their reports (common/cache/layout.h).
-// The next agent fetches them, so that it knows every connection that the machine has.
+// The filters of an agent that was killed or is restarted go on opening flows, and nobody reads their reports
+// (common/cache/layout.h). The next agent fetches them, so that it knows every connection that the machine has.
 //
 // Opening another process's map would need CAP_SYS_ADMIN, so it asks the filters themselves, with frames.
 // Threads: the control thread, before the worker starts.

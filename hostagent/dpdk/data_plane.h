@@ -46,6 +46,8 @@ struct data_plane_config {
 	struct ip_addr probe_address; // put on the tap beside the node's own; unspecified: none
 	struct ip_addr probe_address6; // likewise of IPv6
 	const struct cache_memory *cache; // of a shared uplink; NULL: there is none
+	void (*before_ports)(void *user); // called once DPDK runs; may be NULL
+	void *user;
 	struct shard_memory shards[AGENT_WORKERS_MAX];
 	struct watchdog_counter *iterations; // one for each worker; NULL: no watchdog
 	uint32_t idle_sleep_us; // the longest sleep of a worker that has no flows; 0: as with flows
@@ -63,6 +65,9 @@ enum vm_port_state {
 
 // Starts DPDK, opens uplink and tap (addresses and default route on the tap), starts the worker.
 NODISCARD int data_plane_start(const struct data_plane_config *config, struct data_plane **ret_dp, struct error *err);
+
+// Lets the filters go on opening flows after data_plane_stop. The next agent must be able to fetch their reports.
+void data_plane_keep_opening(struct data_plane *dp);
 
 // Stops the worker, closes all ports. NULL is fine.
 void data_plane_stop(struct data_plane *dp);

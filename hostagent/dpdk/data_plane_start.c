@@ -328,6 +328,8 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 	dp->n_shards = config->n_workers;
 	dp->has_room6 = true;
 	int code = start_eal(dp, config, err);
+	if (code == 0 && config->before_ports != NULL)
+		config->before_ports(config->user);
 	if (code == 0)
 		code = open_ports(dp, config, err);
 	for (uint16_t i = 0; code == 0 && i < dp->n_shards; i++)
@@ -340,6 +342,11 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 	}
 	*ret_dp = dp;
 	return 0;
+}
+
+void data_plane_keep_opening(struct data_plane *dp)
+{
+	atomic_store(&dp->loops[HOST_SHARD]->keeps_opening, true);
 }
 
 void data_plane_stop(struct data_plane *dp)

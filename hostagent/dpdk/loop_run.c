@@ -82,7 +82,7 @@ int loop_run(void *arg)
 		release_view(l);
 		wait_or_look(l, now);
 	}
-	if (l->agent.cache != NULL)
+	if (l->agent.cache != NULL && !atomic_load(&l->keeps_opening))
 		read_last_reports(l);
 	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
 	atomic_store_explicit(&l->has_ended, true, memory_order_release);
