@@ -85,6 +85,28 @@ class Units(unittest.TestCase):
                     self.assertLessEqual(float(exposure[1]), most)
 
 
+class Setup(unittest.TestCase):
+    SCRIPT = """
+        mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /etc; cd /run
+        echo ananta-agent:x:999:999::/: > /etc/passwd; echo ananta-agent:x:999: > /etc/group
+        mkdir -m 755 /etc/ananta; echo "$3" > /etc/ananta/agent.json; echo '{"data_dir": "/run/raft"}' > /etc/ananta/manager.json; echo { > /etc/ananta/mux.json
+        cp /usr/bin/jq jq; printf '#!/bin/sh\\necho >> /run/runs; exec /run/jq "$@"' > counter; chmod +x counter; mount --bind counter /usr/bin/jq
+        cp "$2" ananta-agent-setup
+        $1 ananta-agent-setup generate /run/systemd/generator
+        $1 ananta-agent-setup prepare
+        echo "runs: $(wc -l < runs)"; find /run -user ananta-agent; cat systemd/generator/*/*
+        echo {} > /etc/ananta/agent.json; $1 ananta-agent-setup prepare
+    """
+
+    def test_each_step_runs_jq_once_with_either_shell(self):
+        state = "/run/a/it's $(100%) *"
+        for shell in ("dash", "bash --posix"):
+            lines = output_of("unshare", "--mount", "sh", "-ec", f"exec 2>&1; mount -t tmpfs tmpfs /sys; {self.SCRIPT}", "sh",
+                              shell, f"{REPOSITORY}/deploy/systemd/setup", json.dumps({"state_dir": state})).splitlines()
+            self.assertLessEqual({"runs: 2", state, f'BindPaths=-"{state.replace("%", "%%")}"', 'InaccessiblePaths=-"/run/raft"'}, set(lines))
+            self.assertEqual([line for line in lines if "another configuration" in line], lines[-1:])
+
+
 def refusing(error, calls, *argv):
     return ["python3", f"{TOOLS}/refuse.py", error, calls, *argv]
 
