@@ -9,6 +9,7 @@
 #include "common/base/memory.h"
 #include "common/io/kernel_repair.h"
 #include "common/io/log.h"
+#include "common/io/netlink_firewalld.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/shared_names.h"
 #include "common/sharing/tcx.h"
@@ -64,6 +65,30 @@ static bool has_strict_rp_filter(const char *interface)
 	const long all = netlink_read_sysctl("ipv4", "all", "rp_filter");
 	const long own = netlink_read_sysctl("ipv4", interface, "rp_filter");
 	return (all > own ? all : own) == 1;
+}
+
+static void open_firewalld(struct other_links *o)
+{
+	const struct route_facts *f = &o->facts;
+	for (uint32_t i = 0; o->firewalld == NULL && i < f->n_routes; i++)
+		if (!ip_addr_is_v4(&f->routes[i].dst.addr) && other_links_has(o, f->routes[i].link_index) &&
+		    netlink_firewalld_open(&o->firewalld, NULL) != 0)
+			return; // a kernel without netfilter has no firewalld
+}
+
+static bool has_strict_rp_filter6(const struct other_links *o)
+{
+	return o->firewalld != NULL && netlink_firewalld_has_strict_rp_filter(o->firewalld);
+}
+
+bool other_links_has_firewall_changed(const struct other_links *o)
+{
+	return has_strict_rp_filter6(o) != o->facts.has_strict_rp_filter6;
+}
+
+void other_links_fini(struct other_links *o)
+{
+	netlink_close(o->firewalld);
 }
 
 // ---- the links ----
@@ -192,6 +217,8 @@ static int update_copy(struct other_links *o, struct error *err)
 	if (copy == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	o->facts.has_strict_rp_filter = has_strict_rp_filter(o->node->uplink_interface);
+	open_firewalld(o);
+	o->facts.has_strict_rp_filter6 = has_strict_rp_filter6(o);
 	for (uint32_t i = 0; i < o->facts.n_routes; i++)
 		add_prefix(o, copy, &o->facts.routes[i].dst);
 	add_prefix(o, copy, &(struct ip_prefix){ .addr = ip_addr_from_v4(0) });

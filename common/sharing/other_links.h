@@ -18,6 +18,7 @@ struct other_links {
 	const struct node_config *node; // these three are borrowed
 	struct netlink *nl;
 	struct steering *steering;
+	struct netlink *firewalld; // NULL until an agent sees an IPv6 route by another interface
 	struct route_facts facts; // has the routes only during an update
 	bool has_too_many_routes;
 	uint32_t n_keys;
@@ -30,6 +31,11 @@ struct other_links {
 // Reads the routes, and brings the filters and their copy up to date. Without `replaces`, an earlier process keeps its
 // filters. It adds to `repaired` as kernel_repair_link does. ERR_IO, ERR_NO_MEMORY.
 NODISCARD int other_links_update(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err);
+
+void other_links_fini(struct other_links *o);
+
+// True: an update is due. The kernel's watch sees no change of the firewall, so call it once a second.
+bool other_links_has_firewall_changed(const struct other_links *o);
 
 // Does the interface have, or need, the filters?
 bool other_links_has(const struct other_links *o, uint32_t link_index);

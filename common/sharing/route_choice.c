@@ -94,7 +94,7 @@ struct shared_route route_choice_make(const struct route_facts *f, const struct 
 	const struct route_link *other = route_choice_find_link(f, reply->link_index);
 	const struct netlink_route *by_uplink = find_uplink_route(f, prefix);
 	struct shared_route choice = { .is_dead_end = other == NULL && reply->link_index != f->uplink };
-	if (other != NULL && is_ip4 && f->has_strict_rp_filter) {
+	if (other != NULL && (is_ip4 ? f->has_strict_rp_filter : f->has_strict_rp_filter6)) {
 		choice.arrival = other->index;
 		memcpy(choice.arrival_mac, other->mac, sizeof choice.arrival_mac);
 	}

@@ -18,6 +18,7 @@ struct route_link {
 struct route_facts {
 	uint32_t uplink; // its index
 	bool has_strict_rp_filter; // on the uplink
+	bool has_strict_rp_filter6; // IPv6 has no such sysctl, so this is firewalld's
 	uint32_t n_routes;
 	const struct netlink_route *routes; // the unicast routes of all tables, one for each next hop
 	uint32_t n_links;

@@ -129,7 +129,7 @@ def firewall(site):
     """firewalld's default zone on each server, with the ports that the manual tells you to open."""
     for server in SERVERS:
         site.nft(server, f"""table inet firewalld {{
-            chain prerouting {{
+            chain filter_PREROUTING {{
               type filter hook prerouting priority filter + 10
               icmpv6 type {{ nd-router-advert, nd-neighbor-solicit }} accept
               meta nfproto ipv6 fib saddr . mark . iif oif missing drop
@@ -292,6 +292,5 @@ class Fault:
 
 
 FAULTS = (
-    Fault("firewalld's reverse-path filter drops IPv6 clients that arrive on another NIC than that of the default route", (firewall, second_nic), TRAFFIC),
     Fault("the plugin restores replies behind the agent's filter, so the agent never sees a flow being answered", (plugin,), (SHORT, LONG, UDP)),
 )

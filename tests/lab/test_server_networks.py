@@ -109,6 +109,13 @@ class ServerNetworks(unittest.TestCase):
                 server.run("sysctl", "-qw", f"net.ipv4.conf.all.rp_filter={mode}", f"net.ipv4.conf.eth0.rp_filter={mode}")
             self.wait_until_served(f"rp_filter is {mode}")
             self.assert_own_traffic_passes()
+        for lookup, interface in ("saddr . mark . iif", "eth1"), ("saddr . mark", "eth0"):  # firewalld's strict and loose filter
+            for server in self.servers:
+                server.run("nft", f"""table inet firewalld {{ chain filter_PREROUTING {{ type filter hook prerouting priority 10
+                    meta nfproto ipv6 meta l4proto tcp fib {lookup} oif missing drop; ip6 saddr {self.remote.address6} iifname != {interface} drop; }}; }}""")
+            self.wait_until_served(f"firewalld looks up {lookup}")
+            for server in self.servers:
+                server.run("nft", "delete table inet firewalld")
         text = os.urandom(FILE_BYTES // 2).hex()
         for vip in self.vips:
             self.assertEqual(curl(self.remote, vip, "/whoami"), self.remote.address6 if ":" in vip else self.remote.address)

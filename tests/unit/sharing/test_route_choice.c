@@ -51,6 +51,9 @@ START_TEST(packets_arrive_on_the_other_nic_only_for_a_strict_filter)
 	facts.has_strict_rp_filter = true;
 	ck_assert(choose(ip4).arrival == NIC && memcmp(choose(ip4).arrival_mac, facts.links[0].mac, 6) == 0);
 	ck_assert(choose(ip6).arrival == 0 && leaves_by(choose(ip6), ip6));
+	facts.has_strict_rp_filter = false;
+	facts.has_strict_rp_filter6 = true;
+	ck_assert(choose(ip4).arrival == 0 && choose(ip6).arrival == NIC);
 }
 END_TEST
 
