@@ -12,10 +12,11 @@ void flow_growth_begin(struct flow_table *t)
 {
 	const uint32_t n_wanted = add_steps(t, t->high_water, 2);
 	const uint32_t n = n_wanted < t->n_usable ? n_wanted : t->n_usable;
+	if (t->n_usable == t->capacity) // otherwise only the flows have touched the index
+		pages_trim(t->buckets, flow_table_bytes(t->capacity) - flow_table_persistent_bytes(t->capacity));
 	flow_table_set_usable(t, n);
 	pages_punch(t->entries + n, (t->capacity - n) * sizeof *t->entries);
 	pages_punch(t->addrs6 + n, (t->capacity - n) * sizeof *t->addrs6);
-	pages_trim(t->buckets, flow_table_bytes(t->capacity) - flow_table_persistent_bytes(t->capacity));
 }
 
 static bool grow_to(struct flow_growth *g, struct flow_table *t, uint32_t n, bool has_ip6)

@@ -14,6 +14,8 @@
 #include "common/io/log.h"
 #include "common/io/pages.h"
 
+enum { SPARSE_FIRST_BYTES = 1 << 20 }; // of a new table that keeps its holes
+
 // ---- Memory ----
 
 // The block begins on a hugepage, so that the file can have them as well as the index.
@@ -163,6 +165,43 @@ static int create_file(const char *path, uint32_t capacity, struct error *err)
 	                 flow_table_persistent_bytes_ip4(capacity) >> 20, capacity, strerror(cause));
 }
 
+// The flows of further shards move into this table before it can grow.
+static bool may_begin_sparse(const struct flow_file_config *c)
+{
+	char path[STATE_PATH_BYTES];
+	return c->keeps_holes && flow_table_persistent_bytes_ip4(c->capacity) > SPARSE_FIRST_BYTES &&
+	       stat(path_of(c->dir, 1, "", path), &(struct stat){ 0 }) != 0;
+}
+
+static int init_sparse(uint8_t *block, const struct flow_file_config *c, int fd, uint64_t seed,
+                       struct flow_table *ret_table, struct error *err)
+{
+	const int code = map_entries(block, fd, c->capacity, SPARSE_FIRST_BYTES, err);
+	if (code != 0)
+		return code;
+	flow_table_write_header(block, c->capacity, seed, owner_of(c->host));
+	return attach_sparse(block, c, fd, SPARSE_FIRST_BYTES, ret_table, err);
+}
+
+static int init_whole(uint8_t *block, const struct flow_file_config *c, int fd, uint64_t seed,
+                      const struct flow_table *carry_over, struct flow_table *ret_table, struct error *err)
+{
+	const uint32_t capacity = c->capacity;
+	bool has_room6 = carry_over != NULL && !carry_over->lacks_room6;
+	int code = map_entries(block, fd, capacity, flow_table_persistent_bytes_ip4(capacity), err);
+	if (code == 0 && has_room6)
+		code = populate_addrs6(block, capacity, err);
+	if (code != 0)
+		return code;
+	flow_table_init(ret_table, block, capacity, seed, owner_of(c->host), c->handles, c->now);
+	ret_table->lacks_room6 = !has_room6;
+	if (carry_over != NULL) {
+		uint32_t n_left = flow_table_copy(ret_table, carry_over);
+		log_info("flow-file-carried-over", "flows=%" PRIu32 " without_room=%" PRIu32, ret_table->n_flows, n_left);
+	}
+	return 0;
+}
+
 // An empty table in a new file; the file gets its name when it is whole.
 static int make_table(struct flow_file *f, const struct flow_file_config *c, const struct flow_table *carry_over,
                       struct flow_table *ret_table, struct error *err)
@@ -179,19 +218,12 @@ static int make_table(struct flow_file *f, const struct flow_file_config *c, con
 	int fd = create_file(path_of(c->dir, c->shard, ".new", new_path), capacity, err);
 	if (fd < 0)
 		return fd;
-	bool has_room6 = carry_over != NULL && !carry_over->lacks_room6;
-	int code = map_entries(block, fd, capacity, flow_table_persistent_bytes_ip4(capacity), err);
+	const int code = carry_over == NULL && may_begin_sparse(c)
+	                     ? init_sparse(block, c, fd, seed, ret_table, err)
+	                     : init_whole(block, c, fd, seed, carry_over, ret_table, err);
 	close(fd);
-	if (code == 0 && has_room6)
-		code = populate_addrs6(block, capacity, err);
 	if (code != 0)
 		return code;
-	flow_table_init(ret_table, block, capacity, seed, owner_of(c->host), c->handles, c->now);
-	ret_table->lacks_room6 = !has_room6;
-	if (carry_over != NULL) {
-		uint32_t n_left = flow_table_copy(ret_table, carry_over);
-		log_info("flow-file-carried-over", "flows=%" PRIu32 " without_room=%" PRIu32, ret_table->n_flows, n_left);
-	}
 	if (rename(new_path, path_of(c->dir, c->shard, "", path)) != 0)
 		return error_set(err, ERR_IO, "cannot name %s: %s", path, strerror(errno));
 	return 0;

@@ -23,7 +23,7 @@ struct flow_file_config {
 	const char *host;
 	uint32_t shard; // the file of shard 0 is "flows", and the others are "flows.1" and so on
 	uint32_t capacity;
-	bool keeps_holes; // a table that grows on demand (dpdk/flow_growth.h) is restored at its present size
+	bool keeps_holes; // a table that grows on demand (dpdk/flow_growth.h) begins small, or at its last size
 	struct addr_handles *handles; // of the process; the calling thread gives them
 	struct mono_time now;
 };

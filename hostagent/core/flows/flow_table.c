@@ -136,7 +136,12 @@ void flow_table_init(struct flow_table *t, void *block, uint32_t capacity, uint6
 	flow_table_map(t, block, capacity, seed, handles);
 	flow_table_rebuild_free_list(t);
 	flow_table_set_now(t, now);
+	flow_table_write_header(block, capacity, seed, owner);
+}
 
+void flow_table_write_header(void *block, uint32_t capacity, uint64_t seed, uint64_t owner)
+{
+	struct flow_table_header *h = block;
 	struct flow_table_header header = {
 		.magic = FLOW_TABLE_MAGIC,
 		.layout_version = FLOW_TABLE_LAYOUT_VERSION,

@@ -211,6 +211,9 @@ size_t flow_table_persistent_bytes_ip4(uint32_t capacity);
 void flow_table_init(struct flow_table *t, void *block, uint32_t capacity, uint64_t seed, uint64_t owner,
                      struct addr_handles *handles, struct mono_time now);
 
+// Turns a block of zeroes into an empty table that can be attached.
+void flow_table_write_header(void *block, uint32_t capacity, uint64_t seed, uint64_t owner);
+
 // Takes over a block of `n_bytes` that another process left, with all of its flows: what has expired is found later, when what VIPs
 // say is known. DIPs and VIPs of IPv6 get their handles (of the thread that gives handles). ERR_VERSION: another layout,
 // owner or capacity; ERR_MALFORMED: damaged; ERR_NO_MEMORY: for handles; the sentence says what. On failure the persistent part is as

@@ -30,6 +30,7 @@ static void restart(void)
 	};
 	flow_file_close(&file);
 	ck_assert_int_eq(flow_file_open(&file, &config, &table, NULL), 0);
+	ck_assert_uint_lt(table.n_usable, CAPACITY);
 	flow_growth_begin(&table);
 	growth = (struct flow_growth){ .is_on = true };
 }
