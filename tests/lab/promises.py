@@ -85,7 +85,8 @@ class Datagrams(Flow):
 class Clients:
     """The clients of these (VIP, port), in one network namespace."""
 
-    def __init__(self, namespace, targets):
+    def __init__(self, namespace, targets, udp_may_move=False):
+        self.udp_may_move = udp_may_move
         self.targets = targets
         self.threads = concurrent.futures.ThreadPoolExecutor(N_NEW * len(targets))
         self.network = f"{namespaces.NETNS_DIR}/{namespace}"
@@ -96,9 +97,9 @@ class Clients:
         for flow in (*self.held[LONG], *self.held[UDP]):
             flow.socket.close()
 
-    def give_up(self, server, promises=(LONG, UDP)):
+    def give_up(self, server):
         """Closes the flows of a server that is lost."""
-        for flows in (self.held[promise] for promise in promises):
+        for flows in self.held.values():
             for flow in [flow for flow in flows if flow.server == server]:
                 flow.socket.close()
                 flows.remove(flow)
@@ -158,7 +159,8 @@ class Clients:
         except OSError as error:
             raise Broken(f"a connection to {flow.server or 'no server'} behind {flow.target}: {error}") from error
 
-    @staticmethod
-    def ask_often(flow):
+    def ask_often(self, flow):
         for _ in range(12):  # enough for the flow cache to learn the flow
+            if self.udp_may_move:
+                flow.server = None
             flow.echo(SHORT_BYTES)

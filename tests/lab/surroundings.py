@@ -42,6 +42,7 @@ class Site:
         self.when_started = []  # steps that need the agents
         self.serve_field = "all"  # of the VIPs
         self.is_filtered = False  # a connection cannot go on when its packets arrive at another server
+        self.is_stateful = False
 
     @staticmethod
     def addresses(server):
@@ -175,7 +176,7 @@ def stateful_rules(macs):
 
 def stateful_filter(site):
     """Each server is a VM behind its hypervisor's firewall, which allows everything, but only in connections whose start it has seen."""
-    site.serve_field, site.is_filtered = "holder", True
+    site.serve_field, site.is_filtered, site.is_stateful = "holder", True, True
     site.shell("fabric", "sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1")
     site.nft("fabric", stateful_rules([site.mac(server) for server in SERVERS]))
 
@@ -202,6 +203,8 @@ def second_nic(site):
         site.shell(server, f"""
             ip link set eth1 up; ip address add 10.9.0.1{server[-1]}/24 dev eth1; ip address add fd09::1{server[-1]}/64 dev eth1 nodad
             ip route replace default via 10.9.0.1; ip route replace default via fd09::1""")
+        if site.is_stateful:  # that firewall must see both directions, for any service of the server
+            site.shell(server, f"ip route add default via 10.0.0.1 metric 2000; ip route add default via {topology.FABRIC6}::1 metric 2000")
 
 
 def real_wire(site):

@@ -9,12 +9,13 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import unittest
 
 from classes import every_pair, in_ci
 from harness import STEADY_DEADLINE_S, Labs, document, eventually, lifecycle
-from promises import LONG, SHORT, TRAFFIC, UDP, Clients
+from promises import SHORT, TRAFFIC, Clients
 from surroundings import FAULTS, PORTS, ROWS, SERVERS, STATUS, Site
 
 PAIRS = list(itertools.combinations(ROWS, 2))
@@ -49,6 +50,7 @@ class Surroundings(unittest.TestCase):
         for server, program in itertools.product(SERVERS, (*NODE_PROGRAMS, "bird", "nginx")):
             self.kill(server, program)
         site.configure("mux", lambda config: config.pop("bgp"))
+        self.lab.anantactl("settings", "set", "vips.announce=segment")
         for row in rows:
             row(site)
         if not site.services:
@@ -59,7 +61,9 @@ class Surroundings(unittest.TestCase):
             self.start(server, program)
         for step in site.when_started:
             step()
-        self.clients = Clients(f"{self.lab.prefix}-client1", [(vip, service.port) for service in site.services for vip in service.vips])
+        targets = [(vip, service.port) for service in site.services for vip in service.vips]
+        self.clients = Clients(f"{self.lab.prefix}-client1", targets, udp_may_move=site.serve_field == "holder")
+        self.holders = {}
         self.addCleanup(self.clients.close)
 
     def kill(self, node, program):
@@ -86,19 +90,21 @@ class Surroundings(unittest.TestCase):
             documents.append({**document(service.vips[family], *endpoints, tenant="default"), **fields})
         self.lab.anantactl("--timeout", STEADY_DEADLINE_S, "apply", "-f", "-", "--wait", stdin=json.dumps(documents))
         self.backends = servers
+        self.follow_holders()
 
-    def change_backends(self, servers):
-        """That moves VIPs which stay at their holders. Their UDP flows follow them, and behind a filter their connections end."""
-        self.publish(servers)
-        for server in SERVERS if self.site.serve_field == "holder" else ():
-            self.clients.give_up(server, (LONG, UDP) if self.site.is_filtered else (UDP,))
+    def follow_holders(self):
+        """Waits until each VIP that stays at its holder has one. Behind a filter, the connections of a former holder end."""
+        def find_holders():
+            assert all(self.lab.ask("mux", "show", server)["counters"]["segment_vips_unserved"] == 0 for server in self.backends)
+            holders = {vip: re.search(r"segment: (\w+) answers", self.lab.anantactl("vip", "show", vip).stdout)[1] for vip, _ in self.clients.targets}
+            assert set(holders.values()) <= set(self.backends), holders
+            return holders
 
-    def find_holders(self):
-        """Of the VIPs that stay at their holders, once each mux can serve them."""
-        if self.site.serve_field == "all":
-            return {}
-        assert all(self.lab.ask("mux", "show", server)["counters"]["segment_vips_unserved"] == 0 for server in self.backends)
-        return {vip: self.find_holder(vip) for vip, _ in self.clients.targets}
+        if self.site.serve_field == "holder":
+            before, self.holders = self.holders, eventually(find_holders, "each VIP has one holder, which can serve it")
+            for vip, server in before.items():
+                if self.site.is_filtered and server != self.holders[vip]:
+                    self.clients.give_up(server)
 
     def find_holder(self, vip):
         known = self.lab.exec("router1", "ip", "neighbour", "show", vip).stdout
@@ -109,12 +115,11 @@ class Surroundings(unittest.TestCase):
     def go_through_events(self):
         self.publish(SERVERS)
         self.check("at the start")
-        holders = self.find_holders()
         for program in NODE_PROGRAMS:
             for server in SERVERS:
                 self.kill(server, program)
                 self.start(server, program)
-                eventually(lambda: self.find_holders() == holders, "the VIPs are back at their holders")
+                eventually(lambda: all(self.find_holder(vip) == name for vip, name in self.holders.items()), "the VIPs are back at their holders")
             self.check(f"after each {program} was killed and started")
         self.kill("mgr1", "ananta-manager")
         self.check_traffic("without a manager")
@@ -122,9 +127,9 @@ class Surroundings(unittest.TestCase):
         eventually(self.lab.is_well, "the muxes and agents are back at the manager")
         self.check("when the manager is back")
         for absent in SERVERS:
-            self.change_backends([server for server in SERVERS if server != absent])
+            self.publish([server for server in SERVERS if server != absent])
             self.check(f"while {absent} is not a backend")
-        self.change_backends(SERVERS)
+        self.publish(SERVERS)
         self.publish_a_closed_port()
         self.lose_server(self.find_holder(self.site.services[0].vips[0]))
 

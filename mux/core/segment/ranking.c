@@ -28,10 +28,12 @@ static enum tenure next_tenure(const struct election *e, const struct claim *cla
 		return TENURE_ACTIVE;
 	if (claim->steady_s >= RANKING_TENURE_S && claim->tenure != TENURE_FAILED)
 		return TENURE_STANDBY;
+	if (claim->tenure == TENURE_FAILED && is_held && claim->shortfall == SHORTFALL_NONE)
+		return TENURE_STANDBY;
 	if (claim->tenure != TENURE_FRESH || claim->steady_s < LISTEN_S)
 		return claim->tenure;
 	const uint32_t best = best_tenure_of_peers(e, claim);
-	if (best == TENURE_ACTIVE)
+	if (best == TENURE_ACTIVE && !is_held)
 		return TENURE_STANDBY;
 	return is_held && (best == TENURE_STANDBY || best == TENURE_FAILED) ? TENURE_ACTIVE : TENURE_FRESH;
 }

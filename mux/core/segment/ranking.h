@@ -4,10 +4,11 @@
 // it returns to a mux that was only restarted, but not to one that has failed:
 //
 //   FRESH ---- it holds the VIP, and all others stand by -------> ACTIVE
-//   FRESH ---- another mux is ACTIVE ---------------------------> STANDBY
+//   FRESH ---- an ACTIVE mux holds it --------------------------> STANDBY
 //   any ------ it has held the VIP for RANKING_TENURE_S --------> ACTIVE
 //   ACTIVE, FRESH -- it has not held the VIP for so long -------> STANDBY
 //   any ------ it loses a backend while its agent answers ------> FAILED
+//   FAILED --- it holds the VIP, and can serve it again --------> STANDBY
 //
 // Nothing is saved, so a new process is FRESH. Pure. Cost: a pass over the slots after each change, and one a second.
 #pragma once

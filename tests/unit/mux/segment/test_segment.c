@@ -171,7 +171,14 @@ START_TEST(a_hello_that_is_changed_or_meant_for_another_mux_is_refused)
 		lan_deliver(l, 1, &f);
 	}
 	lan_deliver(l, 1, &l->hellos[0][2]);
-	ck_assert_uint_eq(l->muxes[1].segment->counters.hellos_refused, n_bytes + 1);
+	struct segment_frame old; // without a trailer, as from 0.4.0
+	const struct segment *s = l->muxes[1].segment;
+	const struct hello h = { .from = l->muxes[0].segment->election.addr, .to = s->election.addr };
+	old.len = hello_encode(&h, s->cluster_id, &s->keys.signing, &s->config.mac, old.data);
+	lan_deliver(l, 1, &old);
+	old.data[old.len - 1] ^= 1;
+	lan_deliver(l, 1, &old);
+	ck_assert_uint_eq(s->counters.hellos_refused, n_bytes + 2);
 	lan_destroy(l);
 }
 END_TEST
