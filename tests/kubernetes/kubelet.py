@@ -9,6 +9,7 @@ import pathlib
 import re
 import runpy
 import shutil
+import sys
 
 from guide import commands_of, read
 from harness import REPOSITORY
@@ -74,10 +75,11 @@ def missing_programs():
 
 def pause_image():
     """It contains only sleep. With the machine's /usr as a volume, it can run any program."""
+    sys.path.append(f"{REPOSITORY}/deploy")
     image = runpy.run_path(f"{REPOSITORY}/deploy/image")
     machine, sleep = pathlib.Path("/"), pathlib.Path("/usr/bin/sleep")
     root, archive = image["skeleton"](machine), image["Tree"]()
-    for path in (sleep, *image["libraries_of"](machine, "amd64", [sleep])):
+    for path in (sleep, *sys.modules["bundling"].libraries_of(machine, "amd64", [sleep])):
         root.copy(machine, path)
     archive.add("layer", root.pack())
     archive.add("config", image["encode"]({"architecture": "amd64", "os": "linux", "config": {"Cmd": [str(sleep), "infinity"]},
