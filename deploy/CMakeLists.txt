@@ -127,8 +127,11 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/ananta-lab DESTINATION bin COMPONENT a
 ananta_install_compressed(ananta-lab ${PROJECT_SOURCE_DIR}/docs/man/ananta-lab.8 ${CMAKE_INSTALL_MANDIR}/man8)
 set(CPACK_DEBIAN_ANANTA-LAB_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/lab/prerm ${CMAKE_CURRENT_SOURCE_DIR}/debian/lab/postrm)
 
-# Libraries that are linked are found by themselves; DPDK loads its drivers while it runs.
-set(dpdk_drivers "librte-meta-net, librte-meta-mempool")
+# Libraries that are linked are found by themselves; DPDK loads its drivers while it runs. The packages depend on the drivers of this DPDK version,
+# because the metapackages move on to the next one with Debian's next release.
+ananta_ask_dpkg(dpdk_drivers --show "--showformat=\${Depends}, " librte-meta-net librte-meta-mempool)
+string(REGEX MATCHALL "librte-[^ ,]+" dpdk_drivers "${dpdk_drivers}")
+list(JOIN dpdk_drivers ", " dpdk_drivers)
 set(setup_tools "jq, passwd")
 set(CPACK_DEBIAN_ANANTACTL_PACKAGE_DEPENDS passwd)
 set(CPACK_DEBIAN_ANANTA-MANAGER_PACKAGE_DEPENDS "${setup_tools}")
