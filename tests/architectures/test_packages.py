@@ -38,7 +38,30 @@ class Packages(unittest.TestCase):
         for name, package in self.packages("arm64").items():
             self.assertEqual(self.field(package, "Architecture"), "arm64")
             ours, theirs = (set(re.findall(r"(?:^|, )([^ ,]+)", self.field(one, "Depends"))) for one in (package, self.packages("amd64")[name]))
-            self.assertEqual(ours, theirs, name)
+            self.assertEqual({one for one in ours ^ theirs if not one.startswith(("librte-net-", "librte-mempool-"))}, set(), name)
+
+    def test_the_native_packages_depend_on_the_drivers_of_their_own_dpdk(self):
+        for architecture in BUILDS:
+            for name in ("ananta-mux", "ananta-agent"):
+                depends = self.field(self.packages(architecture)[name], "Depends")
+                abi = re.search(r"librte-eal(\d+)", depends)[1]
+                self.assertNotIn("librte-meta", depends)
+                for driver in ("mempool-ring", "net-tap", "net-af-xdp", "net-ixgbe"):
+                    self.assertIn(f"librte-{driver}{abi}", depends)
+
+    def test_the_portable_programs_start_from_their_own_files_and_have_their_notices(self):
+        for architecture, machine in zip(BUILDS, ("x86_64", "aarch64")):
+            root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+            package = self.packages(architecture)["ananta-portable"]
+            cross.run("dpkg-deb", "--extract", package, root)
+            for program in set(PROGRAMS) - {"ananta-kubernetes"}:
+                runner = ["chroot", root, program] if machine == "x86_64" else ["qemu-aarch64", "-L", root, root / "usr/bin" / program]
+                cross.run("unshare", "--net", *runner, "--version")
+            self.assertEqual(cross.run("rpm", f"--dbpath={root}/rpm", "-qp", "--queryformat=%{ARCH}", *package.parent.glob("*.rpm")), machine)
+            notices = root / "usr/share/doc/ananta-portable/libraries"
+            bundled = set(re.findall(r"^Package: (?!ananta)(.+)", (notices / "versions").read_text(encoding="utf-8"), re.M))
+            self.assertLess({"libc6", "libxdp1"}, bundled)
+            self.assertEqual({path.stem for path in notices.glob("*.copyright")}, bundled)
 
     def test_each_linked_archive_has_its_notice_and_its_version(self):
         n_checked = 0

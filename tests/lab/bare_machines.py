@@ -31,9 +31,8 @@ import sys
 import tempfile
 
 from harness import PREFIX
-from machine import BUILD, ENVIRONMENT, System, package_of, run
+from machine import BUILD, ENVIRONMENT, PACKAGES, System, package_of, run
 
-PACKAGES = ("ananta", "ananta-agent", "ananta-gateway", "ananta-manager", "ananta-mux", "anantactl")
 ROOT = os.environ.get("ANANTA_ROOT")
 POOL, POOL6 = "192.0.2.240/28", "2001:db8::f0/124"
 MAX_SERVERS = 9
@@ -113,7 +112,7 @@ class Server(System, Node):
         self.delete()
 
     def install(self, *names, build=BUILD):
-        """Installs these packages of a build. Without names it installs what the README does."""
+        """Installs these packages of a build. Without names it installs all that a server needs."""
         if ROOT and not names:
             return self.run("sh", "-c", "cd /var/packages && apt install --yes ./*.deb", timeout_s=900)
         files = [shutil.copy(package_of(build, name), self.path("/tmp")) for name in names or PACKAGES]

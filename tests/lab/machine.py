@@ -13,6 +13,8 @@ from harness import REPOSITORY, TOOLS
 
 BUILD = os.path.dirname(os.environ.get("ANANTA_BIN", f"{REPOSITORY}/build/release/bin"))
 SERVICES = {"mgr": ("ananta-manager", "manager"), "mux": ("ananta-mux", "mux"), "host": ("ananta-agent", "agent")}
+PACKAGES = ("ananta", "ananta-agent", "ananta-gateway", "ananta-manager", "ananta-mux", "anantactl")
+PORTABLE = "ananta-portable"
 PATHS = {  # of the installed examples
     "manager": {"data_dir": "/var/lib/ananta/manager"},
     "mux": {"state_dir": "/var/lib/ananta/mux"},
@@ -40,11 +42,28 @@ def kernel_state(namespace):
     return sorted(run(["ip", "netns", "exec", namespace, "sh", "-c", script]).stdout.splitlines())
 
 
+def package_directory():
+    directory = tempfile.mkdtemp(prefix="ananta-package-")
+    atexit.register(shutil.rmtree, directory)
+    return directory
+
+
+@functools.cache
+def portable_packages(build, *options):
+    """Runs deploy/portable, and returns the directory with its results."""
+    directory = package_directory()
+    for name in PACKAGES:
+        shutil.copy(package_of(build, name), directory)
+    run([f"{REPOSITORY}/deploy/portable", *options, directory], timeout_s=900)
+    return pathlib.Path(directory, "portable")
+
+
 @functools.cache
 def package_of(build, name):
     """Packs in a hurry: without compression, and without the dependencies on libraries, which this machine has."""
-    directory = tempfile.mkdtemp(prefix="ananta-package-")
-    atexit.register(shutil.rmtree, directory)
+    if name == PORTABLE:
+        return str(next(portable_packages(build, "--quick").glob("*.deb")))
+    directory = package_directory()
     subprocess.run(["cpack", "--config", f"{build}/CPackConfig.cmake", "-B", directory, "-D", f"CPACK_COMPONENTS_ALL={name}",
                     "-D", "CPACK_DEBIAN_PACKAGE_SHLIBDEPS=OFF", "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"],
                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)

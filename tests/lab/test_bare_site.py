@@ -14,7 +14,7 @@ import unittest
 from bare_machines import PACKAGES, POOL, ROOT, Segment
 from classes import in_ci, long_tier
 from harness import TOOLS, eventually
-from machine import kernel_state
+from machine import PORTABLE, kernel_state
 
 CONNECTIONS = 1000
 VIP6 = "2001:db8::f0"
@@ -109,7 +109,11 @@ class BareSite(unittest.TestCase):
             raise
 
     def add_server(self):
-        server = self.segment.add_server()
+        """Unless the system brings its packages, the second machine gets the portable one."""
+        is_portable = len(self.servers) == 1 and not ROOT
+        server = self.segment.add_server(installs=not is_portable)
+        if is_portable:
+            server.install(PORTABLE)
         self.before[server.name] = kernel_state(server.namespace)
         if ROOT:
             self.assertFalse(os.path.exists(server.path("/usr/sbin/bird")), "a site without BGP needs no BIRD")

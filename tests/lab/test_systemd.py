@@ -12,7 +12,7 @@ import unittest.mock
 
 from classes import long_tier
 from harness import REPOSITORY, Labs, LabTest, dip, document, endpoint, eventually
-from machine import BUILD, Machine, kernel_state
+from machine import BUILD, PORTABLE, Machine, kernel_state
 from test_hardening import EXPOSURE_MAX
 from scripts import build as build_release
 
@@ -238,6 +238,17 @@ class Systemd(Machines, LabTest):
         self.assert_unit_is_good(machine)
         self.assertEqual(machine.show("DevicePolicy", "ProtectKernelTunables"), {"DevicePolicy": "auto", "ProtectKernelTunables": "no"})
         self.assertIn("cap_sys_rawio", machine.show("AmbientCapabilities")["AmbientCapabilities"])
+
+    def test_a_mux_of_the_portable_package_brings_what_af_xdp_needs_and_uses_the_bird_of_the_system(self):
+        self.apply(endpoint(VMS))
+        machine = self.boot("mux1", uplink={"interface": "eth0", "driver": "af_xdp"})
+        machine.install_package(name=PORTABLE)
+        machine.run("sh", "-ec", "rm -r /usr/lib/*-linux-gnu/bpf /usr/lib/*-linux-gnu/dpdk")
+        self.start(machine)
+        start_bird(machine)
+        self.lab.wait_announced(self.vip)
+        self.assert_answers(self.lab.http(self.vip, 100), VMS)
+        self.assert_unit_is_good(machine)
 
     def test_the_unit_for_metrics_serves_them(self):
         machine = Machine(self.lab, "mgr1", paths={"data_dir": "/srv/unused"})

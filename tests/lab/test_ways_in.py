@@ -12,11 +12,11 @@ import shutil
 import tempfile
 import unittest
 
-from bare_machines import PACKAGES, POOL, Segment
+from bare_machines import POOL, Segment
 from classes import long_tier
 from guide import Command, Reader, blocks, commands_of, on_terminal, read
 from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
-from machine import BUILD, ENVIRONMENT, System, package_of
+from machine import BUILD, ENVIRONMENT, PORTABLE, System, package_of
 from test_routed_links import Site as RoutedSite
 
 VIP = "203.0.113.10"
@@ -94,7 +94,7 @@ class FewServers(unittest.TestCase):
     def install(self, page):
         install, *overview = page.take("apt install").script.splitlines()
         for server in self.segment.servers:
-            copy_packages(server, *PACKAGES)
+            copy_packages(server, PORTABLE)
             server.run("sh", "-ec", f"cd /root; {install}")
         later = [command.script for command in page.commands] + ["anantactl join 192.0.2.11:7400 --token TOKEN"]
         self.assertEqual([line for line in overview if line.partition("#")[0].strip() not in later], [], "the overview has the commands of the sections")

@@ -21,7 +21,7 @@ PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0",
         "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines",
         "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
-        "packages", "distributions", "architectures", "defects"]
+        "packages", "portable", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -58,6 +58,7 @@ COMMANDS = {
     "lint": (".ci/check-lint", CALCULATES, []),
     "lint-all": (".ci/check-lint --all", CALCULATES, []),
     "packages": ("tests/distributions --packages", ALONE, PROGRAMS),
+    "portable": ("tests/distributions --portable", ALONE, PROGRAMS),
     "distributions": ("tests/distributions", ALONE, []),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
