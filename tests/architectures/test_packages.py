@@ -15,6 +15,7 @@ from harness import REPOSITORY
 
 BUILDS = {"amd64": ("release", "packages", "/"), "arm64": ("arm64", "packages-arm64", cross.SYSROOT)}
 PROGRAMS = ("anantactl", "ananta-agent", "ananta-gateway", "ananta-kubernetes", "ananta-manager", "ananta-mux")
+MAY_DIFFER = ("librte-net-", "librte-mempool-", "libbsd")  # drivers, and a second source of closefrom, which the linkers rank differently
 EMPTY_ARCHIVES = re.compile(r"/lib(dl|pthread|rt)\.a$")  # of the C library
 
 
@@ -38,7 +39,7 @@ class Packages(unittest.TestCase):
         for name, package in self.packages("arm64").items():
             self.assertEqual(self.field(package, "Architecture"), "arm64")
             ours, theirs = (set(re.findall(r"(?:^|, )([^ ,]+)", self.field(one, "Depends"))) for one in (package, self.packages("amd64")[name]))
-            self.assertEqual({one for one in ours ^ theirs if not one.startswith(("librte-net-", "librte-mempool-"))}, set(), name)
+            self.assertEqual({one for one in ours ^ theirs if not one.startswith(MAY_DIFFER)}, set(), name)
 
     def test_the_native_packages_depend_on_the_drivers_of_their_own_dpdk(self):
         for architecture in BUILDS:
