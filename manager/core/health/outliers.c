@@ -9,6 +9,7 @@
 
 #define SECOND_US 1000000ull
 #define SUSPICION_US (5 * SECOND_US) // unless it is repeated
+#define SETTING_OUTDATED 2 // setting_of never returns it
 
 struct witness {
 	struct ip_addr dip;
@@ -75,11 +76,6 @@ static uint64_t setting_of(const struct store *store, const struct traffic_key *
 	return hash_bytes(attached->host, strlen(attached->host), facts) | 1;
 }
 
-static uint32_t count_eligible(const struct store *store, const struct traffic_key *key)
-{
-	return vip_health_of_endpoint(store, store_lookup_vip(store, &key->vip), endpoint_of(store, key)).n_fit;
-}
-
 static uint32_t weight_in(const struct generation *g, const struct ip_addr *dip)
 {
 	const struct maglev_member *m = sorted_lookup(dip, g->members, g->n_members, sizeof *m, ip_addr_compare_items);
@@ -122,6 +118,19 @@ static uint32_t find_of_vip(const struct outliers *o, const struct ip_addr *vip,
 	return end - *ret_first;
 }
 
+// Has the endpoint an eligible DIP that is not under suspicion?
+static bool has_serving_dip(const struct outliers *o, const struct outlier_facts *f, const struct traffic_key *key)
+{
+	const struct endpoint *e = endpoint_of(f->store, key);
+	uint32_t first;
+	uint32_t n_failing = 0;
+	const uint32_t n = find_of_vip(o, &key->vip, &first);
+	for (const struct outlier *x = o->items + first; x < o->items + first + n; x++)
+		n_failing += traffic_key_compare_endpoints(x, key) == 0 && mono_is_before(f->now, x->suspected_until) &&
+		             store_lookup_unhealthy(f->store, &x->key.dip, &key->vip, e) == NULL;
+	return vip_health_of_endpoint(f->store, store_lookup_vip(f->store, &key->vip), e).n_fit > n_failing;
+}
+
 // NULL: it cannot be ejected, or there is no room.
 static struct outlier *insert_outlier(struct outliers *o, const struct store *store, const struct traffic_key *key)
 {
@@ -154,6 +163,17 @@ void outliers_suspect(struct outliers *o, const struct store *store, const struc
 	x->cause = cause;
 	x->is_forgeable = cause == FINDING_NO_RETURN || (f->has_ever_served && !f->hits_served_client);
 	x->suspected_until = mono_add_us(now, SUSPICION_US);
+}
+
+void outliers_on_health(struct outliers *o, const char *host, const struct health_report *report)
+{
+	for (uint32_t i = 0; !report->is_whole && i < report->n; i++) {
+		const struct probe_result *r = &report->items[i];
+		struct outlier *x =
+			lookup_outlier(o, &(struct traffic_key){ r->vip, r->dip, r->port, r->protocol, TRAFFIC_OF_ENDPOINT });
+		if (x != NULL && strcmp(x->host, host) == 0)
+			x->setting = SETTING_OUTDATED;
+	}
 }
 
 bool outliers_is_ejected(const struct outliers *o, const struct traffic_key *key)
@@ -235,9 +255,9 @@ static void hear_suspect(struct outliers *o, struct outlier *x, const struct out
 	x->window_s = sample->unserved_s < in_service_s ? sample->unserved_s : in_service_s;
 	if (x->weight == 0 || sample->n_failed < DIP_SAMPLE_FAILURES || sample->age_s >= x->window_s)
 		return;
-	if (!is_proven) {
+	if (!is_proven || sample->n_failed < endpoint_of(f->store, key)->eject_after) {
 		ask_witnesses(x, f->store, h, actions);
-	} else if (count_eligible(f->store, key) > 1) {
+	} else if (has_serving_dip(o, f, key)) {
 		x->ejected_until = mono_add_us(f->now, OUTLIERS_EJECTION_S * SECOND_US << x->n_doublings);
 		x->n_doublings += x->n_doublings < OUTLIERS_DOUBLINGS;
 		o->n_ejections++;
@@ -286,8 +306,7 @@ static bool step_outlier(struct outliers *o, struct outlier *x, const struct out
 	const struct traffic_key *key = &x->key;
 	const bool is_unchanged = x->setting == setting_of(f->store, key);
 	if (x->is_ejected) {
-		const bool stays_out =
-			is_unchanged && mono_is_before(f->now, x->ejected_until) && count_eligible(f->store, key) > 0;
+		const bool stays_out = is_unchanged && mono_is_before(f->now, x->ejected_until) && has_serving_dip(o, f, key);
 		// The health view forgets the verdict when the agent reconnects.
 		if (!stays_out || store_lookup_unhealthy(f->store, &key->dip, &key->vip, endpoint_of(f->store, key)) == NULL)
 			set_ejected(o, x, stays_out, actions);

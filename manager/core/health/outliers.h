@@ -9,7 +9,8 @@
 // explain it. The proof must be stronger for failures that forged SYNs cause at a working DIP: incomplete handshakes,
 // and those of unknown clients, which its firewall may keep out.
 //
-// An ejection ends early if no other DIP is left, or if the DIP's part of the configuration changes.
+// An ejection ends early if no other DIP serves, if the DIP's part of the configuration changes, or if its agent
+// comes to a verdict itself. So a rolling restart of a service does not leave its backends out.
 // Nothing is replicated but the marks, which a new leader drops (health_view.h).
 // Pure. All 0 is empty. Beyond OUTLIERS_MAX, or OUTLIERS_PER_VIP, further DIPs keep their share.
 #pragma once
@@ -59,6 +60,9 @@ void outliers_fini(struct outliers *o); // leaves it empty
 // Makes a suspect if all clients of the DIP fail. Repeat it for as long as the agent's report holds.
 void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_failure *f,
                       enum finding_cause cause, struct mono_time now);
+
+// Takes an agent's own results.
+void outliers_on_health(struct outliers *o, const char *host, const struct health_report *report);
 
 bool outliers_is_ejected(const struct outliers *o, const struct traffic_key *key);
 

@@ -78,6 +78,7 @@ static void on_snat_ask(struct node *node, struct message *m)
 
 static void on_health(struct node *node, struct message *m)
 {
+	traffic_service_on_health(node, &m->health);
 	health_service_on_report(node, &m->health);
 }
 

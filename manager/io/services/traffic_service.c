@@ -70,6 +70,11 @@ static void carry_out_actions(struct server *s)
 	}
 }
 
+void traffic_service_on_health(struct node *node, const struct health_report *report)
+{
+	outliers_on_health(&node->server->traffic->judge.outliers, node->name, report);
+}
+
 void traffic_service_on_sample(struct node *node, struct message *m)
 {
 	struct server *s = node->server;

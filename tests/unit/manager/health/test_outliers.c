@@ -66,7 +66,9 @@ static void report(struct probe_result result)
 
 static void set_probe(uint32_t i, bool is_healthy)
 {
-	report((struct probe_result){ key_of(i).dip, key_of(i).vip, TRAFFIC_TCP, 80, is_healthy, .cause = "probe" });
+	struct probe_result result = { key_of(i).dip, key_of(i).vip, TRAFFIC_TCP, 80, is_healthy, .cause = "probe" };
+	outliers_on_health(&w.judge.outliers, "host1", &(struct health_report){ .n = 1, .items = &result });
+	report(result);
 }
 
 static void reconnect(void)
@@ -270,19 +272,27 @@ START_TEST(an_ejection_ends_at_once_for_the_last_dip_and_after_a_repair)
 	}
 }
 
-START_TEST(an_ejection_and_a_probe_do_not_end_each_others_verdict)
+START_TEST(a_rolling_restart_without_a_probe_does_not_leave_only_failing_dips)
+{
+	begin(WEB(""));
+	w.dips[0].outcome = TRAFFIC_REFUSED;
+	ck_assert_uint_le(seconds_until(true), 5);
+	w.dips[0].outcome = TRAFFIC_COMPLETED;
+	w.dips[1].outcome = w.dips[2].outcome = TRAFFIC_REFUSED;
+	ck_assert_uint_le(seconds_until(false), 2);
+	end();
+}
+
+START_TEST(an_ejection_outlasts_a_reconnection_and_gives_way_to_a_probe_that_fails)
 {
 	begin(WEB("probe=0"));
 	w.dips[0].outcome = TRAFFIC_REFUSED;
 	(void)seconds_until(true);
-	set_probe(0, true);
-	tick_leader();
-	ck_assert(is_out(0));
 	reconnect();
 	pass(1);
 	ck_assert(is_out(0));
 	set_probe(0, false);
-	pass(2 * OUTLIERS_EJECTION_S);
+	pass(2);
 	ck_assert(is_out(0));
 	set_probe(0, true);
 	tick_leader();
@@ -325,4 +335,5 @@ SUITE_MAIN("outliers", a_dip_that_fails_all_clients_is_out_in_seconds_with_or_wi
            new_clients_that_have_only_just_failed_make_no_finding,
            nothing_is_ejected_if_all_fail_or_for_a_limit_or_against_the_document,
            an_ejection_ends_at_once_for_the_last_dip_and_after_a_repair,
-           an_ejection_and_a_probe_do_not_end_each_others_verdict, suspects_end_at_their_limits)
+           a_rolling_restart_without_a_probe_does_not_leave_only_failing_dips,
+           an_ejection_outlasts_a_reconnection_and_gives_way_to_a_probe_that_fails, suspects_end_at_their_limits)
