@@ -15,6 +15,7 @@ struct session_past {
 	bool was_up;
 	uint64_t grace_until_ms; // of a peer that was added to others
 	uint64_t hint_until_ms;
+	uint64_t bfd_grace_until_ms; // BFD may come up later than the BGP session
 };
 
 struct session_watch {
@@ -77,7 +78,7 @@ static void tell_session(struct session_watch *w, uint32_t i)
 		node_trouble_begin(w->parts.troubles, TROUBLE_BGP_DOWN, object, "%s", explain(w, i, why));
 	if (s->bfd != BFD_DOWN)
 		node_trouble_end(w->parts.troubles, TROUBLE_BFD_DOWN, object);
-	else if (is_judged)
+	else if (is_judged && uv_now(w->loop) >= w->past[i].bfd_grace_until_ms)
 		node_trouble_begin(w->parts.troubles, TROUBLE_BFD_DOWN, object,
 		                   "no BFD packet comes from it, so a failure is noticed only after the hold time");
 }
@@ -132,6 +133,10 @@ static struct session_past extend_past(const struct session_watch *w, uint32_t k
 	if (k < w->n)
 		past = w->past[k];
 	past.was_up |= s->is_up;
+	if (s->bfd == BFD_UP)
+		past.bfd_grace_until_ms = 0;
+	else if (s->is_up && (k == w->n || !w->sessions[k].is_up))
+		past.bfd_grace_until_ms = now_ms + SESSION_WATCH_GRACE_MS;
 	if (strncmp(s->state, "Open", 4) == 0)
 		past.hint_until_ms = now_ms + SESSION_WATCH_HINT_MS;
 	else if (s->is_up || strstr(s->error, "refused") != NULL)

@@ -18,6 +18,7 @@ def packets(caller, nodes):
 
 class Status(ApiTest):
     def test_each_caller_sees_its_own_faults_and_traffic(self):
+        eventually(lambda: (muxes := self.operator.get("/v1/status")["muxes"])["bgp_sessions_up"] == muxes["bgp_sessions"], "a restarted mux has its sessions")
         owner, other = self.tenant(), self.tenant("other")
         self.apply(endpoint(["vm1-1"]))
         self.lab.apply(document(self.vip6, endpoint([], family=6), tenant="other"))
@@ -28,7 +29,6 @@ class Status(ApiTest):
                 self.assertEqual((overview["verdict"], overview["vips"]["healthy"], overview["vips"]["down"]), (verdict, healthy, down))
                 self.assertEqual(overview["findings"], status["findings"])
                 self.assertEqual([finding["link"] for finding in status["findings"]], [{"kind": "vip", "name": self.vip6}] * down)
-        eventually(lambda: (muxes := self.operator.get("/v1/status")["muxes"])["bgp_sessions_up"] == muxes["bgp_sessions"], "a restarted mux has its sessions")
         ours, printed = self.operator.get("/v1/status").json, self.lab.ask("status", check=False)
         del ours["vips"]["advice"], printed["vips"]["advice"]  # it has an age
         self.assertEqual(ours, printed)

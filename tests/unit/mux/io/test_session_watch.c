@@ -208,6 +208,20 @@ START_TEST(a_peer_that_is_added_has_some_seconds_to_come)
 }
 END_TEST
 
-SUITE_MAIN("session watch", the_hint_of_the_furthest_attempt_is_kept_for_a_while,
-           a_peer_that_is_added_has_some_seconds_to_come, a_session_that_was_up_is_missed_at_once_and_back_when_it_is,
-           a_bird_that_ends_or_hangs_is_missed, what_was_never_up_has_some_seconds_to_come)
+START_TEST(bfd_has_some_seconds_to_follow_its_bgp_session)
+{
+	set_up(BGP_WRITTEN);
+	const uint64_t began_ms = uv_now(&w.loop);
+	start_bird(PEER("1", "Established") "0000 \n1020-bfd1:\n 10.9.0.1 veb Down 09:11:36.013 1.000 0.000\n0000 \n");
+	RUN_UNTIL(find("bfd-down", "router 10.9.0.1") != NULL);
+	ck_assert_uint_ge(uv_now(&w.loop) - began_ms, SESSION_WATCH_GRACE_MS);
+	ck_assert_uint_eq(w.troubles.list.n, 1);
+	end_bird();
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("session watch", bfd_has_some_seconds_to_follow_its_bgp_session,
+           the_hint_of_the_furthest_attempt_is_kept_for_a_while, a_peer_that_is_added_has_some_seconds_to_come,
+           a_session_that_was_up_is_missed_at_once_and_back_when_it_is, a_bird_that_ends_or_hangs_is_missed,
+           what_was_never_up_has_some_seconds_to_come)
