@@ -32,7 +32,7 @@ for port in sys.argv[2:]:
 # One datagram from each of 30 ports; prints who answered, or "nobody".
 ASK = """
 import socket, sys
-for _ in range(30):
+for _ in range(int(sys.argv[3])):
     s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.settimeout(0.3); s.connect((sys.argv[1], int(sys.argv[2]))); s.send(b'?')
     try:
         print(s.recv(99).split()[0].decode())
@@ -101,8 +101,8 @@ class EndpointTest(LabTest):
     def call(self, *ports, node="client1"):
         return self.lab.exec(node, "python3", "-c", CALL, self.vip, *ports).stdout.splitlines()
 
-    def ask(self, port, node="client1"):
-        return set(self.lab.exec(node, "python3", "-c", ASK, self.vip, port).stdout.split())
+    def ask(self, port, node="client1", count=30):
+        return set(self.lab.exec(node, "python3", "-c", ASK, self.vip, port, count).stdout.split())
 
 
 class Ports(EndpointTest):
@@ -207,9 +207,11 @@ class Load(EndpointTest):
 
     def test_a_udp_server_that_has_ended_gets_no_new_clients_for_a_while(self):
         self.lab.serve(VMS[0], "udp-echo", 5354, VMS[0])
-        self.apply_vip(endpoint(VMS[:2], port=53, dip_port=5354, protocol="udp"))
+        self.apply_vip(endpoint(VMS[1:2], port=53, dip_port=5354, protocol="udp"))  # alone it is no outlier, so the agent must act
         for node in ("client1", "vm3-1", "vm3-2"):
-            self.ask(53, node)
+            self.ask(53, node, count=1)
+        eventually(lambda: "port unreachable" in self.lab.anantactl("vip", "show", self.vip).stdout, "the agent's verdict")
+        self.apply_vip(endpoint(VMS[:2], port=53, dip_port=5354, protocol="udp"))
         eventually(lambda: self.ask(53) == {VMS[0]}, "new clients come to the server that runs", deadline_s=15)
         self.assertIn("port unreachable", self.lab.anantactl("vip", "show", self.vip).stdout)
         self.lab.serve(VMS[1], "udp-echo", 5354, VMS[1])

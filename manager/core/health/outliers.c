@@ -5,6 +5,7 @@
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/packet/headers.h"
 #include "manager/core/state/vip_health.h"
 
 #define SECOND_US 1000000ull
@@ -191,6 +192,13 @@ static void add_query(struct outlier_actions *actions, const char *host, struct 
 	memcpy(a->host, host, NAME_BYTES);
 }
 
+static const char *cause_of(const struct outlier *x)
+{
+	if (x->cause == FINDING_REFUSED && x->key.protocol == IP_PROTO_UDP)
+		return "it answers with port unreachable, while other DIPs serve their clients";
+	return causes[x->cause];
+}
+
 static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, struct outlier_actions *actions)
 {
 	struct outlier_action *a = &actions->items[actions->n++];
@@ -201,7 +209,7 @@ static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, 
 		                                       .is_healthy = !is_ejected,
 		                                       .is_outlier = true } };
 	memcpy(a->host, x->host, NAME_BYTES);
-	(void)text_copy(a->verdict.cause, sizeof a->verdict.cause, causes[x->cause]);
+	(void)text_copy(a->verdict.cause, sizeof a->verdict.cause, cause_of(x));
 	o->n_ejected = o->n_ejected - x->is_ejected + is_ejected;
 	x->is_ejected = is_ejected;
 }

@@ -33,27 +33,32 @@ static int drop_drains(struct cluster_state *s, const struct ip_addr *dip, const
 	return drop_drain(s, &key, p);
 }
 
-// What a probe said does not hold without it, nor the other way round.
-static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *dip, const char *endpoint, bool had_probe,
-                          struct progress *p)
+static bool is_judged_alike(const struct endpoint *a, const struct endpoint *b)
+{
+	return (a->probe.type == PROBE_NONE) == (b->probe.type == PROBE_NONE) &&
+	       endpoint_is_watched(a) == endpoint_is_watched(b);
+}
+
+// A verdict ends with the check that gave it, since nothing else would withdraw it.
+static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *dip, const char *endpoint,
+                          const struct endpoint *old, struct progress *p)
 {
 	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
 	(void)text_copy(key.name, sizeof key.name, endpoint);
 	const struct endpoint *e = marks_lookup_endpoint(&s->store, &key);
-	return e != NULL && (e->probe.type != PROBE_NONE) == had_probe ? 0 : drop(s, &key, p);
+	return e != NULL && is_judged_alike(e, old) ? 0 : drop(s, &key, p);
 }
 
 static int drop_of_endpoint(struct cluster_state *s, const char *vip, const struct ip_addr *addr,
                             const struct endpoint *e, struct progress *p)
 {
 	char key[NAME_BYTES];
-	const bool has_probe = e->probe.type != PROBE_NONE;
 	const bool has_marks = s->store.unhealthy.n > 0 && endpoint_has_health(e, s->store.schema);
 	endpoint_key_format(addr, e->protocol, e->port, key);
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		if (s->store.drains.n > 0 && drop_drains(s, &e->dips[i].dip, vip, p) != 0)
 			return ERR_NO_MEMORY;
-		if (has_marks && drop_unhealthy(s, &e->dips[i].dip, key, has_probe, p) != 0)
+		if (has_marks && drop_unhealthy(s, &e->dips[i].dip, key, e, p) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;

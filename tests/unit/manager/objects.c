@@ -138,6 +138,9 @@ static void parse_endpoint(struct words *w, const char *name, struct vip_config 
 		e.probe.expect_min = e.probe.expect_max = 0;
 		e.probe.port = (uint16_t)probed;
 	}
+	uint64_t eject_after;
+	if (take_option(w, "eject", &eject_after))
+		e.eject_after = (uint8_t)eject_after;
 	uint64_t slow_start_s;
 	if (take_option(w, "slow", &slow_start_s))
 		e.slow_start_s = (uint32_t)slow_start_s;

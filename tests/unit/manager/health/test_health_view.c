@@ -601,7 +601,25 @@ START_TEST(refusals_count_without_a_probe_and_neither_outlives_a_change_to_the_o
 }
 END_TEST
 
-SUITE_MAIN("health_view", a_host_that_says_more_than_there_is_room_for_takes_no_room_from_others,
+START_TEST(an_ejection_ends_when_the_agent_stops_watching_the_endpoint)
+{
+	struct probe_result ejected = result_of("11", "web", "down");
+	ejected.is_passive = true;
+	begin();
+	change_state("schema 14");
+	change_state("vip 203.0.113.10 shop web tcp 80 eject=5 10.1.1.11:1 10.1.1.12:1");
+	const struct health_report whole = { .is_whole = true, .n = 1, .items = &ejected };
+	ck_assert_int_eq(health_view_on_report(&view, "host1", &whole), 0);
+	ck_assert_str_eq(propose(8, false), "+11 web refused");
+	change_state("vip 203.0.113.10 shop web tcp 80 10.1.1.11:1 10.1.1.12:1");
+	ck_assert_str_eq(propose(8, false), "");
+	ck_assert_uint_eq(state.store.unhealthy.n, 0);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("health_view", an_ejection_ends_when_the_agent_stops_watching_the_endpoint,
+           a_host_that_says_more_than_there_is_room_for_takes_no_room_from_others,
            ports_of_vms_are_marked_likewise_from_a_schema_on, what_an_agent_reports_becomes_marks_and_they_go_again,
            a_whole_report_brings_the_host_in_line_and_back,
            the_word_of_a_host_counts_for_the_dips_that_are_attached_there,
