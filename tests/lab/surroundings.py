@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 from harness import HERE, TOOLS, topology
-from promises import LONG, SHORT, TRAFFIC, UDP
+from promises import LONG, SHORT, UDP
 
 STATUS = "status"  # the promise that `status` reports a fault exactly when clients fail
 SERVERS = ("server1", "server2", "server3")
