@@ -48,6 +48,12 @@ static json_t *make_endpoint(const struct vip_config *vip, const struct endpoint
 	return endpoint;
 }
 
+// The history may list an endpoint only to tell the muxes that it is down.
+static bool has_generations(const struct endpoint_history *h, const struct endpoint *e)
+{
+	return h != NULL && !(h->is_down && generations_are_plain(h, e));
+}
+
 static json_t *make_endpoints(const struct store *state, const struct vip_config *vip)
 {
 	json_t *list = json_array();
@@ -55,7 +61,7 @@ static json_t *make_endpoints(const struct store *state, const struct vip_config
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
-		if (h != NULL)
+		if (has_generations(h, e))
 			json_array_append_new(list, make_endpoint(vip, e, h));
 	}
 	return list;
@@ -282,7 +288,7 @@ json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_conf
 	                 protocol_name(e->protocol), "port", e->port, "ports", endpoint_ports_format(e, ports), "n_dips",
 	                 (int)e->n_dips, "probe", e->probe.type != PROBE_NONE ? make_probe(&e->probe) : NULL, "verdict",
 	                 state->has_cluster ? make_verdict(state, vip, e) : NULL, "generations",
-	                 h != NULL ? sum_generations(vip, h) : NULL, "dips");
+	                 has_generations(h, e) ? sum_generations(vip, h) : NULL, "dips");
 }
 
 uint32_t vip_status_count_down(const struct store *state, const struct vip_config *vip)

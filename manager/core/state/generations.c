@@ -479,12 +479,9 @@ static int next_endpoints(const struct store *store, const struct vip_config *vi
 	return code;
 }
 
-// Of an endpoint that is not listed all is known by its configuration.
-static bool is_plain(const struct endpoint_history *h, const struct endpoint *config)
+bool generations_are_plain(const struct endpoint_history *h, const struct endpoint *config)
 {
-	if (h->n_generations == 0)
-		return true;
-	if (h->n_merged > 0 || h->is_down)
+	if (h->n_merged > 0)
 		return false;
 	return h->n_generations == 1 && !h->is_refusing && h->n_starts == 0 && !h->generations[0].is_by_client &&
 	       is_all_of(&h->generations[0], config);
@@ -496,7 +493,7 @@ static void leave_out_plain(const struct vip_config *vip, struct vip_history *h)
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		struct endpoint_history *e = &h->endpoints[i];
 		const struct endpoint *config = vip_config_lookup_endpoint(vip, e->protocol, e->port);
-		if (is_plain(e, config))
+		if (e->n_generations == 0 || (!e->is_down && generations_are_plain(e, config)))
 			endpoint_fini(e);
 		else
 			h->endpoints[n++] = *e;

@@ -69,6 +69,9 @@ NODISCARD int generations_next(const struct store *store, const struct vip_confi
                                const struct generations_before *before, uint64_t now_ms,
                                struct vip_history **ret_history, struct endpoint_verdict *ret_verdicts);
 
+// Does the endpoint's configuration say all that its generations do?
+bool generations_are_plain(const struct endpoint_history *h, const struct endpoint *config);
+
 // Says, for a warning or an event, which bound may cost the VIP connections within drain_s; NULL: none. `h` may be NULL.
 // `nodes_schema` is the one that all muxes and agents know.
 const char *generations_find_bound(const struct vip_history *h, uint32_t schema, uint32_t nodes_schema);
