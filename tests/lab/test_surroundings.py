@@ -98,6 +98,7 @@ class Surroundings(unittest.TestCase):
             assert all(self.lab.ask("mux", "show", server)["counters"]["segment_vips_unserved"] == 0 for server in self.backends)
             holders = {vip: re.search(r"segment: (\w+) answers", self.lab.anantactl("vip", "show", vip).stdout)[1] for vip, _ in self.clients.targets}
             assert set(holders.values()) <= set(self.backends), holders
+            assert holders == {vip: self.find_holder(vip) or name for vip, name in holders.items()}, "the router has not followed"
             return holders
 
         if self.site.serve_field == "holder":
@@ -108,7 +109,7 @@ class Surroundings(unittest.TestCase):
 
     def find_holder(self, vip):
         known = self.lab.exec("router1", "ip", "neighbour", "show", vip).stdout
-        return next(server for server in SERVERS if self.site.mac(server) in known)
+        return next((server for server in SERVERS if self.site.mac(server) in known), None)
 
     # --- the events
 

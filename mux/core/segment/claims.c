@@ -200,7 +200,7 @@ static void end_conflict(struct claim *claim, struct mono_time now)
 static bool needs_assertion(const struct claim *claim, enum claim_frame frame, bool is_rival, struct mono_time now)
 {
 	if (frame == CLAIM_ANNOUNCEMENT)
-		return is_rival && claim->hold == HOLD_FULL;
+		return (is_rival || claim->stays_at_holder) && claim->hold == HOLD_FULL;
 	return frame == CLAIM_YIELDED_PROBE && claim->is_announced && !is_on_probation(claim, now);
 }
 

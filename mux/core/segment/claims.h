@@ -16,6 +16,7 @@
 //
 // A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the neighbors back from a mux
 // that cannot receive. It also tells a mux that has yielded after its restart that the VIP was ours first.
+// A VIP that stays at its holder is asserted against any mux, since connections that begin elsewhere may be lost.
 // Pure; one owner. Memory: 88 bytes a slot (mux/core/tables/vip_slots.h).
 #pragma once
 

@@ -112,6 +112,22 @@ START_TEST(a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
 	}
 }
 
-SUITE_MAIN("ranking", each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit,
+// Two muxes that learn of one change in different order may both take the VIP for a moment.
+START_TEST(the_holder_corrects_a_late_announcement_of_another_mux)
+{
+	struct lan *l = create_site(2);
+	const uint32_t holder = holder_after(l, 500); // between two steps of the tenures
+	struct lan_mux *other = &l->muxes[1 - holder];
+	other->segment->claims.items[0].hold = HOLD_FULL;
+	other->segment->claims.items[0].announce_at = other->segment->claims.due = other->due = l->now;
+	lan_run(l, 2);
+	ck_assert_int_eq(l->cache[0], 1 - holder);
+	other->segment->claims.items[0].hold = HOLD_NONE;
+	ck_assert_uint_eq(holder_after(l, 2 * CLAIM_PAUSE_US / 1000), holder);
+	lan_destroy(l);
+}
+
+SUITE_MAIN("ranking", the_holder_corrects_a_late_announcement_of_another_mux,
+           each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit,
            beside_an_older_mux_all_rank_as_it_does, a_vip_returns_after_a_restart_but_not_after_a_loss,
            a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
