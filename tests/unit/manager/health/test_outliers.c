@@ -291,9 +291,11 @@ START_TEST(an_ejection_outlasts_a_reconnection_and_gives_way_to_a_probe_that_fai
 	reconnect();
 	pass(1);
 	ck_assert(is_out(0));
+	const uint64_t version = w.state.store.version;
 	set_probe(0, false);
 	pass(2);
 	ck_assert(is_out(0));
+	ck_assert_uint_eq(w.state.store.version, version); // it was not back in between
 	set_probe(0, true);
 	tick_leader();
 	ck_assert(!is_out(0));
