@@ -164,6 +164,20 @@ static void update_hosts(struct avoidance *a, struct mono_time now)
 	}
 }
 
+static void expire_holder_vips(struct avoidance *a, struct mono_time now)
+{
+	for (uint32_t i = a->avoided.holder_vips.n; i-- > 0;) {
+		struct holder_vip *held = keyed_array_at(&a->avoided.holder_vips, i);
+		const struct ip_addr vip = held->vip;
+		if (!held->is_spread)
+			continue;
+		if (held->until_us == 0)
+			held->until_us = now.us + AVOIDANCE_STANDS_IN_US;
+		if (held->until_us <= now.us && keyed_array_put(&a->due_vips, &vip) != NULL)
+			keyed_array_remove(&a->avoided.holder_vips, &vip);
+	}
+}
+
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
                     struct mono_time now)
 {
@@ -174,6 +188,7 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 	if (paths->hosts.n <= PATH_PROBES_FEW_HOSTS && store->settings.host_gone_ms > 0)
 		note_awaited(a, store, paths, now);
 	update_hosts(a, now);
+	expire_holder_vips(a, now);
 	if (now.us >= a->reports_expire_us)
 		expire_reports(a, now);
 	return a->is_stale || a->due_vips.n > 0;
@@ -197,17 +212,20 @@ static const uint8_t *reach_of(const struct avoidance *a, const struct dip_info 
 // If memory is short, a VIP's table follows a move of its DIP only with the next change of the VIP.
 static void follow_holder_vips(struct avoidance *a, const struct store *store, const struct tables_change *change)
 {
-	if (change->is_all)
-		keyed_array_fini(&a->avoided.holder_vips);
 	for (uint32_t i = 0; i < (change->is_all ? store->vips.n : change->n_vips); i++) {
 		const struct vip_config *vip = change->is_all ? store_vip(store, i) : store_lookup_vip(store, &change->vips[i]);
 		if (vip != NULL && vip->stays_at_holder)
 			(void)keyed_array_put(&a->avoided.holder_vips, &vip->vip);
-		else if (!change->is_all)
-			keyed_array_remove(&a->avoided.holder_vips, &change->vips[i]);
 	}
-	for (uint32_t i = 0; (change->has_hosts || change->dips.n > 0) && i < a->avoided.holder_vips.n; i++)
-		(void)keyed_array_put(&a->due_vips, keyed_array_at(&a->avoided.holder_vips, i));
+	for (uint32_t i = 0; i < a->avoided.holder_vips.n; i++) {
+		struct holder_vip *held = keyed_array_at(&a->avoided.holder_vips, i);
+		const struct vip_config *vip = store_lookup_vip(store, &held->vip);
+		held->is_spread = vip == NULL || !vip->stays_at_holder;
+		if (!held->is_spread)
+			held->until_us = 0;
+		if (change->has_hosts || change->dips.n > 0)
+			(void)keyed_array_put(&a->due_vips, &held->vip);
+	}
 }
 
 void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active)

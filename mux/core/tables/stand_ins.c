@@ -127,9 +127,14 @@ static const struct ip_addr *next_dip(const struct view *v, struct dip_walk *w)
 	return v->history != NULL ? endpoint_history_next_dip(v->history, &w->history) : NULL;
 }
 
+static bool has_flows_at_holders(const struct stand_in_source *from)
+{
+	return from->stays_at_holder || keyed_array_lookup(&from->avoided->holder_vips, from->vip) != NULL;
+}
+
 static bool is_concerned(const struct view *v)
 {
-	if (v->from->stays_at_holder)
+	if (has_flows_at_holders(v->from))
 		return true;
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(v, &w)) != NULL;)
@@ -167,7 +172,7 @@ static bool may_be_unsettled(const struct stand_in_source *from)
 {
 	if (from->avoided == NULL || from->config->n_dips == 0)
 		return false;
-	return from->stays_at_holder || from->avoided->dips.n + from->avoided->reports.n > 0;
+	return has_flows_at_holders(from) || from->avoided->dips.n + from->avoided->reports.n > 0;
 }
 
 static bool is_active_holder(const struct stand_in_source *from)
@@ -185,7 +190,7 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 		return 0;
 	v.may_avoid = all_know_stand_ins(&v);
 	uint64_t f = from->avoided->has_leader + 2u * from->stays_at_holder + 4u * is_active_holder(from);
-	bool is_unsettled = from->stays_at_holder;
+	bool is_unsettled = has_flows_at_holders(from);
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
 		const struct backend b = backend_of(&v, dip);
@@ -210,7 +215,9 @@ static enum shortfall assess_endpoint(const struct stand_in_source *from, bool *
 		const struct backend b = backend_of(&v, dip);
 		if (order_of(&b) < order_of(&best))
 			best = b;
-		*awaits_agent |= keyed_array_lookup(&from->avoided->dips, dip) != NULL && is_local(from, dip);
+		// Without tunnels, the leader also writes a server off while its own mux restarts.
+		const bool is_unreached = keyed_array_lookup(&from->avoided->dips, dip) != NULL || is_written_off(&v, dip);
+		*awaits_agent |= is_unreached && is_local(from, dip);
 	}
 	if (best.is_remote || best.rank > RANK_SPARE)
 		return SHORTFALL_TOTAL;

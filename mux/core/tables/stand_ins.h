@@ -51,6 +51,8 @@ struct backend_report {
 struct holder_vip {
 	struct ip_addr vip;
 	bool is_active; // this mux has held it for so long that no former holder will get it back
+	bool is_spread; // again. Its flows are still where they began, so agents must search until they have pinned them
+	uint64_t until_us; // of one that is_spread; 0: the next step sets it
 };
 
 // What a mux knows beyond its store. mux/core/hosts/avoidance.h keeps it up to date.
@@ -85,7 +87,7 @@ enum shortfall { SHORTFALL_NONE, SHORTFALL_PARTIAL, SHORTFALL_TOTAL };
 struct vip_service {
 	uint8_t shortfall; // enum shortfall
 	bool stays_at_holder;
-	bool awaits_agent; // the agent of the mux's own server does not answer, and may only be restarting
+	bool awaits_agent; // the agent of the mux's own server counts as unreachable, perhaps only because of a restart
 };
 
 struct vip_service stand_ins_assess(const struct store *store, const struct avoided *avoided,

@@ -568,6 +568,28 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	end();
 }
 
+START_TEST(agents_keep_searching_for_a_while_after_a_vip_is_spread_again)
+{
+	begin();
+	stay_at_holder();
+	fixture_put_vip(w.mux, test_letters_vip(VIP, "a b c"));
+	avoidance_on_change(&w.avoidance, &w.mux->store, &(struct tables_change){ .is_all = true });
+	pass_ms(AVOIDANCE_STANDS_IN_US / 1000 - 1000);
+	ck_assert_str_eq(receivers(), "abc");
+	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
+	pass_ms(2000);
+	ck_assert(send_from(1, TCP_ACK).mark == 0 && w.avoidance.avoided.holder_vips.n == 0);
+	end();
+}
+
+START_TEST(a_holder_that_no_other_mux_has_reached_has_not_failed)
+{
+	begin_with(IP_PROTO_TCP, "a b c, b c; ; a");
+	stay_at_holder();
+	ck_assert(service().shortfall != SHORTFALL_NONE && service().awaits_agent);
+	end();
+}
+
 START_TEST(only_tcp_connections_stay_with_a_former_holder)
 {
 	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
@@ -633,4 +655,6 @@ SUITE_MAIN("avoidance", a_lost_host_gets_no_new_connections_after_one_and_a_half
            a_client_that_reuses_its_port_leaves_the_stand_in_which_cannot_call_it_back,
            the_burst_path_chooses_and_marks_as_the_scalar_path_does,
            a_holder_uses_other_servers_only_while_its_own_cannot_serve, only_tcp_connections_stay_with_a_former_holder,
-           a_vm_that_moves_to_the_holder_gets_its_share, a_mux_that_reaches_no_eligible_backend_falls_short)
+           a_holder_that_no_other_mux_has_reached_has_not_failed,
+           agents_keep_searching_for_a_while_after_a_vip_is_spread_again, a_vm_that_moves_to_the_holder_gets_its_share,
+           a_mux_that_reaches_no_eligible_backend_falls_short)
