@@ -291,6 +291,7 @@ START_TEST(an_ejection_outlasts_a_reconnection_and_gives_way_to_a_probe_that_fai
 	reconnect();
 	pass(1);
 	ck_assert(is_out(0));
+	pass(1); // the whole report has been dealt with
 	const uint64_t version = w.state.store.version;
 	set_probe(0, false);
 	pass(2);
