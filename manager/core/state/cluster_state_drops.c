@@ -33,7 +33,7 @@ static int drop_drains(struct cluster_state *s, const struct ip_addr *dip, const
 	return drop_drain(s, &key, p);
 }
 
-static bool is_judged_alike(const struct endpoint *a, const struct endpoint *b)
+static bool has_same_check(const struct endpoint *a, const struct endpoint *b)
 {
 	return (a->probe.type == PROBE_NONE) == (b->probe.type == PROBE_NONE) &&
 	       endpoint_is_watched(a) == endpoint_is_watched(b);
@@ -46,7 +46,7 @@ static int drop_unhealthy(struct cluster_state *s, const struct ip_addr *dip, co
 	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
 	(void)text_copy(key.name, sizeof key.name, endpoint);
 	const struct endpoint *e = marks_lookup_endpoint(&s->store, &key);
-	return e != NULL && is_judged_alike(e, old) ? 0 : drop(s, &key, p);
+	return e != NULL && has_same_check(e, old) ? 0 : drop(s, &key, p);
 }
 
 static int drop_of_endpoint(struct cluster_state *s, const char *vip, const struct ip_addr *addr,
