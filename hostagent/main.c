@@ -10,6 +10,7 @@
 #include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/card/card_probe.h"
 #include "common/io/clock.h"
+#include "common/io/link_local.h"
 #include "common/io/log.h"
 #include "common/io/pages.h"
 #include "common/io/program.h"
@@ -136,6 +137,8 @@ static int start(struct program *p, struct error *err)
 	p->handles = addr_handles_create();
 	if (p->handles == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the names of addresses");
+	if (!p->config.has_probe_address)
+		p->config.probe_address = link_local_choose(LINK_LOCAL_PROBES, p->config.node.tap);
 	int code = state_dir_open(&p->dir, p->config.state_dir, err);
 	if (code == 0)
 		state_dir_warn_of_disk(&p->dir);

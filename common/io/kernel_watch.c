@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/io/clock.h"
 #include "common/io/kernel_repair.h"
+#include "common/io/link_local.h"
 #include "common/io/log.h"
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
@@ -35,6 +36,7 @@ struct kernel_watch {
 	uint32_t machine_index; // of the kernel's end of SHARED_MACHINE_PORT; 0: there is none
 	bool routes_need_check;
 	bool uplink_needs_check;
+	bool link_locals_need_check;
 	uint64_t n_repairs;
 	struct repair_pace pace;
 	struct pass pass;
@@ -134,6 +136,9 @@ static bool check_slice(struct kernel_watch *w)
 			return false;
 		check_link(w, claim);
 	}
+	if (w->link_locals_need_check && link_local_collides())
+		(void)raise(SIGTERM);
+	w->link_locals_need_check = false;
 	if (w->uplink_needs_check)
 		check_shared_uplink(w);
 	if (w->routes_need_check)
@@ -229,6 +234,10 @@ static void on_notice(const struct netlink_notice *n, void *user)
 		mark_link(w, kernel_claims_lookup(n->link_index));
 	if (n->kind == NOTICE_LINK_DOWN || (n->kind == NOTICE_ROUTE_GONE && n->table == NETLINK_TABLE_MAIN))
 		mark_link(w, kernel_claims_lookup(w->tap_index)); // another's route may have stood in the place of ours
+	if (n->table == 0 && kernel_claims_lookup(n->link_index) == NULL && link_local_may_collide()) {
+		w->link_locals_need_check = true;
+		schedule(w);
+	}
 	if (w->parts.shared_uplink != NULL && concerns_shared_uplink(w, n)) {
 		w->uplink_needs_check = true;
 		schedule(w);
@@ -339,6 +348,7 @@ int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
 	if (parts->shared_uplink != NULL && parts->sample_uplink != NULL)
 		uv_timer_start(&w->sample_due, on_sample_due, KERNEL_POLL_MS, 0);
 	w->uplink_needs_check = parts->shared_uplink != NULL;
+	w->link_locals_need_check = link_local_may_collide();
 	uv_poll_start(&w->poll, UV_READABLE, on_readable);
 	schedule(w);
 	*ret_watch = w;

@@ -82,6 +82,7 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 		json_reader_fail(
 			r, "proxy_arp",
 			"needs one segment: leave it out, since BGP announces the DIPs on routed \"links\", or use a bond");
+	c->has_probe_address = json_reader_has(r, "probe_address");
 	read_probe_address(&c->node, r, false, &c->probe_address);
 	read_probe_address(&c->node, r, true, &c->probe_address6);
 	c->max_vms = (uint16_t)max_vms;

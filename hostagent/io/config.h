@@ -28,6 +28,7 @@ struct agent_file_config {
 	bool proxy_arp;
 	bool proxies_members; // a shared uplink has neither that nor BGP, so it answers ARP and ND for members alone
 	struct ip_addr probe_address; // IPv4: what probes of VMs come from
+	bool has_probe_address; // the file names it, so the agent must not choose another
 	struct ip_addr probe_address6; // likewise of DIPs of IPv6
 	struct bgp_file_config bgp;
 	struct routes_config routes; // with `bgp`

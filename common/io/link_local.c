@@ -1,0 +1,111 @@
+#include "common/io/link_local.h"
+
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <netpacket/packet.h>
+#include <string.h>
+
+#include "common/base/text.h"
+#include "common/io/log.h"
+#include "common/io/netlink.h"
+
+enum { USUAL = 1, SUBSTITUTE = 203, ALL_LINK_LOCAL = 0xffff0000 };
+
+static const char *holders[LINK_LOCAL_END]; // the agent's interfaces that have a usual address
+
+static struct ip_addr address_of(uint8_t subnet, enum link_local_use use)
+{
+	return (struct ip_addr){ { [10] = 0xff, 0xff, 169, 254, subnet, (uint8_t)use } };
+}
+
+static uint32_t ip4_of(const struct sockaddr *addr)
+{
+	return addr != NULL ? ((const struct sockaddr_in *)(const void *)addr)->sin_addr.s_addr : 0;
+}
+
+// No interface has the gateway of Calico's pods, since the node answers for it by proxy ARP.
+static bool is_of_calico(const struct ifaddrs *a)
+{
+	const struct sockaddr_ll *link = (const void *)a->ifa_addr;
+	return strncmp(a->ifa_name, "cali", 4) == 0 || strstr(a->ifa_name, ".cali") != NULL ||
+	       memcmp(link->sll_addr, "\xee\xee\xee\xee\xee\xee", 6) == 0;
+}
+
+// The subnet 169.254.0.0/16 says nothing about its addresses, but a smaller one was planned by somebody.
+static bool uses_address(const struct ifaddrs *a, enum link_local_use use)
+{
+	const struct ip_addr usual = address_of(USUAL, use);
+	const uint32_t wanted = ip_addr_to_v4(&usual);
+	if (a->ifa_addr->sa_family == AF_PACKET)
+		return use == LINK_LOCAL_PROBES && is_of_calico(a);
+	if (a->ifa_addr->sa_family != AF_INET)
+		return false;
+	const uint32_t mask = ntohl(ip4_of(a->ifa_netmask)) > ALL_LINK_LOCAL ? ip4_of(a->ifa_netmask) : UINT32_MAX;
+	return ((ip4_of(a->ifa_addr) ^ wanted) & mask) == 0 || ip4_of(a->ifa_dstaddr) == wanted;
+}
+
+// Writes the interface of the other software into IF_NAMESIZE bytes.
+static bool find_user(const struct ifaddrs *all, enum link_local_use use, const char *own, char *ret_interface)
+{
+	for (const struct ifaddrs *a = all; a != NULL; a = a->ifa_next)
+		if (a->ifa_addr != NULL && strcmp(a->ifa_name, own) != 0 && uses_address(a, use))
+			return text_copy(ret_interface, IF_NAMESIZE, a->ifa_name);
+	return false;
+}
+
+// The veth of the stand-in outlives the process, and so does its route.
+static void remove_usual_route(enum link_local_use use, const char *interface)
+{
+	struct netlink *nl;
+	const struct netlink_route route = { .dst = { address_of(USUAL, use), 32 },
+		                                 .link_index = if_nametoindex(interface),
+		                                 .table = NETLINK_TABLE_MAIN,
+		                                 .protocol = NETLINK_PROTOCOL_STATIC };
+	if (route.link_index == 0 || netlink_open(&nl, NULL) != 0)
+		return;
+	(void)!netlink_change_routes(nl, NULL, 0, &route, 1, NULL);
+	netlink_close(nl);
+}
+
+struct ip_addr link_local_choose(enum link_local_use use, const char *interface)
+{
+	char user[IF_NAMESIZE];
+	struct ifaddrs *all = NULL;
+	const bool is_used = getifaddrs(&all) == 0 && find_user(all, use, interface, user);
+	freeifaddrs(all);
+	holders[use] = is_used ? NULL : interface;
+	if (!is_used)
+		return address_of(USUAL, use);
+	log_info("address-avoided",
+	         "interface=%s text=\"other software uses 169.254.%d.%d, so the agent takes 169.254.%d.%d\"", user, USUAL,
+	         use, SUBSTITUTE, use);
+	remove_usual_route(use, interface);
+	return address_of(SUBSTITUTE, use);
+}
+
+bool link_local_may_collide(void)
+{
+	return holders[LINK_LOCAL_PROBES] != NULL || holders[LINK_LOCAL_STAND_IN] != NULL;
+}
+
+bool link_local_collides(void)
+{
+	char user[IF_NAMESIZE];
+	struct ifaddrs *all;
+	bool collides = false;
+	if (getifaddrs(&all) != 0)
+		return false;
+	for (enum link_local_use use = LINK_LOCAL_PROBES; use < LINK_LOCAL_END; use++) {
+		if (holders[use] == NULL || !find_user(all, use, holders[use], user))
+			continue;
+		log_warn("address-collides",
+		         "interface=%s text=\"other software uses 169.254.%d.%d; the agent stops, and takes another address at "
+		         "its next start\"",
+		         user, USUAL, use);
+		holders[use] = NULL;
+		collides = true;
+	}
+	freeifaddrs(all);
+	return collides;
+}
