@@ -37,23 +37,28 @@ static void change_clsact(struct netlink *nl, uint32_t link_index, uint16_t type
 	(void)netlink_transact(nl, nlh, NULL, NULL);
 }
 
-static int on_any(const struct nlmsghdr *nlh, void *data)
+static int note_priority(const struct nlmsghdr *nlh, void *data)
 {
-	*(bool *)data = true;
+	uint32_t *last = data;
+	const uint32_t priority = ((const struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_info >> 16;
+	*last = priority > *last ? priority : *last;
 	return MNL_CB_OK;
+}
+
+uint32_t netlink_last_filter(struct netlink *nl, uint32_t link_index, bool is_egress)
+{
+	char buf[NETLINK_REQUEST_BYTES];
+	uint32_t last = 0;
+	struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_GETTFILTER, NLM_F_DUMP, link_index);
+	((struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_parent =
+		TC_H_MAKE(TC_H_CLSACT, is_egress ? TC_H_MIN_EGRESS : TC_H_MIN_INGRESS);
+	return netlink_transact(nl, nlh, note_priority, &last) == 0 ? last : UINT32_MAX;
 }
 
 void netlink_remove_empty_clsact(struct netlink *nl, uint32_t link_index)
 {
-	char buf[NETLINK_REQUEST_BYTES];
-	for (uint32_t direction = TC_H_MIN_INGRESS; direction <= TC_H_MIN_EGRESS; direction++) {
-		bool has_filter = false;
-		struct nlmsghdr *nlh = begin_tc(nl, buf, RTM_GETTFILTER, NLM_F_DUMP, link_index);
-		((struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_parent = TC_H_MAKE(TC_H_CLSACT, direction);
-		if (netlink_transact(nl, nlh, on_any, &has_filter) != 0 || has_filter)
-			return;
-	}
-	change_clsact(nl, link_index, RTM_DELQDISC, 0);
+	if (netlink_last_filter(nl, link_index, false) == 0 && netlink_last_filter(nl, link_index, true) == 0)
+		change_clsact(nl, link_index, RTM_DELQDISC, 0);
 }
 
 // A filter of BPF, classic or by a program's descriptor, in one direction.

@@ -13,7 +13,6 @@ import subprocess
 import sys
 
 from harness import HERE, TOOLS, topology
-from promises import LONG, SHORT, UDP
 
 STATUS = "status"  # the promise that `status` reports a fault exactly when clients fail
 SERVERS = ("server1", "server2", "server3")
@@ -215,12 +214,13 @@ def real_wire(site):
         site.shell(server, f"ethtool -K eth0 gro on {tunnels}")
 
 
-def compile_translation(path, is_ingress, old, new):
+def compile_translation(path, is_ingress, old, new, **more):
+    """`more` are further macros of translate.bpf.c."""
     def words(address):
         packed = ipaddress.ip_address(address).packed
         return ",".join(f"{word}u" for word in struct.unpack(f"={len(packed) // 4}I", packed))
 
-    names = {"IS_INGRESS": int(is_ingress), "FROM4": words(old[0]), "TO4": words(new[0]), "FROM6": words(old[1]), "TO6": words(new[1])}
+    names = {"IS_INGRESS": int(is_ingress), "FROM4": words(old[0]), "TO4": words(new[0]), "FROM6": words(old[1]), "TO6": words(new[1]), **more}
     headers = subprocess.run(["gcc", "-print-multiarch"], capture_output=True, text=True, check=True).stdout.strip()
     subprocess.run(["clang", "-O2", "-target", "bpf", f"-I/usr/include/{headers}", *(f"-D{name}={value}" for name, value in names.items()),
                     "-c", f"{TOOLS}/translate.bpf.c", "-o", path], check=True)
@@ -294,6 +294,4 @@ class Fault:
         return set(self.rows) <= set(rows) and not set(self.unless) & set(rows)
 
 
-FAULTS = (
-    Fault("the plugin restores replies behind the agent's filter, so the agent never sees a flow being answered", (plugin,), (SHORT, LONG, UDP)),
-)
+FAULTS = ()

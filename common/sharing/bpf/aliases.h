@@ -1,0 +1,160 @@
+// Replies that a network plugin translates behind the agent's filter (docs/internals/shared-uplinks.md).
+//
+// Such a reply still has a pod's address and port as its source, which we call the alias of the delivered connection.
+// The filter gives it the delivered source, so that the cache and the agent treat it like any other reply. If they leave
+// that source as it is, the reply gets its alias back, and the plugin translates it as usual.
+//
+// Only the client's end links a first reply to a delivery. For TCP, the sequence numbers confirm that link.
+#pragma once
+
+#include "common/sharing/bpf/serve.h"
+
+enum { ALIAS_SYN_BYTES = 1500, ALIAS_WINDOW = 1 << 20 };
+
+struct alias_map {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 1);
+	__uint(key_size, sizeof(struct shared_tuple));
+	__uint(value_size, sizeof(struct shared_alias));
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__array(values, struct alias_map);
+} aliases SEC(".maps");
+
+// NULL: no other software follows the agent's filter.
+static __always_inline void *alias_table(void)
+{
+	return bpf_map_lookup_elem(&aliases, &(__u32){ 0 });
+}
+
+// Makes `t` the key of an entry for the same client.
+static __always_inline const struct shared_tuple *alias_key(struct shared_tuple *t, enum shared_alias_kind kind,
+                                                            struct shared_addr addr, __be16 port)
+{
+	t->protocol = (__u8)t->protocol | kind;
+	t->local = addr;
+	t->local_port = port;
+	return t;
+}
+
+static __always_inline bool can_have_alias(const struct packet *p, bool is_reply, struct shared_tuple *t)
+{
+	return (p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP) && (!is_reply || p->fragment == WHOLE) &&
+	       tuple_of(p, is_reply, t);
+}
+
+__noinline int aliases_on_delivered(struct __sk_buff *skb, const struct packet *p)
+{
+	struct shared_tuple t;
+	void *table = alias_table();
+	if (table == NULL || p == NULL || !can_have_alias(p, false, &t))
+		return 0;
+	struct shared_alias delivery = { .addr = t.local, .port = t.local_port };
+	delivery.has_seq =
+		p->protocol == IPPROTO_TCP && LOAD(skb, p->l4_off + offsetof(struct segment, seq), &delivery.seq);
+	struct shared_alias *last = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
+	if (last != NULL && last->port == delivery.port && addr_equal(&last->addr, &delivery.addr))
+		*last = delivery;
+	else
+		bpf_map_update_elem(table, &t, &delivery, BPF_ANY);
+	return 0;
+}
+
+// Returns the other name of the packet's source. A pair counts only while each of its entries names the other.
+static __always_inline const struct shared_alias *find_pair(void *table, struct shared_tuple *t, const struct packet *p,
+                                                            enum shared_alias_kind kind)
+{
+	const struct shared_alias *there = bpf_map_lookup_elem(table, alias_key(t, kind, p->src, p->l4.src_port));
+	if (there == NULL)
+		return NULL;
+	const enum shared_alias_kind other = kind == ALIAS_POD ? ALIAS_DELIVERED : ALIAS_POD;
+	const struct shared_alias *back = bpf_map_lookup_elem(table, alias_key(t, other, there->addr, there->port));
+	return back != NULL && back->port == p->l4.src_port && addr_equal(&back->addr, &p->src) ? there : NULL;
+}
+
+// A mistake about a packet that was delivered to a VIP changes no packet. Other guesses are limited to pods.
+static __always_inline bool answers(const struct __sk_buff *skb, const struct packet *p, const struct segment *s,
+                                    const struct shared_alias *delivery)
+{
+	const __u32 n_acked = bpf_ntohl(s->ack) - bpf_ntohl(delivery->seq);
+	if ((s->flags & SYN) != 0)
+		return (s->flags & ACK) != 0 && delivery->has_seq && n_acked - 1 <= ALIAS_SYN_BYTES;
+	if (has(&vips, &p->src) || (delivery->has_seq && n_acked + ALIAS_WINDOW > 2 * ALIAS_WINDOW))
+		return false;
+	return has(&vips, &delivery->addr) || (skb->ingress_ifindex != 0 && !is_own(&p->src));
+}
+
+// Finds the delivered source of a reply, and learns it from the client's last delivery if necessary.
+__noinline int aliases_resolve(struct __sk_buff *skb, const struct packet *p, struct shared_alias *ret_source)
+{
+	struct shared_tuple t;
+	struct segment s = { 0 };
+	void *table = alias_table();
+	if (table == NULL || p == NULL || ret_source == NULL || !can_have_alias(p, true, &t) ||
+	    (p->protocol == IPPROTO_TCP && !LOAD(skb, p->l4_off, &s)))
+		return false;
+	if ((s.flags & SYN) != 0)
+		bpf_map_delete_elem(table, alias_key(&t, ALIAS_POD, p->src, p->l4.src_port));
+	const struct shared_alias *source = find_pair(table, &t, p, ALIAS_POD);
+	if (source != NULL) {
+		*ret_source = *source;
+		return true;
+	}
+	source = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
+	if (source == NULL || !answers(skb, p, &s, source))
+		return false;
+	*ret_source = *source;
+	const struct shared_alias pod = { .addr = p->src, .port = p->l4.src_port, .link = skb->ifindex };
+	bpf_map_delete_elem(table, &t); // a delivery explains only one new alias
+	bpf_map_update_elem(table, alias_key(&t, ALIAS_DELIVERED, ret_source->addr, ret_source->port), &pod, BPF_ANY);
+	bpf_map_update_elem(table, alias_key(&t, ALIAS_POD, pod.addr, pod.port), ret_source, BPF_ANY);
+	return true;
+}
+
+// For a packet that flows_on_sent does not know. True: it is a reply all the same, and now has the delivered source.
+__noinline int aliases_remove(struct __sk_buff *skb, struct packet *p)
+{
+	struct shared_alias source = { 0 };
+	if (p == NULL || !aliases_resolve(skb, p, &source))
+		return false;
+	const struct shared_addr pod = p->src;
+	const __be16 pod_port = p->l4.src_port;
+	p->src = source.addr;
+	p->l4.src_port = source.port;
+	const bool is_ours = flows_on_sent(skb, p);
+	p->src = pod;
+	p->l4.src_port = pod_port;
+	if (is_ours)
+		translate(skb, p, &source.addr, source.port | (__u32)p->l4.dst_port << 16, true);
+	return is_ours;
+}
+
+// For a reply that leaves the cache or the agent. True: it has its alias again.
+__noinline int aliases_put_back(struct __sk_buff *skb, struct packet *p)
+{
+	struct shared_tuple t;
+	void *table = alias_table();
+	if (table == NULL || p == NULL || !parse_frame(skb, p) || !can_have_alias(p, true, &t))
+		return false;
+	const struct shared_alias *pod = find_pair(table, &t, p, ALIAS_DELIVERED);
+	if (pod == NULL || pod->link != skb->ifindex) // the plugin may be missing on another interface
+		return false;
+	t.local = pod->addr;
+	translate(skb, p, &t.local, pod->port | (__u32)p->l4.dst_port << 16, true);
+	return true;
+}
+
+// A reply has come with the delivered source, so any alias belongs to an earlier connection or backend.
+__noinline int aliases_forget(const struct packet *p)
+{
+	struct shared_tuple t;
+	void *table = alias_table();
+	if (table != NULL && p != NULL && can_have_alias(p, true, &t) &&
+	    bpf_map_lookup_elem(table, alias_key(&t, ALIAS_DELIVERED, t.local, t.local_port)) != NULL)
+		bpf_map_delete_elem(table, &t);
+	return 0;
+}
