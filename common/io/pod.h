@@ -13,7 +13,11 @@
 
 #define POD_SITE_MARK "cluster-site" // in /etc/ananta: the ID of the site that this node has last belonged to
 
-// Does this process run beside `ananta-kubernetes site`?
+// All nodes share this operator. Its certificate is replaced daily, so its access tokens may outlast that.
+#define POD_SITE_OPERATOR "kubernetes"
+#define POD_SITE_TOKEN_DAYS 365
+
+// Does this process belong to a site that runs in a Kubernetes cluster?
 static inline bool pod_is_of_site(void)
 {
 	return getenv("ANANTA_SITE_POD") != NULL;

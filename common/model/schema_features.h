@@ -83,6 +83,7 @@ enum feature_gate {
 	X(TOKEN_LIMITS, SCHEMA_STAYS, 0, WAITS, "read-only tokens, rotation of tokens, and join tokens over HTTP", \
 	  "read-only tokens, rotation, and join tokens over HTTP: all managers must support them") \
 	X(FREED_POLICIES, SCHEMA_SEAMS, 0, WAITS, "the tenant and groups of a libvirt domain that is defined again", NULL) \
+	X(CERTIFICATE_CUTOFF, SCHEMA_SEAMS, 0, WAITS, "ending the certificates of a Kubernetes node that has left", NULL) \
 	X(SIGN_ON, SCHEMA_STAYS, 0, WAITS, "sign-on", "all managers must support sign-on") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \
 	  "access tokens and gateways: all managers must support them")

@@ -6,6 +6,8 @@
 // A thief may have renewed the stolen certificate, so a revocation covers the identity and not a serial number. After an admission,
 // every certificate that was valid before the revocation stays refused, except the one that the operator has named. That exception is
 // needed because authorities date their certificates back.
+//
+// An admission with a later `revoked_ms` is a cut-off. It refuses the earlier certificates, but keeps the access tokens.
 #pragma once
 
 #include "common/model/fields.h"

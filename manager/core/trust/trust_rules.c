@@ -42,6 +42,15 @@ static int complete_revocation(const struct store *s, const struct standing *old
 	return check_room(&s->standings, old == NULL, LIMIT_STANDINGS, "revoked and removed identities", err);
 }
 
+static int check_cutoff(const struct store *s, const struct standing *old, const struct standing *next, uint64_t now_ms,
+                        struct error *err)
+{
+	if (!identity_is_client(next->who.role) || next->revoked_ms > now_ms ||
+	    (old != NULL && old->state != STANDING_ADMITTED))
+		return error_set(err, ERR_INVALID, "a cut-off needs an admitted client, and a time that has passed");
+	return check_room(&s->standings, old == NULL, LIMIT_STANDINGS, "revoked and removed identities", err);
+}
+
 static int check_standing(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
 {
 	char who[IDENTITY_TEXT_BYTES];
@@ -57,6 +66,9 @@ static int check_standing(const struct store *s, struct change *c, uint64_t now_
 		return complete_revocation(s, old, next, now_ms, err);
 	if (next->state != STANDING_ADMITTED)
 		return error_set(err, ERR_INVALID, "state: a node is removed by `host remove` or `mux remove`");
+	if (feature_is_enabled(FEATURE_CERTIFICATE_CUTOFF, s->schema) &&
+	    next->revoked_ms > (old != NULL ? old->revoked_ms : 0))
+		return check_cutoff(s, old, next, now_ms, err);
 	if (old == NULL)
 		return error_set(err, ERR_NOT_FOUND, "%s was neither revoked nor removed", identity_format(&next->who, who));
 	if (next->admitted[0] == '\0')

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/io/pod.h"
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/tls/token_text.h"
@@ -128,10 +129,17 @@ static void send_gateways(struct peer *p, uint64_t request_id)
 
 // ---- changes ----
 
+static uint64_t end_of_rights_s(const struct peer *p)
+{
+	static const struct identity of_nodes = { .role = IDENTITY_OPERATOR, .name = POD_SITE_OPERATOR };
+	const bool is_renewed = pod_is_of_site() && identity_equal(&p->certificate.identity, &of_nodes);
+	return p->certificate.until_s + (is_renewed ? POD_SITE_TOKEN_DAYS * 86400ull : 0);
+}
+
 static struct access_creator creator_of(const struct peer *p)
 {
 	const struct access_token *own = token_of(p);
-	return (struct access_creator){ p->who, own, own != NULL ? own->expires_ms : p->certificate.until_s * 1000 };
+	return (struct access_creator){ p->who, own, own != NULL ? own->expires_ms : end_of_rights_s(p) * 1000 };
 }
 
 static int draft_creation(struct peer *p, const struct access_request *r, struct change_list *changes,

@@ -302,6 +302,27 @@ static void model_end(struct model *m, uint32_t i, bool by_grant)
 	}
 }
 
+START_TEST(a_cutoff_ends_earlier_certificates_but_no_token)
+{
+	begin();
+	ALLOWED(CREATE(certificate(ALICE), .name = "prometheus", .role = IDENTITY_VIEWER));
+	const struct identity who = certificate(ALICE).who;
+	struct change cutoff = standing_of(who, STANDING_ADMITTED);
+	cutoff.standing.revoked_ms = 1000;
+	ck_assert_int_eq(put("operator/bob", cutoff), ERR_NOT_FOUND); // as older replicas decide
+	ALLOWED(say("", "schema 14"));
+	cutoff.standing.revoked_ms = UINT64_MAX / 2;
+	ck_assert_int_eq(put("operator/bob", cutoff), ERR_INVALID);
+	for (cutoff.standing.revoked_ms = 1000; cutoff.standing.revoked_ms > 998; cutoff.standing.revoked_ms--) {
+		ALLOWED(put("operator/bob", cutoff)); // the earlier one changes nothing
+		const struct standing *status = store_lookup_standing(&state.store, &who);
+		ck_assert(standing_check(status, 1, "", NULL) == ERR_DENIED && standing_check(status, 2, "", NULL) == 0);
+	}
+	ck_assert(is_valid(made));
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(a_token_is_valid_exactly_while_all_its_grounds_have_held)
 {
 	for (uint64_t seed = 1; seed <= 20; seed++) {
@@ -427,5 +448,5 @@ SUITE_MAIN("access_rules", only_an_operator_names_a_person_and_all_that_follows_
            a_join_token_ends_with_the_access_token_that_created_it, only_an_operator_creates_tokens_with_other_rights,
            nothing_outlives_what_created_it, a_refused_command_keeps_the_tokens_that_it_would_end,
            tenants_leave_room_for_each_other_and_for_operators, only_operators_store_the_urls_of_gateways,
-           nothing_is_proposed_that_earlier_managers_cannot_read,
+           nothing_is_proposed_that_earlier_managers_cannot_read, a_cutoff_ends_earlier_certificates_but_no_token,
            a_token_is_valid_exactly_while_all_its_grounds_have_held)
