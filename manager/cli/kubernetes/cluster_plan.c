@@ -36,6 +36,18 @@ static void note_annotations(const struct preview_service *v, json_t *notes)
 	}
 }
 
+// An annotation of a load balancer that was replaced long ago can still request something.
+static void note_requests(const struct preview_service *v, json_t *notes)
+{
+	const json_t *annotations = json_object_get(json_object_get(v->object, "metadata"), "annotations");
+	for (enum kube_option option = KUBE_OPTION_POOL; option <= KUBE_OPTION_ADDRESSES; option++) {
+		const char *key = kube_annotation_in_force(annotations, v->before, option);
+		if (key != NULL)
+			json_array_append_new(notes, json_sprintf("Ananta follows the annotation %s, which requests %s", key,
+			                                          cli_shown(json_get_text(annotations, key))));
+	}
+}
+
 static json_t *explain_loss(const struct preview *p, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -87,6 +99,8 @@ static json_t *describe(const struct preview *p, const struct preview_service *v
 			json_array_append_new(notes, explain_loss(p, &in->addr));
 	}
 	const size_t n_lost = json_array_size(notes);
+	if (n_lost > 0)
+		note_requests(v, notes);
 	for (const struct ip_addr *addr = v->after.addrs; addr < v->after.addrs + v->after.n_addrs; addr++) {
 		if (!is_served_at(p, v, addr))
 			continue;
@@ -101,6 +115,12 @@ static json_t *describe(const struct preview *p, const struct preview_service *v
 		json_array_append_new(notes, json_sprintf("add %s to the controller's setting class", cli_shown(s->class)));
 	if (v->after.has_condition)
 		note_annotations(v, notes);
+	else if (s->class != NULL && !s->is_deleting && json_array_size(before) > 0)
+		json_array_append_new(
+			notes,
+			json_sprintf(
+				"if the load balancer that you replace serves the class %s, add that to the controller's setting class",
+				cli_shown(s->class)));
 	*is_harmed |= json_array_size(before) > 0 && (n_lost > 0 || has_problem);
 	const char *outcome = name_outcome(v, json_array_size(before), json_array_size(after), n_lost);
 	return json_pack("{s:s, s:s, s:s?, s:o, s:o, s:s?, s:s, s:s?, s:o}", "namespace", s->meta.namespace, "service",

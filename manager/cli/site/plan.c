@@ -224,6 +224,10 @@ static void plan_joiner_files(const struct site_facts *f, unsigned roles, struct
 	if (missing != 0)
 		site_plan_add(p, STEP_ENROL, missing, "create keys, and use the token to get certificates for: %s",
 		              join_roles_format(missing, names));
+	SITE_EACH_ROLE (role, f->is_pod && f->has_issuer ? roles & ~missing : 0)
+		if (f->roles[role].is_expired)
+			site_plan_add(p, STEP_CERTIFICATE, 1u << role, "create a key and a certificate in %s",
+			              site_roles[role].tls_dir);
 	SITE_EACH_ROLE (role, roles & (f->is_pod ? NODES : NODES | GATEWAY))
 		if (!f->roles[role].has_config)
 			site_plan_add(p, STEP_CONFIG, 1u << role, "write %s", site_roles[role].config);

@@ -220,6 +220,8 @@ static int remove_files(struct site_run *run, struct error *err)
 				WORDS(info->config, info->tls_dir, info->state_dir, role == JOIN_AGENT ? SITE_AGENT_DIR : NULL), err) !=
 		        0)
 			return err->code;
+		if (run->facts->is_pod) // as in system_remove
+			continue;
 		(void)rmdir(info->tls_dir);
 		if (info->state_dir != NULL)
 			(void)rmdir(info->state_dir);

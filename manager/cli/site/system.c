@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/child.h"
+#include "common/io/pod.h"
 
 enum { OUTPUT_BYTES = 1 << 20, ASK_MS = 20000, RUN_MS = 620000 }; // a mux may drain for 10 minutes when it stops
 
@@ -72,6 +73,9 @@ bool system_is_used(const char *path)
 
 static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *where)
 {
+	if (type == FTW_DP && where->level == 0 &&
+	    pod_is_of_site()) // other containers hide it behind a mount, which would end
+		return 0;
 	return remove(path) == 0 || (errno == EBUSY && where->level == 0) ? 0 : -1;
 }
 

@@ -1,5 +1,6 @@
 #include "manager/kubernetes/controller/config.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"
@@ -125,10 +126,23 @@ static void read_pool_rules(struct json_reader *r, struct kube_mapping_config *m
 	}
 }
 
+// It becomes a part of a URL.
+static void read_node_selector(struct json_reader *r, struct kube_config *c)
+{
+	if (!read_text(r, "node_selector", c->node_selector, sizeof c->node_selector))
+		return;
+	for (const char *at = c->node_selector; *at != '\0'; at++)
+		if (!isalnum((unsigned char)*at) && strchr("._-/=,", *at) == NULL)
+			json_reader_fail(r, "node_selector", "must be labels like \"zone=a,edge=true\"");
+}
+
 static void read_mapping(struct json_reader *r, struct kube_config *c)
 {
 	read_classes(r, c);
 	read_pool_rules(r, &c->mapping);
+	read_node_selector(r, c);
+	c->mapping.limits_egress = json_reader_has(r, "egress_namespaces");
+	json_reader_string_or(r, "egress_namespaces", c->mapping.egress_namespaces, sizeof c->mapping.egress_namespaces);
 	read_name(r, "network", c->mapping.network);
 	json_reader_bool_or(r, "default_class", &c->is_default_class);
 	c->mapping.max_nodes = read_number(r, "max_nodes", 1, LIMIT_DIPS_PER_ENDPOINT, KUBE_MAX_NODES_DEFAULT);

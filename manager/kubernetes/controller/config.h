@@ -9,6 +9,8 @@
 #include "manager/kubernetes/monitor/monitor.h"
 #include "manager/kubernetes/secret/secret.h"
 
+#define KUBE_SELECTOR_BYTES 512
+
 struct kube_config {
 	char join_dir[CREDENTIALS_DIR_BYTES]; // "": the next two apply
 	char tls_dir[CREDENTIALS_DIR_BYTES];
@@ -20,6 +22,7 @@ struct kube_config {
 	uint32_t lease_s;
 	uint32_t resync_s;
 	char class[KUBE_NAME_BYTES];
+	char node_selector[KUBE_SELECTOR_BYTES]; // "": all Nodes
 	bool is_default_class;
 	bool is_rebuilt;
 	struct http_listen listen;

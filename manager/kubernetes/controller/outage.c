@@ -1,8 +1,10 @@
 #include "manager/kubernetes/controller/outage.h"
 
 #include "common/io/log.h"
+#include "common/io/pod.h"
 
 #define TELL_US 1000000
+#define LONG_US 8000000 // longer than an election, and shorter than the Lease
 #define DOUBLINGS_MAX 3
 
 static bool is_unreachable(const struct error *err)
@@ -16,7 +18,9 @@ static void tell(struct outage *o, const struct error *err)
 	if (o->cause.code == 0 || is_unreachable(&o->cause) != is_unreachable(err))
 		o->cause = *err;
 	(void)text_format(text, sizeof text, "the controller cannot use Ananta's managers: %s", o->cause.text);
-	kube_sync_on_outage(o->context->sync, is_unreachable(err) ? "ManagersUnreachable" : "NoAccess", text);
+	// Muxes outside the cluster go on without managers. Inside it, they may have been lost together.
+	const bool concerns_all = pod_is_of_site() && mono_elapsed_us(o->began, kube_context_now(o->context)) >= LONG_US;
+	kube_sync_on_outage(o->context->sync, is_unreachable(err) ? "ManagersUnreachable" : "NoAccess", text, concerns_all);
 }
 
 struct mono_time outage_step(struct outage *o, const struct error *err)
@@ -26,8 +30,10 @@ struct mono_time outage_step(struct outage *o, const struct error *err)
 	if (err->code == 0)
 		return x->link != NULL ? mono_from_us(UINT64_MAX)
 		                       : mono_add_us(now, TELL_US); // the identity reports no failure
-	if (o->yields_at.us == 0)
+	if (o->yields_at.us == 0) {
+		o->began = now;
 		o->yields_at = mono_add_us(now, x->config.lease_s * 1000000ULL << o->n_doublings);
+	}
 	if (!mono_is_before(now, o->yields_at)) {
 		log_warn("lease-yielded", "text=\"%s\"", err->text);
 		o->n_doublings += o->n_doublings < DOUBLINGS_MAX;

@@ -56,6 +56,8 @@ static json_t *make_conditions(const struct kube_write *w, uint64_t now_ms)
 	const bool is_same = old->is_present && old->is_true == w->is_ready && old->since[0] != '\0';
 	utc_format(now_ms, now);
 	json_t *ready = make_condition(KUBE_CONDITION, w->is_ready, w->reason, w->message, is_same ? old->since : now);
+	if (w->is_unknown)
+		json_object_set_new(ready, "status", json_string("Unknown"));
 	if (!s->options.is_of_kube_vip || s->came_from_kube_vip)
 		return json_pack("[o]", ready);
 	const char *message = "Ananta follows this Service's annotations of kube-vip";
@@ -65,8 +67,11 @@ static json_t *make_conditions(const struct kube_write *w, uint64_t now_ms)
 json_t *service_json_patch(const struct kube_write *w, uint64_t now_ms)
 {
 	json_t *balancer = w->sets_ingress ? json_pack("{s:o}", "ingress", make_ingress(w)) : json_object();
-	return json_pack("{s:o, s:{s:o, s:o}}", "metadata", make_metadata(w), "status", "loadBalancer", balancer,
-	                 "conditions", make_conditions(w, now_ms));
+	json_t *metadata = make_metadata(w);
+	if (w->service->has_last_addrs && w->sets_ingress && w->n_addrs == w->service->n_families)
+		json_object_set_new(metadata, "annotations", json_pack("{s:n}", KUBE_LAST_ADDRESSES));
+	return json_pack("{s:o, s:{s:o, s:o}}", "metadata", metadata, "status", "loadBalancer", balancer, "conditions",
+	                 make_conditions(w, now_ms));
 }
 
 json_t *service_json_event(const struct kube_write *w, const char *instance, uint64_t now_ms)

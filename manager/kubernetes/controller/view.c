@@ -159,9 +159,11 @@ void kube_view_refresh(struct kube_view *v)
 int kube_view_init(struct kube_view *v, struct kube_context *x)
 {
 	*v = (struct kube_view){ .context = x };
+	(void)text_format(v->nodes_path, sizeof v->nodes_path, "%s%s%s", mirrors[KUBE_SOURCE_NODES].path,
+	                  x->config.node_selector[0] != '\0' ? "?labelSelector=" : "", x->config.node_selector);
 	for (int i = 0; i < KUBE_COLLECTIONS; i++) {
 		struct kube_collection *c = &v->collections[i];
-		const struct kube_mirror_config config = { .path = mirrors[i].path,
+		const struct kube_mirror_config config = { .path = i == KUBE_SOURCE_NODES ? v->nodes_path : mirrors[i].path,
 			                                       .kind = mirrors[i].kind,
 			                                       .on_begin = on_begin,
 			                                       .on_item = on_item,

@@ -17,6 +17,7 @@ struct kube_view {
 		const char *kind;
 		struct kube_mirror *mirror;
 	} collections[KUBE_COLLECTIONS];
+	char nodes_path[NAME_BYTES + KUBE_SELECTOR_BYTES];
 	struct kube_call *call; // for the UID
 	struct mono_time retry;
 	bool is_identified; // since the last interruption

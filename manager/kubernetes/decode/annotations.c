@@ -218,6 +218,12 @@ static const char *choose_key(const json_t *annotations, const struct kube_optio
 	return own;
 }
 
+const char *kube_annotation_in_force(const json_t *annotations, const struct kube_service *s, enum kube_option option)
+{
+	const char *key = choose_key(annotations, &s->options, option);
+	return json_object_get(annotations, key) != NULL ? key : NULL;
+}
+
 // kube-vip prefers its annotation. But the field counts if the Service has that address, so that it does not move.
 static bool is_superseded(const struct kube_service *s, const char *key, const char *load_balancer_ip)
 {
@@ -240,6 +246,16 @@ static void read_load_balancer_ip(const json_t *annotations, const char *text, b
 	                  key, text);
 }
 
+static void read_last_addresses(const json_t *annotations, struct kube_service *s)
+{
+	const char *text = json_string_value(json_object_get(annotations, KUBE_LAST_ADDRESSES));
+	struct ip_addr addr;
+	s->has_last_addrs = text != NULL;
+	for (struct list_reader l = { .rest = text }; text != NULL && list_next(&l);)
+		if (ip_addr_parse(l.item, &addr, NULL) == 0)
+			s->last_addrs[kube_family_of(&addr)] = addr;
+}
+
 void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, struct kube_service *s,
                              struct kube_problems *problems)
 {
@@ -259,6 +275,7 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
 	}
 	const bool is_of_kube_vip = options->is_of_kube_vip && names_address;
 	read_load_balancer_ip(annotations, load_balancer_ip, is_of_kube_vip, s, problems);
+	read_last_addresses(annotations, s);
 	// kube-vip has no keys: it lets all Services share that request the same address.
 	if (is_of_kube_vip && options->share[0] == '\0' && !ip_addr_is_unspecified(&options->addresses[s->families[0]]))
 		permit_sharing(options, KUBE_VIP);

@@ -24,12 +24,14 @@ static const struct {
 	[EGRESS_SLICES] = { "EndpointSlice",
 	                    "/apis/discovery.k8s.io/v1/endpointslices?labelSelector=%21service.kubernetes.io%2Fheadless" },
 	[EGRESS_NODES] = { "Node", "/api/v1/nodes" },
-	[EGRESS_PODS] = { "Pod", "/api/v1/pods?fieldSelector=spec.nodeName%3D" },
+	[EGRESS_PODS] = { "Pod", "/api/v1/pods" },
 };
 
 struct feed {
 	struct egress *egress;
 	enum egress_kind kind;
+	const char *namespace; // NULL: all
+	bool was_listed;
 	char path[128 + KUBE_NAME_BYTES];
 	struct kube_mirror *mirror;
 };
@@ -40,7 +42,8 @@ struct egress {
 	struct program_signals signals;
 	struct kube_monitor monitor;
 	struct kube_client *client;
-	struct feed feeds[EGRESS_KINDS];
+	uint32_t n_feeds;
+	struct feed feeds[EGRESS_PODS + KUBE_EGRESS_NAMESPACES_MAX]; // by kind, but pods may have one for each namespace
 	struct egress_facts facts;
 	struct egress_table table;
 	struct error trouble; // of the last pass
@@ -85,12 +88,21 @@ static int reconcile(struct egress *e, struct error *err)
 	return code;
 }
 
+// Until then, the kernel's rules must stay as they are.
+static bool has_all_lists(const struct egress *e)
+{
+	for (uint32_t i = 0; i < e->n_feeds; i++)
+		if (!e->feeds[i].was_listed)
+			return false;
+	return true;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct egress *e = timer->data;
 	struct error err = { 0 };
 	const uint64_t start_ms = uv_now(&e->loop);
-	const bool has_failed = egress_facts_are_complete(&e->facts) && reconcile(e, &err) != 0;
+	const bool has_failed = has_all_lists(e) && reconcile(e, &err) != 0;
 	if (has_failed && strcmp(err.text, e->trouble.text) != 0)
 		log_error("egress-failed", "text=\"%s\"", err.text);
 	e->n_failures += has_failed;
@@ -126,7 +138,7 @@ static int on_event(json_t *object, bool is_deleted, void *user)
 static void on_begin(void *user)
 {
 	const struct feed *f = user;
-	egress_facts_begin_list(&f->egress->facts, f->kind);
+	egress_facts_begin_list(&f->egress->facts, f->kind, f->namespace);
 }
 
 static int on_item(json_t *object, void *user)
@@ -136,8 +148,9 @@ static int on_item(json_t *object, void *user)
 
 static void on_end(void *user)
 {
-	const struct feed *f = user;
-	egress_facts_end_list(&f->egress->facts, f->kind);
+	struct feed *f = user;
+	f->was_listed = true;
+	egress_facts_end_list(&f->egress->facts, f->kind, f->namespace);
 	hurry(f->egress);
 }
 
@@ -146,12 +159,16 @@ static void on_abort(void *user)
 {
 }
 
-static int start_feed(struct egress *e, enum egress_kind kind, struct error *err)
+static int start_feed(struct egress *e, enum egress_kind kind, const char *namespace, struct error *err)
 {
-	struct feed *f = &e->feeds[kind];
-	*f = (struct feed){ .egress = e, .kind = kind };
-	(void)text_format(f->path, sizeof f->path, "%s%s", collections[kind].path,
-	                  kind == EGRESS_PODS ? e->facts.config.node : "");
+	struct feed *f = &e->feeds[e->n_feeds++];
+	*f = (struct feed){ .egress = e, .kind = kind, .namespace = namespace };
+	(void)text_copy(f->path, sizeof f->path, collections[kind].path);
+	if (namespace != NULL)
+		(void)text_format(f->path, sizeof f->path, "/api/v1/namespaces/%s/pods", namespace);
+	const size_t n = strlen(f->path);
+	if (kind == EGRESS_PODS)
+		(void)text_format(f->path + n, sizeof f->path - n, "?fieldSelector=spec.nodeName%%3D%s", e->facts.config.node);
 	const struct kube_mirror_config config = { .path = f->path,
 		                                       .kind = collections[kind].kind,
 		                                       .watch_s = WATCH_S,
@@ -175,9 +192,9 @@ static const char *find_unreadiness(void *user)
 		return e->trouble.text;
 	if (e->table.is_written)
 		return NULL;
-	for (uint32_t kind = 0; kind < EGRESS_KINDS; kind++)
-		if (kube_mirror_trouble(e->feeds[kind].mirror)[0] != '\0')
-			return kube_mirror_trouble(e->feeds[kind].mirror);
+	for (uint32_t i = 0; i < e->n_feeds; i++)
+		if (kube_mirror_trouble(e->feeds[i].mirror)[0] != '\0')
+			return kube_mirror_trouble(e->feeds[i].mirror);
 	return "the first lists from the API server are not complete yet";
 }
 
@@ -185,9 +202,10 @@ static void add_samples(struct metrics *page, void *user)
 {
 	const struct egress *e = user;
 	bool is_in_sync = find_unreadiness(user) == NULL && !e->facts.has_changed;
-	for (uint32_t kind = 0; kind < EGRESS_KINDS; kind++) {
-		is_in_sync &= kube_mirror_is_current(e->feeds[kind].mirror);
-		kube_monitor_add_mirror(page, e->feeds[kind].mirror, collections[kind].kind);
+	for (uint32_t i = 0; i < e->n_feeds; i++) {
+		is_in_sync &= kube_mirror_is_current(e->feeds[i].mirror);
+		if (i < EGRESS_KINDS) // a series has one sample
+			kube_monitor_add_mirror(page, e->feeds[i].mirror, collections[i].kind);
 	}
 	const struct kube_sample rows[] = {
 		{ "egress_in_sync", is_in_sync, "1 if the node's rules reflect the current state of the cluster." },
@@ -217,8 +235,10 @@ static int serve(struct egress *e, const struct egress_options *o, struct error 
 	int code = kube_access_load(o->kubeconfig, o->context, &access, err);
 	if (code == 0)
 		code = kube_client_create(&e->loop, &access, &e->client, err);
-	for (enum egress_kind kind = 0; code == 0 && kind < EGRESS_KINDS; kind++)
-		code = start_feed(e, kind, err);
+	for (enum egress_kind kind = 0; code == 0 && kind < (o->n_namespaces > 0 ? EGRESS_PODS : EGRESS_KINDS); kind++)
+		code = start_feed(e, kind, NULL, err);
+	for (uint32_t i = 0; code == 0 && i < o->n_namespaces; i++)
+		code = start_feed(e, EGRESS_PODS, o->namespaces[i], err);
 	if (code == 0)
 		code = kube_monitor_start(&e->monitor, &e->loop, &o->listen, err);
 	if (code != 0)
@@ -237,8 +257,8 @@ static int serve(struct egress *e, const struct egress_options *o, struct error 
 static void fini(struct egress *e)
 {
 	kube_monitor_stop(&e->monitor);
-	for (uint32_t kind = 0; kind < EGRESS_KINDS; kind++)
-		kube_mirror_destroy(e->feeds[kind].mirror);
+	for (uint32_t i = 0; i < e->n_feeds; i++)
+		kube_mirror_destroy(e->feeds[i].mirror);
 	kube_client_destroy(e->client);
 	uv_run(&e->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&e->loop);

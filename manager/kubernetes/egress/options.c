@@ -22,22 +22,18 @@ static const char help[] =
 	"  --never PREFIX,...     destinations that are not translated, besides nodes, their podCIDRs and Services;\n"
 	"                         default: the private ranges of both families\n"
 	"  --exempt PREFIX,...    adds to that list\n"
+	"  --namespace NAME       reads and translates only the pods of this namespace; repeat it for up to 16\n"
 	"  --listen ADDRESS:PORT  serve /metrics, /healthz and /readyz\n"
 	"  --clean-up             remove the rules, and exit\n"
 	"  --help                 print this text\n";
 
 static const struct option table[] = {
-	{ "node", required_argument, NULL, 'n' },
-	{ "kubeconfig", required_argument, NULL, 'k' },
-	{ "context", required_argument, NULL, 'x' },
-	{ "class", required_argument, NULL, 'c' },
-	{ "default-class", no_argument, NULL, 'd' },
-	{ "never", required_argument, NULL, 'N' },
-	{ "exempt", required_argument, NULL, 'e' },
-	{ "listen", required_argument, NULL, 'l' },
-	{ "clean-up", no_argument, NULL, 'u' },
-	{ "help", no_argument, NULL, 'h' },
-	{ 0 },
+	{ "node", required_argument, NULL, 'n' },    { "kubeconfig", required_argument, NULL, 'k' },
+	{ "context", required_argument, NULL, 'x' }, { "class", required_argument, NULL, 'c' },
+	{ "default-class", no_argument, NULL, 'd' }, { "never", required_argument, NULL, 'N' },
+	{ "exempt", required_argument, NULL, 'e' },  { "namespace", required_argument, NULL, 's' },
+	{ "listen", required_argument, NULL, 'l' },  { "clean-up", no_argument, NULL, 'u' },
+	{ "help", no_argument, NULL, 'h' },          { 0 },
 };
 
 static int add_prefix(struct egress_options *o, const struct ip_prefix *prefix, struct error *err)
@@ -81,10 +77,21 @@ static int set_node(struct egress_options *o, const char *name, struct error *er
 	return 0;
 }
 
+static int add_namespace(struct egress_options *o, const char *name, struct error *err)
+{
+	if (!text_is_name(name))
+		return error_set(err, ERR_INVALID, "must be the name of a namespace, got \"%.70s\"", name);
+	if (o->n_namespaces == KUBE_EGRESS_NAMESPACES_MAX)
+		return error_set(err, ERR_LIMIT, "can be given at most %d times", KUBE_EGRESS_NAMESPACES_MAX);
+	o->namespaces[o->n_namespaces++] = name;
+	return 0;
+}
+
 static int take(struct egress_options *o, int option, const char *value, struct error *err)
 {
 	switch (option) {
 	case 'n': return set_node(o, value, err);
+	case 's': return add_namespace(o, value, err);
 	case 'k': o->kubeconfig = value; return 0;
 	case 'x': o->context = value; return 0;
 	case 'c': o->config.class = value; return 0;
@@ -125,7 +132,7 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 			*ret_status = EXIT_SUCCESS;
 			return false;
 		}
-		if (table[row].has_arg && option != 'N' && option != 'e') // the lists add up
+		if (table[row].has_arg && option != 'N' && option != 'e' && option != 's') // the lists add up
 			values[row] = program_take_value(EGRESS_PROGRAM, table[row].name, values[row], optarg);
 		if (take(o, option, optarg, &err) != 0) {
 			(void)error_prefix(&err, "--%s: ", table[row].name);

@@ -14,6 +14,8 @@ struct egress_options { // must not move: `config` points into it
 	const char *kubeconfig;
 	const char *context;
 	struct http_listen listen;
+	uint32_t n_namespaces; // 0: all
+	const char *namespaces[KUBE_EGRESS_NAMESPACES_MAX];
 	bool cleans_up;
 };
 

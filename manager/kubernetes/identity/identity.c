@@ -298,6 +298,7 @@ static void on_read(const struct kube_reply *reply, void *user)
 	else if (reply->error.code != ERR_NOT_FOUND)
 		error_set(&id->unread, reply->error.code, "cannot read the Secret " KUBE_IDENTITY_SECRET ": %s",
 		          reply->error.text);
+	kube_record_read_token(id->secret, &id->token, &id->mounted.managers);
 	const char *version = kube_record_text(json_object_get(id->secret, "metadata"), "resourceVersion");
 	if (id->record == NULL || (id->secret != NULL && strcmp(version, id->version) != 0)) {
 		(void)text_copy(id->version, sizeof id->version, version);

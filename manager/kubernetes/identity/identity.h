@@ -15,8 +15,6 @@
 #include "manager/kubernetes/api/client.h"
 #include "manager/kubernetes/secret/secret.h"
 
-#define KUBE_IDENTITY_SECRET "ananta-identity"
-
 struct kube_identity;
 
 // The texts are borrowed for the identity's life.

@@ -5,12 +5,10 @@
 #include "common/base/base64.h"
 #include "common/base/memory.h"
 
-json_t *kube_record_decode(const json_t *secret)
+static json_t *decode_keys(const json_t *secret, const char *const *keys, size_t n)
 {
-	static const char *const keys[] = { KUBE_RECORD_AUTHORITIES, KUBE_RECORD_CERTIFICATE, KUBE_RECORD_KEY,
-		                                KUBE_RECORD_MANAGERS };
 	json_t *record = json_object();
-	for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+	for (size_t i = 0; i < n; i++) {
 		const char *encoded = kube_record_text(json_object_get(secret, "data"), keys[i]);
 		const size_t size = strlen(encoded) + 1;
 		char *text = memory_array(size, 1);
@@ -19,6 +17,27 @@ json_t *kube_record_decode(const json_t *secret)
 		memory_free(text);
 	}
 	return record;
+}
+
+json_t *kube_record_decode(const json_t *secret)
+{
+	static const char *const keys[] = { KUBE_RECORD_AUTHORITIES, KUBE_RECORD_CERTIFICATE, KUBE_RECORD_KEY,
+		                                KUBE_RECORD_MANAGERS };
+	return decode_keys(secret, keys, sizeof keys / sizeof *keys);
+}
+
+void kube_record_read_token(const json_t *secret, struct token_text *token, struct kube_managers *managers)
+{
+	static const char *const keys[] = { KUBE_SECRET_CONTROLLER_TOKEN, KUBE_IDENTITY_TOKEN_MANAGERS };
+	json_t *texts = decode_keys(secret, keys, sizeof keys / sizeof *keys);
+	struct token_text offered;
+	struct kube_managers listed = { 0 };
+	if (token_text_parse(kube_record_text(texts, keys[0]), &offered, &(struct error){ 0 }) == 0 &&
+	    kube_managers_parse(kube_record_text(texts, keys[1]), &listed, NULL) == 0) {
+		*token = offered;
+		*managers = listed;
+	}
+	json_decref(texts);
 }
 
 const char *kube_record_text(const json_t *record, const char *key)

@@ -30,7 +30,8 @@ enum { LOOK_MS = 250, HANDOVER_MS = 5, HEALTHY_MS = 10000, REPAIR_MS = 30000, EX
 static const char usage[] =
 	"usage: " NAME " FILE COMMAND...\n"
 	"In a pod: runs COMMAND FILE while the file exists, and restarts it when the file changes.\n"
-	"The fields of the JSON object in ANANTA_FIELDS replace those of the file.\n"
+	"The fields of the JSON object in ANANTA_FIELDS replace those of the file, in a copy\n"
+	"that lies beside it, or at ANANTA_FIELDS_FILE.\n"
 	"With ANANTA_AWAIT_REPAIR, a failed start waits 30 s for another file before it ends the container.\n";
 
 struct runner {
@@ -45,10 +46,13 @@ struct runner {
 	bool is_stopping;
 };
 
+// If the lock was deleted, so may its directory be. Only a new container can mount that again.
 static void pause_for(struct runner *r, long ms)
 {
 	const int number = sigtimedwait(&r->signals, NULL, &(struct timespec){ .tv_nsec = ms * 1000000 });
 	r->is_stopping |= number == SIGTERM || number == SIGINT;
+	struct stat lock;
+	r->is_stopping |= fstat(r->lock, &lock) == 0 && lock.st_nlink == 0;
 }
 
 static bool is_unchanged(const struct runner *r, const struct stat *before)
@@ -203,6 +207,11 @@ int kube_run_main(int argc, char **argv)
 	    open_lock(file, POD_NEXT_SUFFIX, &r.next, &err) != 0)
 		return program_fail(NAME, err.code, &err);
 	(void)text_format(r.copy, sizeof r.copy, "%s" POD_COPY_SUFFIX, file);
+	const char *private_copy = getenv("ANANTA_FIELDS_FILE");
+	if (private_copy != NULL) {
+		(void)unlink(r.copy); // an earlier pod may have left a password there
+		(void)text_copy(r.copy, sizeof r.copy, private_copy);
+	}
 	memmove(argv + 1, argv + 2, (size_t)(argc - 2) * sizeof *argv);
 	argv[argc - 1] = r.fields != NULL ? r.copy : file;
 	sigemptyset(&r.signals);

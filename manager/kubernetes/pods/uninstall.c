@@ -68,6 +68,17 @@ static bool has_class(const char *classes, const char *class)
 	return false;
 }
 
+// The next installation gives the Service these addresses again.
+static void note_addresses(const struct kube_service *s, json_t *metadata)
+{
+	char text[KUBE_FAMILIES][IP_ADDR_TEXT_BYTES] = { "", "" };
+	for (uint32_t i = 0; i < s->n_ingress && i < KUBE_FAMILIES; i++)
+		ip_addr_format(&s->ingress[i].addr, text[i]);
+	if (s->n_ingress > 0)
+		json_object_set_new(metadata, "annotations",
+		                    json_pack("{s:s++}", KUBE_LAST_ADDRESSES, text[0], s->n_ingress > 1 ? "," : "", text[1]));
+}
+
 // Without a controller, the finalizer would keep the Service from ever being deleted.
 static int release_service(struct kube_blocking *api, const json_t *object, const char *class, struct error *err)
 {
@@ -78,6 +89,7 @@ static int release_service(struct kube_blocking *api, const json_t *object, cons
 		json_t *patch = json_pack("{s:{s:[s]}, s:{s:{s:n}, s:[{s:s, s:s}]}}", "metadata",
 		                          "$deleteFromPrimitiveList/finalizers", KUBE_FINALIZER, "status", "loadBalancer",
 		                          "ingress", "conditions", "type", KUBE_CONDITION, "$patch", "delete");
+		note_addresses(s, json_object_get(patch, "metadata"));
 		log_info("service-released", "service=%s/%s", s->meta.namespace, s->meta.name);
 		code = kube_blocking_request(api, "PATCH", patch, NULL, err, "/api/v1/namespaces/%s/services/%s/status",
 		                             s->meta.namespace, s->meta.name);

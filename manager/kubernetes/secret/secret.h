@@ -8,6 +8,9 @@
 #define KUBE_SECRET_NAMESPACE "ananta-system"
 #define KUBE_SECRET_CONTROLLER_TOKEN "controller-token"
 #define KUBE_SECRET_AGENT_TOKEN "agent-token"
+// The controller's own Secret. A site in the cluster puts its newest token there too, with the managers that take it.
+#define KUBE_IDENTITY_SECRET "ananta-identity"
+#define KUBE_IDENTITY_TOKEN_MANAGERS "token-managers"
 #define KUBE_MANAGERS_TEXT_BYTES (REPLICAS_MAX * ENDPOINT_TEXT_BYTES)
 
 struct kube_managers {

@@ -60,13 +60,42 @@ int site_run(const struct site_round *r, const char *const *words, json_t **ret_
 	                     ret_output, err);
 }
 
+static json_t *make_report_removals(const struct site_round *r)
+{
+	json_t *removals = json_object();
+	json_t *data = json_object_get(r->secret, "data");
+	for (void *at = json_object_iter(data); at != NULL; at = json_object_iter_next(data, at))
+		if (strncmp(json_object_iter_key(at), SITE_REPORT, strlen(SITE_REPORT)) == 0)
+			json_object_set_new(removals, json_object_iter_key(at), json_null());
+	return removals;
+}
+
+bool site_has_reports(const struct site_round *r)
+{
+	json_t *removals = make_report_removals(r);
+	const bool has_any = json_object_size(removals) > 0;
+	json_decref(removals);
+	return has_any;
+}
+
+int site_save_report(const struct site_round *r, bool lacks_data, struct error *err)
+{
+	struct kube_blocking *api = &r->process->api;
+	json_t *patch =
+		lacks_data ? json_pack("{s:{s+:s}}", "stringData", SITE_REPORT, r->own.name, kube_answer_text(r->record, "id"))
+				   : json_pack("{s:{s+:n}}", "data", SITE_REPORT, r->own.name);
+	return kube_blocking_request(api, "PATCH", patch, NULL, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
+	                             api->namespace);
+}
+
 int site_save_record(struct site_round *r, struct error *err)
 {
 	struct kube_blocking *api = &r->process->api;
 	json_t *written;
 	char *text = json_dumps(r->record, JSON_SORT_KEYS);
-	json_t *patch = json_pack("{s:{s:s}, s:{s:s}}", "metadata", "resourceVersion",
-	                          kube_answer_metadata(r->secret, "resourceVersion"), "stringData", SITE_KEY, text);
+	json_t *patch = json_pack("{s:{s:s}, s:{s:s}, s:o}", "metadata", "resourceVersion",
+	                          kube_answer_metadata(r->secret, "resourceVersion"), "stringData", SITE_KEY, text, "data",
+	                          make_report_removals(r));
 	free(text);
 	if (kube_blocking_request(api, "PATCH", patch, &written, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
 	                          api->namespace) != 0)

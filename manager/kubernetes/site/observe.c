@@ -12,7 +12,6 @@
 #include "manager/kubernetes/decode/decode.h"
 #include "manager/kubernetes/site/round.h"
 
-#define ROOTS_TLS SITE_FILES "/operator-tls"
 #define IMPORTED_TLS SITE_SCRATCH "/ananta-context/ananta/tls" // below the container's XDG_CONFIG_HOME
 
 enum { API_PORT = 7400, ANSWER_MS = 2000, FILE_BYTES_MAX = 1 << 16 };
@@ -48,6 +47,16 @@ static bool has_endpoint(const struct site_node *n, const char *endpoint)
 	return ip_endpoint_parse(endpoint, &addr, &port, NULL) == 0 && has_address(n, &addr);
 }
 
+static bool has_reported(const struct site_round *r, const char *name)
+{
+	char key[2 * NAME_BYTES];
+	char id[4 * NAME_BYTES];
+	const json_t *data = json_object_get(r->secret, "data");
+	(void)text_format(key, sizeof key, SITE_REPORT "%s", name);
+	return json_object_get(data, key) != NULL && text_copy(id, sizeof id, kube_answer_text(data, key)) &&
+	       base64_decode(id) && strcmp(id, kube_answer_text(r->record, "id")) == 0;
+}
+
 static int decode_node(const struct site_round *r, const json_t *object, struct site_node *n, struct error *err)
 {
 	const char *name = kube_answer_metadata(object, "name");
@@ -75,10 +84,12 @@ static int read_own_node(struct site_round *r, struct error *err)
 	return code;
 }
 
+// A Node that gets none of the pods counts as deleted.
 static int read_all_nodes(struct site_round *r, struct error *err)
 {
 	json_t *list;
-	if (kube_blocking_request(&r->process->api, "GET", NULL, &list, err, "/api/v1/nodes") != 0)
+	if (kube_blocking_request(&r->process->api, "GET", NULL, &list, err, "/api/v1/nodes?labelSelector=%s",
+	                          kube_answer_text(r->values, "nodes")) != 0)
 		return err->code;
 	const json_t *items = json_object_get(list, "items");
 	r->nodes = memory_array(json_array_size(items) + 1, sizeof *r->nodes);
@@ -119,11 +130,23 @@ static int read_record(struct site_round *r, struct error *err)
 		r->record = json_loads(text, 0, NULL);
 	f->is_claimed = kube_answer_text(r->record, "id")[0] != '\0';
 	f->is_published = json_object_get(r->record, "context") != NULL;
-	f->is_founding = !f->is_published && strcmp(kube_answer_text(r->record, "founder"), r->own.name) == 0;
+	f->has_reported = has_reported(r, r->own.name);
+	f->has_founder = !f->is_published && kube_answer_text(r->record, "founder")[0] != '\0';
+	f->is_founding = f->has_founder && strcmp(kube_answer_text(r->record, "founder"), r->own.name) == 0;
 	return 0;
 }
 
 // ---- this node ----
+
+static bool has_expired(const char *tls_dir)
+{
+	struct certificate c;
+	char *text = NULL;
+	const bool is_over = credentials_read_text(tls_dir, "tls.crt", &text, &(struct error){ 0 }) == 0 &&
+	                     certificate_parse(text, &c, NULL) == 0 && c.until_s <= clock_ms(CLOCK_REALTIME) / 1000;
+	memory_free(text);
+	return is_over;
+}
 
 static int read_files(struct site_round *r, struct error *err)
 {
@@ -144,6 +167,7 @@ static int read_files(struct site_round *r, struct error *err)
 	f->has_manager = access(SITE_FILES "/manager.json", F_OK) == 0;
 	f->is_of_site = credentials_read_text(SITE_FILES, POD_SITE_MARK, &mark, &(struct error){ 0 }) == 0 &&
 	                strcmp(mark, kube_answer_text(r->record, "id")) == 0;
+	r->has_expired = has_expired(SITE_FILES "/agent-tls") || has_expired(SITE_FILES "/mux-tls");
 	memory_free(mark);
 	json_decref(site);
 	return 0;
@@ -169,14 +193,22 @@ static int import_context(struct site_round *r, struct error *err)
 
 // ---- the managers ----
 
+static bool is_denied(const struct cluster_view *view)
+{
+	for (uint32_t i = 0; i < view->n; i++)
+		if (view->items[i].err.code == ERR_DENIED)
+			return true;
+	return false;
+}
+
 // Root's certificate comes first: it lasts, and the leader needs it to renew the context.
 static int ask_managers(struct site_round *r, struct error *err)
 {
 	char own[IP_ENDPOINT_TEXT_BYTES];
 	struct kube_managers managers = { 0 };
 	struct client_config config = { .timeout_ms = ANSWER_MS };
-	const bool is_root = r->facts.is_of_site && access(ROOTS_TLS "/tls.crt", F_OK) == 0;
-	r->tls_dir = is_root ? ROOTS_TLS : IMPORTED_TLS;
+	const bool is_root = r->facts.is_of_site && access(SITE_ROOTS_TLS "/tls.crt", F_OK) == 0;
+	r->tls_dir = is_root ? SITE_ROOTS_TLS : IMPORTED_TLS;
 	if (kube_managers_parse(kube_answer_text(r->record, "managers"), &managers, NULL) != 0)
 		return 0;
 	if (r->facts.has_manager && r->facts.is_of_site) // the list may name only managers that have left
@@ -194,6 +226,8 @@ static int ask_managers(struct site_round *r, struct error *err)
 	if (cluster_view_ask(&config, false, &r->view, err) != 0)
 		return err->code;
 	const struct replica_view *leader = cluster_view_leader(&r->view);
+	if (leader == NULL && is_root && is_denied(&r->view)) // its Node was deleted for a while, or the issuer is new
+		site_renew_root(r);
 	if (leader == NULL)
 		return 0;
 	r->facts.has_leader = true;
@@ -228,16 +262,21 @@ static void count_managers(struct site_round *r)
 	}
 }
 
+static bool may_have_manager(const struct site_round *r, const struct site_node *n)
+{
+	for (const struct replica_view *m = r->view.items; m < r->view.items + r->view.n; m++)
+		if (counts_as_member(&r->facts, m) && has_endpoint(n, m->info.api) && !has_endpoint(&r->own, m->info.api))
+			return true;
+	return !r->facts.is_claimed && strcmp(n->name, r->own.name) != 0;
+}
+
 static void count_other_nodes(struct site_round *r)
 {
-	struct site_member_facts *f = &r->facts;
-	for (const struct replica_view *m = r->view.items; m < r->view.items + r->view.n; m++) {
-		if (!counts_as_member(f, m) || has_endpoint(&r->own, m->info.api))
+	for (const struct site_node *n = r->nodes; n < r->nodes + r->n_nodes; n++) {
+		if (!may_have_manager(r, n) || has_reported(r, n->name))
 			continue;
-		for (uint32_t i = 0; i < r->n_nodes; i++) {
-			f->n_other_nodes += has_endpoint(&r->nodes[i], m->info.api);
-			f->n_other_nodes_up += has_endpoint(&r->nodes[i], m->info.api) && r->nodes[i].is_up;
-		}
+		r->facts.n_other_nodes++;
+		r->facts.n_other_nodes_up += n->is_up;
 	}
 }
 
@@ -271,10 +310,13 @@ static void measure_waits(struct site_round *r, bool has_failed)
 	struct site_process *p = r->process;
 	struct site_member_facts *f = &r->facts;
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
-	if (has_failed || !site_may_take_over(f) || f->n_other_nodes_up > 0 || p->unstranded_ms == 0)
+	if (has_failed || !f->is_claimed || !site_may_take_over(f) || f->n_other_nodes_up > 0 || p->unstranded_ms == 0)
 		p->unstranded_ms = now_ms;
 	if (has_failed || f->is_published || p->published_ms == 0)
 		p->published_ms = now_ms;
+	if (has_failed || !f->has_leader || !r->has_expired || p->unexpired_ms == 0)
+		p->unexpired_ms = now_ms;
+	f->expired_s = (now_ms - p->unexpired_ms) / 1000;
 	f->stranded_s = (now_ms - p->unstranded_ms) / 1000;
 	f->unpublished_s = (now_ms - p->published_ms) / 1000;
 }

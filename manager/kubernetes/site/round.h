@@ -6,6 +6,12 @@
 //   managers             their addresses
 //   context, published   an operator's context for all nodes, and when it was made
 //   applied              the pools and settings that the leader has last applied
+//   retained             for each pool, the addresses that are no longer in its values but still in use
+//   retained_until       a new site keeps them at least until then, in seconds
+//   departed             for each Node that was deleted lately, when the leader noticed that, in seconds
+//
+// A node that has no manager's data says so in a key of its own, SITE_REPORT and its name. That needs no conditional
+// write. The value is the site's id, and the next write of the record removes the key.
 #pragma once
 
 #include "common/model/objects/store.h"
@@ -18,8 +24,10 @@
 
 #define SITE_OBJECT "ananta-site"
 #define SITE_KEY "site.json"
+#define SITE_REPORT "empty."
 #define SITE_TENANT "kubernetes"
 #define SITE_FILES "/etc/ananta"
+#define SITE_ROOTS_TLS SITE_FILES "/operator-tls"
 #define SITE_SCRATCH "/run" // the container's own
 
 // What outlasts a round. Times are of CLOCK_MONOTONIC.
@@ -30,6 +38,8 @@ struct site_process {
 	bool is_set_up;
 	uint64_t unstranded_ms;
 	uint64_t published_ms;
+	uint64_t unexpired_ms;
+	bool has_checked_console;
 	uint32_t n_silent;
 	struct silence {
 		uint64_t id; // a manager's
@@ -59,6 +69,7 @@ struct site_round {
 	struct client *client; // if there is a leader
 	struct store state;
 	bool leads;
+	bool has_expired; // the certificate of one of this node's programs
 	struct site_member_facts facts;
 };
 
@@ -85,6 +96,41 @@ NODISCARD int site_run(const struct site_round *r, const char *const *words, jso
 
 // Writes r->record. ERR_CONFLICT: another node has changed it since it was read.
 NODISCARD int site_save_record(struct site_round *r, struct error *err);
+
+// Writes or removes this node's report.
+NODISCARD int site_save_report(const struct site_round *r, bool lacks_data, struct error *err);
+bool site_has_reports(const struct site_round *r);
+
+// ---- files.c ----
+
+// The runtime creates directories that anybody on the node can read.
+void site_protect_files(void);
+
+// A mount of a directory that was deleted on the node takes no new files. The next container gets a new one.
+bool site_has_lost_mount(void);
+
+// For a node that has lost the record of `init` or `join`, which refuse the other files then. They name any that stay.
+void site_remove_leftovers(void);
+void site_mark_flows(void); // as a possible leftover
+
+// ---- keys.c ----
+
+// On a node that has the issuer. It only logs a failure, which must not keep the node from other repairs.
+void site_renew_root(const struct site_round *r);
+
+// These are for the leader's node.
+NODISCARD int site_publish_context(struct site_round *r, struct error *err);
+NODISCARD int site_publish_token(struct site_round *r, struct error *err);
+NODISCARD int site_note_departure(struct site_round *r, const char *name, struct error *err);
+NODISCARD int site_end_departed_keys(struct site_round *r, struct error *err);
+
+// ---- values.c ----
+
+NODISCARD int site_apply_values(struct site_round *r, struct error *err);
+
+// Keeps a copy of the applied values beside a manager's data. If it differs from the record later, one of the two has
+// come from a backup.
+void site_note_values(const struct site_round *r);
 
 // ---- leader.c ----
 

@@ -17,6 +17,7 @@
 #define PROBLEM_FILE "problem" // empty while the node is a working member
 
 enum { MUXES_WANTED = 16 }; // each mux sends hellos to all others
+enum { RETAINED_S = 600 }; // for the controller to bring the old addresses into a new site
 enum {
 	WAIT_MS = 250,
 	MS_PER_NODE = 200,
@@ -36,6 +37,10 @@ static int claim(struct site_round *r, const char *id, const char *founder, stru
 	char api[IP_ENDPOINT_TEXT_BYTES];
 	json_t *record =
 		json_pack("{s:s, s:s, s:s}", "id", id, "founder", founder, "managers", site_node_api(&r->own, api));
+	json_t *retained = json_object_get(r->record, "retained");
+	if (json_object_size(retained) > 0)
+		json_object_update_new(record, json_pack("{s:O, s:I}", "retained", retained, "retained_until",
+		                                         (json_int_t)clock_ms(CLOCK_REALTIME) / 1000 + RETAINED_S));
 	json_decref(r->record);
 	r->record = record;
 	r->process->is_set_up = false;
@@ -44,11 +49,17 @@ static int claim(struct site_round *r, const char *id, const char *founder, stru
 	return err->code;
 }
 
+static int report_data(struct site_round *r, struct error *err)
+{
+	return site_save_report(r, !r->facts.has_reported, err);
+}
+
+// A restored Secret repeats its earlier versions, so the time makes the id unique.
 static int found(struct site_round *r, struct error *err)
 {
 	char id[2 * NAME_BYTES];
-	(void)text_format(id, sizeof id, "%s/%s", kube_answer_metadata(r->secret, "uid"),
-	                  kube_answer_metadata(r->secret, "resourceVersion"));
+	(void)text_format(id, sizeof id, "%s/%llu", kube_answer_metadata(r->secret, "uid"),
+	                  (unsigned long long)clock_ms(CLOCK_REALTIME));
 	return claim(r, id, r->own.name, err);
 }
 
@@ -92,6 +103,13 @@ static int set_up(struct site_round *r, const char *const *command, bool gets_co
 		words[n++] = "--port";
 		words[n++] = port;
 	}
+	if (r->has_expired && r->facts.is_member) { // without a new role, the command needs no valid certificate
+		words[n++] = "--roles";
+		words[n++] = "agent";
+	}
+	if (!r->facts.has_files)
+		site_remove_leftovers();
+	r->process->has_checked_console = false;
 	r->process->is_set_up = site_run_locally(words, NULL, err) == 0;
 	if (r->facts.is_of_site || access(SITE_FILES "/site.json", F_OK) != 0)
 		return err->code;
@@ -160,10 +178,13 @@ static const struct step_row {
 	int (*take)(struct site_round *r, struct error *err); // NULL: it waits
 } steps[] = {
 	[NEXT_NOTHING] = { "", NULL },
-	[NEXT_AWAIT_SITE] = { "waiting for a node that matches the value serverSelector to set the site up", NULL },
+	[NEXT_AWAIT_SITE] = { "waiting for the other nodes' pods, and for one that matches the value serverSelector to set "
+	                      "the site up",
+	                      NULL },
 	[NEXT_AWAIT_LEADER] = { "the managers have no leader; TCP 7400 and 7401 must be open between the nodes", NULL },
 	[NEXT_AWAIT_MANAGER] = { "this node's manager does not answer; see the log of the container manager", NULL },
 	[NEXT_AWAIT_AGENT] = { "this node's agent has not reached the managers; see its pod", NULL },
+	[NEXT_REPORT] = { "telling the other nodes whether this one has a manager's data", report_data },
 	[NEXT_FOUND] = { "founding a new site", found },
 	[NEXT_REGISTER] = { "recording the existing site in the Secret " SITE_OBJECT, register_site },
 	[NEXT_INIT] = { "setting up the site's first server", init },
@@ -175,6 +196,37 @@ static const struct step_row {
 };
 
 // ---- the loop ----
+
+// The console's files stay while it is switched off, but the managers must not expect it.
+static int list_console(const struct site_round *r, const char *url, struct error *err)
+{
+	const bool is_wanted = !json_is_false(json_object_get(r->values, "console"));
+	bool is_listed = false;
+	json_t *list;
+	if (site_run(r, SITE_WORDS("gateway", "list"), &list, err) != 0)
+		return err->code;
+	for (size_t i = 0; i < json_array_size(list); i++)
+		is_listed |= strcmp(kube_answer_text(json_array_get(list, i), "name"), r->own.name) == 0;
+	json_decref(list);
+	if (is_listed == is_wanted)
+		return 0;
+	return site_run(r,
+	                is_wanted ? SITE_WORDS("gateway", "set", r->own.name, "--url", url)
+	                          : SITE_WORDS("gateway", "remove", r->own.name),
+	                NULL, err);
+}
+
+// The switch of the console replaces the pod, so one check is enough.
+static void follow_values(const struct site_round *r, struct error *err)
+{
+	if (!r->leads && r->facts.has_manager)
+		site_note_values(r);
+	if (r->process->has_checked_console)
+		return;
+	json_t *config = json_load_file(SITE_FILES "/gateway.json", 0, NULL);
+	r->process->has_checked_console = config == NULL || list_console(r, kube_answer_text(config, "url"), err) == 0;
+	json_decref(config);
+}
 
 static void report(const char *problem)
 {
@@ -193,10 +245,14 @@ static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 	const struct step_row *step = &steps[NEXT_NOTHING];
 	if (site_observe(r, &err) == 0) {
 		step = &steps[site_next_step(&r->facts)];
+		if (r->facts.is_member)
+			site_mark_flows();
 		if (!r->leads)
 			r->process->n_silent = 0;
 		else if (r->facts.is_member)
 			(void)!site_lead(r, &err);
+		if (err.code == 0 && step == &steps[NEXT_NOTHING])
+			follow_values(r, &err);
 	}
 	if (step->take != NULL) {
 		struct error failure = { 0 };
@@ -245,9 +301,12 @@ int kube_site_main(int argc, char **argv)
 		return program_fail(NAME, err.code, &err);
 	(void)signal(SIGTERM, on_signal);
 	process.node_name = argv[1];
-	for (uint64_t pause_ms = 0;; clock_sleep(pause_ms)) {
+	site_protect_files();
+	for (uint64_t pause_ms = 0; !site_has_lost_mount(); clock_sleep(pause_ms)) {
 		round = (struct site_round){ .process = &process };
 		pause_ms = run_round(&round, pause_ms);
 		site_round_fini(&round);
 	}
+	return program_fail(NAME, error_set(&err, ERR_IO, "the node's files were deleted, so the container restarts"),
+	                    &err);
 }

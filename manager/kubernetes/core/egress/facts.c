@@ -161,18 +161,23 @@ int egress_facts_put_pod(struct egress_facts *f, const struct egress_pod *pod)
 	return put(f, EGRESS_PODS, &pod->meta, fact);
 }
 
-void egress_facts_begin_list(struct egress_facts *f, enum egress_kind kind)
+static bool is_in(const struct egress_fact *fact, const char *namespace)
 {
-	for (uint32_t i = 0; i < f->lists[kind].n; i++)
-		f->lists[kind].items[i]->is_listed = false;
+	return namespace == NULL || strcmp(fact->namespace, namespace) == 0;
 }
 
-void egress_facts_end_list(struct egress_facts *f, enum egress_kind kind)
+void egress_facts_begin_list(struct egress_facts *f, enum egress_kind kind, const char *namespace)
+{
+	for (uint32_t i = 0; i < f->lists[kind].n; i++)
+		f->lists[kind].items[i]->is_listed &= !is_in(f->lists[kind].items[i], namespace);
+}
+
+void egress_facts_end_list(struct egress_facts *f, enum egress_kind kind, const char *namespace)
 {
 	struct egress_fact_list *list = &f->lists[kind];
 	uint32_t n_kept = 0;
 	for (uint32_t i = 0; i < list->n; i++) {
-		if (list->items[i]->is_listed)
+		if (list->items[i]->is_listed || !is_in(list->items[i], namespace))
 			list->items[n_kept++] = list->items[i];
 		else
 			memory_free(list->items[i]);
@@ -180,14 +185,6 @@ void egress_facts_end_list(struct egress_facts *f, enum egress_kind kind)
 	f->has_changed |= n_kept != list->n || !list->was_complete;
 	list->n = n_kept;
 	list->was_complete = true;
-}
-
-bool egress_facts_are_complete(const struct egress_facts *f)
-{
-	for (uint32_t kind = 0; kind < EGRESS_KINDS; kind++)
-		if (!f->lists[kind].was_complete)
-			return false;
-	return true;
 }
 
 void egress_facts_fini(struct egress_facts *f)

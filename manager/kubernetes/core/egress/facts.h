@@ -59,8 +59,9 @@ struct egress_facts { // starts zeroed, except for `config`
 void egress_facts_fini(struct egress_facts *f);
 
 // The end of a list removes what was not put since its beginning. A list that fails just never ends.
-void egress_facts_begin_list(struct egress_facts *f, enum egress_kind kind);
-void egress_facts_end_list(struct egress_facts *f, enum egress_kind kind);
+// It covers one namespace, or all for NULL.
+void egress_facts_begin_list(struct egress_facts *f, enum egress_kind kind, const char *namespace);
+void egress_facts_end_list(struct egress_facts *f, enum egress_kind kind, const char *namespace);
 
 // These return 0 or ERR_NO_MEMORY. A Service whose annotation is unclear keeps its setting. If it is new to this process,
 // `is_in_force` decides: whether the kernel already translates to its address.
@@ -72,6 +73,3 @@ void egress_facts_remove(struct egress_facts *f, enum egress_kind kind, const st
 
 const struct egress_fact *egress_facts_lookup(const struct egress_facts *f, enum egress_kind kind,
                                               const char *namespace, const char *name);
-
-// Every kind has been listed once. Until then, the kernel's rules must stay as they are.
-bool egress_facts_are_complete(const struct egress_facts *f);

@@ -132,11 +132,9 @@ static bool has_consent(const struct kube_draft *d, const struct kube_member *m,
 
 bool kube_address_admits(const struct kube_draft *d, struct kube_member *m)
 {
-	char home[NAME_BYTES]; // the second part of the VIP's name: a namespace, or _ and an optional key
-	const char *part = d->group->name + strcspn(d->group->name, "/") + 1;
+	char home[NAME_BYTES];
 	const char *namespace = m->service->meta.namespace;
-	(void)text_format(home, sizeof home, "%.*s", (int)strcspn(part, "/"), part);
-	if (home[0] != '_' && strcmp(home, namespace) != 0 && !has_consent(d, m, home)) {
+	if (kube_draft_home(d, home) && strcmp(home, namespace) != 0 && !has_consent(d, m, home)) {
 		kube_problems_add(&m->outcome.problems, "SharingConflict",
 		                  "no Service of the namespace %s that has this key lists %s in %s", home, namespace,
 		                  kube_option_name(KUBE_OPTION_SHARE_WITH));

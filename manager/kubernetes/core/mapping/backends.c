@@ -121,13 +121,24 @@ static struct snat_policy egress_policy(uint32_t n_nodes)
 	return p;
 }
 
+static bool check_egress(const struct kube_mapping_config *c, struct kube_member *m)
+{
+	if (!c->limits_egress || kube_patterns_match(c->egress_namespaces, m->service->meta.namespace))
+		return true;
+	kube_problems_add(&m->outcome.problems, "EgressOff",
+	                  "%s has no effect, because the chart's values turn egress off for this namespace",
+	                  kube_option_name(KUBE_OPTION_EGRESS));
+	return false;
+}
+
 static int add_egress(struct kube_draft *d)
 {
 	struct vip_config *vip = d->vip;
 	struct census census = { 0 };
 	// In doubt the nodes are listed. They may still translate, and the list does nothing if they do not.
 	for (uint32_t i = 0; i < d->n_members; i++)
-		if (kube_draft_value(d->members[i]->service, KUBE_OPTION_EGRESS, 1) != 0)
+		if (kube_draft_value(d->members[i]->service, KUBE_OPTION_EGRESS, 1) != 0 &&
+		    check_egress(d->group->config, d->members[i]))
 			count_pods(d, d->members[i], NULL, PODS_ALL, &census);
 	struct kube_candidates nodes = weigh_nodes(&census);
 	if (nodes.items == NULL)

@@ -28,3 +28,16 @@ const struct endpoint *kube_draft_present(const struct kube_draft *d, const stru
 {
 	return d->present != NULL ? vip_config_lookup_endpoint(d->present, port->protocol, port->port) : NULL;
 }
+
+// The second part of the VIP's name is a namespace, or _ and an optional key.
+bool kube_draft_home(const struct kube_draft *d, char ret_namespace[NAME_BYTES])
+{
+	const char *part = d->group->name + strcspn(d->group->name, "/") + 1;
+	(void)text_format(ret_namespace, NAME_BYTES, "%.*s", (int)strcspn(part, "/"), part);
+	return ret_namespace[0] != '_';
+}
+
+bool kube_draft_are_neighbors(const struct kube_member *a, const struct kube_member *b)
+{
+	return strcmp(a->service->meta.namespace, b->service->meta.namespace) == 0;
+}

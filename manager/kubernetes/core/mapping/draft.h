@@ -36,6 +36,12 @@ uint64_t kube_draft_value(const struct kube_service *s, enum kube_option option,
 // The present endpoint of this port, or NULL.
 const struct endpoint *kube_draft_present(const struct kube_draft *d, const struct kube_port *port);
 
+// The namespace to which the address belongs. False: its key is MetalLB's or kube-vip's, which belongs to none.
+bool kube_draft_home(const struct kube_draft *d, char ret_namespace[NAME_BYTES]);
+
+// Are they in the same namespace?
+bool kube_draft_are_neighbors(const struct kube_member *a, const struct kube_member *b);
+
 // ---- address.c ----
 
 struct kube_place {

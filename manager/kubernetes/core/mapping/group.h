@@ -26,6 +26,8 @@ struct kube_mapping_config {
 	char network[NAME_BYTES]; // the private network whose members the nodes are; "": none
 	uint32_t n_pool_rules;
 	struct kube_pool_rule pool_rules[KUBE_POOL_RULES_MAX];
+	bool limits_egress;
+	char egress_namespaces[KUBE_EGRESS_NAMESPACES_MAX * NAME_BYTES]; // a list, which counts with `limits_egress`
 	uint32_t max_nodes; // at least 1
 	uint16_t proxy_health_port; // for the policy Cluster; 0: probe TCP node ports instead
 };

@@ -8,19 +8,52 @@
 #define LABELS_MAX 4 // the cluster's UID and three limits
 #define KUBE_IDLE_TCP_S 86400 // kube-proxy's default for the node's own connection tracking
 
-// The oldest Service that sets the option decides.
+static bool does_namespace_ask(const struct kube_draft *d, const struct kube_member *of, enum kube_option option,
+                               uint64_t value)
+{
+	for (uint32_t i = 0; i < d->n_members; i++)
+		if (kube_draft_are_neighbors(d->members[i], of) && d->members[i]->service->options.values[option] == value)
+			return true;
+	return false;
+}
+
+// These options affect all ports, so the namespace that owns the key sets them. Any other needs all namespaces to
+// agree. If the key has no owner, a value that is in force stays, so that joining an address cannot lift its limit.
+static bool may_decide(const struct kube_draft *d, const struct kube_member *m, enum kube_option option, uint64_t value,
+                       uint64_t in_force)
+{
+	char home[NAME_BYTES];
+	if (kube_draft_home(d, home) ? strcmp(home, m->service->meta.namespace) == 0 : value == in_force)
+		return true;
+	for (uint32_t i = 0; i < d->n_members; i++)
+		if (!kube_draft_are_neighbors(d->members[i], m) && !does_namespace_ask(d, d->members[i], option, value))
+			return false;
+	return true;
+}
+
+// The oldest Service that sets the option decides, if it may.
 static uint64_t agree_on(const struct kube_draft *d, enum kube_option option, uint64_t in_force, uint64_t by_default)
 {
 	const struct kube_member *winner = NULL;
 	uint64_t agreed = by_default;
-	for (uint32_t i = 0; i < d->n_members; i++) {
+	for (uint32_t i = 0; winner == NULL && i < d->n_members; i++) {
 		const uint64_t value = kube_draft_value(d->members[i]->service, option, in_force);
-		if (value != 0 && winner == NULL) {
+		if (value != 0 && may_decide(d, d->members[i], option, value, in_force)) {
 			winner = d->members[i];
 			agreed = value;
-		} else if (value != 0 && value != agreed) {
-			kube_draft_report_clash(d->members[i], winner, option);
 		}
+	}
+	for (uint32_t i = 0; i < d->n_members; i++) {
+		struct kube_member *m = d->members[i];
+		const uint64_t value = kube_draft_value(m->service, option, in_force);
+		if (value == 0 || value == agreed)
+			continue;
+		if (winner != NULL && kube_draft_are_neighbors(m, winner))
+			kube_draft_report_clash(m, winner, option);
+		else
+			kube_problems_add(&m->outcome.problems, "SharingConflict",
+			                  "%s has no effect until the other namespaces on the shared address set the same value",
+			                  kube_option_name(option));
 	}
 	return agreed;
 }

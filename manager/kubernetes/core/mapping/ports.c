@@ -53,11 +53,24 @@ static const struct kube_member *find_holder(const struct kube_draft *d, uint32_
 	return NULL;
 }
 
+// The ports that later members of other namespaces have now. This member cannot crowd them out.
+static uint32_t count_reserved_ports(const struct kube_draft *d, uint32_t idx)
+{
+	uint32_t n = 0;
+	for (uint32_t i = idx + 1; i < d->n_members; i++) {
+		const struct kube_member *other = d->members[i];
+		for (uint32_t k = 0; !kube_draft_are_neighbors(other, d->members[idx]) && k < other->service->n_ports; k++)
+			n += kube_draft_present(d, &other->service->ports[k]) != NULL;
+	}
+	return n;
+}
+
 static bool claim_for(struct kube_draft *d, uint32_t idx)
 {
 	struct kube_member *m = d->members[idx];
 	const uint32_t n_before = d->n_claims;
 	struct kube_problems *problems = &m->outcome.problems;
+	const uint32_t n_reserved = count_reserved_ports(d, idx);
 	bool has_lost = false;
 	for (uint32_t i = 0; i < m->service->n_ports; i++) {
 		const struct kube_port *p = &m->service->ports[i];
@@ -72,7 +85,7 @@ static bool claim_for(struct kube_draft *d, uint32_t idx)
 			                  "%s port %u of the shared address belongs to the Service %s/%s",
 			                  p->protocol == IP_PROTO_TCP ? "TCP" : "UDP", p->port, holder->service->meta.namespace,
 			                  holder->service->meta.name);
-		else if (d->n_claims == LIMIT_ENDPOINTS_PER_VIP)
+		else if (d->n_claims + (kube_draft_present(d, p) == NULL ? n_reserved : 0) >= LIMIT_ENDPOINTS_PER_VIP)
 			kube_problems_add(problems, "LimitExceeded", "only the first %d ports of an address are served",
 			                  LIMIT_ENDPOINTS_PER_VIP);
 		else
@@ -171,6 +184,18 @@ static int restrict_sources(const struct kube_draft *d, struct kube_member *m, u
 	return 0;
 }
 
+// Each later port may need one rule, and those of other namespaces keep as many as they have.
+static uint32_t count_room(const struct kube_draft *d, const struct kube_claim *c, uint32_t n_free)
+{
+	uint32_t n_reserved = 0;
+	for (const struct kube_claim *later = c + 1; later < d->claims + d->n_claims; later++) {
+		const struct endpoint *e =
+			kube_draft_are_neighbors(later->member, c->member) ? NULL : kube_draft_present(d, later->port);
+		n_reserved += e != NULL && e->n_access > 0 ? e->n_access : 1;
+	}
+	return n_free > n_reserved ? n_free - n_reserved : 1;
+}
+
 int kube_ports_add(struct kube_draft *d)
 {
 	uint32_t n_free_rules = LIMIT_ACCESS_RULES_PER_VIP;
@@ -189,8 +214,7 @@ int kube_ports_add(struct kube_draft *d)
 		e->slow_start_s =
 			(uint32_t)kube_draft_value(s, KUBE_OPTION_SLOW_START, present != NULL ? present->slow_start_s : 0);
 		e->probe = probe_of(d, c, e->as_is);
-		const uint32_t n_later = d->n_claims - d->vip->n_endpoints; // each may need one rule
-		if (s->is_restricted && restrict_sources(d, c->member, n_free_rules - n_later, e) != 0)
+		if (s->is_restricted && restrict_sources(d, c->member, count_room(d, c, n_free_rules), e) != 0)
 			return ERR_NO_MEMORY;
 		n_free_rules -= e->n_access;
 	}

@@ -10,10 +10,13 @@
 #define KUBE_FINALIZER "ananta.io/load-balancer"
 #define KUBE_CONDITION "ananta.io/Ready"
 #define KUBE_CONDITION_KUBE_VIP "ananta.io/FromKubeVIP" // the Service came to Ananta with kube-vip's annotations
+// `helm uninstall` leaves this annotation. Controllers of 0.4.0 would report an unknown key in the domain ananta.io.
+#define KUBE_LAST_ADDRESSES "status.ananta.io/last-addresses"
 
 #define KUBE_NAME_BYTES 254 // a DNS subdomain. The names of namespaces, Services and ports fit into NAME_BYTES
 #define KUBE_SHARE_BYTES 63
 #define KUBE_SHARE_WITH_BYTES 256
+#define KUBE_EGRESS_NAMESPACES_MAX 16 // each costs a watch on every node
 
 enum kube_family { KUBE_IPV4, KUBE_IPV6 };
 #define KUBE_FAMILIES 2
@@ -118,6 +121,8 @@ struct kube_service {
 	struct kube_problems *problems; // those that decoding found; NULL: none
 	uint32_t n_ingress;
 	struct kube_ingress *ingress;
+	bool has_last_addrs; // KUBE_LAST_ADDRESSES
+	struct ip_addr last_addrs[KUBE_FAMILIES]; // all 0: none
 	struct kube_condition condition; // KUBE_CONDITION
 	bool came_from_kube_vip; // it has KUBE_CONDITION_KUBE_VIP
 	bool ignores_kube_vip; // it does not get that condition, because the site keeps the behaviour of 0.3.0

@@ -1,11 +1,23 @@
 #include "manager/kubernetes/core/site/next_step.h"
 
+// A new site would replace the one that other nodes may still have, and with it the Services' addresses.
+static bool may_found_first(const struct site_member_facts *f)
+{
+	const bool has_waited = f->unpublished_s >= SITE_DELETED_WAIT_S;
+	if (f->unpublished_s >= f->lost_after_s)
+		return true;
+	if (f->has_files) // it knows that there were managers
+		return f->n_other_nodes == 0 && has_waited;
+	return f->n_other_nodes_up == 0 || has_waited;
+}
+
 static enum site_next_step without_claim(const struct site_member_facts *f)
 {
 	if (f->has_manager && !f->has_moved)
 		return NEXT_REGISTER;
-	const bool expects_managers = f->has_files && f->unpublished_s < f->lost_after_s;
-	return f->may_serve && !expects_managers ? NEXT_FOUND : NEXT_AWAIT_SITE;
+	if (f->may_serve && may_found_first(f))
+		return NEXT_FOUND;
+	return f->has_reported ? NEXT_AWAIT_SITE : NEXT_REPORT;
 }
 
 static bool are_others_lost(const struct site_member_facts *f)
@@ -19,10 +31,15 @@ static enum site_next_step without_leader(const struct site_member_facts *f)
 {
 	const bool has_data = f->has_manager && f->is_of_site && f->is_manager_listed && !f->has_moved && !f->has_lost_data;
 	const bool has_founder_failed = !f->is_published && !f->is_of_site && f->unpublished_s >= f->lost_after_s;
+	const bool may_be_awaited = !f->has_founder && (f->is_manager_listed || !f->is_published || !f->is_of_site);
+	if (f->has_reported && has_data)
+		return NEXT_REPORT;
 	if (are_others_lost(f) && f->does_manager_answer)
 		return NEXT_RECOVER;
 	if ((are_others_lost(f) || has_founder_failed) && f->n_answering == 0 && !has_data && f->may_serve)
 		return NEXT_FOUND;
+	if (!f->has_reported && !has_data && may_be_awaited)
+		return NEXT_REPORT;
 	return f->is_published ? NEXT_AWAIT_LEADER : NEXT_AWAIT_SITE;
 }
 
@@ -34,9 +51,10 @@ static enum site_next_step with_leader(const struct site_member_facts *f)
 		return NEXT_RESET;
 	if (!f->is_member)
 		return f->is_listed ? NEXT_RESET : NEXT_JOIN;
-	if (f->is_removed || f->has_lost_data)
+	const bool is_locked_out = f->expired_s >= SITE_RENEWAL_WAIT_S; // a manager's node can sign new certificates
+	if (f->is_removed || f->has_lost_data || (is_locked_out && !f->is_manager_listed))
 		return NEXT_RESET;
-	if (!f->is_set_up)
+	if (!f->is_set_up || is_locked_out)
 		return f->was_founder && f->is_manager_listed ? NEXT_INIT : NEXT_JOIN;
 	if (!f->has_host)
 		return NEXT_AWAIT_AGENT;
@@ -60,7 +78,9 @@ enum site_next_step site_next_step(const struct site_member_facts *f)
 
 bool site_may_take_over(const struct site_member_facts *f)
 {
-	if (!f->is_claimed || f->has_leader)
+	if (!f->is_claimed)
+		return f->may_serve;
+	if (f->has_leader)
 		return false;
 	return f->does_manager_answer || (f->n_answering == 0 && f->may_serve && (f->is_published || f->is_of_site));
 }

@@ -1,15 +1,16 @@
 // Decides the next step of one node of a site that runs in the cluster. Pure.
 //
 // Every node takes its own steps. They agree through a Secret, which names the site and which only one of them can
-// claim. Two steps can lose data, RECOVER and FOUND. Both need Kubernetes to confirm that the other managers' nodes are
-// down, and both wait for that to last.
+// claim. Two steps can lose data, RECOVER and FOUND. Both need each other manager's node to be down according to
+// Kubernetes, or to report in the Secret that it has no data. Both wait for that to last.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #define SITE_MANAGERS_WANTED 3
-#define SITE_DELETED_WAIT_S 30 // how long it waits for managers whose Nodes no longer exist
+#define SITE_DELETED_WAIT_S 30 // how long it waits for managers whose Nodes no longer exist, or have no data
+#define SITE_RENEWAL_WAIT_S 20 // how long a program may try to renew an expired certificate
 
 enum site_next_step {
 	NEXT_NOTHING, // the node is a working member
@@ -17,6 +18,7 @@ enum site_next_step {
 	NEXT_AWAIT_LEADER,
 	NEXT_AWAIT_MANAGER, // this node's
 	NEXT_AWAIT_AGENT,
+	NEXT_REPORT, // tell the others that this node has no manager's data, or take that back
 	NEXT_FOUND, // claim the Secret for a new site
 	NEXT_REGISTER, // claim the empty Secret for the site that this node has
 	NEXT_INIT,
@@ -31,7 +33,9 @@ struct site_member_facts {
 	// The Secret:
 	bool is_claimed;
 	bool is_published; // a leader has written the way to reach it
-	bool is_founding; // this node has claimed it, and it is not published yet
+	bool has_founder; // a node has claimed it for a new site, and it is not published yet
+	bool is_founding; // that is this node
+	bool has_reported; // that it has no data
 	// This node:
 	bool may_serve; // its labels allow a manager and a mux
 	bool has_files; // of `init` or `join`
@@ -41,6 +45,7 @@ struct site_member_facts {
 	bool has_manager;
 	bool has_moved; // the Node has lost the address in those files
 	bool is_set_up; // `init` or `join` has succeeded since this process began
+	uint64_t expired_s; // for so long a program's certificate has been expired although there is a leader
 	// The managers:
 	bool has_leader;
 	bool is_manager_listed; // one has this node's address
@@ -48,7 +53,7 @@ struct site_member_facts {
 	bool has_lost_data; // this node's manager runs without its log
 	uint32_t n_managers;
 	uint32_t n_answering;
-	uint32_t n_other_nodes; // Nodes that have one of the other managers
+	uint32_t n_other_nodes; // Nodes that may have the data of another manager. Without a claim, any Node may
 	uint32_t n_other_nodes_up;
 	uint64_t stranded_s; // for so long there has been no leader, and none of those Nodes has been up
 	uint64_t unpublished_s;
@@ -62,7 +67,7 @@ struct site_member_facts {
 
 enum site_next_step site_next_step(const struct site_member_facts *f);
 
-// Could this node have to replace lost managers? Only then does it need the other Nodes, and count `stranded_s`.
+// Could this node have to found a site, or to replace lost managers? Only then does it need the other Nodes, and count `stranded_s`.
 bool site_may_take_over(const struct site_member_facts *f);
 
 // For the leader: should a manager that has not answered for so long leave? It stays if no node could take its place.

@@ -44,6 +44,7 @@ struct kube_write {
 	bool is_proxy; // ipMode
 	bool has_condition; // false: remove it
 	bool is_ready;
+	bool is_unknown; // neither ready nor unready
 	char reason[NAME_BYTES];
 	char message[KUBE_WRITE_MESSAGE_BYTES];
 	// After a successful write, the caller posts an Event of this type with the reason and the message.

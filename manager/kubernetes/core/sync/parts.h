@@ -32,6 +32,7 @@ enum sync_stage {
 // The changes that a VIP may need, in the order in which they are tried.
 enum sync_attempt {
 	ATTEMPT_KEEP, // get the address that a member's status has
+	ATTEMPT_RETURN, // get the address that a member had before an uninstallation
 	ATTEMPT_BACKENDS, // change only the DIPs, because the whole document was refused
 	ATTEMPT_PUT,
 	ATTEMPT_MOVE, // to the requested address or pool
@@ -182,6 +183,7 @@ struct kube_sync {
 	uint32_t review_idx; // of the next group
 
 	struct kube_problems outage; // at most one
+	bool does_outage_concern_all;
 	struct sync_queue unwritten;
 	struct sync_queue writes;
 	struct sync_timers pauses;

@@ -200,6 +200,23 @@ static void plan_place(const struct planner *p, enum sync_attempt attempt, const
 		p->change->refusal = propose(p, attempt, vip);
 }
 
+// Tries the address that a member had before an uninstallation. Anybody can write that note, so it gives no right that
+// a request would not give.
+static void plan_return(const struct planner *p, const struct vip_config *wanted)
+{
+	const struct kube_group all = sync_pools(p->sync);
+	for (const struct kube_member *m = p->plan->members; m < p->plan->members + p->plan->n_wanted; m++) {
+		const struct ip_addr *addr = &m->service->last_addrs[p->family];
+		if (!m->outcome.has_family[p->family] || !pool_has_addr(kube_pool_lookup(&all, wanted->pool), addr) ||
+		    is_taken(p, addr) || sync_claimants_of(p->sync, p->group, addr).is_requested_elsewhere)
+			continue;
+		struct vip_config placed = *wanted;
+		placed.vip = *addr;
+		(void)propose(p, ATTEMPT_RETURN, &placed);
+		return;
+	}
+}
+
 // Has a member brought the address along from a group that no longer needs it?
 static bool has_brought(const struct planner *p, const struct ip_addr *addr)
 {
@@ -268,6 +285,8 @@ static void plan_family(const struct planner *p, const struct kube_mapped *m)
 	if (sync_may_reclaim(p->sync, p->group, p->family))
 		plan_keep(p, m->vip);
 	if (present == NULL) {
+		if (m->vip != NULL && vip_is_unplaced(m->vip))
+			plan_return(p, m->vip);
 		if (m->vip != NULL)
 			plan_place(p, ATTEMPT_PUT, m->vip);
 	} else if (!claimants.has_wanted && !sync_is_published(p->group, p->family) &&

@@ -32,7 +32,7 @@ static enum sync_stage stage_of(const struct sync_group *g, enum kube_family f, 
 	// Somebody else may have taken the name or the address since the last list. The donor's lookup may fall into the batch before.
 	if (!g->is_fresh || (c->donor != NULL && (c->donor->is_unsure || c->donor->lookup + 1 < g->lookup)))
 		return STAGE_LOOKUP;
-	if (c->attempt == ATTEMPT_KEEP)
+	if (c->attempt == ATTEMPT_KEEP || c->attempt == ATTEMPT_RETURN)
 		return STAGE_KEEP;
 	return is_retry ? STAGE_RETRY : STAGE_PLACE;
 }

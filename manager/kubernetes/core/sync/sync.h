@@ -70,9 +70,10 @@ void kube_sync_on_health(struct kube_sync *s, const struct store *state, const s
 void kube_sync_on_leadership(struct kube_sync *s, bool is_leader);
 void kube_sync_on_managers_lost(struct kube_sync *s);
 
-// The managers cannot be used; `reason` is a constant. This voids their list, and tells the Services that have no address; all others stay as
-// they are. Repeat it about once a second for new Services: it costs O(Services). The end of the managers' next list ends the outage.
-void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *text);
+// The managers cannot be used; `reason` is a constant. This voids their list, and tells the Services that have no
+// address. With `concerns_all`, the condition of the others becomes unknown. Repeat it about once a second for new
+// Services: it costs O(Services). The end of the managers' next list ends the outage.
+void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *text, bool concerns_all);
 
 // ---- actions ----
 

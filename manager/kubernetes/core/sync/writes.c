@@ -39,18 +39,22 @@ void sync_writes_queue(struct kube_sync *s, struct sync_group *g, const struct s
 // It adds no finalizer, so that the Service can be deleted during the outage.
 static bool make_outage_write(const struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)
 {
-	if (!e->is_wanted || e->service->n_ingress > 0)
+	if (!e->is_wanted)
+		return false;
+	const bool has_address = e->service->n_ingress > 0;
+	if (has_address && !(s->does_outage_concern_all && e->service->condition.is_true))
 		return false;
 	*w = (struct kube_write){ .service = e->service,
 		                      .has_finalizer = e->service->has_finalizer,
 		                      .has_condition = true,
+		                      .is_unknown = has_address,
 		                      .event = KUBE_WRITE_WARNING };
 	(void)text_copy(w->reason, sizeof w->reason, s->outage.items[0].reason);
 	(void)text_copy(w->message, sizeof w->message, s->outage.items[0].text);
 	return sync_status_differs(w);
 }
 
-void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *text)
+void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *text, bool concerns_all)
 {
 	struct kube_write w;
 	if (!s->is_leader || s->is_broken)
@@ -58,6 +62,7 @@ void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *te
 	if (s->sources[KUBE_SOURCE_MANAGERS].is_complete)
 		kube_sync_on_managers_lost(s);
 	s->outage.n = 0;
+	s->does_outage_concern_all = concerns_all;
 	kube_problems_add(&s->outage, reason, "%s", text);
 	for (uint32_t i = 0; i < s->entries.n; i++) {
 		struct sync_entry *e = paged_array_at(&s->entries, i);

@@ -91,13 +91,13 @@ static const struct object *expected_service(int pod_addr)
 
 static void list_again(enum egress_kind kind, int missing, bool fails)
 {
-	egress_facts_begin_list(&facts, kind);
+	egress_facts_begin_list(&facts, kind, NULL);
 	for (int i = 0; i < N; i++)
 		if (i != missing && model[kind][i].exists)
 			put(kind, i, model[kind][i]);
 	ck_assert(!facts.has_changed);
 	if (!fails)
-		egress_facts_end_list(&facts, kind);
+		egress_facts_end_list(&facts, kind, NULL);
 	model[kind][missing].exists &= fails;
 }
 
@@ -197,14 +197,18 @@ START_TEST(the_cluster_is_exempt_and_the_node_is_never_translated)
 }
 END_TEST
 
-START_TEST(the_facts_are_complete_when_every_list_has_ended)
+START_TEST(the_list_of_one_namespace_removes_only_its_own_pods)
 {
-	for (enum egress_kind kind = 0; kind < EGRESS_KINDS; kind++) {
-		egress_facts_begin_list(&facts, kind);
-		ck_assert(!egress_facts_are_complete(&facts));
-		egress_facts_end_list(&facts, kind);
+	const char *namespaces[] = { "blog", "shop" };
+	for (int i = 0; i < 2; i++) {
+		struct egress_pod pod = { .meta.name = "web", .n_addrs = 1, .addrs = { ip_addr_from_v4(10) } };
+		(void)text_copy(pod.meta.namespace, NAME_BYTES, namespaces[i]);
+		ck_assert_int_eq(egress_facts_put_pod(&facts, &pod), 0);
+		egress_facts_begin_list(&facts, EGRESS_PODS, namespaces[i]);
 	}
-	ck_assert(egress_facts_are_complete(&facts) && facts.has_changed);
+	egress_facts_end_list(&facts, EGRESS_PODS, "shop");
+	ck_assert_ptr_null(egress_facts_lookup(&facts, EGRESS_PODS, "shop", "web"));
+	ck_assert_ptr_nonnull(egress_facts_lookup(&facts, EGRESS_PODS, "blog", "web"));
 }
 END_TEST
 
@@ -266,4 +270,4 @@ END_TEST
 SUITE_MAIN("kubernetes-egress", a_service_without_a_class_counts_once_the_controller_serves_it,
            udp_ports_are_closed_while_no_pod_serves_them_here, the_plan_follows_a_naive_model,
            an_unclear_annotation_keeps_what_is_in_force, the_cluster_is_exempt_and_the_node_is_never_translated,
-           the_facts_are_complete_when_every_list_has_ended)
+           the_list_of_one_namespace_removes_only_its_own_pods)

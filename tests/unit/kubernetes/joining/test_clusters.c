@@ -249,11 +249,13 @@ START_TEST(a_plan_says_what_each_service_would_get_and_changes_nothing)
 	CHECK_RUN(PLAN " | tr -s ' '", 0, "tcp 203.0.113.1 203.0.113.1 public keeps",
 	          "udp 203.0.113.1 203.0.113.1 public keeps", "new - 203.0.113.3 public gets",
 	          "cloud 203.0.113.2 - - skipped", "vip 203.0.113.5 203.0.113.5 public keeps",
-	          "shop/vip: add kube-vip.io/kube-vip-class", "does not read the annotation kube-vip.io/forwardUPNP");
+	          "serves the class example.com/other", "shop/vip: add kube-vip.io/kube-vip-class",
+	          "does not read the annotation kube-vip.io/forwardUPNP");
 	add_service("far", "", "", AT(99));
 	add_service("fixed", "'metallb.io/loadBalancerIPs': '203.0.113.98'", "", AT(98));
 	add_service("pooled", "'metallb.io/address-pool': 'gone'", "", AT(9));
-	CHECK_RUN(PLAN, 5, "changes", "shop/far: 203.0.113.99 is in no pool", "shop/pooled: the managers refuse");
+	CHECK_RUN(PLAN, 5, "changes", "shop/far: 203.0.113.99 is in no pool", "shop/pooled: the managers refuse",
+	          "shop/fixed: Ananta follows the annotation metallb.io/loadBalancerIPs");
 	CHECK_RUN("ctl kubernetes plan prod -f $DIR/services.json -o json", 5, "\"outcome\": \"loses\"",
 	          "\"reason\": \"Refused\"");
 	CHECK_RUN("ctl vip list | grep 203", 1, "");

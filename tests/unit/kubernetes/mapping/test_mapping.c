@@ -231,9 +231,87 @@ START_TEST(a_lack_of_memory_gives_no_partial_document)
 }
 END_TEST
 
+#define HOME "'ananta.io/share':'k','ananta.io/share-with':'blog'"
+#define ANY_NAMESPACE "'metallb.io/allow-shared-ip':'k'"
+#define SLOW ",'ananta.io/max-pps':'1','ananta.io/idle-tcp':'10','ananta.io/announce':'bgp'"
+
+// It is the older one.
+static struct kube_service *add_blog(const char *annotations)
+{
+	struct kube_service *s = scene_service(1, annotations, "'ports':[{'port':81,'nodePort':31081}]");
+	(void)text_copy(s->meta.namespace, NAME_BYTES, "blog");
+	scene.services[0]->created_ms = s->created_ms + 1;
+	return s;
+}
+
+static bool is_slow(void)
+{
+	const struct vip_config *vip = scene_map();
+	ck_assert_uint_eq(vip->n_endpoints, 2);
+	return vip->limits.pps == 1 || vip->idle_tcp_s == 10 || vip->announce != ANNOUNCE_DEFAULT;
+}
+
+START_TEST(only_the_namespace_of_a_key_limits_its_address)
+{
+	scene_begin(1);
+	map_service(HOME, "");
+	add_blog("'ananta.io/share':'shop/k'" SLOW);
+	ck_assert(!is_slow());
+	ck_assert_str_eq(scene_reasons(0), "");
+	ck_assert_str_eq(scene_reasons(1), "SharingConflict SharingConflict SharingConflict");
+	scene_service(0, HOME SLOW, "");
+	add_blog("'ananta.io/share':'shop/k','ananta.io/max-pps':'9'");
+	ck_assert_uint_eq(scene_map()->limits.pps, 1);
+}
+END_TEST
+
+START_TEST(without_an_owner_a_limit_needs_all_namespaces_and_stays_while_one_wants_it)
+{
+	scene_begin(1);
+	map_service(ANY_NAMESPACE, "");
+	add_blog(ANY_NAMESPACE SLOW);
+	ck_assert(!is_slow());
+	scene_service(0, ANY_NAMESPACE SLOW, "");
+	ck_assert(is_slow());
+	add_blog(ANY_NAMESPACE ",'ananta.io/max-pps':'9'");
+	ck_assert_uint_eq(scene_map()->limits.pps, 1);
+}
+END_TEST
+
+START_TEST(another_namespace_crowds_out_neither_ports_nor_source_ranges)
+{
+	scene_begin(1);
+	map_service(HOME, "'ports':[{'port':9000}],'loadBalancerSourceRanges':['10.0.0.0/8','172.16.0.0/12']");
+	struct kube_service *blog = add_blog("'ananta.io/share':'shop/k'");
+	scene_ports(blog, LIMIT_ENDPOINTS_PER_VIP);
+	blog->is_restricted = true;
+	memory_free(blog->ranges);
+	blog->ranges = memory_array(100, sizeof *blog->ranges);
+	for (; blog->n_ranges < 100; blog->n_ranges++)
+		blog->ranges[blog->n_ranges] = (struct ip_prefix){ { { [10] = 0xff, 0xff, 10, (uint8_t)blog->n_ranges } }, 16 };
+	ck_assert_uint_eq(scene_map()->n_endpoints, LIMIT_ENDPOINTS_PER_VIP);
+	ck_assert_str_eq(scene_reasons(0), "");
+}
+END_TEST
+
+START_TEST(a_service_learns_that_its_namespace_has_no_egress)
+{
+	scene_begin(1);
+	scene_slice(0, "1@1");
+	scene.config.limits_egress = true;
+	ck_assert_uint_eq(map_service("'ananta.io/egress':'true'", "")->n_snat_dips, 0);
+	ck_assert_str_eq(scene_reasons(0), "EgressOff");
+	(void)text_copy(scene.config.egress_namespaces, NAME_BYTES, "blog,shop");
+	ck_assert_uint_eq(scene_map()->n_snat_dips, 1);
+}
+END_TEST
+
 SUITE_MAIN("kubernetes-mapping", tcp_and_udp_share_a_port_and_sctp_is_refused,
            only_a_clear_request_places_or_moves_a_vip, dual_stack_takes_the_families_that_pool_and_nodes_have,
            source_ranges_fail_closed, ports_and_ranges_are_served_up_to_their_limits, a_typo_keeps_the_setting_in_force,
            an_operators_settings_stay, proxy_mode_needs_node_ports, the_older_service_wins_a_shared_address,
            a_service_says_which_limit_it_has_instead_of_an_unclear_one, the_fallback_only_follows_the_pods,
-           a_lack_of_memory_gives_no_partial_document)
+           a_lack_of_memory_gives_no_partial_document, only_the_namespace_of_a_key_limits_its_address,
+           without_an_owner_a_limit_needs_all_namespaces_and_stays_while_one_wants_it,
+           another_namespace_crowds_out_neither_ports_nor_source_ranges,
+           a_service_learns_that_its_namespace_has_no_egress)

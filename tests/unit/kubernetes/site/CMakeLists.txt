@@ -1,1 +1,2 @@
 ananta_test(kubernetes-site PURE SOURCES test_next_step.c DEPENDS kube_site_core)
+ananta_test(kubernetes-pool-ranges PURE SOURCES test_pool_ranges.c DEPENDS kube_site_core)

@@ -269,6 +269,32 @@ START_TEST(one_family_is_enough_only_if_two_are_merely_preferred)
 }
 END_TEST
 
+static struct service *left_by_uninstallation(uint32_t number, const char *addr)
+{
+	struct service *v = api_draft(number);
+	v->object.last_addrs[KUBE_IPV4] = addr_of(addr);
+	api_save(v);
+	return v;
+}
+
+START_TEST(a_service_returns_to_its_last_address_but_gains_no_right_by_naming_one)
+{
+	world_begin(POD_NODES);
+	api_save(api_draft(0));
+	const struct service *returned = left_by_uninstallation(1, FIRST);
+	const struct service *holder = inherit(4, "198.18.0.9");
+	const struct service *others[] = { left_by_uninstallation(2, "198.18.0.9"),
+		                               left_by_uninstallation(3, "198.19.0.9") };
+	world_run(0);
+	ASSERT_SERVED(returned, FIRST, "Ready");
+	ASSERT_SERVED(holder, "198.18.0.9", "Ready");
+	for (int i = 0; i < 2; i++)
+		ck_assert(others[i]->object.condition.is_true &&
+		          !ip_addr_equal(status_addr(others[i], KUBE_IPV4), others[i]->object.last_addrs));
+	world_end();
+}
+END_TEST
+
 SUITE_MAIN("kubernetes-sync-addresses", an_inherited_address_stays_if_a_pool_has_it, the_status_wins_over_a_backup,
            an_address_that_a_pool_gives_away_by_mistake_returns, a_passing_refusal_costs_no_address,
            a_lone_service_keeps_its_address_with_any_share_key,
@@ -278,4 +304,5 @@ SUITE_MAIN("kubernetes-sync-addresses", an_inherited_address_stays_if_a_pool_has
            an_address_that_an_unanswered_write_may_have_published_stays, a_mistyped_share_key_moves_nothing,
            a_refused_move_leaves_a_vip_that_follows_its_pods,
            a_request_takes_no_address_from_another_service_and_a_countdown_is_no_news,
-           the_address_of_another_load_balancer_is_given_back, one_family_is_enough_only_if_two_are_merely_preferred)
+           the_address_of_another_load_balancer_is_given_back, one_family_is_enough_only_if_two_are_merely_preferred,
+           a_service_returns_to_its_last_address_but_gains_no_right_by_naming_one)

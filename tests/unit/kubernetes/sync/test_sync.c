@@ -323,7 +323,7 @@ START_TEST(only_services_without_an_address_learn_of_an_outage)
 	struct service *v = api_draft(1);
 	api_save(v);
 	world_deliver();
-	kube_sync_on_outage(world.sync, "Outage", "no manager answers");
+	kube_sync_on_outage(world.sync, "Outage", "no manager answers", false);
 	ck_assert(world_take() && world.n_writes == 1 && world.request == NULL);
 	world_end_write(0, FATE_DONE);
 	ASSERT_SERVED(v, "", "Outage");
@@ -415,6 +415,20 @@ START_TEST(no_action_follows_a_failed_allocation)
 }
 END_TEST
 
+START_TEST(an_outage_that_concerns_all_keeps_the_address_and_ends_with_the_next_list)
+{
+	world_begin(POD_NODES);
+	const struct service *v = world_add(0);
+	kube_sync_on_outage(world.sync, "Outage", "no manager answers", true);
+	ck_assert(world_take() && world.n_writes == 1 && world.writes[0].write->is_unknown);
+	world_end_write(0, FATE_DONE);
+	ASSERT_SERVED(v, "198.18.0.1", "Outage");
+	world_run(0);
+	ASSERT_SERVED(v, "198.18.0.1", "Ready");
+	world_end();
+}
+END_TEST
+
 SUITE_MAIN("kubernetes-sync", a_service_costs_one_command_one_write_and_one_event,
            the_address_waits_for_a_mux_but_not_for_pods,
            nothing_happens_while_a_list_is_partial_or_another_replica_leads,
@@ -426,4 +440,5 @@ SUITE_MAIN("kubernetes-sync", a_service_costs_one_command_one_write_and_one_even
            a_list_that_is_older_than_our_commands_undoes_none, drift_is_repaired_without_a_write_to_the_service,
            a_service_that_is_made_again_unseen_gets_its_own_status, only_services_without_an_address_learn_of_an_outage,
            failing_writes_back_off, a_deletion_ends_the_wait_for_a_quota, a_fight_over_the_status_is_slow,
-           pods_go_before_new_services_but_do_not_starve_them, no_action_follows_a_failed_allocation)
+           pods_go_before_new_services_but_do_not_starve_them, no_action_follows_a_failed_allocation,
+           an_outage_that_concerns_all_keeps_the_address_and_ends_with_the_next_list)

@@ -1,0 +1,17 @@
+// The addresses that a pool of the chart has while Services still use those of earlier values. Pure.
+#pragma once
+
+#include "common/model/pools/pool.h"
+
+struct pool_ranges {
+	uint32_t n;
+	struct addr_range items[LIMIT_POOL_RANGES]; // in any order
+	bool has_overflowed; // a change was left out for lack of room
+};
+
+bool pool_ranges_overlap(const struct pool_ranges *r, const struct addr_range *range);
+void pool_ranges_append(struct pool_ranges *r, struct addr_range range);
+
+// Returns false if the pool has the address already. Ascending neighbours share a range.
+bool pool_ranges_add(struct pool_ranges *r, const struct ip_addr *addr);
+void pool_ranges_remove(struct pool_ranges *r, const struct ip_addr *addr);
