@@ -112,6 +112,6 @@ spec:
         # The program configures its own interfaces, and a container's /proc/sys is read-only.
         - name: sysctl
           hostPath: { path: /proc/sys/net, type: Directory }
-        # If your runtime denies this device, replace the container's securityContext with "privileged: true".
+        # If your runtime denies this device, the container needs "privileged: true", which the chart's value of that name sets.
         - name: tun
           hostPath: { path: /dev/net/tun, type: CharDevice }

@@ -19,8 +19,44 @@ securityContext:
   capabilities: { drop: [ALL]{{ with . }}, add: [{{ . }}]{{ end }} }
 {{- end }}
 
+{{/* For a container that works on its node. Takes a list: the context, and the capabilities. */}}
+{{- define "ananta.nodeRights" -}}
+{{- if (first .).Values.privileged -}}
+securityContext: { privileged: true, readOnlyRootFilesystem: true }
+{{- else -}}
+{{ include "ananta.capabilities" (last .) }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the values of a part. `helm upgrade --reuse-values` omits a switch that the earlier chart lacked. */}}
+{{- define "ananta.isOn" -}}
+{{ if ne (toString (. | default dict).enabled) "false" }}true{{ end }}
+{{- end }}
+
+{{/* The labels beyond kubernetes.io/os that a node needs to get pods, as in a label selector. */}}
+{{- define "ananta.nodeLabels" -}}
+{{- $labels := deepCopy (.Values.nodeSelector | default dict) }}
+{{- with .Values.architecture }}{{ $_ := set $labels "kubernetes.io/arch" . }}{{ end }}
+{{- $pairs := list }}
+{{- range $name, $value := omit $labels "kubernetes.io/os" }}{{ $pairs = append $pairs (printf "%s=%v" $name $value) }}{{ end }}
+{{- join "," $pairs }}
+{{- end }}
+
+{{/* The owner's annotations of pods, as further entries of a map in braces. */}}
+{{- define "ananta.podAnnotations" -}}
+{{ range $name, $value := .Values.podAnnotations }}, {{ quote $name }}: {{ quote $value }}{{ end }}
+{{- end }}
+
+{{/* The same for a pod that has no others. */}}
+{{- define "ananta.onlyPodAnnotations" -}}
+{{- with include "ananta.podAnnotations" . }}
+      annotations: { {{- trimPrefix "," . }} }
+{{- end }}
+{{- end }}
+
 {{- define "ananta.pod" -}}
-nodeSelector: { kubernetes.io/os: linux{{ with .Values.architecture }}, kubernetes.io/arch: {{ . }}{{ end }} }
+nodeSelector: { kubernetes.io/os: linux
+  {{- range include "ananta.nodeLabels" . | splitList "," | compact }}, {{ (split "=" .)._0 }}: {{ quote (split "=" .)._1 }}{{ end }} }
 dnsPolicy: Default
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
@@ -31,8 +67,7 @@ imagePullSecrets: {{ toJson . }}
 {{- define "ananta.onEveryNode" -}}
 priorityClassName: system-node-critical
 hostNetwork: true
-tolerations:
-  - operator: Exists
+tolerations: {{- .Values.tolerations | default (list (dict "operator" "Exists")) | toYaml | nindent 2 }}
 securityContext:
   runAsUser: 0 # Kubernetes gives capabilities only to root
   runAsGroup: 0
@@ -42,6 +77,10 @@ securityContext:
 {{- define "ananta.controllerConfig" -}}
 {{- $config := dict "join" "/etc/ananta/join" "listen" ":7480" "namespace" (include "ananta.namespace" .) "default_class" .Values.defaultClass }}
 {{- with .Values.class }}{{ $_ := set $config "class" . }}{{ end }}
+{{- if not .Values.outsideSite }}{{ $_ := set $config "rebuilt" true }}{{ end }}
+{{- if and .Values.nodeSelector .Values.agent.enabled }}{{ $_ := set $config "node_selector" (include "ananta.nodeLabels" .) }}{{ end }}
+{{- with .Values.egress.namespaces }}{{ $_ := set $config "egress_namespaces" (join "," .) }}{{ end }}
+{{- if not (include "ananta.isOn" .Values.egress) }}{{ $_ := set $config "egress_namespaces" "" }}{{ end }}
 {{- $limits := dict }}
 {{- range $name, $pool := .Values.pools }}{{ with $pool.namespaces }}{{ $_ := set $limits $name . }}{{ end }}{{ end }}
 {{- with $limits }}{{ $_ := set $config "pool_namespaces" . }}{{ end }}
@@ -73,7 +112,7 @@ updateStrategy:
 # The program configures its own interfaces, and a container's /proc/sys is read-only.
 - name: sysctl
   hostPath: { path: /proc/sys/net, type: Directory }
-# If your runtime denies this device, replace the container's securityContext with "privileged: true".
+# If your runtime denies this device, the container needs "privileged: true", which the chart's value of that name sets.
 - name: tun
   hostPath: { path: /dev/net/tun, type: CharDevice }
 {{- end }}
@@ -84,25 +123,43 @@ updateStrategy:
 - { name: data, mountPath: /var/lib/ananta }
 {{- end }}
 
+{{/* Takes the directories of keys that a container needs, and covers all others with the empty volume `nothing`. */}}
+{{- define "ananta.hiddenKeys" -}}
+{{- $mounts := list }}
+{{- range list "authority" "issuer" "operator-tls" "manager-tls" "mux-tls" "agent-tls" "gateway-tls" }}
+{{- if not (has . $) }}{{ $mounts = append $mounts (printf "- { name: nothing, mountPath: /etc/ananta/%s, readOnly: true }" .) }}{{ end }}
+{{- end }}
+{{- join "\n" $mounts }}
+{{- end }}
+
 {{- define "ananta.siteVolumes" -}}
+- name: nothing
+  emptyDir: {}
 - name: config
   hostPath: { path: /var/lib/ananta-site/etc, type: DirectoryOrCreate }
 - name: data
   hostPath: { path: /var/lib/ananta-site/data, type: DirectoryOrCreate }
 {{- end }}
 
-{{/* Takes a text with commas, or a list, and gives a list in JSON. */}}
+{{/* Takes a text with commas or spaces, or a list, and gives a list in JSON. */}}
 {{- define "ananta.addresses" -}}
-{{ join "," . | nospace | splitList "," | compact | toJson }}
+{{ regexReplaceAll " *([-/]) *" (join "," .) "${1}" | replace " " "," | splitList "," | compact | toJson }}
 {{- end }}
 
-{{/* The pool of Services that name none: "default", or else the first one that is open to all namespaces. */}}
+{{/* The pool of Services that name none: defaultPool, "default", or else the first one that is open to all namespaces. */}}
 {{- define "ananta.defaultPool" -}}
 {{- $open := list }}
 {{- range $name, $pool := .Values.pools }}{{ if not $pool.namespaces }}{{ $open = append $open $name }}{{ end }}{{ end }}
-{{- if or .Values.pool (hasKey .Values.pools "default") }}default
+{{- if .Values.defaultPool }}{{ .Values.defaultPool }}
+{{- else if or .Values.pool (hasKey .Values.pools "default") }}default
 {{- else }}{{ first (concat $open (keys .Values.pools | sortAlpha) (list "default")) }}
 {{- end }}
+{{- end }}
+
+{{/* The keys of `bgp` that a mux does not know, with commas between them. */}}
+{{- define "ananta.unknownBgpKeys" -}}
+{{- $rest := omit .Values.bgp "as" "router_id" "peers" "passwordSecret" "bfd" "hold_s" "keepalive_s" "divert_community" }}
+{{- omit $rest "file" "operator_file" "control" "bird" | keys | sortAlpha | join ", " }}
 {{- end }}
 
 {{/* Takes `root`, a `name` and perhaps `annotations`. It binds the account to the ClusterRole and the Role of that name. */}}
@@ -132,5 +189,13 @@ subjects:
 
 {{/* Takes the hook's place in the order of `helm uninstall`. */}}
 {{- define "ananta.hook" -}}
+labels: { ananta.io/uninstall: {{ lt (int .) 3 | ternary "stop" "clean" }} }
 annotations: { helm.sh/hook: pre-delete, helm.sh/hook-weight: "{{ . }}", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded" }
+{{- end }}
+
+{{/* Only Helm and Argo CD hold hooks back. Whoever applies the output of `helm template` would run them at once. */}}
+{{- define "ananta.hasHooks" -}}
+{{- if kindIs "bool" .Values.uninstallHooks }}{{ if .Values.uninstallHooks }}true{{ end }}
+{{- else if or (lookup "v1" "Namespace" "" "kube-system") (.Capabilities.APIVersions.Has "argoproj.io/v1alpha1/Application") }}true
+{{- end }}
 {{- end }}

@@ -13,12 +13,23 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: ananta-agent }
+      {{- include "ananta.onlyPodAnnotations" . }}
     spec:
       {{- include "ananta.pod" . | nindent 6 }}
       automountServiceAccountToken: false
       {{- include "ananta.onEveryNode" . | nindent 6 }}
-      {{- if .Values.outsideSite }}
+      {{- $hasEgress := include "ananta.isOn" .Values.egress }}
+      {{- if or .Values.outsideSite (not $hasEgress) }}
       initContainers:
+      {{- end }}
+      {{- if not $hasEgress }}
+        # The rules of egress outlive its pods.
+        - name: remove-rules
+          {{- include "ananta.image" . | nindent 10 }}
+          command: [ananta-kubernetes, egress, --clean-up]
+          {{- include "ananta.nodeRights" (list $ "NET_ADMIN") | nindent 10 }}
+      {{- end }}
+      {{- if .Values.outsideSite }}
         # Gets the node's certificate and writes the agent's configuration. The agent's container never sees the token.
         {{- include "ananta.joiner" (list . "join" "100m") | nindent 8 }}
       {{- end }}
@@ -37,9 +48,12 @@ spec:
             timeoutSeconds: 5
           # No limits: a throttled agent drops packets, and its tables have fixed sizes. It sleeps when idle and needs no hugepages.
           resources: {{- toYaml .Values.agent.resources | nindent 12 }}
-          {{- include "ananta.capabilities" "BPF, NET_ADMIN, NET_RAW, PERFMON" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}
           volumeMounts:
             - { name: identity, mountPath: {{ $files }} }
+            {{- if not .Values.outsideSite }}
+            {{- include "ananta.hiddenKeys" (list "agent-tls") | nindent 12 }}
+            {{- end }}
             - { name: state, mountPath: /run/ananta }
             {{- include "ananta.packetMounts" . | nindent 12 }}
         {{- if .Values.outsideSite }}
@@ -56,6 +70,9 @@ spec:
               - { key: managers, path: managers }
               - { key: cluster, path: cluster }
               - { key: agent-token, path: agent-token }
+        {{- else }}
+        - name: nothing
+          emptyDir: {}
         {{- end }}
         - name: identity
           hostPath: { path: {{ ternary $files "/var/lib/ananta-site/etc" .Values.outsideSite }}, type: DirectoryOrCreate }
@@ -76,7 +93,7 @@ spec:
       valueFrom: { fieldRef: { fieldPath: status.hostIPs } }
   resources:
     requests: { cpu: {{ last . }}, memory: 32Mi }
-  {{- include "ananta.capabilities" "" | nindent 2 }}
+  {{- include "ananta.nodeRights" (list (first .) "") | nindent 2 }}
   volumeMounts:
     - { name: join, mountPath: /etc/ananta/join, readOnly: true }
     - { name: identity, mountPath: /var/lib/ananta-node }

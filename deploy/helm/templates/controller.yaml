@@ -12,13 +12,15 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: ananta-controller }
-      annotations: { ananta.io/config: {{ print (include "ananta.controllerConfig" .) (include "ananta.defaultPool" .) | sha256sum | trunc 16 | quote }} } # a change restarts the pods
+      annotations: { ananta.io/config: {{ print (include "ananta.controllerConfig" .) (include "ananta.defaultPool" .) | sha256sum | trunc 16 | quote }}
+        {{- include "ananta.podAnnotations" . }} } # a change restarts the pods
     spec:
       {{- include "ananta.pod" . | nindent 6 }}
       serviceAccountName: ananta-controller
       priorityClassName: system-cluster-critical
       tolerations:
         - { key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule }
+        {{- with .Values.tolerations }}{{ toYaml . | nindent 8 }}{{ end }}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -36,6 +38,10 @@ spec:
         - name: controller
           {{- include "ananta.image" . | nindent 10 }}
           command: [ananta-kubernetes, --config, /etc/ananta/config/kubernetes.json]
+          {{- if not .Values.outsideSite }}
+          env:
+            - { name: ANANTA_SITE_POD, value: "1" }
+          {{- end }}
           ports:
             - { name: metrics, containerPort: 7480 }
           readinessProbe:
@@ -64,9 +70,14 @@ spec:
                     - { key: managers, path: managers }
                     - { key: cluster, path: cluster }
                     - { key: controller-token, path: controller-token }
+              {{- if .Values.outsideSite }}
               - secret:
                   name: ananta-join
                   optional: true
+              {{- else }}
+              - configMap: # the Secret learns of another default pool too late for the new pods
+                  name: ananta-site
+              {{- end }}
                   items:
                     - { key: pool, path: pool }
 ---

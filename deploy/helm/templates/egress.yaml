@@ -1,3 +1,4 @@
+{{- if include "ananta.isOn" .Values.egress }}
 # Translates the connections of pods whose Service has the annotation ananta.io/egress.
 # It also refuses UDP for Services with the policy Local that have no pod on the node, so that their clients move on.
 apiVersion: apps/v1
@@ -13,6 +14,7 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: ananta-egress }
+      {{- include "ananta.onlyPodAnnotations" . }}
     spec:
       {{- include "ananta.pod" . | nindent 6 }}
       serviceAccountName: ananta-egress
@@ -24,6 +26,7 @@ spec:
           command: [ananta-kubernetes, egress, --node, $(NODE_NAME), --listen, "127.0.0.1:7481"]
           {{- $args := .Values.egress.args }}
           {{- with .Values.class }}{{ $args = concat (list "--class" .) $args }}{{ end }}
+          {{- range .Values.egress.namespaces }}{{ $args = concat $args (list "--namespace" .) }}{{ end }}
           {{- with $args }}
           args: {{ toJson . }}
           {{- end }}
@@ -39,4 +42,5 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{- toYaml .Values.egress.resources | nindent 12 }}
-          {{- include "ananta.capabilities" "NET_ADMIN" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "NET_ADMIN") | nindent 10 }}
+{{- end }}

@@ -12,10 +12,11 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: ananta-manager }
-      annotations: { kubectl.kubernetes.io/default-container: site }
+      annotations: { kubectl.kubernetes.io/default-container: site{{ include "ananta.podAnnotations" . }} }
     spec:
       {{- include "ananta.pod" . | nindent 6 }}
       serviceAccountName: ananta-manager
+      automountServiceAccountToken: false # only the container site may read the Secrets
       {{- include "ananta.onEveryNode" . | nindent 6 }}
       containers:
         - name: site
@@ -32,24 +33,28 @@ spec:
             timeoutSeconds: 5
           resources:
             requests: { cpu: 10m, memory: 16Mi }
-          {{- include "ananta.capabilities" "" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "") | nindent 10 }}
           volumeMounts:
             {{- include "ananta.siteMounts" . | nindent 12 }}
             - { name: scratch, mountPath: /run }
             - { name: state, mountPath: /run/ananta }
             - { name: tmp, mountPath: /tmp }
             - { name: tmp, mountPath: /var/log }
+            - { name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
         - name: manager
           {{- include "ananta.image" . | nindent 10 }}
           command: [ananta-kubernetes, run, /etc/ananta/manager.json, ananta-manager, --config]
           env:
             - { name: ANANTA_AWAIT_REPAIR, value: "1" }
+            - { name: ANANTA_SITE_POD, value: "1" }
             # Nothing would rotate an audit file. `anantactl audit` reads the record in the manager's data.
             - {{ include "ananta.fields" (mergeOverwrite (fromJson `{"audit": {"file": null}}`) .Values.manager.config) }}
           resources: {{- toYaml .Values.manager.resources | nindent 12 }}
-          {{- include "ananta.capabilities" "" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "") | nindent 10 }}
           volumeMounts:
             {{- include "ananta.siteMounts" . | nindent 12 }}
+            {{- include "ananta.hiddenKeys" (list "manager-tls" "issuer") | nindent 12 }}
+        {{- if include "ananta.isOn" .Values.console }}
         - name: console
           {{- include "ananta.image" . | nindent 10 }}
           command: [ananta-kubernetes, run, /etc/ananta/gateway.json, ananta-gateway, --config]
@@ -60,9 +65,11 @@ spec:
           {{- end }}
           resources:
             requests: { cpu: 10m, memory: 16Mi }
-          {{- include "ananta.capabilities" "NET_BIND_SERVICE" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "NET_BIND_SERVICE") | nindent 10 }}
           volumeMounts:
             - { name: config, mountPath: /etc/ananta }
+            {{- include "ananta.hiddenKeys" (list "gateway-tls") | nindent 12 }}
+        {{- end }}
       volumes:
         {{- include "ananta.siteVolumes" . | nindent 8 }}
         - name: state
@@ -71,4 +78,10 @@ spec:
           emptyDir: { medium: Memory }
         - name: tmp
           emptyDir: {}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+              - downwardAPI: { items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }] }
 {{- end }}

@@ -1,6 +1,10 @@
 {{- if not .Values.outsideSite }}
 {{- $fields := deepCopy .Values.mux.config }}
 {{- $hasBgp := not (empty .Values.bgp.peers) }}
+{{- /* With peers, the mux names an unknown key itself. A release that already has one can still be upgraded. */}}
+{{- if and .Release.IsInstall (not $hasBgp) }}
+{{- with include "ananta.unknownBgpKeys" . }}{{ fail (printf "bgp has the unknown key %s and no peers, so the site would not use BGP: list the routers in bgp.peers" .) }}{{ end }}
+{{- end }}
 {{- if $hasBgp }}
 {{- $bgp := omit .Values.bgp "passwordSecret" | deepCopy }}
 {{- $_ := required "bgp.as is missing: it is the AS number of the nodes" $bgp.as }}
@@ -24,6 +28,7 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: ananta-mux }
+      {{- include "ananta.onlyPodAnnotations" . }}
     spec:
       {{- include "ananta.pod" . | nindent 6 }}
       automountServiceAccountToken: false
@@ -37,7 +42,7 @@ spec:
           command: [ananta-kubernetes, run, /run/bird/bird.conf, bird, -d, -s, /run/bird/bird.ctl, -c]
           resources:
             requests: { cpu: 10m, memory: 16Mi }
-          {{- include "ananta.capabilities" "NET_ADMIN, NET_BIND_SERVICE, NET_RAW" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "NET_ADMIN, NET_BIND_SERVICE, NET_RAW") | nindent 10 }}
           volumeMounts:
             - { name: bird, mountPath: /run/bird }
       {{- end }}
@@ -53,12 +58,15 @@ spec:
             {{- end }}
             {{- with $fields }}
             - {{ include "ananta.fields" . }}
+            - { name: ANANTA_FIELDS_FILE, value: /run/bird/mux.json } # they may hold passwords
             {{- end }}
           # No limits: a throttled mux drops packets.
           resources: {{- toYaml .Values.mux.resources | nindent 12 }}
-          {{- include "ananta.capabilities" "BPF, NET_ADMIN, NET_RAW, PERFMON" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}
           volumeMounts:
             {{- include "ananta.siteMounts" . | nindent 12 }}
+            {{- include "ananta.hiddenKeys" (list "mux-tls") | nindent 12 }}
+            - { name: nothing, mountPath: /var/lib/ananta/manager, readOnly: true }
             {{- include "ananta.packetMounts" . | nindent 12 }}
             - { name: bird, mountPath: /run/bird }
       volumes:

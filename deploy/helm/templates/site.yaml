@@ -1,5 +1,5 @@
 {{- if .Values.outsideSite }}
-{{- range $name := list "pool" "serverSelector" }}
+{{- range $name := list "pool" "defaultPool" "serverSelector" }}
 {{- if get $.Values $name }}{{ fail (printf "%s has no effect with outsideSite=true: configure the site itself" $name) }}{{ end }}
 {{- end }}
 {{- if .Values.bgp.peers }}{{ fail "bgp has no effect with outsideSite=true: configure the site's muxes" }}{{ end }}
@@ -18,11 +18,14 @@
 {{- $_ := set $pools "default" (include "ananta.addresses" .Values.pool | fromJsonArray) }}
 {{- end }}
 {{- if not $pools }}{{ fail "Services need addresses: add --set pool=192.0.2.240/28 with unused ones of the nodes' subnet, or --set outsideSite=true" }}{{ end }}
+{{- with .Values.defaultPool }}{{ if not (hasKey $pools .) }}{{ fail (printf "defaultPool: there is no pool %s" .) }}{{ end }}{{ end }}
 {{- $labels := dict }}
 {{- range $name, $value := .Values.serverSelector }}{{ $_ := set $labels $name (toString $value) }}{{ end }}
 {{- $apply := dict "pools" $pools "announce" (empty .Values.bgp.peers | ternary "segment" "bgp") }}
 {{- $site := dict "apply" $apply "pool" (include "ananta.defaultPool" .) "servers" $labels "lost_after_s" (int .Values.lostAfterSeconds) }}
 {{- with .Values.consolePort }}{{ $_ := set $site "console_port" (int . | toString) }}{{ end }}
+{{- with include "ananta.nodeLabels" . }}{{ $_ := set $site "nodes" . }}{{ end }}
+{{- if not (include "ananta.isOn" .Values.console) }}{{ $_ := set $site "console" false }}{{ end }}
 # The pods read this every few seconds, so a change restarts none of them.
 apiVersion: v1
 kind: ConfigMap
@@ -31,6 +34,7 @@ metadata:
   namespace: {{ include "ananta.namespace" . }}
 data:
   site.json: {{ toJson $site | quote }}
+  pool: {{ quote $site.pool }}
 {{- range list "ananta-site" "ananta-join" }}
 ---
 # The pods fill it in. It exists beforehand, so that they need no right to create Secrets.
@@ -65,6 +69,6 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [ananta-site, ananta-join]
+    resourceNames: [ananta-site, ananta-join, ananta-identity]
     verbs: [get, patch]
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "ananta.hasHooks" . }}
 # A pod that ends leaves its filters and files, so that connections survive an upgrade. These hooks remove them for good:
 # a Job stops the pods, a DaemonSet cleans each node, and a second Job waits for that.
 {{ include "ananta.account" (dict "root" . "name" "ananta-uninstall" "annotations" (include "ananta.hook" 1)) }}
@@ -39,6 +40,9 @@ metadata:
   {{- include "ananta.hook" $weight | nindent 2 }}
 spec:
   template:
+    metadata:
+      labels: { app.kubernetes.io/name: ananta-uninstall }
+      {{- include "ananta.onlyPodAnnotations" $ }}
     spec:
       {{- include "ananta.pod" $ | nindent 6 }}
       serviceAccountName: ananta-uninstall
@@ -48,6 +52,7 @@ spec:
         - { key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule }
         - { key: node.kubernetes.io/unschedulable, operator: Exists, effect: NoSchedule }
         - { key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 0 } # moves on at once
+        {{- with $.Values.tolerations }}{{ toYaml . | nindent 8 }}{{ end }}
       terminationGracePeriodSeconds: 1
       containers:
         - name: uninstall
@@ -68,6 +73,7 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: ananta-clean }
+      {{- include "ananta.onlyPodAnnotations" . }}
     spec:
       {{- include "ananta.pod" . | nindent 6 }}
       automountServiceAccountToken: false
@@ -77,14 +83,14 @@ spec:
         - name: egress
           {{- include "ananta.image" . | nindent 10 }}
           command: [ananta-kubernetes, egress, --clean-up]
-          {{- include "ananta.capabilities" "NET_ADMIN" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "NET_ADMIN") | nindent 10 }}
         {{- if .Values.agent.enabled }}
         - name: node
           {{- include "ananta.image" . | nindent 10 }}
           command: [anantactl, kubernetes, clean, "--yes"]
           env:
             - { name: ANANTA_SYSCTL_NET, value: /host/proc/sys/net }
-          {{- include "ananta.capabilities" "BPF, NET_ADMIN, NET_RAW, PERFMON" | nindent 10 }}
+          {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}
           # Only a mount of its parent lets it delete a directory itself.
           volumeMounts:
             - { name: lib, mountPath: /var/lib }
@@ -103,3 +109,4 @@ spec:
           hostPath: { path: /run, type: Directory }
         - name: sysctl
           hostPath: { path: /proc/sys/net, type: Directory }
+{{- end }}
