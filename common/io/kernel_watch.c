@@ -234,7 +234,8 @@ static void on_notice(const struct netlink_notice *n, void *user)
 		mark_link(w, kernel_claims_lookup(n->link_index));
 	if (n->kind == NOTICE_LINK_DOWN || (n->kind == NOTICE_ROUTE_GONE && n->table == NETLINK_TABLE_MAIN))
 		mark_link(w, kernel_claims_lookup(w->tap_index)); // another's route may have stood in the place of ours
-	if (n->table == 0 && kernel_claims_lookup(n->link_index) == NULL && link_local_may_collide()) {
+	const bool is_others = kernel_claims_lookup(n->link_index) == NULL && n->link_index != w->machine_index;
+	if (is_others && (n->table == 0 || n->table == NETLINK_TABLE_MAIN) && link_local_may_collide()) {
 		w->link_locals_need_check = true;
 		schedule(w);
 	}

@@ -2,8 +2,8 @@
 //
 // It listens to rtnetlink, and checks only the interfaces that a notification names, or all when notifications were lost. Without notifications it
 // costs nothing. common/model/repair_pace.h sets the pace. A repair is the trouble `network-changed`, and a failure `network-broken`.
-// DPDK cannot replace a tap that was deleted, so the process then sends itself SIGTERM. It does so, too, when an address
-// of link_local.h collides.
+// DPDK cannot replace a tap that was deleted, so the process then sends itself SIGTERM. It does so, too,
+// when an address of link_local.h collides.
 // Threads: the control thread.
 #pragma once
 

@@ -7,7 +7,7 @@
 // every certificate that was valid before the revocation stays refused, except the one that the operator has named. That exception is
 // needed because authorities date their certificates back.
 //
-// An admission with a later `revoked_ms` is a cut-off. It refuses the earlier certificates, but keeps the access tokens.
+// An admission with a later `revoked_ms` is a cut-off. It refuses earlier certificates, but keeps access tokens.
 #pragma once
 
 #include "common/model/fields.h"

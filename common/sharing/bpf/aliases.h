@@ -1,8 +1,8 @@
 // Replies that a network plugin translates behind the agent's filter (docs/internals/shared-uplinks.md).
 //
 // Such a reply still has a pod's address and port as its source, which we call the alias of the delivered connection.
-// The filter gives it the delivered source, so that the cache and the agent treat it like any other reply. If they leave
-// that source as it is, the reply gets its alias back, and the plugin translates it as usual.
+// The filter gives it the delivered source, so that the cache and the agent treat it like any other reply. If they
+// leave that source as it is, the reply gets its alias back, and the plugin translates it as usual.
 //
 // Only the client's end links a first reply to a delivery. For TCP, the sequence numbers confirm that link.
 #pragma once
@@ -107,19 +107,20 @@ __noinline int aliases_resolve(struct __sk_buff *skb, const struct packet *p, st
 	source = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
 	if (source == NULL || !answers(skb, p, &s, source))
 		return false;
-	*ret_source = *source;
+	const struct shared_alias delivered = *source; // older kernels take values only from the stack
 	const struct shared_alias pod = { .addr = p->src, .port = p->l4.src_port, .link = skb->ifindex };
 	bpf_map_delete_elem(table, &t); // a delivery explains only one new alias
-	bpf_map_update_elem(table, alias_key(&t, ALIAS_DELIVERED, ret_source->addr, ret_source->port), &pod, BPF_ANY);
-	bpf_map_update_elem(table, alias_key(&t, ALIAS_POD, pod.addr, pod.port), ret_source, BPF_ANY);
+	bpf_map_update_elem(table, alias_key(&t, ALIAS_DELIVERED, delivered.addr, delivered.port), &pod, BPF_ANY);
+	bpf_map_update_elem(table, alias_key(&t, ALIAS_POD, pod.addr, pod.port), &delivered, BPF_ANY);
+	*ret_source = delivered;
 	return true;
 }
 
 // For a packet that flows_on_sent does not know. True: it is a reply all the same, and now has the delivered source.
-__noinline int aliases_remove(struct __sk_buff *skb, struct packet *p)
+static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_alias source = { 0 };
-	if (p == NULL || !aliases_resolve(skb, p, &source))
+	if (!aliases_resolve(skb, p, &source))
 		return false;
 	const struct shared_addr pod = p->src;
 	const __be16 pod_port = p->l4.src_port;
