@@ -131,9 +131,12 @@ static void read_node_selector(struct json_reader *r, struct kube_config *c)
 {
 	if (!read_text(r, "node_selector", c->node_selector, sizeof c->node_selector))
 		return;
-	for (const char *at = c->node_selector; *at != '\0'; at++)
-		if (!isalnum((unsigned char)*at) && strchr("._-/=,", *at) == NULL)
-			json_reader_fail(r, "node_selector", "must be labels like \"zone=a,edge=true\"");
+	bool is_valid = list_check_complete(c->node_selector, NULL) == 0 && strpbrk(c->node_selector, " \t\r\n") == NULL;
+	for (struct list_reader l = { .rest = c->node_selector }; list_next(&l);)
+		for (const char *at = l.item; *at != '\0'; at++)
+			is_valid &= isalnum((unsigned char)*at) || strchr("._-/=", *at) != NULL;
+	if (!is_valid)
+		json_reader_fail(r, "node_selector", "must be labels like \"zone=a,edge=true\"");
 }
 
 static void read_mapping(struct json_reader *r, struct kube_config *c)

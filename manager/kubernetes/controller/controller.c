@@ -151,6 +151,7 @@ static void replace_link(struct controller *c)
 	x->link = NULL;
 	manager_link_destroy(old);
 	c->inventory.failure.code = 0;
+	c->outage.began = mono_from_us(kube_identity_status(c->identity)->failing_since_ms * 1000);
 	c->outage.yields_at.us = 0;
 	forget_managers(c);
 	if (!c->is_leader || c->credentials == NULL)

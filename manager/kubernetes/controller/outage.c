@@ -30,10 +30,10 @@ struct mono_time outage_step(struct outage *o, const struct error *err)
 	if (err->code == 0)
 		return x->link != NULL ? mono_from_us(UINT64_MAX)
 		                       : mono_add_us(now, TELL_US); // the identity reports no failure
-	if (o->yields_at.us == 0) {
+	if (o->began.us == 0)
 		o->began = now;
+	if (o->yields_at.us == 0)
 		o->yields_at = mono_add_us(now, x->config.lease_s * 1000000ULL << o->n_doublings);
-	}
 	if (!mono_is_before(now, o->yields_at)) {
 		log_warn("lease-yielded", "text=\"%s\"", err->text);
 		o->n_doublings += o->n_doublings < DOUBLINGS_MAX;

@@ -252,7 +252,7 @@ static void read_last_addresses(const json_t *annotations, struct kube_service *
 	struct ip_addr addr;
 	s->has_last_addrs = text != NULL;
 	for (struct list_reader l = { .rest = text }; text != NULL && list_next(&l);)
-		if (ip_addr_parse(l.item, &addr, NULL) == 0)
+		if (typed_addr_parse(l.item, &addr, NULL) == 0)
 			s->last_addrs[kube_family_of(&addr)] = addr;
 }
 

@@ -74,6 +74,8 @@ static void end_round(struct kube_identity *id, const struct error *err)
 		log_warn("identity-problem", "text=\"%s\"", err->text);
 	id->status.problem = err != NULL ? *err : (struct error){ 0 };
 	id->status.failures += err != NULL;
+	if (err == NULL || id->status.failing_since_ms == 0)
+		id->status.failing_since_ms = err != NULL ? uv_now(id->timer.loop) : 0;
 	id->retry_ms = err != NULL ? grow(id->retry_ms) : 0;
 	release_round(id);
 	uv_timer_start(&id->timer, begin_round,

@@ -34,6 +34,7 @@ struct kube_identity_status {
 	uint64_t joins;
 	uint64_t renewals;
 	uint64_t failures;
+	uint64_t failing_since_ms; // by the loop's clock; 0: the last round has succeeded
 	struct error problem; // of the last round, which has logged it; code 0: none
 };
 

@@ -67,7 +67,8 @@ struct site_member_facts {
 
 enum site_next_step site_next_step(const struct site_member_facts *f);
 
-// Could this node have to found a site, or to replace lost managers? Only then does it need the other Nodes, and count `stranded_s`.
+// Could this node have to found a site, or to replace lost managers? Only then does it need the other Nodes,
+// and count `stranded_s`.
 bool site_may_take_over(const struct site_member_facts *f);
 
 // For the leader: should a manager that has not answered for so long leave? It stays if no node could take its place.

@@ -22,8 +22,7 @@ int kube_sync_create(const struct kube_sync_config *config, struct kube_sync **r
 
 static void destroy_pools(struct kube_sync *s)
 {
-	for (uint32_t i = 0; i < s->n_pools; i++)
-		object_destroy(OBJECT_POOL, s->pools[i]);
+	change_list_fini(&s->pool_list);
 	memory_free(s->pools);
 }
 
@@ -112,20 +111,17 @@ void kube_sync_on_pools(struct kube_sync *s, struct change_list *pools)
 	bool is_same = true;
 	for (uint32_t i = 0; sync_has_memory(s, taken != NULL) && i < pools->n; i++) {
 		struct change *c = &pools->items[i];
-		if (c->key.kind != OBJECT_POOL || c->is_delete)
-			continue;
 		memset(c->pool->usage, 0, sizeof c->pool->usage);
 		is_same = is_same && n < s->n_pools && fields_equal(&pool_record, s->pools[n], c->pool);
 		taken[n++] = c->pool;
-		c->pool = NULL;
 	}
-	change_list_fini(pools);
-	*pools = (struct change_list){ 0 };
 	for (uint32_t i = 0; (!is_same || n != s->n_pools) && i < s->groups.n; i++)
 		sync_group_retry(s, paged_array_at(&s->groups, i));
 	destroy_pools(s);
 	s->pools = taken;
 	s->n_pools = n;
+	s->pool_list = *pools;
+	*pools = (struct change_list){ 0 };
 }
 
 void kube_sync_on_managers_lost(struct kube_sync *s)

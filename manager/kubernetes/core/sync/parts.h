@@ -145,6 +145,7 @@ struct kube_sync {
 	struct kube_sync_config config;
 	struct mono_time now;
 	bool is_leader;
+	bool does_outage_concern_all;
 	bool is_broken; // an allocation failed
 	bool is_first_pass; // over the groups, after a list
 	struct sync_source sources[KUBE_SOURCES];
@@ -160,7 +161,8 @@ struct kube_sync {
 	struct sync_queue blocked; // slots
 	struct kube_dip *dips;
 	uint32_t n_dips;
-	struct pool **pools;
+	struct change_list pool_list;
+	struct pool **pools; // those of that list
 	uint32_t n_pools;
 	struct kube_node_set *nodes;
 	bool are_nodes_stale;
@@ -183,7 +185,6 @@ struct kube_sync {
 	uint32_t review_idx; // of the next group
 
 	struct kube_problems outage; // at most one
-	bool does_outage_concern_all;
 	struct sync_queue unwritten;
 	struct sync_queue writes;
 	struct sync_timers pauses;

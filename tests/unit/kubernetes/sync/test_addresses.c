@@ -281,12 +281,13 @@ START_TEST(a_service_returns_to_its_last_address_but_gains_no_right_by_naming_on
 {
 	world_begin(POD_NODES);
 	api_save(api_draft(0));
-	const struct service *returned = left_by_uninstallation(1, FIRST);
+	const struct service *returned[] = { left_by_uninstallation(1, SECOND), left_by_uninstallation(5, FIRST) };
 	const struct service *holder = inherit(4, "198.18.0.9");
 	const struct service *others[] = { left_by_uninstallation(2, "198.18.0.9"),
 		                               left_by_uninstallation(3, "198.19.0.9") };
 	world_run(0);
-	ASSERT_SERVED(returned, FIRST, "Ready");
+	ASSERT_SERVED(returned[0], SECOND, "Ready");
+	ASSERT_SERVED(returned[1], FIRST, "Ready");
 	ASSERT_SERVED(holder, "198.18.0.9", "Ready");
 	for (int i = 0; i < 2; i++)
 		ck_assert(others[i]->object.condition.is_true &&

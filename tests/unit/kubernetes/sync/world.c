@@ -77,7 +77,11 @@ void world_begin_list(void)
 	for (uint32_t i = 0; i < KUBE_FAMILIES * world.n_nodes; i++)
 		dips[i] = (struct kube_dip){ .addr = api_node_addr(i / KUBE_FAMILIES, i % KUBE_FAMILIES) };
 	kube_sync_on_dips(world.sync, dips, KUBE_FAMILIES * world.n_nodes);
-	struct change_list pools = managers_query(query_all(OBJECT_POOL, 0));
+	struct change_list found = managers_query(query_all(OBJECT_POOL, 0));
+	struct change_list pools = { 0 };
+	for (const struct change *c = found.items; c < found.items + found.n; c++)
+		ck_assert(c->key.kind != OBJECT_POOL || change_list_append_copy(&pools, OBJECT_POOL, c->pool) == 0);
+	change_list_fini(&found);
 	kube_sync_on_pools(world.sync, &pools);
 	change_list_fini(&world.listed);
 	world.listed = managers_query(query_name(OBJECT_VIP, QUERY_OWNER, world.mapping.owner, 0));

@@ -265,6 +265,13 @@ static bool use(enum feature f)
 		access_reply_fini(&reply);
 		return code == 0;
 	}
+	if (f == FEATURE_CERTIFICATE_CUTOFF) { // only the pods of a site send it
+		const struct identity who = { .role = IDENTITY_OPERATOR, .name = "kubernetes" };
+		struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who),
+			                  .standing = { .id = identity_id(&who), .who = who, .revoked_ms = 1 } };
+		return client_command(cluster.client, &(struct change_list){ 1, 1, &put }, &(uint64_t){ 0 },
+		                      &(struct error){ 0 }) == 0;
+	}
 	if (f == FEATURE_MANAGERS6) {
 		char command[96];
 		struct error err = { 0 };
