@@ -3,6 +3,7 @@
 The nodes lie on the segment of bare_machines.py. The control plane runs behind the router, so it survives the loss of any node.
 """
 
+import contextlib
 import json
 import os
 import pathlib
@@ -47,7 +48,7 @@ class Machine(bare_machines.Node):
         self.plug_into(switch)
         self.ip(*(f"route add 10.244.{n}.0/24 via 192.0.2.{10 + n}" for n in range(1, MOST_NODES + 1) if n != self.number))
         self.run("nft", "-f", "-", stdin=MASQUERADE)
-        self.kubelet = Kubelet(self.test, self, "bridge", self.directory)
+        self.kubelet = Kubelet(self.test, self, self.test.cni, self.directory)
         self.proxy = self.test.start_program(f"kube-proxy-{self.name}", self, "kube-proxy", f"--kubeconfig={self.cluster.kubeconfig}", "--proxy-mode=nftables",
                                              f"--hostname-override={self.host_name}", f"--cluster-cidr={PODS},{PODS6}", *CONFINED, env=THRIFTY)
 
@@ -65,6 +66,7 @@ class Machine(bare_machines.Node):
 
 class MetalTest(unittest.TestCase):
     nodes = ()
+    cni = "bridge"
     domain = ""  # follows the names of the Nodes
 
     def setUp(self):
@@ -75,10 +77,13 @@ class MetalTest(unittest.TestCase):
         self.scratch, self.nodes = pathlib.Path(self.segment.directory), []
         self.client = network_of(self.segment, "client")
         self.start_control_plane()
+        self.pack_image(BUILD, "ananta-image.tar")
+
+    def pack_image(self, build, name):
         packages = self.enterContext(tempfile.TemporaryDirectory())
         for package in PACKAGES:
-            shutil.copy(package_of(BUILD, package), packages)
-        self.shell(f"deploy/image --packages {packages} --output {self.scratch}/ananta-image.tar")
+            shutil.copy(package_of(build, package), packages)
+        self.shell(f"deploy/image --packages {packages} --output {self.scratch}/{name}")
 
     def start_control_plane(self):
         machine = bare_machines.Node(self.segment.prefix, NODE, 11, ("10.0.0.", "2001:db8:f::"))
@@ -92,7 +97,17 @@ class MetalTest(unittest.TestCase):
         self.cluster.start()
         self.api = self.cluster.api
         self.api.namespace = "default"
-        self.start_program("kube-scheduler", machine, "kube-scheduler", f"--kubeconfig={self.cluster.kubeconfig}", "--leader-elect=false", "--secure-port=0")
+        self.scheduler = self.start_program("kube-scheduler", machine, "kube-scheduler", f"--kubeconfig={self.cluster.kubeconfig}", "--leader-elect=false",
+                                            "--secure-port=0")
+
+    @contextlib.contextmanager
+    def stopped_control_plane(self):
+        """Yields the directory of etcd."""
+        self.cluster.down()
+        self.scheduler.kill()
+        yield pathlib.Path(self.cluster.directory, "etcd")
+        self.cluster.start()
+        self.scheduler.start()
 
     def start_program(self, name, node, *argv, env=None):
         program = Program(self.segment, node.name, self.scratch / f"{name}.log", argv, env).start()

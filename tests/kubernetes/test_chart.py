@@ -1,20 +1,22 @@
 """The real Helm installs deploy/helm on real kubelets, with no site beforehand, as "docs/guides/kubernetes.md" says."""
 
 import contextlib
-import copy
+import os
+import pathlib
 import resource
+import subprocess
 import time
 
 from bare_machines import POOL
 from classes import long_tier
 from guide import missing_lines
+from harness import REPOSITORY
 from kubernetes import traffic
+from kubernetes.chart import LOST_AFTER_S, ChartTest
 from kubernetes.cluster import SYSTEM
-from kubernetes.kubelet import WEB, commands_of_guide
-from kubernetes.metal import MetalTest
+from kubernetes.kubelet import commands_of_guide
 
 N_CONNECTIONS = 1000
-LOST_AFTER_S = 10
 ROUTER = """
 router id 192.0.2.1;
 protocol device { }
@@ -24,56 +26,7 @@ protocol bgp { local 192.0.2.1 as 65000; neighbor 192.0.2.11 as 65001; direct; p
 
 
 @long_tier
-class Chart(MetalTest):
-    def start_web(self, n_pods):
-        web = copy.deepcopy(WEB)
-        web["spec"]["replicas"] = n_pods
-        self.api.create("deployments", web)
-        self.shell("kubectl rollout status deployment/web")
-
-    def install(self, n_nodes, *values):
-        """Returns the address of the example's Service, once it answers."""
-        self.add_nodes(n_nodes)
-        self.start_web(n_nodes)
-        self.shell(f"helm install ananta deploy/helm --set {','.join([f'pool={POOL}', f'lostAfterSeconds={LOST_AFTER_S}', *values])}",
-                   "kubectl apply -f deploy/kubernetes/example.yaml")
-        return self.wait_for_service()
-
-    def wait_for_service(self):
-        address = self.wait(lambda: self.api.get("services", "web")["status"]["loadBalancer"]["ingress"][0]["ip"], "the Service has an address")
-        # kube-proxy alone would answer a client that still knows the node's MAC address.
-        self.wait(lambda: self.segment.client.run("ip", "neighbour", "flush", "all") and traffic.ask(self.client, address, timeout_s=0.5), "it answers")
-        return address
-
-    def wait_answers(self, address, nodes):
-        self.wait(lambda: {traffic.ask(self.client, address, timeout_s=0.5).pod for _ in range(40)} == {node.name for node in nodes}, "these nodes answer")
-
-    def managers(self):
-        """The role of each member, by its node."""
-        nodes = {f"{node.address}:7400": node for node in self.nodes}
-        return {nodes[one["api"]]: one["role"] for one in self.ask("cluster status")["replicas"] if one["member"] != "no"}
-
-    def wait_for_managers(self, nodes):
-        """Returns the leader's node."""
-        def find_leader():
-            managers = self.managers()
-            self.assertEqual({node.name for node, role in managers.items() if role in ("leader", "follower")}, {node.name for node in nodes})
-            self.assertEqual(len(managers), len(nodes))
-            return next(node for node, role in managers.items() if role == "leader")
-
-        return self.wait(find_leader, "these nodes have the managers")
-
-    def wait_until_well(self):
-        self.shell(f"kubectl -n {SYSTEM} rollout status daemonset,deployment")
-        self.wait(lambda: "all is well" in self.shell(f"kubectl -n {SYSTEM} exec ds/ananta-manager -- anantactl status"), "all is well")
-
-    def site_id(self):
-        return self.ask("cluster status")["cluster_id"]
-
-    def assert_no_container_failed(self):
-        for pod in self.api.list("pods", namespace=SYSTEM):
-            self.assertEqual({one["restartCount"] for one in pod["status"]["containerStatuses"]}, {0}, pod["metadata"]["name"])
-
+class Chart(ChartTest):
     def upgrade_all_pods(self, address):
         def talk():
             began = time.monotonic()
@@ -109,16 +62,6 @@ class Chart(MetalTest):
             node.power_off()
             self.wait(lambda: len(answered) >= 400, "all new connections are answered")
         print(f"the leader's node lost its power: all new connections were answered from {answered[0] - cut if missed else 0:.2f} s on")
-
-    def uninstall(self):
-        nodes = [node for node in self.nodes if node.kubelet]
-        self.assertNotIn([], [node.kubelet.traces() for node in nodes])
-        self.shell(commands_of_guide("Remove")[0].script)
-        for node in nodes:
-            self.assertEqual(node.kubelet.traces() + node.kubelet.shell("find /run /var/lib -maxdepth 1 -name 'ananta*'").split(), [])
-        service = self.api.get("services", "web")
-        self.assertEqual((service["metadata"].get("finalizers"), service["status"]), (None, {"loadBalancer": {}}))
-        self.assertNotIn("ananta", self.shell("kubectl get clusterroles,clusterrolebindings,daemonsets,jobs -A -o name"))
 
     def test_the_guide_leads_to_a_service_that_survives_an_upgrade_and_removes_everything(self):
         nodes = self.add_nodes(3)
@@ -244,3 +187,113 @@ class Chart(MetalTest):
         self.shell("helm uninstall -n balancer ananta")
         self.assertEqual(self.nodes[0].kubelet.traces(), [])
         self.wait(lambda: not self.api.list("pods", namespace="balancer"), "the hooks' pods are gone")
+
+    def test_the_rendered_chart_works_without_helm_and_cleans_up_only_on_request(self):
+        [node], render = self.add_nodes(1), f"helm template ananta deploy/helm --set pool={POOL}"
+        self.start_web(1)
+        self.shell(f"{render} | kubectl apply -f -", "kubectl apply -f deploy/kubernetes/example.yaml")
+        self.wait_for_service()
+        self.wait_until_well()
+        self.assertEqual(self.shell("kubectl get jobs -A -o name"), "")
+        self.shell(commands_of_guide("Without Helm's release", "docs/reference/helm.md")[0].script)
+        self.assertEqual(node.kubelet.traces(), [])
+
+    def test_it_leaves_the_owners_namespace_alone_and_follows_the_usual_values(self):
+        def pods():
+            return self.api.list("pods", namespace=SYSTEM)
+
+        def may_read_pods(namespace):
+            return self.shell(f"kubectl auth can-i list pods -n {namespace} --as system:serviceaccount:{SYSTEM}:ananta-egress", check=False).strip()
+
+        edge, other = self.add_nodes(2)
+        self.start_web(2)
+        self.shell(f"kubectl create namespace {SYSTEM}", f"kubectl -n {SYSTEM} create secret generic pull", f"kubectl label node {edge.name} edge=true",
+                   f"kubectl taint node {edge.name} edge:NoSchedule",
+                   f"helm install ananta deploy/helm --set 'pool={POOL},nodeSelector.edge=true,tolerations[0].key=edge,podAnnotations.team=1' "
+                   "--set 'egress.namespaces={default,kube-public}'")
+        self.add_service("web", {"ananta.io/egress": "true"}, "Cluster")
+        address = self.wait_for_service()
+        self.wait_ready("web")
+        self.wait_until_well()
+        self.assertEqual({(pod["spec"]["nodeName"], pod["metadata"]["annotations"]["team"]) for pod in pods()}, {(edge.name, "1")})
+        self.assertEqual(other.kubelet.traces(), [])
+        self.assertEqual((may_read_pods("default"), may_read_pods("kube-system")), ("yes", "no"))
+        self.wait(lambda: address in edge.run("nft", "list", "table", "inet", "ananta-egress").stdout, "the pod's connections are translated")
+
+        self.change_values("egress.enabled=false", "console.enabled=false")
+        self.wait(lambda: self.condition()["reason"] == "EgressOff" and not self.ask("gateway list"), "both are off")
+        self.wait_until_well()
+        self.assertNotIn("ananta", edge.run("nft", "list", "tables").stdout)
+        self.assertNotIn(":8443", edge.run("ss", "-lnt").stdout)
+        self.assertEqual(may_read_pods("default"), "no")
+        self.change_values("console.enabled=true")
+        self.wait(lambda: [one["state"] for one in self.ask("gateway list")] == ["connected"], "the console is back")
+        self.shell("helm uninstall ananta")
+        self.assertEqual(edge.kubelet.traces(), [])
+        self.assertEqual(self.api.get("namespaces", SYSTEM)["status"]["phase"], "Active")
+
+    def test_changed_pools_take_effect_while_services_keep_their_old_addresses(self):
+        def wait_for_pools(**wanted):
+            self.wait(lambda: self.assertEqual({pool["pool"]: pool["addresses"] for pool in self.ask("pool list")}, wanted) or True, "the pools follow")
+
+        old = self.install(1, "pools.inner.addresses=192.0.2.64/28")
+        with contextlib.closing(traffic.Held(self.client, old)) as held:
+            held.open(10)
+            self.change_values("pool=192.0.2.64/28", f"pools.inner.addresses={POOL}")
+            wait_for_pools(default=["192.0.2.64-192.0.2.79", old], inner=["192.0.2.241-192.0.2.254"])
+            self.add_service("new")
+            self.assertEqual(self.wait_for_service("new"), "192.0.2.64")
+            self.wait_until_well()
+            held.talk()
+            self.assertEqual(held.broken, {})
+        self.api.delete("services", "web")
+        self.change_values("pool=", "defaultPool=inner")
+        wait_for_pools(default=["192.0.2.64"], inner=["192.0.2.240-192.0.2.254"])
+        self.wait_until_well()
+        self.add_service("third")
+        self.assertEqual(self.wait_for_service("third"), "192.0.2.240")
+        site = self.site_id()
+        self.nodes[0].kubelet.shell("rm -r /var/lib/ananta-site")  # under the running pods
+        self.wait(lambda: self.site_id() != site and len(self.ask("vip list")) == 2, "a new site has the Services")
+        self.assertEqual((self.wait_for_service("new"), self.wait_for_service("third")), ("192.0.2.64", "192.0.2.240"))
+
+    def test_each_container_sees_only_its_own_keys_even_after_a_reset(self):
+        def visible_secrets():
+            found = {}
+            for process in node.kubelet.path("/proc").glob("[0-9]*"):
+                name, root = (process / "comm").read_text("ascii").strip(), process / "root"
+                if name in wanted:
+                    paths = [*root.glob("etc/ananta/*/*.key"), *root.glob("var/lib/ananta/manager/*"), *root.glob("run/secrets/*/*/token")]
+                    found[name] = {path.parent.name for path in paths}
+            return found
+
+        wanted = {"ananta-manager": {"manager-tls", "issuer", "manager"}, "ananta-mux": {"mux-tls"}, "ananta-agent": {"agent-tls"},
+                  "ananta-gateway": {"gateway-tls"}}
+        self.install(1)
+        [node], site = self.nodes, self.site_id()
+        self.wait(lambda: self.assertEqual(visible_secrets(), wanted) or True, "all programs run")
+        self.shell(f"kubectl -n {SYSTEM} exec ds/ananta-manager -- anantactl reset --yes")
+        self.wait(lambda: self.site_id() != site, "there is a new site")
+        self.wait(lambda: self.assertEqual(visible_secrets(), wanted) or True, "all programs run again")
+
+    def test_a_site_of_0_4_0_is_upgraded_and_rolled_back_with_its_connections(self):
+        binaries = subprocess.run([f"{REPOSITORY}/tests/released/build", "0.4.0"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        subprocess.run(["cmake", "--build", os.path.dirname(binaries), "--target", "ananta-kubernetes"], stdout=subprocess.DEVNULL, check=True)
+        self.pack_image(os.path.dirname(binaries), "old.tar")
+        for node in self.add_nodes(3):
+            node.kubelet.shell(f"ctr -n k8s.io images import {self.scratch}/old.tar")
+        self.start_web(3)
+        self.shell(f"helm install ananta {pathlib.Path(binaries).parents[2]}/deploy/helm --set pool={POOL}", "kubectl apply -f deploy/kubernetes/example.yaml")
+        address = self.wait_for_service()
+        self.wait_for_managers(self.nodes)
+        self.wait_until_well()
+        site = self.site_id()
+        with contextlib.closing(traffic.Held(self.client, address)) as held:
+            held.open(100)
+            with traffic.Repeating(held.talk, 0.1):
+                for name, command in (("upgraded", "helm upgrade ananta deploy/helm --reuse-values"), ("rolled-back", "helm rollback ananta")):
+                    self.shell(command, f"kubectl -n {SYSTEM} rollout status daemonset,deployment")
+                    self.add_service(name)
+                    self.wait_for_service(name)
+                    self.assert_no_container_failed()
+            self.assertEqual((held.broken, self.site_id()), ({}, site))

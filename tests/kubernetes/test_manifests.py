@@ -50,7 +50,7 @@ class Manifests(KubernetesTest):
             self.api.create("pods", {"metadata": {"name": "egress"}, "spec": pods["ananta-egress"]}, strict, dryRun="All")
 
     def test_the_chart_is_strictly_valid_and_names_this_version(self):
-        values = "pool=192.0.2.240/28,bgp.as=1,bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=2,bgp.passwordSecret=bgp"
+        values = "pool=192.0.2.240/28,bgp.as=1,bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=2,bgp.passwordSecret=bgp,uninstallHooks=true"
         text = run(self.cluster.network, "helm", "template", f"{REPOSITORY}/deploy/helm", "--namespace", SYSTEM, "--set", values).stdout
         (self.directory / "chart.yaml").write_text(text, encoding="utf-8")
         pods = [item["spec"]["template"]["spec"] for item in self.accepted("-f", self.directory / "chart.yaml") if "template" in item.get("spec", {})]

@@ -56,8 +56,39 @@ class Values(unittest.TestCase):
         self.assertEqual(field(text, "peers")["bgp"],
                          {"as": 4200000000, "file": "/run/bird/bird.conf", "peers": [{"name": "router1", "address": "10.0.0.1", "as": 65000}]})
 
+    def test_spaces_separate_the_addresses_of_a_pool(self):
+        self.assertEqual(field(render("pool=192.0.2.240/28 192.0.2.1 - 192.0.2.9").stdout, "site.json")["apply"]["pools"],
+                         {"default": ["192.0.2.240/28", "192.0.2.1-192.0.2.9"]})
+
+    def test_only_tools_that_hold_hooks_back_get_them(self):
+        argo = ("--api-versions", "argoproj.io/v1alpha1/Application")
+        for values, options, has_hooks in (("", (), False), ("", argo, True), (",uninstallHooks=true", (), True), (",uninstallHooks=false", argo, False)):
+            text = render(POOL + values, *options).stdout
+            self.assertEqual(("ananta-mux" in text, "helm.sh/hook" in text), (True, has_hooks), values)
+
+    def test_the_switch_makes_only_the_containers_of_the_nodes_privileged(self):
+        def count(values, template):
+            return render(values, "--show-only", f"templates/{template}.yaml").stdout.count("{ privileged: true")
+
+        wanted = {"agent": 1, "mux": 1, "manager": 3, "egress": 1, "controller": 0}
+        self.assertEqual({name: count(f"{POOL},privileged=true", name) for name in wanted}, wanted)
+        self.assertNotIn("{ privileged: true", render(POOL).stdout)
+
+    def test_the_installation_warns_of_values_that_may_not_do_what_they_seem_to(self):
+        def warnings(values):
+            done = subprocess.run(["helm", "install", "--dry-run=client", "ananta", CHART, "--set", values], stdout=subprocess.PIPE, text=True, check=True)
+            return "".join(line for line in done.stdout.splitlines() if line.startswith("WARNING"))
+
+        pools = "pools.internal.addresses=10.0.0.1,pools.external.addresses=192.0.2.1"
+        self.assertIn("the pool external", warnings(pools))
+        self.assertIn("does not use BGP", warnings(f"{POOL},bgp.as=1"))
+        self.assertIn("unknown key hold", warnings(f"{POOL},bgp.as=1,bgp.hold=3,bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=2"))
+        self.assertEqual((warnings(f"{pools},defaultPool=internal"), warnings(f"{pools},{POOL}")), ("", ""))
+        self.assertEqual(render(f"{POOL},bgp.neighbors=x", "--is-upgrade").returncode, 0)
+
     def test_a_wrong_value_is_named(self):
         for values, words in (("defaultClass=true", "--set pool="), ("pool=public", "/pool"), (f"{POOL},defaultclass=true", "defaultclass"),
+                              (f"{POOL},bgp.as=1,bgp.neighbors[0].as=2", "neighbors"), (f"{POOL},defaultPool=inner", "no pool inner"),
                               (f"{POOL},outsideSite=true", "pool has no effect"), (f"{POOL},pools.a.namespaces={{shop}}", "pools.a.addresses is missing"),
                               (f"{POOL},bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=1", "bgp.as is missing"), (f"{POOL},agent.enabled=false", "outsideSite")):
             done = render(values)

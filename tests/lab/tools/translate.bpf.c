@@ -6,6 +6,7 @@
 //   VERDICT              what it returns in the end
 //   POD_LINK             translated packets go straight into the pod behind this veth, past netfilter
 //   DENIED_PORT          a network policy drops the clients with this port, unless tc_index says that a proxy sent them
+//   SEES_ALL             it drops IPv4 packets that somebody else has translated already
 //   LAST_HOST            IP-in-IP passes only between addresses that end in at most this byte
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
@@ -55,6 +56,10 @@ static __always_inline int replace(struct __sk_buff *skb, struct places at, cons
 	__u32 present[4];
 	if (bpf_skb_load_bytes(skb, at.address, present, 4 * n_words) != 0)
 		return VERDICT;
+#ifdef SEES_ALL
+	if (n_words == 1 && present[0] == to[0])
+		return TC_ACT_SHOT;
+#endif
 	for (__u32 i = 0; i < n_words; i++)
 		if (present[i] != from[i])
 			return VERDICT;
