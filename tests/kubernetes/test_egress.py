@@ -155,6 +155,8 @@ class EgressTest(KubernetesTest):
                                                       (["--exempt", "10.0.0.1/8"], 2, "bits beyond"), (["--node", "a"], 2, "name a kubeconfig"),
                                                       (["--never", ""], 2, "--never is empty"), (["--node", "a", "--node", "b"], 2, "more than once"),
                                                       (["--clean-up", "--never", most], 0, "addresses=0"),
+                                                      (["--clean-up", *["--namespace=a"] * 16], 0, "addresses=0"),
+                                                      (["--namespace=a"] * 17, 2, "at most 16"), (["--namespace=../a"], 2, "name of a namespace"),
                                                       (["--never", most, "--exempt", "::/0"], 2, "at most 256"))):
             program = self.start_program(f"options{n}", "server1", "ananta-kubernetes", "egress", *options)
             self.assertEqual(program.process.wait(60), status, program.log())

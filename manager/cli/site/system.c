@@ -73,8 +73,8 @@ bool system_is_used(const char *path)
 
 static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *where)
 {
-	if (type == FTW_DP && where->level == 0 &&
-	    pod_is_of_site()) // other containers hide it behind a mount, which would end
+	// Other containers hide such a directory behind a mount, which its removal would end.
+	if (type == FTW_DP && where->level == 0 && pod_is_of_site())
 		return 0;
 	return remove(path) == 0 || (errno == EBUSY && where->level == 0) ? 0 : -1;
 }

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "common/io/pod.h"
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/io/pod.h"
 #include "common/tls/token_text.h"
 #include "manager/core/access/access_draft.h"
 #include "manager/core/access/access_rules.h"

@@ -310,9 +310,12 @@ static void measure_waits(struct site_round *r, bool has_failed)
 	struct site_process *p = r->process;
 	struct site_member_facts *f = &r->facts;
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
+	// Each founder gets the whole time.
+	const bool has_new_claim = strcmp(p->site_id, kube_answer_text(r->record, "id")) != 0;
+	(void)text_copy(p->site_id, sizeof p->site_id, kube_answer_text(r->record, "id"));
 	if (has_failed || !f->is_claimed || !site_may_take_over(f) || f->n_other_nodes_up > 0 || p->unstranded_ms == 0)
 		p->unstranded_ms = now_ms;
-	if (has_failed || f->is_published || p->published_ms == 0)
+	if (has_failed || f->is_published || has_new_claim || p->published_ms == 0)
 		p->published_ms = now_ms;
 	if (has_failed || !f->has_leader || !r->has_expired || p->unexpired_ms == 0)
 		p->unexpired_ms = now_ms;

@@ -36,6 +36,7 @@ struct site_process {
 	const char *node_name;
 	json_t *imported; // the context that `kubectl exec` finds
 	bool is_set_up;
+	char site_id[2 * NAME_BYTES]; // in the last round
 	uint64_t unstranded_ms;
 	uint64_t published_ms;
 	uint64_t unexpired_ms;

@@ -36,6 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (try_managers(kube_record_text(record, KUBE_RECORD_MANAGERS)))
 		REACHED("managers in a Secret");
 	CHECK(kube_record_open(record, "prod", &credentials, &err) != 0 && err.text[0] != '\0'); // the corpus has no key
+	kube_record_read_token(secret, &(struct token_text){ 0 }, &(struct kube_managers){ 0 });
 	json_decref(record);
 	json_decref(secret);
 	memory_free(text);

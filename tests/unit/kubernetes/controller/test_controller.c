@@ -78,6 +78,8 @@ START_TEST(a_bad_field_is_named)
 		{ SITE ", 'listen': ':0'", "listen: must be ADDRESS:PORT" },
 		{ SITE ", 'listen': ':65536'", "listen: must be ADDRESS:PORT" },
 		{ SITE ", 'max_nodes': 0", "max_nodes: must be 1 to" },
+		{ SITE ", 'node_selector': 'a=b&watch=1'", "node_selector: must be labels" },
+		{ SITE ", 'node_selector': 'a=b, c=d'", "node_selector: must be labels" },
 		{ SITE ", 'defaultclass': true", "default_class" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
