@@ -95,8 +95,9 @@ class ServerNetworks(unittest.TestCase):
         self.first.ip(f"address delete {self.first.address6}/64 dev eth0", "address add 2001:db8:7::11/64 dev eth0 nodad")
         self.second.ip(*move_to_bridge(self.second))
         self.wait_until_served("server2 has its address on a bridge")
+        # The answers only prove that the agent has followed the address, because server1's mux may hold the VIP.
+        eventually(lambda: not self.second.run("tc", "filter", "show", "dev", "eth0", "ingress").stdout, "the mux has left eth0, too")
         eventually(lambda: {what for what, _ in self.findings()} <= {"clients-unanswered"}, "only the past failures are left", 60)
-        self.assertEqual(self.second.run("tc", "filter", "show", "dev", "eth0", "ingress").stdout, "")
 
     @long_tier
     def test_replies_find_their_way_whatever_the_routes_and_the_reverse_path_filter(self):
