@@ -1,6 +1,7 @@
 """Reports what 5,000 Services on 500 nodes cost the controller and the manager.
 
-The nodes are VMs on hosts whose agents never connect. Making the objects takes minutes: ANANTA_SIZE_CACHE may name a directory that keeps them.
+The nodes are VMs on hosts whose agents never connect, so every Service ends up with the alarm NodesDown. That is the most that the
+controller ever has to read from the managers. Making the objects takes minutes: ANANTA_SIZE_CACHE may name a directory that keeps them.
 """
 
 import concurrent.futures
@@ -83,6 +84,12 @@ class Size(KubernetesTest):
         if cache:
             self.copy_database(database, f"{cache}/etcd")
 
+    def is_settled(self, controller, n_services):
+        if not read(controller, "in_sync") or read(controller, "services_ready") > 0:
+            return False
+        statuses = [service["status"] for service in self.api.list("services") if service["status"]["loadBalancer"].get("ingress")]
+        return [status["conditions"][0]["reason"] for status in statuses] == ["NodesDown"] * n_services
+
     def start_until_in_sync(self, what, n_services):
         pids = {"manager": self.manager_pid(), "API server": self.cluster.apiserver.pid, "etcd": self.cluster.etcd.pid}
         before = {name: cpu_s(pid) for name, pid in pids.items()}
@@ -90,7 +97,7 @@ class Size(KubernetesTest):
         controller = self.start_controller(pool="large", rebuilt=True, resync_s=3600)  # a cached database has another UID
         eventually(lambda: read(controller, "vips") == n_services, "all VIPs exist", 900)
         vips_s = time.monotonic() - began
-        eventually(lambda: read(controller, "in_sync") and read(controller, "services_ready") == n_services, "all Services are ready", 900)
+        eventually(lambda: self.is_settled(controller, n_services), "all Services have their address and their alarm", 900)
         print(f"{what}: all VIPs after {vips_s:.1f} s, in sync after {time.monotonic() - began:.1f} s; {read(controller, 'commands_total'):.0f} commands, "
               f"{read(controller, 'service_writes_total'):.0f} writes; controller {peak_mb(controller.pid):.0f} MB, manager {peak_mb(pids['manager']):.0f} MB")
         print(f"  CPU: controller {cpu_s(controller.pid):.1f} s, " + ", ".join(f"{name} {cpu_s(pid) - before[name]:.1f} s" for name, pid in pids.items()))
