@@ -32,6 +32,7 @@ for wanted in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/pa
   mount -o bind,ro $file /proc/sys/${wanted%=*}
 done
 containerd --config containerd.toml --log-level warn &
+until ss -Hxl | grep -q "/containerd.sock "; do kill -0 $!; sleep 0.02; done # ctr gives up on a socket that does not listen yet
 ctr --connect-timeout 60s -n k8s.io images import pause.tar
 kubelet --config kubelet.json --kubeconfig kubeconfig "$@" &
 wait -n
