@@ -441,6 +441,8 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	config.subscribe.node.answers_probes = role == ROLE_AGENT; // hostagent/core/path/local/mux_probe.h
 	config.subscribe.node.knows_search = role == ROLE_AGENT;
 	config.subscribe.node.knows_stand_ins = true;
+	config.subscribe.node.guards_private_vips = role == ROLE_MUX;
+	config.subscribe.node.segment_mac = c->segment_mac;
 	const enum identity_role identity = role == ROLE_MUX ? IDENTITY_MUX : IDENTITY_AGENT;
 	int code = has_work ? credentials_expect(c->tls_dir, identity, c->name, &config.credentials, err)
 	                    : credentials_load_for(c->tls_dir, identity, c->name, &config.credentials, err);

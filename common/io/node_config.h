@@ -60,6 +60,8 @@ struct node_config {
 		*shared_port; // the veth that stands for a shared uplink, once shared_uplink_create has made it; else NULL
 	uint32_t uplink_cache_entries; // of a shared uplink's flow cache; 0: it has none
 	uint8_t shared_mac[6]; // of the machine's interface, likewise
+	uint64_t segment_mac; // as in struct node_info, likewise
+	bool routes_by_bgp; // of an agent: the packets of its VMs may pass a router
 	uint32_t shared_mtu;
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	bool uplink_offloads; // an agent's device may cut, check and merge (common/dpdk/offload.h)

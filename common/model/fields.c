@@ -388,6 +388,12 @@ static const struct field open_service_fields[] = {
 };
 static const struct record open_service_record = { "an open service", RECORD(open_service_fields) };
 
+static const struct field resolver_fields[] = {
+	{ "address", .type = FIELD_ADDR, AT(site_resolver, address), .is_required = true, .since = "0.5.0",
+	  .feature = FEATURE_RESOLVERS, .example = "\"192.0.2.11\"", .text = "members may reach its port 53" },
+};
+static const struct record resolver_record = { "a resolver", RECORD(resolver_fields) };
+
 static const struct field settings_fields[] = {
 	{ "never", PREFIXES(no_snat, LIMIT_NO_SNAT_PREFIXES), .group = "snat", .example = "[\"10.0.0.0/8\"]",
 	  .since = "0.1.0", .text = "destinations that VMs reach without SNAT. `[]` exempts none",
@@ -467,6 +473,14 @@ static const struct field settings_fields[] = {
 	  .unit = "prefix", .record = &prefix_record, .group = "networks", .example = "[\"198.18.0.0/15\"]",
 	  .since = "0.4.0", .feature = FEATURE_NETWORKS, .otherwise = "none",
 	  .text = "addresses that nothing else uses. Each private subnet takes a block of its size from them" },
+	{ "resolvers", LIST(FIELD_ARRAY, cluster_settings, resolvers), .most = LIMIT_RESOLVERS, .unit = "resolver",
+	  .record = &resolver_record, .group = "networks", .since = "0.5.0", .feature = FEATURE_RESOLVERS,
+	  .otherwise = "none",
+	  .text = "the machines that know the names of members. `anantactl resolver enable` adds one" },
+	{ "snat_to_open", .type = FIELD_FLAG, AT(cluster_settings, translates_open), .group = "networks", .example = "true",
+	  .since = "0.5.0", .feature = FEATURE_IGNORABLE,
+	  .text = "members use their SNAT or floating IP for the services of `walls.open` outside the cluster, which then "
+	          "need no route to `networks.prefixes`. `init` sets it for a site without BGP" },
 	{ "announce", .type = FIELD_WORD, AT(cluster_settings, announces_on_segment), .words = default_announce_words,
 	  .group = "vips", .example = "\"segment\"", .since = "0.3.0", .feature = FEATURE_SEGMENT,
 	  .text = "how muxes announce the VIPs, new or existing, whose documents have no `announce`" },

@@ -20,6 +20,10 @@ enum feature_gate {
 #define FEATURES(X) \
 	X(HOLDER, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "the value `holder` of `serve`", \
 	  "serve: all programs must support this value") \
+	X(WIDE_ROUTES, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "routes that contain a subnet of their network", \
+	  "routes: all programs must support prefixes that contain a subnet") \
+	X(RESOLVERS, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "`networks.resolvers`", \
+	  "networks.resolvers: all programs must support it") \
 	X(RELEASE_0_3_0, SCHEMA_SEAMS, 0, RAISES, "the value `0.3.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(NETWORKS, SCHEMA_STAYS, SCHEMA_STAYS, RAISES, "private networks", "networks: all programs must support them") \
@@ -83,6 +87,7 @@ enum feature_gate {
 	X(TOKEN_LIMITS, SCHEMA_STAYS, 0, WAITS, "read-only tokens, rotation of tokens, and join tokens over HTTP", \
 	  "read-only tokens, rotation, and join tokens over HTTP: all managers must support them") \
 	X(FREED_POLICIES, SCHEMA_SEAMS, 0, WAITS, "the tenant and groups of a libvirt domain that is defined again", NULL) \
+	X(FORMER_OWNERS, SCHEMA_SEAMS, 0, WAITS, "the records of deleted VMs and freed blocks", NULL) \
 	X(CERTIFICATE_CUTOFF, SCHEMA_SEAMS, 0, WAITS, "ending the certificates of a Kubernetes node that has left", NULL) \
 	X(SIGN_ON, SCHEMA_STAYS, 0, WAITS, "sign-on", "all managers must support sign-on") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \

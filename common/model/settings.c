@@ -102,6 +102,35 @@ static int validate_open(const struct cluster_settings *s, struct error *err)
 	return 0;
 }
 
+int cluster_settings_find_resolver(const struct cluster_settings *s, const struct ip_addr *address)
+{
+	for (uint32_t i = 0; i < s->n_resolvers; i++)
+		if (ip_addr_equal(&s->resolvers[i].address, address))
+			return (int)i;
+	return -1;
+}
+
+static int validate_resolvers(const struct cluster_settings *s, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t n_of_family[2] = { 0 };
+	for (uint32_t i = 0; i < s->n_resolvers; i++) {
+		const struct ip_addr *address = &s->resolvers[i].address;
+		const char *problem = ip_addr_problem(address);
+		for (uint32_t k = 0; k < s->n_network_prefixes; k++)
+			if (ip_prefix_contains(&s->network_prefixes[k], address))
+				problem = "it lies in networks.prefixes";
+		if (++n_of_family[ip_addr_is_v4(address)] > LIMIT_RESOLVERS / 2)
+			problem = "DHCP announces only two resolvers of each family";
+		if (cluster_settings_find_resolver(s, address) != (int)i)
+			problem = "it is listed twice";
+		if (problem != NULL)
+			return error_set(err, ERR_INVALID, "networks.resolvers[%u]: %s cannot be used: %s", i,
+			                 ip_addr_format(address, text), problem);
+	}
+	return 0;
+}
+
 int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 {
 	int code = fields_check(&settings_record, s, err);
@@ -115,6 +144,8 @@ int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 		code = validate_host_prefixes(s, err);
 	if (code == 0)
 		code = validate_network_prefixes(s, err);
+	if (code == 0)
+		code = validate_resolvers(s, err);
 	return code != 0 ? code : validate_open(s, err);
 }
 

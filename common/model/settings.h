@@ -15,6 +15,8 @@
 #define LIMIT_HOST_PREFIXES 8
 #define LIMIT_NETWORK_PREFIXES 8
 #define LIMIT_OPEN_SERVICES 12
+#define LIMIT_RESOLVERS 4 // at most two of each family
+#define DNS_PORT 53
 #define HOST_PREFIX_BITS_MIN 8
 
 enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_closed says what holds
@@ -25,6 +27,10 @@ enum compatibility_setting { COMPATIBILITY_DEFAULT, COMPATIBILITY_0_2_0, COMPATI
 
 struct open_service {
 	struct traffic traffic;
+};
+
+struct site_resolver {
+	struct ip_addr address;
 };
 
 struct cluster_settings {
@@ -63,6 +69,9 @@ struct cluster_settings {
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted
 	uint32_t n_network_prefixes;
 	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES]; // the blocks of private networks come from them; sorted
+	uint32_t n_resolvers;
+	struct site_resolver resolvers[LIMIT_RESOLVERS]; // they know the names of members (docs/guides/names.md)
+	bool translates_open; // members reach other machines' open services by their way out, if they have one
 	struct unknown_fields unknown;
 };
 
@@ -76,3 +85,6 @@ bool cluster_settings_equal(const struct cluster_settings *a, const struct clust
 
 // 169.254.0.0/16, which walls.link_local closes.
 struct ip_prefix cluster_settings_link_local(void);
+
+// The index of the resolver with this address; -1: there is none.
+int cluster_settings_find_resolver(const struct cluster_settings *s, const struct ip_addr *address);

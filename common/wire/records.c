@@ -737,6 +737,7 @@ ROWS(query) = {
 	{ .type = FIELD_TEXT, AS("labels", query, filter.labels) },
 	{ .type = FIELD_FLAG, AS("is_impaired", query, filter.is_impaired) },
 	{ .type = FIELD_FLAG, AS("has_block", query, filter.has_block) },
+	{ NUMBER(query, since_version) },
 };
 RECORD_OF(query, "a query");
 
@@ -753,6 +754,7 @@ ROWS(query_page) = {
 	{ NUMBER(query_page, n_found) },
 	{ BLOCK(query_totals, query_page, totals) },
 	{ NUMBER(query_page, found_version) },
+	{ NUMBER(query_page, silent_resolvers) },
 };
 RECORD_OF(query_page, "a page");
 

@@ -44,6 +44,7 @@ struct job {
 	uint64_t version;
 	struct change_list before;
 	struct change_list after;
+	json_t *members;
 	audit_page_fn on_page; // of a question
 	void *user;
 	struct audit_page page;
@@ -101,6 +102,8 @@ static char *make_line(const struct job *j, uint32_t item)
 	}
 	if (item < j->after.n) {
 		put_change(line, &j->before.items[item], &j->after.items[item]);
+		if (json_is_string(json_array_get(j->members, item)))
+			json_object_set(line, "member", json_array_get(j->members, item));
 	} else {
 		const struct note *note = &j->notes[item - j->after.n];
 		json_object_set_new(line, "what", json_string(note->what));
@@ -196,6 +199,7 @@ static void on_done(struct work *work)
 	memory_free(j->page.lines);
 	change_list_fini(&j->before);
 	change_list_fini(&j->after);
+	json_decref(j->members);
 	memory_free(j);
 	a->n_jobs--;
 	end_if_idle(a);
@@ -247,11 +251,15 @@ static struct change_list move_changes(struct change_list *from)
 }
 
 void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
-                       struct change_list *before, struct change_list *after, const struct event_list *notes)
+                       struct change_list *before, struct change_list *after, const struct event_list *notes,
+                       json_t *members)
 {
 	struct job *j = after->n + notes->n > 0 ? create_writing(a, author, after->n, notes->n) : NULL;
-	if (j == NULL)
+	if (j == NULL) {
+		json_decref(members);
 		return;
+	}
+	j->members = members;
 	j->entry = entry;
 	j->version = version;
 	j->before = move_changes(before);

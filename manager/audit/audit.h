@@ -9,6 +9,7 @@
 // counted as lost. Threads: all functions on that of the loop.
 #pragma once
 
+#include <jansson.h>
 #include <uv.h>
 
 #include "common/wire/message.h"
@@ -41,8 +42,10 @@ NODISCARD int audit_create(uv_loop_t *loop, const struct audit_config *config, c
 void audit_destroy(struct audit *a);
 
 // What the command at this index of the log has changed; the lists are moved. `notes` are what else it did; their times are not looked at.
+// It takes `members`, which may be NULL: for each change, the private address of its object, or null.
 void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
-                       struct change_list *before, struct change_list *after, const struct event_list *notes);
+                       struct change_list *before, struct change_list *after, const struct event_list *notes,
+                       json_t *members);
 
 // `what`, `object` and `text` are fields of the line.
 void audit_add(struct audit *a, enum audit_series_kind series, const struct audit_author *author, const char *what,

@@ -185,6 +185,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_DIP: return make_dip(&c->dip);
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_FREED_POLICY: return make_policy(&c->freed_policy->policy);
+	case OBJECT_FORMER_DIP: return json_pack("{s:s}", "vm", c->former_dip->vm);
 	case OBJECT_POOL: return object_json_of_pool(c->pool);
 	case OBJECT_REST: return make_rest(&c->rest);
 	case OBJECT_ACCESS: return object_json_of_access(c->access);

@@ -12,6 +12,7 @@ struct network_cache {
 	struct ip_addr *name_ids; // of all known networks, sorted; one occurs twice if two networks have the name
 	uint32_t n_queries;
 	uint64_t fetched_ms;
+	uint64_t hidden_from; // the blocks that were granted in this version or later match no DIP; 0: all match
 	bool has_all;
 	bool has_failed; // so further output does not wait for the managers
 	struct addr_list asked; // the addresses, and the ids of the names, that need no further query; a set

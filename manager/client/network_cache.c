@@ -251,7 +251,16 @@ void network_cache_prefetch(struct client *c, const struct ip_addr *addrs, uint3
 const struct network *network_cache_match(struct client *c, const struct ip_addr *dip)
 {
 	network_cache_prefetch(c, dip, 1);
-	return network_map_lookup(&client_network_cache(c)->map, dip);
+	const struct network_cache *cache = client_network_cache(c);
+	const struct network *network = network_map_lookup(&cache->map, dip);
+	if (network == NULL || cache->hidden_from == 0)
+		return network;
+	return network->grants[network_find_block(network, dip)].version < cache->hidden_from ? network : NULL;
+}
+
+void network_cache_hide_after(struct client *c, uint64_t version)
+{
+	client_network_cache(c)->hidden_from = version + 1;
 }
 
 bool network_cache_needs_tenant(struct client *c, const struct network *network)

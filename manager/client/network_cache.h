@@ -34,6 +34,8 @@ void network_cache_prefetch(struct client *c, const struct ip_addr *addrs, uint3
 // NULL: the address is in no block of a network that the caller sees.
 const struct network *network_cache_match(struct client *c, const struct ip_addr *dip);
 
+// For a record of the past: the blocks that were granted after this version match nothing. UINT64_MAX ends that.
+void network_cache_hide_after(struct client *c, uint64_t version);
 // Does the caller see another tenant's network of the same name? The network is one that network_cache_match returned.
 bool network_cache_needs_tenant(struct client *c, const struct network *network);
 

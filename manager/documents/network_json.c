@@ -38,8 +38,42 @@ bool network_json_equal(const struct network *document, const struct network *st
 	if (stored == NULL)
 		return false;
 	struct network bare = *stored;
-	bare.n_blocks = 0;
+	bare.n_blocks = bare.n_grants = 0;
 	return fields_equal(&network_record, document, &bare);
+}
+
+// Wider routes yield to open services.
+static void warn_of_routes(const struct cluster_settings *settings, const struct network *n, json_t *list)
+{
+	char route[IP_PREFIX_TEXT_BYTES];
+	char hidden[IP_PREFIX_TEXT_BYTES];
+	for (uint32_t i = 0; i < n->n_routes; i++) {
+		const struct ip_prefix *prefix = &n->routes[i].destination.prefix;
+		for (const struct open_service *s = settings->open; s < settings->open + settings->n_open; s++)
+			if (prefix->bits > 1 && !network_route_is_wide(n, &n->routes[i]) &&
+			    ip_prefix_overlaps(prefix, &s->traffic.peers.prefix))
+				json_array_append_new(list, json_sprintf("routes[%u]: %s hides the service at %s of walls.open", i,
+				                                         ip_prefix_format(prefix, route),
+				                                         ip_prefix_format(&s->traffic.peers.prefix, hidden)));
+	}
+}
+
+static void warn_of_resolvers(const struct cluster_settings *settings, const struct network *n, json_t *list)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; n->n_dns == 0 && i < settings->n_resolvers; i++)
+		if (network_find_subnet(n, &settings->resolvers[i].address) >= 0)
+			json_array_append_new(
+				list, json_sprintf("subnets: they hide the site's resolver %s, so DHCP does not announce it",
+			                       ip_addr_format(&settings->resolvers[i].address, text)));
+	for (uint32_t i = 0; settings->announces_on_segment && i < n->n_dns; i++)
+		if (network_find_subnet(n, &n->dns[i]) < 0 && cluster_settings_find_resolver(settings, &n->dns[i]) < 0)
+			json_array_append_new(
+				list,
+				json_sprintf("dns[%u]: unless %s has a route to networks.prefixes, members need SNAT%s to reach it. "
+			                 "`anantactl resolver enable` sets up a resolver that needs neither",
+			                 i, ip_addr_format(&n->dns[i], text),
+			                 settings->translates_open ? "" : " and the setting networks.snat_to_open"));
 }
 
 json_t *network_json_warnings(const struct cluster_settings *settings, const struct network *n)
@@ -60,6 +94,10 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 				json_array_append_new(list, json_sprintf("subnets[%u]: %s hides the resolver %s, unless that is a VM "
 				                                         "or a private VIP of this network",
 				                                         i, subnet, ip_addr_format(&n->dns[k], hidden)));
+	}
+	if (n != NULL) {
+		warn_of_routes(settings, n, list);
+		warn_of_resolvers(settings, n, list);
 	}
 	return list;
 }

@@ -62,8 +62,9 @@ bool settings_json_is_document(json_t *root)
 struct settings_omissions settings_json_find_omissions(const json_t *root)
 {
 	return (struct settings_omissions){ .announce = json_given(json_object_get(root, "vips"), "announce") == NULL,
-		                                .link_local =
-		                                    json_given(json_object_get(root, "walls"), "link_local") == NULL };
+		                                .link_local = json_given(json_object_get(root, "walls"), "link_local") == NULL,
+		                                .snat_to_open =
+		                                    json_given(json_object_get(root, "networks"), "snat_to_open") == NULL };
 }
 
 // settings_json_make leaves a default out, even if the original names it.

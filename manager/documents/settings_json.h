@@ -25,6 +25,7 @@ bool settings_json_is_document(json_t *root);
 struct settings_omissions {
 	bool announce; // vips.announce
 	bool link_local; // walls.link_local
+	bool snat_to_open; // networks.snat_to_open
 };
 struct settings_omissions settings_json_find_omissions(const json_t *root);
 

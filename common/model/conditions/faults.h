@@ -166,6 +166,15 @@
 	  "another address", "mux", \
 	  "its machine [has a VIP's address](../guides/other-software.md#a-vip-on-an-address-of-a-server), too. Up to 8 " \
 	  "VIPs") \
+	TROUBLE(FOREIGN_MEMBER, "foreign-member", WARN, ADDRESSES, \
+	  "find the machine with that MAC. If it belongs to another site, give the sites different `networks.prefixes`", \
+	  "mux, host", \
+	  "in the last minute it has dropped frames of a machine that [poses as a member](networks.md#the-border-on-a-" \
+	  "segment)") \
+	FINDING(NEXT_HOP_DOWN, "next-hop-down", WARN, VIPS, \
+	  "start the VM that has this address, or change the route with `anantactl network apply`") \
+	FINDING(RESOLVER_DOWN, "resolver-down", WARN, OTHERS, \
+	  "read `journalctl -u ananta-resolver` on that machine, or take it out with `anantactl resolver disable`") \
 	TROUBLE(NO_FLOW_CACHE, "no-flow-cache", WARN, OTHERS, \
 	  "give the program more memory or a newer kernel, and restart it; or set `uplink.cache_entries` to 0", \
 	  "mux, host", \

@@ -10,11 +10,17 @@
 static const struct field route_fields[] = {
 	{ "prefix", .type = FIELD_PREFIX, AS("prefix", network_route, destination), .is_required = true, SINCE,
 	  .example = "\"192.168.50.0/24\"",
-	  .text = "the destinations. A default route serves only the members that have no way out of their own" },
+	  .text = "the destinations. The longest prefix wins. A default route serves only the members that have no way out "
+	          "of their own" },
 	{ "via", .type = FIELD_ADDR, AT(network_route, via), .is_required = true, SINCE, .example = "\"10.0.0.9\"",
 	  .text = "the private address of the VM that routes them. Only this VM may send from `prefix`" },
 };
 const struct record network_route_record = { "a route", RECORD(route_fields) };
+
+static const struct field grant_fields[] = {
+	{ NUMBER(block_grant, version), .feature = FEATURE_IGNORABLE },
+};
+static const struct record block_grant_record = { "a block's grant", RECORD(grant_fields) };
 
 static const struct field network_fields[] = {
 	{ "network", .type = FIELD_NAME, AT(network, name), .is_required = true, SINCE, .example = "\"prod\"",
@@ -32,6 +38,8 @@ static const struct field network_fields[] = {
 	  .text = "members without SNAT or a floating IP leave with their host's outside address" },
 	{ LIST(FIELD_ARRAY, network, blocks), .most = LIMIT_SUBNETS, .record = &prefix_record,
 	  .feature = FEATURE_NETWORKS },
+	{ LIST(FIELD_ARRAY, network, grants), .most = LIMIT_SUBNETS, .record = &block_grant_record,
+	  .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(network) },
 };
 const struct record network_record = { "a network", RECORD(network_fields) };
@@ -41,6 +49,7 @@ static const struct field rest_fields[] = {
 	{ .type = FIELD_NUMBER, AS("bits", block_rest, block.bits), .most = SUBNET6_BITS, .feature = FEATURE_NETWORKS },
 	{ .type = FIELD_TEXT, AT(block_rest, tenant), .feature = FEATURE_NETWORKS },
 	{ NUMBER(block_rest, version), .feature = FEATURE_NETWORKS },
+	{ NUMBER(block_rest, granted_version), .feature = FEATURE_FORMER_OWNERS },
 	{ UNKNOWN(block_rest) },
 };
 const struct record block_rest_record = { "a resting block", RECORD(rest_fields) };
@@ -59,11 +68,13 @@ struct ip_addr network_id(const char *tenant, const char *name)
 
 static int check_form(const struct ip_prefix *p, struct error *err)
 {
+	char clean[IP_PREFIX_TEXT_BYTES];
 	char text[IP_PREFIX_TEXT_BYTES];
 	if (p->bits > (ip_addr_is_v4(&p->addr) ? 32 : 128))
 		return error_set(err, ERR_INVALID, "/%u is longer than the address", p->bits);
 	if (!ip_prefix_is_clean(p))
-		return error_set(err, ERR_INVALID, "%s has bits beyond its length", ip_prefix_format(p, text));
+		return error_set(err, ERR_INVALID, "%s has bits beyond its length; write %s", ip_prefix_format(p, text),
+		                 ip_prefix_format(&(struct ip_prefix){ addr_range_of_prefix(p).first, p->bits }, clean));
 	return 0;
 }
 
@@ -141,6 +152,26 @@ static int validate_dns(const struct network *n, struct error *err)
 	return 0;
 }
 
+bool network_route_is_wide(const struct network *n, const struct network_route *r)
+{
+	enum { SPECIAL_BITS_MIN = 4 }; // of 224.0.0.0/4, the widest range that no host has
+	const struct ip_prefix *p = &r->destination.prefix;
+	if (p->bits == 0)
+		return false;
+	for (uint32_t i = 0; i < n->n_subnets; i++)
+		if (p->bits < n->subnets[i].bits && ip_prefix_contains(p, &n->subnets[i].addr))
+			return true;
+	return p->bits < SPECIAL_BITS_MIN && ip_addr_problem(&p->addr) != NULL;
+}
+
+bool network_has_wide_route(const struct network *n)
+{
+	for (uint32_t i = 0; i < n->n_routes; i++)
+		if (network_route_is_wide(n, &n->routes[i]))
+			return true;
+	return false;
+}
+
 static int validate_destination(const struct network *n, uint32_t i, struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
@@ -151,7 +182,7 @@ static int validate_destination(const struct network *n, uint32_t i, struct erro
 		if (ip_prefix_compare(p, &n->routes[k].destination.prefix) == 0)
 			return error_set(err, ERR_INVALID, "%s is listed twice", ip_prefix_format(p, text));
 	int code = check_form(p, err);
-	if (code != 0 || p->bits == 0)
+	if (code != 0 || p->bits == 0 || network_route_is_wide(n, &n->routes[i]))
 		return code;
 	code = check_unicast(p, err);
 	return code != 0 ? code : check_apart(n, n->n_subnets, p, err);
@@ -278,4 +309,10 @@ const char *network_format_dip(const struct network *n, const struct ip_addr *di
 	(void)text_format(buf, MEMBER_TEXT_BYTES, "%s%%%s%s%s", ip_addr_format(&address, text), n->name,
 	                  has_tenant ? "@" : "", has_tenant ? n->tenant : "");
 	return buf;
+}
+
+bool network_format_domain(const struct network *n, char buf[NETWORK_DOMAIN_BYTES])
+{
+	(void)text_format(buf, NETWORK_DOMAIN_BYTES, "%s.internal", n->name);
+	return buf[0] != '.' && strstr(buf, "..") == NULL;
 }

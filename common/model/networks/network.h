@@ -17,6 +17,10 @@ struct network_route {
 	struct ip_addr via; // a private address
 };
 
+struct block_grant {
+	uint64_t version; // of the state in which the subnet got its block; 0: that was before SCHEMA_SEAMS
+};
+
 struct network {
 	struct ip_addr id; // network_id; set by network_validate
 	char name[NAME_BYTES];
@@ -25,6 +29,8 @@ struct network {
 	struct ip_prefix subnets[LIMIT_SUBNETS]; // in the order of the document, which is the order of allocation
 	uint32_t n_blocks; // 0 in a document; the managers give each subnet one
 	struct ip_prefix blocks[LIMIT_SUBNETS]; // blocks[i] belongs to subnets[i]
+	uint32_t n_grants; // as n_blocks, or 0 if all are 0
+	struct block_grant grants[LIMIT_SUBNETS];
 	uint32_t n_dns;
 	struct ip_addr *dns;
 	uint32_t n_routes;
@@ -33,13 +39,20 @@ struct network {
 	struct unknown_fields unknown;
 };
 
-// A freed block is not given out again until every mux and host has acknowledged `version`.
+// A freed block is not given out again until every mux and host that may know it has acknowledged `version`. From
+// SCHEMA_SEAMS on it is *idle* afterwards: it has no tenant, and waits until the blocks that are free longer are used.
 struct block_rest {
 	struct ip_prefix block;
 	char tenant[NAME_BYTES]; // that had it
-	uint64_t version;
+	uint64_t version; // in which it was freed, or became idle
+	uint64_t granted_version; // as in struct block_grant
 	struct unknown_fields unknown;
 };
+
+static inline bool block_rest_is_idle(const struct block_rest *rest)
+{
+	return rest->block.bits != 0 && rest->tenant[0] == '\0';
+}
 
 // Both names of a member. All 0: there is none.
 struct member_address {
@@ -67,6 +80,15 @@ NODISCARD int network_validate(struct network *n, struct error *err);
 struct network *network_clone(const struct network *n); // NULL: out of memory
 void network_destroy(struct network *n); // NULL is fine
 bool network_equal(const struct network *a, const struct network *b); // likewise
+
+// A *wide* route is not a default route, but contains a subnet, or begins with addresses that no host has, as 0.0.0.0/1
+// does. Programs before SCHEMA_SEAMS refuse it.
+bool network_route_is_wide(const struct network *n, const struct network_route *r);
+bool network_has_wide_route(const struct network *n);
+
+// The domain of the members' names, such as "prod.internal". False: the network's name cannot be a part of a domain.
+#define NETWORK_DOMAIN_BYTES (NAME_BYTES + sizeof ".internal")
+bool network_format_domain(const struct network *n, char buf[NETWORK_DOMAIN_BYTES]);
 
 // The index of the subnet that holds a private address, or of the block that holds a DIP. -1: none does.
 int network_find_subnet(const struct network *n, const struct ip_addr *address);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/objects/object.h"
+#include "common/model/objects/store.h"
 #include "common/model/schema.h"
 
 static inline bool ip_prefixes_contain(const struct ip_prefix *list, uint32_t n, const struct ip_addr *addr)
@@ -50,4 +51,25 @@ static inline bool settings_cover_via(const struct cluster_settings *s, uint32_t
 		return true;
 	return schema >= SCHEMA_STAYS && !settings_have_host_address(s, &dip->dip) &&
 	       !settings_have_host_address(s, &dip->via);
+}
+
+// The muxes, and then the hosts. NULL after the last.
+static inline const struct node_info *store_node(const struct store *s, uint32_t i)
+{
+	if (i < s->muxes.n)
+		return store_mux(s, i);
+	return i - s->muxes.n < s->hosts.n ? store_host(s, i - s->muxes.n) : NULL;
+}
+
+// Can the servers of a segment tell each other's frames from those of other machines (common/sharing/border.h)?
+// Agents do not learn the hosts in hosts.prefixes.
+static inline bool store_has_segment_border(const struct store *s)
+{
+	const struct node_info *node;
+	if (!s->settings.announces_on_segment || s->settings.n_network_prefixes == 0 || s->settings.n_host_prefixes > 0)
+		return false;
+	for (uint32_t i = 0; (node = store_node(s, i)) != NULL; i++)
+		if (node->segment_mac == 0 && !node->is_revoked && !node->awaits_agent)
+			return false;
+	return true;
 }

@@ -46,6 +46,7 @@ static bool settings_use(enum feature f, const struct cluster_settings *s)
 {
 	switch ((int)f) {
 	case FEATURE_NETWORKS: return s->n_network_prefixes > 0;
+	case FEATURE_RESOLVERS: return s->n_resolvers > 0;
 	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_RELEASE_0_3_0: return s->compatibility == COMPATIBILITY_0_3_0;
 	case FEATURE_HOST_PREFIXES: return s->n_host_prefixes > 0;
@@ -73,6 +74,7 @@ static bool object_uses(enum feature f, const struct change *c)
 		return kind == OBJECT_HOST && !(ip_addr_is_unspecified(&c->node.outside.addrs[0]) &&
 		                                ip_addr_is_unspecified(&c->node.outside.addrs[1]));
 	case FEATURE_NETWORKS: return change_names_network(c);
+	case FEATURE_WIDE_ROUTES: return kind == OBJECT_NETWORK && network_has_wide_route(c->network);
 	case FEATURE_NETWORK_QUOTAS:
 		return kind == OBJECT_QUOTA && (c->quota.max_networks != 0 || c->quota.max_addresses != 0);
 	case FEATURE_STARTS: return kind == OBJECT_DIP && (move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped);

@@ -56,6 +56,22 @@ static const struct field outside_fields[] = {
 };
 static const struct record outside_record = { "outside addresses", RECORD(outside_fields) };
 
+#define FORMER .feature = FEATURE_FORMER_OWNERS
+static const struct field former_fields[] = {
+	{ .type = FIELD_ADDR, AT(former_dip, id), .is_required = true, FORMER },
+	{ .type = FIELD_ADDR, AT(former_dip, dip), .is_required = true, FORMER },
+	{ NUMBER(former_dip, until_ms), FORMER },
+	{ NUMBER(former_dip, version), FORMER },
+	{ NUMBER(former_dip, mac), FORMER },
+	{ .type = FIELD_TEXT, AT(former_dip, vm), FORMER },
+	{ .type = FIELD_TEXT, AT(former_dip, host), FORMER },
+	{ .type = FIELD_TEXT, AT(former_dip, tenant), FORMER },
+	{ .type = FIELD_TEXT, AT(former_dip, network), FORMER },
+	{ .type = FIELD_ADDR, AT(former_dip, address), FORMER },
+	{ UNKNOWN(former_dip) },
+};
+static const struct record former_dip_record = { "a former DIP", RECORD(former_fields) };
+
 static const struct field node_fields[] = {
 	{ .type = FIELD_TEXT, AT(node_info, name) },
 	{ .type = FIELD_ADDR, AS("address", node_info, addr), .is_required = true },
@@ -63,6 +79,8 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_FLAG, AT(node_info, answers_probes) },
 	{ .type = FIELD_FLAG, AT(node_info, knows_search) },
 	{ .type = FIELD_FLAG, AT(node_info, knows_stand_ins), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(node_info, guards_private_vips), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(node_info, segment_mac), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(node_info, unproven_family), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
 	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },
@@ -297,6 +315,9 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 	[OBJECT_FREED_POLICY] = { "freed-policy", 700, 701, OWNED(freed_policy), ADDR_OF(freed_policy, id),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED },
 		.feature = FEATURE_FREED_POLICIES },
+	[OBJECT_FORMER_DIP] = { "former-dip", 740, 741, OWNED(former_dip), ADDR_OF(former_dip, id), TENANT_OF(former_dip),
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED },
+		.feature = FEATURE_FORMER_OWNERS, .has_queries = true },
 	[OBJECT_NETWORK] = { "network", 620, 621, OWNED(network), ADDR_OF(network, id),
 		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_NETWORKS, .has_queries = true, .validate = validate_network },

@@ -16,6 +16,7 @@
 #include "common/model/networks/network.h"
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/dip_sharing.h"
+#include "common/model/objects/former_dip.h"
 #include "common/model/objects/outside.h"
 #include "common/model/pools/pool.h"
 #include "common/model/settings.h"
@@ -59,6 +60,7 @@ enum object_kind {
 	OBJECT_GRANT = 35, // key: identity_id
 	OBJECT_STANDING, // likewise
 	OBJECT_QUOTA, // key: name of the tenant
+	OBJECT_FORMER_DIP, // key: its id
 };
 
 // What all programs of one cluster share; made once, when the first leader begins.
@@ -88,6 +90,7 @@ struct node_info { // a mux, or a host with its agent
 		answers_probes; // of a host: its agent answers muxes that probe the path to it (common/packet/signed/path_probe.h)
 	bool knows_search; // of a host: its agent passes on the search for an owner (common/model/history.h)
 	bool knows_stand_ins; // it keeps connections that began while a mux avoided their DIP (docs/internals/failover.md)
+	bool guards_private_vips; // of a mux: only members and their tunnels reach them (docs/internals/routes.md)
 	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
 	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
 	bool awaits_agent; // of a host that an operator has added: its agent has not registered yet
@@ -95,6 +98,7 @@ struct node_info { // a mux, or a host with its agent
 	uint8_t unproven_family; // of a tenant's host: 4 or 6 if it has only claimed that address (machine.h); else 0
 	uint8_t drain; // of a host: enum host_drain; only operators set it
 	uint64_t drained_since_ms; // the managers' own
+	uint64_t segment_mac; // the source of all frames that it sends for members, as a number; 0: that may vary
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it
@@ -254,6 +258,7 @@ struct change {
 		struct security_group *group; // owned
 		struct dip_policy *policy; // owned
 		struct freed_policy *freed_policy; // owned
+		struct former_dip *former_dip; // owned
 		struct network *network; // owned
 		struct grant *grant; // owned
 		struct pool *pool; // owned

@@ -12,7 +12,7 @@ enum query_selector {
 	QUERY_KEY, // `addrs` or `name`. An address also finds the VIP whose prefix has it, and the DIP whose via it is
 	QUERY_PREFIX, // the key, as text, begins with `name`
 	QUERY_TENANT, // the VIPs, groups or DIPs of the tenant `name`
-	QUERY_DIP, // the VIPs that hold any of `addrs`
+	QUERY_DIP, // the VIPs that hold any of `addrs`, or the records of their former VMs
 	QUERY_HOST, // the DIPs that involve the host `name` (dip_info_involves)
 	QUERY_VM, // the attached DIPs of VMs called `name`
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
@@ -23,10 +23,14 @@ enum query_selector {
 	QUERY_POOL, // the VIPs that name the pool `name`, or its rests
 	QUERY_MOVING, // the DIPs in which several hosts have a part
 	QUERY_NETWORK, // the VIPs of the network addrs[0], or its members, attached and stopped
+	// The networks that have changed after `since_version`, or whose members or private VIPs have. ERR_NOT_FOUND: the
+	// leader no longer knows. A resolver names itself in `addrs`, which shows that it runs.
+	QUERY_CHANGED,
 };
 
 // Networks have QUERY_TENANT, too. QUERY_KEY also finds the network whose block holds an address, and QUERY_NAMED those
-// that have a network_id("", name) among `addrs`.
+// that have a network_id("", name) among `addrs`. QUERY_TROUBLE finds those that depend on a VM that is down, with the
+// VMs that they depend on. It needs a leader of SCHEMA_SEAMS, as QUERY_CHANGED does.
 
 // An object's marks always come with it. An OBJECT_HOST_GONE comes with its host, and with one DIP that has lost its route by it.
 enum {
@@ -71,6 +75,7 @@ struct query {
 	char name[NAME_BYTES];
 	struct query_cursor from;
 	struct query_filter filter;
+	uint64_t since_version; // of QUERY_CHANGED
 	uint32_t max_pages; // the client stops after so many, as it does at the limit; 0: any number. It is not sent
 };
 
@@ -89,6 +94,7 @@ struct query_page {
 	uint32_t n_found; // objects of the kind
 	struct query_totals totals; // of the cluster; only for QUERY_TROUBLE
 	uint64_t found_version; // of the page's last VIP or group, as a command expects it (struct vip_expect)
+	uint32_t silent_resolvers; // a bit for each of networks.resolvers that has stopped asking; only for networks
 };
 
 static inline struct query query_all(enum object_kind kind, uint32_t with)

@@ -75,6 +75,7 @@ static const struct kind kinds[] = {
 	{ OBJECT_NETWORK, offsetof(struct store, networks) },
 	{ OBJECT_BLOCK_REST, offsetof(struct store, block_rests) },
 	{ OBJECT_FREED_POLICY, offsetof(struct store, freed_policies) },
+	{ OBJECT_FORMER_DIP, offsetof(struct store, former_dips) },
 	{ OBJECT_GRANT, offsetof(struct store, grants) },
 	{ OBJECT_STANDING, offsetof(struct store, standings) },
 	{ OBJECT_QUOTA, offsetof(struct store, quotas) },

@@ -48,6 +48,7 @@ struct store {
 	struct paged_array groups; // struct security_group *
 	struct paged_array policies; // struct dip_policy *
 	struct paged_array freed_policies; // struct freed_policy *
+	struct paged_array former_dips; // struct former_dip *
 	struct paged_array networks; // struct network *
 	struct paged_array block_rests; // struct block_rest *
 	struct paged_array grants; // struct grant *

@@ -41,3 +41,8 @@ const struct addr_pair *addr_index_pair(const struct addr_index *x, uint32_t i);
 
 uint64_t addr_index_key_of_addr(const struct ip_addr *addr);
 uint64_t addr_index_key_of_name(const char *name);
+
+static inline uint32_t addr_index_size(const struct addr_index *x)
+{
+	return x->pairs.n;
+}

@@ -2,6 +2,7 @@
 
 #include "common/model/pools/addr_range.h"
 #include "manager/core/index/owned_array.h"
+#include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/prefix_rules.h"
 
 // ERR_INVALID: no VM or VIP can have this address of the network's blocks.
@@ -118,20 +119,12 @@ static bool seek_free(const struct store *store, const struct ip_prefix *block, 
 	return *offset < end;
 }
 
-static bool is_server(const struct vip_config *vip, const struct ip_addr *addr)
-{
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (endpoint_lookup_dip(&vip->endpoints[i], addr) != NULL)
-			return true;
-	return ip_addr_equal(&vip->vm.dip, addr);
-}
-
 const struct vip_config *member_rules_find_holder(const struct network_facts *f, const struct ip_addr *addr)
 {
 	const uint64_t key = addr_index_key_of_addr(addr);
 	const struct ip_addr *holder;
 	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != NULL; i++)
-		if (is_server(store_lookup_vip(f->store, holder), addr))
+		if (vip_is_served_by(store_lookup_vip(f->store, holder), addr))
 			return store_lookup_vip(f->store, holder);
 	return NULL;
 }
@@ -144,28 +137,37 @@ static bool is_awaited(const struct network_facts *f, const struct network *netw
 	for (uint32_t i = 0; i < network->n_routes; i++)
 		if (network_to_dip(network, &network->routes[i].via, &via) && ip_addr_equal(&via, dip))
 			return true;
-	return is_server(vip, dip) || member_rules_find_holder(f, dip) != NULL;
+	return vip_is_served_by(vip, dip) || member_rules_find_holder(f, dip) != NULL;
 }
 
-// `vip`: the one that is to have the address, or NULL for a VM.
+// The address is for `vip`, or for the VM of `request` if that is NULL.
 static int allocate(const struct network_facts *f, const struct network *network, bool is_v4,
-                    const struct vip_config *vip, struct ip_addr *ret_dip, struct error *err)
+                    const struct vip_config *vip, const struct dip_info *request, struct ip_addr *ret_dip,
+                    struct error *err)
 {
 	enum { FIRST_OFFSET = 2 }; // behind the subnet's own address and its gateway
 	const char *field = vip != NULL ? "private" : "network";
 	bool has_family = false;
+	uint32_t n_skipped = 0;
 	for (uint32_t i = 0; i < network->n_blocks; i++) {
 		struct ip_addr dip;
 		if (ip_addr_is_v4(&network->blocks[i].addr) != is_v4)
 			continue;
 		has_family = true;
 		for (uint64_t offset = FIRST_OFFSET; seek_free(f->store, &network->blocks[i], &offset, &dip); offset++) {
-			if (vip == NULL || !is_awaited(f, network, vip, &dip)) {
+			if (vip != NULL ? !is_awaited(f, network, vip, &dip) : !leftovers_exist(f, network, request, &dip)) {
 				*ret_dip = dip;
 				return 0;
 			}
+			n_skipped++;
 		}
 	}
+	if (vip == NULL && n_skipped > 0)
+		return error_set(
+			err, ERR_LIMIT,
+			"network: each free IPv%d address of \"%s\" was a deleted VM's, and a VIP, route or rule still "
+			"names it; remove it there, or ask for that address",
+			is_v4 ? 4 : 6, network->name);
 	if (!has_family)
 		return error_set(err, ERR_NOT_FOUND, "%s: network \"%s\" has no IPv%d subnet", field, network->name,
 		                 is_v4 ? 4 : 6);
@@ -175,10 +177,10 @@ static int allocate(const struct network_facts *f, const struct network *network
 	                 field, network->name, is_v4 ? 4 : 6);
 }
 
-int member_rules_allocate(const struct network_facts *f, const struct network *network, bool is_v4,
-                          struct ip_addr *ret_dip, struct error *err)
+int member_rules_allocate(const struct network_facts *f, const struct network *network, const struct dip_info *request,
+                          bool is_v4, struct ip_addr *ret_dip, struct error *err)
 {
-	return allocate(f, network, is_v4, NULL, ret_dip, err);
+	return allocate(f, network, is_v4, NULL, request, ret_dip, err);
 }
 
 // ---- VIPs ----
@@ -198,7 +200,7 @@ static const struct network *find_network_of(const struct store *store, const st
 int member_rules_place_vip(const struct network_facts *f, struct vip_config *vip, struct error *err)
 {
 	const struct network *network = find_network_of(f->store, vip, err);
-	return network != NULL ? allocate(f, network, ip_addr_is_v4(&vip->vip), vip, &vip->vip, err) : ERR_NOT_FOUND;
+	return network != NULL ? allocate(f, network, ip_addr_is_v4(&vip->vip), vip, NULL, &vip->vip, err) : ERR_NOT_FOUND;
 }
 
 // `network` is the VIP's, or NULL. A list under `snat` may hold a whole subnet.
@@ -236,21 +238,9 @@ int member_rules_check_vip(const struct network_facts *f, const struct vip_confi
 
 // ---- the members of a VM ----
 
-uint64_t member_rules_last_mac(const struct dip_info *dip)
-{
-	uint64_t mac = 0;
-	for (size_t i = 0; i < sizeof dip->mac; i++)
-		mac = mac << 8 | dip->mac[i];
-	return dip->is_stopped ? dip->last_mac : mac;
-}
-
 static bool is_of_vm(const struct dip_info *member, const struct dip_info *request)
 {
-	const uint64_t has = member_rules_last_mac(member);
-	const uint64_t wanted = member_rules_last_mac(request);
-	if (dip_info_is_shared(member) || strcmp(member->vm, request->vm) != 0)
-		return false;
-	return has == 0 || wanted == 0 || has == wanted;
+	return !dip_info_is_shared(member) && request_is_of_nic(member->vm, leftovers_last_mac(member), request);
 }
 
 // Many tenants have VMs of one name, so each block is searched by itself.
@@ -278,7 +268,7 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 // The same MAC counts most, then the same interface, then age.
 static uint64_t rate_match(const struct dip_info *member, const struct dip_info *request)
 {
-	const bool is_same_mac = dip_info_has_mac(request) && member_rules_last_mac(member) != 0;
+	const bool is_same_mac = dip_info_has_mac(request) && leftovers_last_mac(member) != 0;
 	const bool is_same_interface = !member->is_stopped && strcmp(member->host, request->host) == 0 &&
 	                               strcmp(member->interface, request->interface) == 0;
 	return (uint64_t)is_same_mac << 33 | (uint64_t)is_same_interface << 32 | (UINT32_MAX - member->rank);

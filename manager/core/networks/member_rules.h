@@ -39,10 +39,8 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 const struct dip_info *member_rules_find(const struct network_facts *f, const struct network *network,
                                          const struct dip_info *request, bool is_v4);
 
-// The lowest free address in the first subnet of this family that has one. ERR_NOT_FOUND: the network has no subnet
-// of this family. ERR_LIMIT.
-NODISCARD int member_rules_allocate(const struct network_facts *f, const struct network *network, bool is_v4,
-                                    struct ip_addr *ret_dip, struct error *err);
-
-// The value of dip_info.last_mac for when the VM stops.
-uint64_t member_rules_last_mac(const struct dip_info *dip);
+// The lowest free address without leftovers (leftovers.h), in the first subnet of this family that has one.
+// ERR_NOT_FOUND: the network has no subnet of this family. ERR_LIMIT.
+NODISCARD int member_rules_allocate(const struct network_facts *f, const struct network *network,
+                                    const struct dip_info *request, bool is_v4, struct ip_addr *ret_dip,
+                                    struct error *err);

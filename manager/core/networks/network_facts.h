@@ -13,4 +13,13 @@ struct network_facts {
 	const struct addr_index *holders;
 	const struct addr_index *attached;
 	const struct addr_index *vms;
+	const struct addr_index *idle_blocks;
+	const struct addr_index *former_dips;
+	const struct addr_index *groups;
 };
+
+// It sorts idle blocks by age from both ends: the oldest one of IPv4 comes first, and the oldest one of IPv6 last.
+static inline uint64_t idle_block_key(const struct block_rest *rest)
+{
+	return ip_addr_is_v4(&rest->block.addr) ? rest->version : ~rest->version;
+}

@@ -1,5 +1,6 @@
 #include "manager/core/networks/network_rules.h"
 
+#include "common/model/objects/feature.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/prefix_rules.h"
 
@@ -81,18 +82,44 @@ uint32_t network_rules_list_freed(const struct store *store, const struct change
 	for (uint32_t i = 0; old != NULL && i < old->n_blocks; i++) {
 		if (keeps_block(c, &old->blocks[i]))
 			continue;
-		ret_rests[n] = (struct block_rest){ .block = old->blocks[i], .version = store->version + 1 };
+		ret_rests[n] = (struct block_rest){ .block = old->blocks[i],
+			                                .version = store->version + 1,
+			                                .granted_version = old->grants[i].version };
 		memcpy(ret_rests[n++].tenant, old->tenant, sizeof old->tenant);
 	}
 	return n;
 }
 
-int network_rules_list_rested(const struct store *store, uint64_t version, struct change_list *changes)
+uint32_t network_rules_count_resting(const struct network_facts *f)
+{
+	return f->store->block_rests.n - addr_index_size(f->idle_blocks);
+}
+
+const struct block_rest *network_rules_find_oldest_idle(const struct network_facts *f, bool is_v4)
+{
+	const uint32_t n = addr_index_size(f->idle_blocks);
+	if (n == 0)
+		return NULL;
+	const struct ip_addr *first = &addr_index_pair(f->idle_blocks, is_v4 ? 0 : n - 1)->addr;
+	const struct object_key key = object_key_of_addr(OBJECT_BLOCK_REST, first);
+	return ip_addr_is_v4(first) == is_v4 ? store_lookup(f->store, &key) : NULL;
+}
+
+static bool may_be_known(const struct block_rest *rest, const struct held_versions *nodes, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (nodes[i].acknowledged < rest->version && nodes[i].latest >= rest->granted_version)
+			return true;
+	return false;
+}
+
+int network_rules_list_rested(const struct store *store, const struct held_versions *nodes, uint32_t n,
+                              struct change_list *changes)
 {
 	for (uint32_t i = 0; i < store->block_rests.n && changes->n < RESTS_ENDED_PER_COMMAND; i++) {
 		const struct block_rest *rest = store_at(&store->block_rests, i);
 		struct change end = { .key = object_key_of(OBJECT_BLOCK_REST, rest), .is_delete = true };
-		if (rest->version <= version && change_list_append(changes, &end) != 0)
+		if (!block_rest_is_idle(rest) && !may_be_known(rest, nodes, n) && change_list_append(changes, &end) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -178,27 +205,39 @@ static int check_quota(const struct network_facts *f, const struct network *old,
 
 // ---- subnets that come ----
 
+static void set_grant(struct network *network, uint32_t i, uint64_t version)
+{
+	network->grants[i].version = version;
+	if (version != 0)
+		network->n_grants = network->n_blocks;
+}
+
 // Replaces the blocks that the command brought. New subnets are left with a block that has no length.
 static int keep_blocks(const struct network *old, struct network *network, struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	memset(network->blocks, 0, sizeof network->blocks);
 	network->n_blocks = network->n_subnets;
+	memset(network->grants, 0, sizeof network->grants);
+	network->n_grants = 0;
 	for (uint32_t i = 0; old != NULL && i < network->n_subnets; i++) {
 		for (uint32_t k = 0; k < old->n_blocks; k++) {
-			if (ip_prefix_compare(&network->subnets[i], &old->subnets[k]) == 0)
+			if (ip_prefix_compare(&network->subnets[i], &old->subnets[k]) == 0) {
 				network->blocks[i] = old->blocks[k];
-			else if (ip_prefix_overlaps(&network->subnets[i], &old->subnets[k]))
+				set_grant(network, i, old->grants[k].version);
+			} else if (ip_prefix_overlaps(&network->subnets[i], &old->subnets[k])) {
 				return error_set(err, ERR_CONFLICT,
 				                 "subnets[%u]: the subnet %s cannot be resized; add another one, or remove it first", i,
 				                 ip_prefix_format(&old->subnets[k], text));
+			}
 		}
 	}
 	return 0;
 }
 
-static int refuse_block(const struct store *store, const struct ip_prefix *subnet, uint32_t i, struct error *err)
+static int refuse_block(const struct network_facts *f, const struct ip_prefix *subnet, uint32_t i, struct error *err)
 {
+	const struct store *store = f->store;
 	const int family = ip_addr_is_v4(&subnet->addr) ? 4 : 6;
 	bool has_family = false;
 	for (uint32_t k = 0; k < store->settings.n_network_prefixes; k++)
@@ -211,28 +250,33 @@ static int refuse_block(const struct store *store, const struct ip_prefix *subne
 			i, family);
 	return error_set(
 		err, ERR_LIMIT, "subnets[%u]: networks.prefixes has no room for another IPv%d /%u; %s", i, family, subnet->bits,
-		store->block_rests.n > 0
+		network_rules_count_resting(f) > 0
 			? "removed subnets make room when every host and mux has heard of their removal, or was removed"
 			: "an operator adds a prefix with `anantactl settings set`");
 }
 
-static int allocate_blocks(const struct network_facts *f, struct network *network, struct error *err)
+int network_rules_allocate(const struct network_facts *f, struct network *network, uint32_t i, struct error *err)
+{
+	if (!block_index_find_free(f->blocks, &f->store->settings, network, i, &network->blocks[i]))
+		return refuse_block(f, &network->subnets[i], i, err);
+	if (feature_is_enabled(FEATURE_FORMER_OWNERS, f->store->schema))
+		set_grant(network, i, f->store->version + 1);
+	return 0;
+}
+
+static int check_rests(const struct network_facts *f, struct error *err)
 {
 	if (store_lookup(f->store, &(struct object_key){ .kind = OBJECT_BLOCK_REST }) != NULL)
 		return error_set(
 			err, ERR_CONFLICT,
 			"subnets: the cluster was restored, and new subnets must wait until each host and mux is back; "
 			"an operator removes those that are lost");
-	if (f->store->block_rests.n >= LIMIT_RESTING_BLOCKS)
+	if (network_rules_count_resting(f) >= LIMIT_RESTING_BLOCKS)
 		return error_set(
 			err, ERR_LIMIT,
 			"subnets: %u removed subnets wait for a host or mux that is away, which is the limit; bring it "
 			"back, or remove it",
-			f->store->block_rests.n);
-	for (uint32_t i = 0; i < network->n_subnets; i++)
-		if (network->blocks[i].bits == 0 &&
-		    !block_index_find_free(f->blocks, &f->store->settings, network, i, &network->blocks[i]))
-			return refuse_block(f->store, &network->subnets[i], i, err);
+			network_rules_count_resting(f));
 	return 0;
 }
 
@@ -248,7 +292,7 @@ static int check_put(const struct network_facts *f, struct change *c, const stru
 		                 network->name);
 	if (old == NULL && f->store->networks.n >= LIMIT_NETWORKS)
 		return error_set(err, ERR_LIMIT, "the cluster holds %d networks already, which is the limit", LIMIT_NETWORKS);
-	code = prefix_rules_check_routes(&f->store->settings, network, err);
+	code = prefix_rules_check_routes(&f->store->settings, f->store->schema, network, err);
 	if (code == 0)
 		code = keep_blocks(old, network, err);
 	if (code == 0 && old != NULL)
@@ -256,7 +300,7 @@ static int check_put(const struct network_facts *f, struct change *c, const stru
 	if (code != 0 || find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){ 0 }) < 0)
 		return code;
 	code = check_quota(f, old, network, is_by_tenant, err);
-	return code != 0 ? code : allocate_blocks(f, network, err);
+	return code != 0 ? code : check_rests(f, err);
 }
 
 int network_rules_check(const struct network_facts *f, struct change *c, bool is_by_tenant, struct error *err)

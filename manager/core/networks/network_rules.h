@@ -1,7 +1,7 @@
 // What a command may do to networks and their blocks (docs/internals/network-state.md).
 //
-//   put      a subnet keeps its block, and a new one gets the lowest free block. A subnet cannot be resized, and goes
-//            only when no member or VIP uses it
+//   put      a subnet keeps its block, and a new one gets the block that has been free longest. A subnet cannot be
+//            resized, and goes only when no member or VIP uses it
 //   delete   only when no member or VIP uses the network
 //   rest     a freed block rests until every mux and host has acknowledged that. One that is cut off could otherwise
 //            speak in the next owner's network
@@ -15,8 +15,10 @@
 
 #define LIMIT_RESTING_BLOCKS (LIMIT_NETWORKS * LIMIT_SUBNETS) // beyond it, no new block is given out
 #define RESTS_ENDED_PER_COMMAND 4096
+#define IDLE_BLOCKS_MAX 4096 // beyond it, the oldest one counts as never used
 
-// Checks a put or a deletion, and gives a put its blocks. `is_by_tenant`: the default quotas apply.
+// Checks a put or a deletion. The new subnets of a put get blocks without a length. `is_by_tenant`: the default quotas
+// apply.
 NODISCARD int network_rules_check(const struct network_facts *f, struct change *c, bool is_by_tenant,
                                   struct error *err);
 
@@ -24,6 +26,21 @@ NODISCARD int network_rules_check(const struct network_facts *f, struct change *
 uint32_t network_rules_list_freed(const struct store *store, const struct change *c,
                                   struct block_rest ret_rests[LIMIT_SUBNETS]);
 
-// Appends the deletions of the rests that are over once all muxes and hosts have acknowledged `version`, at most
+// Gives the i-th subnet the lowest block that is neither used, resting nor idle. ERR_CONFLICT, ERR_LIMIT.
+NODISCARD int network_rules_allocate(const struct network_facts *f, struct network *network, uint32_t i,
+                                     struct error *err);
+
+uint32_t network_rules_count_resting(const struct network_facts *f); // without the idle ones
+// NULL: no block of this family is idle.
+const struct block_rest *network_rules_find_oldest_idle(const struct network_facts *f, bool is_v4);
+
+// The versions of the state that a mux or a host may hold.
+struct held_versions {
+	uint64_t acknowledged;
+	uint64_t latest; // it cannot have been sent a later one
+};
+
+// Appends the deletions of the rests whose blocks none of these n nodes can know as used, at most
 // RESTS_ENDED_PER_COMMAND. ERR_NO_MEMORY.
-NODISCARD int network_rules_list_rested(const struct store *store, uint64_t version, struct change_list *changes);
+NODISCARD int network_rules_list_rested(const struct store *store, const struct held_versions *nodes, uint32_t n,
+                                        struct change_list *changes);

@@ -1,5 +1,6 @@
 #include "manager/core/networks/prefix_rules.h"
 
+#include "common/model/objects/feature.h"
 #include "common/model/pools/addr_range.h"
 
 static bool overlaps_prefixes(const struct cluster_settings *settings, const struct addr_range *range)
@@ -35,10 +36,13 @@ int prefix_rules_check_addr(const struct cluster_settings *settings, const struc
 
 // ---- one object ----
 
-int prefix_rules_check_routes(const struct cluster_settings *settings, const struct network *network, struct error *err)
+int prefix_rules_check_routes(const struct cluster_settings *settings, uint32_t schema, const struct network *network,
+                              struct error *err)
 {
 	for (uint32_t i = 0; i < network->n_routes; i++) {
 		const struct ip_prefix *prefix = &network->routes[i].destination.prefix;
+		if (feature_is_enabled(FEATURE_WIDE_ROUTES, schema) && !prefix_rules_cover(settings, prefix))
+			continue;
 		if (prefix->bits != 0 && prefix_rules_check_outside(settings, prefix, "prefix", err) != 0)
 			return error_prefix(err, "routes[%u].", i);
 	}
@@ -149,7 +153,7 @@ static bool is_in_the_way(const struct store *store, const struct cluster_settin
 		return !c->vip->is_private && prefix_rules_check_outside(next, &own, "vip", NULL) != 0;
 	}
 	if (c->key.kind == OBJECT_NETWORK)
-		return prefix_rules_check_routes(next, c->network, NULL) != 0;
+		return prefix_rules_check_routes(next, store->schema, c->network, NULL) != 0;
 	if (c->key.kind != OBJECT_DIP)
 		return check_object(next, c, NULL) != 0;
 	if (network_prefixes_contain(&store->settings, &c->dip.dip))

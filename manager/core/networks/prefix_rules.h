@@ -9,9 +9,9 @@
 // Checks a change of the settings, a mux, a host or a manager. It accepts all other kinds. ERR_CONFLICT.
 NODISCARD int prefix_rules_check(const struct store *store, const struct change *c, struct error *err);
 
-// ERR_CONFLICT: a route other than a default route overlaps networks.prefixes.
-NODISCARD int prefix_rules_check_routes(const struct cluster_settings *settings, const struct network *network,
-                                        struct error *err);
+// ERR_CONFLICT: a route lies in networks.prefixes. Before SCHEMA_SEAMS, only a default route may contain them.
+NODISCARD int prefix_rules_check_routes(const struct cluster_settings *settings, uint32_t schema,
+                                        const struct network *network, struct error *err);
 
 // ERR_CONFLICT: these addresses overlap networks.prefixes.
 NODISCARD int prefix_rules_check_pool(const struct cluster_settings *settings, const struct pool *pool,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "manager/core/networks/dependencies.h"
 #include "manager/core/pools/pool_search.h"
 #include "manager/core/query/query_keys.h"
 #include "manager/core/state/vip_doubts.h"
@@ -168,6 +169,17 @@ static void add_marks_of_dip(struct selection *s, const struct ip_addr *dip)
 	add_marks(s, OBJECT_UNHEALTHY, dip, "");
 }
 
+static void add_dependencies(struct selection *s, const struct network *network)
+{
+	struct dependency d;
+	for (uint32_t cursor = 0; dependencies_next(network, &cursor, &d);) {
+		add_dip(s, &d.dip);
+		add_mark(s, store_lookup_closed_port(s->store, &d.dip));
+		if (d.route == NULL)
+			add(s, object_key_of_addr(OBJECT_VIP, &d.dip));
+	}
+}
+
 static void add_found(struct selection *s, const struct object_key *key)
 {
 	if (key->kind == OBJECT_VIP) {
@@ -223,6 +235,12 @@ static void select_page(struct cluster_state *state, struct query_keys *keys, st
 			s->work += 4 * addr_index_count(&state->index.attached, addr_index_key_of_name(key.name));
 		if (is_selected && key.kind == OBJECT_VIP)
 			is_selected = has_wanted_health(state, q, s, &key.addr);
+		if (key.kind == OBJECT_NETWORK && q->by == QUERY_TROUBLE) {
+			const struct network *network = store_lookup_network(s->store, &key.addr);
+			s->work += network != NULL ? network->n_routes : 0;
+			if (is_selected)
+				add_dependencies(s, network);
+		}
 		if (is_selected && vip_versions_cover(key.kind))
 			a->page.found_version = vip_versions_present(&state->versions, &key.addr, true);
 		if (is_selected)

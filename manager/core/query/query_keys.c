@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/sorted.h"
+#include "manager/core/networks/dependencies.h"
 #include "manager/core/state/vip_doubts.h"
 #include "manager/core/trust/rights.h"
 
@@ -13,8 +14,9 @@ static const uint32_t further_selectors[OBJECT_KINDS_END] = {
 	[OBJECT_VIP] = BY(PREFIX) | BY(TENANT) | BY(DIP) | BY(TROUBLE) | BY(NAMED) | BY(OWNER) | BY(POOL) | BY(NETWORK),
 	[OBJECT_REST] = BY(NAMED) | BY(POOL),
 	[OBJECT_DIP] = BY(PREFIX) | BY(TENANT) | BY(HOST) | BY(VM) | BY(MOVING) | BY(GROUP) | BY(NETWORK),
-	[OBJECT_NETWORK] = BY(TENANT) | BY(NAMED),
+	[OBJECT_NETWORK] = BY(TENANT) | BY(NAMED) | BY(TROUBLE) | BY(CHANGED),
 	[OBJECT_GROUP] = BY(TENANT),
+	[OBJECT_FORMER_DIP] = BY(DIP),
 	[OBJECT_HOST] = BY(PREFIX) | BY(OUTSIDE),
 	[OBJECT_MUX] = BY(PREFIX),
 };
@@ -24,7 +26,7 @@ static int check_query(const struct query *q, struct error *err)
 	uint32_t selectors = 0;
 	if (object_type_of(q->kind)->has_queries)
 		selectors = further_selectors[q->kind] | BY(ALL) | BY(KEY);
-	if (q->by > QUERY_NETWORK || (selectors >> q->by & 1) == 0)
+	if (q->by > QUERY_CHANGED || (selectors >> q->by & 1) == 0)
 		return error_set(err, ERR_INVALID, "query: objects of kind %u have no selector %u", q->kind, q->by);
 	if (q->by == QUERY_DIP && (q->n_addrs == 0 || q->n_addrs > QUERY_DIPS_MAX))
 		return error_set(err, ERR_INVALID, "query: selector %u needs 1 to %d addresses, got %u", q->by, QUERY_DIPS_MAX,
@@ -171,6 +173,35 @@ static int list_named(struct query_keys *k)
 	return code;
 }
 
+static int list_changed_networks(struct query_keys *k, struct error *err)
+{
+	const struct cluster_state *s = k->sight->state;
+	const uint64_t since = k->query->since_version;
+	struct touched_list touched;
+	if (!sight_is_whole(k->sight))
+		return error_set(err, ERR_DENIED, "query: following all networks needs the role operator or viewer");
+	if (since > s->store.version || change_log_since(&s->log, since, &touched) != 0)
+		return error_set(err, ERR_NOT_FOUND, "query: the changes after that version are not known");
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < touched.n; i++) {
+		const struct network *network = block_index_lookup(&s->index.blocks, &touched.items[i].key.addr);
+		if (network != NULL)
+			code = addr_list_append(&k->list, &network->id);
+	}
+	touched_list_fini(&touched);
+	for (uint32_t i = 0; code == 0 && s->versions.config_version > since && i < s->store.networks.n; i++) {
+		const struct network *network = store_at(&s->store.networks, i);
+		if (vip_versions_present(&s->versions, &network->id, true) > since)
+			code = addr_list_append(&k->list, &network->id);
+	}
+	k->has_list = true;
+	addr_list_make_set(&k->list);
+	if (code == 0)
+		return 0;
+	query_keys_fini(k);
+	return error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
 static const struct ip_addr *seek_index(const struct query_keys *k, uint64_t key)
 {
 	return addr_index_at(k->index, key, addr_index_rank(k->index, key, &k->from.addr));
@@ -198,7 +229,7 @@ static void choose_index(struct query_keys *k)
 	switch ((enum query_selector)q->by) {
 	case QUERY_TENANT: k->index = index_of_tenants(s, q->kind); break;
 	case QUERY_DIP:
-		k->index = &s->index.holders;
+		k->index = q->kind == OBJECT_VIP ? &s->index.holders : &s->index.former_dips;
 		for (uint32_t i = 0; i < q->n_addrs; i++)
 			k->holders[i] = seek_index(k, addr_index_key_of_addr(&q->addrs[i]));
 		break;
@@ -213,9 +244,10 @@ static void choose_index(struct query_keys *k)
 	case QUERY_GROUP: k->index = &s->index.members; break;
 	case QUERY_NETWORK: k->index = q->kind == OBJECT_VIP ? &s->index.network_vips : NULL; break;
 	case QUERY_TROUBLE:
-		k->index = &s->doubted;
-		k->index_key = VIP_DOUBTS_KEY;
+		k->index = q->kind == OBJECT_VIP ? &s->doubted : &s->index.dependent_networks;
+		k->index_key = VIP_DOUBTS_KEY; // both have only the key 0
 		break;
+	case QUERY_CHANGED:
 	case QUERY_ALL:
 	case QUERY_KEY:
 	case QUERY_PREFIX:
@@ -261,6 +293,8 @@ int query_keys_init(struct query_keys *k, const struct sight *sight, const struc
 	}
 	k->from = object_key_of_addr(q->kind, &q->from.addr);
 	choose_index(k);
+	if (q->by == QUERY_CHANGED)
+		return list_changed_networks(k, err);
 	const bool has_keys = q->by == QUERY_KEY || (q->by == QUERY_TROUBLE && q->n_addrs > 0);
 	if (q->by == QUERY_ALL || q->by == QUERY_PREFIX || (q->by == QUERY_TROUBLE && !has_keys))
 		k->has_list = query_keys_list_own(sight, q->kind, &k->list);
@@ -398,6 +432,7 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	case QUERY_NAMED: return key->kind != OBJECT_NETWORK || is_among(q, network_id("", network->name));
 	case QUERY_NETWORK: return key->kind == OBJECT_DIP || is_among(q, network_id(vip->tenant, vip->network));
 	case QUERY_MOVING:
+	case QUERY_CHANGED:
 	case QUERY_ALL: break;
 	case QUERY_OWNER: return strcmp(vip->owner, q->name) == 0;
 	case QUERY_POOL:
@@ -410,12 +445,16 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 		if (key->kind == OBJECT_DIP)
 			return is_meant_by_policy(k, &key->addr);
 		return strcmp(store_document_tenant(&k->sight->state->store, &key->addr), q->name) == 0;
-	case QUERY_DIP: return is_holder(k, vip);
+	case QUERY_DIP:
+		return key->kind == OBJECT_VIP ? is_holder(k, vip) : is_among(q, ((const struct former_dip *)object)->dip);
 	case QUERY_HOST: return dip_info_involves(dip, q->name);
 	case QUERY_VM: return !dip->is_stopped && !dip_info_is_shared(dip) && strcmp(dip->vm, q->name) == 0;
 	case QUERY_GROUP: return is_meant_by_policy(k, &key->addr);
 	case QUERY_OUTSIDE: return object == object_index_lookup(&k->sight->state->index.hosts, q->addrs);
-	case QUERY_TROUBLE: return addr_index_has(k->index, k->index_key, &key->addr);
+	case QUERY_TROUBLE:
+		if (key->kind == OBJECT_NETWORK)
+			return dependencies_have_problem(&k->sight->state->store, network);
+		return addr_index_has(k->index, k->index_key, &key->addr);
 	}
 	return true;
 }

@@ -54,6 +54,12 @@ static void forget_oldest(struct snat_log *log)
 	log->n_forgotten++;
 }
 
+void snat_log_forget_until(struct snat_log *log, uint64_t ended_ms)
+{
+	while (log->n > 0 && snat_log_at(log, 0)->ended_ms <= ended_ms)
+		forget_oldest(log);
+}
+
 int snat_log_append(struct snat_log *log, const struct lease *ended, uint64_t retention_ms)
 {
 	while (log->n > 0 && snat_log_at(log, 0)->ended_ms + retention_ms < ended->ended_ms)

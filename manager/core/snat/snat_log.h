@@ -32,6 +32,9 @@ void snat_log_fini(struct snat_log *log);
 // A lease that ended not before any other one did; what ended more than retention_ms before it is forgotten.
 NODISCARD int snat_log_append(struct snat_log *log, const struct lease *ended, uint64_t retention_ms);
 
+// Forgets the leases that had ended by then.
+void snat_log_forget_until(struct snat_log *log, uint64_t ended_ms);
+
 // Extends the last entry if `ended` continues it. No copy may have been made since that entry was appended.
 bool snat_log_join(struct snat_log *log, const struct lease *ended);
 

@@ -220,6 +220,8 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 		code = cluster_state_check_rights(s, c, p, err);
 	if (code == 0 && c->key.kind == OBJECT_NETWORK)
 		return cluster_state_take_network(s, c, p, err);
+	if (code == 0 && c->key.kind == OBJECT_BLOCK_REST && c->is_delete)
+		return cluster_state_end_block_rest(s, c, p, err);
 	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
 	if (code == 0 && c->key.kind == OBJECT_DIP_POLICY)
 		code = member_rules_complete_policy(&networks, c, err);

@@ -486,6 +486,8 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 	struct addr_list vips = { 0 };
 	int code = keep_compatibility(s, p);
 	if (code == 0)
+		code = cluster_state_record_former_dips(s, p);
+	if (code == 0)
 		code = cluster_state_bind(s, p);
 	if (code == 0)
 		code = cluster_state_drop_marks(s, p);

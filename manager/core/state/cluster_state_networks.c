@@ -1,6 +1,7 @@
 // Changes of networks, and requests that name a network instead of a DIP. The rules are in manager/core/networks.
 #include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
+#include "common/model/objects/feature.h"
 #include "common/model/objects/plain_step.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/network_rules.h"
@@ -8,11 +9,56 @@
 #include "manager/core/state/run_rules.h"
 #include "manager/core/trust/rights.h"
 
+// Lets the n oldest idle blocks of a family count as never used.
+static int release_idle_blocks(struct cluster_state *s, bool is_v4, uint32_t n, struct progress *p, struct error *err)
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	const struct block_rest *oldest;
+	int code = 0;
+	while (code == 0 && n-- > 0 && (oldest = network_rules_find_oldest_idle(&facts, is_v4)) != NULL) {
+		struct change end = { .key = object_key_of(OBJECT_BLOCK_REST, oldest), .is_delete = true };
+		code = cluster_state_put(s, &end, p, err);
+	}
+	return code;
+}
+
+// A large subnet may need many idle blocks. Their number doubles, so that there are few searches.
+static int allocate_block(struct cluster_state *s, struct network *network, uint32_t i, struct progress *p,
+                          struct error *err)
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	const bool is_v4 = ip_addr_is_v4(&network->subnets[i].addr);
+	for (uint32_t n = 1; network_rules_find_oldest_idle(&facts, is_v4) != NULL; n *= 2) {
+		if (network_rules_allocate(&facts, network, i, NULL) == 0)
+			return 0;
+		const int code = release_idle_blocks(s, is_v4, n, p, err);
+		if (code != 0)
+			return code;
+	}
+	return network_rules_allocate(&facts, network, i, err);
+}
+
+int cluster_state_end_block_rest(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	const struct block_rest *rest = store_lookup(&s->store, &c->key);
+	if (rest == NULL || rest->block.bits == 0 || !feature_is_enabled(FEATURE_FORMER_OWNERS, s->store.schema))
+		return cluster_state_put(s, c, p, err);
+	struct change idle = { .key = c->key, .block_rest = { .block = rest->block, .version = s->store.version + 1 } };
+	const int code = cluster_state_put(s, &idle, p, err);
+	if (code != 0 || addr_index_size(&s->index.idle_blocks) <= IDLE_BLOCKS_MAX)
+		return code;
+	const struct addr_pair *median = addr_index_pair(&s->index.idle_blocks, IDLE_BLOCKS_MAX / 2);
+	return release_idle_blocks(s, ip_addr_is_v4(&median->addr), 1, p, err); // of the family that has more
+}
+
 int cluster_state_take_network(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	struct block_rest rests[LIMIT_SUBNETS];
 	int code = network_rules_check(&facts, c, p->author.role == IDENTITY_TENANT, err);
+	for (uint32_t i = 0; code == 0 && !c->is_delete && i < c->network->n_blocks; i++)
+		if (c->network->blocks[i].bits == 0)
+			code = allocate_block(s, c->network, i, p, err);
 	if (code != 0)
 		return code;
 	const uint32_t n = network_rules_list_freed(&s->store, c, rests);
@@ -57,7 +103,7 @@ static int list_vm_members(const struct network_facts *f, const struct network *
 		member = member_rules_find(f, network, request, family == 0);
 		if (member != NULL)
 			dip = member->dip;
-		else if (member_rules_allocate(f, network, family == 0, &dip, &why) == ERR_LIMIT)
+		else if (member_rules_allocate(f, network, request, family == 0, &dip, &why) == ERR_LIMIT)
 			return error_copy(err, &why);
 		if (why.code == 0 && addr_list_append(dips, &dip) != 0)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");

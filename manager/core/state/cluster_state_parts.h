@@ -43,6 +43,11 @@ NODISCARD int cluster_state_check_with_pools(struct cluster_state *s, struct cha
 NODISCARD int cluster_state_take_network(struct cluster_state *s, struct change *c, struct progress *p,
                                          struct error *err);
 
+// Applies the deletion of a rest, which leaves its block idle.
+NODISCARD int cluster_state_end_block_rest(struct cluster_state *s, struct change *c, struct progress *p,
+                                           struct error *err);
+// Records the VMs that have lost their DIPs by this command. Their policies must still be there. ERR_NO_MEMORY.
+NODISCARD int cluster_state_record_former_dips(struct cluster_state *s, const struct progress *p);
 // Checks and applies a change that names a network, with the policy that follows it or NULL, for each DIP that it means.
 NODISCARD int cluster_state_take_members(struct cluster_state *s, const struct change *request,
                                          const struct change *policy, struct progress *p, struct error *err);

@@ -690,6 +690,7 @@ static int check_by_kind(const struct cluster_state *s, struct change *c, uint64
 	case OBJECT_HISTORY: return error_set(err, ERR_INVALID, "history: only the managers set it");
 	case OBJECT_BINDING: return error_set(err, ERR_INVALID, "binding: only the managers set it");
 	case OBJECT_FREED_POLICY: return error_set(err, ERR_INVALID, "freed-policy: only the managers set it");
+	case OBJECT_FORMER_DIP: return error_set(err, ERR_INVALID, "former-dip: only the managers set it");
 	case OBJECT_JOIN: return error_set(err, ERR_INVALID, "join: only the managers set it");
 	case OBJECT_ACCESS:
 	case OBJECT_GATEWAY: return access_rules_check(&s->store, c, err);

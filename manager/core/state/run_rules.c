@@ -8,6 +8,7 @@
 #include "common/model/objects/compatibility.h"
 #include "common/model/objects/feature.h"
 #include "common/model/released_texts.h"
+#include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
@@ -157,7 +158,7 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 	if (move_rules_leave(s, asked.host, dip))
 		return true;
 	if (network_prefixes_contain(&s->store.settings, &dip->dip))
-		dip->last_mac = member_rules_last_mac(dip);
+		dip->last_mac = leftovers_last_mac(dip);
 	dip_info_stop(dip);
 	dip->declared = dip->declared != 0 ? dip->declared : DECLARED_NOTHING;
 	return true;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "manager/core/networks/dependencies.h"
 #include "manager/core/state/generations.h"
 #include "manager/core/trust/share.h"
 
@@ -137,10 +138,28 @@ static void list_tenant_of_block(const void *object, struct keys *keys)
 	add_name(keys, ((const struct block_rest *)object)->tenant);
 }
 
+static void list_age_of_block(const void *object, struct keys *keys)
+{
+	const struct block_rest *rest = object;
+	if (block_rest_is_idle(rest))
+		add_key(keys, idle_block_key(rest));
+}
+
+static void list_dip_of_former(const void *object, struct keys *keys)
+{
+	add_addr(keys, &((const struct former_dip *)object)->dip);
+}
+
 static void list_name_of_network(const void *object, struct keys *keys)
 {
 	const struct ip_addr id = network_id("", ((const struct network *)object)->name);
 	add_addr(keys, &id);
+}
+
+static void list_dependence_of_network(const void *object, struct keys *keys)
+{
+	if (dependencies_next(object, &(uint32_t){ 0 }, &(struct dependency){ 0 }))
+		add_key(keys, 0);
 }
 
 static void list_network_of_vip(const void *object, struct keys *keys)
@@ -172,7 +191,10 @@ static const struct set_kind {
 	{ OBJECT_DIP_POLICY, offsetof(struct state_index, members), list_groups_of_policy },
 	{ OBJECT_NETWORK, offsetof(struct state_index, networks), list_tenant_of_network },
 	{ OBJECT_NETWORK, offsetof(struct state_index, named_networks), list_name_of_network },
+	{ OBJECT_NETWORK, offsetof(struct state_index, dependent_networks), list_dependence_of_network },
 	{ OBJECT_BLOCK_REST, offsetof(struct state_index, block_rests), list_tenant_of_block },
+	{ OBJECT_BLOCK_REST, offsetof(struct state_index, idle_blocks), list_age_of_block },
+	{ OBJECT_FORMER_DIP, offsetof(struct state_index, former_dips), list_dip_of_former },
 	{ OBJECT_VIP, offsetof(struct state_index, network_vips), list_network_of_vip },
 };
 enum { N_SET_KINDS = sizeof set_kinds / sizeof *set_kinds };

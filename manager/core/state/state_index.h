@@ -39,8 +39,11 @@ struct state_index {
 	struct pool_index pools;
 	struct addr_index networks; // of a tenant's name, as is the next one
 	struct addr_index block_rests;
+	struct addr_index idle_blocks; // of an idle_block_key
+	struct addr_index former_dips; // of a DIP: the records of its former VMs, oldest first
 	struct addr_index named_networks; // of a network_id("", name): the networks of that name
 	struct addr_index network_vips; // of a network's id: the VIPs that name it
+	struct addr_index dependent_networks; // under the key 0: those that depend on a VM (networks/dependencies.h)
 	struct block_index blocks;
 	struct addr_index expiries; // of a generations_expire_ms: the VIPs whose history changes then
 	struct object_index vias; // struct dip_info
@@ -62,7 +65,8 @@ static inline struct pool_facts state_index_pool_facts(const struct state_index 
 static inline struct network_facts state_index_network_facts(const struct state_index *x, const struct store *store)
 {
 	return (struct network_facts){ store,       &x->blocks,   &x->networks, &x->block_rests, &x->network_vips,
-		                           &x->holders, &x->attached, &x->vms };
+		                           &x->holders, &x->attached, &x->vms,      &x->idle_blocks, &x->former_dips,
+		                           &x->groups };
 }
 
 void state_index_fini(struct state_index *x);

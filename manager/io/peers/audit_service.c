@@ -143,6 +143,21 @@ static void add_revocations(const struct snat_op_list *ops, struct event_list *n
 			                    "%s", ip_addr_is_unspecified(&op->vip) ? "all of this DIP" : "that of this port"));
 }
 
+// The record outlasts the blocks, so it must name a member now.
+static json_t *name_members(const struct cluster_state *state, const struct change_list *changes)
+{
+	char text[MEMBER_TEXT_BYTES];
+	json_t *names = state->store.networks.n > 0 ? json_array() : NULL;
+	for (uint32_t i = 0; names != NULL && i < changes->n; i++) {
+		const struct object_key *key = &changes->items[i].key;
+		const struct network *network = block_index_lookup(&state->index.blocks, &key->addr);
+		const bool is_member = network != NULL && key->kind != OBJECT_BLOCK_REST;
+		json_array_append_new(names, is_member ? json_string(network_format_dip(network, &key->addr, true, text))
+		                                       : json_null());
+	}
+	return names;
+}
+
 void audit_service_on_command(const struct authored_command *done, void *user)
 {
 	struct server *s = user;
@@ -160,7 +175,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 		add_note(&notes,
 		         event_make(EVENT_SCHEMA_RAISED, "cluster", "from %u to %u", done->schema_before, store->schema));
 	audit_add_command(s->audit->record, &author, done->entry, store->version, &done->result->before,
-	                  &done->result->after, &notes);
+	                  &done->result->after, &notes, name_members(&s->machine.state, &done->result->after));
 	event_list_fini(&notes);
 }
 

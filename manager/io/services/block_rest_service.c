@@ -1,5 +1,6 @@
 #include "manager/io/services/block_rest_service.h"
 
+#include "common/base/memory.h"
 #include "common/io/log.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/io/peers/commands.h"
@@ -9,35 +10,43 @@
 
 struct away_node {
 	char name[NAME_BYTES];
-	uint64_t version; // that it had acknowledged when it left
+	struct held_versions held;
 };
 
-// A new leader knows nothing about the nodes that are away, and waits for them.
 struct block_rest_service {
 	bool is_proposed;
-	struct name_table away[2]; // struct away_node, of hosts and of muxes. It is kept only while blocks rest
+	uint64_t first_version; // of this leader. A node that it has never seen may hold any version up to this one
+	struct name_table away[2]; // struct away_node, of the hosts and of the muxes that have left this leader
 };
 
-static uint64_t acknowledged_version(const struct server *s, enum node_role role, const struct node_info *info)
+static struct held_versions find_held_versions(const struct server *s, enum node_role role, const char *name)
 {
-	const struct node *node = roster_lookup(s->roster, role, info->name);
-	const struct away_node *away = name_table_lookup(&s->block_rests->away[role == ROLE_MUX], info->name);
+	const struct node *node = roster_lookup(s->roster, role, name);
+	const struct away_node *away = name_table_lookup(&s->block_rests->away[role == ROLE_MUX], name);
 	if (node != NULL)
-		return node_version(node);
-	if (info->awaits_agent) // it has never had any state
-		return UINT64_MAX;
-	return away != NULL ? away->version : 0;
+		return (struct held_versions){ node_version(node), UINT64_MAX };
+	return away != NULL ? away->held : (struct held_versions){ 0, s->block_rests->first_version };
 }
 
-// Stops early at 0, which is the usual answer while a node is away.
-static uint64_t lowest_version(const struct server *s, enum node_role role, const struct paged_array *nodes,
-                               uint64_t lowest)
+// Appends the nodes that are away. held[0] stands for all connected ones.
+static uint32_t list_held_versions(const struct server *s, enum node_role role, const struct paged_array *nodes,
+                                   struct held_versions *held, uint32_t n)
 {
-	for (uint32_t i = 0; lowest > 0 && i < nodes->n; i++) {
-		const uint64_t version = acknowledged_version(s, role, store_at(nodes, i));
-		lowest = version < lowest ? version : lowest;
+	for (uint32_t i = 0; i < nodes->n; i++) {
+		const struct node_info *info = store_at(nodes, i);
+		const struct held_versions of_node = find_held_versions(s, role, info->name);
+		if (of_node.latest == UINT64_MAX && of_node.acknowledged < held[0].acknowledged)
+			held[0] = of_node;
+		else if (of_node.latest != UINT64_MAX && !info->awaits_agent) // such a host has never had any state
+			held[n++] = of_node;
 	}
-	return lowest;
+	return n;
+}
+
+static uint32_t count_resting(const struct server *s)
+{
+	const struct network_facts facts = state_index_network_facts(&s->machine.state.index, &s->machine.state.store);
+	return network_rules_count_resting(&facts);
 }
 
 static void on_ended(const struct error *err, uint64_t version, void *user)
@@ -54,43 +63,53 @@ static void forget_nodes(struct server *s)
 		name_table_fini(&s->block_rests->away[i]);
 }
 
+static void begin_afresh(struct server *s)
+{
+	forget_nodes(s);
+	s->block_rests->first_version = s->machine.state.store.version;
+}
+
 static void end_rests(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
 	struct state_command command = { 0 };
 	struct error err = { 0 };
-	if (store->block_rests.n == 0)
-		forget_nodes(s);
-	if (store->block_rests.n == 0 || s->block_rests->is_proposed)
+	if (count_resting(s) == 0 || s->block_rests->is_proposed)
 		return;
-	uint64_t version = lowest_version(s, ROLE_MUX, &store->muxes, store->version);
-	version = lowest_version(s, ROLE_AGENT, &store->hosts, version);
-	if (network_rules_list_rested(store, version, &command.changes) == 0 && command.changes.n > 0) {
+	struct held_versions *held = memory_array(1 + store->muxes.n + store->hosts.n, sizeof *held);
+	if (held == NULL)
+		return;
+	held[0] = (struct held_versions){ store->version, UINT64_MAX };
+	uint32_t n = list_held_versions(s, ROLE_MUX, &store->muxes, held, 1);
+	n = list_held_versions(s, ROLE_AGENT, &store->hosts, held, n);
+	if (network_rules_list_rested(store, held, n, &command.changes) == 0 && command.changes.n > 0) {
 		s->block_rests->is_proposed = true;
 		if (server_propose(s, &command, on_ended, s, &err) != 0)
 			on_ended(&err, 0, s);
 	}
 	state_command_fini(&command);
+	memory_free(held);
 }
 
-// Without memory the node counts as one that has acknowledged nothing.
+// The tables are emptied when memory runs out, or when nodes that no longer exist fill them. That only lengthens rests.
 static void on_node_down(struct node *node, const char *why)
 {
 	struct server *s = node->server;
-	if (s->machine.state.store.block_rests.n == 0)
-		return;
-	struct away_node *away = name_table_insert(&s->block_rests->away[node->role == ROLE_MUX], node->name, sizeof *away);
-	if (away != NULL)
-		away->version = node_version(node);
+	struct name_table *table = &s->block_rests->away[node->role == ROLE_MUX];
+	struct away_node *away = name_table_insert(table, node->name, sizeof *away);
+	if (away != NULL && table->n <= 2 * LIMIT_HOSTS)
+		away->held = (struct held_versions){ node_version(node), s->machine.state.store.version };
+	else
+		begin_afresh(s);
 }
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "used_networks", s->machine.state.store.networks.n);
-	snat_stats_put(counters, n, "resting_blocks", s->machine.state.store.block_rests.n);
+	snat_stats_put(counters, n, "resting_blocks", count_resting(s));
 }
 
 const struct service block_rest_service_hooks = {
 	SERVICE_STATE(block_rests), .fini = forget_nodes, .fill = fill,
-	.begin = forget_nodes,      .second = end_rests,  .node_down = on_node_down,
+	.begin = begin_afresh,      .second = end_rests,  .node_down = on_node_down,
 };

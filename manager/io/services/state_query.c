@@ -10,7 +10,15 @@
 #include "manager/io/peers/replies.h"
 #include "manager/io/snat_stats.h"
 
+#define RESOLVER_SILENCE_MS 15000 // longer than a resolver waits for a leader that has died
+
+struct heard_resolver {
+	struct ip_addr address;
+	uint64_t heard_ms; // or when this leader first missed it
+};
+
 struct state_queries {
+	struct heard_resolver resolvers[LIMIT_RESOLVERS]; // in the order of the settings
 	uint64_t n_pages;
 	uint64_t n_objects;
 	uint64_t n_whole;
@@ -38,6 +46,34 @@ static void add_pool_usage(struct server *s, struct change_list *objects)
 	}
 }
 
+// Notes the resolvers that the query names. Returns a bit for each one that has been silent for too long.
+static uint32_t check_resolvers(struct server *s, const struct query *q)
+{
+	const struct cluster_settings *settings = &s->machine.state.store.settings;
+	const uint64_t now_ms = uv_now(s->loop);
+	uint32_t silent = 0;
+	for (uint32_t i = 0; i < settings->n_resolvers; i++) {
+		struct heard_resolver *r = &s->state_queries->resolvers[i];
+		if (!ip_addr_equal(&r->address, &settings->resolvers[i].address))
+			*r = (struct heard_resolver){ settings->resolvers[i].address, now_ms };
+		for (uint32_t k = 0; q->by == QUERY_CHANGED && k < q->n_addrs; k++)
+			if (ip_addr_equal(&r->address, &q->addrs[k]))
+				r->heard_ms = now_ms;
+		silent |= (uint32_t)(now_ms - r->heard_ms > RESOLVER_SILENCE_MS) << i;
+	}
+	return silent;
+}
+
+static void forget_resolvers(struct server *s)
+{
+	memset(s->state_queries->resolvers, 0, sizeof s->state_queries->resolvers);
+}
+
+static void expect_resolvers(struct server *s)
+{
+	(void)check_resolvers(s, &(struct query){ 0 });
+}
+
 void state_query_answer(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
@@ -54,6 +90,8 @@ void state_query_answer(struct peer *p, struct message *request)
 	}
 	s->state_queries->n_pages++;
 	a.page.totals.judges_traffic = true;
+	if (request->state_request.query.kind == OBJECT_NETWORK)
+		a.page.silent_resolvers = check_resolvers(s, &request->state_request.query);
 	add_pool_usage(s, &a.objects);
 	if (a.is_private) {
 		resume_later(p, request, &a.page.next);
@@ -76,4 +114,6 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 const struct service state_query_hooks = {
 	SERVICE_STATE(state_queries),
 	.fill = fill,
+	.begin = forget_resolvers,
+	.second = expect_resolvers,
 };

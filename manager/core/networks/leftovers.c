@@ -1,0 +1,110 @@
+#include "manager/core/networks/leftovers.h"
+
+#include <string.h>
+
+#include "common/model/objects/feature.h"
+#include "common/model/pools/addr_range.h"
+
+bool vip_is_served_by(const struct vip_config *vip, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (endpoint_lookup_dip(&vip->endpoints[i], addr) != NULL)
+			return true;
+	return ip_addr_equal(&vip->vm.dip, addr);
+}
+
+uint64_t leftovers_last_mac(const struct dip_info *dip)
+{
+	uint64_t mac = 0;
+	for (size_t i = 0; i < sizeof dip->mac; i++)
+		mac = mac << 8 | dip->mac[i];
+	return dip->is_stopped ? dip->last_mac : mac;
+}
+
+bool request_is_of_nic(const char *vm, uint64_t mac, const struct dip_info *request)
+{
+	const uint64_t wanted = leftovers_last_mac(request);
+	return strcmp(vm, request->vm) == 0 && (mac == 0 || wanted == 0 || mac == wanted);
+}
+
+// The DIP's last VM since the network has had its block; NULL: none is on record.
+static const struct former_dip *find_last_vm(const struct network_facts *f, const struct network *network,
+                                             const struct ip_addr *dip)
+{
+	const uint64_t key = addr_index_key_of_addr(dip);
+	const uint64_t granted = network->grants[network_find_block(network, dip)].version;
+	for (uint32_t i = addr_index_count(f->former_dips, key); i > 0; i--) {
+		const struct object_key id = object_key_of_addr(OBJECT_FORMER_DIP, addr_index_at(f->former_dips, key, i - 1));
+		const struct former_dip *last = store_lookup(f->store, &id);
+		if (ip_addr_equal(&last->dip, dip))
+			return last->version >= granted ? last : NULL;
+	}
+	return NULL;
+}
+
+// A SNAT list that has the whole subnet is meant for later VMs, too.
+static bool is_singled_out(const struct vip_config *vip, const struct ip_prefix *block, const struct ip_addr *dip)
+{
+	enum { N_RESERVED = 3 }; // the subnet's own address, its gateway and its broadcast address
+	const struct addr_range range = addr_range_of_prefix(block);
+	uint64_t n = N_RESERVED;
+	if (vip_is_served_by(vip, dip))
+		return true;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		n += ip_prefix_contains(block, &vip->snat_dips[i]);
+	return n < addr_range_size(&range);
+}
+
+// A VIP that listed a DIP at its deletion has a binding, even if that was before SCHEMA_SEAMS.
+static bool is_left_in_vip(const struct network_facts *f, const struct network *network, const struct ip_addr *dip)
+{
+	const uint64_t key = addr_index_key_of_addr(dip);
+	const struct ip_prefix *block = &network->blocks[network_find_block(network, dip)];
+	const struct ip_addr *holder;
+	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != NULL; i++) {
+		const struct object_key binding = object_key_of_binding(holder, dip);
+		if (store_lookup_mark(f->store, &binding) != NULL &&
+		    is_singled_out(store_lookup_vip(f->store, holder), block, dip))
+			return true;
+	}
+	return false;
+}
+
+static bool is_named_by_network(const struct network *network, const struct ip_addr *address)
+{
+	for (uint32_t i = 0; i < network->n_routes; i++)
+		if (ip_addr_equal(&network->routes[i].via, address))
+			return true;
+	for (uint32_t i = 0; i < network->n_dns; i++)
+		if (ip_addr_equal(&network->dns[i], address))
+			return true;
+	return false;
+}
+
+static bool is_named_by_rule(const struct network_facts *f, const char *tenant, const struct ip_addr *address)
+{
+	const struct ip_prefix single = { *address, ip_addr_is_v4(address) ? 32 : 128 };
+	const uint64_t key = addr_index_key_of_name(tenant);
+	const struct ip_addr *id;
+	for (uint32_t i = 0; (id = addr_index_at(f->groups, key, i)) != NULL; i++) {
+		const struct security_group *group = store_lookup_group(f->store, id);
+		for (uint32_t k = 0; k < group->n_rules; k++)
+			if (ip_prefix_compare(&group->rules[k].traffic.peers.prefix, &single) == 0)
+				return true;
+	}
+	return false;
+}
+
+bool leftovers_exist(const struct network_facts *f, const struct network *network, const struct dip_info *request,
+                     const struct ip_addr *dip)
+{
+	if (!feature_is_enabled(FEATURE_FORMER_OWNERS, f->store->schema))
+		return false;
+	const struct former_dip *last = find_last_vm(f, network, dip);
+	if (request != NULL && last != NULL && request_is_of_nic(last->vm, last->mac, request))
+		return false;
+	if (is_left_in_vip(f, network, dip))
+		return true;
+	return last != NULL &&
+	       (is_named_by_network(network, &last->address) || is_named_by_rule(f, network->tenant, &last->address));
+}
