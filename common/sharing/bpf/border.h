@@ -1,0 +1,31 @@
+// Only the site's own servers may send from networks.prefixes, or say where such an address is
+// (common/sharing/border.h).
+#pragma once
+
+#include "common/sharing/bpf/addresses.h"
+
+struct prefix_map networks SEC(".maps"); // empty while the border is open
+struct prefix_map servers SEC(".maps"); // MAC addresses, each in the first bytes of an address
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct shared_impostors);
+} impostors SEC(".maps");
+
+// `addr` is the address that the frame speaks for.
+__noinline int border_refuses(struct __sk_buff *skb, const struct shared_addr *addr)
+{
+	struct ethernet e;
+	struct shared_addr server = { 0 };
+	if (addr == NULL || !has(&networks, addr) || !LOAD(skb, 0, &e))
+		return false;
+	__builtin_memcpy(&server, e.src, sizeof e.src);
+	struct shared_impostors *seen = bpf_map_lookup_elem(&impostors, &(__u32){ 0 });
+	if (seen == NULL || has(&servers, &server))
+		return false;
+	__builtin_memcpy(seen->mac, e.src, sizeof e.src);
+	__sync_fetch_and_add(&seen->n_frames, 1);
+	return true;
+}
