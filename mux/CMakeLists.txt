@@ -24,6 +24,7 @@ ananta_pure_library(mux_core SOURCES
   core/path/fragment_path.c
   core/path/gate.c
   core/path/limit_signs.c
+  core/path/member_tunnel.c
   core/path/history_path.c
   core/path/host_probe.c
   core/path/mux_cache.c

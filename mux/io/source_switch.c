@@ -31,6 +31,8 @@ static bool is_configured(const struct source_switch *s)
 		return false;
 	struct node_info want = node_config_info(s->parts.node);
 	want.knows_stand_ins = told->knows_stand_ins; // no part of the mux's configuration
+	want.guards_private_vips = told->guards_private_vips;
+	want.segment_mac = told->segment_mac;
 	return node_info_equal(told, &want);
 }
 

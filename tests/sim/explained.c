@@ -29,6 +29,7 @@ void explained_create(struct sim *s)
 	e->agent = agent_explainer_create();
 	e->gate = memory_array(1, sizeof *e->gate);
 	CHECK(e->mux != NULL && e->agent != NULL && e->gate != NULL);
+	gate_init(e->gate, 0, (struct mono_time){ 0 });
 	s->explained = e;
 }
 

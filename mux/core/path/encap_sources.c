@@ -68,6 +68,10 @@ void encap_sources_spread(const struct encap_sources *s, const struct mux_frame 
 	const uint8_t *inner = outer + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
 	if ((is_ip6 ? s->n6 : s->n4) == 0 || (protocol != IP_PROTO_IPIP && protocol != IP_PROTO_IP6))
 		return;
+	const size_t source = is_ip6 ? 8 : 12;
+	if (protocol == encap_protocol(is_ip6) &&
+	    memcmp(outer + source, inner + source, is_ip6 ? IP6_ADDR_BYTES : sizeof(be32)) == 0)
+		return; // an answer from a private VIP keeps that as its source (member_tunnel.h)
 	const uint32_t hash = protocol == IP_PROTO_IPIP ? hash4(inner) : hash6(inner);
 	if (is_ip6)
 		set_source6(s, outer, hash);

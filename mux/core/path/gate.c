@@ -2,6 +2,7 @@
 
 #include "common/packet/fragments.h"
 #include "common/packet/icmp_error.h"
+#include "mux/core/path/member_tunnel.h"
 #include "mux/core/path/verdict.h"
 #include "common/base/allowance.h"
 #include "mux/core/tables/family.h"
@@ -21,6 +22,18 @@ void gate_share_limits(struct gate *g, struct gate *other)
 }
 
 // ---- what a packet is ----
+
+// A member's tunnel meets the lists and limits of the packet inside, with the member as its client.
+COLD_PATH static void read_member_tunnel(const struct mux_tables *t, const uint8_t *frame, struct parsed *p)
+{
+	struct member_tunnel tunnel;
+	if (!member_tunnel_parse(t, frame, p, &tunnel))
+		return;
+	tunnel.inner.src = p->src;
+	tunnel.inner.l3_off = p->l3_off;
+	tunnel.inner.l3_bytes = p->l3_bytes;
+	*p = tunnel.inner;
+}
 
 // False: it is malformed, or neither IPv4 nor IPv6.
 static bool read_packet(const struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame, uint32_t len,
@@ -48,6 +61,8 @@ static bool read_packet(const struct mux_worker *w, const struct mux_tables *t, 
 		return false;
 	if (!p->is_ip6 && addr_ref_is_handle(p->dst))
 		p->dst = ADDR_REF_NONE; // what an IPv4 packet says is no handle
+	if (reason == DROP_NONE && ip_protocol_is_tunnel(p->protocol))
+		read_member_tunnel(t, frame, p);
 	return true;
 }
 

@@ -7,6 +7,7 @@
 #include "mux/core/path/encapsulate.h"
 #include "mux/core/path/fragment_path.h"
 #include "mux/core/path/history_path.h"
+#include "mux/core/path/member_tunnel.h"
 #include "mux/core/path/offer_relay.h"
 #include "mux/core/path/own_traffic.h"
 #include "mux/core/path/refusal.h"
@@ -87,6 +88,21 @@ FOR_EACH_FAMILY void take_vip_packet(struct mux_worker *w, const struct mux_tabl
 		snat_take(w, t, f, p, vip);
 }
 
+COLD_PATH static bool take_member_tunnel(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
+                                         const struct parsed *outer)
+{
+	struct member_tunnel tunnel;
+	if (!member_tunnel_parse(t, f->data, outer, &tunnel))
+		return false;
+	member_tunnel_leave(f, &tunnel);
+	if (tunnel.is_fragment)
+		fragment_path_take(w, t, f, &tunnel.inner);
+	else
+		take_vip_packet(w, t, f, &tunnel.inner);
+	member_tunnel_return(f, &tunnel);
+	return true;
+}
+
 FOR_EACH_FAMILY void take_vip_packet_or_fragment(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
                                                  const struct parsed *p, bool is_fragment)
 {
@@ -96,7 +112,7 @@ FOR_EACH_FAMILY void take_vip_packet_or_fragment(struct mux_worker *w, const str
 		mux_drop(w, f, DROP_NOT_A_VIP);
 	else if (is_fragment)
 		fragment_path_take(w, t, f, p);
-	else
+	else if (!ip_protocol_is_tunnel(p->protocol) || !take_member_tunnel(w, t, f, p))
 		take_vip_packet(w, t, f, p);
 }
 

@@ -270,6 +270,8 @@ int mux_tables_create(const struct mux_tables_sources *from, struct mux_tables *
 		return ERR_NO_MEMORY;
 	t->hash = flow_hash_key_of(from->store->cluster.hash_seed, store_has_keyed_hash6(from->store));
 	t->cluster_id = from->store->cluster.cluster_id;
+	t->n_network_prefixes = from->store->settings.n_network_prefixes;
+	memcpy(t->network_prefixes, from->store->settings.network_prefixes, sizeof t->network_prefixes);
 	t->keys = from->store->keys;
 	t->handles = from->handles;
 	int code = fill_tables(t, from);

@@ -135,6 +135,8 @@ struct mux_tables {
 	struct vias vias;
 	struct vip_policies *vip_policies; // what the gate asks
 	uint32_t n_vms; // VIPs that have one
+	uint32_t n_network_prefixes;
+	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES];
 	uint16_t n_of_length[128]; // VIPs that stand for a prefix
 	unsigned __int128 lengths; // a bit for each length that any has
 	struct vip_shortcut shortcuts[1u << VIP_SHORTCUT_BITS];

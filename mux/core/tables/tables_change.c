@@ -1,6 +1,7 @@
 #include "mux/core/tables/tables_change.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/memory.h"
 
@@ -74,6 +75,8 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 	case OBJECT_SETTINGS: // the others are always taken over
 		c->is_all |=
 			store->settings.announces_on_segment != (!change->is_delete && change->settings.announces_on_segment);
+		c->is_all |= !change->is_delete && memcmp(store->settings.network_prefixes, change->settings.network_prefixes,
+		                                          sizeof store->settings.network_prefixes) != 0;
 		break;
 	case OBJECT_KEYS: // always taken over
 	case OBJECT_MUX:

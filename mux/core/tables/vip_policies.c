@@ -80,7 +80,7 @@ static uint32_t count_lists(const struct vip_config *vip)
 {
 	uint32_t n = vip->vm.n_access > 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		n += vip->endpoints[i].n_access > 0;
+		n += vip->endpoints[i].n_access > 0 || vip->is_private;
 	return n;
 }
 
@@ -93,6 +93,19 @@ static int add_list(struct vip_policies *g, const struct access_rule *rules, uin
 	insert(g, &(struct endpoint_policy){ key, list, slot });
 	g->n_endpoints++;
 	return 0;
+}
+
+// Backends accept the addresses behind a network's routes, so those must come in a member's tunnel (member_tunnel.h).
+static int add_list_of_members(struct vip_policies *g, const struct cluster_settings *settings,
+                               const struct vip_config *vip, uint64_t key, uint32_t slot,
+                               const struct vip_policies *before)
+{
+	struct access_rule rules[LIMIT_NETWORK_PREFIXES] = { 0 };
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < settings->n_network_prefixes; i++)
+		if (ip_addr_is_same_family(&settings->network_prefixes[i].addr, &vip->vip))
+			rules[n++] = (struct access_rule){ settings->network_prefixes[i], .allows = true };
+	return add_list(g, rules, n, key, slot, before);
 }
 
 static void count_with_policy(struct vip_policies *g, struct addr_ref handle, int change)
@@ -124,6 +137,8 @@ int vip_policies_put_vip(struct vip_policies *g, const struct store *store, cons
 		const uint64_t key = vip_key(handle, be16_from(e->port), e->protocol);
 		if (denies_all)
 			code = add_list(g, &all, 1, key, slot, before);
+		else if (vip->is_private)
+			code = add_list_of_members(g, &store->settings, vip, key, slot, before);
 		else if (e->n_access > 0)
 			code = add_list(g, e->access, e->n_access, key, slot, before);
 	}

@@ -181,6 +181,10 @@ void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const stru
 	const struct vip_entry *endpoint = t != NULL ? endpoint_of(t, &p) : NULL;
 	if (endpoint != NULL)
 		note_bucket(t, &frame, &p, endpoint, hash, ret_answer);
+	if (query->inner.n_packet > 0) { // the same packet in a member's tunnel
+		memcpy(frame.data + ETH_BYTES, query->inner.packet, query->inner.n_packet);
+		frame.len = ETH_BYTES + query->inner.n_packet;
+	}
 	copy_worker(x, w, hash);
 	ret_answer->is_overloaded = gate_is_policing(g);
 	enum drop_reason refused = DROP_NONE;
