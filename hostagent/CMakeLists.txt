@@ -6,6 +6,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/config.c
   core/config/config_addresses.c
   core/config/config_change.c
+  core/config/config_dhcp.c
   core/config/config_grounds.c
   core/config/config_maps.c
   core/config/config_moves.c

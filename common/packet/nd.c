@@ -235,12 +235,37 @@ void nd_write_advertisement(uint8_t *frame, const struct mac *my_mac, const stru
 	write_frame(frame, &e, &m, sizeof m);
 }
 
+struct nd_prefix_option {
+	uint8_t type;
+	uint8_t length;
+	uint8_t bits;
+	uint8_t flags;
+	be32 valid_s;
+	be32 preferred_s;
+	be32 reserved;
+	uint8_t addr[ADDR_BYTES];
+} PACKED;
+
+static struct nd_prefix_option prefix_option_of(const struct guest_route *route, uint16_t lifetime_s)
+{
+	enum { OPTION_PREFIX = 3, PREFIX_ON_LINK = 0x80 };
+	struct nd_prefix_option o = { .type = OPTION_PREFIX,
+		                          .length = ND_PREFIX_BYTES / 8,
+		                          .bits = route->bits,
+		                          .flags = PREFIX_ON_LINK,
+		                          .valid_s = be32_from(lifetime_s),
+		                          .preferred_s = be32_from(lifetime_s) };
+	memcpy(o.addr, route->addr, ADDR_BYTES);
+	return o;
+}
+
 void nd_write_router_advertisement(uint8_t *frame, const struct nd_router *r, const struct mac *to, const uint8_t *dst)
 {
 	struct {
 		struct nd_router_message nd;
 		struct nd_mac_option mac;
 		struct nd_mtu_option mtu;
+		struct nd_prefix_option prefixes[GUEST_ROUTES_MAX];
 	} PACKED m = { .nd = { .type = ICMP6_ROUTER_ADVERTISEMENT,
 		                   .hop_limit = ADVERTISED_HOP_LIMIT,
 		                   .flags = r->has_dhcp ? ROUTER_MANAGED | ROUTER_OTHER : 0,
@@ -250,5 +275,7 @@ void nd_write_router_advertisement(uint8_t *frame, const struct nd_router *r, co
 	struct ends e = { .src_mac = r->mac, .dst_mac = dst != NULL ? *to : nd_group_mac(all_nodes) };
 	memcpy(e.src, r->addr, ADDR_BYTES);
 	memcpy(e.dst, dst != NULL ? dst : all_nodes, ADDR_BYTES);
-	write_frame(frame, &e, &m, sizeof m);
+	for (uint32_t i = 0; i < r->n_routes; i++)
+		m.prefixes[i] = prefix_option_of(&r->routes[i], r->routes_lifetime_s);
+	write_frame(frame, &e, &m, (uint32_t)(sizeof m - sizeof m.prefixes) + r->n_routes * ND_PREFIX_BYTES);
 }

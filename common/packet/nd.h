@@ -9,11 +9,13 @@
 #include <stdint.h>
 
 #include "common/packet/drop.h"
+#include "common/packet/guest_routes.h"
 #include "common/packet/parse.h"
 
 #define ND_SOLICITATION_BYTES (ETH_BYTES + IP6_BYTES + 24 + 8) // frames that are written here
 #define ND_ADVERTISEMENT_BYTES ND_SOLICITATION_BYTES
 #define ND_ROUTER_ADVERTISEMENT_BYTES (ETH_BYTES + IP6_BYTES + 16 + 8 + 8)
+#define ND_PREFIX_BYTES 32 // in addition, for each route
 #define ND_FRAME_BYTES_MAX ND_SOLICITATION_BYTES
 
 struct nd_info {
@@ -65,6 +67,9 @@ struct nd_router {
 	uint16_t lifetime_s;
 	uint16_t mtu; // of the segment, bytes
 	bool has_dhcp; // hosts are to ask DHCPv6 for their address and the rest
+	uint32_t n_routes;
+	const struct guest_route *routes; // announced as on-link, since Linux ignores the route option by default
+	uint16_t routes_lifetime_s;
 };
 
 // Writes ND_ROUTER_ADVERTISEMENT_BYTES without any prefix: addresses are not the router's to give (RFC 4861 section 4.2). To the address

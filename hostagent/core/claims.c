@@ -12,6 +12,7 @@ static void read_signs(struct share_state *s)
 	struct share_signs *known = &s->claim.signs;
 	known->announced_us = later(known->announced_us, __atomic_load_n(&s->signs.announced_us, __ATOMIC_RELAXED));
 	known->answered_us = later(known->answered_us, __atomic_load_n(&s->signs.answered_us, __ATOMIC_RELAXED));
+	known->peer_us = later(known->peer_us, __atomic_load_n(&s->signs.peer_us, __ATOMIC_RELAXED));
 }
 
 void claims_carry_over(const struct agent_config *before, const struct agent_config *config, struct mono_time now)
@@ -27,6 +28,7 @@ void claims_carry_over(const struct agent_config *before, const struct agent_con
 		struct share_state *state = &before->shares.states[old - before->shares.addresses.items];
 		read_signs(state);
 		config->shares.states[i].claim = state->claim;
+		__atomic_store_n(&config->shares.states[i].is_yielded, state->is_yielded, __ATOMIC_RELAXED);
 	}
 }
 
@@ -88,4 +90,28 @@ void claims_on_answer(const struct agent_config *config, bool is_applied)
 			c->committed_us = c->sent_us + CLAIM_BURST_US;
 		c->sent_us = 0;
 	}
+}
+
+// Some guests never answer a probe, so silence counts only beside another sign.
+static bool has_given_up(const struct share_claim *c, const struct dip_info *shared, struct mono_time now)
+{
+	const uint64_t seen_us = later(c->since.us, later(c->signs.announced_us, c->signs.answered_us));
+	if (shared == NULL || mono_elapsed_us(mono_from_us(seen_us), now) < CLAIM_SILENCE_US)
+		return false;
+	return shared->sharing.is_claimed || c->signs.answered_us != 0 || c->signs.peer_us != 0;
+}
+
+bool claims_yield(const struct agent_config *config, const struct store *store, bool has_leader, struct mono_time now)
+{
+	bool is_changed = false;
+	for (uint32_t i = 0; i < config->shares.addresses.n; i++) {
+		struct share_state *s = &config->shares.states[i];
+		read_signs(s);
+		const bool yields =
+			!has_leader &&
+			has_given_up(&s->claim, store_lookup_dip(store, &config->shares.addresses.items[i].key.addr), now);
+		is_changed |= yields != s->is_yielded;
+		__atomic_store_n(&s->is_yielded, yields, __ATOMIC_RELAXED);
+	}
+	return is_changed;
 }

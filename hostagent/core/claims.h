@@ -22,3 +22,7 @@ NODISCARD int claims_collect(const struct agent_config *config, const struct sto
 
 // The leader has applied the last claims that were collected, or they have failed.
 void claims_on_answer(const struct agent_config *config, bool is_applied);
+
+// A host without a leader cannot learn that another VM has claimed an address. So it stops attracting the packets of an
+// address that its own VM has given up. Returns whether that has changed for any address.
+bool claims_yield(const struct agent_config *config, const struct store *store, bool has_leader, struct mono_time now);

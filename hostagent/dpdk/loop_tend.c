@@ -93,7 +93,7 @@ static void ask_neighbors(struct loop *l, struct neighbor_table *neighbors, stru
 // To VMs, that the gateway is still there.
 static void advertise(struct loop *l)
 {
-	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	uint8_t frame[AGENT_ADVERTISEMENT_BYTES_MAX];
 	uint16_t port;
 	uint32_t n;
 	for (uint32_t i = 0; i < AGENT_BURST && (n = agent_next_advertisement(&l->agent, frame, &port)) > 0; i++)
@@ -140,7 +140,8 @@ static void probe_sharers(struct loop *l)
 	for (uint32_t i = 0; i < shares->n; i++) {
 		const struct share_key *key = &shares->items[i].key;
 		if (l->agent.port_is_open[key->port] && agent_owns_port(&l->agent, key->port))
-			(void)!loop_write_vm(l, key->port, frame, vm_macs_write_probe(&key->addr, frame));
+			(void)!loop_write_vm(l, key->port, frame,
+			                     vm_macs_write_probe(l->agent.config, key->port, &key->addr, frame));
 	}
 }
 
@@ -159,7 +160,7 @@ static void ask_macs(struct loop *l, struct mono_time now)
 		if (dip->port == AGENT_NO_PORT || dip->port == config->machine_port || !l->agent.port_is_open[dip->port] ||
 		    !agent_owns_port(&l->agent, dip->port))
 			continue;
-		const uint32_t n = vm_macs_write_question(macs, dip, &config->ports[dip->port].mac, frame);
+		const uint32_t n = vm_macs_write_question(macs, config, dip, &config->ports[dip->port].mac, frame);
 		n_asked[dip->port] += n > 0 && loop_write_vm(l, dip->port, frame, n);
 	}
 	probe_sharers(l);

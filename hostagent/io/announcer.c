@@ -69,7 +69,8 @@ static uint32_t list_routes(const struct data_plane *dp, const struct agent_conf
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < c->n_dips; i++)
-		if (is_forwarded(dp, c->dips[i].port) && c->dips[i].port != c->machine_port)
+		if (is_forwarded(dp, c->dips[i].port) && c->dips[i].port != c->machine_port &&
+		    !agent_config_is_yielded(c, c->dips[i].ref))
 			routes[n++] = (struct routed_vip){ .vip = c->dips[i].dip };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++) {
 		const struct addr_pair_slot *via = &c->local_vias.slots[i];
@@ -77,7 +78,8 @@ static uint32_t list_routes(const struct data_plane *dp, const struct agent_conf
 			routes[n++] = route_of(c, via->key, 0);
 	}
 	for (uint32_t i = 0; i <= c->wholes.mask; i++)
-		if (is_direct(&c->wholes.slots[i]) && is_forwarded(dp, c->wholes.slots[i].port))
+		if (is_direct(&c->wholes.slots[i]) && is_forwarded(dp, c->wholes.slots[i].port) &&
+		    !agent_config_is_yielded(c, c->wholes.slots[i].dip))
 			routes[n++] = route_of(c, c->wholes.slots[i].vip, c->wholes.slots[i].prefix_bits);
 	for (int i = 0; i < 2; i++)
 		if (!addr_ref_is_none(c->outside[i].addr))

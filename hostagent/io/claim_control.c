@@ -26,6 +26,8 @@ static void on_timer(uv_timer_t *timer)
 	struct claim_control *c = (struct claim_control *)timer;
 	const struct agent_config *config = data_plane_get_config(c->dp);
 	struct message request = { .type = MESSAGE_COMMAND_REQUEST };
+	if (claims_yield(config, c->store, c->has_leader, read_workers_clock()))
+		announcer_tend(c->announcer, c->dp);
 	if (c->is_asking || !c->has_leader)
 		return;
 	if (claims_collect(config, c->store, read_workers_clock(), &request.changes) == 0 && request.changes.n > 0)

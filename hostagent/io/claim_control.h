@@ -6,12 +6,14 @@
 
 #include "common/io/manager_link.h"
 #include "hostagent/dpdk/data_plane.h"
+#include "hostagent/io/announcer.h"
 
 #define CLAIM_POLL_MS 50
 
 struct claim_control {
 	uv_timer_t timer; // its owner initialises and closes it
 	struct data_plane *dp;
+	struct announcer *announcer;
 	const struct store *store;
 	struct manager_link *link;
 	bool has_leader;

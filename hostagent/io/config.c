@@ -91,6 +91,7 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	c->mss = read_mss(r, c->node.mtu);
 	bgp_config_read(&c->bgp, &c->node, r);
 	c->node.routes_follow = c->proxy_arp || c->bgp.mode != BGP_UNMANAGED;
+	c->node.routes_by_bgp = c->bgp.mode != BGP_UNMANAGED;
 	c->proxies_members = c->node.uplink_is_shared && !c->node.routes_follow;
 	c->routes = (struct routes_config){ .interface = "ananta-routes", .table = 100 };
 	if (json_reader_has(r, "routes") && c->bgp.mode == BGP_UNMANAGED)

@@ -23,6 +23,7 @@
 #define ORDERS_MS 1 // until the worker has room for more orders
 #define ASK_MUXES_MS 500 // after a start from the saved state, unless a leader has answered by then
 #define ASK_MUXES_AGAIN_MS 30000 // at the longest: all hosts may be asking
+#define ASK_MUXES_MEMBERS_MS 4000 // instead of both, on a host with members that has lost its leader
 #define SEEN_SAVES 16 // in snat_gone_s: how closely a restarted agent knows when there was a leader last
 #define SEEN_SAVE_MS_MIN 1000
 #define SEEN_SAVE_MS_MAX 600000
@@ -550,19 +551,32 @@ static void on_lockout(const char *source, bool is_removed, uint64_t version, vo
 	const struct control *c = user;
 	if (is_removed || !c->has_had_leader)
 		on_denial(source, version, user);
+	else if (c->membership != NULL) // the muxes cannot tell a revoked host from a removed one
+		membership_socket_stop_asking(c->membership);
 }
 
-static int ask_muxes(struct control *c, struct error *err)
+static int ask_muxes(struct control *c, uint32_t delay_ms, uint32_t longest_pause_ms, struct error *err)
 {
 	const struct membership_socket_parts parts = {
-		.node = &c->config->node, .longest_pause_ms = ASK_MUXES_AGAIN_MS, .on_denial = on_denial, .user = c
+		.node = &c->config->node, .longest_pause_ms = longest_pause_ms, .on_denial = on_denial, .user = c
 	};
 	const int code = membership_socket_create(c->loop, &parts, &c->membership, err);
 	if (code != 0)
 		return code;
 	membership_socket_learn(c->membership, &c->store);
-	membership_socket_start_asking(c->membership, ASK_MUXES_MS);
+	membership_socket_start_asking(c->membership, delay_ms);
 	return 0;
+}
+
+// Once a host is removed, the blocks of its members can go to other networks. So it must notice that without a manager.
+static void watch_for_removal(struct control *c)
+{
+	const struct agent_config *config = data_plane_get_config(c->dp);
+	struct error err = { 0 };
+	if (c->membership != NULL || config == NULL || config->n_networks == 0)
+		return;
+	if (ask_muxes(c, ASK_MUXES_MEMBERS_MS, ASK_MUXES_MEMBERS_MS, &err) != 0)
+		log_warn("muxes-not-asked", "text=\"%s\"", err.text);
 }
 
 // ---- The link to the leader ----
@@ -579,6 +593,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 		node_troubles_on_link_up(&c->troubles);
 	} else {
 		log_warn("unsubscribed", "text=\"%s\"", err != NULL ? err->text : "");
+		watch_for_removal(c);
 	}
 	snat_control_on_link(&c->snat, is_up, uv_now(c->loop));
 	send_orders(c);
@@ -755,7 +770,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);
 	uv_timer_init(loop, &c->orders);
-	c->claims = (struct claim_control){ .dp = dp, .store = &c->store };
+	c->claims = (struct claim_control){ .dp = dp, .announcer = &c->announcer, .store = &c->store };
 	uv_timer_init(loop, &c->claims.timer);
 	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c->claims.timer.data = c;
 	CHECK(uv_poll_init(loop, &c->reports, data_plane_report_fd(c->dp)) == 0); // an eventfd can be polled
@@ -791,7 +806,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	if (code == 0)
 		code = start_moves(c, err);
 	if (code == 0)
-		code = ask_muxes(c, err);
+		code = ask_muxes(c, ASK_MUXES_MS, ASK_MUXES_AGAIN_MS, err);
 	if (code != 0) {
 		control_destroy(c);
 		return code;

@@ -10,13 +10,14 @@
 
 #include "common/packet/addr_handles.h"
 #include "common/packet/drop.h"
+#include "common/packet/guest_routes.h"
 #include "common/packet/parse.h"
 
 enum { DHCP_SERVER_PORT = 67, DHCP_CLIENT_PORT = 68, DHCP6_CLIENT_PORT = 546, DHCP6_SERVER_PORT = 547 };
 
 #define DHCP_LEASE_S 86400u
 #define DHCP_DNS_MAX 2
-#define DHCP_FRAME_BYTES_MAX 720 // of an answer
+#define DHCP_FRAME_BYTES_MAX 1024 // of an answer
 
 // What the client is told. Addresses have 16 bytes; one of IPv4 is the last four of them.
 struct dhcp_lease {
@@ -26,10 +27,14 @@ struct dhcp_lease {
 	const uint8_t *address;
 	const uint8_t *dns[DHCP_DNS_MAX]; // NULL: no more
 	const char *host_name; // as text_is_host_name has it, of at most 63 characters; NULL: none
+	const char *domain; // of at most 72 characters, without empty labels; NULL: none
 	// Of IPv4 only, as router advertisements say them over IPv6:
 	const uint8_t *gateway;
 	uint8_t subnet_bits; // 1 to 32
 	uint16_t mtu; // 0: not known
+	bool omits_default_route;
+	uint32_t n_routes; // by the gateway
+	const struct guest_route *routes;
 };
 
 struct dhcp_answer {

@@ -12,6 +12,7 @@ enum {
 	OPTION_ROUTER = 3,
 	OPTION_DNS = 6,
 	OPTION_HOST_NAME = 12,
+	OPTION_DOMAIN = 15,
 	OPTION_MTU = 26,
 	OPTION_ADDRESS = 50,
 	OPTION_LEASE = 51,
@@ -93,13 +94,27 @@ static void put_option(struct dhcp_answer *a, uint8_t code, const void *value, s
 	dhcp_append(a, value, (uint32_t)n);
 }
 
-// A gateway outside of the subnet needs a route of its own. Clients that take these routes ignore the router option.
-static void put_routes(struct dhcp_answer *a, be32 gateway)
+// Returns the end of the route.
+static uint8_t *write_route(uint8_t *at, const uint8_t *addr, uint8_t bits, be32 gateway)
 {
-	uint8_t routes[1 + 4 + 4 + 1 + 4] = { 32 };
-	store32(routes + 1, gateway);
-	store32(routes + 10, gateway);
-	put_option(a, OPTION_ROUTES, routes, sizeof routes);
+	const size_t n = (bits + 7u) / 8;
+	at[0] = bits;
+	memcpy(at + 1, addr + 12, n);
+	store32(at + 1 + n, gateway);
+	return at + 1 + n + sizeof gateway;
+}
+
+// A gateway outside of the subnet needs a route of its own. Clients that take these routes ignore the router option.
+static void put_routes(struct dhcp_answer *a, const struct dhcp_lease *lease)
+{
+	uint8_t routes[(GUEST_ROUTES_MAX + 2) * (1 + 4 + 4)];
+	const be32 gateway = ip4_of(lease->gateway);
+	uint8_t *end = lease->subnet_bits == 32 ? write_route(routes, lease->gateway, 32, 0) : routes;
+	for (uint32_t i = 0; i < lease->n_routes; i++)
+		end = write_route(end, lease->routes[i].addr, lease->routes[i].bits, gateway);
+	if (!lease->omits_default_route)
+		end = write_route(end, lease->gateway, 0, gateway);
+	put_option(a, OPTION_ROUTES, routes, (size_t)(end - routes));
 }
 
 static void put_parameters(struct dhcp_answer *a, const struct dhcp_lease *lease)
@@ -112,9 +127,12 @@ static void put_parameters(struct dhcp_answer *a, const struct dhcp_lease *lease
 	for (; n_dns < DHCP_DNS_MAX && lease->dns[n_dns] != NULL; n_dns++)
 		dns[n_dns] = ip4_of(lease->dns[n_dns]);
 	put_option(a, OPTION_MASK, &mask, sizeof mask);
-	if (lease->subnet_bits == 32)
-		put_routes(a, gateway);
-	put_option(a, OPTION_ROUTER, &gateway, sizeof gateway);
+	if (lease->subnet_bits == 32 || lease->n_routes > 0)
+		put_routes(a, lease);
+	if (!lease->omits_default_route)
+		put_option(a, OPTION_ROUTER, &gateway, sizeof gateway);
+	if (lease->domain != NULL)
+		put_option(a, OPTION_DOMAIN, lease->domain, strlen(lease->domain));
 	if (n_dns > 0)
 		put_option(a, OPTION_DNS, dns, n_dns * sizeof *dns);
 	if (lease->host_name != NULL)

@@ -13,6 +13,7 @@ enum {
 	OPTION_STATUS = 13,
 	OPTION_RAPID_COMMIT = 14,
 	OPTION_DNS = 23,
+	OPTION_DOMAINS = 24,
 	OPTION_NAME = 39,
 };
 enum { STATUS_SUCCESS = 0, STATUS_NO_ADDRESSES = 2, STATUS_NOT_ON_LINK = 4 };
@@ -173,6 +174,16 @@ static void put_name(struct dhcp_answer *a, const struct request *r, const char 
 	}
 }
 
+static void put_domain(struct dhcp_answer *a, const char *domain)
+{
+	begin_option(a, OPTION_DOMAINS, strlen(domain) + 2);
+	for (uint8_t n = 1; n > 0; domain += n + (domain[n] == '.')) {
+		n = (uint8_t)strcspn(domain, ".");
+		dhcp_append(a, &n, sizeof n);
+		dhcp_append(a, domain, n);
+	}
+}
+
 static void put_parameters(struct dhcp_answer *a, const struct request *r, const struct dhcp_lease *lease)
 {
 	size_t n_dns = 0;
@@ -182,6 +193,8 @@ static void put_parameters(struct dhcp_answer *a, const struct request *r, const
 		begin_option(a, OPTION_DNS, n_dns * IP6_ADDR_BYTES);
 	for (size_t i = 0; i < n_dns; i++)
 		dhcp_append(a, lease->dns[i], IP6_ADDR_BYTES);
+	if (lease->domain != NULL)
+		put_domain(a, lease->domain);
 	if (r->name.value != NULL && r->ia.value != NULL && lease->host_name != NULL)
 		put_name(a, r, lease->host_name);
 }

@@ -126,7 +126,6 @@ void agent_config_set_machine_mac(struct agent_config *c, const struct mac *mac)
 static void add_local_dips(struct config_build *b)
 {
 	struct agent_config *c = b->config;
-	const struct store *store = b->store;
 	for (uint32_t i = 0; i < c->own.n; i++) {
 		const struct dip_info *info = config_own_dip(b, i);
 		if (strcmp(info->host, b->host) != 0)
@@ -138,16 +137,7 @@ static void add_local_dips(struct config_build *b)
 		if (dip->problem != DIP_OK)
 			continue;
 		c->ports[dip->port].has_ip6 |= !ip_addr_is_v4(&info->dip);
-		struct agent_dhcp *dhcp = &c->dhcp[c->n_dips - 1];
-		*dhcp = (struct agent_dhcp){ .address = info->dip,
-			                         .dns = { info->dns[0], info->dns[1] },
-			                         .gateway = info->gateway,
-			                         .subnet_bits = info->subnet_bits };
-		memcpy(dhcp->vm, info->vm, sizeof dhcp->vm);
-		config_put_member_lease(b, dhcp);
-		uint16_t *first = &c->dhcp_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
-		if (*first == 0 || info->rank < store_lookup_dip(store, &c->dips[*first - 1].dip)->rank)
-			*first = (uint16_t)c->n_dips;
+		config_add_lease(b, info, dip->port);
 		uint32_t *list = &c->dips_of_port[dip->port][!ip_addr_is_v4(&info->dip)];
 		dip->ref = config_handle(b, &info->dip);
 		dip->next_of_port = *list;
@@ -291,10 +281,12 @@ static void fill(struct config_build *b)
 	add_moves(b);
 	add_muxes(b);
 	config_add_shares(b);
+	config_group_nics(b);
 	config_add_settings(b);
 	follow_previous(b);
 	config_set_dip_grounds(b);
 	add_all_vips(b);
+	config_choose_default_nics(b);
 	set_walls(b);
 }
 
@@ -405,6 +397,7 @@ int agent_config_update(struct agent_config *c, const struct store *store, const
 		config_count_vip(&b, store_lookup_vip(store, &v->addr), store_lookup_history(store, &v->addr), 1);
 	}
 	config_end_vips(&b);
+	config_choose_default_nics(&b);
 	if (b.code == 0 && has_walls) {
 		config_set_dip_grounds(&b);
 		set_walls(&b);

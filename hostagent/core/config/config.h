@@ -27,6 +27,7 @@
 #include "common/model/limits.h"
 #include "common/model/objects/store.h"
 #include "common/packet/addr_handles.h"
+#include "common/packet/guest_routes.h"
 #include "common/packet/headers.h"
 #include "hostagent/core/config/config_change.h"
 #include "hostagent/core/config/grounds.h"
@@ -93,6 +94,13 @@ struct agent_dhcp {
 	struct ip_addr gateway;
 	uint8_t subnet_bits;
 	char vm[NAME_BYTES];
+	char domain[NETWORK_DOMAIN_BYTES]; // "": `dns` does not have the site's resolvers
+	// The rest concerns VMs with several NICs (config_dhcp.c).
+	uint16_t first_of_vm; // its first entry of this family, as in dhcp_of_port; 0: it has a single NIC
+	bool is_secondary; // another NIC has the default route
+	uint32_t rank; // of its DIP
+	uint32_t n_routes;
+	struct guest_route routes[GUEST_ROUTES_MAX];
 };
 
 // One local DIP's part in an endpoint, as the wire has addresses and ports.
@@ -345,6 +353,12 @@ struct agent_config {
 	struct agent_network *networks; // those with a port here
 	const struct agent_network *network_of_port[AGENT_PORTS_MAX]; // NULL: its DIPs are plain ones
 	struct agent_prefixes network_prefixes; // all blocks lie in them
+	bool had_routes; // one of `networks` has routes, or had them: flows outlast a route until they are reviewed
+	bool muxes_guard_private_vips;
+	bool translates_open; // as in the settings
+	bool has_further_nics; // an entry of `dhcp` has a first_of_vm
+	uint32_t n_resolvers;
+	struct site_resolver resolvers[LIMIT_RESOLVERS];
 	// By family and first byte: may an address lie in network_prefixes, or in a subnet of `networks`? False is certain.
 	// It is also true of martians, so that the burst path asks once for both.
 	bool is_unusual[2][256];
@@ -527,6 +541,18 @@ static inline const struct agent_move *agent_config_lookup_move(const struct age
 	const struct addr_slot *slot = addr_map_lookup(&c->move_ways, way);
 	return slot == NULL ? NULL : &c->moves[slot->value];
 }
+
+// Does a local DIP have SNAT, a translated floating IP, or its host's outside address?
+bool agent_config_has_way_out(const struct agent_config *c, struct addr_ref dip);
+
+// Is it one of networks.resolvers? `addr` has 4 or 16 bytes, here and below.
+bool agent_config_is_resolver(const struct agent_config *c, const uint8_t *addr, bool is_ip6);
+// Must the member use its way out for an open service at this address? `peer`: its handle, or itself for IPv4.
+bool agent_config_translates_open(const struct agent_config *c, struct addr_ref dip, struct addr_ref peer,
+                                  const uint8_t *addr);
+
+// Is it a shared address for which this host attracts no packets at the moment (hostagent/core/claims.h)?
+bool agent_config_is_yielded(const struct agent_config *c, struct addr_ref dip);
 
 // How a local DIP is SNATed; NULL when it is in no `snat` list.
 static inline const struct agent_snat *agent_config_lookup_snat(const struct agent_config *c, struct addr_ref dip)

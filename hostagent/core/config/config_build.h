@@ -79,9 +79,6 @@ void config_begin_networks(struct config_build *b);
 // Puts the port into the DIP's network, unless the result is a problem. `is_first`: the port has no other DIP yet.
 enum dip_problem config_join_network(struct config_build *b, const struct ip_addr *dip, uint16_t port, bool is_first);
 
-// Gives a member's lease the private address, and the subnet's mask, gateway and resolvers. Others stay as they are.
-void config_put_member_lease(const struct config_build *b, struct agent_dhcp *dhcp);
-
 // False: the DIP is a member, and its network does not use the outside addresses of hosts.
 bool config_may_use_outside(const struct config_build *b, const struct ip_addr *dip);
 
@@ -89,3 +86,9 @@ void config_add_move(struct config_build *b, const struct dip_info *info); // co
 
 void config_add_shares(struct config_build *b); // config_shares.c
 void config_fini_shares(struct agent_config *c);
+
+// ---- config_dhcp.c ----
+
+void config_add_lease(struct config_build *b, const struct dip_info *info, uint16_t port); // of the last one in `dips`
+void config_group_nics(struct config_build *b); // once all leases and shares are there
+void config_choose_default_nics(struct config_build *b); // after each change of VIPs

@@ -26,6 +26,14 @@ void config_begin_networks(struct config_build *b)
 {
 	struct agent_config *c = b->config;
 	const struct cluster_settings *settings = &b->store->settings;
+	c->had_routes = b->previous != NULL && b->previous->had_routes;
+	c->translates_open = settings->translates_open;
+	c->n_resolvers = settings->n_resolvers;
+	memcpy(c->resolvers, settings->resolvers, sizeof c->resolvers);
+	c->muxes_guard_private_vips = true;
+	for (uint32_t i = 0; i < b->store->muxes.n; i++)
+		c->muxes_guard_private_vips &=
+			store_mux(b->store, i)->guards_private_vips || store_mux(b->store, i)->is_revoked;
 	for (uint32_t first = 0; first < 256; first++)
 		c->is_unusual[false][first] = ip4_is_martian(be32_from(first << 24));
 	c->is_unusual[true][0] = c->is_unusual[true][0xfe] = c->is_unusual[true][0xff] = true;
@@ -65,6 +73,7 @@ static const struct agent_network *take_network(struct config_build *b, const st
 			return &c->networks[i];
 	struct agent_network *n = &c->networks[c->n_networks++];
 	n->id = network->id;
+	c->had_routes |= network->n_routes > 0;
 	n->routes = network->n_routes > 0 ? route_table_create(network) : NULL;
 	if (network->n_routes > 0 && n->routes == NULL)
 		config_note(b, ERR_NO_MEMORY);
@@ -90,26 +99,34 @@ enum dip_problem config_join_network(struct config_build *b, const struct ip_add
 	return DIP_OK;
 }
 
-void config_put_member_lease(const struct config_build *b, struct agent_dhcp *dhcp)
-{
-	const struct ip_addr dip = dhcp->address;
-	const struct network *network = find_network(b, &dip);
-	if (network == NULL || !network_to_address(network, &dip, &dhcp->address))
-		return;
-	const struct ip_prefix *subnet = &network->subnets[network_find_block(network, &dip)];
-	dhcp->gateway = subnet_gateway(subnet);
-	dhcp->subnet_bits = subnet->bits;
-	memset(dhcp->dns, 0, sizeof dhcp->dns);
-	uint32_t n_dns = 0;
-	for (uint32_t i = 0; i < network->n_dns && n_dns < sizeof dhcp->dns / sizeof *dhcp->dns; i++)
-		if (ip_addr_is_same_family(&network->dns[i], &dip))
-			dhcp->dns[n_dns++] = network->dns[i];
-}
-
 bool config_may_use_outside(const struct config_build *b, const struct ip_addr *dip)
 {
 	const struct network *network = find_network(b, dip);
 	return network != NULL ? network->has_outside : !agent_config_is_member(b->config, dip);
+}
+
+bool agent_config_has_way_out(const struct agent_config *c, struct addr_ref dip)
+{
+	return agent_config_lookup_snat(c, dip) != NULL || whole_map_lookup(&c->wholes, dip) != NULL;
+}
+
+bool agent_config_is_resolver(const struct agent_config *c, const uint8_t *addr, bool is_ip6)
+{
+	for (const struct site_resolver *r = c->resolvers; r < c->resolvers + c->n_resolvers; r++)
+		if (ip_addr_is_v4(&r->address) != is_ip6 &&
+		    memcmp(wire_bytes(&r->address), addr, is_ip6 ? IP6_ADDR_BYTES : sizeof(be32)) == 0)
+			return true;
+	return false;
+}
+
+// The cluster's own machines have a route to the blocks, and its resolvers must see the DIP.
+bool agent_config_translates_open(const struct agent_config *c, struct addr_ref dip, struct addr_ref peer,
+                                  const uint8_t *addr)
+{
+	const bool is_ip6 = addr_ref_is_ip6(dip);
+	if (!c->translates_open || !agent_config_has_way_out(c, dip))
+		return false;
+	return !agent_config_is_of_cluster(c, peer, is_ip6 ? addr : NULL) && !agent_config_is_resolver(c, addr, is_ip6);
 }
 
 // ---- Routes ----
@@ -136,13 +153,19 @@ const struct agent_route *agent_config_lookup_route(const struct agent_config *c
 	return route_table_lookup(n->routes, addr, is_ip6);
 }
 
+static bool is_next_hop(const struct agent_config *c, const struct agent_route *route, struct addr_ref dip)
+{
+	const struct addr_ref via =
+		addr_ref_is_ip6(dip) ? addr_handles_lookup(c->handles, route->via) : addr_ref_of_ip4(load32(route->via));
+	return agent_config_lookup_dip(c, via) == agent_config_lookup_dip(c, dip);
+}
+
 const struct agent_route *agent_config_route_of_dip(const struct agent_config *c, struct addr_ref dip,
                                                     const uint8_t *remote)
 {
 	const struct agent_network *n = agent_config_network_of(c, dip);
 	const struct agent_route *route = agent_config_lookup_route(c, n, remote, addr_ref_is_ip6(dip));
-	if (route == NULL || !route->is_default)
+	if (route == NULL || !route->is_wide || !agent_config_has_way_out(c, dip))
 		return route;
-	const bool has_way_out = agent_config_lookup_snat(c, dip) != NULL || whole_map_lookup(&c->wholes, dip) != NULL;
-	return has_way_out ? NULL : route;
+	return route->is_default || is_next_hop(c, route, dip) ? NULL : route;
 }

@@ -49,6 +49,18 @@ void config_add_shares(struct config_build *b)
 		config_note(b, ERR_NO_MEMORY);
 }
 
+bool agent_config_is_yielded(const struct agent_config *c, struct addr_ref dip)
+{
+	const struct share_list *list = &c->shares.addresses;
+	const uint16_t port = list->n > 0 ? agent_config_lookup_dip(c, dip) : AGENT_NO_PORT;
+	if (port == AGENT_NO_PORT)
+		return false;
+	struct ip_addr addr;
+	addr_handles_expand(c->handles, dip, addr.bytes);
+	const struct agent_share *share = share_list_lookup(list, port, &addr);
+	return share != NULL && __atomic_load_n(&c->shares.states[share - list->items].is_yielded, __ATOMIC_RELAXED);
+}
+
 void config_fini_shares(struct agent_config *c)
 {
 	memory_free(c->shares.addresses.items);

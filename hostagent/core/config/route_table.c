@@ -42,6 +42,7 @@ static uint32_t add_family(struct agent_route *routes, const struct network *net
 		r->first = number_of(prefix->addr.bytes + off, is_ip6);
 		r->last = r->first | (prefix->bits < 128 ? ~(unsigned __int128)0 >> prefix->bits : 0);
 		r->is_default = prefix->bits == 0;
+		r->is_wide = prefix->bits <= 1 || network_route_is_wide(network, &network->routes[i]);
 		memcpy(r->via, via.bytes + off, sizeof via.bytes - off);
 	}
 	qsort(routes, n, sizeof *routes, compare_routes);

@@ -12,6 +12,7 @@ struct agent_route {
 	unsigned __int128 last;
 	const struct agent_route *parent; // the longest route that encloses it, or NULL
 	bool is_default;
+	bool is_wide; // it is the default route, a half of it, or a wide one (network.h)
 	uint8_t via[16]; // the next hop's DIP, 4 or 16 bytes
 };
 

@@ -15,6 +15,7 @@ struct share_key {
 struct share_signs {
 	uint64_t announced_us;
 	uint64_t answered_us; // to a probe
+	uint64_t peer_us; // the last VRRP packet of another sharer
 };
 
 // The control thread's own record (hostagent/core/claims.h).
@@ -31,6 +32,7 @@ struct share_claim {
 struct share_state {
 	struct share_signs signs;
 	struct share_claim claim;
+	bool is_yielded; // the host attracts no packets for it (claims_yield). The control thread writes it atomically
 };
 
 // A VM's DIP, with an address that it shares or with another sharer of one.

@@ -190,6 +190,30 @@ APART static void forward_group(struct agent *a, void *state, struct agent_packe
 	counter_add(&a->counters.fastpath_bytes, sums.direct_bytes);
 }
 
+// May it be a reply that must take a route (resolve/routed.h)?
+static bool may_need_route(const struct agent *a, const struct agent_packet *p)
+{
+	if (a->config->network_of_port[p->port] == NULL)
+		return false;
+	if (p->wait != WAIT_BURST && p->wait != WAIT_BURST6)
+		return p->wait >= WAIT_AS_IS;
+	const struct flow_entry *e = &a->flows.entries[p->in.candidate];
+	const bool is_ip6 = p->wait == WAIT_BURST6;
+	if (e->state == FLOW_FREE || flow_entry_is_ip6(e) != is_ip6)
+		return true;
+	return network_vip_needs_route(a, e->vip, e->dip, p->frame + ETH_BYTES + (is_ip6 ? 24 : 16));
+}
+
+// A step of its own, so that hosts without routes pay nothing for them.
+APART static void forward_group_with_routes(struct agent *a, void *state, struct agent_packet *first,
+                                            const struct agent_packet *end)
+{
+	for (struct agent_packet *p = first; p != end; p++)
+		if (p->wait >= WAIT_BURST && may_need_route(a, p))
+			enter_scalar(a, p);
+	forward_group(a, state, first, end);
+}
+
 // ---- Round 1, and the burst ----
 
 static inline bool is_of_vm(const struct agent *a, const struct agent_packet *p, uint16_t ether_type)
@@ -250,7 +274,7 @@ APART static void forward_burst(struct agent *a, struct agent_packet *packets, u
 	const bool has_wholes = n > 0 && a->config->may_have_whole[packets[0].port]; // a burst is mostly of one VM
 	rounds_run(a, &burst, packets, n,
 	           (struct burst_rounds){ has_wholes ? enter_group_with_wholes : enter_group, prefetch_group, follow_group,
-	                                  forward_group });
+	                                  a->config->had_routes ? forward_group_with_routes : forward_group });
 }
 
 static void forward_each(struct agent *a, struct agent_packet *packets, uint32_t n)

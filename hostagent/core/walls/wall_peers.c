@@ -110,14 +110,26 @@ static struct ruleset *close_prefixes(struct walls *w, const struct cluster_sett
 
 static int add_prefixes(struct walls *w, const struct cluster_settings *s)
 {
-	struct rule open[LIMIT_OPEN_SERVICES] = { 0 };
+	struct rule open[LIMIT_OPEN_SERVICES + 2 * LIMIT_RESOLVERS] = { 0 };
 	for (uint32_t i = 0; i < s->n_open; i++) {
 		const struct ip_prefix *prefix = &s->open[i].traffic.peers.prefix;
 		open[i] = (struct rule){ s->open[i].traffic, RULE_NO_GROUP };
 		if (w->has_members)
 			mark_networks(w, &prefix->addr, prefix->bits);
 	}
-	w->open = ruleset_create(open, s->n_open, NULL);
+	uint32_t n_open = s->n_open;
+	for (uint32_t i = 0; w->has_members && i < s->n_resolvers; i++) {
+		const struct ip_addr *addr = &s->resolvers[i].address;
+		struct traffic dns = { .peers = { { *addr, ip_addr_is_v4(addr) ? 32 : 128 }, true },
+			                   .protocol = IP_PROTO_UDP,
+			                   .first_port = DNS_PORT,
+			                   .last_port = DNS_PORT };
+		open[n_open++] = (struct rule){ dns, RULE_NO_GROUP };
+		dns.protocol = IP_PROTO_TCP;
+		open[n_open++] = (struct rule){ dns, RULE_NO_GROUP };
+		mark_networks(w, addr, 128);
+	}
+	w->open = ruleset_create(open, n_open, NULL);
 	w->closed = close_prefixes(w, s, w->closes_machines, s->link_local == WALL_CLOSED);
 	w->closed_to_members = w->has_members ? close_prefixes(w, s, true, true) : NULL;
 	if (w->open == NULL || w->closed == NULL || (w->has_members && w->closed_to_members == NULL))

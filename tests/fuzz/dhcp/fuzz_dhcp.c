@@ -12,12 +12,18 @@ static void ask(const struct test_tuple *t, const uint8_t *data, size_t size)
 {
 	static const uint8_t address[IP6_ADDR_BYTES] = { 0x20, 1, [12] = 10, 1, 1, 11 };
 	static const uint8_t server[IP6_ADDR_BYTES] = { 0xfe, 0x80, [12] = 169, 254, 0, 1 };
+	struct guest_route routes[GUEST_ROUTES_MAX];
+	memset(routes, 32, sizeof routes); // each is a /32
 	const struct dhcp_lease longest = { .server_mac = TEST_MAC_B,
 		                                .client_mac = TEST_MAC_A,
 		                                .server = server,
 		                                .address = address,
 		                                .dns = { server, address },
 		                                .host_name = "a23456789.123456789.123456789.123456789.123456789.123456789.123",
+		                                .domain =
+		                                    "a23456789-123456789-123456789-123456789-123456789-123456789-123.internal",
+		                                .n_routes = GUEST_ROUTES_MAX,
+		                                .routes = routes,
 		                                .gateway = server,
 		                                .subnet_bits = 32,
 		                                .mtu = 1500 };

@@ -192,6 +192,8 @@ bool known_burst_send(struct agent *a, struct agent_packet *io)
 	if (!addr_ref_equal(flow->dip, p->dip) || addr_ref_equal(flow->vip, flow->dip) ||
 	    !flow_state_is_steady(flow_entry_state(flow), FLOW_REPLY, 0))
 		return false;
+	if (a->config->had_routes && network_vip_needs_route(a, flow->vip, flow->dip, packet_dst(p)))
+		return false;
 	if (flow_entry_has_fastpath(flow))
 		return send_direct(a, io, flow_to_change(a, flow));
 	return agent_config_lookup_dip(a->config, p->peer) == AGENT_NO_PORT &&

@@ -4,6 +4,7 @@
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/pinning.h"
+#include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 
 // For the VM, and for its groups.
@@ -114,6 +115,8 @@ static HOT_PATH void follow(struct agent *a, const struct agent_packet *io, stru
 static HOT_PATH void open_flow(struct agent *a, const struct agent_packet *io, struct decision *d)
 {
 	struct flow_entry *flow = commit_open(a, io, d, false);
+	if (flow != NULL && d->rewrite != REWRITE_FLOW && a->config->n_networks > 0)
+		(void)flow_review_note_route(a, flow);
 	if (flow == NULL || d->rewrite != REWRITE_FLOW)
 		return;
 	if (io->in.origin == FROM_VM) {

@@ -105,7 +105,7 @@ void datagram_keep(const struct agent *a, const struct packet *p, struct decisio
 	datagram->is_kept = true;
 	if (is_later_pass || d->reason != DROP_NONE || d->action == ACTION_AS_IS)
 		return;
-	if (d->action == ACTION_ROUTE) {
+	if (d->action == ACTION_ROUTE && addr_ref_equal(d->way, d->dip)) {
 		stored->way = FRAGMENT_SENT_ON;
 	} else if (d->action == ACTION_TUNNEL || d->action == ACTION_HAND_OVER) {
 		*stored = (struct fragment_decision){ FRAGMENT_SENT_ON, d->next, d->mark };

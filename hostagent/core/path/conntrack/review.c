@@ -1,6 +1,7 @@
 #include "hostagent/core/path/conntrack/review.h"
 
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering_begin.h"
 
 // Might the next packet of a flow that is removed pass for that of an allowed connection in the other direction? An echo reply begins none.
 static bool could_reopen(const struct agent_config *c, const struct flow_entry *e, const struct flow_tuple *t)
@@ -69,7 +70,23 @@ static bool meets_walls(const struct agent *a, const struct flow_entry *e)
 	return a->config->walls != NULL && !is_begun_by_server && !moves_is_away(a, e->dip);
 }
 
-// A routed remote may have begun this flow, with an address that is the infrastructure's now that the route is gone.
+// A flow without translation has no meter, so its handshake has room for the note.
+bool flow_review_note_route(struct agent *a, const struct flow_entry *e)
+{
+	const struct flow_tuple t = flow_entry_tuple(&a->flows, e);
+	if (!addr_ref_equal(t.vip, t.dip) || agent_config_network_of(a->config, t.dip) == NULL)
+		return false;
+	struct handshake *note = handshake_at(a, (size_t)(e - a->flows.entries));
+	const bool was_routed = note->isn != 0;
+	const bool is_open_service =
+		flow_entry_is_begun_by_vm(e) && a->config->walls != NULL && walls_is_open(a->config->walls, &t);
+	const bool is_routed = !is_open_service && tuple_is_routed(a->config, &t);
+	note->isn = is_routed;
+	return was_routed && !is_routed;
+}
+
+// The notes do not survive a restart or a move, during which a route may have gone.
+// A routed remote may have begun this flow, with an address that is the infrastructure's now.
 // The member's datagrams would pass for replies. If the machine itself began it, its next datagram begins it again.
 static bool may_outlive_route(const struct agent_config *c, const struct flow_entry *e, const struct flow_tuple *t)
 {
@@ -85,8 +102,10 @@ static bool crosses_border(const struct agent *a, const struct flow_entry *e, co
 	const struct agent_config *c = a->config;
 	if (addr_ref_equal(t->vip, t->dip) || self_call_is_flow(a, e) || moves_is_away(a, t->dip))
 		return false;
-	return !network_allows_vip(c, agent_config_network_of(c, t->dip), agent_addr_bytes(a, &t->vip),
-	                           flow_tuple_remote_bytes(t), t->remote6 != NULL);
+	const uint8_t *vip = agent_addr_bytes(a, &t->vip);
+	const uint8_t *remote = flow_tuple_remote_bytes(t);
+	return !network_allows_vip(c, agent_config_network_of(c, t->dip), vip, remote, t->remote6 != NULL) &&
+	       network_route_of_client(c, t->dip, vip, remote) == NULL;
 }
 
 bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
@@ -121,6 +140,11 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 		note_earlier_port(a, &tuple);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
+	if (a->config->had_routes && flow_review_note_route(a, e)) {
+		counter_add(&a->counters.flows_forbidden, 1);
+		agent_flow_remove(a, e);
+		return true;
+	}
 	if (has_its_vm && meets_walls(a, e)) {
 		const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 		if (end_if_forbidden(a, e, &admitted))

@@ -38,3 +38,7 @@ static inline bool flow_review_outdates(const struct flow_review *r, struct mono
 {
 	return !mono_is_before(r->ended, since) && mono_elapsed_us(since, now) > REVIEW_FRAGMENTS_US;
 }
+
+// Notes whether a member's untranslated flow takes a route. True: it did so at the last call, and does no longer. It
+// must end then, or it would stand for a connection to whoever has the remote's address outside the network.
+bool flow_review_note_route(struct agent *a, const struct flow_entry *e);

@@ -31,7 +31,10 @@ static HOT_PATH void filter(const struct agent *a, const struct packet *p, struc
 		filter_plain(a, p, d);
 		return;
 	}
-	enum drop_reason reason = (d->walls & WALLS_IN) != 0 ? walls_judge_in(a->config->walls, &d->tuple, 0) : DROP_NONE;
+	enum drop_reason reason = DROP_NONE;
+	if ((d->walls & WALLS_IN) != 0)
+		reason = tuple_is_routed(a->config, &d->tuple) ? walls_check_routed(a->config->walls, &d->tuple, FLOW_INBOUND)
+		                                               : walls_judge_in(a->config->walls, &d->tuple, 0);
 	if (reason == DROP_NONE && (d->walls & WALLS_OUT) != 0)
 		reason = walls_judge_out(a->config->walls, &d->tuple);
 	if (reason != DROP_NONE)

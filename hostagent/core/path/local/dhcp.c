@@ -20,7 +20,13 @@ static struct dhcp_lease lease_of(const struct agent *a, uint16_t port, const st
 		                        .host_name = text_is_host_name(d->vm) ? d->vm : NULL,
 		                        .gateway = has_gateway ? d->gateway.bytes : server,
 		                        .subnet_bits = has_gateway ? d->subnet_bits : 32,
-		                        .mtu = a->port_mtu[port] };
+		                        .mtu = a->port_mtu[port],
+		                        .omits_default_route = d->is_secondary,
+		                        .n_routes = d->n_routes,
+		                        .routes = d->routes };
+	if (d->domain[0] != '\0' && d->is_secondary) // the site's resolvers would be asked from another network
+		return lease;
+	lease.domain = d->domain[0] != '\0' ? d->domain : NULL;
 	for (uint32_t i = 0; i < DHCP_DNS_MAX; i++)
 		lease.dns[i] = ip_addr_is_unspecified(&d->dns[i]) ? NULL : d->dns[i].bytes;
 	return lease;

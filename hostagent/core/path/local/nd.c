@@ -78,8 +78,16 @@ static uint32_t write_advertisement(const struct agent *a, uint16_t port, const 
 	struct nd_router r = { .mac = gateway_mac, .addr = AGENT_GATEWAY_IP6, .lifetime_s = AGENT_ROUTER_LIFETIME_S };
 	r.has_dhcp = !a->config->dhcp_is_off;
 	r.mtu = a->port_mtu[port] > IP6_MTU_MIN ? a->port_mtu[port] : IP6_MTU_MIN;
+	const uint16_t lease = a->config->dhcp_of_port[port][true];
+	if (lease != 0) {
+		const struct agent_dhcp *d = &a->config->dhcp[lease - 1];
+		r.lifetime_s = d->is_secondary ? 0 : AGENT_ROUTER_LIFETIME_S;
+		r.n_routes = d->n_routes;
+		r.routes = d->routes;
+		r.routes_lifetime_s = AGENT_ROUTER_LIFETIME_S;
+	}
 	nd_write_router_advertisement(frame, &r, &a->config->ports[port].mac, dst);
-	return ND_ROUTER_ADVERTISEMENT_BYTES;
+	return ND_ROUTER_ADVERTISEMENT_BYTES + r.n_routes * ND_PREFIX_BYTES;
 }
 
 static void answer_router(struct agent *a, struct agent_packet *io, struct decision *d, const struct nd_info *nd)
@@ -89,7 +97,8 @@ static void answer_router(struct agent *a, struct agent_packet *io, struct decis
 		return;
 	}
 	const uint8_t *dst = ip6_is_unspecified(nd->src) ? NULL : nd->src;
-	(void)write_advertisement(a, io->port, dst, answer_frame(io, ND_ROUTER_ADVERTISEMENT_BYTES));
+	uint8_t *frame = answer_frame(io, ND_ROUTER_ADVERTISEMENT_BYTES); // routes use the room behind it, as DHCP does
+	io->len = write_advertisement(a, io->port, dst, frame);
 	decide_as_is(d, AGENT_TO_VM);
 	counter_add(&a->counters.nd_replies, 1);
 }

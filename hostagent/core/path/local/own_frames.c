@@ -90,6 +90,11 @@ static void write_reset(const struct agent *a, const struct flow_entry *e, be32 
 	io->in.peer = is_ip6 ? agent_lookup_handle(a, addrs->remote) : e->remote;
 	d->hash = flow_table_hash(&a->flows, &key); // by the gateway of its other packets
 	decide_forward(a, &io->in, d, REWRITE_NONE, COUNT_NOTHING);
+	const uint8_t *remote = is_ip6 ? addrs->remote : (const uint8_t *)&e->remote;
+	if (network_vip_needs_route(a, e->vip, e->dip, remote)) {
+		d->dip = e->dip;
+		decide_route_of_client(a, d, e->vip, remote);
+	}
 }
 
 bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d)

@@ -6,6 +6,8 @@
 // With proxy_arp: local DIPs, their vias, and the host's outside addresses. With proxies_members: local members.
 static inline bool segment_answers_for(const struct agent *a, struct addr_ref addr)
 {
+	if (a->config != NULL && agent_config_is_yielded(a->config, addr))
+		return false;
 	if (a->settings.proxies_members && !addr_ref_is_none(agent_dip_at(a, addr)) &&
 	    agent_config_network_of(a->config, addr) != NULL)
 		return true;

@@ -25,6 +25,13 @@ static bool is_vrrp(const struct packet *p)
 	return is_plain && (p->ip.protocol == IP_PROTO_VRRP || (p->ip.protocol == IP_PROTO_AH && is_to_group(p)));
 }
 
+static uint32_t first_of_port(const struct share_list *list, uint16_t port)
+{
+	bool ignored;
+	const struct share_key first = { .port = port };
+	return sorted_find(&first, list->items, list->n, sizeof *list->items, share_key_compare, &ignored);
+}
+
 // The next peer that a VM's packet is for, from *cursor = 0; NULL after the last.
 static const struct agent_share *next_peer(const struct agent *a, const struct packet *p, uint32_t *cursor)
 {
@@ -32,11 +39,8 @@ static const struct agent_share *next_peer(const struct agent *a, const struct p
 	const struct ip_addr dst = read_addr(packet_dst(p), p->ip.is_ip6);
 	if (!is_to_group(p))
 		return (*cursor)++ == 0 ? share_list_lookup(peers, p->port, &dst) : NULL;
-	bool ignored;
-	const struct share_key first = { .port = p->port };
-	uint32_t i =
-		sorted_find(&first, peers->items, peers->n, sizeof *peers->items, share_key_compare, &ignored) + *cursor;
-	for (; i < peers->n && peers->items[i].key.port == p->port; i++) {
+	for (uint32_t i = first_of_port(peers, p->port) + *cursor; i < peers->n && peers->items[i].key.port == p->port;
+	     i++) {
 		++*cursor;
 		if (ip_addr_is_same_family(&peers->items[i].key.addr, &dst))
 			return &peers->items[i];
@@ -75,6 +79,10 @@ static void deliver(struct agent *a, const struct packet *p, struct decision *d)
 	}
 	decide_to_vm(d, p->port, REWRITE_NONE, COUNT_NOTHING);
 	counter_add(&a->counters.vrrp_received, 1);
+	const struct agent_shares *shares = &a->config->shares;
+	for (uint32_t i = first_of_port(&shares->addresses, p->port);
+	     i < shares->addresses.n && shares->addresses.items[i].key.port == p->port; i++)
+		__atomic_store_n(&shares->states[i].signs.peer_us, a->now.us, __ATOMIC_RELAXED);
 }
 
 void vrrp_take(struct agent *a, struct agent_packet *io, struct decision *d)

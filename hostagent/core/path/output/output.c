@@ -100,7 +100,7 @@ APART static void to_tunnel(const struct agent *a, struct agent_packet *io, stru
 COLD_PATH static void to_next_hop(const struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	const bool is_ip6 = addr_ref_is_ip6(d->dip);
-	const struct tunnel t = { agent_addr_bytes(a, &d->dip), d->next_hop, is_ip6, 0 };
+	const struct tunnel t = { agent_addr_bytes(a, &d->way), d->next_hop, is_ip6, 0 };
 	if (d->traffic == COUNT_ROUTED_OUT && (io->in.ip.tcp_flags & TCP_SYN) != 0 &&
 	    nat_clamp_mss(io->frame, &io->in.ip, rewrite_mss(a, io->in.port, d->dip)))
 		d->notes |= NOTE_MSS_CLAMPED;

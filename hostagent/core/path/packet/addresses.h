@@ -304,12 +304,21 @@ static inline bool walls_want_flow(const struct agent *a, const struct flow_tupl
 	return walls_find_dip(c->walls, t->dip)->has_vm_lists && agent_is_inside(a, agent_peer_of(a, t), t->remote6);
 }
 
+// Is the remote behind a route? The clients of a public VIP never are.
+static inline bool tuple_is_routed(const struct agent_config *c, const struct flow_tuple *t)
+{
+	if (!c->had_routes || agent_config_route_of_dip(c, t->dip, flow_tuple_remote_bytes(t)) == NULL)
+		return false;
+	struct ip_addr vip;
+	addr_handles_expand(c->handles, t->vip, vip.bytes);
+	return agent_config_is_member(c, &vip); // the DIP itself, or a private VIP
+}
+
 // `first`: the direction of the connection's first packet.
 static inline enum drop_reason walls_judge(const struct agent_config *c, const struct flow_tuple *t,
                                            enum flow_direction first)
 {
-	if (c->n_networks > 0 && addr_ref_equal(t->vip, t->dip) &&
-	    agent_config_route_of_dip(c, t->dip, flow_tuple_remote_bytes(t)) != NULL)
+	if (tuple_is_routed(c, t))
 		return walls_check_routed(c->walls, t, first);
 	if (first == FLOW_REPLY)
 		return walls_judge_out(c->walls, t);

@@ -11,7 +11,7 @@ enum action {
 	ACTION_TO_VM, // at `port`
 	ACTION_TO_UPLINK, // to a gateway
 	ACTION_TUNNEL, // to the DIP `next`, by `way`
-	ACTION_ROUTE, // in a tunnel from `dip` to the DIP `next_hop`, which is `next` if it is of this host
+	ACTION_ROUTE, // in a tunnel from `way` to the DIP `next_hop`, which is `next` if it is of this host
 	ACTION_AGAIN, // through the stages once more, for the DIP `next`
 	ACTION_HAND_OVER, // the same on `shard`, with `mark` and `names`
 	ACTION_AS_IS, // to the edge with `verdict`: the frame is complete, or is to be held or cut
@@ -271,9 +271,25 @@ static inline bool decide_route(const struct agent *a, struct decision *d, const
 	memcpy(d->next_hop, next_hop, is_ip6 ? IP6_ADDR_BYTES : sizeof(be32));
 	d->by = BY_ROUTE;
 	d->action = ACTION_ROUTE;
+	d->way = d->dip;
 	d->next = is_ip6 ? agent_lookup_handle(a, next_hop) : arp_addr_ref(load32(next_hop));
 	d->port = agent_config_lookup_dip(a->config, d->next);
 	return true;
+}
+
+// The packet leaves from a private VIP for a client behind a route. The tunnel's source is the VIP, too, so the next
+// hop takes it like a member's own packet.
+static inline void decide_route_of_client(const struct agent *a, struct decision *d, struct addr_ref vip,
+                                          const uint8_t *client)
+{
+	const struct agent_route *route = network_route_of_client(a->config, d->dip, agent_addr_bytes(a, &vip), client);
+	if (route == NULL) {
+		decide_drop(d, DROP_NO_ROUTE);
+		return;
+	}
+	decide_route(a, d, route->via);
+	d->way = vip;
+	d->notes &= ~(uint32_t)NOTE_LOCAL;
 }
 
 // A VM's packet goes to its destination: by a gateway, or to a VM of this host, which may need a pass of its own.

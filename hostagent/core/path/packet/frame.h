@@ -12,6 +12,8 @@
 // Ethernet, the longer outer header, and IPv4 and TCP with all options that fit.
 #define AGENT_HEADERS_BYTES (ETH_BYTES + ENCAP6_BYTES + 60 + 60)
 #define AGENT_FRAME_BYTES_MAX ND_FRAME_BYTES_MAX // of the frames that the agent makes itself
+#define AGENT_ADVERTISEMENT_BYTES_MAX \
+	(ND_ROUTER_ADVERTISEMENT_BYTES + GUEST_ROUTES_MAX * ND_PREFIX_BYTES) // but for these
 
 enum agent_verdict {
 	AGENT_DROP, // reason says why; counted already. DROP_NONE: it was for the agent itself

@@ -39,7 +39,9 @@ static inline bool packet_is_from_open_service(const struct agent *a, const stru
 // Must a member's packet stay without translation? A later fragment is asked only if the first one has.
 static HOT_PATH bool member_keeps_dip(const struct agent *a, const struct packet *p)
 {
-	return packet_is_to_networks(a, p) || p->kind == PACKET_LATER_FRAGMENT || packet_is_to_open_service(a, p);
+	if (packet_is_to_networks(a, p) || p->kind == PACKET_LATER_FRAGMENT)
+		return true;
+	return packet_is_to_open_service(a, p) && !agent_config_translates_open(a->config, p->dip, p->peer, packet_dst(p));
 }
 
 // May a VM of the network `n` (NULL: a plain VM) exchange packets with this remote through this VIP? A private VIP is
@@ -60,7 +62,26 @@ static HOT_PATH bool network_allows_client(const struct agent *a, const struct p
 	return network_allows_vip(a->config, a->config->network_of_port[port], packet_dst(p), packet_src(p), p->ip.is_ip6);
 }
 
-// The same of a VM's packet that is to leave with this VIP.
+// The route by which this DIP serves a client of a private VIP. NULL: the VIP is public, or no route allows the client.
+static inline const struct agent_route *network_route_of_client(const struct agent_config *c, struct addr_ref dip,
+                                                                const uint8_t *vip, const uint8_t *client)
+{
+	const struct agent_network *n = agent_config_network_of(c, dip);
+	if (!c->muxes_guard_private_vips || n == NULL || !agent_network_has(n, vip, addr_ref_is_ip6(dip)))
+		return NULL;
+	return agent_config_route_of_dip(c, dip, client);
+}
+
+// Would a packet from this VIP to this remote need such a route?
+static inline bool network_vip_needs_route(const struct agent *a, struct addr_ref vip, struct addr_ref dip,
+                                           const uint8_t *remote)
+{
+	const bool is_ip6 = addr_ref_is_ip6(dip);
+	return !addr_ref_equal(vip, dip) && agent_config_is_in_networks(a->config, agent_addr_bytes(a, &vip), is_ip6) &&
+	       !agent_config_is_in_networks(a->config, remote, is_ip6);
+}
+
+// network_allows_vip of a VM's packet that is to leave with this VIP.
 // A route hides the fabric's addresses in its prefix, and the walls do not take those for the infrastructure. So a VIP
 // may pass only a default route, and only towards other addresses.
 static HOT_PATH bool network_allows_destination(const struct agent *a, const struct packet *p, const uint8_t *vip)

@@ -17,8 +17,8 @@ struct addr_ref routes_find_router(const struct agent *a, uint16_t port, const u
 
 // ---- The sender ----
 
-// Another address of the blocks is unused or a private VIP, and no mux would take the tunnel. This host knows the
-// tenant's DIPs by their policies.
+// Another address of the blocks is unused or a private VIP, and an older mux would not take the tunnel. This host knows
+// the tenant's DIPs by their policies.
 static bool is_to_member(const struct agent *a, const struct packet *p)
 {
 	const uint8_t *dst = packet_dst(p);
@@ -29,7 +29,7 @@ static bool is_to_member(const struct agent *a, const struct packet *p)
 // A VM's own tunnel would look like one of ours, so it never travels without another header around it.
 static bool needs_tunnel_within_network(const struct agent *a, const struct packet *p)
 {
-	if (ip_protocol_is_tunnel(p->ip.protocol))
+	if (ip_protocol_is_tunnel(p->ip.protocol) || (packet_is_from_vip(p) && a->config->muxes_guard_private_vips))
 		return true;
 	const bool is_special = packet_is_from_vip(p) || packet_must_keep_ttl(p) || p->kind == PACKET_LATER_FRAGMENT;
 	return is_special && is_to_member(a, p);
@@ -40,9 +40,10 @@ const uint8_t *routes_find_next_hop(const struct agent *a, const struct packet *
 	if (agent_network_has(packet_network(a, p), packet_dst(p), p->ip.is_ip6))
 		return needs_tunnel_within_network(a, p) ? packet_dst(p) : NULL;
 	const struct agent_route *route = agent_config_route_of_dip(a->config, p->dip, packet_dst(p));
-	if (route == NULL || (route->is_default && !packet_is_from_vip(p) && packet_is_to_open_service(a, p)))
+	if (route == NULL)
 		return NULL;
-	return route->via;
+	const bool may_yield = route->is_wide || agent_config_is_resolver(a->config, packet_dst(p), p->ip.is_ip6);
+	return may_yield && !packet_is_from_vip(p) && packet_is_to_open_service(a, p) ? NULL : route->via;
 }
 
 // ---- The receiver ----

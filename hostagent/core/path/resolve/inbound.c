@@ -176,7 +176,8 @@ static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, str
 	if (has_bad_source(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
 	const uint16_t port = addr_ref_equal(d->dip, p->dip) ? p->port : agent_config_lookup_dip(a->config, d->dip);
-	if (!network_allows_client(a, p, port))
+	if (!network_allows_client(a, p, port) &&
+	    network_route_of_client(a->config, d->dip, packet_dst(p), packet_src(p)) == NULL)
 		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	packet_put_tuple(p, FLOW_INBOUND, &d->tuple);
 	d->tuple.dip = d->dip;

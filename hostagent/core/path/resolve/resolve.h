@@ -5,6 +5,7 @@
 #pragma once
 
 #include "hostagent/core/path/packet/decision.h"
+#include "hostagent/core/path/resolve/routed.h"
 
 void resolve_inbound(const struct agent *a, const struct packet *p, struct decision *d);
 void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d);
@@ -23,4 +24,6 @@ static HOT_PATH void resolve(const struct agent *a, const struct packet *p, stru
 		resolve_outbound(a, p, d);
 	else
 		resolve_inbound(a, p, d);
+	if (p->origin == FROM_VM && d->rewrite != REWRITE_NONE && a->config->had_routes)
+		routed_answer(a, p, d);
 }

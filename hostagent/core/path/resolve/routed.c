@@ -43,6 +43,27 @@ bool routed_forward(const struct agent *a, const struct packet *p, struct decisi
 	return routed_send(a, p, d) || decide_drop(d, DROP_NO_ROUTE);
 }
 
+void routed_answer(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	struct addr_ref vip;
+	if (d->rewrite == REWRITE_ADDRESS)
+		vip = d->vip;
+	else if (d->rewrite == REWRITE_FLOW || d->rewrite == REWRITE_ERROR)
+		vip = decision_opens(d) || d->flow == NULL ? d->tuple.vip : d->flow->vip;
+	else
+		return;
+	if (!network_vip_needs_route(a, vip, d->dip, packet_dst(p)))
+		return;
+	if (packet_fits(p, routes_mtu(a, p->ip.is_ip6)))
+		decide_route_of_client(a, d, vip, packet_dst(p));
+	else
+		resolve_oversized(a, p, d);
+	if (d->action != ACTION_ROUTE) {
+		d->flow_op = OP_NONE;
+		d->notes &= ~(uint32_t)NOTE_NEW_ID;
+	}
+}
+
 bool routed_deliver(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const bool has_walls = a->config->has_walls[p->port];

@@ -15,3 +15,6 @@ bool routed_deliver(const struct agent *a, const struct packet *p, struct decisi
 // The tunnel is too long to be forwarded to the host that its receiver has moved to, which carries `most` bytes of it.
 // `p` is the packet inside.
 void routed_refuse_moved(const struct agent *a, const struct packet *p, struct decision *d, uint32_t most);
+
+// Corrects the decision about a VM's packet that leaves from a private VIP for a client behind a route.
+void routed_answer(const struct agent *a, const struct packet *p, struct decision *d);

@@ -31,11 +31,11 @@ struct vm_macs {
 #define VM_MACS_DEAF 3
 
 // Writes an ARP probe or a neighbor solicitation, which a VM answers if it has the address. Returns its bytes.
-uint32_t vm_macs_write_probe(const struct ip_addr *addr, uint8_t *frame);
+uint32_t vm_macs_write_probe(const struct agent_config *c, uint16_t port, const struct ip_addr *addr, uint8_t *frame);
 
 // Writes this round's ARP request or neighbor solicitation for the DIP (ND_FRAME_BYTES_MAX), and returns its bytes; 0: none is due.
-uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_dip *dip, const struct mac *configured,
-                                uint8_t *frame);
+uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_config *c, const struct agent_dip *dip,
+                                const struct mac *configured, uint8_t *frame);
 
 // The round's questions are sent. The counters are those of the port: from the VM, and to it.
 void vm_macs_end_round(struct vm_macs *m, uint16_t port, uint32_t n_questions, uint64_t rx_packets,

@@ -2,6 +2,7 @@
 // families, and its addresses are written as those of IPv4 (members.h).
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/packet/dhcp/dhcp.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/path/explain/agent_explain.h"
@@ -658,6 +659,36 @@ START_TEST(dhcp_gives_the_private_address_and_the_subnets_mask_gateway_and_resol
 }
 END_TEST
 
+START_TEST(a_further_nic_gets_no_default_route_and_as_many_of_its_networks_routes_as_fit)
+{
+	uint8_t renewal[247] = { 1, 1, 6, [12] = 10, 0, 0, 5, [236] = 99, 130, 83, 99, 53, 1, 3, 55, 1, 121, 255 };
+	(void)begin(0);
+	struct change c = members_network("shop");
+	c.network->n_routes = GUEST_ROUTES_MAX;
+	c.network->routes = memory_array(GUEST_ROUTES_MAX, sizeof *c.network->routes);
+	for (uint32_t i = 0; i < GUEST_ROUTES_MAX; i++)
+		c.network->routes[i] = (struct network_route){ { { ip_addr_from_v4(be32_from(0xc0a80001 + i)), 32 }, true },
+			                                           test_addr("10.0.0.7") };
+	fixture_change(&f, c);
+	for (uint32_t port = WEB; port <= DB; port++) {
+		c = members_put_dip(port == WEB ? WEB_DIP : DB_DIP, (uint16_t)port);
+		(void)text_copy(c.dip.vm, sizeof c.dip.vm, "twin");
+		c.dip.rank = DB - port;
+		fixture_change(&f, c);
+	}
+	memcpy(renewal + 28, web_mac(), MAC_BYTES);
+	const struct test_tuple t = members_tuple(WEB, "10.0.0.5", DHCP_CLIENT_PORT, "169.254.0.1", DHCP_SERVER_PORT);
+	last = pass(WEB, test_udp(&t, renewal, sizeof renewal));
+	ck_assert(!answer_has("\x03\x04\x0a\0\0\x01", 6) && answer_has("\x18\x0a\0\x05\x0a\0\0\x01", 8));
+	for (uint8_t i = 1; i <= GUEST_ROUTES_MAX; i++) // the other subnet has taken the last one's place
+		ck_assert_int_eq(answer_has((uint8_t[]){ 32, 192, 168, 0, i, 10, 0, 0, 1 }, 9), i < GUEST_ROUTES_MAX);
+	fixture_change(&f, test_delete(OBJECT_VIP, FLOATING_IP));
+	last = pass(WEB, test_udp(&t, renewal, sizeof renewal));
+	ck_assert(answer_has("\x03\x04\x0a\0\0\x01", 6));
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_large_frame_between_members_passes_whole)
 {
 	for (int family = 0; begin(family); family++) {
@@ -731,5 +762,6 @@ SUITE_MAIN("agent members", a_subnet_may_have_the_addresses_of_any_block,
            each_subnet_has_a_gateway_and_probes_pass, a_shared_uplink_speaks_on_the_segment_for_members_alone,
            arp_and_neighbor_discovery_speak_private_addresses,
            dhcp_gives_the_private_address_and_the_subnets_mask_gateway_and_resolver,
+           a_further_nic_gets_no_default_route_and_as_many_of_its_networks_routes_as_fit,
            a_large_frame_between_members_passes_whole, a_capture_shows_the_addresses_that_the_vm_sees,
            explain_follows_a_packet_through_the_port)

@@ -82,7 +82,8 @@ END_TEST
 static bool is_asked(const char *dip)
 {
 	uint8_t frame[AGENT_FRAME_BYTES_MAX];
-	return vm_macs_write_question(&f.agent.vm_macs, &(struct agent_dip){ .dip = test_addr(dip) }, &vm1, frame) > 0;
+	return vm_macs_write_question(&f.agent.vm_macs, f.agent.config, &(struct agent_dip){ .dip = test_addr(dip) }, &vm1,
+	                              frame) > 0;
 }
 
 START_TEST(a_running_vm_changes_its_mac_and_changes_it_back)

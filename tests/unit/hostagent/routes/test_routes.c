@@ -394,6 +394,20 @@ START_TEST(a_route_may_hide_the_infrastructure_and_leaves_no_way_into_it)
 }
 END_TEST
 
+START_TEST(a_flow_ends_with_its_route_although_a_floating_ip_would_reach_the_same_address)
+{
+	static const struct site_route over_internet[] = { { "198.51.100.0", 24, VPN } };
+	for (int family = 0; begin(family); family++) {
+		site_set_rules(&s, DB, "out any to anywhere");
+		site_set_routes(&s, "shop", over_internet, 1);
+		ck_assert(reaches(DB, udp(of(DB), 4000, INTERNET, 53), VPN));
+		ck_assert_uint_eq(s.hosts[0].agent.flows.n_flows, 1);
+		site_set_routes(&s, "shop", NULL, 0);
+		ck_assert_uint_eq(s.hosts[0].agent.flows.n_flows, 0);
+	}
+}
+END_TEST
+
 START_TEST(a_floating_ip_on_the_interface_does_not_pass_a_route_into_the_infrastructure)
 {
 	static const struct site_route bank_routes[] = { { "192.0.2.0", 24, BANK_VPN }, { "0.0.0.0", 0, BANK_VPN } };
@@ -587,6 +601,7 @@ SUITE_MAIN("agent routes", a_route_carries_packets_both_ways_unchanged,
            members_tunnel_a_ttl_below_16_or_of_255_but_not_to_a_private_vip,
            a_default_route_is_for_members_without_a_way_out,
            a_translated_flow_wins_over_a_route_and_a_routed_connection_is_never_adopted,
+           a_flow_ends_with_its_route_although_a_floating_ip_would_reach_the_same_address,
            groups_see_the_inner_packet_at_both_ends,
            a_routed_address_is_in_no_group_although_a_dip_with_that_address_is,
            a_route_may_hide_the_infrastructure_and_leaves_no_way_into_it,
