@@ -54,6 +54,23 @@ static int read_sharers(struct api_call *call, const json_t *between, struct dip
 	return code;
 }
 
+// A claim needs a leader, and fewer than three managers have none after the loss of the wrong machine.
+static void warn_of_leader(struct api_call *call, json_t *result)
+{
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	struct error err = { 0 };
+	struct message reply;
+	if (client_request(call->client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err) != 0)
+		return;
+	if (reply.cluster.n_replicas == 1 || reply.cluster.n_replicas == 2)
+		json_object_set_new(
+			result, "warnings",
+			json_pack("[s]", "a failover needs the managers' leader, and with fewer than three managers, the loss of "
+		                     "one server can leave the site without one. The address then stays at its old VM. "
+		                     "Join a third manager"));
+	message_fini(&reply);
+}
+
 static int try_share(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct ip_addr address = json_get_addr(args, "dip");
@@ -66,6 +83,8 @@ static int try_share(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &address) == NULL;
 	*ret_result = submission_result(&s, "shared", json_pack("{s:o}", "dip", json_from_addr(&address)));
+	if (put.dip.sharing.n_sharers > 1)
+		warn_of_leader(call, *ret_result);
 	return 0;
 }
 

@@ -35,6 +35,7 @@ static const struct shape shapes[] = {
 	{ "AuditRecord",
 	  "{time: time, who: string, from: string (The address that connected to the manager.), manager: integer, "
 	  "entry?: integer (Of the Raft log.), item?: integer, version?: integer, what: string, object: string, "
+	  "member?: string (The private address that the object had at the time.), "
 	  "before?: any, after?: any, text?: string, "
 	  "caller?: {id?: string, name?: string, person?: string, gateway: string, address?: address} "
 	  "(Of a request through a gateway: the token, and the client's address as the gateway reports it.)}",

@@ -217,7 +217,12 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 {
 	const char *key;
 	json_t *member;
+	if (json_given(object, "vm_until") != NULL) // the lease of a former VM names its own subject
+		return json_incref(object);
 	json_t *copy = json_object();
+	const bool is_audit_record = json_given(object, "who") != NULL && json_given(object, "manager") != NULL;
+	if (is_audit_record)
+		network_cache_hide_after(c, json_get_number(object, "version"));
 	json_object_foreach(object, key, member)
 	{
 		const bool is_dip = strcmp(key, "dip") == 0 && json_is_string(member);
@@ -229,6 +234,8 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 		if (is_dip)
 			put_private_address(c, object, copy);
 	}
+	if (is_audit_record)
+		network_cache_hide_after(c, UINT64_MAX);
 	return copy;
 }
 

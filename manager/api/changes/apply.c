@@ -10,6 +10,7 @@
 #include "manager/api/plan/blocked_endpoints.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/dry_run.h"
+#include "manager/api/plan/network_warnings.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
 #include "manager/client/network_cache.h"
@@ -91,8 +92,9 @@ static void add_change(const struct apply *a, const struct store *before, const 
 	if (c->is_delete)
 		return;
 	const struct config_set *set = a->request->set;
-	plan_add_warnings(a->pool_warnings, name,
-	                  network_json_warnings(set->has_settings ? &set->settings : &before->settings, c->network));
+	plan_add_warnings(
+		a->pool_warnings, name,
+		network_warnings_make(a->call->client, set->has_settings ? &set->settings : &before->settings, c->network));
 }
 
 // The comparison came after the step, so it has counted the step's networks as unchanged.

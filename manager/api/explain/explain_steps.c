@@ -555,6 +555,8 @@ static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
 	say_sender(steps, t, t->hops);
 	if (t->n_hops > 0 && !ip_addr_is_unspecified(&first->next_hop)) {
 		say_routed(steps, t, &first->next_hop);
+		if (explain_trace_is_tunnelled_to_vip(t))
+			say_way_to_vip(steps, t, 1);
 		return;
 	}
 	if (t->n_hops == 0 || !say_first_host(steps, t, t->hops))

@@ -144,8 +144,21 @@ static void follow_in_network(struct client *c, struct explain_trace *t)
 		error_set(&t->err, ERR_NOT_FOUND, "no running VM has %s, so packets to it are lost", text);
 }
 
+bool explain_trace_is_tunnelled_to_vip(const struct explain_trace *t)
+{
+	return t->vip != NULL && ip_addr_equal(&t->vip->vip, &t->hops[0].answer.next_hop);
+}
+
 static void follow_route(struct client *c, struct explain_trace *t)
 {
+	if (explain_trace_is_tunnelled_to_vip(t)) {
+		struct explain_query query = t->query;
+		query.src = ip_addr_is_unspecified(&query.source) ? query.src : query.source;
+		query.inner = t->hops[0].answer.outer;
+		if (ask_mux(c, t, &query) == 0)
+			follow_tunnel(c, t, &t->at_mux);
+		return;
+	}
 	const struct network *network = network_cache_match(c, &t->query.src);
 	for (uint32_t i = 0; network != NULL && t->network == NULL && i < network->n_routes; i++) {
 		const struct optional_prefix *route = &network->routes[i].destination;

@@ -48,3 +48,6 @@ const struct explain_answer *explain_trace_end(const struct explain_trace *t);
 
 struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t);
 bool explain_trace_is_withdrawn(const struct explain_trace *t);
+
+// Does the first host send the packet through a tunnel to a private VIP, as it does for a client behind a route?
+bool explain_trace_is_tunnelled_to_vip(const struct explain_trace *t);

@@ -11,6 +11,7 @@
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/edit.h"
+#include "manager/api/plan/network_warnings.h"
 #include "manager/documents/config_fetch.h"
 #include "manager/documents/network_json.h"
 
@@ -203,7 +204,7 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 	*ret_result = submission_result(&s, n != NULL ? "applied" : "deleted",
 	                                json_pack("{s:s, s:s, s:o}", "network", json_get_text(args, "network"), "tenant",
 	                                          json_get_text(args, "tenant"), "warnings",
-	                                          network_json_warnings(&call->state.settings, n)));
+	                                          network_warnings_make(call->client, &call->state.settings, n)));
 	json_t *plan = NULL;
 	s.changes.n = !s.is_unchanged;
 	if (s.terms.is_dry_run && dry_run_plan(call, &s, s.is_unchanged, true, &plan) == 0)

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "manager/api/plan/blocked_endpoints.h"
+#include "manager/api/plan/network_warnings.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
 #include "manager/documents/config_fetch.h"
@@ -31,6 +32,17 @@ static bool take_vip(json_t *vip, json_t *list, void *user)
 	return all->printer->print(all->printer, vip);
 }
 
+// Some warnings about a network depend on objects that are no part of the plan.
+static void warn_of_networks(struct client *c, const struct store *after, const json_t *items)
+{
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		json_t *item = json_array_get(items, i);
+		const struct ip_addr id = network_id(json_get_text(item, "tenant"), json_get_text(item, "network"));
+		json_object_set_new(item, "warnings",
+		                    network_warnings_make(c, &after->settings, store_lookup_network(after, &id)));
+	}
+}
+
 static json_t *make_plan(struct api_call *call, const struct store *after, const struct submission *s,
                          uint32_t n_unchanged)
 {
@@ -44,6 +56,7 @@ static json_t *make_plan(struct api_call *call, const struct store *after, const
 		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : NULL, take_vip, &vips);
 	node_list_fini(&hosts);
 	json_decref(vips.unannounced);
+	warn_of_networks(call->client, after, json_object_get(plan, "networks"));
 	if (vips.has_printed)
 		json_object_set_new(plan, "vips", json_stringn("", 1));
 	json_object_set_new(plan, "schema", schema_step_make(&s->schema));

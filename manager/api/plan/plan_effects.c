@@ -6,9 +6,11 @@
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "manager/api/facts/dip_health.h"
+#include "manager/api/plan/network_warnings.h"
 #include "manager/api/plan/owner_warning.h"
 #include "manager/api/plan/plan_parts.h"
 #include "manager/core/state/generations.h"
+#include "manager/documents/vip_network.h"
 
 // ---- flows ----
 
@@ -283,6 +285,8 @@ json_t *plan_make_warnings(const struct plan_sides *sides)
 	warn_of_history(sides, list);
 	warn_of_snat(sides, list);
 	warn_of_vm(sides, list);
+	if (sides->new != NULL)
+		network_warn_of_bypass(vip_network_lookup(sides->after, sides->new), sides->new, list);
 	if (sides->new != NULL && !vip_name_is_safe_in_urls(sides->new->name))
 		warn(list, "name: behind a proxy, its URL could lead to another object; " VIP_NAME_URL_RULE);
 	if (sides->old != NULL && sides->new != NULL && sides->old->pool[0] != '\0' && sides->new->pool[0] == '\0')

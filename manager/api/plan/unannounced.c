@@ -218,6 +218,7 @@ int unannounced_complete_settings(struct client *c, const struct cluster_setting
 	if (omitted.announce) {
 		after->announces_on_segment = true;
 		after->link_local = omitted.link_local ? before->link_local : after->link_local;
+		after->translates_open = omitted.snat_to_open ? before->translates_open : after->translates_open;
 	}
 	if (omitted.announce || n_known == 0)
 		return 0;

@@ -2,6 +2,7 @@
 #include "common/model/schema.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/dry_run.h"
+#include "manager/api/plan/network_warnings.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
 #include "manager/api/settings/settings.h"
@@ -93,6 +94,8 @@ static json_t *make_result(struct api_call *call, struct request *r)
 	json_t *result = submission_result(s, r->what, json_object());
 	json_object_set_new(result, "changes", settings_edit_diff(&call->state.settings, &r->change.settings));
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
+	network_warn_of_segment(call->client, &call->state.settings, &r->change.settings,
+	                        json_object_get(result, "warnings"));
 	return result;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/io/clock.h"
 #include "common/io/utc.h"
+#include "common/model/objects/feature.h"
 #include "manager/api/base/page.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/facts/vm_address.h"
@@ -99,7 +100,7 @@ static int get_leases(struct api_call *call, const struct lease_filter *f)
 	return 0;
 }
 
-static int get_holders(struct api_call *call)
+static int get_holders(struct api_call *call, bool with_former)
 {
 	struct addr_list dips = { 0 };
 	int code = 0;
@@ -110,6 +111,9 @@ static int get_holders(struct api_call *call)
 	if (code == 0 && dips.n > 0)
 		code = api_query_more(
 			call, (struct query){ .kind = OBJECT_DIP, .by = QUERY_KEY, .n_addrs = dips.n, .addrs = dips.items });
+	if (code == 0 && dips.n > 0 && with_former && feature_is_enabled(FEATURE_FORMER_OWNERS, call->state.schema))
+		code = api_query_more(
+			call, (struct query){ .kind = OBJECT_FORMER_DIP, .by = QUERY_DIP, .n_addrs = dips.n, .addrs = dips.items });
 	addr_list_fini(&dips);
 	return code;
 }
@@ -171,7 +175,7 @@ int snat_leases_list(struct api_call *call, json_t *args, json_t **ret_result)
 	}
 	if (limit != 0 && list->n > limit)
 		list->n = limit;
-	if (get_holders(call) == 0)
+	if (get_holders(call, false) == 0)
 		*ret_result = page_make(make_leases(call), next);
 	return call->err.code;
 }
@@ -181,6 +185,41 @@ static int compare_granted(const void *a, const void *b)
 	const struct lease *x = a;
 	const struct lease *y = b;
 	return x->granted_ms < y->granted_ms ? -1 : x->granted_ms > y->granted_ms;
+}
+
+// The VM that had the lease's DIP at that time, or at the lease's end for 0. NULL: it has the DIP still.
+static const struct former_dip *find_former_holder(const struct store *state, const struct lease *lease, uint64_t at_ms)
+{
+	const uint64_t until_ms = at_ms != 0 ? at_ms + 1 : lease->ended_ms;
+	for (uint32_t i = 0; until_ms != 0 && i < state->former_dips.n; i++) {
+		const struct former_dip *f = store_at(&state->former_dips, i);
+		if (ip_addr_equal(&f->dip, &lease->dip) && f->until_ms >= until_ms)
+			return f;
+	}
+	return NULL;
+}
+
+static void put_former_holder(json_t *lease, const struct former_dip *f)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	json_object_update_new(lease, json_pack("{s:s, s:s?, s:o}", "host", f->host, "vm", f->vm[0] != '\0' ? f->vm : NULL,
+	                                        "vm_until", json_from_time(f->until_ms)));
+	if (f->network[0] == '\0')
+		return;
+	ip_addr_format(&f->address, text);
+	json_object_update_new(lease, json_pack("{s:s, s:s, s:o}", "address", text, "network", f->network, "reference",
+	                                        json_sprintf("%s%%%s@%s", text, f->network, f->tenant)));
+}
+
+static json_t *make_past_leases(const struct api_call *call, uint64_t at_ms)
+{
+	json_t *leases = make_leases(call);
+	for (uint32_t i = 0; i < call->leases.leases.n; i++) {
+		const struct former_dip *f = find_former_holder(&call->state, &call->leases.leases.items[i], at_ms);
+		if (f != NULL)
+			put_former_holder(json_array_get(leases, i), f);
+	}
+	return leases;
 }
 
 int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
@@ -197,14 +236,14 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 	if (f.host != NULL && !f.is_history)
 		return refuse_outside(call, f.host);
 	if (get_leases(call, &f) != 0 || (f.host != NULL && add_blocks(call, &f, &(struct ip_addr){ 0 }, 0) != 0) ||
-	    get_holders(call) != 0)
+	    get_holders(call, true) != 0)
 		return call->err.code;
 	if (reply->leases.n > 0)
 		qsort(reply->leases.items, reply->leases.n, sizeof *reply->leases.items, compare_granted);
-	*ret_result =
-		json_pack("{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", json_from_addr(&f.which.vip), "port", f.which.port, "at",
-	              json_from_time(f.which.at_ms), "log_since", json_from_time(reply->log_since_ms), "before_log",
-	              !f.is_history && f.which.at_ms < reply->log_since_ms, "leases", make_leases(call));
+	*ret_result = json_pack("{s:o, s:i, s:o, s:o, s:b, s:o}", "vip", json_from_addr(&f.which.vip), "port", f.which.port,
+	                        "at", json_from_time(f.which.at_ms), "log_since", json_from_time(reply->log_since_ms),
+	                        "before_log", !f.is_history && f.which.at_ms < reply->log_since_ms, "leases",
+	                        make_past_leases(call, f.which.at_ms));
 	return 0;
 }
 
@@ -222,7 +261,7 @@ int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 		return refuse_outside(call, f.host);
 	// The unspecified address would find all leases.
 	if (!ip_addr_is_unspecified(has_dip ? &f.which.dip : &f.which.vip) &&
-	    (get_leases(call, &f) != 0 || get_holders(call) != 0))
+	    (get_leases(call, &f) != 0 || get_holders(call, false) != 0))
 		return call->err.code;
 	if (call->leases.leases.n == 0 && has_dip)
 		return error_set(&call->err, ERR_NOT_FOUND, "snat: %s holds no lease", json_get_text(args, "dip"));

@@ -65,7 +65,8 @@ static const struct shape shapes[] = {
 	  "An agent's figures. They cover all the DIP's VIPs without as_is, or one with it." },
 	{ "SnatLease",
 	  "{vip: address, first_port: integer, last_port: integer, ...VipMember, since: time|null, until: time|null, "
-	  "epoch: integer, ranges?: integer}",
+	  "epoch: integer, ranges?: integer, vm_until?: time (when the VM lost the DIP; the other fields describe that "
+	  "VM)}",
 	  "A range of ports that a DIP holds or held." },
 	{ "SnatHolders",
 	  "{vip: address, port: integer, at: time|null, log_since: time|null, before_log: boolean, leases: [SnatLease]}",

@@ -147,6 +147,8 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		code = judge_announcing(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = judge_vips(facts, &f);
+	if (code == 0 && facts->networks != NULL)
+		code = evaluate_networks(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = judge_clocks(facts, &f);
 	if (code != 0) {

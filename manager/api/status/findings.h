@@ -27,6 +27,8 @@ struct status_facts {
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct event_list *events; // fetched only while a mux is down; may be NULL
 	struct traffic_findings failing; // borrowed. With a census, it and the state have only examples
+	const struct store *networks; // those in trouble, with the VMs that they depend on; may be NULL
+	uint32_t silent_resolvers; // as in struct query_page, by the settings of that store
 	const struct certificate *own; // of the person who asks; NULL: not looked at
 	bool is_partial; // a tenant or a placer sees only its part of the traffic, and no settings
 	uint64_t now_ms; // since 1970

@@ -139,6 +139,20 @@ static int add_muxes(struct api_call *call)
 	return code;
 }
 
+// An older leader refuses the query, and then the networks stay without findings.
+static void get_networks(struct gathering *g, struct api_call *call, enum gather_extent extent)
+{
+	enum { N_EXAMPLES = 10 };
+	struct error err = { 0 };
+	const struct query query = { .kind = OBJECT_NETWORK,
+		                         .by = QUERY_TROUBLE,
+		                         .limit = extent == GATHER_WORST ? N_EXAMPLES : 0 };
+	if (!client_has_networks(call->client) || client_query(call->client, query, &g->networks, &err) != 0)
+		return;
+	g->facts.networks = &g->networks;
+	g->facts.silent_resolvers = client_last_page(call->client)->silent_resolvers;
+}
+
 static int ask_leader(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	struct status_facts *facts = &g->facts;
@@ -163,6 +177,7 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	facts->nodes = &call->nodes;
 	facts->failing = call->failing;
 	get_events(g, call);
+	get_networks(g, call, extent);
 	return 0;
 }
 
@@ -212,5 +227,6 @@ void gathering_fini(struct gathering *g)
 {
 	findings_fini(&g->findings);
 	event_list_fini(&g->events);
+	store_fini(&g->networks);
 	memory_free(g->managers);
 }

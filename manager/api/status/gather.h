@@ -15,6 +15,7 @@ struct gathering {
 	struct findings findings;
 	struct cluster_view *managers;
 	struct event_list events;
+	struct store networks;
 };
 
 // A leader that is missing or does not answer is a finding, not an error. Call gathering_fini after a failure, too.
