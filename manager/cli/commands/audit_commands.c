@@ -71,6 +71,9 @@ static void add_row(struct table *t, json_t *record)
 {
 	char detail[DETAIL_BYTES];
 	json_object_set_new(record, "detail", json_string_nocheck(format_detail(record, detail)));
+	if (json_given(record, "member") != NULL)
+		json_object_set_new(record, "detail",
+		                    json_sprintf("%s %s", json_get_text(record, "member"), json_get_text(record, "detail")));
 	const json_t *caller = json_object_get(record, "caller");
 	const char *holder = json_object_get(caller, "person") != NULL ? "person" : "name";
 	if (json_object_get(caller, "id") != NULL)

@@ -171,6 +171,11 @@ static void print_holders(const json_t *result)
 	for (size_t i = 0; i < json_array_size(leases); i++) {
 		json_t *lease = json_array_get(leases, i);
 		json_object_set_new(lease, "ports", json_string(format_ports(read_lease(lease), ports)));
+		if (json_given(lease, "reference") != NULL)
+			json_object_set(lease, "dip", json_object_get(lease, "reference"));
+		if (json_given(lease, "vm_until") != NULL && json_given(lease, "vm") != NULL)
+			cli_complain("%s belonged to VM %s until %s", json_get_text(lease, "dip"), json_get_text(lease, "vm"),
+			             json_get_text(lease, "vm_until"));
 	}
 	if (json_array_size(leases) > 0)
 		table_print_rows("VIP PORTS DIP HOST SINCE UNTIL <EPOCH", json_incref(leases));

@@ -9,6 +9,7 @@
 #include "manager/api/plan/body.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/changes/change_report.h"
+#include "manager/cli/vips/lookup.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
 #include "manager/cli/shell/network_names.h"
@@ -17,10 +18,6 @@
 #include "manager/client/network_cache.h"
 #include "manager/documents/vip_json.h"
 #include "manager/documents/vip_network.h"
-
-#define HOW_TO_ADD                                                                                                \
-	"see `anantactl dip list`, and add a server with `anantactl join`. If it cannot run the agent, relay to it: " \
-	"/usr/share/doc/anantactl/guides/relays.md"
 
 // ---- completing the document ----
 
@@ -55,49 +52,11 @@ static int fetch(struct cli *cli, const char *name, const struct vip_line *line,
 	}
 	if (code == 0 && by_addr.n_addrs > 0)
 		code = client_query_more(cli->client, by_addr, &cli->state, err);
-	return code != 0 ? code : client_query_more(cli->client, query_all(OBJECT_POOL, 0), &cli->state, err);
-}
-
-static int choose_pool(const struct store *state, const char *name, const struct pool **ret_pool, struct error *err)
-{
-	*ret_pool = store_lookup_pool(state, name != NULL ? name : POOL_DEFAULT);
-	if (name == NULL && state->pools.n == 1)
-		*ret_pool = store_at(&state->pools, 0);
-	if (*ret_pool != NULL)
-		return 0;
-	if (name != NULL)
-		return error_set(err, ERR_NOT_FOUND, "--pool: there is no pool \"%.63s\"; see `anantactl pool list`", name);
-	if (state->pools.n > 0)
-		return error_set(err, ERR_NOT_FOUND,
-		                 "none of the %u pools is called \"default\"; choose one of `anantactl pool list` with --pool",
-		                 state->pools.n);
-	return error_set(err, ERR_NOT_FOUND,
-	                 "there is no pool to take an address from; give an unused address with --address, or run "
-	                 "`anantactl pool create default FIRST-LAST`");
-}
-
-// Where the servers are looked for.
-struct search {
-	const struct store *state;
-	const struct network *network; // NULL: anywhere
-};
-
-// Counts the DIPs of a family that bear the name. A server's own DIP bears that of its host.
-static uint32_t find_named(struct search in, const char *name, bool is_v4, struct ip_addr *ret_addr)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < in.state->dips.n; i++) {
-		const struct dip_info *dip = store_dip(in.state, i);
-		if (in.network != NULL && network_find_block(in.network, &dip->dip) < 0)
-			continue;
-		if (strcmp(dip->vm, name) == 0 && ip_addr_is_v4(&dip->dip) == is_v4 && n++ == 0)
-			*ret_addr = dip->dip;
-	}
-	return n;
+	return code != 0 ? code : lookup_fetch_pools(cli, err);
 }
 
 // Any address on the command line decides. Otherwise IPv4 is preferred.
-static bool wants_v4(struct search in, const struct vip_line *line, const struct pool *pool)
+static bool wants_v4(struct backend_scope in, const struct vip_line *line, const struct pool *pool)
 {
 	struct ip_addr addr;
 	bool has_ip6_only = false;
@@ -106,33 +65,12 @@ static bool wants_v4(struct search in, const struct vip_line *line, const struct
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		if (s->name[0] == '\0')
 			return ip_addr_is_v4(&s->addr);
-		has_ip6_only |= find_named(in, s->name, true, &addr) == 0 && find_named(in, s->name, false, &addr) > 0;
+		has_ip6_only |=
+			lookup_count_named(in, s->name, true, &addr) == 0 && lookup_count_named(in, s->name, false, &addr) > 0;
 	}
 	if (pool == NULL)
 		return !has_ip6_only;
 	return pool->usage[0].n_addrs > 0 && !(has_ip6_only && pool->usage[1].n_addrs > 0);
-}
-
-static int resolve_server(struct search in, struct line_server *s, bool is_v4, struct error *err)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	if (s->name[0] == '\0' && store_lookup_address(in.state, &s->addr) == NULL)
-		return error_set(err, ERR_NOT_FOUND, "no backend has the address %s; " HOW_TO_ADD,
-		                 ip_addr_format(&s->addr, text));
-	const uint32_t n = s->name[0] != '\0' ? find_named(in, s->name, is_v4, &s->addr) : 1;
-	if (n == 1)
-		return 0;
-	if (n > 1)
-		return error_set(err, ERR_CONFLICT, "%u DIPs have the name \"%s\"; give the address instead, such as %s", n,
-		                 s->name, ip_addr_format(&s->addr, text));
-	if (find_named(in, s->name, !is_v4, &s->addr) > 0)
-		return error_set(err, ERR_NOT_FOUND, "\"%s\" has no IPv%d address; a VIP and its servers need the same family",
-		                 s->name, is_v4 ? 4 : 6);
-	if (in.network != NULL)
-		return error_set(err, ERR_NOT_FOUND,
-		                 "no running VM of network %s is called \"%s\"; see `anantactl network show %s`",
-		                 in.network->name, s->name, in.network->name);
-	return error_set(err, ERR_NOT_FOUND, "no running backend is called \"%s\"; " HOW_TO_ADD, s->name);
 }
 
 // `--port 80,443 --to a:8080,a:8443` is a natural guess at mapping two ports.
@@ -190,17 +128,17 @@ static int name_network(const struct cli *cli, struct vip_line *line, struct err
 
 static int complete(struct cli *cli, const struct network *network, struct vip_line *line, struct error *err)
 {
-	const struct search in = { &cli->state, network };
+	const struct backend_scope in = { &cli->state, .network = network };
 	const struct pool *pool = NULL;
 	const char *tenant = options_get(cli->options, OPTION_TENANT);
 	if (!options_has(cli->options, OPTION_ADDRESS | OPTION_PRIVATE) &&
-	    choose_pool(&cli->state, options_get(cli->options, OPTION_POOL), &pool, err) != 0)
+	    lookup_pool(&cli->state, options_get(cli->options, OPTION_POOL), &pool, err) != 0)
 		return err->code;
 	if (pool != NULL)
 		json_object_set_new(line->document, "pool", json_string(pool->name));
 	const bool is_v4 = wants_v4(in, line, pool);
 	for (uint32_t i = 0; i < line->n_servers; i++)
-		if (resolve_server(in, &line->servers[i], is_v4, err) != 0)
+		if (lookup_backend(in, line->servers[i].name, &line->servers[i].addr, is_v4, err) != 0)
 			return error_prefix(err, "--to: ");
 	if (tenant == NULL && choose_tenant(cli, line, &tenant, err) != 0)
 		return err->code;

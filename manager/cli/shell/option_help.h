@@ -23,6 +23,8 @@ static const struct option_help option_usages[] = {
 	{ OPTION_ADDRESS, "vm ", "--address ADDRESS" },
 	{ OPTION_ADDRESS, "host attach", "--address ADDRESS" },
 	{ OPTION_DNS, "network", "--dns ADDRESS,..." },
+	{ OPTION_DNS, "resolver", "--dns ADDRESS,..." },
+	{ OPTION_ADDRESS, "resolver", "--address ADDRESS,..." },
 	{ 0 },
 };
 
@@ -32,6 +34,9 @@ static const struct option_help option_helps[] = {
 	{ OPTION_FILE, "report", "a program's configuration, instead of those in /etc/ananta. May be repeated" },
 	{ OPTION_SUBNET, "", "the network's subnets: /16 to /29 in IPv4, and /64 in IPv6" },
 	{ OPTION_DNS, "network", "the resolvers that DHCP names, at most two of each family" },
+	{ OPTION_DNS, "resolver", "the resolvers for all other names (default: those of /etc/resolv.conf)" },
+	{ OPTION_ADDRESS, "resolver disable", "only stop announcing these addresses, such as those of a lost machine" },
+	{ OPTION_ADDRESS, "resolver", "the addresses of this machine at which it answers" },
 	{ OPTION_TENANT, "network create", "the network's tenant (default: that of the certificate, else \"default\")" },
 	{ OPTION_TENANT, "network list", "only this tenant's networks" },
 	{ OPTION_TENANT, "network", "the network's tenant, if several have a network of this name" },

@@ -115,6 +115,17 @@ static void warn_of_lifting(uint32_t index)
 	             name_at(index, name));
 }
 
+// "web1,$UNSET" has always passed for "web1", so it only gets a warning.
+static void warn_of_empty_item(const struct command *c, const struct option_value *v)
+{
+	if (v->index >= OPTION_BITS || is_empty(v->text) || !option_values_is_list(c, OPTION_BIT(v->index)))
+		return;
+	const char *usage = help_option_usage(c, OPTION_BIT(v->index));
+	if (v->text[0] == ',' || v->text[strlen(v->text) - 1] == ',' || strstr(v->text, ",,") != NULL)
+		cli_complain("warning: %.*s has an empty item, which is ignored; is a variable unset?",
+		             (int)strcspn(usage, " "), usage);
+}
+
 enum status option_values_check_empty(const struct command *c, int n_words, const struct options *o, bool only_reads,
                                       bool may_lift)
 {
@@ -126,6 +137,7 @@ enum status option_values_check_empty(const struct command *c, int n_words, cons
 	enum status status = STATUS_DONE;
 	for (uint32_t i = 0; status == STATUS_DONE && i < o->n_occurrences; i++) {
 		const struct option_value *v = &o->occurrences[i];
+		warn_of_empty_item(c, v);
 		if (!is_empty(v->text))
 			continue;
 		if (v->index >= OPTION_BITS)

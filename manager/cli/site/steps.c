@@ -11,6 +11,7 @@
 #include "manager/cli/site/configs.h"
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/origin.h"
+#include "manager/cli/site/resolver_unit.h"
 #include "manager/cli/site/restore.h"
 #include "manager/cli/site/services.h"
 #include "manager/cli/site/system.h"
@@ -127,8 +128,9 @@ static int start(struct site_run *run, enum join_role role, struct error *err)
 // All other protections are on in any new cluster.
 static int make_settings(struct site_run *run, struct error *err)
 {
-	const int code =
-		site_cluster_run(WORDS("settings", "set", "walls.link_local=closed", "vips.announce=segment"), err);
+	const int code = site_cluster_run(
+		WORDS("settings", "set", "walls.link_local=closed", "vips.announce=segment", "networks.snat_to_open=true"),
+		err);
 	return code != 0 ? code : save(run, SITE_MEMBER, err);
 }
 
@@ -265,6 +267,8 @@ static int enrol(struct site_run *run, unsigned roles, struct error *err)
 
 static int leave(struct site_run *run, enum join_role role, struct error *err)
 {
+	if (system_is_used(RESOLVER_UNIT_FILE)) // if this fails, `status` reports the resolver, and says how to unlist it
+		(void)!site_cluster_run(WORDS("resolver", "disable"), &(struct error){ 0 });
 	if (role == JOIN_MANAGER)
 		return membership_leave(role, err);
 	const int code = role == JOIN_GATEWAY ? membership_unlist_gateway(run->site.name, &run->warning)
@@ -332,7 +336,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_LEAVE: return leave(run, role, err);
 	case STEP_KEEP_DATA: return keep_data(run, err);
 	case STEP_KEEP_AUTHORITY: return keep(run, WORDS(SITE_AUTHORITY_DIR), err);
-	case STEP_REMOVE: return remove_files(run, err);
+	case STEP_REMOVE: return resolver_unit_remove(err) != 0 ? err->code : remove_files(run, err);
 	case STEP_GO_ALONE: return go_alone(run, err);
 	case STEP_RESTART: return system_run(WORDS("systemctl", "restart", site_roles[role].program), err);
 	}

@@ -7,6 +7,8 @@
 #include "manager/cli/changes/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/vips/vip_commands.h"
+#include "manager/cli/vips/lookup.h"
+#include "manager/cli/shell/network_names.h"
 #include "manager/cli/vips/vip_reading.h"
 #include "manager/documents/vip_json.h"
 
@@ -79,34 +81,86 @@ static enum status delete_vip(struct cli *cli, const char *operand)
 	return args != NULL ? cli_change(cli, "vip.delete", args, "vip") : STATUS_USAGE;
 }
 
+// A name that finds no backend is STATUS_USAGE, as any word that is not an address has always been.
+static enum status read_backend(struct cli *cli, const char *vip, const char *word, struct ip_addr *ret_dip)
+{
+	struct ip_prefix prefix;
+	struct error err = { 0 };
+	if (!text_is_name(word) || word[strspn(word, "0123456789.")] == '\0')
+		return cli_parse_addr("DIP", word, ret_dip);
+	if (!vip_editing_parse_prefix(vip, &prefix) && cli_parse_addr("VIP", vip, &prefix.addr) != STATUS_DONE)
+		return STATUS_USAGE;
+	const enum status status = cli_connect(cli);
+	if (status != STATUS_DONE || lookup_backend_of_vip(cli, &prefix.addr, word, ret_dip, &err) == 0)
+		return status;
+	error_prefix(&err, "DIP: ");
+	const enum status failure = cli_report(&err);
+	return failure == STATUS_REFUSED ? STATUS_USAGE : failure;
+}
+
+// A new VIP belongs to the tenant of its VM, or else to the caller's.
+static enum status give_new_vip(struct cli *cli, const struct ip_addr *dip, json_t *args)
+{
+	struct error err = { 0 };
+	if (client_query(cli->client, query_addr(OBJECT_DIP, QUERY_KEY, dip, WITH_POLICY), &cli->state, &err) != 0)
+		return cli_report(&err);
+	const char *tenant = store_owner(&cli->state, dip);
+	if (store_lookup_address(&cli->state, dip) == NULL) {
+		cli_complain("vip give: %s is not configured yet; name its tenant with --tenant", json_get_text(args, "vip"));
+		return STATUS_USAGE;
+	}
+	if (tenant[0] == '\0' && cli_default_tenant(cli, &tenant, &err) != 0)
+		return cli_report(&err);
+	json_object_set_new(args, "tenant", json_string(tenant));
+	return cli_change(cli, "vip.give", json_incref(args), "vip");
+}
+
 static enum status give_vip(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
 	struct ip_addr dip;
 	struct api_call call;
 	json_t *result = NULL;
-	json_t *args = cli_parse_addr("DIP", o->operands[3], &dip) == STATUS_DONE ? read_vip(operand, true) : NULL;
+	enum status status = read_backend(cli, operand, o->operands[3], &dip);
+	if (status != STATUS_DONE)
+		return status;
+	json_t *args = read_vip(operand, true);
 	if (args == NULL)
 		return STATUS_USAGE;
 	json_object_update_new(args,
 	                       json_pack("{s:o, s:o, s:b, s:b}", "dip", json_from_addr(&dip), "tenant",
 	                                 cli_word(options_get(o, OPTION_TENANT)), "as_is",
 	                                 (int)options_has(o, OPTION_AS_IS), "direct", (int)options_has(o, OPTION_DIRECT)));
-	const enum status status = try_change(cli, "vip.give", args, &call, &result);
-	if (status != STATUS_DONE)
-		return status;
-	if (call.err.code == ERR_INVALID && strcmp(call.err.field, "tenant") == 0 && !options_has(o, OPTION_TENANT))
-		api_refuse(&call, "vip give: %s is not configured yet; name its tenant with --tenant", operand);
-	return result != NULL ? change_report(cli, "vip", result) : cli_report(&call.err);
+	status = try_change(cli, "vip.give", json_copy(args), &call, &result);
+	if (status == STATUS_DONE && call.err.code == ERR_INVALID && strcmp(call.err.field, "tenant") == 0 &&
+	    !options_has(o, OPTION_TENANT))
+		status = give_new_vip(cli, &dip, args);
+	else if (status == STATUS_DONE)
+		status = result != NULL ? change_report(cli, "vip", result) : cli_report(&call.err);
+	json_decref(args);
+	return status;
 }
 
 static enum status reserve_vip(struct cli *cli, const char *name)
 {
 	const struct options *o = cli->options;
 	const char *address = options_get(o, OPTION_ADDRESS);
-	json_t *document =
-		json_pack("{s:o, s:o, s:b, s:o}", "name", cli_word(name), "tenant", cli_word(options_get(o, OPTION_TENANT)),
-	              "reserved", true, "pool", cli_word(options_get(o, OPTION_POOL)));
+	const char *tenant = options_get(o, OPTION_TENANT);
+	const char *pool = options_get(o, OPTION_POOL);
+	const struct pool *only;
+	struct error err = { 0 };
+	const bool needs_pool = address == NULL && pool == NULL;
+	const enum status status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	if (tenant == NULL && cli_default_tenant(cli, &tenant, &err) != 0)
+		return cli_report(&err);
+	if (needs_pool && lookup_fetch_pools(cli, &err) != 0)
+		return cli_report(&err);
+	if (needs_pool && lookup_pool(&cli->state, NULL, &only, NULL) == 0)
+		pool = only->name;
+	json_t *document = json_pack("{s:o, s:o, s:b, s:o}", "name", cli_word(name), "tenant", cli_word(tenant), "reserved",
+	                             true, "pool", cli_word(pool));
 	json_object_set_new(document, address != NULL ? "vip" : "family", cli_word(address != NULL ? address : "ipv4"));
 	return cli_change(cli, "vip.create", json_pack("{s:o}", "document", document), "vip");
 }
@@ -135,10 +189,14 @@ static enum status change_backend(struct cli *cli, const char *operand, const ch
 		cli_complain("DIP: %s", err.text);
 		return STATUS_USAGE;
 	}
-	if (!backend.has_addr || backend.scheme[0] != '\0' || backend.protocol != 0) {
-		cli_complain("DIP: must be an address, or ADDRESS:PORT, got \"%.80s\"", cli_shown(o->operands[3]));
+	if (backend.scheme[0] != '\0' || backend.protocol != 0) {
+		cli_complain("DIP: must be an address or a name, with or without :PORT, got \"%.80s\"",
+		             cli_shown(o->operands[3]));
 		return STATUS_USAGE;
 	}
+	enum status status = backend.has_addr ? STATUS_DONE : read_backend(cli, operand, backend.name, &backend.addr);
+	if (status != STATUS_DONE)
+		return status;
 	json_t *args = read_vip(operand, false);
 	if (args == NULL || cli_put_number(cli, OPTION_WEIGHT, "weight", args) != STATUS_DONE)
 		return STATUS_USAGE;
@@ -147,7 +205,14 @@ static enum status change_backend(struct cli *cli, const char *operand, const ch
 		json_object_set_new(args, "endpoint", cli_word(options_get(o, OPTION_ENDPOINT)));
 	if (backend.port != 0 && operation_argument(operation_lookup(operation), "port") != NULL)
 		json_object_set_new(args, "port", json_integer(backend.port));
-	return cli_change(cli, operation, args, "vip");
+	struct api_call call;
+	json_t *result = NULL;
+	status = try_change(cli, operation, args, &call, &result);
+	if (result == NULL)
+		return status != STATUS_DONE ? status : cli_report(&call.err);
+	if (!o->is_json && strcmp(json_get_text(result, "result"), "removed") == 0) // people took that for the VIP
+		json_object_set_new(result, "result", json_string("backend removed"));
+	return change_report(cli, "vip", result);
 }
 
 static enum status add_backend(struct cli *cli, const char *operand)
@@ -244,14 +309,14 @@ const struct command vip_commands[] = {
 	  "keep a VIP's connections at the server that holds its address, or spread them again",
 	  "vip set web --serve holder", set_vip },
 	{ "vip", "add-backend", "VIP DIP[:PORT]", 0, OPTION_ENDPOINT | OPTION_WEIGHT | OPTION_IF_VERSION | OPTION_WAIT,
-	  "add one backend to a VIP's endpoints, or set its port and weight", "vip add-backend shop 10.1.1.13:8080",
-	  add_backend },
+	  "add one backend, by its address or name, to a VIP's endpoints, or set its port and weight",
+	  "vip add-backend shop 10.1.1.13:8080", add_backend },
 	{ "vip", "remove-backend", "VIP DIP", 0, OPTION_ENDPOINT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "remove one backend from a VIP's endpoints", "vip remove-backend shop 10.1.1.13", remove_backend },
 	{ "vip", "give", "VIP DIP", 0, OPTION_AS_IS | OPTION_DIRECT | OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
 	  "assign a whole VIP to one VM (a floating IP), replacing its endpoints and SNAT",
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", give_vip },
-	{ "vip", "reserve", "NAME", OPTION_TENANT, OPTION_POOL | OPTION_ADDRESS | OPTION_WAIT,
+	{ "vip", "reserve", "NAME", 0, OPTION_TENANT | OPTION_POOL | OPTION_ADDRESS | OPTION_WAIT,
 	  "keep an address for a tenant, to be given to a VM later. A pool gives one of IPv4",
 	  "vip reserve mail --tenant shop", reserve_vip },
 	{ "vip", "take", "VIP", 0, OPTION_RESERVE | OPTION_IF_VERSION | OPTION_WAIT,

@@ -1,0 +1,14 @@
+// ananta-resolver.service, which runs `anantactl resolver run` on this machine. No package has the unit, since it names
+// the machine's addresses.
+#pragma once
+
+#include "common/base/error.h"
+
+#define RESOLVER_UNIT_FILE "/etc/systemd/system/ananta-resolver.service"
+#define RESOLVER_DIR "/var/lib/unbound/ananta" // AppArmor and SELinux let unbound use few other places
+
+// Writes the unit with these options of the command, and returns once the resolver answers. ERR_IO.
+NODISCARD int resolver_unit_enable(const char *options, struct error *err);
+
+// Stops the resolver, and deletes its unit and its names. A machine without one is fine. ERR_IO.
+NODISCARD int resolver_unit_remove(struct error *err);
