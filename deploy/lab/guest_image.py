@@ -33,8 +33,8 @@ class Wish:
     """What an image is to have beside busybox. Programs bring their libraries, modules those that they need; both come from this machine's packages."""
 
     kernel: str = CLOUD_KERNEL
-    modules: tuple = ("virtio_pci", "virtio_net", "virtio_blk", "qemu_fw_cfg")  # loaded at the start, in this order
-    programs: tuple = ("iperf3", "ethtool", "ip", "nginx", "socat", "cmp")
+    modules: tuple = ("virtio_pci", "virtio_net", "virtio_blk", "qemu_fw_cfg", "wireguard")  # loaded at the start, in this order
+    programs: tuple = ("iperf3", "ethtool", "ip", "nginx", "socat", "cmp", "wg")
     files: dict = field(default_factory=dict, hash=False)  # path in the guest: path here
     arm64_root: str = ""  # for an arm64 machine: the directory of deploy/sysroot, from which kernel and programs then come
 

@@ -14,7 +14,7 @@ else:
     NAME = "ananta-lab"
     BINARIES = [f"{os.path.dirname(_TOP)}/bin"]
     GET_BINARIES = "install their packages"
-    GET_GUEST_TOOLS = "run apt install qemu-system-x86 busybox-static iperf3 socat"
+    GET_GUEST_TOOLS = "run apt install qemu-system-x86 busybox-static iperf3 socat wireguard-tools"
 
 
 def command() -> str:

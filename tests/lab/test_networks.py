@@ -270,6 +270,16 @@ class Guests(NetworksTest):
         for client, address, port in (("vm1-1", private(3), 8080), ("vm1-2", private(3, 6), 8080), ("vm1-1", private(4, 6), 8080), ("vm1-2", private(200), 80)):
             self.lab.exec(client, "sh", "-c", f"busybox wget -qO- http://{in_url(address)}:{port}/big | cmp - /big", timeout_s=300)
 
+    def check_the_kernels_wireguard_passes_between_members(self):
+        for ends, family in ((("vm1-1", "vm2-1"), 4), (("vm1-2", "vm2-2"), 6)):
+            secrets = [self.lab.exec("client1", "wg", "genkey").stdout.strip() for _ in ends]  # in a guest, this would hide a lack of entropy
+            keys = [self.lab.exec(vm, "sh", "-c", f"echo {secret} | tee /key | wg pubkey").stdout.strip() for vm, secret in zip(ends, secrets)]
+            for i, vm in enumerate(ends):
+                self.lab.exec(vm, "sh", "-ec", f"""ip link add wg0 up type wireguard; ip address add 192.168.7.{i + 1}/24 dev wg0
+                    wg set wg0 private-key /key listen-port 51820
+                    wg set wg0 peer {keys[1 - i]} allowed-ips 192.168.7.0/24 endpoint {in_url(private(3 - i, family))}:51820""")
+            self.lab.exec(ends[0], "sh", "-c", "busybox wget -qO- http://192.168.7.2:8080/big | cmp - /big", timeout_s=300)
+
     def then_qemu_migrates_members(self):
         download = self.lab.start_download(WEB[4])
         for vm in ("vm2-1", "vm2-2"):
