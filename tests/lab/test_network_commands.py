@@ -122,3 +122,49 @@ class BareSite(unittest.TestCase):
             second.ip(f"link delete {name}")
         second.run("dpkg", "--purge", *PACKAGES)
         self.assertEqual(kernel_state(second.namespace), before)
+
+    def test_a_segment_has_a_border_and_its_members_have_resolvers(self):
+        segment = self.enterContext(Segment())
+        first, second = segment.add_server(), segment.add_server()
+        first.anantactl("init", "--pool", POOL)
+        second.join(first)
+        said = first.anantactl("settings", "set", f"networks.prefixes={PREFIXES}", 'walls.open+={"prefix":"192.0.2.1/32","protocol":"udp","ports":53}')
+        self.assertIn("forges a server's addresses", said.stderr)
+        self.assertEqual(first.anantactl("network", "create", "prod", "--tenant", "shop", "--subnet", "10.0.0.0/24,fd12::/64").stderr, "")
+        app, db = self.start_member(segment, first, "app"), self.start_member(segment, second, "db")
+        dnsmasq = segment.router.command("dnsmasq", "-k", "-C", "/dev/null", "-Rh", "--pid-file=", "-A/example.test/192.0.2.77")
+        lan = segment.enter_context(subprocess.Popen(dnsmasq))
+        segment.callback(lan.kill)
+
+        def resolves(vm, server, name, address):
+            eventually(lambda: vm.run("dig", "+short", "+time=1", f"@{server}", name).stdout == f"{address}\n", f"{vm.name} asks {server} for {name}")
+
+        for server in (first, first, second):
+            server.anantactl("resolver", "enable", "--dns", "192.0.2.1", "--wait")
+        resolves(db, first.address, "example.test", "192.0.2.77")
+        first.anantactl("vip", "reserve", "public", "--tenant", "shop")
+        first.anantactl("vip", "give", "public", "db", "--wait")
+        first.anantactl("vip", "apply", "-f", "-", "--wait", stdin='{"name": "egress", "tenant": "shop", "in": "prod", "snat": {"dips": ["10.0.0.2"]}}')
+        for vm in (app, db):
+            resolves(vm, "192.0.2.1", "example.test", "192.0.2.77")
+            for address in (first.address, first.address6, second.address):
+                resolves(vm, address, "db.prod.internal", "10.0.0.3")
+        self.assertEqual(first.ask("status")["findings"], [])
+
+        db.run("nft", "table inet t { counter pings {}; chain c { type filter hook input priority 0; ip saddr 10.0.0.77 counter name pings; "
+                      "ip6 saddr fd12::77 counter name pings; }; }")
+        mac = second.run("ip", "-brief", "link", "show", "eth0").stdout.split()[2]
+        for own, dip in (("198.18.0.77/24", "198.18.0.3"), ("fd00:a::77/64 nodad", "fd00:a::3")):
+            segment.client.ip(f"address add {own} dev eth0", f"neighbour replace {dip} lladdr {mac} dev eth0")
+            self.assertNotEqual(segment.client.run("ping", "-c1", "-W1", dip, check=False).returncode, 0)
+        eventually(lambda: "sends from networks.prefixes" in " ".join(first.anantactl("status", check=False).stdout.split()), "status names the impostor")
+        self.assertIn("packets 0 ", db.run("nft", "list counters").stdout)
+
+        first.anantactl("resolver", "disable")
+        first.anantactl("vip", "delete", "public")
+        for address in ("10.0.0.3", "fd12::3"):
+            first.anantactl("host", "detach", second.name, "--dip", f"{address}%prod")
+        second.anantactl("reset", "--yes")
+        self.assertEqual(first.ask("resolver", "list"), [])
+        for server in (first, second):
+            self.assertEqual(server.run("find", "/etc/systemd", "/var/lib/unbound", "-name", "ananta-resolver*", "-o", "-name", "ananta").stdout, "")

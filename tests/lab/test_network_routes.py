@@ -41,7 +41,7 @@ class Routes(unittest.TestCase):
         routes = [{"prefix": prefix, "via": self.vms[vm].address6 if ":" in prefix else self.vms[vm].address}
                   for vm, of_vm in prefixes.items() for prefix in of_vm]
         network = {"network": "prod", "tenant": "shop", "subnets": list(SUBNETS), "routes": routes}
-        self.lab.anantactl("network", "apply", "-f", "-", "--wait", stdin=json.dumps(network))
+        return self.lab.anantactl("network", "apply", "-f", "-", "--wait", stdin=json.dumps(network))
 
     def sh(self, vm, script):
         return self.lab.exec(vm, "sh", "-ec", script).stdout
@@ -85,6 +85,33 @@ class Routes(unittest.TestCase):
         self.assert_dropped("host2", "drop_spoofed_source", "vm2-2", self.vms["vm1-2"].address, "-I", POD["vm2-1"][0])
         self.set_routes({"vm1-2": PODS["vm1-2"]})
         self.assert_dropped("host2", "drop_spoofed_source", "vm2-1", member.address, "-I", POD["vm2-1"][0])
+
+    @in_ci
+    def test_clients_behind_a_route_use_a_private_vip_and_the_fabric_cannot_pose_as_them(self):
+        self.begin("bgp", "--mtu", 1500)
+        self.add_pods()
+        self.set_routes({"vm2-1": ("10.0.0.0/8", "fd44::/16"), "vm1-2": PODS["vm1-2"]})
+        self.lab.serve("vm1-1", "udp-echo", 7000, "vm1-1")
+        backend = self.vms["vm1-1"]
+        for family, address in enumerate((backend.address, backend.address6)):
+            vip = address + "00"
+            endpoints = [{"name": name, "protocol": name, "port": port, "dips": [{"dip": address, "port": port}]}
+                         for name, port in (("tcp", 8080), ("udp", 7000))]
+            self.lab.apply({"tenant": "shop", "in": "prod", "private": vip, "endpoints": endpoints})
+            eventually(lambda vip=vip: self.ping("vm2-1", vip, "-W", 1).returncode == 0, "the VIP is announced")
+            for vm, pods in POD.items():
+                self.assert_sees(vm, pods[family], vip, "vm1-1")
+                self.assert_downloads(vm, vip, f"--interface {pods[family]}")
+                self.assertEqual(self.ping(vm, vip, "-I", pods[family]).returncode, 0)
+                echo = f"head -c 4000 /dev/zero | socat -t 0.3 - UDP:{in_url(vip)}:7000,bind={in_url(pods[family])} | wc -c"
+                eventually(lambda vm=vm, echo=echo: int(self.sh(vm, echo)) >= 4000, "both ends have learned the MTU, and fragments pass")
+        said = self.lab.anantactl("explain", self.vms["vm2-1"].dips[0], "10.0.0.200%prod@shop:8080", "--address", POD["vm2-1"][0]).stdout
+        self.assertIn("vm1-1", said)
+        self.lab.exec("router1", "ip", "address", "add", "10.244.2.12", "dev", "lo")
+        self.lab.exec("router1", "socat", "-u", "-", "UDP:198.18.0.200:7000,bind=10.244.2.12", stdin="?")
+        eventually(lambda: self.lab.counters("mux", "mux1")["drop_access_denied"] == 1, "the mux denies it")
+        self.lab.anantactl("vm", "stop", "vm2-1", "host2", "--network", "prod@shop")
+        self.assertRegex(self.lab.anantactl("status", check=False).stdout, r"route to 10.0.0.0/8 leads to 10.0.0.4%prod, but its\s+VM is stopped")
 
     @long_tier
     def test_a_routers_group_guards_the_addresses_behind_it_also_on_another_worker(self):
@@ -152,6 +179,14 @@ class Routes(unittest.TestCase):
         arrivals = self.lab.watch("client1", f"ip saddr {VIP} icmp type echo-request")
         self.assertEqual(self.ping("vm1-1", "198.51.100.11").returncode, 0)
         self.assertEqual(arrivals.packets(), 1)
+
+        for_all = {"vip": VIP, "tenant": "shop", "in": "prod", "snat": {"dips": [SUBNETS[0]]}}
+        self.assertIn("go around the default route", self.lab.anantactl("vip", "apply", "-f", "-", stdin=json.dumps(for_all)).stderr)
+        self.assertEqual(self.set_routes({"vm2-1": ["0.0.0.0/1", "128.0.0.0/1"]}).stderr, "")
+        inspected = self.lab.watch("vm2-1", "icmp type echo-request")
+        self.assertEqual(self.ping("vm1-1", "198.51.100.11").returncode, 0)
+        self.assertEqual(inspected.packets(), 1)
+        self.assertIn("go around the default route", self.set_routes({"vm2-1": ["0.0.0.0/0"]}).stderr)
 
     @long_tier
     def test_pod_networks_by_vxlan_and_by_ip_in_ip_need_no_routes(self):

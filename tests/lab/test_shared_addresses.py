@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import re
 import signal
 import time
 import unittest
@@ -183,3 +184,30 @@ class Failover(SharingTest):
 
     def test_a_floating_ip_follows_within_a_second_by_proxy_arp(self):
         self.fail_over("proxy_arp")
+
+
+@long_tier
+class CutOff(SharingTest):
+    def fail_over(self, routing):
+        self.up("--networks", routing)
+        self.lab.create_network("prod", "shop")
+        for vm in ("vm1-1", "vm2-1"):
+            self.lab.join(vm, "prod", "shop")
+        self.share(f"{PRIVATE}%prod", FLOATING, "vm1-1", "vm2-1", tenant="shop")
+        master, backup = self.keepalived("vm1-1", 150, PRIVATE), self.keepalived("vm2-1", 100, PRIVATE)
+        self.addCleanup(self.stop, backup)
+        self.wait_master("vm1-1", ["vm2-1"], {PRIVATE: FLOATING})
+        self.lab.exec("mgr1", "nft", "table inet cut { chain c { type filter hook input priority 0; ip saddr 10.0.0.101 drop; }; }")
+        eventually(lambda: "unsubscribed" in self.lab.log("host1"), "host1 has lost the managers", 60)
+        self.assertEqual(self.answerer(PRIVATE, "vm2-1"), "vm1-1")
+        self.stop(master)
+        self.wait_master("vm2-1", ["vm1-1"], {PRIVATE: FLOATING})
+
+    def test_a_former_holder_without_managers_withdraws_its_route(self):
+        self.fail_over("bgp")
+        eventually(lambda: "10.0.0.101" not in self.lab.exec("router1", "ip", "route", "show", "198.18.0.100").stdout, "only host2 has a route")
+
+    def test_a_former_holder_without_managers_answers_no_arp(self):
+        self.fail_over("proxy_arp")
+        eventually(lambda: len(set(re.findall(r"\[\S+\]", self.lab.exec("router1", "arping", "-bc2", "-I", "eth0", "198.18.0.100", check=False).stdout))) == 1,
+                   "only host2 answers")

@@ -33,4 +33,4 @@ set(OWNERSHIP_SITE ownership/sequence.c ownership/site.c ownership/site_host.c)
 ananta_test(property-ownership PURE SOURCES ${OWNERSHIP_SITE} ownership/model.c ownership/steps.c ownership/test_ownership.c ownership/traffic.c
             DEPENDS agent_io agent_core manager_core mux_fixture)
 ananta_test(property-networks PURE SOURCES ${OWNERSHIP_SITE} ownership/networks/model.c ownership/networks/steps.c ownership/networks/test_networks.c
-            ownership/networks/traffic.c DEPENDS agent_io agent_core manager_core mux_fixture)
+            ownership/networks/traffic.c ownership/networks/link.c DEPENDS agent_io agent_core manager_core mux_fixture)

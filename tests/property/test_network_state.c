@@ -199,7 +199,10 @@ static void take_step(void)
 	} else if (kind < 5) {
 		start_vm(tenant, name, vm);
 	} else if (kind == 5) {
-		ck_assert_int_eq(network_rules_list_rested(&state.store, state.store.version - pick(9), &command.changes), 0);
+		ck_assert_int_eq(network_rules_list_rested(&state.store,
+		                                           &(struct held_versions){ state.store.version - pick(9), UINT64_MAX },
+		                                           1, &command.changes),
+		                 0);
 		ALLOWED(apply("", &command));
 	} else {
 		for (uint32_t i = pick(4) == 0 ? 3 : 1; i > 0; i--) {

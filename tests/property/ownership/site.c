@@ -9,6 +9,7 @@
 #include "hostagent/core/path/network/port.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/core/state/generations.h"
+#include "mux/core/path/burst/burst_path.h"
 #include "tests/unit/mux/fixture.h"
 
 #define HOPS_MAX 32
@@ -27,7 +28,7 @@ bool site_apply(struct site *s, const char *author, struct change *changes, uint
 	struct state_command command = { .time_ms = wall_ms(s) };
 	struct apply_result result;
 	if (!s->state.store.has_cluster)
-		command.terms.schema = s->has_networks ? SCHEMA_STAYS : SCHEMA_OWNERS;
+		command.terms.schema = s->has_networks ? SCHEMA_SEAMS : SCHEMA_OWNERS;
 	CHECK(text_copy(command.author, sizeof command.author, author));
 	for (uint32_t i = 0; i < n; i++)
 		CHECK(change_list_append(&command.changes, &changes[i]) == 0);
@@ -111,12 +112,15 @@ static void distribute(struct site *s)
 static void free_rested_blocks(struct site *s)
 {
 	struct change_list rested = { 0 };
-	uint64_t version = distribution_version(&s->mux_subscription, &s->state);
-	for (const struct site_host *h = s->hosts; h < s->hosts + N_HOSTS; h++) {
-		const uint64_t own = h->is_cut_off ? h->store.version : distribution_version(&h->subscription, &s->state);
-		version = own < version ? own : version;
+	struct held_versions held[1 + N_HOSTS] = { { distribution_version(&s->mux_subscription, &s->state), UINT64_MAX } };
+	for (int i = 0; i < N_HOSTS; i++) {
+		const struct site_host *h = &s->hosts[i];
+		if (h->is_cut_off)
+			held[1 + i] = (struct held_versions){ h->store.version, h->store.version };
+		else
+			held[1 + i] = (struct held_versions){ distribution_version(&h->subscription, &s->state), UINT64_MAX };
 	}
-	CHECK(network_rules_list_rested(&s->state.store, version, &rested) == 0);
+	CHECK(network_rules_list_rested(&s->state.store, held, 1 + N_HOSTS, &rested) == 0);
 	for (uint32_t i = 0; i < rested.n; i++)
 		apply_as_leader(s, rested.items[i]);
 	change_list_fini(&rested);
@@ -181,10 +185,46 @@ static int destination_of(const struct site *s, const uint8_t *frame)
 	return find_address(s, frame + ETH_BYTES + (s->is_ip6 ? 24 : 16));
 }
 
+// The product itself sends neither of these types.
+static uint8_t icmp_type_of(const struct site *s, enum site_icmp icmp)
+{
+	if (icmp == SITE_ECHO)
+		return s->is_ip6 ? ICMP6_ECHO : ICMP_ECHO;
+	return s->is_ip6 ? ICMP6_TIME_EXCEEDED : ICMP_TIME_EXCEEDED;
+}
+
+// An error has the ports of the packet that it quotes. If the addresses of the two differ, its source counts as
+// unknown.
+static struct arrival arrive_icmp(const struct site *s, struct place place, const uint8_t *frame,
+                                  const struct parsed *ip)
+{
+	const uint8_t *icmp = frame + ip->l4_off;
+	const uint8_t *quoted = icmp + 8;
+	const size_t source = s->is_ip6 ? 8 : 12;
+	struct arrival a = { .place = place,
+		                 .packet = { .src.address = find_address(s, frame + ETH_BYTES + source),
+		                             .dst.address = destination_of(s, frame) } };
+	if (icmp[0] == icmp_type_of(s, SITE_ECHO))
+		return a;
+	if (icmp[0] != icmp_type_of(s, SITE_ERROR))
+		return (struct arrival){ .loss = "refused" };
+	const uint8_t *ports = quoted + (s->is_ip6 ? IP6_BYTES : IP4_BYTES);
+	a.packet.dst.port = be16_to(load16(ports));
+	a.packet.src.port = be16_to(load16(ports + 2));
+	if (find_address(s, quoted + source) != a.packet.dst.address ||
+	    destination_of(s, quoted - ETH_BYTES) != a.packet.src.address)
+		a.packet.src.address = NONE;
+	return a;
+}
+
 static struct arrival arrive(const struct site *s, struct place place, const struct agent_packet *p)
 {
 	struct parsed ip;
 	CHECK(test_parse(p->frame, p->len, &ip) == DROP_NONE);
+	if (ip_protocol_is_icmp(ip.protocol))
+		return arrive_icmp(s, place, p->frame, &ip);
+	if (ip.protocol == VRRP_PROTOCOL)
+		return (struct arrival){ .place = place };
 	if ((ip.protocol != IP_PROTO_TCP && ip.protocol != IP_PROTO_UDP) || (ip.tcp_flags & TCP_RST) != 0)
 		return (struct arrival){ .loss = "refused" };
 	if (ip.tcp_flags == TCP_ACK && ip.l4_off + sizeof(struct tcp_header) == (size_t)ip.l3_off + ip.l3_bytes)
@@ -199,7 +239,8 @@ static struct arrival arrive(const struct site *s, struct place place, const str
 static void pass_mux(struct site *s, struct agent_packet *p)
 {
 	struct mux_frame frame = { .data = p->frame, .len = p->len };
-	mux_pipeline_burst(&s->mux->worker, s->mux->tables, &frame, 1);
+	static struct gate gate; // it applies only the lists, and so keeps no state
+	(void)burst_path_take(s->has_networks ? &gate : NULL, &s->mux->worker, s->mux->tables, &frame, 1);
 	p->frame = frame.data;
 	p->len = frame.len;
 	p->verdict = frame.verdict == MUX_TO_UPLINK ? AGENT_TO_UPLINK : AGENT_DROP;
@@ -245,8 +286,7 @@ static struct arrival deliver(const struct site *s, int host, const struct agent
 	return arrive(s, (struct place){ host, site_interface_number(config->ports[p->port].interface) }, p);
 }
 
-// Carries a packet from node to node. Its verdict is that of `host`.
-static struct arrival carry(struct site *s, int host, struct agent_packet p)
+struct arrival site_carry(struct site *s, int host, struct agent_packet p)
 {
 	for (int n_hops = 0; p.verdict == AGENT_TO_UPLINK; n_hops++) {
 		const int to = next_hop_of(s, p.frame);
@@ -281,7 +321,7 @@ static void carry_fastpath_messages(struct site *s)
 	for (int host = 0; host < N_HOSTS;) {
 		p.len = s->hosts[host].is_on ? agent_next_message(&s->hosts[host].dp.agent, p.frame, NULL) : 0;
 		if (p.len > 0)
-			(void)carry(s, host, p);
+			(void)site_carry(s, host, p);
 		host = p.len > 0 ? 0 : host + 1;
 	}
 }
@@ -296,6 +336,13 @@ static struct test_frame build(const struct site *s, const struct mac *mac, cons
 		                          .src_mac = mac,
 		                          .dst_mac = &gateway,
 		                          .ttl = p->ttl };
+	if (p->icmp == SITE_ECHO)
+		return test_icmp(&t, icmp_type_of(s, SITE_ECHO), 0, p->src.port, 1, NULL, 4);
+	if (p->icmp == SITE_ERROR) {
+		const struct test_tuple back = { .src = t.dst, .dst = t.src, .src_port = t.dst_port, .dst_port = t.src_port };
+		const struct test_frame quoted = p->is_tcp ? test_tcp(&back, TCP_ACK, NULL, 4) : test_udp(&back, NULL, 4);
+		return test_icmp_error(&t, icmp_type_of(s, SITE_ERROR), 0, &quoted, UINT32_MAX);
+	}
 	if (!p->is_tcp)
 		return test_udp(&t, NULL, 4);
 	struct test_frame frame = test_tcp(&t, p->tcp_flags, NULL, p->tcp_flags == TCP_ACK ? 4 : 0);
@@ -323,7 +370,7 @@ struct arrival site_send(struct site *s, struct place from, const struct mac *ma
 		if (sent.verdict == AGENT_TO_UPLINK)
 			left_as = arrive(s, from, &sent).packet.src;
 	}
-	struct arrival arrival = carry(s, from.host, sent);
+	struct arrival arrival = site_carry(s, from.host, sent);
 	arrival.left_as = left_as;
 	carry_fastpath_messages(s);
 	return arrival;
@@ -334,8 +381,8 @@ struct arrival site_send_tunneled(struct site *s, int host, int dip, const struc
 	const struct test_tuple outer = { .src = s->texts[FIRST_HOST + host], .dst = s->texts[dip] };
 	const struct test_frame inner = build(s, NULL, p);
 	struct test_frame frame = test_ipip(&outer, &inner);
-	return carry(s, NONE,
-	             (struct agent_packet){ .frame = test_data(&frame), .len = frame.len, .verdict = AGENT_TO_UPLINK });
+	return site_carry(
+		s, NONE, (struct agent_packet){ .frame = test_data(&frame), .len = frame.len, .verdict = AGENT_TO_UPLINK });
 }
 
 // ---- A new cluster ----
@@ -403,12 +450,14 @@ static void begin_cluster(struct site *s)
 	settings.no_snat[0] = site_subnet_of(s, NEIGHBOR);
 	settings.n_network_prefixes = s->has_networks;
 	if (s->has_networks)
-		CHECK(ip_prefix_parse(s->is_ip6 ? "fd00:a::/40" : "198.18.0.0/15", &settings.network_prefixes[0], NULL) == 0);
+		CHECK(ip_prefix_parse(s->is_ip6 ? "fd00:a::/60" : "198.18.0.0/20", &settings.network_prefixes[0], NULL) == 0);
 	CHECK(cluster_state_init(&s->state) == 0);
 	apply_as_leader(s, (struct change){ .key.kind = OBJECT_CLUSTER, .cluster = info });
 	apply_as_leader(s, (struct change){ .key.kind = OBJECT_KEYS, .keys = cluster_keys_begin(keys) });
 	apply_as_leader(s, (struct change){ .key.kind = OBJECT_SETTINGS, .settings = settings });
-	apply_as_leader(s, test_put_node(OBJECT_MUX, "mux", s->texts[MUX]));
+	struct change mux = test_put_node(OBJECT_MUX, "mux", s->texts[MUX]);
+	mux.node.guards_private_vips = true;
+	apply_as_leader(s, mux);
 	for (int i = 0; i < N_TENANTS; i++) {
 		add_grant(s, IDENTITY_TENANT, site_tenants[i], site_tenants[i]);
 		add_grant(s, IDENTITY_PLACER, site_tenants[i], site_tenants[i]);

@@ -56,6 +56,7 @@ enum site_kind {
 };
 
 struct site {
+	struct site_host hosts[N_HOSTS];
 	bool is_ip6;
 	bool network_follows; // a DIP's route follows its VM
 	bool has_networks;
@@ -69,7 +70,6 @@ struct site {
 	uint64_t lease_floor;
 	struct fixture *mux;
 	struct distribution mux_subscription;
-	struct site_host hosts[N_HOSTS];
 	struct site_link links[SITE_LINKS_MAX];
 	uint32_t n_links; // that were ever made
 	struct site_message messages[SITE_MESSAGES_MAX];
@@ -114,6 +114,8 @@ void site_resubscribe(struct site *s);
 // From a VM with this MAC address, or from the network.
 struct arrival site_send(struct site *s, struct place from, const struct mac *mac, const struct site_packet *p);
 
+// Carries a packet from node to node. Its verdict is that of `host`.
+struct arrival site_carry(struct site *s, int host, struct agent_packet p);
 // In a tunnel from a host's address to a DIP.
 struct arrival site_send_tunneled(struct site *s, int host, int dip, const struct site_packet *p);
 

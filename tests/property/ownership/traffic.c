@@ -91,7 +91,7 @@ static const char *send_packet(struct trial *t, const struct connection *c, enum
 {
 	const struct model *m = &t->model;
 	const struct leg *own = &c->ends[from].leg;
-	const struct site_packet sent = { own->local, own->remote, own->is_tcp, tcp_flags, 0 };
+	const struct site_packet sent = { own->local, own->remote, own->is_tcp, tcp_flags, 0, SITE_NO_ICMP };
 	const struct model_dip *vm = is_dip(sent.src.address) ? &m->dips[sent.src.address] : NULL;
 	const struct mac mac = site_mac(vm != NULL ? vm->mac : 0);
 	if (t->violation[0] != '\0') // the sender may be a VM that the model does not have
@@ -299,9 +299,12 @@ static void check_revoked_tunnels(struct trial *t, int host)
 		const unsigned users = model_users(m, dip, ROLE_ENDPOINT);
 		if (users == 0 || !model_is_reachable(m, dip))
 			continue;
-		const struct site_packet p = {
-			{ FRIEND, FIRST_CLIENT_PORT - 1 }, { FIRST_VIP + __builtin_ctz(users), ENDPOINT_PORT }, true, TCP_SYN, 0
-		};
+		const struct site_packet p = { { FRIEND, FIRST_CLIENT_PORT - 1 },
+			                           { FIRST_VIP + __builtin_ctz(users), ENDPOINT_PORT },
+			                           true,
+			                           TCP_SYN,
+			                           0,
+			                           SITE_NO_ICMP };
 		t->coverage->revoked_tunnels++;
 		if (site_send_tunneled(t->site, host, dip, &p).loss == NULL)
 			trial_fail(t, "the revoked host%d reaches %s through a tunnel", host, t->site->texts[dip]);

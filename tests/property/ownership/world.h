@@ -37,12 +37,18 @@ struct socket {
 	uint16_t port;
 };
 
+enum { VRRP_PROTOCOL = 112 };
+
+// An error quotes a packet of the opposite direction.
+enum site_icmp { SITE_NO_ICMP, SITE_ECHO, SITE_ERROR };
+
 struct site_packet {
 	struct socket src;
 	struct socket dst;
 	bool is_tcp;
 	uint8_t tcp_flags;
 	uint8_t ttl; // 0: 64
+	enum site_icmp icmp;
 };
 
 // The interface "vnetN" of a host. The host NONE stands for the network.

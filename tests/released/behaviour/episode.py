@@ -26,7 +26,7 @@ host attach host2 --name vm3 --dip 10.1.2.21 --interface vnet3 --tenant bank
 pool create default 203.0.113.192/30 --tenants * --rest 7d
 gateway set gw1 --url https://lb.example.org
 apply -f - --take-over""".splitlines()
-# No step removes mux9. Without a mux that is away, the manager would free the blocks of deleted networks at a time of its own.
+# No step removes mux9. Without a mux that is away, a release would free the blocks of deleted networks at a time of its own.
 OF_NETWORKS = ["mux set mux9 --address 10.0.0.49", "settings set networks.prefixes=198.18.0.0/15,fd00:a::/40",
                "network create prod --tenant shop --subnet 10.0.0.0/24"]
 DOCUMENTS = {  # the standard input of `apply`
@@ -60,6 +60,7 @@ class Episode:
         self.authority = released.authority
         self.corrections = corrections
         self.has_sentences = has_sentences
+        self.has_networks = has_networks
         self.threads = concurrent.futures.ThreadPoolExecutor(2)
         self.steps = []  # each with its two outcomes
         self.differences = []  # each with the number of its step
@@ -103,6 +104,8 @@ class Episode:
         # Tenants get other events than operators, so a correction can name theirs alone.
         suffix = " of a tenant" if step.operation.endswith("events") and step.caller.startswith("tenant/") else ""
         found = list(Comparison(step.operation + suffix, self.has_sentences).of_outcomes(step, was, now))
+        has_freed_block = self.has_freed_block(step, was)
+        found = [text for text in found if not (has_freed_block and ": json.version: " in text)]
         context = f" | {step.caller} | {summary_of(was)} | {summary_of(now)}"
         self.differences += [(number, text) for text in found if not is_listed(self.corrections, text) and not is_listed(self.corrections, text + context)]
         if NO_ANSWER in (was.code, now.code):
@@ -110,9 +113,15 @@ class Episode:
             raise Diverged
         if not step.operation.startswith("GET"):
             self.looked_up.clear()
-            if found and (was.is_success or now.is_success) and not self.are_alike():
+            if has_freed_block or (found and (was.is_success or now.is_success) and not self.are_alike()):
                 raise Diverged
         return was
+
+    def has_freed_block(self, step, was):
+        """This version does not wait for mux9, which has never known the block. So it soon counts a version more than the release."""
+        if not self.has_networks or was.code == NO_ANSWER or step.operation.startswith("GET") or "network" not in str(step):
+            return False
+        return self.clusters[0].run(command_of("cluster status")).json["replicas"][0]["counters"]["resting_blocks"] > 0
 
     def are_alike(self):
         """A step that has changed only one cluster, or both in different ways, shows in their versions or in their documents."""

@@ -35,6 +35,7 @@ ananta_test(manager-vip-context PURE SOURCES state/test_vip_context.c DEPENDS te
 ananta_test(manager-state-index PURE SOURCES index/test_state_index.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-limits PURE SOURCES index/test_limits.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-networks PURE SOURCES networks/test_networks.c DEPENDS test_objects test_vips wire)
+ananta_test(manager-reuse PURE SOURCES networks/test_reuse.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-staging PURE SOURCES state/test_staging.c DEPENDS test_objects)
 ananta_test(manager-object-types PURE SOURCES state/test_object_types.c DEPENDS manager_core proto wire)
 ananta_test(manager-queries PURE SOURCES query/test_queries.c DEPENDS test_objects test_vips wire)

@@ -19,7 +19,9 @@ void model_put_vip(struct model *m, int vip, const struct model_vip *next)
 {
 	if (m->vips[vip].network != NONE)
 		m->networks[m->vips[vip].network].n_changes++;
+	const unsigned left = m->vips[vip].left & (next->backends | next->sources);
 	m->vips[vip] = *next;
+	m->vips[vip].left = left;
 	if (next->network == NONE)
 		return;
 	struct model_network *n = &m->networks[next->network];
@@ -55,6 +57,19 @@ unsigned model_listed(const struct model *m, int network)
 		if (v->network == network)
 			listed |= v->backends | v->sources;
 	return listed;
+}
+
+unsigned model_inheritances(const struct model *m, int network)
+{
+	const struct model_network *n = &m->networks[network];
+	unsigned named = n->via != NONE ? 1u << n->via : 0;
+	for (int i = 0; i < N_RULES; i++)
+		if (has_bit(m->rules[model_tenant_of(network)], i) && model_rules[i].peer >= 0)
+			named |= 1u << model_rules[i].peer;
+	for (const struct model_vip *v = m->vips; v < m->vips + N_ALL_VIPS; v++)
+		if (v->network == network)
+			named |= v->left;
+	return named & n->former;
 }
 
 bool model_is_in_subnets(const struct model *m, int network, int address)

@@ -20,6 +20,7 @@ struct model_network {
 	int via; // the next hop of its one route, or NONE
 	bool is_default; // the route leads everywhere, and not only to ROUTED
 	unsigned n_changes; // of its VIPs, subnets and routes
+	unsigned former; // the addresses of its deleted VMs, as bits
 	unsigned public_users[N_VIPS]; // the addresses that each public VIP has ever listed, as bits
 	unsigned private_users[N_ADDRESSES]; // the same for a private VIP at each address
 };
@@ -54,6 +55,7 @@ struct model_vip {
 	unsigned backends; // addresses, as bits
 	unsigned sources; // of SNAT
 	bool is_whole; // its one backend is also its one source
+	unsigned left; // the addresses that it has listed since their VMs were deleted
 };
 
 enum { ANY_PEER = -1, OPEN_PEER = -2 }; // OPEN_PEER: a VM of GROUP_OPEN
@@ -90,6 +92,8 @@ unsigned model_addresses(const struct model *m, int network);
 unsigned model_taken(const struct model *m, int network);
 unsigned model_listed(const struct model *m, int network);
 
+// The addresses at which a new VM would get something that was meant for a deleted one.
+unsigned model_inheritances(const struct model *m, int network);
 bool model_is_in_subnets(const struct model *m, int network, int address);
 
 // NULL: there is none. A forgotten VM has no address. `network` is NONE for a plain VM, and for a public VIP.

@@ -130,11 +130,30 @@ static struct place free_place(const struct model *m, int host)
 	return (struct place){ host, __builtin_ctz(~model_interfaces(m, host)) };
 }
 
-// NONE: it is none of the model's numbers.
-static int lowest_free_address(const struct model *m, int network)
+// The managers choose the address. They may pass over those of deleted VMs, and must do so where a right is left.
+// False: it is none of the model's numbers, so the VM is deleted again.
+static bool start_anywhere(struct trial *t, struct model_vm *vm)
 {
-	const unsigned free = 7u << FIRST_LOW & ~model_taken(m, network);
-	return free == 0 ? NONE : __builtin_ctz(free);
+	const struct model *m = &t->model;
+	const struct change request = put_dip(t, vm, NONE, MOVE_START);
+	struct member_address got[2];
+	expect(t, true, agents[vm->place.host], request);
+	cluster_state_get_members(&t->site->state, &(struct identity){ .role = IDENTITY_OPERATOR }, &request.dip, got);
+	for (vm->address = FIRST_LOW; vm->address < ROUTED; vm->address++) {
+		const bool is_chosen = ip_addr_equal(&got[t->site->is_ip6].address, &t->site->addrs[vm->address]);
+		const bool is_free = !has_bit(model_taken(m, vm->network), vm->address);
+		const bool is_former = has_bit(m->networks[vm->network].former, vm->address);
+		if (is_chosen && (!is_free || has_bit(model_inheritances(m, vm->network), vm->address)))
+			trial_fail(t, "vm%u inherits %s", vm->number, t->site->texts[vm->address]);
+		if (!is_chosen && is_free && !is_former)
+			trial_fail(t, "the managers pass over %s", t->site->texts[vm->address]);
+		t->coverage->former_addresses[is_chosen] += is_free && is_former;
+		if (is_chosen)
+			return true;
+	}
+	expect(t, true, OPERATOR,
+	       (struct change){ .key = object_key_of_addr(OBJECT_DIP, &got[t->site->is_ip6].dip), .is_delete = true });
+	return false;
 }
 
 // A start on an address that is taken must be refused.
@@ -145,15 +164,19 @@ static bool create_vm(struct trial *t, const struct choice *c)
 	if (c->vm->state != VM_DELETED || m->is_cut_off[c->host] || (network != NONE && !exists(t, network)))
 		return false;
 	struct model_vm vm = { .state = VM_RUNNING, .network = network, .place = free_place(m, c->host) };
-	const bool is_allocated = network != NONE && trial_pick(t, 2) == 0 && lowest_free_address(m, network) != NONE;
-	vm.address = is_allocated ? lowest_free_address(m, network) : trial_pick_bit(t, model_addresses(m, network));
+	vm.address = trial_pick_bit(t, model_addresses(m, network));
 	vm.network_number = network == NONE ? 0 : m->networks[network].number;
 	vm.number = vm.run = ++m->last_number;
+	if (network != NONE && trial_pick(t, 2) == 0 && (7u << FIRST_LOW & ~model_taken(m, network)) != 0) {
+		if (start_anywhere(t, &vm))
+			*c->vm = vm;
+		return true;
+	}
 	const struct model_vm *other = model_vm_with(m, network, vm.address);
 	if (other != NULL && !model_is_current(m, other)) // the managers let a new VM replace such a one
 		return false;
 	const bool is_free = !has_bit(model_taken(m, network), vm.address);
-	expect(t, is_free, agents[c->host], put_dip(t, &vm, is_allocated ? NONE : vm.address, MOVE_START));
+	expect(t, is_free, agents[c->host], put_dip(t, &vm, vm.address, MOVE_START));
 	if (is_free)
 		*c->vm = vm;
 	return true;
@@ -165,6 +188,13 @@ static void delete_dip(struct trial *t, struct model_vm *vm)
 	note_member(t, vm->network, vm->address);
 	expect(t, true, OPERATOR, (struct change){ .key = object_key_of_addr(OBJECT_DIP, &dip), .is_delete = true });
 	vm->state = vm->state == VM_RUNNING && t->model.is_cut_off[vm->place.host] ? VM_FORGOTTEN : VM_DELETED;
+	if (vm->network == NONE)
+		return;
+	CHECK(vm->address >= 0);
+	t->model.networks[vm->network].former |= 1u << vm->address;
+	for (struct model_vip *v = t->model.vips; v < t->model.vips + N_ALL_VIPS; v++)
+		if (v->network == vm->network)
+			v->left |= (v->backends | v->sources) & 1u << vm->address;
 }
 
 static bool is_known(const struct model_vm *vm)
@@ -571,9 +601,9 @@ static void note_block(struct trial *t, int network)
 	const struct network *n = store_lookup_network(&t->site->state.store, &id);
 	if (n == NULL)
 		return;
-	for (int i = 0; i < N_NETWORKS; i++)
-		t->coverage->reused_blocks +=
-			model_tenant_of(i) != model_tenant_of(network) && ip_addr_equal(&t->blocks[i].addr, &n->blocks[0].addr);
+	int *owner = &t->block_owners[n->blocks[0].addr.bytes[t->site->is_ip6 ? 7 : 14]];
+	t->coverage->reused_blocks += *owner != 0 && *owner != 1 + model_tenant_of(network);
+	*owner = 1 + model_tenant_of(network);
 	t->blocks[network] = n->blocks[0];
 }
 

@@ -53,6 +53,7 @@ static bool play(struct sequence *q, uint16_t n_steps, void *coverage, FILE *log
 		steps_settle(&t, 1);
 		t.random = random_make(s->seed, 1);
 		traffic_check(&t);
+		link_check(&t);
 	}
 	q->n_steps = t.step_idx;
 	if (log != NULL)
@@ -76,6 +77,8 @@ START_TEST(every_kind_of_step_and_packet_occurs_without_a_violation)
 	}
 	ck_assert(c.packets[false][PATH_FORGED][NEW_BLOCKED] > 0 && c.packets[true][PATH_FORGED][NEW_BLOCKED] > 0);
 	ck_assert(c.reused_blocks > 0 && c.outlived_networks > 0);
+	ck_assert(c.former_addresses[false] > 0 && c.former_addresses[true] > 0 && c.routed_vip_clients > 0);
+	ck_assert(c.icmp[SITE_ECHO] > 0 && c.icmp[SITE_ERROR] > 0 && c.neighbor_answers > 0 && c.leases > 0 && c.vrrp > 0);
 }
 END_TEST
 

@@ -67,7 +67,8 @@ static const char *check_inside(const struct model *m, const struct passage *p)
 {
 	const bool is_sender_current = model_is_current(m, p->sender);
 	const bool is_receiver_current = model_is_current(m, p->receiver);
-	if ((is_sender_current || is_receiver_current) && !may_have(m, p->sender, p->sent.src.address))
+	const bool hides_router = p->seen.dst.address != p->sent.dst.address; // a mux does not say who sent it a tunnel
+	if ((is_sender_current || (is_receiver_current && !hides_router)) && !may_have(m, p->sender, p->sent.src.address))
 		return "passes with a source that is not the sender's";
 	if (is_receiver_current && !may_have(m, p->receiver, p->seen.dst.address))
 		return "reaches a VM that does not have its destination";
@@ -130,10 +131,13 @@ static const char *text_of(const struct trial *t, int address)
 static void fail_packet(struct trial *t, const struct connection *c, enum side from, const char *what,
                         const char *detail)
 {
+	static const char *const protocols[][2] = { { "udp", "tcp" },
+		                                        { "ping", "ping" },
+		                                        { "error of udp", "error of tcp" } };
 	const struct end *e = &c->ends[from];
 	trial_fail(t, "%s %s port %u > %s port %u, TTL %u, from the %s (vm%u) of a connection of second %u, %s: %s",
-	           c->is_tcp ? "tcp" : "udp", text_of(t, e->local.address), e->local.port, text_of(t, e->remote.address),
-	           e->remote.port, c->ttl, from == CLIENT ? "client" : "server",
+	           protocols[c->icmp][c->is_tcp], text_of(t, e->local.address), e->local.port,
+	           text_of(t, e->remote.address), e->remote.port, c->ttl, from == CLIENT ? "client" : "server",
 	           e->vm == NONE ? 0 : t->model.vms[e->vm].number, c->since_s, what, detail);
 }
 
@@ -157,10 +161,10 @@ static const char *send_packet(struct trial *t, const struct connection *c, enum
 	const struct place place = e->vm != NONE ? m->vms[e->vm].place : (struct place){ NONE, NONE };
 	struct passage p = { .sender = model_vm_at(m, place, e->local.address), .is_first = tcp_flags == TCP_SYN };
 	char where[128];
-	p.sent = (struct site_packet){ e->local, e->remote, c->is_tcp, tcp_flags, c->ttl };
+	p.sent = (struct site_packet){ e->local, e->remote, c->is_tcp, tcp_flags, c->ttl, c->icmp };
 	const struct mac mac = site_mac(p.sender != NULL ? p.sender->number : 0);
 	const struct arrival a = site_send(t->site, place, &mac, &p.sent);
-	if (is_member(p.sender))
+	if (p.sender != NULL && is_member(p.sender))
 		t->coverage->outlived_networks += p.sender->network_number != m->networks[p.sender->network].number;
 	if (a.loss != NULL)
 		return a.loss;
@@ -174,6 +178,7 @@ static const char *send_packet(struct trial *t, const struct connection *c, enum
 		return violation;
 	}
 	*ret_end = end_of(m, p.receiver, p.seen.dst, p.seen.src);
+	t->coverage->icmp[c->icmp]++;
 	return NULL;
 }
 
@@ -236,10 +241,18 @@ static bool member_reaches(const struct model *m, const struct model_vm *client,
 // The replies of a VM with a way out of its own would not follow a default route.
 static bool router_reaches(const struct model *m, const struct model_vm *router, const struct end *e)
 {
-	const struct model_vm *server = model_vm_with(m, router->network, e->remote.address);
-	if (!may_have(m, router, e->local.address) || !peer_accepts(m, server, router, e->local.address))
+	const struct model_vip *v = model_vip_with(m, router->network, e->remote.address);
+	if (!may_have(m, router, e->local.address) || (v != NULL && !vip_accepts(m, v, router, e->local.address)))
 		return false;
-	return !m->networks[router->network].is_default || !model_has_way_out(m, server);
+	for (unsigned rest = v != NULL ? v->backends : 1u << e->remote.address; rest != 0; rest &= rest - 1) {
+		const struct model_vm *server = model_vm_with(m, router->network, __builtin_ctz(rest));
+		if (v != NULL && (server == NULL || server->state != VM_RUNNING))
+			continue;
+		if (!peer_accepts(m, server, router, e->local.address) ||
+		    (m->networks[router->network].is_default && model_has_way_out(m, server)))
+			return false;
+	}
+	return true;
 }
 
 static bool is_promised(const struct model *m, const struct connection *c)
@@ -381,6 +394,26 @@ static void count(struct trial *t, const struct connection *c, enum outcome outc
 	t->coverage->packets[t->site->is_ip6][c->path][outcome]++;
 }
 
+// Muxes answer pings themselves, so only those to VMs and routes must arrive.
+static void ping(struct trial *t, struct connection c)
+{
+	struct end got;
+	c.icmp = SITE_ECHO;
+	const char *loss = send_packet(t, &c, CLIENT, TCP_SYN, &got);
+	if (loss != NULL && c.must_last && (c.path == PATH_MEMBER || c.path == PATH_TO_ROUTE))
+		fail_packet(t, &c, CLIENT, "is lost", loss);
+}
+
+// A VM's call of itself has no ICMP errors.
+static void report_error(struct trial *t, struct connection c, enum side from)
+{
+	const struct model_vm *client = vm_of(&t->model, &c.ends[CLIENT]);
+	const struct model_vm *server = vm_of(&t->model, &c.ends[SERVER]);
+	c.icmp = SITE_ERROR;
+	c.must_last &= client == NULL || server == NULL || client->number != server->number;
+	(void)go_on(t, &c, from, TCP_ACK);
+}
+
 static void open_connection(struct trial *t, uint16_t number)
 {
 	const struct model *m = &t->model;
@@ -390,6 +423,13 @@ static void open_connection(struct trial *t, uint16_t number)
 		return;
 	c.must_last = is_promised(m, &c);
 	t->coverage->promises[c.path] += c.must_last;
+	if (c.must_last && c.path == PATH_FROM_ROUTE)
+		t->coverage->routed_vip_clients +=
+			model_vip_with(m, vm_of(m, c.ends)->network, c.ends[CLIENT].remote.address) != NULL;
+	if (trial_pick(t, 4) == 0)
+		ping(t, c);
+	if (c.path == PATH_FORGED && trial_pick(t, 2) == 0)
+		report_error(t, c, CLIENT);
 	const char *loss = send_packet(t, &c, CLIENT, TCP_SYN, &c.ends[SERVER]);
 	count(t, &c, loss == NULL ? NEW_PASSED : NEW_BLOCKED);
 	if (loss != NULL && c.must_last)
@@ -407,6 +447,9 @@ static void continue_connection(struct trial *t, struct connection *c)
 	for (enum side from = CLIENT; c->is_open && from <= SERVER; from++)
 		if (is_alive(&t->model, &c->ends[from]))
 			count(t, c, go_on(t, c, from, TCP_ACK) ? OLD_PASSED : OLD_BLOCKED);
+	const enum side reporter = (enum side)trial_pick(t, 8);
+	if (c->is_open && reporter <= SERVER && is_alive(&t->model, &c->ends[reporter]))
+		report_error(t, *c, reporter);
 }
 
 void traffic_check(struct trial *t)

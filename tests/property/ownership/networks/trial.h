@@ -28,6 +28,12 @@ struct coverage {
 	uint64_t packets[2][N_PATHS][N_OUTCOMES]; // by is_ip6
 	uint64_t promises[N_PATHS]; // new connections that had to open
 	uint64_t reused_blocks; // by another tenant
+	uint64_t former_addresses[2]; // of deleted VMs, that the managers have passed over, and given out again
+	uint64_t routed_vip_clients; // new connections from behind a route to a private VIP, which had to open
+	uint64_t icmp[SITE_ERROR + 1]; // these four have arrived
+	uint64_t neighbor_answers;
+	uint64_t leases;
+	uint64_t vrrp;
 	uint64_t outlived_networks; // packets of a VM whose network was deleted
 };
 
@@ -47,6 +53,7 @@ struct connection {
 	bool must_last; // nothing has happened that may end it
 	bool is_tcp;
 	uint8_t ttl;
+	enum site_icmp icmp; // only in a copy, for one packet
 	uint32_t since_s;
 	enum path path;
 	struct end ends[2];
@@ -59,6 +66,7 @@ struct trial {
 	struct coverage *coverage;
 	struct connection connections[N_CONNECTIONS];
 	struct ip_prefix blocks[N_NETWORKS]; // the first one that each network has or had. Only forgers know them
+	int block_owners[16]; // of each block in the site's prefix: its last tenant + 1
 	uint16_t step_idx;
 	FILE *log; // for the steps; NULL: none
 	char violation[512]; // the first one; "": none
@@ -91,3 +99,8 @@ void traffic_on_change(struct trial *t);
 
 // Sends packets of old and new connections, and checks where they end. The hosts that are not cut off are up to date.
 void traffic_check(struct trial *t);
+
+// ---- link.c ----
+
+// Lets one VM speak ARP or Neighbor Discovery, DHCP and VRRP, and checks who hears what.
+void link_check(struct trial *t);

@@ -87,6 +87,9 @@ static void check_repetition(struct row *r)
 		                                     "host set --address",
 		                                     "pki issue --address",
 		                                     "kubernetes join --address",
+		                                     "resolver enable --address",
+		                                     "resolver disable --address",
+		                                     "resolver run --address",
 		                                     "kubernetes follow --address",
 		                                     NULL };
 	static const char *const single_files[] = { "context import --file", "pki admit --file", NULL };

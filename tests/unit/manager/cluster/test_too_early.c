@@ -24,6 +24,10 @@
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
 	[FEATURE_HOLDER] = VIP("serve: holder, " WEB),
+	[FEATURE_WIDE_ROUTES] =
+		"ctl settings set networks.prefixes=198.18.0.0/15; echo '--- {network: prod, tenant: shop, "
+		"subnets: [10.5.0.0/24], routes: [{prefix: 10.0.0.0/8, via: 10.5.0.2}]}' | ctl network apply -f -",
+	[FEATURE_RESOLVERS] = "ctl settings set 'networks.resolvers+={\"address\":\"10.0.0.21\"}'",
 	[FEATURE_RELEASE_0_3_0] = "ctl settings set compatibility.release=0.3.0",
 	[FEATURE_NETWORKS] = "ctl settings set networks.prefixes=198.18.0.0/15",
 	[FEATURE_NETWORK_QUOTAS] = "ctl tenant set shop --max-networks 4",
@@ -241,6 +245,18 @@ static bool gets_tenant_back(void)
 	return has_tenant;
 }
 
+static bool remembers_deleted_vm(void)
+{
+	struct store state = { 0 };
+	struct error err = { 0 };
+	CHECK_RUN("ctl host attach host1 --name db --dip 10.1.1.13 --interface db && ctl host detach host1 --dip 10.1.1.13",
+	          0, "");
+	ck_assert_msg(client_query(cluster.client, query_all(OBJECT_FORMER_DIP, 0), &state, &err) == 0, "%s", err.text);
+	const bool has_record = state.former_dips.n > 0;
+	store_fini(&state);
+	return has_record;
+}
+
 // Returns whether the cluster accepts it. Some features have no command that ends by itself.
 static bool use(enum feature f)
 {
@@ -251,6 +267,8 @@ static bool use(enum feature f)
 	}
 	if (f == FEATURE_FREED_POLICIES)
 		return gets_tenant_back();
+	if (f == FEATURE_FORMER_OWNERS)
+		return remembers_deleted_vm();
 	if (f == FEATURE_READ_SETS) {
 		const struct command_terms terms = { .since_version = 1, .reads.extent = READ_LISTED };
 		struct error err = { 0 };

@@ -115,6 +115,7 @@ static bool node_wants(const struct node *n, const struct change *c)
 	case OBJECT_NETWORK:
 	case OBJECT_BLOCK_REST:
 	case OBJECT_FREED_POLICY:
+	case OBJECT_FORMER_DIP:
 	case OBJECT_ACCESS:
 	case OBJECT_GATEWAY:
 	case OBJECT_TOKEN:

@@ -121,7 +121,7 @@ static uint32_t let_leader_look(void)
 {
 	block_rest_service_hooks.second(m.server);
 	inner_manager_settle(&m);
-	return store()->block_rests.n;
+	return store()->block_rests.n - addr_index_size(&m.server->machine.state.index.idle_blocks);
 }
 
 START_TEST(a_block_rests_until_each_host_and_mux_has_acknowledged_or_is_removed)
@@ -149,7 +149,27 @@ START_TEST(a_block_rests_until_each_host_and_mux_has_acknowledged_or_is_removed)
 }
 END_TEST
 
-SUITE_MAIN("leader-networks", a_routers_address_may_be_a_private_one_but_never_a_members_dip,
+START_TEST(a_block_does_not_wait_for_a_host_that_left_before_it_was_given_out)
+{
+	static struct test_node node;
+	begin();
+	inner_manager_commit(&m, "schema 14");
+	test_node_begin(&node, &m.loop, &m.cluster, ROLE_AGENT, "host1", "10.0.0.21");
+	RUN_UNTIL(&m.loop, m.server->roster->n == 1);
+	submit(put_network("shop", "known", "10.0.0.0/24"));
+	test_node_end(&node);
+	RUN_UNTIL(&m.loop, m.server->roster->n == 0);
+	submit(put_network("shop", "later", "10.0.0.0/24"));
+	submit(delete_network("shop", "later"));
+	ck_assert_uint_eq(let_leader_look(), 0);
+	submit(delete_network("shop", "known"));
+	ck_assert_uint_eq(let_leader_look(), 1);
+	inner_manager_end(&m);
+}
+END_TEST
+
+SUITE_MAIN("leader-networks", a_block_does_not_wait_for_a_host_that_left_before_it_was_given_out,
+           a_routers_address_may_be_a_private_one_but_never_a_members_dip,
            the_answer_to_a_start_has_the_addresses_of_both_families,
            a_floating_ip_follows_its_vm_into_a_network_and_out_of_it,
            a_rollback_accepts_the_unused_addresses_of_a_subnet_under_snat,

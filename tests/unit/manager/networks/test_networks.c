@@ -94,7 +94,9 @@ static const char *owner_of(const char *dip)
 static void end_rests(uint64_t version)
 {
 	struct state_command command = { 0 };
-	ck_assert_int_eq(network_rules_list_rested(&state.store, version, &command.changes), 0);
+	ck_assert_int_eq(
+		network_rules_list_rested(&state.store, &(struct held_versions){ version, UINT64_MAX }, 1, &command.changes),
+		0);
 	ALLOWED(apply("", &command));
 }
 

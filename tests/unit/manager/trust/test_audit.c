@@ -61,7 +61,7 @@ static void add_command(uint64_t entry, const char *before_text, const char *aft
 {
 	struct change_list before = changes_of(before_text);
 	struct change_list after = changes_of(after_text);
-	audit_add_command(audit, &alice, entry, 7, &before, &after, &(struct event_list){ 0 });
+	audit_add_command(audit, &alice, entry, 7, &before, &after, &(struct event_list){ 0 }, NULL);
 }
 
 struct reading {
@@ -184,7 +184,7 @@ START_TEST(a_line_that_is_longer_than_a_page_comes_whole)
 		for (e->n_dips = 1; e->n_dips < 8000; e->n_dips++)
 			e->dips[e->n_dips] = e->dips[0];
 	}
-	audit_add_command(audit, &alice, 5, 7, &lists[0], &lists[1], &(struct event_list){ 0 });
+	audit_add_command(audit, &alice, 5, 7, &lists[0], &lists[1], &(struct event_list){ 0 }, NULL);
 	add_command(6, "-mux a", "mux a 10.0.0.31");
 	json_t *records = read_records(0, "operator", &n_pages);
 	ck_assert_uint_eq(json_array_size(records), 2);
