@@ -8,6 +8,7 @@
 #include "common/model/released_texts.h"
 #include "hostagent/core/path/network/port.h"
 #include "manager/core/networks/network_rules.h"
+#include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/generations.h"
 #include "mux/core/path/burst/burst_path.h"
 #include "tests/unit/mux/fixture.h"
@@ -123,6 +124,9 @@ static void free_rested_blocks(struct site *s)
 	CHECK(network_rules_list_rested(&s->state.store, held, 1 + N_HOSTS, &rested) == 0);
 	for (uint32_t i = 0; i < rested.n; i++)
 		apply_as_leader(s, rested.items[i]);
+	// Half of the sites forget their idle blocks, as one with too many does, so the next network gets them at once.
+	for (uint32_t i = 0; (s->seed & 2) == 0 && i < rested.n; i++)
+		CHECK(cluster_state_replace(&s->state, &(struct change){ .key = rested.items[i].key, .is_delete = true }) == 0);
 	change_list_fini(&rested);
 }
 

@@ -86,6 +86,18 @@ static bool is_asked(const char *dip)
 	                              frame) > 0;
 }
 
+START_TEST(the_agent_asks_from_an_address_so_that_no_guest_sees_a_rivals_probe)
+{
+	enum { ARP_SENDER_OFF = ETH_BYTES + 14 };
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	const struct ip_addr shared = test_addr("10.1.1.100");
+	fixture_init(&f, 64);
+	ck_assert_uint_gt(vm_macs_write_probe(f.agent.config, 0, &shared, frame), 0);
+	ck_assert_uint_eq(load32(frame + ARP_SENDER_OFF), test_ip4("169.254.0.1"));
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_running_vm_changes_its_mac_and_changes_it_back)
 {
 	fixture_init(&f, 64);
@@ -121,7 +133,8 @@ START_TEST(a_vm_that_only_receives_is_asked_and_an_idle_or_busy_one_is_not)
 }
 END_TEST
 
-SUITE_MAIN("VMs' MACs", a_running_vm_changes_its_mac_and_changes_it_back,
+SUITE_MAIN("VMs' MACs", the_agent_asks_from_an_address_so_that_no_guest_sees_a_rivals_probe,
+           a_running_vm_changes_its_mac_and_changes_it_back,
            a_vm_that_only_receives_is_asked_and_an_idle_or_busy_one_is_not, the_first_other_mac_is_noted_and_no_group,
            a_vm_that_speaks_with_its_own_mac_may_pass_on_others,
            a_vm_that_gets_another_mac_in_the_configuration_is_asked, a_vm_has_some_seconds_to_answer)
