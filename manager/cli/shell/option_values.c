@@ -121,7 +121,7 @@ static void warn_of_empty_item(const struct command *c, const struct option_valu
 	if (v->index >= OPTION_BITS || is_empty(v->text) || !option_values_is_list(c, OPTION_BIT(v->index)))
 		return;
 	const char *usage = help_option_usage(c, OPTION_BIT(v->index));
-	if (v->text[0] == ',' || v->text[strlen(v->text) - 1] == ',' || strstr(v->text, ",,") != NULL)
+	if (!list_is_none(v->text) && list_check_complete(v->text, NULL) != 0)
 		cli_complain("warning: %.*s has an empty item, which is ignored; is a variable unset?",
 		             (int)strcspn(usage, " "), usage);
 }

@@ -184,6 +184,18 @@ START_TEST(a_slip_does_not_widen_a_deletion)
 }
 END_TEST
 
+START_TEST(commands_find_names_and_the_pool_and_warn_of_an_unset_item)
+{
+	begin();
+	RUN("ctl host attach host1 --name db --dip 10.1.1.12 --interface db", 0, "attached");
+	RUN("ctl vip add-backend test db && ctl vip show test", 0, "10.1.1.12");
+	RUN("ctl vip remove-backend test db", 0, "backend removed");
+	RUN("ctl vip reserve mail && ctl vip give mail db && ctl vip show mail", 0, "203.0.113.66", "10.1.1.12");
+	RUN("ctl dip share 10.1.1.100 --between 'vm1-1, '", 0, "--between has an empty item");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(an_empty_list_does_not_lift_a_restriction)
 {
 	begin();
@@ -237,4 +249,5 @@ END_TEST
 
 SUITE_MAIN("cli options", every_repeated_list_adds_up_and_every_lost_value_causes_a_warning,
            every_empty_value_of_a_change_is_refused_unless_it_is_known_to_mean_none, a_slip_does_not_widen_a_deletion,
-           an_empty_list_does_not_lift_a_restriction, no_verb_accepts_an_empty_operand)
+           commands_find_names_and_the_pool_and_warn_of_an_unset_item, an_empty_list_does_not_lift_a_restriction,
+           no_verb_accepts_an_empty_operand)
