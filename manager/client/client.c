@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/memory_meter.h"
 #include "common/base/reason.h"
 #include "common/base/sorted.h"
 #include "common/io/manager_link.h"
@@ -101,6 +102,11 @@ void client_set_reading(struct client *c, bool is_for_reading)
 	c->config.is_for_reading = is_for_reading;
 }
 
+bool client_has_lifted_limit(const struct client *c)
+{
+	return c->limit.has_room == NULL;
+}
+
 void client_limit_input(struct client *c, bool (*has_room)(size_t n_bytes, void *user), void *user)
 {
 	c->limit = (struct input_limit){ has_room, user, manager_link_received_bytes(c->link), false };
@@ -148,13 +154,16 @@ struct job {
 	uv_work_t request;
 	void (*work)(void *user);
 	void *user;
+	struct memory_meter *meter;
 	bool is_done;
 };
 
 static void run_job(uv_work_t *request)
 {
 	const struct job *job = (struct job *)request;
+	(void)memory_meter_swap(job->meter);
 	job->work(job->user);
+	(void)memory_meter_swap(NULL);
 }
 
 static void on_job_done(uv_work_t *request, int status)
@@ -164,12 +173,13 @@ static void on_job_done(uv_work_t *request, int status)
 
 void client_work(struct client *c, void (*work)(void *user), void *user)
 {
-	struct job job = { .work = work, .user = user };
+	struct job job = { .work = work, .user = user, .meter = memory_meter_swap(NULL) };
 	c->is_working = true;
 	CHECK(uv_queue_work(&c->loop, &job.request, run_job, on_job_done) == 0);
 	while (!job.is_done)
 		uv_run(&c->loop, UV_RUN_ONCE);
 	c->is_working = false;
+	(void)memory_meter_swap(job.meter);
 }
 
 // ---- through the leader ----
@@ -324,12 +334,14 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	struct message sent = *m;
 	sent.bearer = c->config.bearer;
 	sent.is_for_reading = c->config.is_for_reading;
+	const bool was_tolerant = memory_meter_tolerate(true); // a meter must not break the link, or lose an answer
 	int code = manager_link_request(c->link, &sent, timeout_ms, on_reply, c);
+	while (code == 0 && !c->is_done)
+		uv_run(&c->loop, UV_RUN_ONCE);
+	(void)memory_meter_tolerate(was_tolerant);
 	if (code != 0)
 		return error_set(err, (enum error_code)code, "the request cannot be sent (%s)",
 		                 error_code_name((enum error_code)code));
-	while (!c->is_done)
-		uv_run(&c->loop, UV_RUN_ONCE);
 	if (c->config.on_networks != NULL && client_has_networks(c))
 		c->config.on_networks(c->config.user);
 	if (c->err.code == 0 && check_input(c, &c->err) == 0)

@@ -33,6 +33,7 @@ void client_set_reading(struct client *c, bool is_for_reading); // for further r
 // Asks `has_room` after each answer, with the bytes of all answers from now on, until a request may have changed
 // something. After a refusal all requests fail. NULL ends this.
 void client_limit_input(struct client *c, bool (*has_room)(size_t n_bytes, void *user), void *user);
+bool client_has_lifted_limit(const struct client *c);
 
 // Its configuration with the present caller, to ask each manager itself. The addresses are still borrowed.
 const struct client_config *client_config_of(const struct client *c);

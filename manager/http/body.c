@@ -24,7 +24,7 @@ bool http_body_append(struct http_body **body, const char *bytes, size_t n)
 		return false;
 	if (b->n + n >= b->capacity) {
 		const size_t capacity = b->n + b->n / 2 + n + 1;
-		char *larger = realloc(b->bytes, capacity);
+		char *larger = memory_resize(b->bytes, capacity, 1);
 		if (larger == NULL)
 			return false;
 		b->bytes = larger;
@@ -47,7 +47,7 @@ void http_body_unref(struct http_body *body)
 {
 	if (body == NULL || --body->n_refs > 0)
 		return;
-	free(body->bytes);
+	memory_free(body->bytes);
 	memory_free(body);
 }
 

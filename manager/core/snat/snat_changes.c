@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "common/base/memory.h"
+#include "common/base/memory_meter.h"
 
 int snat_changes_init(struct snat_changes *x)
 {
-	struct snat_change *entries = memory_array(SNAT_CHANGES_CAPACITY, sizeof *entries);
+	struct snat_change *entries = memory_ring(SNAT_CHANGES_CAPACITY, sizeof *entries);
 	if (entries == NULL)
 		return ERR_NO_MEMORY;
 	*x = (struct snat_changes){ .entries = entries };
@@ -15,7 +15,7 @@ int snat_changes_init(struct snat_changes *x)
 
 void snat_changes_fini(struct snat_changes *x)
 {
-	memory_free(x->entries);
+	memory_ring_free(x->entries);
 	memset(x, 0, sizeof *x);
 }
 

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/memory_meter.h"
 
 int change_log_init(struct change_log *log, uint64_t version)
 {
-	struct change_log_entry *entries = memory_resize(NULL, CHANGE_LOG_CAPACITY, sizeof *entries);
+	struct change_log_entry *entries = memory_ring(CHANGE_LOG_CAPACITY, sizeof *entries);
 	if (entries == NULL)
 		return ERR_NO_MEMORY;
 	*log = (struct change_log){ .floor_version = version, .entries = entries };
@@ -16,7 +17,7 @@ int change_log_init(struct change_log *log, uint64_t version)
 
 void change_log_fini(struct change_log *log)
 {
-	memory_free(log->entries);
+	memory_ring_free(log->entries);
 	memset(log, 0, sizeof *log);
 }
 
