@@ -184,6 +184,19 @@ int api_query_more(struct api_call *call, struct query query)
 	return client_query_more(call->client, query, &call->state, &call->err);
 }
 
+bool api_list_append(struct list_printer *printer, json_t **list, json_t *item)
+{
+	if (printer == NULL)
+		return json_array_append_new(*list, item) == 0;
+	if (json_is_array(*list)) {
+		json_decref(*list);
+		*list = json_stringn("", 1);
+	}
+	const bool is_printed = item != NULL && printer->print(printer, item);
+	json_decref(item);
+	return is_printed;
+}
+
 void api_call_clear(struct api_call *call)
 {
 	store_fini(&call->state);

@@ -162,5 +162,9 @@ NODISCARD int api_retry(struct api_call *call, uint32_t n_attempts, api_attempt_
 NODISCARD int api_query(struct api_call *call, struct query query);
 NODISCARD int api_query_more(struct api_call *call, struct query query);
 
+// Takes an item for the long list of a result: the call's printer gets it if there is one. *list begins as an empty
+// array, and may be replaced. False: out of memory.
+NODISCARD bool api_list_append(struct list_printer *printer, json_t **list, json_t *item);
+
 // Frees the managers' answers.
 void api_call_clear(struct api_call *call);

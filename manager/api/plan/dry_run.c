@@ -17,7 +17,7 @@ uint64_t dry_run_clock_ms(void)
 struct vip_plans {
 	json_t *unannounced;
 	struct list_printer *printer;
-	bool has_printed;
+	json_t *list;
 };
 
 static bool take_vip(json_t *vip, json_t *list, void *user)
@@ -26,10 +26,7 @@ static bool take_vip(json_t *vip, json_t *list, void *user)
 	json_t *sentences = json_object_get(all->unannounced, json_get_text(vip, "vip"));
 	if (sentences != NULL)
 		json_array_extend(json_object_get(vip, "warnings"), sentences);
-	if (all->printer == NULL)
-		return json_array_append(list, vip) == 0;
-	all->has_printed = true;
-	return all->printer->print(all->printer, vip);
+	return api_list_append(all->printer, &all->list, json_incref(vip));
 }
 
 // Some warnings about a network depend on objects that are no part of the plan.
@@ -51,14 +48,13 @@ static json_t *make_plan(struct api_call *call, const struct store *after, const
 	const bool has_hosts = client_get_hosts_of(call->client, &call->state, &hosts, &err) == 0;
 	schema_step_ask_nodes(call->client, &call->state);
 	struct vip_plans vips = { unannounced_find_for_plan(call->client, &call->state, &s->changes), call->printer,
-		                      false };
+		                      json_array() };
 	json_t *plan =
 		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : NULL, take_vip, &vips);
 	node_list_fini(&hosts);
 	json_decref(vips.unannounced);
 	warn_of_networks(call->client, after, json_object_get(plan, "networks"));
-	if (vips.has_printed)
-		json_object_set_new(plan, "vips", json_stringn("", 1));
+	json_object_set_new(plan, "vips", vips.list);
 	json_object_set_new(plan, "schema", schema_step_make(&s->schema));
 	return plan;
 }

@@ -142,13 +142,18 @@ static json_t *make_rollback(const struct cluster_view *managers)
 	return json_pack("{s:b, s:s?, s:i}", "possible", release != NULL, "oldest_release", release, "schema", (int)schema);
 }
 
-json_t *status_json_make(const struct status_facts *facts, const struct findings *findings)
+json_t *status_json_make(const struct status_facts *facts, const struct findings *findings,
+                         struct list_printer *printer)
 {
 	struct status_summary s;
 	json_t *list = json_array();
 	status_summarise(facts, &s);
-	for (uint32_t i = 0; i < findings->n; i++)
-		json_array_append_new(list, status_json_finding(&findings->items[i]));
+	for (uint32_t i = 0; i < findings->n; i++) {
+		if (!api_list_append(printer, &list, status_json_finding(&findings->items[i]))) {
+			json_decref(list);
+			return NULL;
+		}
+	}
 	json_t *document = json_pack("{s:b, s:o}", "well", findings->n == 0, "findings", list);
 	status_json_put_counts(document, &s, facts->state != NULL);
 	if (facts->state != NULL) {

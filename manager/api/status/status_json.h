@@ -3,9 +3,12 @@
 
 #include <jansson.h>
 
+#include "manager/api/base/operation.h"
 #include "manager/api/status/summary.h"
 
-json_t *status_json_make(const struct status_facts *facts, const struct findings *findings);
+// The printer, which may be NULL, gets the findings. NULL: out of memory.
+json_t *status_json_make(const struct status_facts *facts, const struct findings *findings,
+                         struct list_printer *printer);
 json_t *status_json_finding(const struct finding *f);
 
 // Adds "managers", "muxes", "hosts" and "vips". The last three are null without a state.

@@ -8,7 +8,7 @@ static int show_status(struct api_call *call, json_t *args, json_t **ret_result)
 	struct gathering g;
 	const int code = gathering_init(&g, call, GATHER_ALL);
 	if (code == 0)
-		*ret_result = status_json_make(&g.facts, &g.findings);
+		*ret_result = status_json_make(&g.facts, &g.findings, call->printer);
 	gathering_fini(&g);
 	return code;
 }

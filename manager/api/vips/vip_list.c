@@ -84,8 +84,9 @@ static json_t *make_brief(const struct vip_config *vip)
 	                 (int)vip->n_snat_dips);
 }
 
-static void append_item(const struct listing *l, const struct vip_config *vip, const struct unused_vips *unused,
-                        json_t *items)
+// False: out of memory.
+static bool append_item(const struct listing *l, const struct vip_config *vip, const struct unused_vips *unused,
+                        json_t **items)
 {
 	const bool is_brief = json_get_flag(l->args, "brief");
 	json_t *item = is_brief ? make_brief(vip) : vip_find_document(l->call, vip);
@@ -96,11 +97,13 @@ static void append_item(const struct listing *l, const struct vip_config *vip, c
 	if (unused->is_known)
 		json_object_set_new(json_object_get(status, "health"), "no_packets",
 		                    json_boolean(unused_vips_has(unused, &vip->vip)));
-	if (!l->query.filter.is_impaired || strcmp(json_get_text(status, "state"), "healthy") != 0)
-		json_array_append(items, item);
+	const bool is_wanted = !l->query.filter.is_impaired || strcmp(json_get_text(status, "state"), "healthy") != 0;
 	if (!is_brief)
 		json_object_del(status, "state");
+	if (is_wanted)
+		return api_list_append(l->call->printer, items, item);
 	json_decref(item);
+	return true;
 }
 
 static json_t *make_page(const struct listing *l)
@@ -111,9 +114,14 @@ static json_t *make_page(const struct listing *l)
 	if (json_get_flag(l->args, "arrivals"))
 		unused = unused_vips_fetch(l->call->client, state, l->troubled);
 	json_t *items = json_array();
-	for (uint32_t i = 0; i < l->vips.n; i++)
-		append_item(l, store_lookup_vip(state, &l->vips.items[i]), &unused, items);
+	bool is_whole = true;
+	for (uint32_t i = 0; is_whole && i < l->vips.n; i++)
+		is_whole = append_item(l, store_lookup_vip(state, &l->vips.items[i]), &unused, &items);
 	unused_vips_fini(&unused);
+	if (!is_whole) {
+		json_decref(items);
+		return NULL;
+	}
 	return page_make(items, ip_addr_is_unspecified(&l->next) ? "" : ip_addr_format(&l->next, next));
 }
 

@@ -218,7 +218,7 @@ static void print_status(const struct store *state, struct node_status muxes[2])
 		                                .state = state,
 		                                .nodes = &(struct node_list){ 2, muxes } };
 	FILE *out = fmemopen(page, sizeof page, "w");
-	json_t *result = status_json_make(&facts, &(struct findings){ 0 });
+	json_t *result = status_json_make(&facts, &(struct findings){ 0 }, NULL);
 	status_view_print(result, false, out);
 	json_decref(result);
 	fclose(out);

@@ -468,7 +468,7 @@ static void print_page(const struct status_facts *facts)
 	struct findings f;
 	FILE *out = fmemopen(page, sizeof page, "w");
 	ck_assert_int_eq(findings_make(facts, &f), 0);
-	json_t *result = status_json_make(facts, &f);
+	json_t *result = status_json_make(facts, &f, NULL);
 	status_view_print(result, false, out);
 	json_decref(result);
 	fclose(out);
@@ -605,7 +605,7 @@ START_TEST(json_has_the_same_keys_with_and_without_a_leader)
 			                                .state = has_leader != 0 ? &state : NULL,
 			                                .nodes = has_leader != 0 ? &nodes : NULL };
 		ck_assert_int_eq(findings_make(&facts, &f), 0);
-		json_t *document = status_json_make(&facts, &f);
+		json_t *document = status_json_make(&facts, &f, NULL);
 		static const char *const keys[] = { "well", "findings",          "managers", "muxes",    "hosts",
 			                                "vips", "first_certificate", "programs", "rollback", "foreign_dips",
 			                                "notes" };
