@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "manager/core/state/staging.h"
+#include "manager/core/state/vip_versions.h"
 #include "common/base/reason.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/vip_version.h"
@@ -94,6 +96,9 @@ static int append_put(const struct store *state, struct vip_config *vip, struct 
 		d->n_unchanged++;
 		return addr_list_append(&d->unchanged, &vip->vip);
 	}
+	d->n_private_bytes += vip->network[0] != '\0' ? vip_config_weight(vip) : 0;
+	if (d->n_private_bytes > STAGED_BYTES_AT_SCALE)
+		return ERR_LIMIT;
 	struct change put = { .key = object_key_of_addr(OBJECT_VIP, &vip->vip) };
 	if (change_list_append(&d->changes, &put) != 0)
 		return ERR_NO_MEMORY;
@@ -277,6 +282,12 @@ int config_diff_make(const struct store *state, const struct config_set *set, co
 		code = append_settings_and_networks(state, set, &d);
 	if (code != 0) {
 		config_diff_fini(&d);
+		if (code == ERR_LIMIT)
+			return error_set(
+				err, ERR_LIMIT,
+				"the new and changed VIPs exceed the %u MiB of a transaction, because a prefix in snat.dips "
+				"counts with all its addresses; take fewer at a time",
+				STAGED_BYTES_AT_SCALE >> 20);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
 	*ret_diff = d;

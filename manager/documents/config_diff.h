@@ -22,6 +22,7 @@ struct config_scope {
 struct config_diff {
 	struct change_list changes; // of VIPs: deletions, puts, unplaced ones; then of groups, settings and networks
 	bool borrows;
+	uint64_t n_private_bytes; // of the changed VIPs of private networks, whose documents may be short for their size
 	uint32_t n_unchanged;
 	struct addr_list unchanged; // their ids, and that of settings that stay as they are
 };
@@ -33,7 +34,7 @@ NODISCARD int config_scope_complete(struct config_scope *scope, const char *sele
 bool config_scope_has(const struct config_scope *scope, const struct vip_config *vip);
 
 // Deletions come first, so that what they leave may be taken. ERR_INVALID: a document or a deletion is outside the
-// scope, or an object has both; ERR_NO_MEMORY.
+// scope, or an object has both; ERR_LIMIT: no transaction could hold the VIPs of private networks; ERR_NO_MEMORY.
 NODISCARD int config_diff_make(const struct store *state, const struct config_set *set,
                                const struct config_scope *scope, struct config_diff *ret_diff, struct error *err);
 void config_diff_fini(struct config_diff *d);

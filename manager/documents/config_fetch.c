@@ -15,6 +15,7 @@ struct fetch {
 	struct client *client;
 	struct store *state;
 	struct addr_list keys; // of the next ask_keys
+	uint32_t n_keys_to_merge;
 	int code;
 	struct error *err;
 };
@@ -43,6 +44,10 @@ static void ask(struct fetch *f, struct query query)
 
 static void add_key(struct fetch *f, const struct ip_addr *addr)
 {
+	if (f->keys.n >= f->n_keys_to_merge) { // thousands of VIPs may list the same DIPs
+		addr_list_make_set(&f->keys);
+		f->n_keys_to_merge = 2 * f->keys.n + LIMIT_DIPS_PER_VIP;
+	}
 	if (f->code == 0 && addr_list_append(&f->keys, addr) != 0)
 		f->code = error_set(f->err, ERR_NO_MEMORY, "out of memory");
 }

@@ -35,6 +35,7 @@ struct intake {
 	json_t *groups_by_tenant; // their numbers
 	uint64_t n_text_bytes;
 	uint64_t n_document_bytes;
+	uint64_t n_prefix_bytes; // of the addresses that prefixes stand for, which the figure above leaves out
 	uint32_t n_parts; // of the current file
 };
 
@@ -111,6 +112,12 @@ static int check_room(struct intake *in, const struct census *census, struct err
 		                 "aliases expand %llu bytes of YAML to more than %d MiB of documents; write them out, or apply "
 		                 "fewer at a time",
 		                 (unsigned long long)in->n_text_bytes, EXPANSION_FREE_MB);
+	if (code == 0 && in->n_prefix_bytes > (uint64_t)LIMIT_DOCUMENTS_MB << 20)
+		code =
+			error_set(err, ERR_LIMIT,
+		              "the prefixes in snat.dips stand for more than %d MiB of addresses, which no cluster can hold; "
+		              "list only the subnets or VMs that use each VIP",
+		              LIMIT_DOCUMENTS_MB);
 	in->is_full = code != 0;
 	return code;
 }
@@ -135,7 +142,10 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 	};
 	add_warnings(set, &vip_record, root, path);
 	in->census.n_vips++;
-	in->n_document_bytes += share_document_bytes(config, NULL);
+	const size_t n_listed = json_array_size(json_object_get(json_object_get(root, "snat"), "dips"));
+	const size_t n_expanded = config->n_snat_dips > n_listed ? config->n_snat_dips - n_listed : 0;
+	in->n_prefix_bytes += SHARE_ENTRY_BYTES * n_expanded;
+	in->n_document_bytes += share_document_bytes(config, NULL) - SHARE_ENTRY_BYTES * n_expanded;
 	in->census.n_access += share_access_entries(config);
 	return check_room(in, &in->census, err);
 }
