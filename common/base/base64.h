@@ -1,14 +1,31 @@
-// Base64 (RFC 4648 section 4), as Kubernetes uses it for texts in Secrets and kubeconfigs.
+// Base64 (RFC 4648 section 4) of texts.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
+#define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+
+// `to` needs four bytes for every three of the text, and a terminator.
+static inline void base64_encode_unpadded(const char *text, char *to)
+{
+	uint32_t bits = 0;
+	uint32_t n_bits = 0;
+	for (; *text != '\0'; text++) {
+		bits = bits << 8 | (uint8_t)*text;
+		for (n_bits += 8; n_bits >= 6; n_bits -= 6)
+			*to++ = BASE64_DIGITS[bits >> (n_bits - 6) & 63];
+	}
+	if (n_bits > 0)
+		*to++ = BASE64_DIGITS[bits << (6 - n_bits) & 63];
+	*to = '\0';
+}
+
 // Decodes in place. False: it is not base64, and the text is spoiled.
 static inline bool base64_decode(char *text)
 {
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+	static const char digits[] = BASE64_DIGITS;
 	char *to = text;
 	uint32_t bits = 0;
 	uint32_t n_bits = 0;

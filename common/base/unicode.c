@@ -116,13 +116,19 @@ static bool is_invisible(uint32_t c)
 	return false;
 }
 
+size_t unicode_read_visible(const char *text, uint32_t *ret_char)
+{
+	const size_t n = read_utf8(text, ret_char);
+	return steers_terminals(*ret_char) || is_invisible(*ret_char) ? 0 : n;
+}
+
 const char *unicode_escape(const char *text, char *buf, size_t size)
 {
 	size_t used = 0;
 	while (*text != '\0') {
 		uint32_t c;
-		const size_t n = read_utf8(text, &c);
-		const bool is_plain = n > 0 && !steers_terminals(c) && !is_invisible(c);
+		const size_t n = unicode_read_visible(text, &c);
+		const bool is_plain = n > 0;
 		const size_t n_shown = is_plain ? n : 4;
 		if (used + n_shown >= size)
 			break;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/error.h"
 
@@ -13,6 +14,9 @@ NODISCARD int unicode_decode_file(char **text, size_t *n, struct error *err);
 // What does not fit into size >= 1 is cut between characters. Doing it twice changes nothing. Returns buf.
 #define UNICODE_ESCAPED_BYTES(n) (4 * (n) + 1)
 const char *unicode_escape(const char *text, char *buf, size_t size);
+
+// The bytes of the character at the start of the text. 0: unicode_escape would escape it.
+size_t unicode_read_visible(const char *text, uint32_t *ret_char);
 
 // Replaces each byte that is no UTF-8 by '?'.
 void unicode_repair(char *text);

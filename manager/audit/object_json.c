@@ -2,6 +2,7 @@
 
 #include "common/io/fields_json.h"
 #include "common/io/utc.h"
+#include "common/model/trust/person.h"
 
 static json_t *make_prefixes(const struct ip_prefix *prefixes, uint32_t n)
 {
@@ -138,6 +139,15 @@ json_t *object_json_of_token(const struct token *t)
 	                 t->replaces[0] != '\0' ? t->replaces : NULL, "parent", t->parent[0] != '\0' ? t->parent : NULL);
 }
 
+static json_t *with_person(json_t *object, const char *stored)
+{
+	char shown[PERSON_SHOWN_BYTES];
+	if (stored[0] != '\0')
+		json_object_update_new(object,
+		                       json_pack("{s:s, s:s}", "person", stored, "person_name", person_format(stored, shown)));
+	return object;
+}
+
 json_t *object_json_of_access(const struct access_token *t)
 {
 	char who[IDENTITY_TEXT_BYTES];
@@ -145,22 +155,22 @@ json_t *object_json_of_access(const struct access_token *t)
 	char created[UTC_TEXT_BYTES];
 	char expires[UTC_TEXT_BYTES];
 	char previous[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*, s:s*}", "id", t->id, "name",
-	                 t->name, "kind", access_kind_name(t->kind), "who", identity_format(&t->who, who), "role",
-	                 identity_role_name(t->who.role), "tenant", t->who.role == IDENTITY_TENANT ? t->who.name : NULL,
-	                 "creator", identity_format(&t->creator, creator), "parent",
-	                 t->parent[0] != '\0' ? t->parent : NULL, "created", utc_format(t->created_ms, created), "expires",
-	                 utc_format(t->expires_ms, expires), "read_only", t->is_read_only, "previous_secret_expires",
-	                 t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : NULL, "person",
-	                 t->person[0] != '\0' ? t->person : NULL);
+	json_t *token = json_pack(
+		"{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*}", "id", t->id, "name", t->name, "kind",
+		access_kind_name(t->kind), "who", identity_format(&t->who, who), "role", identity_role_name(t->who.role),
+		"tenant", t->who.role == IDENTITY_TENANT ? t->who.name : NULL, "creator", identity_format(&t->creator, creator),
+		"parent", t->parent[0] != '\0' ? t->parent : NULL, "created", utc_format(t->created_ms, created), "expires",
+		utc_format(t->expires_ms, expires), "read_only", t->is_read_only, "previous_secret_expires",
+		t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : NULL);
+	return with_person(token, t->person);
 }
 
 json_t *object_json_of_caller(const struct caller *c)
 {
 	const bool has_token = c->token[0] != '\0';
-	return json_pack("{s:s*, s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : NULL, "name",
-	                 has_token ? c->name : NULL, "person", c->person[0] != '\0' ? c->person : NULL, "gateway",
-	                 c->gateway, "address", make_addr(&c->client));
+	json_t *caller = json_pack("{s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : NULL, "name",
+	                           has_token ? c->name : NULL, "gateway", c->gateway, "address", make_addr(&c->client));
+	return with_person(caller, c->person);
 }
 
 static json_t *make_join(const struct join *j)

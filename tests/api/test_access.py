@@ -24,7 +24,8 @@ class Access(ApiTest):
         second, child = self.create(parent, name="child", role="viewer", ttl="7d")
         self.assertEqual((second["expires"], second["parent"], second["who"]), (first["expires"], first["id"], "viewer/child"))
         shown = self.viewer.get(f"/v1/tokens/{second['id']}").json
-        self.assertEqual({**shown, "token": second["token"]}, second.json)
+        self.assertEqual({**shown, "token": second["token"], "warnings": second["warnings"]}, second.json)
+        self.check_short_lives(parent, first)
         self.assertNotIn("token", parent.post("/v1/tokens", {"name": "child"}, dry_run=True, expect=200).json)
         self.operator.delete(f"/v1/tokens/{first['id']}", dry_run=True)
         self.assertEqual(child.pages("/v1/tokens", name="child"), [shown])
@@ -33,6 +34,16 @@ class Access(ApiTest):
         self.operator.delete(f"/v1/tokens/{first['id']}")
         for path in "/v1/session", "/v1/vips", "/v1/status", "/v1/audit":
             child.get(path, expect=401)
+
+    def check_short_lives(self, parent, made):
+        asks = ("/v1/tokens", {"name": "child"}), ("/v1/codes", {}), (f"/v1/tokens/{made['id']}/rotate", {})
+        for path, body in asks:
+            self.assertIn(f"ends at {made['expires']}", parent.post(path, {**body, "ttl": "2h"}, dry_run=True)["warnings"][0])
+            self.assertNotIn("warnings", parent.post(path, {**body, "ttl": "10m"}, dry_run=True).json)
+        self.assertIn("by default", parent.post(*asks[0], dry_run=True)["warnings"][0])
+        brief = parent.post("/v1/tokens", {"name": "brief", "ttl": "10m"})
+        self.assertIn("warning: ttl: the token ends at", self.lab.anantactl("access", "rotate", brief["id"], "--ttl", "2h").stderr)
+        parent.delete(f"/v1/tokens/{brief['id']}")
 
     def test_each_role_stays_within_its_rights(self):
         foreign = f"/v1/tokens/{self.operator.get('/v1/session')['id']}"

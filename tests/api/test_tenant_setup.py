@@ -69,6 +69,7 @@ class TenantSetup(ApiTest):
         self.assertEqual(first["token"].split("-")[2], of_site["token"].split("-")[2], "both pin the site's CA")
         self.assertEqual((first["roles"], first["uses"], first["parent"], first["creator"]), (["agent"], 3, session["id"], session["who"]))
         self.assertLessEqual(first["expires"], session["expires"])
+        self.assertIn("earlier than requested", first["warnings"][0])
         self.assertEqual(tenant.pages("/v1/join-tokens"), [])
         operator.delete(f"/v1/join-tokens/{second['id']}")
         self.assertEqual([operator.get(made.headers["Location"])["state"] for made in (first, second)], ["active", "revoked"])

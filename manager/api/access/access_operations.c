@@ -11,6 +11,8 @@
 #include "manager/client/access_client.h"
 
 #define ROLES "'operator'|'viewer'|'placer'|'tenant'"
+#define TOLERANCE_MS 60000
+#define SHORT_LIFE "warnings?: [string] (It ends earlier than requested.)"
 
 static int read_name(struct api_call *call, const json_t *args, const char *field, char ret_name[NAME_BYTES])
 {
@@ -94,6 +96,28 @@ static int check_nulls(struct api_call *call, const json_t *args)
 	                  field);
 }
 
+// A token ends with its creator, so it may live less long than its caller thinks.
+static void warn_of_short_life(const struct access_request *r, const struct access_token *t, json_t *result)
+{
+	char end[UTC_TEXT_BYTES];
+	const bool is_code = t->kind == ACCESS_CODE;
+	const uint64_t from_ms = r->step == ACCESS_ROTATE ? clock_ms(CLOCK_REALTIME) : t->created_ms;
+	const uint64_t end_ms = is_code ? t->session_ends_ms : t->expires_ms;
+	uint64_t wanted_ms = r->ttl_s * 1000ull;
+	if (r->ttl_s == 0 && r->step != ACCESS_ROTATE)
+		wanted_ms = (is_code ? ACCESS_SESSION_HOURS : ACCESS_DEFAULT_DAYS * 24) * 3600000ull;
+	const bool is_exact = r->ttl_s != 0 && r->step != ACCESS_ROTATE; // a rotation is measured by another clock
+	if (wanted_ms == 0 || end_ms + (is_exact ? 0 : TOLERANCE_MS) >= from_ms + wanted_ms)
+		return;
+	json_t *warning = json_sprintf(
+		"ttl: the %s ends at %s, earlier than %s, because it cannot outlive the %s", is_code ? "session" : "token",
+		utc_format(end_ms, end), r->ttl_s != 0 ? "requested" : "by default",
+		t->person[0] != '\0'
+			? "sign-on that has created it; an operator can create a lasting one with `anantactl access create`"
+			: "token or certificate that has created it");
+	json_object_set_new(result, "warnings", json_pack("[o]", warning));
+}
+
 // Finishes the reply.
 static json_t *make_with_secret(const struct access_request *r, struct access_reply *reply)
 {
@@ -102,6 +126,7 @@ static json_t *make_with_secret(const struct access_request *r, struct access_re
 		json_object_set_new(result, "dry_run", json_true());
 	else
 		json_object_set_new(result, access_kind_name(r->kind), json_string(r->secret));
+	warn_of_short_life(r, reply->tokens, result);
 	access_reply_fini(reply);
 	return result;
 }
@@ -257,7 +282,8 @@ static const struct shape shapes[] = {
 	  "{id: string, name: string, kind: 'token'|'session'|'code', who: string (The identity whose rights it has.), "
 	  "role: " ROLES ", tenant: string|null, creator: string, "
 	  "parent: string|null (The ID of the token that created it.), created: time, expires: time, "
-	  "person?: string (It came through sign-on.), "
+	  "person?: string (It came through sign-on. The name is encoded as ASCII.), "
+	  "person_name?: string (The same name, as the person writes it.), "
 	  "read_only: boolean, previous_secret_expires?: time (It has been rotated.)}",
 	  "An access token, without its secret." },
 	{ "Session",
@@ -284,8 +310,8 @@ static const struct operation operations[] = {
 	            ARG("ttl", ARG_JSON, IN_BODY, "Its lifetime, in seconds or like 15m, 1h or 7d. The default is 30d.",
 	                .shape = "string|integer"),
 	            ARG_DRY_RUN),
-	  "{...AccessToken, token?: string (The secret, which is shown only here.), dry_run?: boolean}", .may_create = true,
-	  .run = create_token },
+	  "{...AccessToken, token?: string (The secret, which is shown only here.), dry_run?: boolean, " SHORT_LIFE "}",
+	  .may_create = true, .run = create_token },
 	{ "access.show", "GET", "/v1/tokens/{id}", "Show a token", NULL, ARGUMENTS(ARG_ID), "AccessToken",
 	  .run = show_token },
 	{ "access.revoke", "DELETE", "/v1/tokens/{id}", "Revoke a token",
@@ -303,7 +329,7 @@ static const struct operation operations[] = {
 	                "Extends the token's life to this long from now, but not beyond that of the caller or its parent.",
 	                .shape = "string|integer"),
 	            ARG_DRY_RUN),
-	  "{...AccessToken, token?: string (The new secret, which is shown only here.), dry_run?: boolean}",
+	  "{...AccessToken, token?: string (The new secret, which is shown only here.), dry_run?: boolean, " SHORT_LIFE "}",
 	  .run = rotate_token },
 	{ "code.create", "POST", "/v1/codes", "Create a sign-in code",
 	  "The link /#code=CODE signs in to the console once, within 10 minutes. The rules of tokens apply.",
@@ -313,7 +339,7 @@ static const struct operation operations[] = {
 		  ARG("ttl", ARG_JSON, IN_BODY, "The session's lifetime, in seconds or like 7d. The default is 12h.",
 	          .shape = "string|integer"),
 		  ARG_DRY_RUN),
-	  "{...AccessToken, code?: string, dry_run?: boolean}", .run = create_code },
+	  "{...AccessToken, code?: string, dry_run?: boolean, " SHORT_LIFE "}", .run = create_code },
 	{ "session.create", "POST", "/v1/session", "Sign in",
 	  "Exchanges a code or a token for a session, whose secret the gateway puts into a cookie.",
 	  ARGUMENTS(ARG("code", ARG_TEXT, IN_BODY, "The code of a link from `anantactl console`."),
@@ -321,8 +347,9 @@ static const struct operation operations[] = {
 	  "Session", .needs_no_token = true, .run = create_session },
 	{ "session.show", "GET", "/v1/session", "Show the caller", NULL, NULL, "Session", .run = show_session },
 	{ "session.end", "DELETE", "/v1/session", "Sign out",
-	  "Revokes the caller's session. A token that is no session stays valid.", NULL, "{ended: boolean}",
-	  .run = end_session },
+	  "Revokes the caller's session. A token that is no session stays valid. Under sign-on, it ends the person's event "
+	  "streams.",
+	  NULL, "{ended: boolean}", .run = end_session },
 	{ "gateway.list", "GET", "/v1/gateways", "List the gateways", NULL, ARGUMENTS(ARGS_PAGE),
 	  "Page<{name: string, url: string, state: 'connected'|'away'}>", .is_shared = true, .run = list_gateways },
 	{ 0 },

@@ -122,9 +122,15 @@ static int create_token(struct api_call *call, json_t *args, json_t **ret_result
 		*ret_result = submission_result(&s, "created", json_object());
 		return 0;
 	}
+	const uint32_t wanted_s = t.ttl_s;
 	if (join_tokens_complete(call->client, &t, &text, &call->err) != 0)
 		return call->err.code;
 	*ret_result = join_tokens_make_invitation(&t, &text, manager);
+	if (t.ttl_s < wanted_s)
+		json_object_set_new(*ret_result, "warnings",
+		                    json_pack("[s]",
+		                              "ttl: the join token ends earlier than requested, because it cannot outlive "
+		                              "the access token that has created it"));
 	json_object_set_new(*ret_result, "schema", schema_step_make(&s.schema));
 	call->is_created = true;
 	return 0;
@@ -222,7 +228,8 @@ static const struct shape shapes[] = {
 	{ "JoinTokenState", "'active'|'used'|'expired'|'revoked'", "Only an active token admits machines." },
 	{ "Invitation",
 	  "{...JoinToken, token: string (The secret, which is shown only here.), manager: string, "
-	  "command?: string (Run it on the machine that joins.), schema?: SchemaStep}",
+	  "command?: string (Run it on the machine that joins.), schema?: SchemaStep, "
+	  "warnings?: [string] (It ends earlier than requested.)}",
 	  "A new join token. A dry run returns a Change instead." },
 	{ 0 },
 };

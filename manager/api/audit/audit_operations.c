@@ -37,7 +37,8 @@ static const struct shape shapes[] = {
 	  "entry?: integer (Of the Raft log.), item?: integer, version?: integer, what: string, object: string, "
 	  "member?: string (The private address that the object had at the time.), "
 	  "before?: any, after?: any, text?: string, "
-	  "caller?: {id?: string, name?: string, person?: string, gateway: string, address?: address} "
+	  "caller?: {id?: string, name?: string, person?: string, person_name?: string, "
+	  "gateway: string, address?: address} "
 	  "(Of a request through a gateway: the token, and the client's address as the gateway reports it.)}",
 	  "A change, a refusal or a reading of secrets." },
 	{ 0 },

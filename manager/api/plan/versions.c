@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/model/trust/person.h"
 #include "manager/api/base/page.h"
 
 json_t *versions_make(const struct vip_version_list *list)
@@ -9,8 +10,11 @@ json_t *versions_make(const struct vip_version_list *list)
 	json_t *array = json_array();
 	for (uint32_t i = list->n; i > 0; i--) {
 		const struct vip_version *v = &list->items[i - 1];
-		json_array_append_new(array, json_pack("{s:I, s:o, s:s, s:b, s:b}", "version", (json_int_t)v->version, "time",
-		                                       json_from_time(v->time_ms), "author", v->author, "deleted",
+		char buf[PERSON_SHOWN_BYTES];
+		const char *shown = person_format_author(v->author, sizeof v->author, buf);
+		json_array_append_new(array, json_pack("{s:I, s:o, s:s, s:s*, s:b, s:b}", "version", (json_int_t)v->version,
+		                                       "time", json_from_time(v->time_ms), "author", v->author, "author_name",
+		                                       strcmp(shown, v->author) != 0 ? shown : NULL, "deleted",
 		                                       (int)v->is_delete, "present", (int)(i == list->n && !v->is_delete)));
 	}
 	return array;

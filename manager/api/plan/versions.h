@@ -5,6 +5,7 @@
 
 #define ARG_VERSION ARG("version", ARG_NUMBER, IN_PATH, "A version from the object's list.")
 #define ARG_ROLLBACK_TO ARG("to", ARG_NUMBER, IN_BODY, "The version to restore.", .is_required = true)
+#define SHAPE_AUTHOR "author: string, author_name?: string (The same with the person's name decoded, if that differs.)"
 #define ARGS_CHANGE ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT
 
 // Items of the shape Version, newest first.

@@ -45,7 +45,7 @@ static const struct shape shapes[] = {
 	  "any, default?: string (what an omitted word means in this cluster)}]}}",
 	  "The cluster's settings. PUT ignores `status`." },
 	{ "SettingsVersion",
-	  "{version: integer, time: time|null, author: string, present: boolean, changes: [FieldChange]}",
+	  "{version: integer, time: time|null, " SHAPE_AUTHOR ", present: boolean, changes: [FieldChange]}",
 	  "A stored version of the settings." },
 	{ "SettingsChange", "{...Change, changes: [FieldChange], warnings: [string]}",
 	  "The outcome of a change of the settings." },

@@ -78,6 +78,7 @@ static enum status print_secret(struct cli *cli, const char *operation, json_t *
 		cli_print_json(made);
 		return STATUS_DONE;
 	}
+	print_warnings(json_object_get(made, "warnings"));
 	fprintf(stderr, "Token %s %s as %s until %s. Keep it secret; it is shown only once.\n", json_get_text(made, "id"),
 	        json_get_flag(made, "read_only") ? "reads" : "acts", json_get_text(made, "who"),
 	        format_expiry(made, until));
@@ -271,6 +272,7 @@ static enum status print_link(struct cli *cli, const char *operand)
 		cli_print_json(made);
 		return STATUS_DONE;
 	}
+	print_warnings(json_object_get(made, "warnings"));
 	fprintf(stderr, "This link signs in as %s. It works once, until %s:\n", json_get_text(made, "who"),
 	        format_expiry(made, until));
 	puts(json_get_text(made, "link"));

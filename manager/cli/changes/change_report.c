@@ -127,6 +127,7 @@ static void print_versions(const json_t *versions)
 	json_t *rows = json_deep_copy(versions);
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		json_t *v = json_array_get(rows, i);
+		json_object_set(v, "author", json_object_get(v, "author_name"));
 		json_object_set_new(v, "what",
 		                    json_string(json_get_flag(v, "deleted")   ? "deleted"
 		                                : json_get_flag(v, "present") ? "present"

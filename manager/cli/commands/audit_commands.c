@@ -3,6 +3,7 @@
 
 #include "common/base/check.h"
 #include "common/io/utc.h"
+#include "common/model/trust/person.h"
 #include "manager/api/audit/audit_walk.h"
 #include "manager/audit/audit_key.h"
 #include "manager/audit/line_sort.h"
@@ -10,6 +11,7 @@
 #include "manager/cli/shell/table.h"
 
 #define DETAIL_BYTES 200
+#define HOLDER_BYTES (PERSON_SHOWN_BYTES + 1)
 #define SORT_BYTES (8u << 20)
 
 // Records sort by their key, and then by the order of their arrival.
@@ -67,6 +69,17 @@ static const char *format_detail(const json_t *record, char *buf)
 	return buf;
 }
 
+// Anybody can give a token the name "alice". A person of that name gets a mark that no token's name can have.
+static const char *format_holder(const json_t *caller, char buf[HOLDER_BYTES])
+{
+	char shown[PERSON_SHOWN_BYTES];
+	const char *person = json_get_text(caller, "person");
+	if (person[0] == '\0')
+		return json_get_text(caller, "name");
+	(void)text_format(buf, HOLDER_BYTES, "%s%s", text_is_name(person) ? "@" : "", person_format(person, shown));
+	return buf;
+}
+
 static void add_row(struct table *t, json_t *record)
 {
 	char detail[DETAIL_BYTES];
@@ -75,10 +88,10 @@ static void add_row(struct table *t, json_t *record)
 		json_object_set_new(record, "detail",
 		                    json_sprintf("%s %s", json_get_text(record, "member"), json_get_text(record, "detail")));
 	const json_t *caller = json_object_get(record, "caller");
-	const char *holder = json_object_get(caller, "person") != NULL ? "person" : "name";
+	char holder[HOLDER_BYTES];
 	if (json_object_get(caller, "id") != NULL)
 		json_object_set_new(record, "who",
-		                    json_sprintf("%s(%s:%s)", json_get_text(record, "who"), json_get_text(caller, holder),
+		                    json_sprintf("%s(%s:%s)", json_get_text(record, "who"), format_holder(caller, holder),
 		                                 json_get_text(caller, "id")));
 	table_add_row(t, record);
 }

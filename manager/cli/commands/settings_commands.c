@@ -28,6 +28,7 @@ static void print_history(const json_t *versions)
 	json_t *rows = json_deep_copy(versions);
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		json_t *row = json_array_get(rows, i);
+		json_object_set(row, "author", json_object_get(row, "author_name"));
 		json_object_set_new(row, "changes", join_keys(json_object_get(row, "changes")));
 	}
 	table_print_rows("<VERSION TIME AUTHOR CHANGES", rows);

@@ -51,6 +51,63 @@ static int choose_person(const struct identity *creator, const char *person, str
 	return 0;
 }
 
+static const struct access_token *parent_of(const struct store *s, const struct access_token *t)
+{
+	return access_lookup(s, t->parent, 0);
+}
+
+// Sign-on names a token after its person, and for most roles the identity, too. Nobody else may borrow that name.
+static int check_name(const struct store *s, const struct access_token *t, struct error *err)
+{
+	for (uint32_t i = 0; i < s->access.n; i++) {
+		const struct access_token *other = store_at(&s->access, i);
+		if (other->person[0] == '\0' || strcmp(other->name, t->name) != 0 || strcmp(other->person, t->person) == 0)
+			continue;
+		const struct access_token *parent = parent_of(s, other);
+		if ((parent == NULL || parent->person[0] == '\0') && access_may_see(&t->creator, other))
+			return error_set(err, ERR_CONFLICT, "name: \"%s\" stands for a person who has signed on; choose another",
+			                 t->name);
+	}
+	return 0;
+}
+
+// The first read-only token of the chain that has created this one. NULL: its creator could write.
+static const struct access_token *find_reader(const struct store *s, const struct access_token *t)
+{
+	const struct access_token *reader = NULL;
+	for (t = parent_of(s, t); t != NULL && t->is_read_only; t = parent_of(s, t))
+		reader = t;
+	return reader;
+}
+
+// A read-only token leaves as much of its identity's room as it takes, and all of them together leave a quarter. Only
+// the leader checks this, so replicas of every version agree.
+static int check_share_of_readers(const struct store *s, const struct access_token *t, struct error *err)
+{
+	const struct access_token *reader = find_reader(s, t);
+	uint32_t n_all = 0;
+	uint32_t n_of_readers = 0;
+	uint32_t n_own = 0;
+	if (reader == NULL || t->who.role == IDENTITY_VIEWER)
+		return 0;
+	for (uint32_t i = 0; i < s->access.n; i++) {
+		const struct access_token *other = store_at(&s->access, i);
+		if (!identity_equal(&other->creator, &t->creator))
+			continue;
+		const struct access_token *its_reader = find_reader(s, other);
+		n_all++;
+		n_of_readers += its_reader != NULL;
+		n_own += its_reader == reader;
+	}
+	if (n_own + n_all < LIMIT_ACCESS_TOKENS_OF_ONE && n_of_readers < ACCESS_TOKENS_OF_READERS)
+		return 0;
+	return error_set(
+		err, ERR_LIMIT,
+		"read-only tokens have created %u tokens and sessions, and this one %u of them; the remaining room "
+		"is kept for other tokens, so revoke some",
+		n_of_readers, n_own);
+}
+
 static int draft_token(const struct access_creator *creator, const struct access_wish *wish, struct access_token *t,
                        struct error *err)
 {
@@ -90,8 +147,12 @@ static int exchange_code(const struct access_token *code, struct access_token *t
 static int check(const struct store *s, struct access_token *t, struct error *err)
 {
 	const struct change put = { .key = object_key_of(OBJECT_ACCESS, t), .access = t };
-	const int code = access_rules_check_right(s, &t->creator, &put, err);
-	return code != 0 ? code : access_rules_check(s, &put, err);
+	int code = access_rules_check_right(s, &t->creator, &put, err);
+	if (code == 0)
+		code = access_rules_check(s, &put, err);
+	if (code == 0 && t->kind != ACCESS_SESSION)
+		code = check_name(s, t, err);
+	return code != 0 ? code : check_share_of_readers(s, t, err);
 }
 
 int access_draft(const struct store *s, const struct access_creator *creator, const struct access_wish *wish,
@@ -128,6 +189,9 @@ static int check_may_rotate(const struct store *s, const struct access_creator *
 	if (own != t && !depends)
 		return error_set(err, ERR_DENIED, "only token %s itself and its creator may rotate it; revoke it instead",
 		                 t->id);
+	if (strcmp(t->person, own != NULL ? own->person : "") != 0)
+		return error_set(err, ERR_DENIED,
+		                 "token %s acts under the name of a person, who alone may rotate it; revoke it instead", t->id);
 	if (t->expires_ms > caller->until_ms)
 		return error_set(err, ERR_DENIED, "token %s outlives your certificate, so you may not rotate it", t->id);
 	return 0;

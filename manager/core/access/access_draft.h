@@ -3,6 +3,8 @@
 
 #include "common/model/objects/store.h"
 
+#define ACCESS_TOKENS_OF_READERS 192 // of LIMIT_ACCESS_TOKENS_OF_ONE, that read-only tokens may create
+
 struct access_creator {
 	struct identity who;
 	const struct access_token *token; // NULL: it has shown a certificate

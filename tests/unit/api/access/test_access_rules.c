@@ -392,6 +392,56 @@ START_TEST(a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own)
 }
 END_TEST
 
+START_TEST(nobody_else_gets_the_token_or_the_name_of_a_person)
+{
+	begin();
+	ALLOWED(say("", "schema 13"));
+	const struct access_token alice = certificate(ALICE);
+	const struct access_token proxy = must(CREATE(alice, .name = "sign-on"));
+	const struct access_token bob = must(CREATE(proxy, .name = "bob-1", .person = "bob", .tenant = "shop"));
+	const struct access_token carol = must(CREATE(proxy, .name = "carol-2", .person = "carol"));
+	const struct access_token of_bob = must(CREATE(bob, .name = "ci"));
+	DENIED(rotate(certificate("tenant/shop"), bob, 0), "name of a person");
+	DENIED(rotate(certificate("tenant/shop"), of_bob, 0), "name of a person");
+	DENIED(rotate(alice, carol, 0), "name of a person");
+	DENIED(rotate(proxy, carol, 0), "name of a person");
+	ALLOWED(rotate(bob, of_bob, 0));
+	REFUSED(CREATE(alice, .name = "carol-2"), ERR_CONFLICT, "stands for a person");
+	REFUSED(CREATE(alice, .name = "carol-2", .kind = ACCESS_CODE), ERR_CONFLICT, "stands for a person");
+	REFUSED(CREATE(proxy, .name = "carol-2", .person = "mallory"), ERR_CONFLICT, "stands for a person");
+	REFUSED(CREATE(certificate("tenant/shop"), .name = "bob-1"), ERR_CONFLICT, "stands for a person");
+	ALLOWED(CREATE(certificate("tenant/bank"), .name = "bob-1")); // a refusal would reveal the people of shop
+	ALLOWED(CREATE(proxy, .name = "carol-2", .person = "carol"));
+	ALLOWED(CREATE(carol, .name = "ci"));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+// Alternates between the token and the last one that it has created. Returns how many it could create.
+static uint32_t use_up(struct access_token reader)
+{
+	uint32_t n = 0;
+	while (CREATE(n % 2 == 0 ? reader : made, .kind = n % 2 == 0 ? ACCESS_TOKEN : ACCESS_SESSION) == 0)
+		n++;
+	ck_assert_int_eq(err.code, ERR_LIMIT);
+	return n;
+}
+
+START_TEST(read_only_tokens_leave_room_for_each_other_and_for_those_that_write)
+{
+	begin();
+	ALLOWED(say("", "schema 13"));
+	const struct access_token alice = certificate(ALICE);
+	const struct access_token writer = must(CREATE(alice, .tenant = "shop"));
+	ck_assert_uint_eq(use_up(must(CREATE(alice, .tenant = "shop", .is_read_only = true))), 128);
+	ck_assert_uint_eq(use_up(must(CREATE(alice, .tenant = "shop", .is_read_only = true))), 64);
+	ck_assert_uint_eq(use_up(must(CREATE(alice, .tenant = "shop", .is_read_only = true))), 0);
+	ck_assert_uint_eq(use_up(writer), LIMIT_ACCESS_TOKENS_OF_ONE - ACCESS_TOKENS_OF_READERS);
+	ck_assert_uint_eq(use_up(must(CREATE(alice, .name = "eve", .is_read_only = true))), LIMIT_ACCESS_TOKENS_OF_ONE);
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(a_rotation_neither_undoes_another_nor_revives_a_revoked_token)
 {
 	struct state_command late;
@@ -442,7 +492,9 @@ START_TEST(a_join_token_ends_with_the_access_token_that_created_it)
 }
 END_TEST
 
-SUITE_MAIN("access_rules", only_an_operator_names_a_person_and_all_that_follows_keeps_the_name,
+SUITE_MAIN("access_rules", nobody_else_gets_the_token_or_the_name_of_a_person,
+           read_only_tokens_leave_room_for_each_other_and_for_those_that_write,
+           only_an_operator_names_a_person_and_all_that_follows_keeps_the_name,
            a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own,
            a_rotation_neither_undoes_another_nor_revives_a_revoked_token,
            a_join_token_ends_with_the_access_token_that_created_it, only_an_operator_creates_tokens_with_other_rights,
