@@ -11,8 +11,21 @@ struct ip_addr vip_name_id(const char *tenant, const char *name)
 	return id;
 }
 
+// The HTTP API has these below a VIP.
+static bool begins_with_subresource(const char *text)
+{
+	static const char *const words[] = { "address", "backends", "blackhole", "divert", "policy",   "serve",
+		                                 "restore", "rollback", "snat",      "status", "versions", "vm" };
+	const size_t n = strcspn(text, "/");
+	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+		if (strlen(words[i]) == n && strncmp(words[i], text, n) == 0)
+			return true;
+	return false;
+}
+
 bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES])
 {
+	struct ip_addr addr;
 	bool is_changed = false;
 	int depth = 0;
 	ret_alias[0] = '\0';
@@ -28,7 +41,27 @@ bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES])
 		if (*at == '\0')
 			break;
 	}
+	const char *slash = strchr(name, '/');
+	if (slash != NULL && typed_addr_parse(ret_alias, &addr, NULL) == 0 &&
+	    (is_changed || begins_with_subresource(slash + 1))) {
+		ret_alias[0] = '\0';
+		return true;
+	}
 	return is_changed && name[0] != '\0';
+}
+
+bool vip_name_escapes(const char *name)
+{
+	char alias[VIP_NAME_BYTES];
+	return vip_name_find_alias(name, alias) && alias[0] == '\0';
+}
+
+int vip_name_check_new(const struct vip_config *old, const struct vip_config *vip, struct error *err)
+{
+	if (!vip_name_escapes(vip->name) || (old != NULL && strcmp(old->name, vip->name) == 0))
+		return 0;
+	return error_set(err, ERR_INVALID, "name: the URL of \"%s\" would lead to another object; " VIP_NAME_URL_RULE,
+	                 vip->name);
 }
 
 struct ip_addr vip_name_alias_id(const char *alias)

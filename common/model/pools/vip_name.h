@@ -7,14 +7,22 @@
 struct ip_addr vip_name_id(const char *tenant, const char *name);
 
 // A proxy that decodes and normalises paths turns the names "a/../db", "db/." and "db//vm" into paths of the VIP "db".
-// This gives that alias, or "" if the path leaves the VIPs. False: normalising does not change the name.
+// This gives that alias, or "" for a name that escapes. False: the name needs no alias.
 bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES]);
 struct ip_addr vip_name_alias_id(const char *alias); // like vip_name_id
+
+// Does the name's path lead to something else than a name: out of the VIPs, like "a/../../groups", or to a VIP's
+// address, like "203.0.113.1/vm"?
+bool vip_name_escapes(const char *name);
 
 // False if the name has an alias, or begins with an address, like "203.0.113.1/vm".
 bool vip_name_is_safe_in_urls(const char *name);
 #define VIP_NAME_URL_RULE \
 	"the parts between slashes should not be empty, \".\" or \"..\", and the first should not be an address"
+
+// Nobody but an operator may give a VIP a new name that escapes, because it blocks a path of the HTTP API for everybody
+// who sees the VIP. Only the leader checks this, since older states have such names. `old` may be NULL. ERR_INVALID.
+NODISCARD int vip_name_check_new(const struct vip_config *old, const struct vip_config *vip, struct error *err);
 
 // By tenant, name and family.
 int vip_name_compare(const struct vip_config *a, const struct vip_config *b);

@@ -232,6 +232,14 @@ static int check_not_own_revocation(const struct peer *p, const struct change *c
 	                 p->author);
 }
 
+static int check_vip_name(const struct peer *p, const struct change *c, struct error *err)
+{
+	if (p->who.role == IDENTITY_OPERATOR || c->key.kind != OBJECT_VIP || c->is_delete)
+		return 0;
+	const struct vip_config *old = store_lookup_vip(&p->server->machine.state.store, &c->key.addr);
+	return vip_name_check_new(old != NULL && strcmp(old->tenant, c->vip->tenant) == 0 ? old : NULL, c->vip, err);
+}
+
 // Of operations on leases a client may only revoke; and it is told when there is nothing to revoke.
 static int check_op(const struct server *s, const struct snat_op *op, struct error *err)
 {
@@ -384,6 +392,8 @@ void commands_on_request(struct peer *p, uint64_t request_id, const struct chang
 		code = check_change(p->server, &changes->items[i], &err);
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
 		code = check_not_own_revocation(p, &changes->items[i], &err);
+	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
+		code = check_vip_name(p, &changes->items[i], &err);
 	for (uint32_t i = 0; code == 0 && i < ops->n; i++)
 		code = check_op(p->server, &ops->items[i], &err);
 	if (code == 0 && terms->is_dry_run)
