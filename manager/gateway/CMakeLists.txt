@@ -3,6 +3,7 @@ ananta_library(gateway_config SOURCES config.c DEPENDS gateway_request)
 ananta_library(gateway_request SOURCES request/arguments.c request/proxies.c request/reply.c request/route.c request/sender.c request/sign_on.c DEPENDS http manager_api PkgConfig::ZLIB)
 
 ananta_library(gateway SOURCES
+  allowance.c
   answer.c
   call.c
   callers.c
@@ -10,11 +11,13 @@ ananta_library(gateway SOURCES
   files.c
   gateway.c
   metrics_page.c
+  path_guard.c
   persons.c
   shared.c
   streams.c
   upkeep/upkeep.c
   work/answer_cache.c
+  work/budget.c
   work/leader_watch.c
   work/sampler.c
   work/scheduler.c

@@ -1,14 +1,15 @@
 #include "manager/gateway/call.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "common/base/memory.h"
 #include "common/io/json_text.h"
 #include "manager/api/base/acks.h"
 #include "manager/api/base/private_addresses.h"
-#include "manager/api/facts/vip_find.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/metrics_page.h"
+#include "manager/gateway/path_guard.h"
 #include "manager/gateway/persons.h"
 #include "manager/gateway/request/arguments.h"
 #include "manager/gateway/request/route.h"
@@ -67,35 +68,11 @@ static bool look_at_acks(struct call *c, uint32_t look_ms)
 	return code == 0 || wait != NULL;
 }
 
-// Many proxies decode %2F and normalise the path. The request may then have been meant for a VIP with slashes in its name.
-static bool check_one_meaning(struct call *c, struct problem *p)
-{
-	char name[VIP_NAME_BYTES] = "";
-	struct vip_reference first;
-	bool exists = false;
-	if (!route_read_vip_name(c->path, &first))
-		return true;
-	while (!exists && route_next_vip_name(api_areas, c->op->method, c->path, name))
-		if (vip_find_name(&c->api, name, "", &exists) != 0)
-			return fail(&c->api, p);
-	if (!exists && vip_find_alias(&c->api, &first, name) != 0)
-		return fail(&c->api, p);
-	if (name[0] == '\0')
-		return true;
-	problem_set(p, 409,
-	            "vip: this path may mean the VIP \"%s\" or the VIP \"%s\", because proxies decode %%2F; use the "
-	            "address, or write the slashes of a name as ~",
-	            name, first.name);
-	(void)text_copy(p->err.field, sizeof p->err.field, "vip");
-	return false;
-}
-
 static bool operate(struct call *c, struct problem *p)
 {
-	if (!check_one_meaning(c, p) || !arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
+	if (!path_guard_check(&c->api, c->op, c->path, c->minds_all_paths, p) ||
+	    !arguments_read_body(c->op, c->body, c->is_yaml, c->args, p))
 		return false;
-	if (c->n_body_bytes > SCHEDULER_POOL_BYTES) // it is outside the pool, and never runs again
-		http_body_clear(&c->body);
 	if (operation_check(c->op, c->args, &c->api.err) != 0) {
 		api_bad_request(&c->api);
 		return fail(&c->api, p);
@@ -134,12 +111,18 @@ static bool print_item(struct list_printer *printer, json_t *item)
 	return is_printed;
 }
 
-static bool has_room(size_t n_bytes, void *user)
+static bool changes_nothing(const struct call *c)
 {
-	struct call *c = user;
-	if (!workers_grow(&c->job, c->n_body_bytes + n_bytes))
-		c->n_refused_bytes = c->n_body_bytes + n_bytes;
-	return c->n_refused_bytes == 0;
+	return strcmp(c->op->method, "GET") == 0 || json_get_flag(c->args, "dry_run") || json_get_flag(c->args, "preview");
+}
+
+// The caller must learn of a change that was made, however short memory is.
+static void finish_change(struct call *c)
+{
+	allowance_end(&c->allowance);
+	if (c->allowance.is_cut_short)
+		json_array_append_new(json_object_get(c->result, "warnings"),
+		                      json_string("the gateway had too little memory to find all warnings about this change"));
 }
 
 static bool produce(struct call *c, struct problem *p)
@@ -150,11 +133,13 @@ static bool produce(struct call *c, struct problem *p)
 	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : NULL, &c->peer, &c->api.err) != 0)
 		return fail(&c->api, p);
 	if (is_first)
-		client_limit_input(c->api.client, has_room, c);
+		allowance_begin(&c->allowance, c->api.client, changes_nothing(c));
 	if (c->op == &metrics_page_row)
 		return metrics_page_make(&c->api, c->gauges, &c->reply) == 0 || fail(&c->api, p);
 	if (is_first && !operate(c, p))
 		return false;
+	if (is_first && !c->allowance.is_read && client_has_lifted_limit(c->api.client))
+		finish_change(c);
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
 		return fail(&c->api, p);
 	c->result = private_show_json(translator_of(c), c->result);
@@ -187,14 +172,20 @@ static void run(struct job *job, struct client *client)
 	c->api.managers = client_config_of(client);
 	client_set_reading(client, is_read && !c->op->follows_change);
 	reply_fini(&c->reply);
-	const bool is_done = produce(c, &p);
-	client_limit_input(client, NULL, NULL);
+	bool is_done = produce(c, &p);
+	if (is_done && list.text != NULL)
+		reply_insert_list(&c->reply, list.text);
+	else
+		http_body_unref(list.text);
+	allowance_end(&c->allowance);
+	if (c->allowance.shortage == SHORTAGE_OF_LIMIT && allowance_raise_limit(&c->allowance))
+		c->allowance.shortage = SHORTAGE_OF_POOL;
+	if (c->allowance.shortage != SHORTAGE_NONE)
+		is_done = allowance_refuse(&c->allowance, &p);
 	if (!is_done) {
 		private_show_error(translator_of(c), &p.err);
+		reply_fini(&c->reply);
 		c->reply = reply_from_problem(&p);
-		http_body_unref(list.text);
-	} else if (list.text != NULL) {
-		reply_insert_list(&c->reply, list.text);
 	}
 	// The answer to a change may hold a secret, which compression could reveal. A strong ETag names one encoding.
 	if (c->wants_gzip && is_read && !c->api.has_etag)
@@ -203,7 +194,10 @@ static void run(struct job *job, struct client *client)
 	json_decref(c->args);
 	c->args = args;
 	c->path = path;
-	if (c->n_refused_bytes != 0 || (c->wants_reply && (is_read || json_get_flag(c->result, "dry_run")))) {
+	if (c->allowance.shortage != SHORTAGE_NONE)
+		c->wait_ms = 0;
+	if (c->allowance.shortage != SHORTAGE_NONE ||
+	    (c->wants_reply && (is_read || json_get_flag(c->result, "dry_run")))) {
 		json_decref(c->result);
 		c->result = NULL;
 	}
@@ -224,21 +218,34 @@ static void note_verdict(struct gateway *g, struct call *c)
 	}
 }
 
+// False: another run would meet the same shortage.
+static bool may_run_again(struct gateway *g, struct allowance *a)
+{
+	if (a->shortage != SHORTAGE_OF_BUDGET || a->has_closed_connections)
+		return a->shortage == SHORTAGE_OF_POOL;
+	a->has_closed_connections = true;
+	const bool has_closed = http_server_close_spare(g->http);
+	(void)gateway_is_crowded(g, 0);
+	return has_closed;
+}
+
 static void on_job_done(struct job *job, const struct error *err)
 {
 	struct call *c = (struct call *)job;
 	struct gateway *g = c->gateway;
 	struct problem p;
-	if (c->n_refused_bytes != 0) {
+	allowance_release(&c->allowance);
+	if (may_run_again(g, &c->allowance)) {
 		g->counters.operations_repeated++;
-		job->ticket.n_bytes = 2 * c->n_refused_bytes;
-		c->n_refused_bytes = 0;
+		job->ticket.n_bytes = 2 * c->allowance.n_wanted_bytes;
+		c->allowance.shortage = SHORTAGE_NONE;
 		c->api = (struct api_call){ .figures = c->api.figures };
 		reply_fini(&c->reply);
 		workers_submit(g->workers, job);
 		return;
 	}
 	if (err == NULL) {
+		g->counters.refused_for_memory += c->allowance.shortage != SHORTAGE_NONE;
 		g->counters.operations++;
 		g->counters.operations_us += job->wall_us;
 	} else if (c->wait_ms == 0) {
@@ -260,6 +267,9 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 	}
 	c->job = (struct job){ .ticket.lane = &x->account->lane, .kind = op, .run = run, .on_done = on_job_done };
 	c->api.figures = x->gateway->sampler.history;
+	c->allowance = (struct allowance){ .job = &c->job, .budget = &x->gateway->budget };
+	if (x->caller != NULL && x->caller->is_tenant)
+		c->allowance.n_tenants = MAX(x->caller->n_tenants, 1);
 	c->gateway = x->gateway;
 	c->caller = caller_ref(x->caller);
 	memcpy(c->token, x->token, sizeof c->token);
@@ -284,10 +294,23 @@ static size_t weigh_body(const struct http_body *body, bool is_yaml)
 	return n;
 }
 
+// Placers see no VIPs, and only its own names could mislead the reads of a single tenant. Without a leader, the few
+// reads that still work must not wait for one.
+bool call_set_path(struct call *c, struct span path)
+{
+	const struct known_caller *caller = c->caller;
+	const bool is_read = strcmp(c->op->method, "GET") == 0;
+	c->path_text = memory_copy(path.at, path.n);
+	c->path = (struct span){ c->path_text, path.n };
+	c->minds_all_paths = caller != NULL && !caller->is_placer && !(is_read && c->allowance.n_tenants == 1) &&
+	                     !(c->op->is_shared && !c->gateway->leader.has_leader);
+	return c->path_text != NULL;
+}
+
 void call_submit(struct call *c)
 {
-	c->n_body_bytes = c->result == NULL ? weigh_body(c->body, c->is_yaml) : 0;
-	c->job.ticket.n_bytes = c->n_body_bytes;
+	c->allowance.n_body_bytes = c->result == NULL ? weigh_body(c->body, c->is_yaml) : 0;
+	c->job.ticket.n_bytes = c->allowance.n_body_bytes;
 	c->job.ticket.is_silent = !c->wants_reply;
 	workers_submit(c->gateway->workers, &c->job);
 }
@@ -303,6 +326,7 @@ void call_destroy(struct call *c)
 	http_body_unref(c->body);
 	reply_fini(&c->reply);
 	memory_free(c->if_match);
+	memory_free(c->path_text);
 	memory_free(c->gauges);
 	explicit_bzero(c->token, sizeof c->token);
 	memory_free(c);

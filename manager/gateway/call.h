@@ -2,6 +2,7 @@
 // do not stall the loop.
 #pragma once
 
+#include "manager/gateway/allowance.h"
 #include "manager/gateway/context.h"
 
 struct call {
@@ -20,7 +21,9 @@ struct call {
 	struct http_body *body;
 	bool is_yaml;
 	char *if_match; // owned. It is held against the ETag that GET gives at `path`
-	struct span path; // borrowed
+	struct span path; // call_set_path
+	char *path_text; // owned
+	bool minds_all_paths;
 	bool is_behind_proxy;
 	const struct sign_on_claim *unproven; // borrowed. The claim's token may have to be created first
 	const char *sign_out_url; // borrowed; for session.show under sign-on, where it may be ""
@@ -28,9 +31,7 @@ struct call {
 	bool wants_reply; // also after a success
 	bool wants_gzip;
 	struct gateway_gauges *gauges; // for /metrics
-	// During a run:
-	size_t n_body_bytes; // as they count for the scheduler
-	size_t n_refused_bytes; // its input grew to this size and had no room, so it runs again; 0: it had room
+	struct allowance allowance;
 	// Afterwards:
 	json_t *result; // NULL if the operation failed, and for a read or dry run that wants its reply
 	json_t *filter; // of a stream: the arguments, with addresses spelled as the result has them
@@ -42,5 +43,6 @@ struct call {
 // With the token and address of the exchange, which may end before the call does. Takes the arguments. NULL: memory is short.
 struct call *call_create(const struct exchange *x, const struct operation *op, json_t *args,
                          void (*on_done)(struct call *c), void *user);
+bool call_set_path(struct call *c, struct span path); // of the request, for path_guard.h. False: out of memory
 void call_submit(struct call *c);
 void call_destroy(struct call *c); // NULL is fine

@@ -121,15 +121,18 @@ struct known_caller *callers_learn(struct callers *all, const char *token, const
 		return c;
 	c->sight = make_sight(all, session);
 	c->is_tenant = strcmp(json_get_text(session, "role"), "tenant") == 0;
+	c->is_placer = strcmp(json_get_text(session, "role"), "placer") == 0;
+	c->n_tenants = (uint32_t)json_array_size(json_object_get(session, "tenants"));
 	c->is_refused = false;
 	c->verified_ms = asked_ms;
 	return c;
 }
 
-bool account_has_room(const struct account *a, size_t n_total_bytes)
+bool account_has_room(const struct account *a, bool is_crowded)
 {
-	const bool is_crowded = n_total_bytes > ACCOUNTS_TOTAL_BYTES && a->lane.class != LANE_OF_OPERATOR;
-	return a->n_bytes <= (is_crowded ? ACCOUNT_SMALL_BYTES : ACCOUNT_BYTES);
+	if (!is_crowded || a->lane.class == LANE_OF_OPERATOR)
+		return a->n_bytes <= ACCOUNT_BYTES;
+	return a->n_bytes <= ACCOUNT_SMALL_BYTES;
 }
 
 void account_hold(struct account *a, enum held kind, size_t n_old, size_t n_new)

@@ -16,8 +16,9 @@
 #define CALLERS_SOURCES 16384 // addresses with the same hash share their allowance
 #define CALLERS_FAILURE_BURST_S 5
 #define ACCOUNT_BYTES (64u << 20)
-#define ACCOUNTS_TOTAL_BYTES (256u << 20)
-#define ACCOUNT_SMALL_BYTES (64u << 10) // an account may hold this much even when all together have passed their limit
+// An account may hold this much even while the gateway is crowded (work/budget.h).
+#define ACCOUNT_SMALL_BYTES (64u << 10)
+#define ACCOUNT_FEW_REQUESTS 16
 // With more, further bodies, jobs and events of an account wait. One body or answer at a time may pass these limits.
 #define ACCOUNT_BODIES_BYTES (4u << 20)
 #define ACCOUNT_ANSWERS_BYTES (4u << 20) // for large answers, and again for small ones
@@ -48,6 +49,8 @@ struct known_caller {
 	struct account *account;
 	struct caller_key sight; // equal for callers who see the same
 	bool is_tenant;
+	bool is_placer;
+	uint32_t n_tenants; // of its grant
 	bool is_refused; // the managers no longer accept the token
 	bool is_being_verified; // for its streams
 	uint64_t verified_ms; // the token was good at or after this time
@@ -77,7 +80,7 @@ struct known_caller *callers_lookup(struct callers *all, const char *token); // 
 // Takes in a result of session.show that was requested at this time. NULL: memory is short.
 struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms);
 
-bool account_has_room(const struct account *a, size_t n_total_bytes);
+bool account_has_room(const struct account *a, bool is_crowded);
 
 // Changes the bytes of a kind from `n_old` to `n_new`, and holds the account's lane while its answers are not read.
 void account_hold(struct account *a, enum held kind, size_t n_old, size_t n_new);

@@ -6,6 +6,7 @@
 #include "manager/gateway/files.h"
 #include "manager/gateway/request/sender.h"
 #include "manager/gateway/work/answer_cache.h"
+#include "manager/gateway/work/budget.h"
 #include "manager/gateway/work/leader_watch.h"
 #include "manager/gateway/work/sampler.h"
 #include "manager/http/server.h"
@@ -20,6 +21,7 @@ struct gateway_counters {
 	uint64_t operations_repeated;
 	uint64_t bodies_waiting;
 	uint64_t refused_for_reserve;
+	uint64_t refused_for_memory;
 	uint64_t shared_answers;
 	uint64_t shared_computations;
 	uint64_t event_polls;
@@ -49,6 +51,7 @@ struct gateway {
 	struct answer_cache answers[2]; // of others, and of tenants
 	uint32_t n_exchanges;
 	size_t n_bytes; // of all accounts
+	struct budget budget;
 	LIST_HEAD(, exchange) pausing; // between two looks at the acknowledgements of their change
 	TAILQ_HEAD(, exchange) uploads; // whose bodies wait for room
 	LIST_HEAD(, stream) streams;
@@ -71,6 +74,7 @@ struct exchange {
 	size_t n_bytes; // that it holds of the account
 	enum held held;
 	bool waits_for_room; // it is among the gateway's uploads
+	uint64_t began_ms;
 	TAILQ_ENTRY(exchange) upload_link;
 	uint64_t max_age_ms; // 0: the answer must be fresh
 	bool is_stream;
@@ -88,9 +92,17 @@ static inline uint64_t gateway_now_ms(const struct gateway *g)
 	return uv_now(g->tick.loop);
 }
 
+// Would it be crowded with this much more? This also tells the workers what is held now.
+static inline bool gateway_is_crowded(struct gateway *g, size_t n_more_bytes)
+{
+	const size_t n_connections = http_server_counters(g->http).n_connections;
+	g->budget.n_held_bytes = g->n_bytes + n_connections * http_server_connection_bytes(g->http);
+	return budget_is_crowded(&g->budget, n_more_bytes);
+}
+
 static inline bool exchange_check_room(const struct exchange *x, struct problem *p)
 {
-	return account_has_room(x->account, x->gateway->n_bytes) ||
+	return account_has_room(x->account, gateway_is_crowded(x->gateway, 0)) ||
 	       problem_set(p, 429, "too many large requests or answers are under way");
 }
 
@@ -100,5 +112,6 @@ static inline void exchange_hold_bytes(struct exchange *x, enum held kind, size_
 	account_hold(x->account, kind, 0, n);
 	x->held = kind;
 	x->gateway->n_bytes += n - x->n_bytes;
+	x->gateway->budget.n_held_bytes += n - x->n_bytes;
 	x->n_bytes = n;
 }

@@ -13,7 +13,7 @@
 #include "manager/gateway/shared.h"
 #include "manager/gateway/streams.h"
 
-enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600, SMALL_BODY_BYTES = 4096, CHUNK_BYTES = 32768 };
+enum { PAUSE_MAX_MS = 1000, STALE_MAX_S = 3600, SMALL_HEAD_BYTES = 1024, SMALL_BODY_BYTES = 4096, CHUNK_BYTES = 32768 };
 
 static struct sender read_sender(const struct exchange *x, char cookies[HTTP_HEAD_MAX_BYTES])
 {
@@ -82,6 +82,8 @@ static void answer_change(struct exchange *x, struct call *c)
 			http_answer_add(&extra, "Set-Cookie", remove_root_cookie(x, root_cookie));
 		http_answer_add(&extra, "Location", c->reply.status == 201 ? locate(x, c, location, sizeof location) : NULL);
 	}
+	if (x->sign_on.config != NULL && c->result != NULL && strcmp(x->op->name, "session.end") == 0)
+		streams_end_of_person(x->gateway, x->sign_on.person);
 	if (x->caller != NULL) {
 		x->caller->changed_ms = gateway_now_ms(x->gateway);
 		log_info("request", "operation=%s status=%u peer=%s ms=%u", x->op->name, c->reply.status,
@@ -112,18 +114,22 @@ static void run(struct exchange *x)
 {
 	struct call *c = call_create(x, x->op, x->args, on_run, x);
 	char tags[HTTP_HEAD_MAX_BYTES];
+	tags[0] = '\0';
 	x->args = NULL;
 	if (c != NULL && x->needs_etag && http_request_list(x->request, "If-Match", tags) != NULL)
 		c->if_match = memory_copy(tags, strlen(tags) + 1);
-	if (c == NULL || (x->needs_etag && c->if_match == NULL)) {
+	if (c == NULL || (x->needs_etag && c->if_match == NULL) || !call_set_path(c, x->path)) {
 		call_destroy(c);
 		answer_no_memory(x);
 		return;
 	}
+	// While it waits, the call has copies of the target and of If-Match.
+	const size_t n_copied = 2 * strlen(x->request->target) + strlen(tags);
+	if (x->caller != NULL && n_copied > SMALL_HEAD_BYTES)
+		exchange_hold_bytes(x, HELD_BODY, x->n_bytes + n_copied);
 	c->body = x->body;
 	x->body = NULL;
 	c->is_yaml = x->is_yaml;
-	c->path = x->path;
 	if (x->op == x->gateway->session_show && x->sign_on.config != NULL)
 		c->sign_out_url = x->sign_on.config->sign_out_url;
 	c->is_behind_proxy = x->gateway->config->trusted_proxies.n > 0;
@@ -151,6 +157,12 @@ static void move_to_account(struct exchange *x, struct known_caller *caller)
 	callers_count_request(&x->gateway->callers, x->account, 1);
 }
 
+// False: the gateway would be crowded with this much more, even without the connections that it can spare.
+static bool make_room(struct gateway *g, size_t n_bytes)
+{
+	return !gateway_is_crowded(g, n_bytes) || (http_server_close_spare(g->http) && !gateway_is_crowded(g, n_bytes));
+}
+
 static bool check_share(const struct exchange *x, struct problem *p)
 {
 	const struct gateway_limits *limits = &x->gateway->config->limits;
@@ -158,7 +170,9 @@ static bool check_share(const struct exchange *x, struct problem *p)
 	const uint32_t n_open = x->caller != NULL ? x->account->n_requests : x->account->lane.n_waiting + 1;
 	if (n_open > limits->connections / 2)
 		return problem_set(p, 429, "a caller may have %u requests and streams open", limits->connections / 2);
-	if (!callers_leave_reserve(&x->gateway->callers, x->account, limits->connections)) {
+	const bool has_many = x->account->lane.class == LANE_OF_OTHERS && n_open > ACCOUNT_FEW_REQUESTS;
+	if (!callers_leave_reserve(&x->gateway->callers, x->account, limits->connections) ||
+	    (has_many && !make_room(x->gateway, 0))) {
 		x->gateway->counters.refused_for_reserve++;
 		return problem_set(p, 429, "the gateway's remaining connections are reserved for other callers");
 	}
@@ -201,6 +215,8 @@ static bool reserve_body(struct exchange *x)
 	const size_t n = n_declared != 0 ? n_declared : http_body_size(x->body) + CHUNK_BYTES;
 	const bool has_room =
 		x->caller == NULL || n <= SMALL_BODY_BYTES || a->n_held[HELD_BODY] - x->n_bytes + n <= ACCOUNT_BODIES_BYTES;
+	if (a->lane.class == LANE_OF_OTHERS && n > ACCOUNT_SMALL_BYTES && !make_room(x->gateway, n - MIN(n, x->n_bytes)))
+		return false;
 	if (!has_room && a->uploader == NULL)
 		a->uploader = x;
 	if (!has_room && a->uploader != x)
@@ -334,7 +350,7 @@ void exchange_begin(struct gateway *g, struct http_request *r, struct span path,
 		answer_send(g, r, &(struct reply){ .status = 503 }, NULL);
 		return;
 	}
-	*x = (struct exchange){ .gateway = g, .request = r, .path = path, .op = op };
+	*x = (struct exchange){ .gateway = g, .request = r, .path = path, .op = op, .began_ms = gateway_now_ms(g) };
 	x->client =
 		proxies_find_client(&g->config->trusted_proxies, &r->peer, http_request_list(r, "X-Forwarded-For", list));
 	r->user = x;
@@ -372,6 +388,16 @@ void exchange_on_end(struct http_request *r)
 	memory_free(x);
 }
 
+// Bodies that wait for each other's memory would otherwise wait for ever.
+static void give_up_upload(struct exchange *x)
+{
+	struct problem p;
+	set_waiting(x, false);
+	x->gateway->counters.refused_for_memory++;
+	problem_set(&p, 503, "other requests have left no memory for this body; nothing was changed");
+	answer_problem(x->gateway, x->request, &p, NULL);
+}
+
 void exchanges_on_tick(struct gateway *g)
 {
 	struct exchange *next;
@@ -384,9 +410,12 @@ void exchanges_on_tick(struct gateway *g)
 	}
 	for (struct exchange *x = TAILQ_FIRST(&g->uploads); x != NULL; x = next) {
 		next = TAILQ_NEXT(x, upload_link);
-		if (!reserve_body(x))
-			continue;
-		set_waiting(x, false);
-		http_read_body(x->request);
+		if (reserve_body(x)) {
+			set_waiting(x, false);
+			http_read_body(x->request);
+		} else if (gateway_now_ms(g) - x->began_ms > SCHEDULER_LARGE_WAIT_MS &&
+		           gateway_is_crowded(g, x->request->declared_bytes + CHUNK_BYTES)) {
+			give_up_upload(x);
+		}
 	}
 }

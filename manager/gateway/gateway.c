@@ -5,6 +5,7 @@
 #include <sys/random.h>
 
 #include "common/base/memory.h"
+#include "common/base/memory_meter.h"
 #include "common/io/log.h"
 #include "manager/api/table/openapi.h"
 #include "manager/api/table/operations.h"
@@ -111,6 +112,11 @@ static void on_request(struct http_request *r, void *user)
 		dispatch(g, r);
 }
 
+static bool is_short_of_memory(void *user)
+{
+	return gateway_is_crowded(user, 0);
+}
+
 // ---- upkeep ----
 
 static void reload_certificate(struct gateway *g)
@@ -180,6 +186,7 @@ static void on_tick(uv_timer_t *timer)
 {
 	struct gateway *g = timer->data;
 	const uint64_t now_ms = gateway_now_ms(g);
+	(void)gateway_is_crowded(g, 0);
 	workers_expire(g->workers, now_ms - MIN(now_ms, g->config->limits.managers_ms));
 	exchanges_on_tick(g);
 	streams_on_tick(g);
@@ -233,11 +240,16 @@ static int start_http(struct gateway *g, struct error *err)
 		                               .n_connections_max = config->limits.connections,
 		                               .request_ms = config->limits.request_ms,
 		                               .send_ms = SEND_MS,
-		                               .handler = { on_request, exchange_on_body, on_refusal, exchange_on_end },
+		                               .handler = { on_request, exchange_on_body, on_refusal, exchange_on_end,
+		                                            is_short_of_memory },
 		                               .user = g };
 	if (http_listen_inherit_or_open(&config->listen, &http.listener, err) != 0)
 		return error_prefix(err, "listen: ");
-	return http_server_create(g->tick.loop, &http, &g->http, err);
+	if (http_server_create(g->tick.loop, &http, &g->http, err) != 0)
+		return err->code;
+	const size_t n_further = MAX(config->limits.connections, BUDGET_CONNECTIONS) - BUDGET_CONNECTIONS;
+	g->budget.n_capacity_bytes = BUDGET_SHARED_BYTES + n_further * http_server_connection_bytes(g->http);
+	return 0;
 }
 
 static int start(struct gateway *g, uv_loop_t *loop, struct error *err)
@@ -262,6 +274,7 @@ int gateway_create(uv_loop_t *loop, const struct gateway_config *config, struct 
 	struct gateway *g = memory_array(1, sizeof *g);
 	if (g == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	json_set_alloc_funcs(memory_tolerated, memory_free); // so that trees count in their call's allowance
 	g->config = config;
 	g->link = (struct workers_link){ config->tls_dir, config->managers, config->limits.managers_ms };
 	g->session_show = operation_lookup("session.show");

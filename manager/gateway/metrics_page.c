@@ -44,6 +44,7 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 		{ "ananta_gateway_bodies_waiting", c->bodies_waiting, "Requests whose bodies wait for memory." },
 		{ "ananta_gateway_reserve_refusals_total", c->refused_for_reserve,
 		  "Requests that are refused to keep connections free for others." },
+		{ "ananta_gateway_memory_refusals_total", c->refused_for_memory, "Requests refused for their memory." },
 		{ "ananta_gateway_buffered_bytes", g->n_buffered_bytes, "Bodies of open requests, and unsent answers." },
 		{ "ananta_gateway_shared_answers_total", c->shared_answers, "Requests that got a shared answer." },
 		{ "ananta_gateway_shared_computations_total", c->shared_computations, "Shared answers computed." },

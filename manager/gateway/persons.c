@@ -15,7 +15,7 @@ static bool read_claim(struct exchange *x, const struct sender *sender, struct p
 	x->sign_on.config = config;
 	return sender_check_browser(sender, p) &&
 	       sign_on_read_claim(&x->sign_on, http_request_list(x->request, config->user_header, user),
-	                          http_request_list(x->request, config->groups_header, groups),
+	                          http_request_join(x->request, config->groups_header, config->groups_separator, groups),
 	                          clock_ms(CLOCK_REALTIME) / 1000, p) &&
 	       text_copy(x->token, sizeof x->token, x->sign_on.secret);
 }

@@ -51,7 +51,8 @@ static struct refresh *begin_refresh(struct exchange *x, struct cached_answer *a
 {
 	struct refresh *r = memory_array(1, sizeof *r);
 	struct call *c = r != NULL ? call_create(x, x->op, json_deep_copy(x->args), on_refreshed, r) : NULL;
-	if (c == NULL) {
+	if (c == NULL || !call_set_path(c, x->path)) {
+		call_destroy(c);
 		memory_free(r);
 		return NULL;
 	}

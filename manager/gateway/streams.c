@@ -18,7 +18,7 @@ struct stream {
 	struct http_body *held;
 	uint64_t held_ms;
 	uint64_t beat_ms;
-	bool is_broken; // memory was short, so it ends and the reader resumes
+	bool must_end; // it gets no further event, and its reader may resume with a new request
 };
 
 struct event_poll {
@@ -36,8 +36,8 @@ static void hold(struct stream *s, const char *name, uint64_t id, json_t *data)
 	char head[96];
 	struct reply line = reply_from_json(200, data);
 	(void)text_format(head, sizeof head, "id: %" PRIu64 "%s%s\ndata: ", id, name[0] != '\0' ? "\nevent: " : "", name);
-	s->is_broken |= line.body == NULL || !http_body_append(&s->held, head, strlen(head)) ||
-	                !http_body_append(&s->held, line.body->bytes, line.body->n) || !http_body_append(&s->held, "\n", 1);
+	s->must_end |= line.body == NULL || !http_body_append(&s->held, head, strlen(head)) ||
+	               !http_body_append(&s->held, line.body->bytes, line.body->n) || !http_body_append(&s->held, "\n", 1);
 	reply_fini(&line);
 	json_decref(data);
 }
@@ -73,7 +73,7 @@ static void hold_page(struct stream *s, const json_t *page, uint64_t now_ms)
 
 static void release(struct stream *s)
 {
-	if (s->held == NULL || s->is_broken || !caller_key_equal(s->sight, s->exchange->caller->sight))
+	if (s->held == NULL || s->must_end || !caller_key_equal(s->sight, s->exchange->caller->sight))
 		return;
 	http_stream_write(s->exchange->request, s->held->bytes, s->held->n);
 	http_body_clear(&s->held);
@@ -140,6 +140,12 @@ void streams_open(struct exchange *x)
 		call_submit(c);
 	else
 		answer_no_memory(x);
+}
+
+void streams_end_of_person(struct gateway *g, const char *person)
+{
+	for (struct stream *s = LIST_FIRST(&g->streams); s != NULL; s = LIST_NEXT(s, link))
+		s->must_end |= s->exchange->sign_on.config != NULL && strcmp(s->exchange->sign_on.person, person) == 0;
 }
 
 void streams_close(struct exchange *x)
@@ -251,7 +257,8 @@ void streams_on_tick(struct gateway *g)
 	for (struct stream *s = LIST_FIRST(&g->streams); s != NULL; s = next) {
 		struct exchange *x = s->exchange;
 		next = LIST_NEXT(s, link);
-		if (g->stop_by_ms != 0 || s->is_broken || x->caller->is_refused ||
+		s->must_end |= x->sign_on.config != NULL && gateway_now_ms(g) - x->began_ms >= STREAM_SIGN_ON_MS;
+		if (g->stop_by_ms != 0 || s->must_end || x->caller->is_refused ||
 		    !caller_key_equal(s->sight, x->caller->sight)) {
 			http_stream_end(x->request);
 			streams_close(x);

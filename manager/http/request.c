@@ -18,6 +18,7 @@ const char *http_request_field(const struct http_request *r, const char *name)
 
 struct joined_lines {
 	const char *name;
+	const char *separator;
 	char *text;
 	bool is_found;
 };
@@ -29,17 +30,22 @@ static enum MHD_Result join_line(void *user, enum MHD_ValueKind kind, const char
 	if (strcasecmp(name, joined->name) != 0 || value == NULL)
 		return MHD_YES;
 	const size_t n = strlen(joined->text);
-	const char *separator = strcasecmp(name, "Cookie") == 0 ? "; " : ", ";
 	joined->is_found = true;
 	if (value[0] != '\0' && strcmp(value, joined->text) != 0)
-		(void)text_format(joined->text + n, HTTP_HEAD_MAX_BYTES - n, "%s%s", n > 0 ? separator : "", value);
+		(void)text_format(joined->text + n, HTTP_HEAD_MAX_BYTES - n, "%s%s", n > 0 ? joined->separator : "", value);
 	return MHD_YES;
 }
 
 const char *http_request_list(const struct http_request *r, const char *name, char buf[HTTP_HEAD_MAX_BYTES])
 {
+	return http_request_join(r, name, strcasecmp(name, "Cookie") == 0 ? "; " : ", ", buf);
+}
+
+const char *http_request_join(const struct http_request *r, const char *name, const char *separator,
+                              char buf[HTTP_HEAD_MAX_BYTES])
+{
 	const struct http_connection *c = (const struct http_connection *)r;
-	struct joined_lines joined = { .name = name, .text = buf };
+	struct joined_lines joined = { .name = name, .separator = separator, .text = buf };
 	buf[0] = '\0';
 	if (r->method != NULL)
 		(void)MHD_get_connection_values(c->library, MHD_HEADER_KIND, join_line, &joined);
@@ -71,18 +77,18 @@ static bool is_too_long(const char *target)
 	size_t n_parameters = 1;
 	for (const char *at = target; *at != '\0'; at++)
 		n_parameters += *at == '&';
-	return n_parameters > PARAMETERS_MAX || strlen(target) > HTTP_HEAD_MAX_BYTES / 2;
+	return n_parameters > PARAMETERS_MAX || strlen(target) > HTTP_TARGET_MAX_BYTES;
 }
 
+// The library has not set up the request yet, so this may only ask it about the socket.
 void *http_on_target(void *user, const char *target, struct MHD_Connection *library)
 {
-	struct http_connection *c = MHD_get_connection_info(library, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+	const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+	struct http_connection *c = info != NULL ? info->socket_context : NULL;
 	if (c == NULL || target == NULL)
 		return NULL;
 	if (c->stage == HTTP_IDLE)
 		http_connection_enter(c, HTTP_HEAD);
-	// The library copies and splits the first Cookie field, and large cookies exhaust its buffer. It gets an empty one.
-	(void)MHD_set_connection_value(library, MHD_HEADER_KIND, "Cookie", "");
 	memory_free(c->request.target);
 	c->request.target = memory_copy(target, strlen(target) + 1);
 	if (c->stage == HTTP_HEAD && is_too_long(target))
@@ -116,8 +122,9 @@ static void read_head(struct http_connection *c, const char *method)
 	const char *coding = http_request_field(r, "Transfer-Encoding");
 	const char *length = http_request_field(r, "Content-Length");
 	(void)MHD_get_connection_values(c->library, MHD_HEADER_KIND, count_field, &census);
-	if (MHD_get_connection_info(c->library, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)->header_size > HTTP_HEAD_MAX_BYTES)
-		http_connection_refuse(c, 431, "the request is too long");
+	const union MHD_ConnectionInfo *head = MHD_get_connection_info(c->library, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
+	if (head == NULL || head->header_size > HTTP_HEAD_MAX_BYTES)
+		http_connection_refuse(c, 431, "the request's header fields, with its cookies, are too long");
 	else if (census.has_bad_name || census.n_hosts > 1 || census.n_authorizations > 1)
 		http_connection_refuse(c, 400, "a header field is malformed or repeated");
 	else if (census.n_lengths > 1 || (coding != NULL && strcasecmp(coding, "chunked") != 0) ||

@@ -7,6 +7,7 @@
 #include "manager/http/connection.h"
 
 enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_A_TURN = 16, TLS_HANDSHAKE_RECORD = 22, UNTRUSTED_PART = 8 };
+#define CONNECTION_STATE_BYTES 4096 // ours, the library's and the handler's
 
 // ---- the library's turns ----
 
@@ -110,9 +111,9 @@ static void on_library_notice(void *user, struct MHD_Connection *library, void *
 	struct http_server *s = user;
 	struct http_connection *c = *context;
 	if (what == MHD_CONNECTION_NOTIFY_STARTED) { // version 1.0 says so only in its next turn
-		const int fd = MHD_get_connection_info(library, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-		c = TAILQ_LAST(&s->connections, http_connections);
-		while (c != NULL && c->library_fd != fd)
+		const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_CONNECTION_FD);
+		c = info != NULL ? TAILQ_LAST(&s->connections, http_connections) : NULL;
+		while (c != NULL && c->library_fd != info->connect_fd)
 			c = TAILQ_PREV(c, http_connections, link);
 		*context = c;
 		if (c != NULL) {
@@ -157,7 +158,8 @@ static void on_first_byte(uv_poll_t *poll, int status, int events)
 		                               : "this is not an HTTP/1 request; TLS is not spoken here");
 }
 
-static struct http_connection *find_victim(const struct http_server *s)
+// Without `is_full`, it spares the first untrusted connections, whose peers may be about to prove themselves.
+static struct http_connection *find_victim(const struct http_server *s, bool is_full)
 {
 	struct http_connection *untrusted = NULL;
 	struct http_connection *idle = NULL;
@@ -173,18 +175,36 @@ static struct http_connection *find_victim(const struct http_server *s)
 			idle = c;
 		}
 	}
-	return idle != NULL ? idle : untrusted;
+	if (idle != NULL)
+		return idle;
+	return is_full ? untrusted : NULL;
+}
+
+static bool displace(struct http_server *s, bool is_full)
+{
+	struct http_connection *victim = find_victim(s, is_full);
+	s->counters.n_displaced += victim != NULL || is_full;
+	if (victim != NULL)
+		http_connection_drop(victim);
+	return victim != NULL;
 }
 
 static bool make_room(struct http_server *s)
 {
-	if (s->counters.n_connections < s->config.n_connections_max)
-		return true;
-	struct http_connection *victim = find_victim(s);
-	s->counters.n_displaced++;
-	if (victim != NULL)
-		http_connection_drop(victim);
-	return victim != NULL;
+	const struct http_handler *handler = &s->config.handler;
+	if (s->counters.n_connections >= s->config.n_connections_max)
+		return displace(s, true);
+	if (handler->is_short_of_memory != NULL && handler->is_short_of_memory(s->config.user))
+		(void)displace(s, false);
+	return true;
+}
+
+bool http_server_close_spare(struct http_server *s)
+{
+	const uint32_t n_before = s->counters.n_connections;
+	while (displace(s, false))
+		continue;
+	return s->counters.n_connections < n_before;
 }
 
 static void add_connection(struct http_server *s, int fd, const struct sockaddr_storage *from)
@@ -261,7 +281,7 @@ static struct MHD_Daemon *start_library(struct http_server *s, const struct http
 	                        MHD_OPTION_NOTIFY_COMPLETED, http_on_completed, s,
 	                        MHD_OPTION_NOTIFY_CONNECTION, on_library_notice, s,
 	                        MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
-	                        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)2 * HTTP_HEAD_MAX_BYTES,
+	                        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_BUFFER_BYTES,
 	                        MHD_OPTION_ARRAY, tls != NULL ? tls->options : &none,
 	                        MHD_OPTION_END);
 	// clang-format on
@@ -339,4 +359,9 @@ void http_server_destroy(struct http_server *s)
 struct http_server_counters http_server_counters(const struct http_server *s)
 {
 	return s->counters;
+}
+
+size_t http_server_connection_bytes(const struct http_server *s)
+{
+	return HTTP_BUFFER_BYTES + CONNECTION_STATE_BYTES + (s->config.tls != NULL ? HTTP_TLS_SESSION_BYTES : 0);
 }

@@ -3,7 +3,8 @@
 //
 // Full: a new connection displaces the oldest one that is not trusted. While those are few, it displaces the trusted one
 // that has been idle longest instead, so new peers always have time to send their request. Otherwise it is closed.
-// Cost: a connection takes two descriptors and 32 KB, plus its TLS session. Before its first byte it takes one and under 1 KB.
+// Cost: a connection takes two descriptors and HTTP_BUFFER_BYTES, plus its TLS session. Before its first byte it takes
+// one descriptor and under 1 KB.
 // Threads: the loop's. The functions below never call the handler; only http_server_destroy does.
 #pragma once
 
@@ -12,7 +13,11 @@
 #include "common/model/ip_addr.h"
 #include "manager/http/body.h"
 
-#define HTTP_HEAD_MAX_BYTES 16384 // the target may take half of it
+#define HTTP_HEAD_MAX_BYTES 32768 // a sign-on proxy sends a person's groups twice: in a field, and in its cookie
+#define HTTP_TARGET_MAX_BYTES 8192
+// The library keeps the head, a copy of its cookies, and 64 bytes for each field and cookie.
+#define HTTP_BUFFER_BYTES (2 * HTTP_HEAD_MAX_BYTES + 8192)
+#define HTTP_TLS_SESSION_BYTES (24u << 10) // with the buffer of a record
 #define HTTP_IDLE_MS 120000 // between two requests of a connection
 #define HTTP_FIELDS_MAX 16
 
@@ -39,6 +44,8 @@ struct http_handler {
 	void (*on_refusal)(struct http_request *r, unsigned status, const char *why, void *user);
 	// The answer is sent, or the connection is lost. It comes only for requests whose `user` is set.
 	void (*on_end)(struct http_request *r);
+	// May be NULL. While it returns true, a new connection displaces another one if the server can spare any.
+	bool (*is_short_of_memory)(void *user);
 };
 
 struct http_server_config {
@@ -76,10 +83,17 @@ void http_server_stop_listening(struct http_server *s);
 void http_server_destroy(struct http_server *s);
 
 struct http_server_counters http_server_counters(const struct http_server *s);
+size_t http_server_connection_bytes(const struct http_server *s); // the most that one connection takes
+
+// Closes the connections that are idle, and the untrusted ones that exceed their part. False: there are none.
+bool http_server_close_spare(struct http_server *s);
 
 const char *http_request_field(const struct http_request *r, const char *name); // NULL: it has none
 // For a field that is a list, and so may have several lines (RFC 9110, section 5.3). Returns buf, or NULL.
 const char *http_request_list(const struct http_request *r, const char *name, char buf[HTTP_HEAD_MAX_BYTES]);
+// The same for a list that has another separator than the comma.
+const char *http_request_join(const struct http_request *r, const char *name, const char *separator,
+                              char buf[HTTP_HEAD_MAX_BYTES]);
 bool http_request_is_read(const struct http_request *r); // GET or HEAD
 const char *http_status_text(unsigned status);
 

@@ -108,17 +108,20 @@ bool http_find_pair(struct span list, char separator, const char *name, struct s
 	return false;
 }
 
-bool http_is_list_item(const char *text)
+bool http_is_list_item(const char *text, char separator)
 {
 	struct span rest = span_of(text);
-	return text[0] != '\0' && span_equals(span_cut(&rest, ','), text);
+	return text[0] != '\0' && span_equals(span_cut(&rest, separator), text);
 }
 
-bool http_list_has(const char *value, const char *item)
+bool http_list_has(const char *value, char separator, const char *item)
 {
-	for (struct span list = span_of(value); list.n > 0;)
-		if (span_equals(span_cut(&list, ','), item))
+	for (struct span list = span_of(value); list.n > 0;) {
+		const struct span whole = { list.at, (size_t)(strchrnul(list.at, separator) - list.at) };
+		const struct span trimmed = span_cut(&list, separator);
+		if (span_equals(separator == ',' ? trimmed : whole, item))
 			return true;
+	}
 	return false;
 }
 

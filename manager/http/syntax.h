@@ -33,9 +33,10 @@ bool http_decode(struct span s, bool is_query, char *buf, size_t size);
 // Finds NAME or NAME=VALUE in a list, like that of Cache-Control (',') or Cookie (';').
 bool http_find_pair(struct span list, char separator, const char *name, struct span *ret_value);
 
-// Could the text be one item of a list with commas? Is it among the items of this one, in the same case?
-bool http_is_list_item(const char *text);
-bool http_list_has(const char *value, const char *item);
+// Could the text be one item of a list with this separator? Is it among the items of this list, in the same case? Blanks
+// around an item are optional in a list with commas, and belong to the item in any other.
+bool http_is_list_item(const char *text, char separator);
+bool http_list_has(const char *value, char separator, const char *item);
 
 // Does Accept or Accept-Encoding name this choice, with a weight above 0?
 bool http_accepts(const char *value, const char *choice);

@@ -52,9 +52,9 @@ static int on_certificate_wanted(gnutls_session_t session, const struct gnutls_c
 // GnuTLS sends nothing if the handshake is unfinished.
 static void send_last(struct MHD_Connection *library, const char *bytes, size_t n)
 {
-	gnutls_session_t session = MHD_get_connection_info(library, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
-	if (gnutls_record_send(session, bytes, n) > 0)
-		(void)gnutls_bye(session, GNUTLS_SHUT_WR);
+	const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+	if (info != NULL && gnutls_record_send(info->tls_session, bytes, n) > 0)
+		(void)gnutls_bye(info->tls_session, GNUTLS_SHUT_WR);
 }
 
 static int read_pem(const char *path, gnutls_datum_t *ret_pem, struct error *err)

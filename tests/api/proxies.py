@@ -61,9 +61,9 @@ class Proxy(Server):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=proxy",
                         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", self.key, "-out", self.certificate], capture_output=True, check=True)
 
-    def gateway_fields(self, *names: str) -> dict[str, Any]:
+    def gateway_fields(self, *names: str, changes: dict[str, str] | None = None) -> dict[str, Any]:
         """Of the example's gateway.json."""
-        fields = json.loads(example("gateway.json", {"lb.example.com": self.address}))
+        fields = json.loads(example("gateway.json", {"lb.example.com": self.address, **(changes or {})}))
         return {name: fields[name] for name in ("url", "trusted_proxies", *names)}
 
     def serve(self, gateway_url: str, sign_on: str = "", changes: dict[str, str] | None = None) -> None:

@@ -84,8 +84,16 @@ class Http(GatewayTest):
         self.assertEqual((both.count(f"Content-Length: {len(body)}\n"), both.count(body)), (2, 1))
         for fields in ("Content-Length: 1", "Transfer-Encoding: chunked"), ("Content-Length: 1", "Content-Length: 2"), ("Authorization: Bearer x",):
             self.assertEqual(hear(self.say(self.head(f"PUT {path}", *fields))).status, 400)
-        for text in self.head("GET /", "Long: " + "x" * 17000), self.head("GET /" + "x" * 70000), self.head("GET /v1/vips?" + "a&" * 5000):
+        for text in self.head("GET /", "Long: " + "x" * 33000), self.head("GET /" + "x" * 70000), self.head("GET /v1/vips?" + "a&" * 5000):
             self.assertIn(hear(self.say(text)).status, (414, 431))
+
+    def test_long_requests_without_fields_end_nothing(self):
+        """libmicrohttpd 1.0 crashes on these if the gateway has added a field of its own. They fill its buffer up to the last byte."""
+        for n in *range(14500, 16501, 250), *range(36000, 37000, 250), *range(73400, 73800, 8):
+            for line in f"GET /{'a' * n}", f"{'A' * n} /":
+                with self.gateway.connect() as connection, contextlib.suppress(ConnectionError):
+                    self.assertIn(self.say(f"{line} HTTP/1.0\r\n\r\n", connection).recv(12)[9:], (b"", b"405", b"414", b"431", b"501"))
+        self.anonymous.get("/healthz")
 
     def test_files_cookies_and_metrics_are_guarded(self):
         page = self.anonymous.get("/")

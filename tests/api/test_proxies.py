@@ -83,6 +83,26 @@ class Proxies(ApiTest):
         for reference in "x%2F..%2Fdb", "x%2F..%2Fdb@test":
             operator.delete(f"/v1/vips/{reference}", expect=409)
         self.assertIn("vm", operator.get(f"/v1/vips/{self.vip}").json)
+        self.check_escaping_names(operator, other)
+
+    def check_escaping_names(self, operator, other):
+        """An operator's certificate stands for the earlier releases, which gave such names to anybody."""
+        group = operator.put("/v1/groups/bank/db", {"rules": []}).headers["Location"]
+        self.addCleanup(self.lab.anantactl, "group", "delete", "bank/db")
+        self.tenant()
+        tls = self.lab.ask("pki", "issue", "tenant/test", "--authority", f"{self.lab.directory}/authority")["dir"]
+        for name in "x/../../groups/bank/db", f"{self.vip}/vm", f"x/../{self.vip}", "x/../../vips/db":
+            named, path = {**other, "name": name}, f"/v1/vips/{urllib.parse.quote(name, safe='')}"
+            by_tenant = "--tls", tls, "vip", "apply", "--take-over", "-f", "-"
+            self.assertIn("would lead to another object", self.lab.anantactl(*by_tenant, stdin=json.dumps(named), check=False).stderr)
+            self.lab.anantactl("vip", "apply", "--take-over", "-f", "-", stdin=json.dumps(named))
+            self.lab.anantactl(*by_tenant, stdin=json.dumps({**named, "drain_s": 9}))
+            self.assertIn(name, operator.delete(path, expect=409)["detail"])
+            if not name.endswith("/vm"):
+                operator.get(path, headers={"Cache-Control": "max-stale"}, expect=409)
+            operator.delete(f"/v1/vips/{name.replace('/', '~')}")
+        operator.get(group)
+        self.assertIn("vm", operator.get(f"/v1/vips/{self.vip}").json)
 
 
 class Fields(GatewayTest):
@@ -104,4 +124,4 @@ class Fields(GatewayTest):
             self.assertEqual(hear(self.say(self.head(f"PUT {path}", f"Content-Length: {len(body)}", *fields) + body)).status, status)
         cookies = "Cookie: " + "; ".join(f"c{i}={'x' * 20}" for i in range(570))
         self.assertEqual(hear(self.say(self.head(f"GET {path}", cookies))).status, 200)
-        self.assertEqual(hear(self.say(self.head(f"GET {path}", cookies + "x" * 2000)))["status"], 431)
+        self.assertEqual(hear(self.say(self.head(f"GET {path}", "Long: " + "x" * 33000)))["status"], 431)

@@ -2,11 +2,14 @@
 
 import base64
 import concurrent.futures
+import itertools
 import json
+import uuid
 
 from api.case import ApiTest
 from api.client import Caller, Gateway
 from api.proxies import example
+from classes import long_tier
 from harness import document, endpoint, eventually
 
 GROUPS = json.loads(example("gateway.json", {}))["sign_on"]["groups"]
@@ -32,6 +35,8 @@ class SignOn(ApiTest):
     def test_groups_give_rights_only_with_the_proxys_token_and_address_and_records_name_the_person(self):
         self.check_rights()
         self.check_changes()
+        self.check_names()
+        self.check_sign_out()
         self.check_refusals()
 
     def check_rights(self):
@@ -58,6 +63,32 @@ class SignOn(ApiTest):
         self.assertEqual([v["author"] for v in self.viewer.pages(f"{path}/versions")][:2], ["tenant/shop (bob)", "tenant/shop (alice@example.org)"])
         eventually(lambda: [r for r in self.viewer.pages("/v1/audit", object=self.vip)
                             if r.get("caller", {}).items() >= {"person": "alice@example.org", "address": "2001:db8::7"}.items()], "the audit names her")
+
+    def check_names(self):
+        groups = ",".join([*(str(uuid.UUID(int=i)) * 2 for i in range(199)), "shop-developers"])
+        fields = self.fields(groups, "Zoë Müller".encode(), Cookie=f"of-proxy={'x' * 16000}")
+        session = self.proxy.get("/v1/session", headers=fields)
+        self.assertEqual((session["person_name"], session["person"]), ("Zoë Müller", "Zo%C3%AB M%C3%BCller"))
+        self.proxy.put(f"/v1/vips/{self.vip}", document(self.vip, endpoint(["vm1-1"], 81), tenant="shop"), headers=fields)
+        self.assertEqual(self.viewer.pages(f"/v1/vips/{self.vip}/versions")[0]["author_name"], "tenant/shop (Zoë Müller)")
+        self.assertIn("tenant/shop (Zoë Müller)", self.lab.anantactl("vip", "history", self.vip).stdout)
+        audit = eventually(lambda: "(Zoë Müller:" in (text := self.lab.anantactl("audit", "--who", "tenant/shop").stdout) and text, "the audit names her")
+        self.assertIn("(@bob:", audit)
+
+    def check_sign_out(self):
+        with (self.proxy.stream("/v1/events", headers=self.fields("helpdesk")) as own,
+              self.proxy.stream("/v1/events", headers=self.fields("network-admins")) as with_other_rights):
+            self.proxy.delete("/v1/session", headers=self.fields("helpdesk"))
+            self.operator.delete(f"/v1/vips/{self.vip}")
+            for stream in own, with_other_rights:
+                self.assertNotIn(self.vip, str(list(itertools.islice(stream, 10))))
+                self.assertIsNone(next(stream, None))
+
+    @long_tier
+    def test_a_stream_ends_so_that_the_proxy_looks_at_its_session_again(self):
+        with self.proxy.stream("/v1/events", headers=self.fields("helpdesk")) as stream:
+            heartbeats = list(itertools.islice((event for event in stream if event.event == "heartbeat"), 10))
+        self.assertLessEqual(len(heartbeats), 3)
 
     def check_refusals(self):
         for groups in None, "", "Network-Admins", "network-admins2", "new":

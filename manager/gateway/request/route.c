@@ -112,6 +112,43 @@ bool route_next_vip_name(const struct api_area *const *areas, const char *method
 	return false;
 }
 
+// Merges slashes and resolves dot segments. The result is no longer than the path.
+static void normalise(struct span path, char *buf)
+{
+	size_t n = 0;
+	while (path.n > 0) {
+		const struct span segment = span_cut(&path, '/');
+		if (span_equals(segment, "..")) {
+			const char *last = memrchr(buf, '/', n);
+			n = last != NULL ? (size_t)(last - buf) : 0;
+		} else if (segment.n > 0 && !span_equals(segment, ".")) {
+			buf[n++] = '/';
+			memcpy(buf + n, segment.at, segment.n);
+			n += segment.n;
+		}
+	}
+	buf[n] = '\0';
+}
+
+bool route_may_come_from(const struct api_area *const *areas, const char *method, struct span path, const char *name)
+{
+	char sent[ARG_TEXT_MAX];
+	char arrived[ARG_TEXT_MAX];
+	(void)text_format(sent, sizeof sent, "/v1/vips/%s", name);
+	normalise(span_of(sent), arrived);
+	const size_t n_arrived = strlen(arrived);
+	for (size_t n = 0; n <= path.n && n <= n_arrived; n++) {
+		if ((n == 0 && n_arrived > 0) || memcmp(arrived + n_arrived - n, path.at, n) != 0)
+			continue;
+		// The caller may have added @TENANT, and the rest of a VIP's path.
+		if (text_format(sent, sizeof sent, "/v1/vips/-%.*s", (int)(path.n - n), path.at + n) &&
+		    (n == path.n || path.at[n] == '/' || path.at[n] == '@') &&
+		    route_lookup(areas, method, span_of(sent)) != NULL)
+			return true;
+	}
+	return false;
+}
+
 struct span route_prefix(const char *url)
 {
 	struct span prefix = http_target_path(url);

@@ -32,6 +32,10 @@ bool route_read_vip_name(struct span path, struct vip_reference *ret_reference);
 bool route_next_vip_name(const struct api_area *const *areas, const char *method, struct span path,
                          char ret_name[VIP_NAME_BYTES]);
 
+// Could a request for the VIP of this name, or for something below it, arrive with this path after decoding and
+// normalising? A name that climbs above the API may have left a proxy's prefix and entered it again.
+bool route_may_come_from(const struct api_area *const *areas, const char *method, struct span path, const char *name);
+
 // The path of a URL, without slashes at its end. It is empty unless a proxy serves the gateway under a prefix.
 struct span route_prefix(const char *url);
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "common/base/base64.h"
+#include "common/model/trust/person.h"
 #include "common/tls/token_text.h"
 #include "manager/http/syntax.h"
 
@@ -11,7 +12,7 @@ enum { BASIC_BYTES = 1024, NAME_READABLE_BYTES = 24, NAME_HASH_DIGITS = 8 };
 
 // ---- the configuration ----
 
-static void read_rule(struct json_reader *r, struct sign_on_rule *rule)
+static void read_rule(struct json_reader *r, char separator, struct sign_on_rule *rule)
 {
 	char role[NAME_BYTES] = "";
 	json_reader_string(r, "group", rule->group, sizeof rule->group);
@@ -19,8 +20,9 @@ static void read_rule(struct json_reader *r, struct sign_on_rule *rule)
 	json_reader_string_or(r, "tenant", rule->tenant, sizeof rule->tenant);
 	json_reader_bool_or(r, "read_only", &rule->is_read_only);
 	rule->role = identity_role_parse(role, strlen(role));
-	if (!http_is_list_item(rule->group))
-		json_reader_fail(r, "group", "must not be empty, have a comma, or begin or end with a space");
+	if (!http_is_list_item(rule->group, separator))
+		json_reader_fail(r, "group", "must not be empty, have the separator \"%c\", or begin or end with a space",
+		                 separator);
 	else if (rule->role != IDENTITY_OPERATOR && rule->role != IDENTITY_VIEWER && rule->role != IDENTITY_TENANT)
 		json_reader_fail(r, "role", "must be operator, viewer or tenant");
 	else if (rule->role == IDENTITY_TENANT && !text_is_name(rule->tenant))
@@ -38,7 +40,7 @@ static void read_rules(struct json_reader *r, struct sign_on_config *config)
 		char path[JSON_PATH_BYTES];
 		struct json_reader entry;
 		json_reader_init(&entry, json_array_get(list, i), json_reader_path(r, "groups", (int)i, path), r->err);
-		read_rule(&entry, &config->rules[i]);
+		read_rule(&entry, config->groups_separator[0], &config->rules[i]);
 		config->n_rules += json_reader_finish(&entry) == 0;
 	}
 }
@@ -49,6 +51,16 @@ static void read_name(struct json_reader *r, const char *field, const char *othe
 	json_reader_string_or(r, field, ret_name, NAME_BYTES);
 	if (!text_is_name(ret_name))
 		json_reader_fail(r, field, "must be a name like \"%s\"", otherwise);
+}
+
+// Only one character separates, so that no other one can split a group's name. authentik always sends a bar.
+static void read_separator(struct json_reader *r, struct sign_on_config *config)
+{
+	char *separator = config->groups_separator;
+	separator[0] = strcasecmp(config->groups_header, "X-authentik-groups") == 0 ? '|' : ',';
+	json_reader_string_or(r, "groups_separator", separator, sizeof config->groups_separator);
+	if (strlen(separator) != 1 || (separator[0] != ',' && separator[0] != '|' && separator[0] != ';'))
+		json_reader_fail(r, "groups_separator", "must be \",\", \"|\" or \";\"");
 }
 
 void sign_on_config_read(struct json_reader *outer, struct sign_on_config *config)
@@ -62,6 +74,7 @@ void sign_on_config_read(struct json_reader *outer, struct sign_on_config *confi
 	read_name(&r, "token_name", "sign-on", config->proxy.name);
 	read_name(&r, "user_header", "X-Forwarded-User", config->user_header);
 	read_name(&r, "groups_header", "X-Forwarded-Groups", config->groups_header);
+	read_separator(&r, config);
 	json_reader_string_or(&r, "sign_out_url", config->sign_out_url, sizeof config->sign_out_url);
 	const char *url = config->sign_out_url;
 	if (url[0] != '\0' && url[0] != '/' && strncmp(url, "https://", 8) != 0 && strncmp(url, "http://", 7) != 0)
@@ -98,19 +111,6 @@ bool sign_on_find_proxy_secret(const char *token_header, const char *authorizati
 	return true;
 }
 
-// Escapes what logs and terminals cannot show safely. False: it does not fit.
-static bool format_person(const char *user, char ret_person[ACCESS_PERSON_BYTES])
-{
-	size_t n = 0;
-	for (const unsigned char *at = (const unsigned char *)user; *at != '\0'; at++) {
-		const bool is_plain = *at >= ' ' && *at <= '~' && *at != '%';
-		if (!text_format(ret_person + n, ACCESS_PERSON_BYTES - n, is_plain ? "%c" : "%%%02X", *at))
-			return false;
-		n += strlen(ret_person + n);
-	}
-	return true;
-}
-
 // Such as "alice-ff8d9819". The hash keeps people apart from each other, and from the holders of certificates.
 static void format_name(const char *person, char ret_name[NAME_BYTES])
 {
@@ -140,7 +140,7 @@ static void derive_secret(struct sign_on_claim *c, uint64_t now_s)
 static const struct sign_on_rule *find_rule(const struct sign_on_config *config, const char *groups)
 {
 	for (uint32_t i = 0; i < config->n_rules; i++)
-		if (http_list_has(groups, config->rules[i].group))
+		if (http_list_has(groups, config->groups_separator[0], config->rules[i].group))
 			return &config->rules[i];
 	return NULL;
 }
@@ -161,16 +161,19 @@ bool sign_on_read_claim(struct sign_on_claim *claim, const char *user, const cha
                         struct problem *p)
 {
 	const struct sign_on_config *config = claim->config;
+	char shown[PERSON_SHOWN_BYTES];
 	if (claim->proxy_secret[0] == '\0')
 		return refuse(p, 401, "the proxy's token is mistyped or cut");
 	// A second line of the field, which a caller may have sent, shows as a comma.
-	if (user == NULL || !http_is_list_item(user) || !format_person(user, claim->person))
-		return refuse(p, 401, "the proxy must name one user of at most %d characters in %s", ACCESS_PERSON_BYTES - 1,
-		              config->user_header);
+	if (user == NULL || !http_is_list_item(user, ',') || !person_encode(user, claim->person))
+		return refuse(p, 401,
+		              "the proxy must name one user in %s, with at most %d characters of ASCII or %d bytes of UTF-8",
+		              config->user_header, ACCESS_PERSON_BYTES - 1, PERSON_NAME_MAX_BYTES);
 	claim->rule = find_rule(config, groups);
 	if (claim->rule == NULL)
-		return refuse(p, 403, "%s is in no group that has a role here; the proxy reports %s%.200s", claim->person,
-		              groups != NULL ? "the groups " : "no ", groups != NULL ? groups : config->groups_header);
+		return refuse(p, 403, "%s is in no group that has a role here; the proxy reports %s%.200s",
+		              person_format(claim->person, shown), groups != NULL ? "the groups " : "no ",
+		              groups != NULL ? groups : config->groups_header);
 	format_name(claim->person, claim->name);
 	derive_secret(claim, now_s);
 	return true;

@@ -28,6 +28,7 @@ struct sign_on_config {
 	struct identity proxy; // of its token
 	char user_header[NAME_BYTES];
 	char groups_header[NAME_BYTES];
+	char groups_separator[NAME_BYTES]; // one character
 	char sign_out_url[SIGN_ON_URL_BYTES]; // may be ""
 	uint32_t n_rules; // 0: there is no sign-on
 	struct sign_on_rule rules[SIGN_ON_RULES_MAX];

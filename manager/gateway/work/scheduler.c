@@ -43,9 +43,10 @@ static void leave_pool(struct input_pool *pool, const struct ticket *t)
 bool scheduler_grow(struct scheduler *s, struct ticket *t, size_t n_bytes)
 {
 	struct input_pool *pool = pool_of(s, t);
-	if (t->lane->class == LANE_OF_OPERATOR || n_bytes <= t->n_bytes)
+	if (n_bytes <= t->n_bytes)
 		return true;
-	const bool may_be_outside = pool->outside == t || (pool->outside == NULL && pool->n_waiting == 0);
+	const bool is_held = t->lane->holds_large && !t->is_silent;
+	const bool may_be_outside = pool->outside == t || (pool->outside == NULL && pool->n_waiting == 0 && !is_held);
 	leave_pool(pool, t);
 	const bool has_room = may_be_outside || pool_has_room(pool, n_bytes);
 	if (has_room)

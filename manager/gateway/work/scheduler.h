@@ -5,8 +5,8 @@
 // until its token is verified. The lane with the fewest running jobs goes first, and among equals the one that has
 // waited longest.
 //
-// Memory: a job takes 30 to 100 times its input, which is its body and the managers' answers. The inputs of the running
-// jobs share a pool, and only one job at a time may be outside it. Operators have a pool of their own.
+// Memory: a job's input is its body and the managers' answers, or what its memory is equivalent to (allowance.h). The
+// inputs of the running jobs share a pool, and only one job at a time may be outside it. Operators have their own pool.
 //
 // Pure. Cost: O(lanes with waiting jobs) a decision.
 #pragma once
@@ -37,7 +37,7 @@ struct ticket {
 struct lane {
 	enum lane_class class;
 	// While its caller does not read its answers:
-	bool holds_large; // no job with a large input starts
+	_Atomic bool holds_large; // no job with a large input starts, and no job leaves the pool
 	bool holds_all; // only silent jobs start
 	uint32_t n_waiting;
 	uint32_t n_running;
@@ -70,7 +70,6 @@ struct ticket *scheduler_start_next(struct scheduler *s);
 void scheduler_finish(struct scheduler *s, const struct ticket *t);
 
 // The input of a running job has grown. False: there is no room, so the job has to end and be added again.
-// The answers to an operator always have room.
 bool scheduler_grow(struct scheduler *s, struct ticket *t, size_t n_bytes);
 
 // Removes a job that was queued before this time. NULL: there is none.

@@ -3,6 +3,9 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/unicode.h"
+#include "common/model/objects/vip_version.h"
+#include "common/model/trust/person.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/request/arguments.h"
 #include "manager/gateway/request/proxies.h"
@@ -64,9 +67,17 @@ static void read_client(const char *forwarded_for)
 
 static void read_claim(char *const *parts)
 {
-	static const struct sign_on_config config = { .n_rules = 1, .rules = { { "a", IDENTITY_VIEWER } } };
+	static const struct sign_on_config config = { .groups_separator = ",",
+		                                          .n_rules = 1,
+		                                          .rules = { { "a", IDENTITY_VIEWER } } };
 	struct sign_on_claim claim = { .config = &config, .proxy_secret = "secret" };
 	struct problem p;
+	char shown[PERSON_SHOWN_BYTES];
+	char escaped[UNICODE_ESCAPED_BYTES(PERSON_SHOWN_BYTES)];
+	if (parts[USER] != NULL && strlen(parts[USER]) < AUTHOR_BYTES) { // as if the managers had stored it
+		CHECK(strcmp(unicode_escape(person_format(parts[USER], shown), escaped, sizeof escaped), shown) == 0);
+		(void)person_format_author(parts[USER], AUTHOR_BYTES, shown);
+	}
 	if (sign_on_find_proxy_secret(NULL, parts[AUTHORIZATION], claim.proxy_secret))
 		CHECK(claim.proxy_secret[0] == '\0' || access_is_secret(claim.proxy_secret));
 	if (sign_on_read_claim(&claim, parts[USER], parts[GROUPS], 0, &p))
@@ -88,6 +99,8 @@ static void read_arguments(char *const *parts, struct span rest)
 		return;
 	for (char name[VIP_NAME_BYTES] = ""; route_next_vip_name(api_areas, op->method, path, name);)
 		CHECK(vip_name_is_valid(name) && strchr(name, '/') != NULL);
+	if (parts[USER] != NULL && vip_name_is_valid(parts[USER]))
+		(void)route_may_come_from(api_areas, op->method, path, parts[USER]);
 	json_t *args = json_object();
 	CHECK(http_body_append(&body, rest.at, rest.n));
 	if (arguments_read_path(op, path, args, &p) &&

@@ -218,16 +218,58 @@ static bool check_decoded_request(const struct operation *op, const char *name)
 	normalise(sent, path, sizeof path);
 	if (route_lookup(api_areas, op->method, span_of(path)) == NULL)
 		return false;
-	if (vip_name_find_alias(name, found)) {
-		struct vip_reference reached;
-		if (found[0] != '\0' && route_read_vip_name(span_of(path), &reached))
-			ck_assert_str_eq(reached.name, found);
+	if (vip_name_escapes(name)) {
+		ck_assert_msg(route_may_come_from(api_areas, op->method, span_of(path), name), "%s %s", op->method, sent);
+		return true;
+	}
+	struct vip_reference reached;
+	if (!route_read_vip_name(span_of(path), &reached)) { // "3" is neither a name nor an address, so it reaches nothing
+		ck_assert_msg(strncmp(path, "/v1/vips/3", 10) == 0, "%s %s leaves the names", op->method, sent);
 		return false;
 	}
-	for (found[0] = '\0'; vip_name_is_safe_in_urls(name) && strcmp(found, name) != 0;)
+	if (vip_name_find_alias(name, found)) {
+		ck_assert_str_eq(reached.name, found);
+		return true;
+	}
+	for (found[0] = '\0'; strcmp(found, name) != 0;)
 		ck_assert_msg(route_next_vip_name(api_areas, op->method, span_of(path), found), "%s %s", op->method, sent);
 	return true;
 }
+
+static uint32_t check_all_decoded_requests(const char *name)
+{
+	uint32_t n_reached = 0;
+	for (const struct api_area *const *area = api_areas; vip_name_is_valid(name) && *area != NULL; area++)
+		for (const struct operation *op = (*area)->operations; op->name != NULL; op++)
+			if (strncmp(op->path, "/v1/vips/{vip}", 14) == 0 && strchr(op->path + 14, '{') == NULL)
+				n_reached += check_decoded_request(op, name);
+	return n_reached;
+}
+
+// Each path of the API gets a name that leads to it, with placeholders as 1.
+START_TEST(a_name_that_leads_to_any_other_path_is_recognised)
+{
+	char name[VIP_NAME_BYTES];
+	for (const struct api_area *const *area = api_areas; *area != NULL; area++) {
+		for (const struct operation *op = (*area)->operations; op->name != NULL; op++) {
+			const bool is_of_vip = strncmp(op->path, "/v1/vips/{vip}/", 15) == 0;
+			(void)text_copy(name, sizeof name, is_of_vip ? "203.0.113.1" : "x/../../..");
+			for (struct span rest = span_of(op->path + (is_of_vip ? 15 : 1)); rest.n > 0;) {
+				const struct span segment = span_cut(&rest, '/');
+				const struct span shown = segment.at[0] == '{' ? span_of("1") : segment;
+				(void)text_format(name + strlen(name), sizeof name - strlen(name), "/%.*s", (int)shown.n, shown.at);
+			}
+			ck_assert_msg(vip_name_escapes(name), "%s", name);
+			(void)check_all_decoded_requests(name);
+		}
+	}
+	ck_assert(route_may_come_from(api_areas, "GET", span_of("/v1/vips/db@shop/status"), "x/../../vips/db"));
+	ck_assert(route_may_come_from(api_areas, "GET", span_of("/v1/hosts"), "x/../../../../ananta/v1/hosts"));
+	ck_assert(!route_may_come_from(api_areas, "GET", span_of("/v1/groups/bank/db2"), "x/../../groups/bank/db"));
+	ck_assert(!route_may_come_from(api_areas, "GET", span_of("/v1/groups/bank/db"), "x/../../groups"));
+	ck_assert(!vip_name_escapes("10.0.0.5/http") && !vip_name_escapes("x/../db") && !vip_name_escapes("a..b"));
+}
+END_TEST
 
 START_TEST(a_name_that_a_proxy_decodes_is_found_again)
 {
@@ -239,12 +281,7 @@ START_TEST(a_name_that_a_proxy_decodes_is_found_again)
 		const bool has_third = i / n / n < n;
 		(void)text_format(name, sizeof name, "%s/%s%s%s", parts[i % n], parts[i / n % n], has_third ? "/" : "",
 		                  has_third ? parts[i / n / n] : "");
-		if (!vip_name_is_valid(name))
-			continue;
-		for (const struct api_area *const *area = api_areas; *area != NULL; area++)
-			for (const struct operation *op = (*area)->operations; op->name != NULL; op++)
-				if (strncmp(op->path, "/v1/vips/{vip}", 14) == 0 && strchr(op->path + 14, '{') == NULL)
-					n_reached += check_decoded_request(op, name);
+		n_reached += check_all_decoded_requests(name);
 	}
 	ck_assert_uint_gt(n_reached, 10);
 	static const char *const clear[] = { "/v1/vips/db~vm", "/v1/vips/db%2Fvm", "/v1/vips/db@shop/vm",
@@ -316,5 +353,5 @@ SUITE_MAIN("requests to the gateway", each_row_is_found_by_its_path_and_has_its_
            a_request_gives_its_arguments_or_names_its_fault, a_cookie_counts_only_from_the_own_origin,
            the_own_origin_is_recognised_in_any_spelling, a_cookie_has_the_prefix_and_outranks_the_token_of_a_proxy,
            only_trusted_proxies_can_name_the_caller, a_name_that_a_proxy_decodes_is_found_again,
-           a_failure_has_its_status_type_and_field,
+           a_name_that_leads_to_any_other_path_is_recognised, a_failure_has_its_status_type_and_field,
            a_configuration_is_refused_by_field_and_plain_http_stays_on_loopback)

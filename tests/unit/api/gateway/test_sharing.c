@@ -1,8 +1,10 @@
 // How the gateway shares its workers, its memory and its answers among callers.
 #include "tests/support/suite.h"
 
+#include "common/io/json_text.h"
 #include "manager/gateway/callers.h"
 #include "manager/gateway/work/answer_cache.h"
+#include "manager/gateway/work/budget.h"
 
 enum { WORKERS = 8, LANES = 4, JOBS = 48 };
 
@@ -107,9 +109,32 @@ START_TEST(inputs_share_a_pool_and_one_job_at_a_time_is_outside_it)
 	own[1].holds_large = false;
 	ck_assert_ptr_eq(scheduler_start_next(&s), next);
 	scheduler_finish(&s, next);
+	own[1].holds_large = true;
+	ck_assert(!scheduler_grow(&s, small, 1 << 20)); // it would make a further large answer
+	own[1].holds_large = false;
 	ck_assert(scheduler_grow(&s, small, 1 << 20));
 	scheduler_finish(&s, small);
 	ck_assert(s.pools[0].n_bytes == 0 && s.pools[0].outside == NULL);
+}
+END_TEST
+
+START_TEST(an_operation_gets_its_floor_and_what_is_free_up_to_its_limit)
+{
+	struct budget b = { .n_capacity_bytes = BUDGET_SHARED_BYTES };
+	const size_t limit = BUDGET_OPERATION_BYTES;
+	size_t charged = 0;
+	b.n_held_bytes = DOCUMENT_BYTES_MAX + (8u << 20); // its own body, and some connections
+	ck_assert_int_eq(budget_charge(&b, limit + 1, limit, &charged), BUDGET_OVER_LIMIT);
+	ck_assert_int_eq(budget_charge(&b, limit, limit, &charged), BUDGET_GRANTED);
+	ck_assert(!budget_is_crowded(&b, BUDGET_SLACK_BYTES) && budget_is_crowded(&b, BUDGET_FLOOR_BYTES));
+	ck_assert_int_eq(budget_charge(&b, 4 * limit, 4 * limit, &charged), BUDGET_GRANTED); // with a larger quota
+	ck_assert_int_eq(budget_charge(&b, 0, limit, &charged), BUDGET_GRANTED);
+	ck_assert(charged == 0 && b.n_charged_bytes == 0);
+	b.n_held_bytes = BUDGET_SHARED_BYTES - BUDGET_SLACK_BYTES - 1;
+	ck_assert_int_eq(budget_charge(&b, BUDGET_FLOOR_BYTES + 1, limit, &charged), BUDGET_GRANTED);
+	ck_assert_int_eq(budget_charge(&b, BUDGET_FLOOR_BYTES + 2, limit, &charged), BUDGET_FULL);
+	b.n_held_bytes = 2 * (size_t)BUDGET_SHARED_BYTES;
+	ck_assert_int_eq(budget_charge(&b, BUDGET_FLOOR_BYTES, limit, &charged), BUDGET_GRANTED);
 }
 END_TEST
 
@@ -195,9 +220,9 @@ START_TEST(tokens_of_one_identity_share_an_account_and_the_oldest_idle_one_is_fo
 	json_object_set_new(session, "who", json_string("tenant/twin"));
 	const struct known_caller *twin = callers_learn(&all, "twin", session, 0);
 	ck_assert(twin->account != busy->account && !caller_key_equal(twin->sight, busy->sight));
-	ck_assert(account_has_room(&(struct account){ .n_bytes = ACCOUNT_BYTES }, ACCOUNTS_TOTAL_BYTES));
-	ck_assert(!account_has_room(&(struct account){ .n_bytes = ACCOUNT_BYTES + 1 }, 0));
-	ck_assert(!account_has_room(&(struct account){ .n_bytes = ACCOUNT_SMALL_BYTES + 1 }, ACCOUNTS_TOTAL_BYTES + 1));
+	ck_assert(account_has_room(&(struct account){ .n_bytes = ACCOUNT_BYTES }, false));
+	ck_assert(!account_has_room(&(struct account){ .n_bytes = ACCOUNT_BYTES + 1 }, false));
+	ck_assert(!account_has_room(&(struct account){ .n_bytes = ACCOUNT_SMALL_BYTES + 1 }, true));
 	callers_fini(&all);
 	json_decref(session);
 }
@@ -252,6 +277,7 @@ START_TEST(each_tenant_leaves_connections_to_the_next_and_all_leave_the_reserve)
 END_TEST
 
 SUITE_MAIN("sharing the gateway", tenants_and_anonymous_callers_leave_workers_to_operators,
+           an_operation_gets_its_floor_and_what_is_free_up_to_its_limit,
            inputs_share_a_pool_and_one_job_at_a_time_is_outside_it,
            a_caller_that_does_not_read_gets_no_further_answers_made, one_bad_token_does_not_lock_out_its_address,
            each_tenant_leaves_connections_to_the_next_and_all_leave_the_reserve,

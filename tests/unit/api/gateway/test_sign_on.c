@@ -1,6 +1,8 @@
 // From the fields of a sign-on proxy to a person's rights and secret.
 #include "tests/support/suite.h"
 
+#include "common/model/objects/vip_version.h"
+#include "common/model/trust/person.h"
 #include "manager/gateway/config.h"
 
 #define EACH(i, rows) for (size_t i = 0; i < sizeof(rows) / sizeof *(rows); i++)
@@ -52,6 +54,10 @@ START_TEST(a_doubtful_configuration_is_refused_by_field)
 		{ TRUSTED "'sign_on': {'groups': []}", "sign_on.groups: " },
 		{ TRUSTED "'sign_on': {'user_header': 'a b'}", "sign_on.user_header: " },
 		{ TRUSTED "'sign_on': {'sign_out_url': 'javascript:1'}", "sign_on.sign_out_url: " },
+		{ TRUSTED "'sign_on': {'groups_separator': ', '}", "sign_on.groups_separator: " },
+		{ TRUSTED "'sign_on': {'groups_separator': ''}", "sign_on.groups_separator: " },
+		{ TRUSTED "'sign_on': {'groups_separator': '|', 'groups': [{'group': 'a|b', 'role': 'viewer'}]}",
+		  "sign_on.groups[0].group: " },
 		{ RULE("'group': '', 'role': 'viewer'"), "sign_on.groups[0].group: " },
 		{ RULE("'group': 'CN=a,OU=b', 'role': 'viewer'"), "sign_on.groups[0].group: " },
 		{ RULE("'group': 'a', 'role': 'manager'"), "sign_on.groups[0].role: " },
@@ -73,12 +79,68 @@ START_TEST(the_first_rule_applies_that_names_a_whole_group)
 	configure_groups();
 	ck_assert_int_eq(claim_of(SECRET, "a", "staff ,other,admins", 0).rule->role, IDENTITY_OPERATOR);
 	ck_assert(claim_of(SECRET, "a", "staff,shop support", 0).rule->is_read_only);
-	static const char *const unknown[] = { NULL, "", ",", "Admins", "admin", "admins2", "x admins", "x;admins" };
+	static const char *const unknown[] = { NULL,      "",         ",",        "Admins",  "admin",
+		                                   "admins2", "x admins", "x;admins", "x|admins" };
 	EACH(i, unknown)
 	{
 		(void)claim_of(SECRET, "a", unknown[i], 0);
 		ck_assert_uint_eq(problem.status, 403);
 	}
+}
+END_TEST
+
+START_TEST(with_a_bar_no_comma_or_space_makes_a_group_into_another)
+{
+	static const char *const choices[] = { "'groups_separator': '|'", "'groups_header': 'x-authentik-groups'" };
+	static const char *const unknown[] = { "x,admins", "admins,x", "x| admins", "admins |x", "CN=a|OU=b" };
+	char text[512];
+	EACH(i, choices)
+	{
+		(void)text_format(text, sizeof text,
+		                  TRUSTED "'sign_on': {%s, 'groups': [{'group': 'admins', 'role': 'operator'}, "
+		                          "{'group': 'CN=a,OU=b', 'role': 'viewer'}]}",
+		                  choices[i]);
+		ck_assert_int_eq(configure(text), 0);
+		ck_assert_int_eq(claim_of(SECRET, "a", "staff||admins", 0).rule->role, IDENTITY_OPERATOR);
+		ck_assert_int_eq(claim_of(SECRET, "a", "CN=a,OU=b|x,admins", 0).rule->role, IDENTITY_VIEWER);
+		EACH(k, unknown)
+		ck_assert_msg(claim_of(SECRET, "a", unknown[k], 0).rule == NULL, "%s", unknown[k]);
+	}
+}
+END_TEST
+
+START_TEST(a_name_is_shown_as_it_is_written_unless_it_imitates_another)
+{
+	static const char *const rows[][2] = {
+		// NULL: as it is
+		{ "Zoë O'Brien (100%)", NULL },
+		{ "Zo%C3%AB", NULL },
+		{ "иван@example.org", NULL },
+		{ "Александра Константиновна Преображенская", NULL }, // too long for percent-encoding
+		{ "山田太郎山田太郎山田太郎山田太郎山田太郎山田太郎山田太郎山田太", NULL },
+		{ "\u0430lice", "%D0%B0lice" },
+		{ "alice\u200b", "alice%E2%80%8B" },
+		{ "\xe2\x80\xae\xe2\x80\xac"
+		  "ecila",
+		  "%E2%80%AE%E2%80%ACecila" },
+		{ "alice)   x", "alice) %20%20x" },
+		{ "Zo\xeb\x1b", "Zo%EB%1B" },
+	};
+	char stored[ACCESS_PERSON_BYTES];
+	char shown[PERSON_SHOWN_BYTES];
+	char author[AUTHOR_BYTES];
+	EACH(i, rows)
+	{
+		ck_assert_msg(person_encode(rows[i][0], stored), "%s", rows[i][0]);
+		for (const char *at = stored; *at != '\0'; at++)
+			ck_assert(*at >= ' ' && *at <= '~'); // as managers of every version demand
+		ck_assert_str_eq(person_format(stored, shown), rows[i][rows[i][1] != NULL]);
+	}
+	ck_assert(!person_encode("山田太郎山田太郎山田太郎山田太郎山田太郎山田太郎山田太郎山田太x", stored));
+	ck_assert_str_eq(person_format_author("tenant/shop (Zo%C3%AB)", AUTHOR_BYTES, shown), "tenant/shop (Zoë)");
+	ck_assert_str_eq(person_format_author("tenant/shop", AUTHOR_BYTES, shown), "tenant/shop");
+	(void)text_format(author, sizeof author, "tenant/shop (%081d) and more)", 0); // it is cut behind a parenthesis
+	ck_assert_str_eq(strrchr(person_format_author(author, AUTHOR_BYTES, shown), ')'), ")...");
 }
 END_TEST
 
@@ -142,5 +204,7 @@ START_TEST(the_proxys_token_is_in_its_field_or_a_basic_password)
 END_TEST
 
 SUITE_MAIN("sign-on", a_doubtful_configuration_is_refused_by_field, the_first_rule_applies_that_names_a_whole_group,
-           a_user_is_one_printable_name, claims_share_a_secret_only_if_proxy_person_rights_and_period_are_equal,
+           with_a_bar_no_comma_or_space_makes_a_group_into_another,
+           a_name_is_shown_as_it_is_written_unless_it_imitates_another, a_user_is_one_printable_name,
+           claims_share_a_secret_only_if_proxy_person_rights_and_period_are_equal,
            the_proxys_token_is_in_its_field_or_a_basic_password)
