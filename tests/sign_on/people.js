@@ -57,8 +57,20 @@ await signOn("alice", async (page) => {
   await see(page.getByRole("banner"), "Operator");
   assert.equal((await ask(page, "DELETE", "/v1/vips/shop~web"))[0], 200);
   await button(page, "Sign out").click();
-  await page.getByRole("button", { name: "Sign in with" }).waitFor();
+  await button(page, "End the session").click();
+
+  // The provider has forgotten her, so it asks even a person who removes the proxy's demand for that from the URL.
+  const asked = page.waitForRequest(/prompt=login/);
+  await page.getByRole("button", { name: "Sign in with" }).click();
+  const url = (await asked).url();
+  await page.getByLabel("Name").waitFor();
+  await page.goto(url.replace("prompt=login", ""));
+  await page.getByLabel("Name").fill("bob");
+  await page.keyboard.press("Enter");
+  await see(page.getByRole("banner"), "bob@example.org");
 });
+
+await signOn("dana", (page) => see(page.getByRole("banner"), "dana@example.org"));
 
 await signOn("carol", (page) => see(page, "carol@example.org is in no group that has a role here"));
 

@@ -19,7 +19,8 @@ class SignOn(ApiTest):
     def serve(self, kind):
         proxy, sign_on, provider = self.enterContext(Proxy(kind)), self.enterContext(Server()), self.enterContext(Server())
         self.addCleanup(lambda: print(proxy.log(), sign_on.log(), provider.log()) if self.has_failed else None)
-        self.lab.configure("gateway1", "gateway", **proxy.gateway_fields("sign_on"))
+        sign_out = {"https%3A%2F%2Fid.example.com": f"http%3A%2F%2F{provider.address}"}
+        self.lab.configure("gateway1", "gateway", **proxy.gateway_fields("sign_on", changes=sign_out))
         token = self.lab.ask("access", "create", "sign-on", "--role", "operator", "--ttl", "365d")
         self.addCleanup(self.lab.anantactl, "access", "revoke", token["id"])
 
@@ -27,7 +28,8 @@ class SignOn(ApiTest):
         provider.start("node", str(HERE / "provider.js"), issuer, f"{proxy.url}/oauth2/callback", CLIENT_SECRET=client_secret)
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{issuer}/.well-known/openid-configuration", timeout=STEADY_DEADLINE_S) as up:
             self.assertEqual(json.load(up)["issuer"], issuer)
-        changes = {"127.0.0.1:4180": "fd:3", "http://127.0.0.1:8443": self.lab.gateway_url, "lb.example.com": proxy.address, "https://id.example.com": issuer}
+        changes = {"127.0.0.1:4180": "fd:3", "http://127.0.0.1:8443": self.lab.gateway_url, "lb.example.com": proxy.address, "https://id.example.com": issuer,
+                   "id.example.com": provider.address}
         sign_on.start("oauth2-proxy", "--config", sign_on.write("oauth2-proxy.cfg", example("oauth2-proxy.cfg", changes)),
                       OAUTH2_PROXY_CLIENT_SECRET=client_secret, OAUTH2_PROXY_COOKIE_SECRET=secrets.token_hex(16),
                       OAUTH2_PROXY_BASIC_AUTH_PASSWORD=token["token"])

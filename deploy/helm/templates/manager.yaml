@@ -65,6 +65,7 @@ spec:
           {{- end }}
           resources:
             requests: { cpu: 10m, memory: 16Mi }
+            limits: { memory: 4Gi } # a last resort, above the plan of the largest cluster
           {{- include "ananta.nodeRights" (list $ "NET_BIND_SERVICE") | nindent 10 }}
           volumeMounts:
             - { name: config, mountPath: /etc/ananta }
