@@ -17,6 +17,7 @@ from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import Job
 
 N_INPUTS = {"fuzz": 5000, "fuzz-long": 200000}
+SLOWNESS = {"gateway": 5}  # its inputs go through a socket and a real manager, so it gets fewer
 
 
 def jobs(report, directory, suite):
@@ -34,7 +35,7 @@ def arguments(target, suite, scratch):
         return inputs or None
     for folder in (grown, findings):
         os.makedirs(os.path.join(REPOSITORY, folder), exist_ok=True)
-    return [f"-seed={os.environ['ANANTA_TEST_SEED']}", f"-runs={N_INPUTS[suite]}", "-reload=0", f"-artifact_prefix={findings}/",
+    return [f"-seed={os.environ['ANANTA_TEST_SEED']}", f"-runs={N_INPUTS[suite] // SLOWNESS.get(target, 1)}", "-reload=0", f"-artifact_prefix={findings}/",
             *([grown, findings] if suite == "fuzz-long" else [scratch]), corpus]
 
 

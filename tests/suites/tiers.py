@@ -18,10 +18,10 @@ CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "
           "released", "behaviour", "reasons", "doors", "histories", "repeats", "kubernetes", "console-lint", "console-lab"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
-LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "behaviour-long", "behaviour-0.3.0",
-        "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks", "machines",
-        "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
-        "packages", "portable", "distributions", "architectures", "defects"]
+LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
+        "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks",
+        "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
+        "packages", "portable", "api-debian13", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -60,6 +60,8 @@ COMMANDS = {
     "packages": ("tests/distributions --packages", ALONE, PROGRAMS),
     "portable": ("tests/distributions --portable", ALONE, PROGRAMS),
     "distributions": ("tests/distributions", ALONE, []),
+    "api-debian13": ("tests/distributions --api", ALONE, []),
+    "gateway-memory": ("tests/bench/gateway/gateway-load --transactions 5", ALONE, PROGRAMS),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
     "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
