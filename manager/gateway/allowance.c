@@ -78,20 +78,43 @@ void allowance_end(struct allowance *a)
 		client_limit_input(a->client, NULL, NULL);
 }
 
+static uint64_t fetch_quota_mb(const struct allowance *a)
+{
+	struct store quotas = { 0 };
+	uint64_t n_mb = (uint64_t)a->n_tenants * SHARE_DOCUMENTS_MB;
+	if (client_query(a->client, query_all(OBJECT_QUOTA, 0), &quotas, &(struct error){ 0 }) != 0)
+		return n_mb;
+	for (uint32_t i = 0; i < quotas.quotas.n; i++) {
+		const struct quota *quota = store_at(&quotas.quotas, i);
+		n_mb += MAX(quota->max_mb, SHARE_DOCUMENTS_MB) - SHARE_DOCUMENTS_MB;
+	}
+	store_fini(&quotas);
+	return n_mb;
+}
+
+// The default quota does not bind operators, so a tenant may have more.
+static uint64_t fetch_stored_mb(const struct allowance *a)
+{
+	const struct message request = { .type = MESSAGE_SHARES_REQUEST };
+	struct message reply;
+	uint64_t n_bytes = 0;
+	if (client_request(a->client, &request, MESSAGE_SHARES_REPLY, &reply, &(struct error){ 0 }) != 0)
+		return 0;
+	for (uint32_t i = 0; i < reply.shares.n; i++)
+		n_bytes += reply.shares.items[i].document_bytes;
+	message_fini(&reply);
+	return n_bytes >> 20;
+}
+
 // The limit grows with the documents that the caller may store, so no request is refused that could succeed.
 bool allowance_raise_limit(struct allowance *a)
 {
-	struct store quotas = { 0 };
-	struct error err = { 0 };
 	if (a->n_limit_bytes != 0)
 		return false;
-	uint64_t n_mb = (uint64_t)a->n_tenants * SHARE_DOCUMENTS_MB;
 	client_set_reading(a->client, false);
-	if (client_query(a->client, query_all(OBJECT_QUOTA, 0), &quotas, &err) == 0)
-		for (uint32_t i = 0; i < quotas.quotas.n; i++)
-			n_mb += MAX(((const struct quota *)store_at(&quotas.quotas, i))->max_mb, SHARE_DOCUMENTS_MB) -
-			        SHARE_DOCUMENTS_MB;
-	store_fini(&quotas);
+	const uint64_t quota_mb = fetch_quota_mb(a);
+	const uint64_t stored_mb = fetch_stored_mb(a);
+	const uint64_t n_mb = MAX(quota_mb, stored_mb);
 	a->n_limit_bytes = BUDGET_OPERATION_BYTES / SHARE_DOCUMENTS_MB * MIN(n_mb, LIMIT_DOCUMENTS_MB);
 	return a->n_limit_bytes > BUDGET_OPERATION_BYTES;
 }

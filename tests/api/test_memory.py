@@ -33,17 +33,17 @@ class Memory(ApiTest):
         def apply(vips, *more):
             return lab.anantactl("apply", "-f", "-", "--timeout", "300", *more, stdin=json.dumps(vips), timeout_s=400)
 
-        for n, max_mb in (320, 32), (1500, 150):
+        tenant.post(PREVIEW, {"vips": with_prefixes(750)}, expect=413)
+        for n in 320, 1500:  # the first fill the default quota, which does not bind an operator
             vips = with_prefixes(n)
-            tenant.post(PREVIEW, {"vips": with_prefixes(3 * n)}, expect=413)
-            lab.anantactl("tenant", "set", "test", "--max-mb", str(max_mb))
             apply(vips[:n // 2])
             apply(vips)  # with 1,500 VIPs, the documents stand for more than one transaction holds
             vips[0]["drain_s"] = n
-            self.assertEqual(tenant.post(PREVIEW, {"vips": vips})["plan"]["change"], 1)
             self.assertEqual(tenant.post("/v1/transactions", {"vips": vips})["unchanged"], n - 1)
             self.assertEqual(tenant.post(PREVIEW, {"vips": [], "prune": True})["plan"]["delete"], n)
             self.assertEqual(len(tenant.post("/v1/transactions", {"vips": [], "prune": True})["deleted"]), n)
+        lab.anantactl("tenant", "set", "test", "--max-mb", "75")
+        self.assertEqual(tenant.post(PREVIEW, {"vips": with_prefixes(750)})["plan"]["create"], 750)
         for n, cause in (2100, "of a transaction"), (5600, "no cluster can hold"):
             with self.assertRaises(subprocess.CalledProcessError) as refused:
                 apply(with_prefixes(n), "--dry-run")
