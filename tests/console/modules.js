@@ -1,15 +1,21 @@
 // The console's pure modules, without a browser.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import test from "node:test";
 
 // The console has no package.json, so older versions of Node.js would take its files for CommonJS.
-const load = (path) => import(`data:text/javascript;base64,${readFileSync(new URL(`../../manager/console/${path}`, import.meta.url), "base64")}`);
+const copy = mkdtempSync(`${tmpdir()}/ananta-console-`);
+process.on("exit", () => rmSync(copy, { recursive: true }));
+cpSync(new URL("../../manager/console", import.meta.url), copy, { recursive: true });
+writeFileSync(`${copy}/package.json`, '{"type": "module"}');
+const load = (path) => import(`${copy}/${path}`);
 const { diffLines } = await load("base/diff.js");
 const { findField, formatJson, scanJson } = await load("base/json.js");
 const { bitRate, label, percent, withPort } = await load("base/format.js");
 const { merge } = await load("base/merge.js");
+const { overWindow, WINDOW_MS } = await load("base/rates.js");
 const form = await load("views/vips/document.js");
 const { conditionOf, sortRows, withRates } = await load("views/backends/rows.js");
 const { GAP_MS, KEPT_MS, latest, pointsOf, record, recordRates, setPast } = await load("data/series.js");
@@ -66,6 +72,32 @@ test("a rate holds while the gateway repeats an answer", () => {
     recordRates("host", { time, sampledMs }, { n: sampledMs });
   }
   assert.deepEqual(pointsOf("host n").map(({ value }) => value), Array(16).fill(1000));
+});
+
+/** The readings of a counter that rises by 1 each second, as polls with a jitter and shared answers see it. */
+function steadyReadings(seconds) {
+  const readings = [];
+  for (let time = 100_000; time < 100_000 + seconds * 1000; time += 2000 + random(100)) {
+    const sampledMs = time - random(1000);
+    readings.push({ time, sampledMs, n: Math.floor(sampledMs / 1000) });
+  }
+  return readings;
+}
+
+const assertSteady = (rates) => assert.deepEqual(rates.filter((rate) => !(Math.abs(rate - 1) <= 0.05)), []);
+
+test("one connection a second draws a line at 1, from its first point on", () => {
+  const readings = steadyReadings(300);
+  for (const { n, ...sample } of readings) recordRates("steady", sample, { n });
+  assert.equal(pointsOf("steady n").length, readings.length - 1);
+  assertSteady(pointsOf("steady n").map(({ value }) => value));
+  assert.deepEqual(overWindow([2, 3, 2, 3, null, 8], 10_000), [2, 2.5, 2.5, 2.5, null, 8]); // The gateway's past.
+});
+
+test("a new rate is reached within the window, and leaves earlier points alone", () => {
+  for (let time = 2000; time <= 60_000 + WINDOW_MS; time += 2000) recordRates("step", { time, sampledMs: time }, { n: Math.min(time, 60_000) });
+  const valueAt = (time) => pointsOf("step n").find((point) => point.time === time).value;
+  assert.deepEqual([4000, 60_000, 60_000 + WINDOW_MS / 2, 60_000 + WINDOW_MS].map(valueAt), [1000, 1000, 500, 0]);
 });
 
 test("a series is bounded", () => {
@@ -177,6 +209,14 @@ test("a backend's rates hold while an answer repeats, and a restarted counter ha
     return rows[0].rates?.bits;
   });
   assert.deepEqual(rates, [undefined, 160, 160, undefined, 16]);
+});
+
+test("a backend with one connection a second has a steady rate", () => {
+  let rows = [];
+  assertSteady(steadyReadings(100).map(({ sampledMs, n }) => {
+    rows = withRates(rows, [address({ traffic: { sampled_ms: sampledMs, bytes_in: 0, bytes_out: 0, begun: n, failed: 0 } })]);
+    return rows[0].rates?.begun;
+  }).slice(WINDOW_MS / 2000 + 1));
 });
 
 test("backends sort by numbers within names, with unknown figures last in both directions", () => {

@@ -1,6 +1,8 @@
 // The history behind the charts: this tab's own samples, and the gateway's coarser ones for the times that those do not
 // cover.
 
+import { ratesOf, spanOf, WINDOW_MS, withReading } from "../base/rates.js";
+
 /** @typedef {{time: number, value: number}} Point */
 
 export const KEPT_MS = 600_000;
@@ -13,8 +15,8 @@ const INTERVAL_MIN_MS = 1000;
 const series = new Map();
 /** @type {Map<string, {points: Point[], loadedAt: number}>} */
 const pasts = new Map();
-/** @type {Map<string, {time: number, sampledMs: number, counters: Record<string, number>, source: string}>} */
-const baselines = new Map();
+/** @type {Map<string, {time: number, readings: import("../base/rates.js").Reading[], source: string, began: number}>} */
+const windows = new Map();
 
 /** @param {string} key */
 const samplesOf = (key) => series.get(key) ?? [];
@@ -52,39 +54,40 @@ export function latest(key) {
   return last && last.time > Date.now() - GAP_MS ? last.value : undefined;
 }
 
-/** @param {string} key @param {number} time @param {number | null | undefined} value */
-export function record(key, time, value) {
+/**
+ * @param {string} key @param {number} time @param {number | null | undefined} value
+ * @param {number} since the value also replaces those after this time
+ */
+export function record(key, time, value, since = time) {
   if (typeof value !== "number" || !Number.isFinite(value)) return;
-  series.set(key, [...samplesOf(key).filter((point) => point.time > time - KEPT_MS), { time, value }]);
-}
-
-/** The gateway repeats a costly answer, and its rate holds meanwhile. @param {string} key @param {number} since @param {number} time */
-function hold(key, since, time) {
-  const last = samplesOf(key).at(-1);
-  if (last?.time === since) record(key, time, last.value);
+  const kept = samplesOf(key).filter((point) => point.time > time - KEPT_MS);
+  series.set(key, [...kept.map((point) => (point.time > since ? { ...point, value } : point)), { time, value }]);
 }
 
 /**
- * Records each counter's rate as "KEY NAME". If a counter has fallen or the source has changed, the sample only sets a new baseline.
+ * Records each counter's rate as "KEY NAME". The first rates of a window are rough, so each replaces the earlier ones
+ * until the window is full. A window begins anew when the source changes.
  * @param {string} key
  * @param {{time: number, sampledMs: number | null | undefined, source?: string}} sample `time` is by the browser's clock, and `sampledMs` by
  *   that of the counters. `source` identifies what a sum consists of
  * @param {Record<string, number>} counters
+ * @returns {number} the `since` for values that are derived from these rates
  */
 export function recordRates(key, { time, sampledMs, source = "" }, counters) {
-  const before = baselines.get(key);
-  if (!sampledMs || (before && time - before.time < INTERVAL_MIN_MS)) return;
-  baselines.set(key, { time, sampledMs, counters, source });
-  if (!before || source !== before.source || sampledMs < before.sampledMs || time - before.time > GAP_MS) return;
-  if (sampledMs === before.sampledMs) return Object.keys(counters).forEach((name) => hold(`${key} ${name}`, before.time, time));
-  const entries = Object.entries(counters);
-  if (entries.some(([name, value]) => value < before.counters[name])) return;
-  for (const [name, value] of entries) record(`${key} ${name}`, time, ((value - before.counters[name]) * 1000) / (sampledMs - before.sampledMs));
+  const before = windows.get(key);
+  if (!sampledMs || (before && time - before.time < INTERVAL_MIN_MS)) return time;
+  const earlier = before?.source === source && time - before.time <= GAP_MS ? before.readings : [];
+  const readings = withReading(earlier, { ms: sampledMs, counters });
+  const began = before && readings.length > 1 ? before.began : time;
+  windows.set(key, { time, readings, source, began });
+  const since = earlier.length > 1 && spanOf(earlier) < WINDOW_MS ? began : time;
+  for (const [name, rate] of Object.entries(ratesOf(readings) ?? {})) record(`${key} ${name}`, time, rate, since);
+  return since;
 }
 
 /** Forgets the series that have had no sample since a time. @param {number} time */
 export function forgetBefore(time) {
   for (const [key, points] of series) if (points[points.length - 1].time < time) series.delete(key);
   for (const [key, past] of pasts) if (past.loadedAt < time) pasts.delete(key);
-  for (const [key, baseline] of baselines) if (baseline.time < time) baselines.delete(key);
+  for (const [key, last] of windows) if (last.time < time) windows.delete(key);
 }

@@ -1,8 +1,9 @@
 // What lists of backends show for an address, and in which order.
 
+import { ratesOf, withReading } from "../../base/rates.js";
+
 /** @typedef {import("../../data/api.js").Shapes["Address"]} Address */
-/** @typedef {{bits: number, begun: number, failed: number}} Rates */
-/** @typedef {Address & {rates?: Rates}} Row */
+/** @typedef {Address & {readings?: import("../../base/rates.js").Reading[], rates?: Record<string, number>}} Row */
 /** @typedef {{tone: import("../../widgets/parts.js").Tone, name: string}} Condition */
 
 const WORST_FIRST = ["fail", "warn", "idle", "info", "ok"];
@@ -26,27 +27,16 @@ export function conditionOf({ state, health, drains, vips }) {
   return { tone: "idle", name: vips.length ? "not probed" : "unused" };
 }
 
-/**
- * Counters that have fallen give no rates, and an answer that the gateway repeats keeps them.
- * @param {Row | undefined} before @param {Address} now
- */
-function ratesOf(before, { traffic }) {
-  if (!before?.traffic || !traffic) return undefined;
-  const { sampled_ms: since, bytes_in, bytes_out, begun, failed } = before.traffic;
-  if (traffic.sampled_ms === since) return before.rates;
-  const seconds = (traffic.sampled_ms - since) / 1000;
-  const rates = {
-    bits: ((traffic.bytes_in + traffic.bytes_out - bytes_in - bytes_out) * 8) / seconds,
-    begun: (traffic.begun - begun) / seconds,
-    failed: (traffic.failed - failed) / seconds,
-  };
-  return seconds > 0 && Object.values(rates).every((rate) => rate >= 0) ? rates : undefined;
-}
-
 /** @param {Row[]} before @param {Address[]} addresses @returns {Row[]} */
 export function withRates(before, addresses) {
-  const earlier = new Map(before.map((row) => [row.dip, row]));
-  return addresses.map((address) => ({ ...address, rates: ratesOf(earlier.get(address.dip), address) }));
+  const earlier = new Map(before.map((row) => [row.dip, row.readings]));
+  return addresses.map((address) => {
+    if (!address.traffic) return address;
+    const { sampled_ms: ms, bytes_in, bytes_out, begun, failed } = address.traffic;
+    const counters = { bits: (bytes_in + bytes_out) * 8, begun, failed };
+    const readings = withReading(earlier.get(address.dip) ?? [], { ms, counters });
+    return { ...address, readings, rates: ratesOf(readings) };
+  });
 }
 
 /**

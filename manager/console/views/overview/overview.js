@@ -20,18 +20,17 @@ const FIRST_FINDINGS = 3;
 
 /** @param {Overview} overview @param {number} time */
 function sample({ map }, time) {
-  for (const { name, traffic } of map.muxes) {
-    if (traffic) recordRates(`map mux ${name}`, { time, sampledMs: traffic.at_ms }, { packets: traffic.packets_out, bits: traffic.bytes_out * 8 });
-  }
-  for (const { name, traffic } of map.hosts) {
-    if (traffic) recordRates(`map host ${name}`, { time, sampledMs: traffic.at_ms }, { packets: traffic.packets_in, bits: traffic.bytes_in * 8 });
-  }
+  const since = Math.max(
+    ...map.muxes.flatMap(({ name, traffic }) => (!traffic ? [] :
+      recordRates(`map mux ${name}`, { time, sampledMs: traffic.at_ms }, { packets: traffic.packets_out, bits: traffic.bytes_out * 8 }))),
+    ...map.hosts.flatMap(({ name, traffic }) => (!traffic ? [] :
+      recordRates(`map host ${name}`, { time, sampledMs: traffic.at_ms }, { packets: traffic.packets_in, bits: traffic.bytes_in * 8 }))));
   // A tenant has counters only at the hosts. Rates are summed, not counters, because nodes come and go.
   const kind = map.muxes.some((mux) => mux.traffic) ? "mux" : "host";
   const nodes = (kind === "mux" ? map.muxes : map.hosts).filter((node) => node.traffic);
   for (const unit of ["packets", "bits"]) {
     const rates = nodes.flatMap(({ name }) => latest(`map ${kind} ${name} ${unit}`) ?? []);
-    if (rates.length) record(`map ${unit}`, time, rates.reduce((sum, rate) => sum + rate));
+    if (rates.length) record(`map ${unit}`, time, rates.reduce((sum, rate) => sum + rate), since);
   }
 }
 

@@ -42,9 +42,9 @@ export function sampleVip(status, time) {
       const counts = of(dip);
       if (!counts) continue;
       const dipKey = `${key}/${dip}`;
-      recordRates(dipKey, sample, { bits: bits(counts), begun: counts.begun, failed: failures(counts, endpoint.protocol) });
+      const since = recordRates(dipKey, sample, { bits: bits(counts), begun: counts.begun, failed: failures(counts, endpoint.protocol) });
       const [part, whole] = [latest(`${dipKey} bits`), latest(`${key} bits`)];
-      if (part !== undefined && whole !== undefined) record(`${dipKey} share`, time, whole && Math.min(1, part / whole));
+      if (part !== undefined && whole !== undefined) record(`${dipKey} share`, time, whole && Math.min(1, part / whole), since);
     }
   }
 }
