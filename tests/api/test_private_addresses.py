@@ -99,6 +99,7 @@ class PrivateAddresses(unittest.TestCase):
         values = {"vip": self.vips, "dip": self.dips, "tenant": ["shop"], "network": ["prod"], "name": ["web", "host1"]}
         queries = {"explain.show": [{"source": source, "destination": destination} for source, destination in self.packets],
                    "search": [{"q": q} for q in (self.member, self.scene.first.address, PRIVATE, "vm1", "db")],
+                   "name.list": [{"q": f"{self.member},{PRIVATE}%prod"}],
                    "snat.lookup": [{"vip": PUBLIC, "port": 1024}], "vip.list": [{}, {"brief": True}, {"limit": 1}, {"dip": self.member}],
                    "vip.status": [{"document": True}], "address.list": [{"traffic": True}, {"limit": 1}]}
         for template, item in self.scene.gateway.description["paths"].items():
@@ -166,6 +167,12 @@ class PrivateAddresses(unittest.TestCase):
         content = pathlib.Path(path).read_bytes().decode("latin-1")
         self.assertIn("%prod@shop", content)
         self.assertEqual(list(dips_in(content)), [])
+
+    def test_private_addresses_have_the_names_of_their_own_network(self):
+        def names(caller, *addresses):
+            return [found and found["name"] for found in caller.get("/v1/names", q=",".join(addresses))["names"]]
+
+        self.assertEqual(names(self.tenant, self.member, f"{PRIVATE}%prod", f"{self.member}@bank", "10.0.0.2%gone"), ["vm1-1", "db", None, None])
 
     def test_filters_and_the_search_find_private_addresses(self):
         address = self.scene.second.address

@@ -44,7 +44,7 @@ class Verbs(ApiTest):
                   "transaction.apply": {"vips": [self.first]}, "group.put": self.group, "address.set": {"groups": ["verbs"]},
                   "vip.add_backend": {"weight": 2}, "grant.put": {"tenants": ["*"]}, "grant.set": {"tenants": ["*"]}, "token.create": {"tenant": "test"}}
         queries = {"explain.show": {"source": "192.0.2.1:1024", "destination": f"{self.vip}:80"}, "search": {"q": self.vip},
-                   "snat.lookup": {"vip": self.vip, "port": 1024}}
+                   "name.list": {"q": self.vip}, "snat.lookup": {"vip": self.vip, "port": 1024}}
         query = queries.get(name, {}) if method == "get" else {"dry_run": True}
         answer = caller.request(method.upper(), path, bodies.get(name), expect=range(200, 500), **query)
         return answer.status < 300 and (method == "get" or answer.json.get("result") != "unchanged")

@@ -22,6 +22,22 @@ class Vips(ApiTest):
     def found(self, caller, text):
         return [row["path"] for row in caller.get("/v1/search", q=text)["items"]]
 
+    def test_a_name_holds_only_for_the_events_since_its_address_changed_hands(self):
+        def names(caller):
+            return caller.get("/v1/names", q=f"{self.vip},nonsense,{dip('vm1-1')},{self.vip},192.0.2.1")["names"]
+
+        for name in ("former", "present"):
+            self.lab.anantactl("vip", "delete", self.vip, check=False)
+            self.publish({**document(self.vip, endpoint(["vm1-1"])), "name": name})
+        self.assertEqual([found and (found["kind"], found["name"]) for found in names(self.tenant())],
+                         [("vip", "present"), None, ("vm", "vm1-1"), ("vip", "present"), None])
+        deleted, created = self.viewer.get("/v1/events", object=self.vip, tail=2)["items"]
+        self.assertEqual((deleted["what"], created["what"]), ("vip-deleted", "vip-applied"))
+        self.assertIn(names(self.viewer)[0]["after"], range(deleted["seq"], created["seq"]))
+        self.assertIsNone(names(self.tenant("bank"))[0])
+        for q in (" ", ",".join(["::1"] * 101)):
+            self.assertEqual(self.viewer.get("/v1/names", q=q, expect=400)["field"], "q")
+
     def test_each_role_finds_the_vips_that_it_may_see_with_their_health(self):
         sound, refusing, down = self.vip, self.vip6, f"203.0.113.{next(self.last_byte)}"
         self.publish({**document(sound, endpoint(["vm1-1", "vm2-1"])), "name": "prod/web", "labels": {"tier": "front"}},

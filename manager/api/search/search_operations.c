@@ -1,3 +1,4 @@
+#include "manager/api/search/names.h"
 #include "manager/api/search/search.h"
 
 static const struct operation operations[] = {
@@ -15,6 +16,16 @@ static const struct operation operations[] = {
 	  .result = "{items: [SearchMatch], complete: boolean (false: there may be further matches)}",
 	  .is_shared = true,
 	  .run = search_run },
+	{ .name = "name.list",
+	  .method = "GET",
+	  .path = "/v1/names",
+	  .summary = "Find the names of addresses",
+	  .text = "The names come in the order of the addresses. Null stands for an address that has no name, or that the "
+	          "caller may not see.",
+	  .arguments = ARGUMENTS(ARG("q", ARG_TEXT, IN_QUERY, "Up to 100 addresses of VIPs and VMs, separated by commas.",
+	                             .is_required = true)),
+	  .result = "{names: [AddressName|null]}",
+	  .run = names_list },
 	{ 0 },
 };
 
@@ -23,6 +34,9 @@ static const struct shape shapes[] = {
 	  "{kind: 'vip'|'dip'|'vm'|'host'|'mux'|'group'|'tenant', id: string (as in its path; of a VM, its DIP), title: "
 	  "string, detail: string, path: string (of the API), exact: boolean}",
 	  "An object that a search has found." },
+	{ "AddressName",
+	  "{kind: 'vip'|'vm', name: string, after: integer (events up to this `seq` may concern an earlier holder)}",
+	  "The name of the VIP or the VM that has an address." },
 	{ 0 },
 };
 
