@@ -5,6 +5,7 @@ import { route } from "./base/route.js";
 import { forgetSite, watchSite } from "./data/alarm.js";
 import { gateway } from "./data/api.js";
 import { closeStream } from "./data/events.js";
+import { forgetNames } from "./data/names.js";
 import { Poll, refreshPolls, stopPolls } from "./data/poll.js";
 import { forgetBefore, KEPT_MS } from "./data/series.js";
 import { seesVips, session } from "./data/session.js";
@@ -56,6 +57,7 @@ function onRoute() {
 onSessionChange(() => {
   forgetBefore(Infinity);
   forgetSite();
+  forgetNames();
   session.hasNetworks = false;
   reopen();
 });

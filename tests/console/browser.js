@@ -32,6 +32,8 @@ export const dialog = (page) => page.getByRole("dialog");
 export const editor = (page) => page.getByLabel("VIP document");
 export const input = (scope, name) => scope.getByLabel(name, { exact: true });
 export const backend = (scope, name) => scope.getByRole("checkbox", { name });
+export const rowOf = (page, name) => page.getByRole("row", { name });
+export const green = (scope) => scope.locator(".state.ok, .verdict.ok").filter({ visible: true });
 export const hasFocus = (locator) => locator.evaluate((element) => element === document.activeElement);
 export const edit = async (page, from, to) => editor(page).fill((await editor(page).inputValue()).replaceAll(from, to));
 

@@ -2,13 +2,12 @@
 // only the first runs unless the second argument is "all".
 
 import assert from "node:assert/strict";
-import { api, backend, browser, button, dialog, editor, go, hasFocus, input, lab, link, see, signIn, visit } from "./browser.js";
+import { api, backend, browser, button, dialog, editor, go, hasFocus, input, lab, link, rowOf, see, signIn, visit } from "./browser.js";
 
 const VIP = "/v1/vips/web@blog";
 const CLICKS_MAX = 10;
 const stored = () => api("GET", VIP);
 const storedDips = async () => (await stored()).endpoints[0].dips.map(({ dip }) => dip);
-const rowOf = (page, name) => page.getByRole("row", { name });
 
 async function apply(page) {
   await button(page, "Apply").click();
@@ -105,9 +104,9 @@ async function addAndRemoveOneBackend(page) {
   await button(page, "Add a backend").click();
   await dialog(page).getByRole("radio").check();
   await button(dialog(page), "Show plan").click();
-  await see(dialog(page), "DIP 10.1.2.12");
+  await see(dialog(page), "vm2-2 10.1.2.12");
   await button(dialog(page), "Add").click();
-  await button(page, "Remove 10.1.3.12").click();
+  await button(page, "Remove vm3-2").click();
   await button(dialog(page), "Remove").click();
   await see(page, "Removed vm3-2.");
   assert.deepEqual(await storedDips(), ["10.1.1.12", "10.1.2.12"]);
@@ -115,21 +114,21 @@ async function addAndRemoveOneBackend(page) {
 
 async function drainEverywhereAndUndrainFromTheVip(page) {
   await link(page, "Backends").click();
-  await button(page, "Drain 10.1.2.12").click();
+  await button(page, "Drain vm2-2").click();
   await button(dialog(page), "Drain").click();
   await see(rowOf(page, "vm2-2"), "Drained");
   await go(page, "vips/web");
-  await button(page, "Undrain 10.1.2.12").click();
+  await button(page, "Undrain vm2-2").click();
   await see(dialog(page), "all its VIPs");
   await button(dialog(page), "Undrain").click();
-  await button(page, "Drain 10.1.2.12").waitFor();
+  await button(page, "Drain vm2-2").waitFor();
   assert.deepEqual((await api("GET", "/v1/addresses/10.1.2.12")).drains, []);
 
   await api("PUT", "/v1/addresses/10.1.2.12/drain");
   for (const route of ["backends", "vips/web"]) {
     await go(page, route);
     await see(rowOf(page, "vm2-2"), "Drained by an operator");
-    assert.equal(await button(page, "Undrain 10.1.2.12").count(), 0);
+    assert.equal(await button(page, "Undrain vm2-2").count(), 0);
   }
   await api("DELETE", "/v1/addresses/10.1.2.12/drain");
 }

@@ -22,7 +22,7 @@ const CASES = {
     await signIn(page, lab.tokens.tenant);
     await see(page, "2 VIPs");
     assert.equal(await page.getByRole("searchbox").inputValue(), "203.0.113");
-    assert.deepEqual(await sections(page), ["Overview", "VIPs", "Backends", "Tenant", "Explain", "Events"]);
+    assert.deepEqual(await sections(page), ["Overview", "VIPs", "Backends", "Groups", "Tenant", "Explain", "Events", "Tokens"]);
     for (const route of ["", "vips", "backends", "tenant", "events", "vips/storefront", "vips/storefront/snat?port=1024", "vips/checkout/history", "explain?destination=checkout"]) {
       await go(page, route);
       assert.doesNotMatch(await page.locator("main").innerText(), /wiki|203\.0\.113\.12/);
@@ -36,9 +36,9 @@ const CASES = {
     for (const role of ["viewer", "reader"]) {
       await become(page, role);
       for (const route of ["", "vips", "backends", "tenants/shop", "hosts", "muxes/mux1", "dips/10.1.1.11", "vips/storefront", "vips/storefront/edit",
-        "vips/checkout/history", "vips/storefront/document"]) {
+        "groups", "tokens", "vips/checkout/history", "vips/storefront/document"]) {
         await go(page, route);
-        assert.equal(await page.locator('main button, a[href="#/new-vip"], a[href$="/edit"]').count(), 0, `${role} at ${route}`);
+        assert.equal(await page.locator('main button, a[href^="#/new-"], a[href$="/edit"]').count(), 0, `${role} at ${route}`);
       }
       assert.equal(await editor(page).isEditable(), false);
     }

@@ -1,9 +1,8 @@
 // What the console shows while parts of the site fail, one after the other.
 
 import assert from "node:assert/strict";
-import { api, browser, go, labCommand, see, visit } from "./browser.js";
+import { api, browser, go, green, labCommand, see, visit } from "./browser.js";
 
-const green = (scope) => scope.locator(".state.ok, .verdict.ok").filter({ visible: true });
 const noGreen = (scope) => green(scope).first().waitFor({ state: "detached" });
 const titled = (page, text) => page.waitForFunction((text) => document.title.includes(text), text, { polling: 100, timeout: 60_000 });
 const box = (page, name) => page.locator(".node", { hasText: name });
@@ -68,6 +67,7 @@ const CASES = {
     await noGreen(page);
     await go(page, "vips/storefront");
     await see(page.getByRole("alert"), "No mux is announcing VIPs");
+    await noGreen(page.locator(".card > header"));
     for (const mux of ["mux1", "mux2"]) labCommand("start", mux);
   },
 

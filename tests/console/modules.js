@@ -13,9 +13,10 @@ writeFileSync(`${copy}/package.json`, '{"type": "module"}');
 const load = (path) => import(`${copy}/${path}`);
 const { diffLines } = await load("base/diff.js");
 const { findField, formatJson, scanJson } = await load("base/json.js");
-const { bitRate, label, percent, withPort } = await load("base/format.js");
+const { bitRate, label, percent, replaceAddresses, withPort } = await load("base/format.js");
 const { merge } = await load("base/merge.js");
 const { overWindow, WINDOW_MS } = await load("base/rates.js");
+const { wordingOf } = await load("views/events/wording.js");
 const form = await load("views/vips/document.js");
 const { conditionOf, sortRows, withRates } = await load("views/backends/rows.js");
 const { GAP_MS, KEPT_MS, latest, pointsOf, record, recordRates, setPast } = await load("data/series.js");
@@ -192,6 +193,68 @@ test("a merge names what both have changed, and gives it the first one's value",
   assert.deepEqual(merge(VIP, removed, changed), { merged: removed, conflicts: ["endpoints[web]"] });
   assert.deepEqual(merge(VIP, changed, changed), { merged: changed, conflicts: [] });
   assert.deepEqual(merge(VIP, { ...VIP, endpoints: [WEB, WEB] }, changed).conflicts, ["endpoints"]);
+});
+
+test("a merge never makes one rule out of two", () => {
+  const [mine, theirs] = [{ direction: "in", ports: 22 }, { direction: "in", prefix: "192.0.2.0/24" }];
+  assert.deepEqual(merge({ rules: [] }, { rules: [mine] }, { rules: [theirs] }), { merged: { rules: [mine, theirs] }, conflicts: [] });
+});
+
+test("a floating IP follows its VM's network, keeps the VM's options, and is reserved without a VM", () => {
+  const stored = frozen({ vip: "203.0.113.1", in: "prod", vm: { dip: "10.0.0.2", as_is: true } });
+  const taken = form.withVm(stored, undefined, stored);
+  assert.deepEqual(taken, { vip: "203.0.113.1", reserved: true });
+  assert.deepEqual(form.withVm(taken, { dip: "10.1.1.11" }, stored), { vip: "203.0.113.1", vm: { dip: "10.1.1.11", as_is: true } });
+  assert.equal(form.withVm({ ...stored, endpoints: [WEB] }, undefined, stored).in, "prod");
+});
+
+test("whole addresses in a sentence are replaced, but no prefixes, times or commands", () => {
+  const marked = (text) => replaceAddresses(text, (address) => `<${address}>`);
+  for (const text of ["<10.0.0.2%prod@shop>: <10.1.1.11>:80, <203.0.113.1>.", "(<2001:db8::1>) <fd12::2%prod>: [<2001:db8::>]:80 <::1>: x",
+    "10.0.0.0/24 2001:db8::/64 1.2.3.4.5 at 2026-12-31T12:03:51Z, 02:00:0a:01:01:0b `dip show 10.1.1.11`"]) {
+    assert.equal(marked(text.replace(/[<>]/g, "")), text);
+  }
+});
+
+test("each event has a title of its own", () => {
+  const rows = readFileSync(new URL("../../common/model/conditions/events.h", import.meta.url), "utf8").split("#define AUDIT_EVENTS")[0];
+  const words = [...rows.matchAll(/^\tX\(\w+, "([\w-]+)"/gm)].map((match) => match[1]);
+  const table = readFileSync(`${copy}/views/events/wording.js`, "utf8");
+  assert.ok(words.length > 80);
+  assert.deepEqual(words.filter((word) => !table.includes(`"${word}": [`)), []);
+  assert.equal(new Set(words.map((what) => wordingOf({ what, cause: "" }).title)).size, words.length);
+});
+
+test("released causes read as plain English", () => {
+  const counts = (n, unhealthy, gone, drained) => `of ${n} DIPs ${unhealthy} are unhealthy, ${gone} on hosts that are gone, ${drained} drained`;
+  for (const [what, cause, text] of [
+    ["all-down-over", counts(2, 1, 0, 0), "1 of 2 backends is unhealthy"],
+    ["all-down-over", counts(2, 0, 0, 0), "2 of 2 backends are in service"],
+    ["all-down", `${counts(1, 1, 0, 0)}: new connections are refused`, "Its only backend is unhealthy. New connections are refused"],
+    ["all-absent", `${counts(4, 0, 1, 0)}, 2 detached, 1 with their port closed: new connections get no answer`,
+      "1 of 4 backends is on a host that is gone, 2 are detached, and 1 gets no packets. New connections get no answer"],
+    ["dip-unhealthy", "203.0.113.10 tcp 80: tcp 80: connection refused", "For 203.0.113.10 (TCP 80), the TCP probe of port 80 failed: connection refused"],
+    ["dip-healthy", "2001:db8::1 tcp 80: it was unhealthy for 3.1 s (http 8080 /up: status 500)",
+      "It was unhealthy in 2001:db8::1 (TCP 80) for 3.1 s, because the HTTP probe of /up on port 8080 failed: status 500"],
+    ["dip-drained", "of all its VIPs", "It gets no new connections from any VIP"],
+    ["dip-undrained", "of VIP 203.0.113.10", "It is no longer drained from VIP 203.0.113.10"],
+    ["dip-attached", "VM a on host h1, interface t; before VM b on host h2", "VM a runs on host h1, interface t (it was VM b on host h2)"],
+    ["dip-policy-set", "tenant -, groups 0, egress_pps 9, egress_bps 0", "It belongs to no tenant, and has no security groups. It may send 9 packets a second"],
+    ["group-applied", "rules 1; before: 2", "Now has 1 rule (it had 2)"],
+    ["group-deleted", "it had 1 rules", "It had 1 rule"],
+    ["vip-applied", "new, of tenant shop: endpoints 1, their DIPs 2, SNAT DIPs 0", "Created for tenant shop with 1 endpoint, 2 DIPs, no SNAT DIPs"],
+    ["mux-state", "announcing, before starting", "Its state is announcing (it was starting)"],
+    ["snat-pool-exhausted", "64 ports, 56 leased, 8 in quarantine", "56 of 64 ports are leased, and 8 are in quarantine"],
+    ["bgp-down-over", "[router 10.0.0.1] after 125000 ms", "Router 10.0.0.1: it lasted 2 min"],
+    ["a-future-event", "of 2 things", "Of 2 things"],
+  ]) assert.equal(wordingOf({ what, cause }).text, text);
+});
+
+test("an event is green only if its fault has ended", () => {
+  const cause = "of 1 DIPs 0 are unhealthy, 0 on hosts that are gone, 0 drained";
+  const events = [["all-down-over", cause], ["all-down-over", `${cause}, 1 detached, 0 with their port closed: new connections get no answer`],
+    ["host-reached", ""], ["entry-passed-over", ""], ["uplink-down-over", ""]];
+  assert.deepEqual(events.map(([what, cause]) => wordingOf({ what, cause }).tone), ["ok", "warn", "warn", "warn", "ok"]);
 });
 
 const address = (fields) => ({ dip: "10.0.0.1", vm: "vm", state: "attached", health: "healthy", drains: [], vips: ["a", "b"], ...fields });

@@ -1,26 +1,10 @@
 // A tenant looks at its network and makes a private VIP, and no page shows a DIP. An argument names a directory for pictures.
 
 import assert from "node:assert/strict";
-import { api, axeViolations, backend, browser, button, dialog, go, input, link, see, visit } from "./browser.js";
-import { overflowing, setScreen } from "./views.js";
+import { api, backend, browser, button, dialog, go, input, link, rowOf, see, visit } from "./browser.js";
+import { inspector, overflowing, setScreen } from "./views.js";
 
-const DIP = /198\.1[89]\.\d|fd00:a:/;
-const SCREENS = [[1280, "light"], [1280, "dark"], [360, "light"], [360, "dark"]];
-const pictures = process.argv[2];
-const faults = [];
-const rowOf = (page, name) => page.getByRole("row", { name });
-
-async function look(page, name) {
-  assert.doesNotMatch(await page.locator("body").innerText(), DIP, name);
-  for (const [width, theme] of SCREENS) {
-    await setScreen(page, width, theme);
-    const found = await page.evaluate(overflowing);
-    if ((width === 360) === (theme === "dark")) found.push(...(await axeViolations(page)));
-    faults.push(...found.map((fault) => `${name}, ${width}, ${theme}: ${fault}`));
-    if (pictures) await page.screenshot({ path: `${pictures}/${name}-${width}-${theme}.png`, fullPage: true });
-  }
-  await setScreen(page, 1280, "light");
-}
+const { look, finish } = inspector(process.argv[2]);
 
 async function makePrivateVip(page) {
   await link(page, "Networks").click();
@@ -81,10 +65,10 @@ async function readAllOtherPages(page) {
     ["history", "vips/db/history", "Version"],
     ["floating", "vips/203.0.113.50", "10.0.0.3%prod"],
     ["backends", "backends", "10.0.0.2%prod"],
-    ["dip", "dips/10.0.0.2%25prod", "10.0.0.200%prod"],
+    ["dip", "dips/10.0.0.2%25prod", /^db$/],
     ["tenant", "tenant", "10.0.0.0/24"],
     ["explain", "explain?source=10.0.0.2%25prod&destination=10.0.0.200:80", "10.0.0.200%prod:80"],
-    ["events", "events", "10.0.0.200%prod"],
+    ["events", "events", "broken (TCP 80)"],
   ]) {
     await go(page, route);
     await see(page.locator("#main"), text);
@@ -102,15 +86,15 @@ await visit("operator", async (page) => {
   await link(page, "Networks").click();
   await see(page, "2 networks");
   await look(page, "operator-networks");
-  for (const width of [1141, 1361, 1501]) { // Each is the narrowest of a layout, and an operator has the most sections.
+  for (const width of [1271, 1441, 1701]) { // Each is the narrowest of a layout, and an operator has the most sections.
     await setScreen(page, width, "light");
-    faults.push(...(await page.evaluate(overflowing)).map((fault) => `${width}: ${fault}`));
+    assert.deepEqual(await page.evaluate(overflowing), [], `${width}`);
   }
   await link(rowOf(page, "bank"), "prod").click();
-  await link(page, "10.0.0.2").click();
-  await see(page, "vm1-2 on");
-  await see(page.locator("h1"), "10.0.0.2%prod@bank");
+  await link(page, "vm1-2").click();
+  await see(page, "10.0.0.2%prod@bank on");
+  await see(page.locator("h1"), "vm1-2");
   await look(page, "operator-dip");
 });
-assert.equal(faults.length, 0, faults.join("\n"));
+finish();
 await browser.close();

@@ -86,7 +86,7 @@ async function createAndDelete(page) {
   await button(page, "Apply").click();
   await button(page, "Delete").click();
   await button(dialog(page), "Delete").click();
-  await see(page, "Deleted 203.0.113.20");
+  await see(page, "Deleted web.");
   assert.deepEqual((await api("GET", "/v1/vips?q=203.0.113.20")).items, []);
 }
 

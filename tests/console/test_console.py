@@ -1,10 +1,11 @@
+import os
 import unittest
 
 from api import network_scene
 from api.case import ApiTest
 from classes import elects, long_tier
 from console import scene
-from harness import Labs, dip, endpoint
+from harness import Labs, dip, endpoint, eventually
 
 
 class Modules(unittest.TestCase):
@@ -34,6 +35,36 @@ class NewTenant(ApiTest):
     @long_tier
     def test_it_corrects_errors_resolves_a_conflict_and_looks_after_its_backends(self):
         scene.run_script("building.js", self.admit_tenant(), "all", lab=self.lab)
+
+
+class WholeJob(unittest.TestCase):
+    """The VMs of the shared lab cannot join a network, so this has the smallest lab in which they can."""
+
+    def build(self, letter, *arguments):
+        lab = Labs.make(letter, has_gateway=True, managers=1, muxes=1, hosts=1, vms=2).up("--networks")
+        self.addCleanup(lab.down)
+        lab.anantactl("grant", "set", "tenant/shop", "--tenants", "shop", "--verbs", "read,apply,delete,drain,groups,networks")
+        lab.anantactl("pool", "create", "public", "203.0.113.64/28", "--tenants", "shop")
+        token = lab.ask("access", "create", "shop", "--role", "tenant", "--tenant", "shop")["token"]
+        scene.run_script("whole-job.js", token, *arguments, lab=lab)
+        return lab
+
+    def test_a_tenant_creates_a_network_a_group_and_a_private_vip_for_two_vms(self):
+        lab = self.build("j")
+        self.assertEqual([member["vm"] for member in lab.ask("group", "show", "shop/db")["status"]["members"]], ["vm1-1", "vm1-2"])
+        url = f"http://{lab.ask('vip', 'show', 'orders')['private']}/whoami"
+        eventually(lambda: lab.exec("vm1-1", "curl", "-s", "-m", "1", url, check=False).stdout.startswith("vm1-2"), "a member reaches the VIP")
+
+    @long_tier
+    def test_it_edits_and_deletes_them_and_handles_floating_ips_and_tokens(self):
+        """CONSOLE_PICTURES names a directory for pictures of each view."""
+        self.build("k", "all", os.environ.get("CONSOLE_PICTURES", ""))
+
+
+class Sessions(ApiTest):
+    def test_a_session_that_ends_asks_once_and_keeps_drafts_for_their_author(self):
+        self.lab.apply(scene.named(self.vip, "wiki", "docs", endpoint(["vm1-2"])))
+        scene.run_script("sessions.js", lab=self.lab)
 
 
 class Browser(ApiTest):

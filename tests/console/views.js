@@ -1,6 +1,7 @@
 // Every view and dialog of an operator, in an order that works: its name, its route, and the steps that complete it.
 
-import { backend, button, dialog, edit, go, input, see } from "./browser.js";
+import assert from "node:assert/strict";
+import { axeViolations, backend, button, dialog, edit, go, input, see } from "./browser.js";
 
 const offered = (page) => dialog(page).locator('[aria-disabled="false"]').waitFor();
 
@@ -40,6 +41,7 @@ const VIEWS = [
   }],
   ["backends", "backends", (page) => see(page.getByRole("row", { name: "10.1.1.11" }), /[1-9].* k?bit\/s/)],
   ["tenant", "tenants/shop"],
+  ["new-token", "new-token"],
   ["explain", "explain?destination=wiki6", (page) => see(page, "Delivered here")],
   ["explain-outbound", "explain?source=10.1.1.11&destination=198.51.100.11:80"],
   ["explain-down", "explain?destination=checkout"],
@@ -83,4 +85,23 @@ export const overflowing = () =>
 export async function setScreen(page, width, colorScheme) {
   await page.setViewportSize({ width, height: 800 });
   await page.emulateMedia({ colorScheme });
+}
+
+/** `look` checks a page in both themes, wide and narrow, and `finish` reports the faults. A directory gets pictures. */
+export function inspector(pictures) {
+  const faults = [];
+  async function look(page, name) {
+    assert.doesNotMatch(await page.locator("body").innerText(), /198\.1[89]\.\d|fd00:a:/, `${name} shows a DIP`);
+    for (const [width, theme] of [[1280, "light"], [1280, "dark"], [360, "light"], [360, "dark"]]) {
+      await setScreen(page, width, theme);
+      const found = await page.evaluate(overflowing);
+      if ((width === 360) === (theme === "dark")) found.push(...(await axeViolations(page)));
+      faults.push(...found.map((fault) => `${name}, ${width}, ${theme}: ${fault}`));
+      if (!pictures) continue;
+      await page.evaluate(() => scrollTo(0, 0)); // The bar follows the scrolling.
+      await page.screenshot({ path: `${pictures}/${name}-${width}-${theme}.png`, fullPage: true, caret: "initial" });
+    }
+    await setScreen(page, 1280, "light");
+  }
+  return { look, finish: () => assert.equal(faults.length, 0, faults.join("\n")) };
 }

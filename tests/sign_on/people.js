@@ -48,8 +48,15 @@ await signOn("bob", async (page) => {
   await see(foreign, "a page of another origin");
   await foreign.close();
 
-  await page.context().clearCookies({ name: /sign-on/ }); // The proxy's session ends.
-  await page.getByRole("button", { name: "Sign in with" }).waitFor();
+  await go(page, "new-group");
+  await page.getByLabel("Name").fill("draft");
+  page.on("dialog", (question) => assert.fail(`The browser asks: ${question.type()}`));
+  await page.context().clearCookies(); // The sessions of the proxy and the provider end.
+  await page.getByRole("button", { name: "Sign in with" }).click();
+  await page.getByLabel("Name").fill("bob");
+  await page.keyboard.press("Enter");
+  await see(page, "Not applied");
+  assert.equal(await page.getByLabel("Name").inputValue(), "draft");
 });
 
 await signOn("alice", async (page) => {

@@ -61,12 +61,19 @@ export const localTimes = (text) =>
 /** Capitalizes the first word, unless it looks like a name or a field: "mux1", "port:". @param {string} text */
 export const capital = (text) => text.replace(/^[a-z](?=[a-z]*(,? |$))/, (letter) => letter.toUpperCase());
 
+const ACRONYMS = /\b(vip|dip|vm|snat|bgp|bfd|mtu|tcp|udp|icmp|sctp|gre|esp|ah|arp|dns|mld|bird)(?=s?\b)/g;
+
 /** Turns an identifier into a label: "dip-unhealthy" becomes "DIP unhealthy". @param {string} name */
-export const label = (name) =>
-  capital(name.replace(/[-_]/g, " ").replace(/\b(vip|dip|vm|snat|bgp|bfd|mtu|tcp|udp|icmp|arp)(?=s?\b)/g, (word) => word.toUpperCase()));
+export const label = (name) => capital(name.replace(/[-_]/g, " ").replace(ACRONYMS, (word) => word.toUpperCase()));
 
 /** @param {string} address @param {number | string | null | undefined} port */
 export function withPort(address, port) {
   if (!port) return address;
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }
+
+/** It skips commands in backticks, prefixes, MAC addresses and times. */
+const ADDRESS = /`[^`]*`|(?<![\w.:/-])((?:\d+\.){3}\d+|(?=[\da-f:]*::|(?:[\da-f]+:){7})[\da-f:]*(?:[\da-f]|::))(%[\w.@-]*\w)?(?![\w/%]|\.\d|:[\da-f]*:)/g;
+
+/** Replaces each address in a sentence, with its %NETWORK. @param {string} text @param {(address: string) => string} replace */
+export const replaceAddresses = (text, replace) => text.replace(ADDRESS, (match, address) => (address ? replace(match) : match));

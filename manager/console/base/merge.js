@@ -1,4 +1,5 @@
-// Combines two edits of one JSON document. Items of lists are matched by their name or address, not by their position.
+// Combines two edits of one JSON document. Items of lists are matched by their name, their address or else their
+// whole value, not by their position.
 
 /** @param {any} value */
 const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
@@ -13,7 +14,7 @@ function isSame(a, b) {
 /** @param {any} value @returns {Map<string, unknown> | undefined} undefined if two items of a list have one key */
 function partsOf(value) {
   if (!Array.isArray(value)) return new Map(Object.entries(value));
-  const parts = new Map(value.map((item) => [String(item?.name ?? item?.dip ?? item), item]));
+  const parts = new Map(value.map((item) => [String(item?.name ?? item?.dip ?? (isObject(item) ? JSON.stringify(item) : item)), item]));
   return parts.size === value.length ? parts : undefined;
 }
 

@@ -9,12 +9,13 @@ export function recall(area, key) {
   }
 }
 
-/** @param {"localStorage" | "sessionStorage"} area @param {string} key @param {string | null} value null removes it */
+/** @param {"localStorage" | "sessionStorage"} area @param {string} key @param {string | null} value null removes it. Returns whether it has worked */
 export function remember(area, key, value) {
   try {
     if (value === null) window[area].removeItem(`ananta.${key}`);
     else window[area].setItem(`ananta.${key}`, value);
+    return true;
   } catch {
-    // The value lasts until the page is reloaded.
+    return false;
   }
 }

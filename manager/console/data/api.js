@@ -4,7 +4,7 @@ import { queryString } from "../base/route.js";
 
 /** @typedef {import("ananta-api").paths} Paths */
 /** @typedef {import("ananta-api").components["schemas"]} Shapes */
-/** @typedef {"get" | "put" | "post" | "delete"} Method */
+/** @typedef {"get" | "put" | "post" | "patch" | "delete"} Method */
 /**
  * @template {keyof Paths} P
  * @template {Method} [M="get"]
@@ -72,7 +72,7 @@ const parseAnswer = (text) => JSON.parse(text, text.includes('"reference"') ? hi
 export async function request(method, path, args, { body, headers } = {}) {
   const isChange = method !== "get" && !Object(args).dry_run && path !== "/v1/session";
   const response = await fetch(urlOf(path, args), {
-    method,
+    method: method.toUpperCase(), // The browser does not do this for PATCH.
     body,
     redirect: "manual", // The gateway never redirects these, but a sign-on proxy does when its session has ended.
     headers: { Accept: "application/json", ...(body && { "Content-Type": "application/json" }), ...headers },

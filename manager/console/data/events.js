@@ -3,10 +3,13 @@
 
 import { redraw } from "../base/dom.js";
 import { urlOf } from "./api.js";
+import { expireName } from "./names.js";
 import { Poll } from "./poll.js";
 
 const RETRY_MS = 2000;
 const SILENCE_MS = 15_000; // Three heartbeats.
+/** After these events, an address may have another name. */
+const HANDOVERS = ["vip-applied", "vip-deleted", "dip-attached", "dip-detached"];
 
 /** @type {EventSource | undefined} */
 let stream;
@@ -45,7 +48,9 @@ export function followEvents(tail, filter = () => ({})) {
     });
     let frame = 0;
     stream.addEventListener("message", ({ data }) => {
-      page.items = [...page.items, JSON.parse(data)].slice(-tail);
+      const event = JSON.parse(data);
+      page.items = [...page.items, event].slice(-tail);
+      if (HANDOVERS.includes(event.what)) expireName(event.object);
       restartIn(SILENCE_MS);
       cancelAnimationFrame(frame);
       frame = requestAnimationFrame(redraw); // Once for a whole burst.

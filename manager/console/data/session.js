@@ -7,9 +7,12 @@ export const isOperator = () => session.caller?.role === "operator" && session.c
 
 export const isTenant = () => session.caller?.role === "tenant";
 
+/** The tenant that a new object gets unless the user names another. */
+export const usualTenant = () => session.caller?.tenants[0] ?? "default";
+
 export const seesNodes = () => session.caller?.role === "operator" || session.caller?.role === "viewer";
 
 export const seesVips = () => session.caller?.role !== "placer";
 
-/** @param {"apply" | "delete" | "drain"} verb */
+/** @param {"apply" | "delete" | "drain" | "groups" | "networks"} verb */
 export const may = (verb) => isOperator() || (session.caller?.role === "tenant" && session.caller.verbs.includes(verb));

@@ -13,7 +13,7 @@ import { isListed, SECTIONS } from "./sections.js";
 /** @typedef {{symbol: import("../widgets/icons.js").Icon, title: string, detail?: string, kind: string, target: string}} Match */
 
 const TYPING_MS = 120;
-const ICONS = /** @type {const} */ ({ vip: "vip", dip: "vm", vm: "vm", host: "host", mux: "mux", tenant: "client", group: "info" });
+const ICONS = /** @type {const} */ ({ vip: "vip", dip: "vm", vm: "vm", host: "host", mux: "mux", tenant: "client", group: "shield" });
 
 /** @param {string} text @returns {Match[]} */
 const pages = (text) =>

@@ -3,16 +3,19 @@
 import { h } from "../base/dom.js";
 import { isTenant, may, seesNodes, seesVips, session } from "../data/session.js";
 import { backendList } from "../views/backends/list.js";
-import { eventsView } from "../views/events.js";
+import { documentEditor } from "../views/editing/documents.js";
+import { eventsView } from "../views/events/events.js";
 import { explainView } from "../views/explain.js";
-import { networkList, networkView } from "../views/networks.js";
+import { GROUP, groupList, groupView } from "../views/groups.js";
+import { NETWORK, networkList, networkView } from "../views/networks.js";
 import { dipView } from "../views/nodes/dips.js";
 import { hostList, hostView } from "../views/nodes/hosts.js";
 import { muxList, muxView } from "../views/nodes/muxes.js";
 import { overview } from "../views/overview/overview.js";
 import { tenantView } from "../views/tenant.js";
+import { mayChangeTokens, newTokenView, rotationView, tokenList } from "../views/tokens.js";
 import { vipList } from "../views/vips/list.js";
-import { newVipView, vipView } from "../views/vips/vip.js";
+import { newFloatingIpView, newVipView, vipView } from "../views/vips/vip.js";
 import { empty, heading } from "../widgets/parts.js";
 
 /**
@@ -30,16 +33,22 @@ export const SECTIONS = new Map([
   ["", { title: "Overview", icon: "overview", isAllowed: () => true, index: overview }],
   ["vips", { title: "VIPs", icon: "vip", isAllowed: seesVips, index: vipList, item: vipView }],
   ["backends", { title: "Backends", icon: "vm", isAllowed: () => true, index: backendList }],
-  ["networks", { title: "Networks", icon: "router", isAllowed: seesVips, isUnused: () => !session.hasNetworks,
+  ["networks", { title: "Networks", icon: "router", isAllowed: seesVips, isUnused: () => !session.hasNetworks && !may("networks"),
     index: networkList, item: networkView }],
+  ["groups", { title: "Groups", icon: "shield", isAllowed: seesVips, index: groupList, item: groupView }],
   ["tenant", { title: "Tenant", icon: "client", isAllowed: isTenant, index: tenantView }],
   ["hosts", { title: "Hosts", icon: "host", isAllowed: seesNodes, index: hostList, item: hostView }],
   ["muxes", { title: "Muxes", icon: "mux", isAllowed: seesNodes, index: muxList, item: muxView }],
   ["explain", { title: "Explain", icon: "explain", isAllowed: seesVips, index: explainView }],
   ["events", { title: "Events", icon: "events", isAllowed: seesVips, index: eventsView }],
+  ["tokens", { title: "Tokens", icon: "key", isAllowed: seesVips, index: tokenList, item: rotationView }],
   ["tenants", { title: "Tenants", isAllowed: seesVips, item: tenantView }],
   ["dips", { title: "DIPs", isAllowed: () => true, item: dipView }],
   ["new-vip", { title: "New VIP", isAllowed: () => may("apply"), index: newVipView, item: newVipView }],
+  ["new-floating-ip", { title: "New floating IP", isAllowed: () => may("apply"), index: newFloatingIpView }],
+  ["new-network", { title: "New network", isAllowed: () => may("networks"), index: () => documentEditor(NETWORK) }],
+  ["new-group", { title: "New security group", isAllowed: () => may("groups"), index: () => documentEditor(GROUP) }],
+  ["new-token", { title: "New token", isAllowed: () => seesVips() && mayChangeTokens(), index: newTokenView }],
 ]);
 
 /** @param {Section} section */
@@ -50,13 +59,14 @@ const deadEnd = (title, text) => () =>
   [heading(title), h("div.card", {}, empty("search", text, null, h("a.button", { href: "#/" }, "Go to the overview")))];
 
 /** @param {string[]} path */
-export const titleOf = ([first = "", name]) => [name, SECTIONS.get(first)?.title, "Ananta"].filter(Boolean).join(" · ");
+export const titleOf = ([first = "", name, own]) =>
+  [["networks", "groups"].includes(first) ? own : name, SECTIONS.get(first)?.title, "Ananta"].filter(Boolean).join(" · ");
 
 /** @param {string[]} path */
 export function openView([first = "", ...rest]) {
   const section = SECTIONS.get(first);
   const open = rest.length ? section?.item : section?.index;
   // The browser would resolve "." and ".." in the path of a request.
-  if (!section || !open || /^\.\.?$/.test(rest[0])) return deadEnd("Not found", "The console has no such page.");
+  if (!section || !open || rest.some((part) => /^\.\.?$/.test(part))) return deadEnd("Not found", "The console has no such page.");
   return section.isAllowed() ? open(...rest) : deadEnd("Not allowed", "Your role does not include this page.");
 }

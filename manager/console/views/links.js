@@ -3,14 +3,16 @@
 import { h } from "../base/dom.js";
 import { UNKNOWN, withPort } from "../base/format.js";
 import { href } from "../base/route.js";
-import { seesNodes, seesVips } from "../data/session.js";
+import { nameOf } from "../data/names.js";
+import { isTenant, seesNodes, seesVips, session } from "../data/session.js";
 
-/** @param {string} kind @param {string} name of a network: TENANT/NAME */
+/** @param {string} kind @param {string} name of a network or a group: TENANT/NAME */
 export function hrefOf(kind, name) {
   if (kind === "dip" || kind === "vm") return href(["dips", name]);
   if (kind === "vip" && seesVips()) return href(["vips", name]);
   if (kind === "tenant" && seesVips()) return href(["tenants", name]);
   if (kind === "network" && seesVips()) return href(["networks", ...name.split("/")]);
+  if (kind === "group" && seesVips()) return href(["groups", ...name.split("/")]);
   if (kind === "pool" && seesVips()) return href(["vips"], { pool: name });
   if (kind === "host" && seesNodes()) return href(["hosts", name]);
   if (kind === "mux" && seesNodes()) return href(["muxes", name]);
@@ -22,6 +24,12 @@ export function link(kind, name, text = name) {
   const target = name && hrefOf(kind, name);
   return target ? h("a", { href: target }, text) : h("span", {}, text || UNKNOWN);
 }
+
+/** Links to a VIP or a VM by its name, if it has one. @param {"vip" | "dip"} kind @param {string | undefined} address */
+export const namedLink = (kind, address) => link(kind, address, address && (nameOf(address) ?? address));
+
+/** Whether the caller's lists may have objects of several tenants. */
+export const showsTenants = () => !isTenant() || session.caller?.tenants.length !== 1 || session.caller.tenants[0] === "*";
 
 /** @param {string} vip @param {{protocol: string, port: number}} [endpoint] */
 export const explainHref = (vip, endpoint) =>

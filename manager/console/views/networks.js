@@ -1,73 +1,103 @@
 // The private networks of tenants, and a network's page with its members and VIPs.
 
 import { h } from "../base/dom.js";
-import { count, counted, label, UNKNOWN } from "../base/format.js";
+import { count, counted, UNKNOWN } from "../base/format.js";
 import { href, route } from "../base/route.js";
 import { Poll } from "../data/poll.js";
-import { isTenant, may } from "../data/session.js";
+import { may } from "../data/session.js";
 import { icon } from "../widgets/icons.js";
 import { card, empty, facts, heading, loaded, prose, state } from "../widgets/parts.js";
 import { PAGE_ROWS, pager, table } from "../widgets/table.js";
-import { link } from "./links.js";
+import { changeButtons, documentEditor, newButton } from "./editing/documents.js";
+import { link, showsTenants } from "./links.js";
+import { addressHealth } from "./nodes/dips.js";
+import { vipState } from "./vips/list.js";
 
 /** @import {Shapes} from "../data/api.js" */
 /** @typedef {NonNullable<Shapes["Network"]["status"]>} Status */
-/** @typedef {(kind: string, address: string) => import("../base/dom.js").Child} AddressLink */
+/** @typedef {(kind: string, address: string, text: string) => import("../base/dom.js").Child} AddressLink */
 
 const EVERY_MS = 5000;
+/** The states of further members and VIPs are unknown. */
+const STATES = { everyMs: EVERY_MS, itemsMax: 3000 };
 
-/** @param {Shapes["NetworkListed"][]} networks @param {boolean} showsTenant */
-export const networkTable = (networks, showsTenant) =>
+/** @type {import("./editing/documents.js").Kind} */
+export const NETWORK = {
+  noun: "network",
+  title: "Networks",
+  section: "networks",
+  field: "network",
+  path: "/v1/networks/{tenant}/{network}",
+  text: "A network's VMs reach each other. Others reach them only through public VIPs.",
+  template: { subnets: ["10.0.0.0/24"] },
+  looks: {
+    subnets: { item: "subnet" },
+    dns: { title: "Resolvers", item: "resolver" },
+    routes: { item: "route" },
+    outside: { title: "Let members out through their hosts" },
+  },
+};
+
+/** @param {Shapes["NetworkListed"][]} networks */
+export const networkTable = (networks, showsTenant = showsTenants()) =>
   table("Networks", networks, (row) => `${row.tenant}/${row.network}`, [
     ["Name", (row) => link("network", `${row.tenant}/${row.network}`, row.network), "breakable"],
     showsTenant && ["Tenant", (row) => link("tenant", row.tenant), "breakable"],
     ["Subnets", (row) => row.subnets.join(", ")],
-    ["Addresses in use", (row) => count(row.status?.addresses), "number minor"],
+    ["Addresses", (row) => count(row.status?.addresses), "number minor"],
   ]);
 
 export function networkList() {
   const page = new Poll("/v1/networks", () => ({ limit: PAGE_ROWS, cursor: route().query.cursor }),
     { everyMs: EVERY_MS, keep: true });
   return () => [
-    heading("Networks", { text: "A network's VMs reach each other. Others reach them only through public VIPs." }),
-    card("Private networks", null, loaded(page, ({ items, next }) => {
-      if (!items.length && !next) {
-        return empty("router", "No private networks yet", prose("`anantactl network create` makes one."));
-      }
-      const showsTenant = !isTenant() || items.some(({ tenant }) => tenant !== items[0].tenant);
-      return [networkTable(items, showsTenant), pager(counted(items.length, "network"), next)];
-    })),
+    heading("Networks", { text: NETWORK.text, actions: newButton(NETWORK) }),
+    card("Private networks", null, loaded(page, ({ items, next }) => (items.length || next
+      ? [networkTable(items), pager(counted(items.length, "network"), next)]
+      : empty("router", "No private networks yet", "A network gives a tenant an address space of its own.")))),
   ];
 }
 
-/** @param {Status["members"]} members @param {AddressLink} addressLink */
-function memberTable(members, addressLink) {
+/** @param {Status["members"]} members @param {Shapes["Address"][]} addresses @param {AddressLink} addressLink */
+function memberTable(members, addresses, addressLink) {
   if (!members.length) {
-    return empty("vm", "This network has no members", prose("A VM joins it by `anantactl vm start --network`."));
+    return empty("vm", "This network has no members", prose("An operator or an orchestrator starts VMs in it, as `anantactl vm start --network` does."));
   }
   const cursor = Number(route().query.cursor);
   const first = cursor > 0 && cursor < members.length ? cursor : 0;
   const rows = members.slice(first, first + PAGE_ROWS);
+  const byAddress = new Map(addresses.map((address) => [address.address, address]));
+  /** @param {Shapes["Address"] | undefined} address */
+  const health = (address) => (address ? addressHealth(address) : UNKNOWN);
   return [
     table("Members", rows, (row) => row.address, [
-      ["Address", (row) => addressLink("dip", row.address), "breakable"],
-      ["VM", (row) => row.vm, "breakable"],
+      ["VM", (row) => [addressLink("dip", row.address, row.vm), h("small", {}, row.address, row.state === "shared" && " · shared")], "breakable"],
       ["Host", (row) => link("host", row.host), "minor"],
-      ["State", (row) => state(row.state === "stopped" ? "idle" : "ok", label(row.state))],
+      ["Health", (row) => health(byAddress.get(row.address))],
     ]),
     pager(counted(rows.length, "address", "addresses"),
       first + PAGE_ROWS < members.length ? String(first + PAGE_ROWS) : null),
   ];
 }
 
-/** @param {Status["vips"]} vips @param {AddressLink} addressLink */
+/** @typedef {Status["vips"][number] & {brief?: Shapes["VipBrief"]}} Vip */
+
+/** @param {Vip[]} vips @param {AddressLink} addressLink */
 function vipTable(vips, addressLink) {
   if (!vips.length) return empty("vip", "No VIP uses this network");
   return table("VIPs", vips, (row) => `${row.private} ${row.address}`, [
-    ["Address", (row) => (row.private ? addressLink("vip", row.address) : link("vip", row.address)), "breakable"],
-    ["Name", (row) => row.name ?? UNKNOWN, "breakable"],
+    ["VIP", ({ address, name, private: isPrivate }) =>
+      [(isPrivate ? addressLink : link)("vip", address, name ?? address), name && h("small", {}, address)], "breakable"],
     ["Clients", (row) => (row.private ? "Members only" : "Public")],
+    ["State", ({ brief }) => (brief ? vipState(brief) : UNKNOWN)],
   ]);
+}
+
+/** @param {Vip[]} vips */
+function troubleBadge(vips) {
+  const states = vips.flatMap(({ brief }) => (brief && brief.state !== "healthy" ? brief.state : []));
+  const tone = states.includes("down") || states.includes("failing") ? "fail" : "warn";
+  return states.length > 0 && state(tone, counted(states.length, "VIP needs attention", "VIPs need attention"));
 }
 
 /** @param {Shapes["Network"]} network */
@@ -80,21 +110,35 @@ const details = ({ subnets, dns = [], routes = [], outside }) =>
   ]);
 
 /** @param {string} tenant */
-export function networkView(tenant, name = "") {
+export function networkView(tenant, name = "", tab = "") {
+  if (tab === "edit" && may("networks")) return documentEditor(NETWORK, tenant, name);
   const network = new Poll("/v1/networks/{tenant}/{network}", () => ({ tenant, network: name }), { everyMs: EVERY_MS });
+  const addresses = new Poll("/v1/addresses", () => (network.data ? { q: `%${name}@${tenant}`, limit: 1000 } : null), STATES);
+  const briefs = new Poll("/v1/vips", () => (network.data?.status?.vips.length ? { tenant, brief: true, limit: 1000 } : null), STATES);
   /** @type {AddressLink} */
-  const addressLink = (kind, address) => link(kind, `${address}%${name}@${tenant}`, address);
-  return () => [
-    heading(name, {
-      parent: ["Networks", href(["networks"])],
-      text: ["Tenant", link("tenant", tenant)],
-      actions: network.data && may("apply") &&
-        h("a.button.primary", { href: href(["new-vip"], { tenant, in: name }) }, icon("plus"), "New private VIP"),
-    }),
-    loaded(network, (data) => h("div.split", {},
-      h("div.stack", {},
-        card("Members", null, memberTable(data.status?.members ?? [], addressLink)),
-        card("VIPs", null, vipTable(data.status?.vips ?? [], addressLink))),
-      h("div.stack", {}, card("Details", null, details(data))))),
-  ];
+  const addressLink = (kind, address, text) => link(kind, `${address}%${name}@${tenant}`, text);
+
+  return () => {
+    const listed = /** @type {Shapes["VipBrief"][]} */ (briefs.data?.items ?? []);
+    const byAddress = new Map(listed.map((brief) => [brief.vip.replace(/@.*/, ""), brief]));
+    const vips = (network.data?.status?.vips ?? []).map((vip) =>
+      ({ ...vip, brief: byAddress.get(vip.private ? `${vip.address}%${name}` : vip.address) }));
+    const members = (addresses.data?.items ?? []).filter((address) => address.network === name && address.tenant === tenant);
+    return [
+      heading(name, {
+        parent: ["Networks", href(["networks"])],
+        badge: troubleBadge(vips),
+        text: ["Tenant", link("tenant", tenant)],
+        actions: network.data && [
+          changeButtons(NETWORK, tenant, name, network.etag),
+          may("apply") && h("a.button.primary", { href: href(["new-vip"], { tenant, in: name }) }, icon("plus"), "New private VIP"),
+        ],
+      }),
+      loaded(network, (data) => h("div.split", {},
+        h("div.stack", {},
+          card("VIPs", null, vipTable(vips, addressLink)),
+          card("Members", null, memberTable(data.status?.members ?? [], members, addressLink))),
+        h("div.stack", {}, card("Details", null, details(data))))),
+    ];
+  };
 }

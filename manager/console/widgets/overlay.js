@@ -41,12 +41,14 @@ export function toast(text, tone = "ok") {
 }
 
 /**
- * Asks before a change. `preview` makes a dry run, and the change is offered only if that succeeds.
- * @param {{title: string, verb: string, isDangerous?: boolean, preview: () => Promise<Child>, apply: () => Promise<string>}} change
+ * Asks before a change. `preview` makes a dry run, and the change is offered only if that succeeds. It gives a
+ * function if what it shows can still change, as names do.
+ * @param {{title: string, verb: string, isDangerous?: boolean, preview: () => Promise<Child | (() => Child)>,
+ *   apply: () => Promise<string>, onClose?: () => void}} change
  */
-export function confirmChange({ title, verb, isDangerous, preview, apply }) {
+export function confirmChange({ title, verb, isDangerous, preview, apply, onClose }) {
   const task = new Task();
-  /** @type {Child} */
+  /** @type {Child | (() => Child)} */
   let effect;
   const isOpen = () => dialog?.content === content;
 
@@ -63,7 +65,7 @@ export function confirmChange({ title, verb, isDangerous, preview, apply }) {
   function content() {
     return [
       h("h2", {}, title),
-      h("div.stack", {}, effect, problemNotice(task.problem)),
+      h("div.stack", {}, typeof effect === "function" ? effect() : effect, problemNotice(task.problem)),
       h("div.row", {},
         h("span.muted", { role: "status" }, task.isBusy && (effect ? "Applying…" : "Checking…")),
         h("button.push", { onclick: closeDialog, autofocus: true }, task.isBusy && effect ? "Close" : "Cancel"),
@@ -71,7 +73,7 @@ export function confirmChange({ title, verb, isDangerous, preview, apply }) {
     ];
   }
 
-  openDialog(title, content);
+  openDialog(title, content, onClose);
   task.run(async () => (effect = await preview()));
 }
 

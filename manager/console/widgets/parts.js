@@ -81,7 +81,7 @@ export const submitted = (take) => (event) => {
 /** @param {{key: string | number, tone: Tone, title: Child, text?: Child, time?: string | null}[]} items */
 export const feed = (items) =>
   h("ul.feed", {}, items.map(({ key, tone, title, text, time }) =>
-    h("li", { key, class: tone }, icon(tone), h("div", {}, h("div.row", {}, title, ago(time)), h("div.muted", {}, text)))));
+    h("li", { key, class: tone }, icon(tone), h("div", {}, h("div.row", {}, h("div.row", {}, title), ago(time)), h("div.muted", {}, text)))));
 
 /** A sentence of the cluster, which puts commands into backticks. @param {string} text */
 export const prose = (text) => localTimes(text).split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));

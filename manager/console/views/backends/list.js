@@ -29,7 +29,7 @@ const nameOf = ({ dip, vm, server }) => [link("dip", dip, vm), h("small", {}, di
 const failuresOf = ({ rates }) => (rates?.failed ? state("fail", perSecond(rates.failed)) : perSecond(rates?.failed));
 
 /** @param {Row} row */
-const actionOf = ({ dip, vips, drains }) => vips.length + drains.length > 0 && dipDrainButton(dip, drains);
+const actionOf = (row) => row.vips.length + row.drains.length > 0 && dipDrainButton(row, row.drains);
 
 /** @param {Row[]} rows */
 function backendTable(rows) {

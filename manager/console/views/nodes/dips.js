@@ -3,18 +3,19 @@
 import { h } from "../../base/dom.js";
 import { bitRate, count, counted, duration, label, packetRate, UNKNOWN } from "../../base/format.js";
 import { href, route } from "../../base/route.js";
+import { withNames } from "../../data/names.js";
 import { Poll } from "../../data/poll.js";
 import { may } from "../../data/session.js";
 import { card, empty, facts, heading, loaded, state } from "../../widgets/parts.js";
 import { PAGE_ROWS, pager, table } from "../../widgets/table.js";
 import { conditionOf } from "../backends/rows.js";
-import { link } from "../links.js";
+import { link, namedLink } from "../links.js";
 import { dipDrainButton } from "./drains.js";
 
 /** @import {Shapes} from "../../data/api.js" */
 
 /** The part of a health text that follows its state and time. @param {{health_text: string}} dip */
-export const causeOf = ({ health_text: text }) => /: (.*)/.exec(text)?.[1];
+export const causeOf = ({ health_text: text }) => withNames(/: (.*)/.exec(text)?.[1] ?? "");
 
 /** @param {{health: string | null, health_text: string}} dip @param {boolean} isDrained */
 export function dipHealth(dip, isDrained) {
@@ -38,7 +39,7 @@ export function addressHealth(address) {
 
 /** @param {Shapes["Address"]} address */
 export const vipsOf = ({ dip, vips }) =>
-  (vips.length > 1 ? h("a", { href: href(["vips"], { dip }) }, counted(vips.length, "VIP")) : link("vip", vips[0]));
+  (vips.length > 1 ? h("a", { href: href(["vips"], { dip }) }, counted(vips.length, "VIP")) : namedLink("vip", vips[0]));
 
 /** @param {string} host */
 export function dipsOfHost(host) {
@@ -59,7 +60,7 @@ export function dipsOfHost(host) {
 function vipCard({ dip, vips, unhealthy, drains }) {
   const all = vips.length > PAGE_ROWS && h("a", { href: href(["vips"], { dip }) }, `All ${count(vips.length)}`);
   return card("VIPs", all, !vips.length ? empty("vip", "No VIP uses this DIP") : table("VIPs", vips.slice(0, PAGE_ROWS), (vip) => vip, [
-    ["VIP", (vip) => link("vip", vip)],
+    ["VIP", (vip) => namedLink("vip", vip)],
     ["Drained", (vip) => (drains.some((drain) => (drain.vip ?? vip) === vip) ? "Yes" : "No")],
     ["Failing probes", (vip) => unhealthy.filter((failure) => failure.vip === vip).map(({ cause }) => cause).join("; ") || "None"],
   ]));
@@ -69,7 +70,7 @@ function vipCard({ dip, vips, unhealthy, drains }) {
 const refusals = ({ refused }) =>
   refused && refused.length > 0 && card("Refused packets", null, table("Refused packets", refused, (row) => refused.indexOf(row), [
     ["Direction", (row) => label(row.direction)],
-    ["Remote", (row) => row.remote],
+    ["Remote", (row) => withNames(row.remote)],
     ["Port", (row) => `${row.protocol} ${row.port ?? ""}`],
     ["Reason", (row) => row.reason],
     ["Last", (row) => `${duration(row.age_s * 1000)} ago`, "minor"],
@@ -84,11 +85,11 @@ const details = (address) =>
     ["Connections", count(address.flows)],
     ["Tenant", link("tenant", address.tenant)],
     ["Network", address.network && link("network", `${address.tenant}/${address.network}`, address.network)],
-    ["Shared between", address.between?.map((dip) => h("div", {}, link("dip", dip)))],
+    ["Shared between", address.between?.map((dip) => h("div", {}, namedLink("dip", dip)))],
     ["Interface", address.interface],
     ["MAC", address.mac],
     ["Moving to", address.move?.to],
-    ["Security groups", address.groups.join(", ") || UNKNOWN],
+    ["Security groups", address.groups.length ? address.groups.map((group) => h("div", {}, link("group", `${address.tenant}/${group}`, group))) : UNKNOWN],
     ["Egress limit", [address.egress_pps && packetRate(address.egress_pps), address.egress_bps && bitRate(address.egress_bps)].filter(Boolean).join(", ")],
   ]));
 
@@ -96,9 +97,9 @@ const details = (address) =>
 export function dipView(dip) {
   const address = new Poll("/v1/addresses/{dip}", () => ({ dip }));
   return () => [
-    heading(address.data?.reference ?? (dip.includes("%") ? dip : `DIP ${dip}`), address.data && {
-      text: [h("span", {}, `${address.data.vm} on`), link("host", address.data.host)],
-      actions: may("drain") && dipDrainButton(dip, address.data.drains),
+    heading(address.data?.vm ?? dip, address.data && {
+      text: [h("span", {}, `${address.data.dip} on`), link("host", address.data.host)],
+      actions: may("drain") && dipDrainButton(address.data, address.data.drains),
     }),
     loaded(address, (data) => h("div.split", {}, h("div.stack", {}, vipCard(data), refusals(data)), h("div.stack", {}, details(data)))),
   ];

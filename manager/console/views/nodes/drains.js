@@ -3,6 +3,7 @@
 import { h } from "../../base/dom.js";
 import { capital, count } from "../../base/format.js";
 import { request } from "../../data/api.js";
+import { nameOf, withNames } from "../../data/names.js";
 import { isTenant } from "../../data/session.js";
 import { confirmChange } from "../../widgets/overlay.js";
 import { notice, prose } from "../../widgets/parts.js";
@@ -15,9 +16,9 @@ const LOSSES_SHOWN = 5;
 const consequences = ({ warnings = [], without_capacity: losses = [], n_without_capacity: total = 0, muxes_left: left = [] }) => [
   left.length > 0 && h("p", {}, `Still announcing: ${left.join(", ")}.`),
   losses.length > 0 && notice("warn",
-    losses.slice(0, LOSSES_SHOWN).map(({ text }) => h("p", {}, capital(text))),
+    losses.slice(0, LOSSES_SHOWN).map(({ text }) => h("p", {}, withNames(capital(text)))),
     total > LOSSES_SHOWN && `and ${count(total - LOSSES_SHOWN)} more`),
-  warnings.length > 0 && notice("warn", warnings.map((text) => h("p", {}, prose(capital(text))))),
+  warnings.length > 0 && notice("warn", warnings.map((text) => h("p", {}, prose(withNames(capital(text)))))),
 ];
 
 /**
@@ -31,7 +32,10 @@ function drainButton(name, isDrained, effects, send) {
   const onclick = () => confirmChange({
     title: `${verb} ${name}?`,
     verb,
-    preview: async () => [h("p", {}, effects[verb]), consequences((await send(method, true)).data)],
+    async preview() {
+      const { data } = await send(method, true);
+      return () => [h("p", {}, effects[verb]), consequences(data)];
+    },
     async apply() {
       if ((await send(method, false)).data.result === "unchanged") return `Nothing has changed for ${name}.`;
       return isDrained ? `${name} is back in service.` : `${name} is draining.`;
@@ -55,17 +59,18 @@ export const hostDrainButton = ({ name, drain }) =>
   }, (method, dry_run) => request(method, "/v1/hosts/{name}/drain", { name, dry_run }));
 
 /**
- * @param {string} dip
+ * @param {{dip: string, vm: string | null}} backend
  * @param {{vip: string | null, by_operator: boolean}[]} drains
  * @param {string} [vip] the only VIP to act on. A drain of all VIPs cannot end for one of them, so it ends for all
  */
-export function dipDrainButton(dip, drains, vip) {
+export function dipDrainButton({ dip, vm }, drains, vip) {
   if (isTenant() && drains.some((drain) => drain.by_operator)) return h("small", {}, "Drained by an operator");
   const scope = drains.some((drain) => drain.vip === null) ? undefined : vip;
-  return drainButton(dip, drains.length > 0, {
-    Drain: `It gets no new connections from ${vip ?? "any VIP"}. Open ones continue until they close, or the drain time ends.`,
+  const name = vip && (nameOf(vip) ?? vip);
+  return drainButton(vm ?? dip, drains.length > 0, {
+    Drain: `It gets no new connections from ${name ?? "any VIP"}. Open ones continue until they close, or the drain time ends.`,
     Undrain: scope === vip
-      ? `It gets new connections from ${vip ?? "its VIPs"} again.`
+      ? `It gets new connections from ${name ?? "its VIPs"} again.`
       : "It is drained of all its VIPs, not only of this one. They all send it new connections again.",
   }, (method, dry_run) => request(method, "/v1/addresses/{dip}/drain", { dip, vip: scope, dry_run }));
 }

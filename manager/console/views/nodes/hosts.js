@@ -7,7 +7,7 @@ import { pointsOf, record } from "../../data/series.js";
 import { isOperator } from "../../data/session.js";
 import { chart, meter } from "../../widgets/chart.js";
 import { card, facts, heading, loaded, notice, verdict } from "../../widgets/parts.js";
-import { recentEvents } from "../events.js";
+import { recentEvents } from "../events/events.js";
 import { dropCard, listArguments, nodeFacts, nodeList, nodeState, packetChart, sampleNode, troubles } from "./common.js";
 import { dipsOfHost } from "./dips.js";
 import { hostDrainButton } from "./drains.js";

@@ -8,7 +8,7 @@ import { isOperator } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
 import { ago, card, facts, heading, loaded, state, verdict } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
-import { recentEvents } from "../events.js";
+import { recentEvents } from "../events/events.js";
 import { link } from "../links.js";
 import { dropCard, listArguments, nodeFacts, nodeList, nodeState, packetChart, sampleNode, troubles } from "./common.js";
 import { muxDrainButton } from "./drains.js";

@@ -4,14 +4,17 @@ import { h } from "../../base/dom.js";
 import { bitRate, capital, count, counted, label, packetRate } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
 import { watchSite } from "../../data/alarm.js";
+import { withNames } from "../../data/names.js";
 import { loadPast } from "../../data/past.js";
 import { latest, pointsOf, record, recordRates } from "../../data/series.js";
-import { may, seesNodes, seesVips } from "../../data/session.js";
+import { isTenant, may, seesNodes, seesVips } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
 import { card, empty, feed, loaded, prose, state, tiles, verdict } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
-import { recentEvents } from "../events.js";
-import { link } from "../links.js";
+import { recentEvents } from "../events/events.js";
+import { endpointText } from "../events/wording.js";
+import { link, showsTenants } from "../links.js";
+import { homeHeading, ownThings } from "./home.js";
 import { mapLegend, networkMap } from "./map.js";
 
 /** @typedef {import("../../data/api.js").Shapes["Overview"]} Overview */
@@ -46,7 +49,7 @@ function subjectOf({ link: target, object, vip, name, tenant }) {
   const isNamed = name && vip && text.includes(vip);
   return [
     link(target?.kind ?? "", target?.name, isNamed ? name : text),
-    h("span.muted", {}, [isNamed ? text : name, tenant && `tenant ${tenant}`].filter(Boolean).join(" · ")),
+    h("span.muted", {}, [isNamed ? endpointText(text) : name, tenant && showsTenants() && `tenant ${tenant}`].filter(Boolean).join(" · ")),
   ];
 }
 
@@ -66,8 +69,8 @@ function summary(overview, isStale) {
       key: `${finding.what} ${finding.object}`,
       tone: finding.severity,
       title: [h("strong", {}, label(finding.what)), subjectOf(finding)],
-      text: [h("p", {}, prose(capital(finding.text))),
-        effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(capital(`${effect.object}: ${effect.text}`)))),
+      text: [h("p", {}, prose(withNames(capital(finding.text)))),
+        effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(withNames(capital(`${effect.object}: ${effect.text}`))))),
         seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
       time: finding.since,
     }))),
@@ -111,10 +114,23 @@ function busiest({ busiest: rows, vips }) {
   ]);
 }
 
+const charts = () =>
+  h("div.card.charts", {},
+    chart("Inbound bandwidth", [{ name: seesNodes() ? "With tunnel headers" : "To all VIPs", points: pointsOf("map bits") }], bitRate, 1000),
+    chart("Inbound packets", [{ name: "To all VIPs", points: pointsOf("map packets") }], packetRate, 10));
+
 export function overview() {
   const poll = watchSite(sample);
   loadPast(() => (seesVips() ? {} : null), () => "map");
   const events = seesVips() ? recentEvents(8) : () => null;
+  if (isTenant()) {
+    const { served, around } = ownThings();
+    return () => [
+      homeHeading(),
+      loaded(poll, (data) => summary(data, poll.isStale)),
+      h("div.split", {}, h("div.stack", {}, served(), charts()), h("div.stack", {}, around(), events())),
+    ];
+  }
   return () => [
     h("h1.unseen", {}, "Overview"),
     loaded(poll, (data) => [
@@ -124,9 +140,7 @@ export function overview() {
       data.muxes && h("div.split", {},
         h("div.stack", {},
           card("Network", mapLegend(), networkMap(data.map)),
-          h("div.card.charts", {},
-            chart("Inbound bandwidth", [{ name: seesNodes() ? "With tunnel headers" : "To all VIPs", points: pointsOf("map bits") }], bitRate, 1000),
-            chart("Inbound packets", [{ name: "To all VIPs", points: pointsOf("map packets") }], packetRate, 10)),
+          charts(),
           seesVips() && card("Busiest VIPs", h("a", { href: href(["vips"]) }, "All VIPs"), busiest(data))),
         h("div.stack", {},
           events(),

@@ -16,7 +16,7 @@
  */
 /**
  * @typedef {{vip?: string, name?: string, pool?: string, tenant?: string, owner?: string, in?: string, private?: string,
- *   endpoints?: Endpoint[]}} Vip
+ *   endpoints?: Endpoint[], vm?: {dip: string}, reserved?: boolean}} Vip
  */
 
 /** The types of probes, each with the fields that not all types accept. @type {Record<string, string[] | undefined>} */
@@ -94,6 +94,26 @@ export function withNetwork(vip, network, pool) {
 
 /** @param {string} tenant @param {string | undefined} pool */
 export const newVip = (tenant, pool) => addEndpoint(withPool({ name: "web", tenant }, pool));
+
+/** @param {string} tenant @param {string | undefined} pool */
+export const newFloatingIp = (tenant, pool) => withPool({ name: "floating", tenant, reserved: true }, pool);
+
+/** Whether it belongs to a VM as a whole, or waits for one. @param {Vip} vip */
+export const isFloating = (vip) => Boolean(vip.vm || (vip.reserved && !vip.endpoints?.length));
+
+/** Whether something other than its VM ties it to its network, or to none. @param {Vip} vip */
+export const hasFixedNetwork = (vip) => Boolean(vip.endpoints?.length || vip.private);
+
+/**
+ * Without a VM, the tenant keeps the address as a reservation.
+ * @param {Vip} vip @param {{dip: string, network?: string} | undefined} vm @param {Vip | undefined} stored
+ */
+export const withVm = (vip, vm, stored) =>
+  withFields(vip, {
+    vm: vm && { ...stored?.vm, ...vip.vm, dip: vm.dip },
+    in: hasFixedNetwork(vip) ? vip.in : vm?.network,
+    reserved: !vm || stored?.reserved,
+  });
 
 /** The new endpoint gets a free port, and the backends of the last one. @param {Vip} vip @returns {Vip} */
 export function addEndpoint({ endpoints = [], ...rest }) {

@@ -3,6 +3,7 @@
 import { h } from "../../base/dom.js";
 import { bitRate, count, counted, percent, perSecond, withPort } from "../../base/format.js";
 import { hrefWith, route } from "../../base/route.js";
+import { lacksMuxes } from "../../data/alarm.js";
 import { latest, pointsOf } from "../../data/series.js";
 import { may } from "../../data/session.js";
 import { chart, LINES_MAX, meter } from "../../widgets/chart.js";
@@ -24,12 +25,16 @@ export const chosenEndpoint = ({ endpoints }) =>
 /** @param {Endpoint} endpoint */
 const portsOf = ({ protocol, ports }) => (protocol === "any" ? "Other protocols" : `${protocol.toUpperCase()} ${ports}`);
 
-/** @param {Endpoint} endpoint */
-function endpointState({ verdict, n_dips: total }) {
+/** Whether clients get through to the backends that work. @param {Status} status */
+export const isReached = ({ away, health }) => !lacksMuxes() && !away.length && !health?.withdrawn && !health?.failing;
+
+/** @param {Status} status @param {Endpoint} endpoint */
+function endpointState(status, { verdict, n_dips: total }) {
   if (!verdict) return null;
   const text = `${count(verdict.fit)} of ${count(total)} serving`;
   if (!verdict.fit) return state("fail", text);
   if (verdict.fit + verdict.drained < total) return state("warn", text);
+  if (!isReached(status)) return state("idle", text);
   return state(verdict.drained ? "info" : "ok", text);
 }
 
@@ -56,7 +61,7 @@ function dipTable(status, endpoint) {
   /** @param {Endpoint["dips"][number]} row */
   const drainsOf = ({ drain }) => (drain ? [{ ...drain, vip: drain.of === "all" ? null : vip }] : []);
   return table(`DIPs of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
-    ["DIP", (row) => [link("dip", row.dip, withPort(row.dip, row.port)), h("small", {}, row.vm)]],
+    ["DIP", (row) => [link("dip", row.dip, row.vm ?? row.dip), h("small", {}, withPort(row.dip, row.port))]],
     ["Host", (row) => link("host", row.host), "minor"],
     ["Health", (row) => dipHealth(row, Boolean(row.drained_since))],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
@@ -65,7 +70,7 @@ function dipTable(status, endpoint) {
     ["New", (row) => perSecond(now(row, "begun")), "number minor"],
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
     (may("drain") || may("apply")) && ["Action", (row) => h("div.actions", {},
-      may("drain") && dipDrainButton(row.dip, drainsOf(row), vip),
+      may("drain") && dipDrainButton(row, drainsOf(row), vip),
       may("apply") && removeButton(vip, endpoint.name, row)), "number"],
   ]);
 }
@@ -75,7 +80,7 @@ function endpointCard(status, endpoint) {
   const key = `${status.vip}/${endpoint.name}`;
   const { dips, n_dips: total, probe } = endpoint;
   return card(`Endpoint ${endpoint.name} · ${portsOf(endpoint)}`,
-    [h("small", {}, probe ? `Probe: ${probe.text}` : "No probe"), endpointState(endpoint),
+    [h("small", {}, probe ? `Probe: ${probe.text}` : "No probe"), endpointState(status, endpoint),
       (total > LINES_MAX || dips.length < total || route().query.q) && textFilter("q", "Filter DIPs"),
       may("apply") && h("button", { onclick: () => openAddition(status, endpoint) }, "Add a backend")],
     dips.length
@@ -94,7 +99,7 @@ export function endpoints(status) {
     status.endpoints.length > 1 && card("Endpoints", null, h("div.short", {}, table("Endpoints", status.endpoints, (row) => row.name, [
       ["Name", (row) => h("a", { href: hrefWith({ endpoint: row.name }), "aria-current": row === chosen && "true" }, row.name)],
       ["Port", portsOf],
-      ["DIPs", endpointState],
+      ["DIPs", (row) => endpointState(status, row)],
       ["New connections", (row) => perSecond(latest(`${status.vip}/${row.name} begun`)), "number minor"],
       ["Bandwidth", (row) => bitRate(latest(`${status.vip}/${row.name} bits`)), "number minor"],
     ]))),

@@ -1,23 +1,25 @@
-// The form that edits a VIP. It has no values of its own: it shows the draft's document, and each input changes that
-// document.
+// The form that edits a VIP.
 
 import { drawAndFind, h } from "../../base/dom.js";
 import { capital, count } from "../../base/format.js";
 import { Poll } from "../../data/poll.js";
 import { isTenant, session } from "../../data/session.js";
+import { Fields } from "../../widgets/fields.js";
 import { icon } from "../../widgets/icons.js";
+import { empty } from "../../widgets/parts.js";
 import { Choices } from "../backends/choices.js";
 import {
-  addEndpoint, endpointIndexOf, numberOf, preferredPool, PROBE_FIELDS, sharedPort, toggleBackend, translatesPort,
-  withBackend, withBackendPort, withEndpoint, withFields, withNetwork, withPool, withPorts, withPrivateAddress,
-  withProbeType, withProtocol, withPublicAddress,
+  addEndpoint, endpointIndexOf, hasFixedNetwork, isFloating, numberOf, parseVip, preferredPool, PROBE_FIELDS, sharedPort,
+  toggleBackend, translatesPort, withBackend, withBackendPort, withEndpoint, withFields, withNetwork, withPool,
+  withPorts, withPrivateAddress, withProbeType, withProtocol, withPublicAddress, withVm,
 } from "./document.js";
 
 /** @import {Child, Props} from "../../base/dom.js" */
+/** @import {Draft} from "../../data/drafts.js" */
+/** @import {Change} from "../../widgets/fields.js" */
 /** @import {Endpoint, Vip} from "./document.js" */
 /** @typedef {import("../../data/api.js").Shapes["Pool"]} Pool */
-/** @typedef {{vip: Vip, stored?: Vip, pools: Pool[], problem?: import("../../data/api.js").Problem}} Subject */
-/** @typedef {(text: string) => void} Change */
+/** @typedef {{vip: Vip, stored?: Vip, pools: Pool[]}} Subject */
 
 const PROTOCOLS = { tcp: "TCP", udp: "UDP", any: "Other protocols" };
 const CLIENTS = { public: "Anybody", private: "Members only" };
@@ -34,80 +36,35 @@ const PROBE_INPUTS = {
 const portsText = ({ protocol, port, ports }) =>
   (protocol === "any" ? PROTOCOLS.any : `${protocol.toUpperCase()} ${ports ?? port ?? ""}`);
 
-export class Form {
+export class Form extends Fields {
   choices = new Choices();
   /** The endpoint that is open. */
   index = 0;
   /** The backends' port while the endpoint has no backend that could hold it. */
   firstPort = "";
-  /** Whether the last description shows the problem at its field. */
-  showsProblem = false;
-  /** @type {Subject["problem"]} */
-  #problem;
+  /** @type {(vip: Vip) => void} */
+  change = () => {};
   /** The tenant of a new VIP. */
   #tenant = "";
   #networks = new Poll("/v1/networks", () => (this.#tenant ? { tenant: this.#tenant, brief: true, limit: 1000 } : null),
     { once: true });
 
-  /** @param {(vip: Vip) => void} change */
-  constructor(change) {
-    this.change = change;
+  /** @param {Poll<"/v1/pools">} [pools] only a new VIP has them */
+  constructor(pools) {
+    super();
+    this.pools = pools;
   }
 
   /**
-   * Opens the endpoint of a wrong field, and moves the focus there.
-   * @param {string | undefined} path @param {Vip} vip
+   * Opens the endpoint of a field, and filters for its backend.
+   * @param {string | undefined} path @param {Draft} draft
    */
-  pointAt(path, vip) {
+  reveal(path, { text }) {
     this.index = endpointIndexOf(path) ?? this.index;
     const backend = /\.dips\[(\d+)\]/.exec(path ?? "")?.[1];
     if (!drawAndFind(`field-${path}`) && backend) {
-      this.choices.text = vip.endpoints?.[this.index].dips[Number(backend)]?.dip ?? "";
+      this.choices.text = parseVip(text)?.endpoints?.[this.index].dips[Number(backend)]?.dip ?? "";
     }
-    (drawAndFind(`field-${path}`) ?? drawAndFind("problem"))?.focus();
-  }
-
-  /** @param {string} path @returns {Props} */
-  #marks(path) {
-    const isWrong = this.#problem?.field === path;
-    return { id: `field-${path}`, "aria-invalid": isWrong && "true", "aria-describedby": isWrong && "problem" };
-  }
-
-  /** The problem, if it concerns one of these fields. @param {string[]} paths */
-  #error(...paths) {
-    const problem = this.#problem;
-    if (!problem?.field || !paths.includes(problem.field)) return null;
-    this.showsProblem = true;
-    return h("p.error.fail", { id: "problem", role: "alert" }, icon("fail"),
-      capital(problem.message.replace(`${problem.field}: `, "")));
-  }
-
-  /** @param {string} title @param {string} path @param {unknown} value @param {Change} change @param {Props} props */
-  #input(title, path, value, change, props = {}) {
-    return h("div.field", { key: title },
-      h("label", { for: `field-${path}` }, title),
-      h("input", {
-        ...this.#marks(path), value: String(value ?? ""), spellcheck: "false", autocomplete: "off",
-        autocapitalize: "off", ...props,
-        oninput: ({ target }) => change(target.value.trim()),
-      }),
-      this.#error(path));
-  }
-
-  /**
-   * @param {string} title
-   * @param {string} path
-   * @param {string} value
-   * @param {Record<string, string>} options
-   * @param {Change} change
-   */
-  #select(title, path, value, options, change) {
-    return h("div.field", { key: title },
-      h("label", { for: `field-${path}` }, title),
-      h("select", { ...this.#marks(path), value, onchange: ({ target }) => change(target.value) },
-        Object.entries({ ...options, [value]: options[value] ?? value }).map(([key, text]) =>
-          h("option", { value: key }, text))),
-      this.#error(path));
   }
 
   /** A tenant without networks gets neither field. @param {Subject} subject */
@@ -118,10 +75,10 @@ export class Form {
     const pool = preferredPool(pools);
     return [
       (names.length > 0 || vip.in !== undefined) &&
-        this.#select("Network", "in", vip.in ?? "", { "": "None", ...Object.fromEntries(names) }, (name) =>
+        this.select("Network", "in", vip.in ?? "", { "": "None", ...Object.fromEntries(names) }, (name) =>
           this.change(withNetwork(vip, name, pool))),
       vip.in !== undefined &&
-        this.#select("Clients", "clients", vip.private === undefined ? "public" : "private", CLIENTS, (clients) =>
+        this.select("Clients", "clients", vip.private === undefined ? "public" : "private", CLIENTS, (clients) =>
           this.change(clients === "private" ? withPrivateAddress(vip, "") : withPublicAddress(vip, pool))),
     ];
   }
@@ -129,7 +86,7 @@ export class Form {
   /** @param {Subject} subject */
   #address({ vip, pools }) {
     if (vip.private !== undefined) {
-      return this.#input("Private address", "private", vip.private === "auto" ? "" : vip.private,
+      return this.input("Private address", "private", vip.private === "auto" ? "" : vip.private,
         (text) => this.change(withPrivateAddress(vip, text)), { placeholder: "The next free one" });
     }
     const options = Object.fromEntries(pools.map(({ pool, usage }) => {
@@ -138,8 +95,8 @@ export class Form {
     }));
     const pool = vip.pool ?? (vip.vip === undefined ? "default" : "");
     return [
-      this.#select("Pool", "pool", pool, { ...options, "": "No pool" }, (name) => this.change(withPool(vip, name))),
-      vip.vip !== undefined && this.#input("Address", "vip", vip.vip, (text) => this.change({ ...vip, vip: text }),
+      this.select("Pool", "pool", pool, { ...options, "": "No pool" }, (name) => this.change(withPool(vip, name))),
+      vip.vip !== undefined && this.input("Address", "vip", vip.vip, (text) => this.change({ ...vip, vip: text }),
         { placeholder: isTenant() && "The next free one" }),
     ];
   }
@@ -151,12 +108,12 @@ export class Form {
     /** @param {"name" | "tenant"} name @returns {Change} */
     const set = (name) => (text) => this.change(withFields(vip, { [name]: text }));
     return h("div.inputs.roomy", {},
-      this.#input("Name", "name", vip.name, set("name")),
+      this.input("Name", "name", vip.name, set("name")),
       !stored && [
         isTenant()
-          ? this.#select("Tenant", "tenant", vip.tenant ?? "", tenants, set("tenant"))
-          : this.#input("Tenant", "tenant", vip.tenant, set("tenant")),
-        this.#network(subject),
+          ? this.select("Tenant", "tenant", vip.tenant ?? "", tenants, set("tenant"))
+          : this.input("Tenant", "tenant", vip.tenant, set("tenant")),
+        !isFloating(vip) && this.#network(subject),
         this.#address(subject),
       ]);
   }
@@ -193,15 +150,15 @@ export class Form {
     // A port that is wrong at all backends is this field's fault.
     const isShared = dips.length > 0 && dips.every(({ port }) => port === dips[0].port);
     return h("div.inputs", {},
-      this.#select("Protocol", `${path}.protocol`, endpoint.protocol, PROTOCOLS, (text) =>
+      this.select("Protocol", `${path}.protocol`, endpoint.protocol, PROTOCOLS, (text) =>
         change(withProtocol(endpoint, text))),
       endpoint.protocol !== "any" &&
-        this.#input("Port or range", `${path}.${ports === undefined ? "port" : "ports"}`, ports ?? endpoint.port,
+        this.input("Port or range", `${path}.${ports === undefined ? "port" : "ports"}`, ports ?? endpoint.port,
           (text) => change(withPorts(endpoint, text))),
-      translatesPort(endpoint) && this.#input("Backend port", isShared ? `${path}.dips[0].port` : "backend-port",
+      translatesPort(endpoint) && this.input("Backend port", isShared ? `${path}.dips[0].port` : "backend-port",
         dips.length ? sharedPort(dips) : this.firstPort, setBackendPort,
         { inputmode: "numeric", placeholder: dips.length ? !isShared && "Various" : endpoint.port }),
-      this.#input("Endpoint name", `${path}.name`, endpoint.name, (name) => change({ ...endpoint, name })));
+      this.input("Endpoint name", `${path}.name`, endpoint.name, (name) => change({ ...endpoint, name })));
   }
 
   /**
@@ -213,14 +170,14 @@ export class Form {
   #probe(endpoint, path, change, stored) {
     const { probe } = endpoint;
     return h("div.inputs", {},
-      this.#select("Probe", `${path}.probe.type`, probe?.type ?? "", PROBES, (type) =>
+      this.select("Probe", `${path}.probe.type`, probe?.type ?? "", PROBES, (type) =>
         change(withProbeType(endpoint, type, stored))),
       probe && ["port", ...(PROBE_FIELDS[probe.type] ?? [])].map((name) => {
         const [title, placeholder] = PROBE_INPUTS[name] ?? [];
         /** @type {Change} */
         const set = (text) =>
           change({ ...endpoint, probe: withFields(probe, { [name]: name === "port" ? numberOf(text) : text }) });
-        return title && this.#input(title, `${path}.probe.${name}`, probe[name], set, { placeholder });
+        return title && this.input(title, `${path}.probe.${name}`, probe[name], set, { placeholder });
       }));
   }
 
@@ -247,7 +204,7 @@ export class Form {
     const row = (dip, name) => {
       const i = indexes.get(dip);
       const at = `${path}.dips[${i}]`;
-      const marks = i === undefined ? {} : this.#marks(`${at}.dip`);
+      const marks = i === undefined ? {} : this.marks(`${at}.dip`);
       const box = h("label.choice", {},
         h("input", { type: "checkbox", ...marks, checked: i !== undefined, onchange: () => toggle(dip) }), name);
       if (i === undefined) return box;
@@ -261,19 +218,19 @@ export class Form {
       }));
       return [
         box,
-        translatesPort(endpoint) && input("port", ownsPortError ? this.#marks(`${at}.port`) : {}),
-        input("weight", { ...this.#marks(`${at}.weight`), placeholder: 1 }),
-        this.#error(`${at}.dip`, `${at}.weight`, ownsPortError ? `${at}.port` : ""),
+        translatesPort(endpoint) && input("port", ownsPortError ? this.marks(`${at}.port`) : {}),
+        input("weight", { ...this.marks(`${at}.weight`), placeholder: 1 }),
+        this.error(`${at}.dip`, `${at}.weight`, ownsPortError ? `${at}.port` : ""),
       ];
     };
 
     const listed = [...(storedEndpoint?.dips ?? []), ...endpoint.dips].map(({ dip }) => dip);
     const pool = pools.find((other) => other.pool === vip.pool && other.usage.length === 1);
     const family = String(vip.vip || (vip.private !== "auto" && vip.private) || picked.at(0)?.dip || pool?.addresses[0] || "");
-    return h("fieldset.picker", { ...this.#marks(`${path}.dips`), "aria-invalid": false, tabindex: -1 },
+    return h("fieldset.picker", { ...this.marks(`${path}.dips`), "aria-invalid": false, tabindex: -1 },
       h("legend", {}, "Backends ", h("small", {}, `${count(endpoint.dips.length)} picked`)),
       this.choices.describe(listed, { family, tenant: isTenantOpen ? undefined : vip.tenant, network }, row),
-      this.#error(`${path}.dips`));
+      this.error(`${path}.dips`));
   }
 
   /** @param {Subject} subject @param {Endpoint} endpoint */
@@ -293,15 +250,46 @@ export class Form {
       h("div", {}, h("button", { onclick: remove }, "Remove this port")));
   }
 
-  /** @param {Subject} subject */
-  describe(subject) {
-    const { endpoints = [] } = subject.vip;
-    this.#problem = subject.problem;
-    this.showsProblem = false;
+  /** The VM that has the whole address. Its network becomes the VIP's. @param {Subject} subject */
+  #vm({ vip, stored }) {
+    const network = hasFixedNetwork(vip) ? vip.in ?? "" : undefined;
+    const reference = network === undefined && vip.in ? `${vip.vm?.dip}%${vip.in}@${vip.tenant}` : vip.vm?.dip;
+    const picked = vip.vm && reference && (network ? reference : this.choices.lookup(reference)?.dip ?? reference);
+    const isTenantOpen = !stored && !vip.vm && vip.tenant === "default" && !isTenant();
+
+    /** @param {string | undefined} dip */
+    const pick = (dip) => {
+      const known = dip === undefined ? undefined : this.choices.lookup(dip);
+      const vm = dip === undefined ? undefined : { dip: known?.address ?? dip, network: known?.network };
+      this.change(withVm(withFields(vip, { tenant: (isTenantOpen && known?.tenant) || vip.tenant }), vm, stored));
+    };
+    /** @param {string | undefined} dip @param {Child} name */
+    const row = (dip, name) =>
+      h("label.choice", {}, h("input", { type: "radio", name: "vm", checked: dip === picked, onchange: () => pick(dip) }), name);
+
+    const wanted = { family: vip.vip, tenant: isTenantOpen ? undefined : vip.tenant, network };
+    return h("fieldset.picker", { ...this.marks("vm.dip"), "aria-invalid": false, tabindex: -1 },
+      h("legend", {}, "VM"),
+      this.choices.describe(picked ? [picked] : [], wanted, row),
+      row(undefined, "No VM. Keep the address reserved"),
+      this.error("vm.dip") ?? h("small", {}, "Every port of the VM becomes public, unless a security group restricts it."));
+  }
+
+  /** @param {Draft} draft @param {(vip: Vip) => void} change */
+  describe({ text, base }, change) {
+    const vip = parseVip(text);
+    if (!vip) {
+      return empty("warn", "The form cannot show this document",
+        "Correct it in the Document tab, or discard your changes.");
+    }
+    const { endpoints = [] } = vip;
+    const subject = { vip, stored: this.pools ? undefined : parseVip(base) ?? {}, pools: this.pools?.data?.items ?? [] };
+    this.change = change;
     this.index = Math.max(0, Math.min(this.index, endpoints.length - 1));
     return [
       this.#identity(subject),
-      this.#endpointButtons(subject.vip),
+      isFloating(vip) && this.#vm(subject),
+      (subject.stored || !isFloating(vip)) && this.#endpointButtons(vip),
       endpoints.length > 0 && this.#endpoint(subject, endpoints[this.index]),
     ];
   }

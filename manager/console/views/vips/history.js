@@ -10,7 +10,7 @@ import { diffView } from "../../widgets/diff.js";
 import { confirmChange } from "../../widgets/overlay.js";
 import { ago, card, empty, loaded } from "../../widgets/parts.js";
 import { choiceFilter } from "../../widgets/table.js";
-import { planView } from "./plan.js";
+import { planPreview } from "../editing/plan.js";
 
 /** @typedef {import("../../data/api.js").Shapes["Version"]} Version */
 
@@ -22,7 +22,7 @@ function confirmRollback(vip, to, newest) {
   confirmChange({
     title: `Roll back to version ${to}?`,
     verb: "Roll back",
-    preview: async () => [h("p", {}, "This makes a new version, so you can undo it."), planView(await send(true))],
+    preview: async () => planPreview(await send(true), "This makes a new version, so you can undo it."),
     async apply() {
       const { result } = await send(false);
       setQuery({ version: null, compare: null });

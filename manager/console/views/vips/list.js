@@ -7,37 +7,46 @@ import { may } from "../../data/session.js";
 import { icon } from "../../widgets/icons.js";
 import { empty, heading, loaded, state } from "../../widgets/parts.js";
 import { choiceFilter, PAGE_ROWS, pager, table, textFilter } from "../../widgets/table.js";
-import { link } from "../links.js";
+import { link, showsTenants } from "../links.js";
 
 /** @import {Result, Shapes} from "../../data/api.js" */
 
 const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", away: "warn", failing: "fail", down: "fail" });
 
-/** @param {{state?: Shapes["VipState"], health?: Shapes["VipHealth"]}} vip */
-export function vipState(vip) {
-  if (vip.state === "healthy" && lacksMuxes()) return state("fail", "No mux");
-  return vip.state && state(TONES[vip.state], label((vip.state === "away" && vip.health?.away) || vip.state));
+/** @param {{state?: Shapes["VipState"], health?: Shapes["VipHealth"], n_snat_dips?: number, snat?: object}} vip */
+export function vipState({ state: name, health, n_snat_dips: snatDips, snat }) {
+  if (name === "healthy" && health?.dips === 0 && !snatDips && !snat) return state("idle", "Reserved");
+  if (name === "healthy" && lacksMuxes()) return state("fail", "No mux");
+  if (name === "healthy" && health?.dips && !health.dips_fit) return state("warn", "Drained");
+  return name && state(TONES[name], label((name === "away" && health?.away) || name));
+}
+
+/** @param {string} title */
+export const newVipButtons = (title) =>
+  may("apply") && [
+    h("a.button", { href: href(["new-floating-ip"]) }, "New floating IP"),
+    h("a.button.primary", { href: href(["new-vip"]) }, icon("plus"), title),
+  ];
+
+/** @param {Result<"/v1/vips">["items"]} items of a brief list */
+export function vipTable(items) {
+  const vips = /** @type {Shapes["VipBrief"][]} */ (items);
+  return table("VIPs", vips, (row) => row.vip, [
+    ["VIP", ({ vip, name }) => [link("vip", vip, name ?? vip), name && h("small", {}, vip)], "breakable"],
+    ["State", vipState],
+    showsTenants() && ["Tenant", (row) => row.tenant, "minor"],
+    ["Ports", (row) => row.ports.replace(/^vm/, "All (floating IP)").replaceAll(",", ", ") || UNKNOWN, "minor"],
+    ["DIPs serving", ({ health }) => (health.dips ? `${count(health.dips_fit)} of ${count(health.dips)}` : UNKNOWN), "number minor"],
+    vips.some((row) => row.n_snat_dips) && ["SNAT DIPs", (row) => count(row.n_snat_dips || null), "number minor"],
+  ]);
 }
 
 /** @param {Result<"/v1/vips">} page */
-function vipTable({ items, next }) {
-  if (!items.length && !next) {
-    return Object.keys(route().query).length
-      ? empty("search", "No VIP matches", null, h("a.button", { href: href(["vips"]) }, "Clear the filters"))
-      : empty("vip", "No VIPs yet", "A VIP is an address whose connections Ananta spreads over your backends.");
-  }
-  return [
-    table("VIPs", /** @type {Shapes["VipBrief"][]} */ (items), (row) => row.vip, [
-      ["Address", (row) => link("vip", row.vip)],
-      ["Name", (row) => row.name ?? UNKNOWN],
-      ["State", vipState],
-      ["Tenant", (row) => row.tenant, "minor"],
-      ["Ports", (row) => row.ports.replaceAll(",", ", ") || UNKNOWN, "minor"],
-      ["DIPs serving", ({ health }) => (health.dips ? `${count(health.dips_fit)} of ${count(health.dips)}` : UNKNOWN), "number minor"],
-      ["SNAT DIPs", (row) => count(row.n_snat_dips || null), "number minor"],
-    ]),
-    pager(counted(items.length, "VIP"), next),
-  ];
+function vipPage({ items, next }) {
+  if (items.length || next) return [vipTable(items), pager(counted(items.length, "VIP"), next)];
+  return Object.keys(route().query).length
+    ? empty("search", "No VIP matches", null, h("a.button", { href: href(["vips"]) }, "Clear the filters"))
+    : empty("vip", "No VIPs yet", "A VIP is an address whose connections Ananta spreads over your backends.");
 }
 
 /** A filter that a link has set. @param {string} name */
@@ -52,12 +61,12 @@ export function vipList() {
     return { brief: true, limit: PAGE_ROWS, q: q?.trim(), trouble: show === "trouble", tenant, pool, dip, selector, cursor };
   }, { everyMs: 5000, keep: true });
   return () => [
-    heading("VIPs", { actions: may("apply") && h("a.button.primary", { href: href(["new-vip"]) }, icon("plus"), "New VIP") }),
+    heading("VIPs", { actions: newVipButtons("New VIP") }),
     h("div.card", {},
       h("header.row.filters", {},
         textFilter("q", "Address, name or tenant"),
         choiceFilter("show", "State", { "": "All states", trouble: "Not healthy" }),
         ["tenant", "pool", "dip", "selector"].map(linkedFilter)),
-      loaded(page, vipTable)),
+      loaded(page, vipPage)),
   ];
 }

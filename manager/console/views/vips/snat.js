@@ -25,7 +25,7 @@ const usageView = ({ vip, ports, leased, quarantined, free, dips, n_dips: total,
     chart("Ports", [{ name: "Leased", points: pointsOf(`${vip} leased`) }], scaled),
     chart("Outbound connections", [{ name: "New", points: pointsOf(`${vip} outbound`) }], perSecond)),
   card("Ports by DIP", dips.length < total && h("small", {}, `The ${dips.length} with the most ports`), table("Ports by DIP", dips, (row) => row.dip, [
-    ["DIP", (row) => [link("dip", row.dip), h("small", {}, row.vm)]],
+    ["DIP", (row) => [link("dip", row.dip, row.vm || row.dip), row.vm && h("small", {}, row.dip)]],
     ["Host", (row) => link("host", row.host), "minor"],
     ["Busiest destination", ({ agent }) => (agent?.busiest[0] ? withPort(agent.busiest[0].address, agent.busiest[0].port) : UNKNOWN), "minor"],
     ["Leased", (row) => count(row.leased), "number"],
@@ -39,7 +39,7 @@ const usageView = ({ vip, ports, leased, quarantined, free, dips, n_dips: total,
 function holdersView({ leases, port }) {
   if (!leases.length) return empty("search", `The log has no lease of port ${port}`);
   return table("Holders", leases, (row) => row.epoch, [
-    ["DIP", (row) => [link("dip", row.dip), h("small", {}, row.vm)]],
+    ["DIP", (row) => [link("dip", row.dip, row.vm || row.dip), row.vm && h("small", {}, row.dip)]],
     ["Ports", (row) => `${row.first_port}–${row.last_port}`, "minor"],
     ["From", (row) => (row.since ? dateTime(row.since) : UNKNOWN)],
     ["Until", (row) => (row.until ? dateTime(row.until) : "now")],

@@ -2,17 +2,20 @@
 
 import { h } from "../../base/dom.js";
 import { bitRate, capital, count, counted, dateTime, label, perSecond, scaled, UNKNOWN } from "../../base/format.js";
+import { href } from "../../base/route.js";
 import { lacksMuxes } from "../../data/alarm.js";
 import { request } from "../../data/api.js";
+import { withNames } from "../../data/names.js";
 import { latest, pointsOf } from "../../data/series.js";
-import { isOperator } from "../../data/session.js";
+import { isOperator, may } from "../../data/session.js";
 import { chart } from "../../widgets/chart.js";
 import { confirmChange } from "../../widgets/overlay.js";
-import { card, facts, loaded, notice, prose, state, tiles } from "../../widgets/parts.js";
-import { recentEvents } from "../events.js";
+import { card, empty, facts, loaded, notice, prose, state, tiles } from "../../widgets/parts.js";
+import { planPreview } from "../editing/plan.js";
+import { recentEvents } from "../events/events.js";
 import { link } from "../links.js";
 import { causeOf } from "../nodes/dips.js";
-import { endpoints } from "./endpoints.js";
+import { endpoints, isReached } from "./endpoints.js";
 
 /** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
 
@@ -73,8 +76,8 @@ function notices({ vip, away, endpoints, traffic, advice, health, vm }) {
       isOperator() && h("button", { onclick: () => confirmRestore(vip) }, "Restore")))),
     health?.withdrawn && notice("fail", "No mux announces this VIP while all its endpoints are down."),
     ...endpoints.map(endpointNotice),
-    ...(traffic?.failing ?? []).map(({ text }) => notice("fail", h("strong", {}, "Clients are failing. "), prose(text))),
-    ...(traffic?.notes ?? []).map(({ text }) => notice("info", prose(text))),
+    ...(traffic?.failing ?? []).map(({ text }) => notice("fail", h("strong", {}, "Clients are failing. "), prose(withNames(text)))),
+    ...(traffic?.notes ?? []).map(({ text }) => notice("info", prose(withNames(text)))),
     traffic?.hosts_missing && notice("warn", `The figures lack ${counted(traffic.hosts_missing, "host")} that did not answer.`),
     advice?.length && notice("info", h("strong", {}, "No packet has arrived yet."), advice.map((text) => h("p", {}, prose(capital(text))))),
   ].filter(Boolean);
@@ -102,13 +105,36 @@ const charts = ({ vip, endpoints }) =>
     endpoints.length > 0 && chart("Connections",
       [{ name: "New", points: pointsOf(`${vip} begun`) }, { name: "Failed", points: pointsOf(`${vip} failed`), style: "fail" }], perSecond));
 
+/** @param {Status} status @param {string} holder */
+function confirmTaking({ vip, name, version }, holder) {
+  /** @param {boolean} dry_run */
+  const send = (dry_run) =>
+    request("delete", "/v1/vips/{vip}/vm", { vip, reserve: true, dry_run }, { headers: { "If-Match": `"${version}"` } });
+  confirmChange({
+    title: `Take ${name ?? vip} from ${holder}?`,
+    verb: "Take away",
+    isDangerous: true,
+    preview: async () => planPreview((await send(true)).data, "The address stays reserved, so you can give it to another VM."),
+    apply: () => send(false).then(() => `Took ${name ?? vip} from ${holder}.`),
+  });
+}
+
 /** @param {Status} status */
-const wholeVm = ({ vm }) =>
-  vm && card("VM with the whole address", vm.trouble ? state("fail", "Down") : state("ok", "Attached"),
-    facts([["DIP", link("dip", vm.dip)], ["VM", vm.name], ["Host", link("host", vm.host)], ["Problem", vm.trouble]]));
+function floatingIp(status) {
+  const { vip, vm, snat, endpoints } = status;
+  /** @param {string} title */
+  const give = (title) => may("apply") && h("a.button", { href: href(["vips", vip, "edit"]) }, title);
+  if (!vm) return !snat && !endpoints.length && card("Floating IP", null, empty("vm", "No VM has this address", null, give("Give it to a VM")));
+  const holder = vm.name ?? vm.dip;
+  return card("Floating IP", vm.trouble ? state("fail", "Down") : state(isReached(status) ? "ok" : "idle", "Attached"),
+    facts([["VM", link("dip", vm.dip, holder)], ["Address", vm.dip], ["Host", link("host", vm.host)], ["Problem", vm.trouble]]),
+    may("apply") && h("footer.row", {},
+      give("Give it to another VM"), h("button", { onclick: () => confirmTaking(status, holder) }, "Take it away")));
+}
 
 /** @param {string} _vip @param {import("../../data/poll.js").Poll<"/v1/vips/{vip}/status">} status */
 export function statusTab(_vip, status) {
   const events = recentEvents(5, () => (status.data ? { vip: status.data.vip } : null));
-  return () => loaded(status, (data) => [notices(data), data.endpoints.length > 0 && figures(data), charts(data), wholeVm(data), endpoints(data), events()]);
+  return () => loaded(status, (data) =>
+    [notices(data), floatingIp(data), data.endpoints.length > 0 && figures(data), charts(data), endpoints(data), events()]);
 }

@@ -10,11 +10,12 @@ import { icon } from "../../widgets/icons.js";
 import { confirmChange } from "../../widgets/overlay.js";
 import { heading } from "../../widgets/parts.js";
 import { explainHref, link } from "../links.js";
-import { editor } from "./editor.js";
+import { newVipEditor, vipEditor } from "./editor.js";
 import { chosenEndpoint } from "./endpoints.js";
 import { historyTab } from "./history.js";
 import { vipState } from "./list.js";
-import { planView } from "./plan.js";
+import { resumeAddition } from "../backends/membership.js";
+import { planPreview } from "../editing/plan.js";
 import { sampleVip } from "./samples.js";
 import { snatTab } from "./snat.js";
 import { statusTab } from "./status.js";
@@ -28,14 +29,17 @@ const TABS = [
   { path: "", title: "Status", open: statusTab },
   { path: "snat", title: "SNAT", open: snatTab },
   { path: "history", title: "History", open: historyTab },
-  { path: "edit", title: "Edit", open: (/** @type {string} */ vip) => editor(vip, true) },
-  { path: "document", title: "Document", open: (/** @type {string} */ vip) => editor(vip, false) },
+  { path: "edit", title: "Edit", open: (/** @type {string} */ vip) => vipEditor(vip, true) },
+  { path: "document", title: "Document", open: (/** @type {string} */ vip) => vipEditor(vip, false) },
 ];
 
-/** @param {string[]} parent @param {{path: string, title: string}[]} all @param {string} current */
-const tabLinks = (parent, all, current) =>
+/**
+ * @param {string[]} parent @param {{path: string, title: string}[]} all @param {string} current
+ * @param {import("../../base/route.js").Query} [query]
+ */
+const tabLinks = (parent, all, current, query) =>
   h("nav.tabs", { "aria-label": "VIP" }, all.map(({ path, title }) =>
-    h("a", { href: href([...parent, path].filter(Boolean)), "aria-current": path === current && "page" }, title)));
+    h("a", { href: href([...parent, path].filter(Boolean), query), "aria-current": path === current && "page" }, title)));
 
 /** @param {Status} status */
 function confirmDeletion({ vip, name, version }) {
@@ -45,11 +49,11 @@ function confirmDeletion({ vip, name, version }) {
     title: `Delete ${name ?? vip}?`,
     verb: "Delete",
     isDangerous: true,
-    preview: async () => [h("p", {}, `Clients can no longer reach ${vip}, and its open connections break.`), planView((await send(true)).data)],
+    preview: async () => planPreview((await send(true)).data, `Clients can no longer reach ${vip}, and its open connections break.`),
     async apply() {
       await send(false);
       location.hash = PARENT[1];
-      return `Deleted ${vip}.`;
+      return `Deleted ${name ?? vip}.`;
     },
   });
 }
@@ -78,7 +82,13 @@ export function vipView(vip, path = "") {
   const tabs = TABS.filter((other) => other.path !== "edit" || may("apply"));
   const tab = tabs.find((other) => other.path === path) ?? tabs[0];
   // All tabs sample the traffic, so the charts show what an edit has changed.
-  const status = new Poll("/v1/vips/{vip}/status", () => ({ vip, max_dips: DIPS_LISTED, q: route().query.q?.trim() }), { keep: true, onData: sampleVip });
+  const status = new Poll("/v1/vips/{vip}/status", () => ({ vip, max_dips: DIPS_LISTED, q: route().query.q?.trim() }), {
+    keep: true,
+    onData(data, time) {
+      sampleVip(data, time);
+      resumeAddition(data);
+    },
+  });
   loadPast(() => (status.data ? { vip: status.data.vip } : null), () => status.data?.vip ?? vip);
   const content = tab.open(vip, status);
   return () => [
@@ -89,11 +99,20 @@ export function vipView(vip, path = "") {
 }
 
 export function newVipView(path = "") {
-  const content = editor("", path !== "document");
+  const content = newVipEditor("VIP", path !== "document");
   return () => [
     heading("New VIP", { parent: PARENT,
       text: "A VIP is an address whose connections Ananta spreads over your backends." }),
-    tabLinks(["new-vip"], [{ path: "", title: "Form" }, { path: "document", title: "Document" }], path),
+    tabLinks(["new-vip"], [{ path: "", title: "Form" }, { path: "document", title: "Document" }], path, route().query),
+    content(),
+  ];
+}
+
+export function newFloatingIpView() {
+  const content = newVipEditor("floating IP", true);
+  return () => [
+    heading("New floating IP", { parent: PARENT,
+      text: "A floating IP is a VIP that belongs to one VM, with all its ports. You can give it to another VM at any time." }),
     content(),
   ];
 }

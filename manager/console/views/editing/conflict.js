@@ -1,4 +1,4 @@
-// What the editor shows when somebody else has changed the VIP since the draft began.
+// What the editor shows when somebody else has changed the object since the draft began.
 
 import { h } from "../../base/dom.js";
 import { formatJson, scanJson } from "../../base/json.js";
@@ -6,19 +6,20 @@ import { merge } from "../../base/merge.js";
 import { diffView } from "../../widgets/diff.js";
 import { card, notice } from "../../widgets/parts.js";
 
-/** @import {Draft} from "./drafts.js" */
+/** @import {Draft} from "../../data/drafts.js" */
 
 const CONFLICTS_SHOWN = 10;
 
 /**
+ * @param {string} noun
  * @param {Draft} draft
  * @param {Draft} current
  * @returns {{advice: import("../../base/dom.js").Child, ways: Record<string, string>}}
  */
-function waysOn(draft, current) {
-  if (!current.base) return { advice: "Somebody has deleted this VIP.", ways: { "Create it again": draft.text } };
+function waysOn(noun, draft, current) {
+  if (!current.base) return { advice: `Somebody has deleted this ${noun}.`, ways: { "Create it again": draft.text } };
   if (scanJson(draft.text).error) {
-    return { advice: "Somebody has changed this VIP. Correct your syntax to combine both changes.", ways: {} };
+    return { advice: `Somebody has changed this ${noun}. Correct your syntax to combine both changes.`, ways: {} };
   }
   const [base, mine, theirs] = [draft.base || "{}", draft.text, current.base].map((text) => JSON.parse(text));
   const { merged, conflicts } = merge(base, mine, theirs);
@@ -37,9 +38,9 @@ function waysOn(draft, current) {
   };
 }
 
-/** @param {Draft} draft @param {Draft} current @param {(draft: Draft) => void} goOn */
-export function conflictCard(draft, current, goOn) {
-  const { advice, ways } = waysOn(draft, current);
+/** @param {string} noun @param {Draft} draft @param {Draft} current @param {(draft: Draft) => void} goOn */
+export function conflictCard(noun, draft, current, goOn) {
+  const { advice, ways } = waysOn(noun, draft, current);
   return card("Changed since you began", null,
     h("div.padded", { id: "conflict", tabindex: -1 }, notice("warn", advice)),
     diffView(draft.base, current.base),

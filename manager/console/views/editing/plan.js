@@ -1,0 +1,141 @@
+// What a dry run says that a change would do.
+
+import { h } from "../../base/dom.js";
+import { capital, count, counted, percent, replaceAddresses } from "../../base/format.js";
+import { nameOf } from "../../data/names.js";
+import { notice, prose } from "../../widgets/parts.js";
+
+/** @import {Child} from "../../base/dom.js" */
+/** @import {Shapes} from "../../data/api.js" */
+/** @typedef {[keyof TONES, ...Child[]]} Row */
+
+const TONES = { create: "ok", add: "ok", change: "info", none: "idle", remove: "fail", delete: "fail" };
+const ROWS_MAX = 50;
+
+/** @param {string} title @param {Row[]} rows @param {Child[]} remarks */
+export const planSection = (title, rows, ...remarks) =>
+  h("div", {},
+    h("h3", {}, title),
+    h("ul", {},
+      rows.slice(0, ROWS_MAX).map(([action, ...content]) =>
+        h("li", { class: TONES[action] }, h("span.chip", {}, capital(action)), h("span", {}, content))),
+      rows.length > ROWS_MAX && h("li.muted", {}, `and ${count(rows.length - ROWS_MAX)} more`)),
+    remarks);
+
+/** A long plan shows only its first rows, so only those ask for names. @param {string} address */
+const named = (address, index = 0, name = index < ROWS_MAX ? nameOf(address) : undefined) =>
+  (name ? [name, " ", h("small", {}, address)] : address);
+
+/** @param {unknown} value @returns {string} */
+function valueText(value) {
+  if (value === null) return "default";
+  if (Array.isArray(value)) return value.map(valueText).join(", ") || "none";
+  if (typeof value !== "object") return String(value);
+  return `(${Object.entries(value).map(([name, inner]) => `${name} ${valueText(inner)}`).join(", ")})`;
+}
+
+/** @param {Shapes["FieldChange"]} change */
+const fieldText = ({ field, from, to }) => `${field} ${from === null ? "" : `${valueText(from)} → `}${valueText(to)}`;
+
+/** Fields whose names alone say too little. @type {Record<string, ((value: any) => Child) | undefined>} */
+const MEANINGS = {
+  "vm": ({ dip }) => ["the VM ", named(dip)],
+  "vm.dip": (dip) => ["the VM ", named(dip)],
+  "in": (network) => `its use of the network ${network}`,
+  "reserved": () => "the reservation of its address",
+  "dns": (list) => `resolvers ${valueText(list)}`,
+  "routes": (/** @type {{prefix: string, via: string}[]} */ list) =>
+    `routes ${valueText(list.map(({ prefix, via }) => `${prefix} via ${via}`))}`,
+  "outside": () => "the way out through the hosts",
+};
+
+/** @param {Shapes["FieldChange"]} change @returns {Row} */
+function fieldRow(change) {
+  const { field, from, to } = change;
+  const meaning = MEANINGS[field];
+  const show = meaning ?? ((value) => `${field} ${valueText(value)}`);
+  if (to === null) return ["remove", show(from)];
+  if (from === null) return ["add", show(to)];
+  return ["change", meaning ? [meaning(from), " → ", meaning(to)] : fieldText(change)];
+}
+
+/** @param {Shapes["EndpointPlan"]} endpoint */
+function endpointPlan({ name, protocol, port, ports, action, fields, dips, moved_percent: moved, connections }) {
+  /** @type {Row[]} */
+  const rows = action === "add" || action === "remove" ? [[action, "the endpoint"]] : [];
+  rows.push(...fields.map(fieldRow));
+  dips.forEach((dip, i) => rows.push([dip.action, named(dip.dip, i),
+    dip.action !== "remove" && dip.fields.length > 0 && `: ${dip.fields.map(fieldText).join(", ")}`]));
+  return planSection(`Endpoint ${name} · ${protocol.toUpperCase()} ${ports ?? (port || "")}`, rows,
+    h("p.muted", {},
+      action === "change" && moved > 0 && `${percent(moved / 100)} of new connections go to another DIP than before. `,
+      connections && connections.leaving > 0 && `The DIPs that leave have up to ${counted(connections.leaving, "open connection")}.`));
+}
+
+/** @param {Shapes["VipPlan"]} vip */
+function vipPlan({ vip, name, pool, action, fields, snat, endpoints, vm }) {
+  const source = pool ? `the pool ${pool}` : "its network";
+  /** @type {Row[]} */
+  const rows = action === "change" ? [] : [[action, vip ? named(vip, 0, name ?? "") : `${name}, with an address from ${source}`]];
+  rows.push(...fields.map(fieldRow));
+  if (vm && action === "create") rows.push(fieldRow({ field: "vm.dip", from: null, to: vm }));
+  for (const verb of /** @type {const} */ (["add", "remove"])) {
+    snat[verb].forEach((dip, i) => rows.push([verb, "SNAT for ", named(dip, i)]));
+  }
+  return [
+    rows.length > 0 && planSection(action === "change" ? `VIP ${name ?? vip}` : "VIP", rows),
+    endpoints.filter((endpoint) => endpoint.action !== "none" || endpoint.buckets_moved).map(endpointPlan),
+  ];
+}
+
+/** @param {Shapes["NetworkPlan"]} network */
+const networkPlan = ({ network, action, fields }) =>
+  planSection(`Network ${network}`,
+    [...(action === "change" ? [] : [/** @type {Row} */ ([action, "the network"])]), ...fields.map(fieldRow)]);
+
+/** @param {Shapes["GroupPlan"]} group */
+function groupPlan({ group, action, members, add, remove }) {
+  /** @type {Row[]} */
+  const rows = action === "change" ? [] : [[action, "the group"]];
+  /** @param {string} rule "in tcp 80 from anywhere" */
+  const ruleText = (rule) => rule.replace(/^(in|out) (any\b)?/, (_, way, all) => `${all ? "all " : ""}${way}bound ${all ? "connections" : ""}`);
+  add.forEach((rule) => rows.push(["add", ruleText(rule)]));
+  remove.forEach((rule) => rows.push(["remove", ruleText(rule)]));
+  return planSection(`Security group ${group.replace(/.*\//, "")}`, rows,
+    members > 0 && h("p.muted", {}, `This affects ${counted(members, "member")}, and their open connections.`));
+}
+
+/** A warning may be about one of a VM's addresses, so it keeps them beside the names. @param {string} text */
+const besideNames = (text) => replaceAddresses(text, (address) => (nameOf(address) ? `${nameOf(address)} (${address})` : address));
+
+/** @param {Shapes["Advice"][]} sources @param {(text: string) => string} rename */
+export function adviceView(sources, rename = besideNames) {
+  const texts = sources.flatMap(({ warnings = [], blocked_endpoints: blocked = [] }) => [...warnings, ...blocked.map(({ text }) => text)]);
+  // A change repeats the warnings of its plan, each after the name of its object.
+  const distinct = [...new Set(texts)].filter((text) => !texts.some((other) => text.endsWith(`: ${other}`)));
+  return distinct.map((text) => notice("warn", prose(rename(capital(text)))));
+}
+
+/** @param {Shapes["Advice"] & {plan?: Shapes["Plan"], schema?: Shapes["SchemaStep"]}} change */
+export function planView(change) {
+  const { vips = [], networks = [], groups = [] } = change.plan ?? {};
+  if (!vips.length && !networks.length && !groups.length) return notice("info", "Nothing would change.");
+  return h("div.plan.stack", {},
+    networks.map(networkPlan),
+    groups.map(groupPlan),
+    vips.map(vipPlan),
+    // A network's private addresses may equal the addresses of others.
+    adviceView([...networks, ...groups, ...vips, change], networks.length ? String : besideNames),
+    change.schema && notice("warn", prose(`${capital(change.schema.text)}.`)));
+}
+
+/** @param {string} group @param {(Shapes["AddressChange"] & {joins: boolean})[]} changes */
+export function membersPlan(group, changes) {
+  if (!changes.length) return notice("info", "Nothing would change.");
+  return h("div.plan.stack", {},
+    planSection(`Members of ${group}`, changes.map(({ dip, joins }, i) => [joins ? "add" : "remove", named(dip, i)])),
+    adviceView(changes));
+}
+
+/** The preview of a dialog. @param {Parameters<planView>[0]} change @param {string} [remark] */
+export const planPreview = (change, remark) => () => [remark && h("p", {}, remark), planView(change)];
