@@ -77,6 +77,7 @@ await signOn("alice", async (page) => {
   await see(page.getByRole("banner"), "bob@example.org");
 });
 
+await signOn("zoë", (page) => see(page.getByRole("banner"), "zoë@example.org"));
 await signOn("dana", (page) => see(page.getByRole("banner"), "dana@example.org"));
 
 await signOn("carol", (page) => see(page, "carol@example.org is in no group that has a role here"));

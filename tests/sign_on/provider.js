@@ -4,7 +4,7 @@ import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 import Provider from "oidc-provider";
 
-const GROUPS = { alice: ["staff", "network-admins"], bob: ["shop-developers"], carol: ["staff"] };
+const GROUPS = { alice: ["staff", "network-admins"], bob: ["shop-developers"], carol: ["staff"], zoë: ["helpdesk"] };
 GROUPS.dana = [...Array.from({ length: 199 }, () => randomUUID()), "shop-developers"]; // Entra sends up to 200, by their IDs.
 const SCOPE = "openid email groups";
 

@@ -40,7 +40,12 @@ export function followEvents(tail, filter = () => ({})) {
     closeStream();
     if (document.hidden) return;
     stream = new EventSource(urlOf("/v1/events", { ...filter(), after: page.last_seq }));
-    stream.addEventListener("error", onFailure);
+    const openedAt = Date.now();
+    // Under sign-on, the gateway ends every stream after some seconds. Only a stream that fails at once needs a pause.
+    stream.addEventListener("error", () => {
+      closeStream();
+      restartIn(Math.max(0, openedAt + RETRY_MS - Date.now()));
+    });
     stream.addEventListener("gap", onFailure);
     stream.addEventListener("heartbeat", () => {
       poll.answeredAt = Date.now();

@@ -42,7 +42,7 @@ function siteState() {
 }
 
 /** @param {NonNullable<typeof session.caller>} caller */
-function signedIn({ who, person, tenant, name, role }) {
+function signedIn({ who, person_name: person, tenant, name, role }) {
   return h("div.who", { title: person ? `${person} as ${who}` : who },
     h("span", {}, person ?? tenant ?? name), h("small", {}, capital(role), person && tenant && ` ${tenant}`));
 }

@@ -19,7 +19,10 @@ import { SchemaForm } from "./editing/schema-form.js";
 
 /** @type {[string, string]} */
 const PARENT = ["Tokens", href(["tokens"])];
-const LIFE = "A token that you create here ends with your session, also when you sign out.";
+
+const lifeText = () =>
+  `A token that you create here ends ${session.caller?.sign_on ? "within two hours" : "with your session, also when you sign out"}. ` +
+  "An operator can create a lasting one.";
 
 export const mayChangeTokens = () => Boolean(session.caller?.may_change);
 
@@ -73,7 +76,7 @@ export function newTokenView() {
     plan: tokenPlan("create", "a token with a new secret"),
     outcome: secretCard,
   });
-  return () => [heading("New token", { parent: PARENT, text: LIFE }), content()];
+  return () => [heading("New token", { parent: PARENT, text: lifeText() }), content()];
 }
 
 /** @param {string} id */
@@ -130,7 +133,7 @@ export function tokenList() {
       table("Tokens", items, (row) => row.id, [
         ["Name", (row) => [row.name, h("small", {}, capital(row.kind), " ", h("span.minor", {}, row.id))], "breakable"],
         ["Rights", rightsOf],
-        ["Created by", (row) => row.person ?? row.creator, "minor"],
+        ["Created by", (row) => row.person_name ?? row.creator, "minor"],
         ["Expires", (row) => h("span", { title: dateTime(row.expires) }, `in ${duration(Date.parse(row.expires) - Date.now())}`), "unbroken"],
         mayChangeTokens() && ["Action", actionsOf, "number"],
       ]),

@@ -49,7 +49,7 @@ const versionList = (versions, chosen) =>
         h("strong", {}, `Version ${item.version}`),
         (item.deleted || item.present) && h("span.chip", {}, item.deleted ? "Deleted" : "Current"),
         h("small.push", {}, ago(item.time))),
-      h("small", {}, item.author)))));
+      h("small", {}, item.author_name ?? item.author)))));
 
 /** @param {string} vip */
 export function historyTab(vip) {
