@@ -127,7 +127,7 @@ static bool fill(struct arena *a, const struct record *record, const void *from,
 {
 	unsigned hint = 0;
 	yield_point();
-	type->message_init(pb);
+	protobuf_c_message_init(type, pb);
 	for (uint32_t i = 0; i < record->n_fields; i++)
 		if (!put_field(a, &record->fields[i], from, pb, &hint))
 			return false;

@@ -6,6 +6,8 @@
 
 #include "common/base/check.h"
 #include "manager/api/table/operations.h"
+#include "manager/gateway/call.h"
+#include "manager/gateway/exchange.h"
 #include "manager/gateway/gateway.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
@@ -165,6 +167,16 @@ static int connect_to_gateway(void)
 	return fd;
 }
 
+// The site's host never acknowledges a change, so a request that waits for that gets its last look now.
+static void end_waits(void)
+{
+	for (struct exchange *x = LIST_FIRST(&gateway->pausing); x != NULL; x = LIST_NEXT(x, link)) {
+		x->paused->wait_ms = 1;
+		x->resume_ms = 0;
+	}
+	exchanges_on_tick(gateway);
+}
+
 static bool has_jobs(void)
 {
 	const struct scheduler *s = workers_scheduler(gateway->workers);
@@ -184,6 +196,7 @@ struct http_body *site_send(const char *bytes, size_t n)
 		bytes += n_sent > 0 ? n_sent : 0;
 		n -= n_sent > 0 ? (size_t)n_sent : 0;
 		uv_run(&loop, was_busy ? UV_RUN_ONCE : UV_RUN_NOWAIT);
+		end_waits();
 		const ssize_t n_received = recv(fd, block, sizeof block, MSG_DONTWAIT);
 		CHECK(n_received <= 0 || http_body_append(&answer, block, (size_t)n_received));
 		n_quiet = was_busy || has_jobs() || n_sent > 0 || n_received > 0 ? 0 : n_quiet + 1;
