@@ -88,12 +88,14 @@ class Http(GatewayTest):
             self.assertIn(hear(self.say(text)).status, (414, 431))
 
     def test_long_requests_without_fields_end_nothing(self):
-        """libmicrohttpd 1.0 crashes on these if the gateway has added a field of its own. They fill its buffer up to the last byte."""
-        for n in *range(14500, 16501, 250), *range(36000, 37000, 250), *range(73400, 73800, 8):
+        """If the gateway adds a field of its own, libmicrohttpd 1.0 crashes on a head that nearly fills half of its buffer, or all of it."""
+        witness = self.say(self.head("GET /v1/session"))
+        hear(witness)
+        for n in *range(14500, 16501, 500), *range(35000, 37001, 500), *range(72000, 74001, 250):
             for line in f"GET /{'a' * n}", f"{'A' * n} /":
-                with self.gateway.connect() as connection, contextlib.suppress(ConnectionError):
-                    self.assertIn(self.say(f"{line} HTTP/1.0\r\n\r\n", connection).recv(12)[9:], (b"", b"405", b"414", b"431", b"501"))
-        self.anonymous.get("/healthz")
+                with self.gateway.connect() as connection:  # the library closes it if no answer fits into the buffer
+                    self.assertIn(self.say(f"{line} HTTP/1.0\r\n\r\nmore", connection).recv(12)[9:], (b"", b"405", b"414", b"431", b"501"))
+        self.assertEqual(hear(self.say(self.head("GET /v1/session"), witness)).status, 200)
 
     def test_files_cookies_and_metrics_are_guarded(self):
         page = self.anonymous.get("/")
