@@ -40,7 +40,7 @@ bool memory_meter_tolerate(bool tolerates)
 
 static int64_t metered_size(void *block)
 {
-	return meter != NULL && block != NULL ? (int64_t)malloc_usable_size(block) : 0;
+	return meter != NULL && block != NULL ? (int64_t)(malloc_usable_size(block) + sizeof(size_t)) : 0;
 }
 
 static void *count_block(void *block, int64_t n_old_bytes)

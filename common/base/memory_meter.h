@@ -1,6 +1,6 @@
 // Counts the memory that one piece of work takes through memory.h, and lets its owner refuse more.
 //
-// A refused allocation fails as if the machine were out of memory. Blocks count with their usable size, and a freed one
+// A refused allocation fails as if the machine were out of memory. A block counts with malloc's header, and a freed one
 // counts against the meter of the thread that frees it. Threads: a meter serves one thread at a time.
 #pragma once
 

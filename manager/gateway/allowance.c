@@ -7,6 +7,7 @@
 
 // A tree of JSON cannot be refused while it grows, so an input counts in advance for the tree that it may become.
 enum { BYTES_PER_INPUT_BYTE = 32 };
+enum { TRIM_EVERY_BYTES = 32 << 20 };
 
 static size_t limit_of(const struct allowance *a)
 {
@@ -51,7 +52,9 @@ static bool may_take_memory(struct memory_meter *meter, size_t n_bytes)
 	const size_t n_input_bytes = n_bytes / BYTES_PER_INPUT_BYTE;
 	if (a->shortage != SHORTAGE_NONE)
 		return false;
-	if ((int64_t)n_bytes < meter->n_granted_bytes) // large blocks would not reuse what the heap has freed
+	// The heap keeps what this operation and closed connections have freed, and large blocks would not reuse it.
+	const int64_t n_granted = meter->n_granted_bytes;
+	if ((int64_t)n_bytes < n_granted || (int64_t)n_bytes / TRIM_EVERY_BYTES > n_granted / TRIM_EVERY_BYTES)
 		(void)malloc_trim(0);
 	// An operator waits only with a body that has become huge.
 	const bool takes_turns = !is_operator(a) || (a->n_body_bytes > 0 && n_bytes > BUDGET_FLOOR_BYTES);
