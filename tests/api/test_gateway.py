@@ -12,7 +12,7 @@ import ssl
 from api.case import ApiTest
 from api.client import Answer
 from api.test_site import serve_https
-from classes import long_tier
+from classes import elects, long_tier
 from harness import document, endpoint, eventually
 
 STALE = {"Cache-Control": "max-stale=60"}
@@ -207,6 +207,7 @@ class Faults(GatewayTest):
             self.assertIn("wait", hear(connection).json)
 
     @long_tier
+    @elects
     def test_a_stream_and_the_status_outlast_the_loss_of_the_quorum(self):
         viewer = self.viewer
         with self.operator.stream("/v1/events") as stream:
