@@ -25,7 +25,7 @@ const serveProtocol = provider.callback();
 
 async function logIn(request, response) {
   const accountId = new URL(request.url, issuer).searchParams.get("name");
-  if (!accountId) return response.setHeader("Content-Type", "text/html").end("<form><label>Name <input name=name></label></form>");
+  if (!accountId) return response.setHeader("Content-Type", "text/html; charset=utf-8").end("<form><label>Name <input name=name></label></form>");
   const grant = new provider.Grant({ accountId, clientId: "ananta" });
   grant.addOIDCScope(SCOPE);
   await provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
