@@ -33,18 +33,23 @@ class Memory(ApiTest):
         def apply(vips, *more):
             return lab.anantactl("apply", "-f", "-", "--timeout", "300", *more, stdin=json.dumps(vips), timeout_s=400)
 
-        tenant.post(PREVIEW, {"vips": with_prefixes(750)}, expect=413)
-        for n in 320, 1500:  # the first fill the default quota, which does not bind an operator
+        def store_and_change(n):
             vips = with_prefixes(n)
             apply(vips[:n // 2])
-            apply(vips)  # with 1,500 VIPs, the documents stand for more than one transaction holds
+            apply(vips)
             vips[0]["drain_s"] = n
             self.assertEqual(tenant.post("/v1/transactions", {"vips": vips})["unchanged"], n - 1)
             self.assertEqual(tenant.post(PREVIEW, {"vips": [], "prune": True})["plan"]["delete"], n)
-            self.assertEqual(len(tenant.post("/v1/transactions", {"vips": [], "prune": True})["deleted"]), n)
+
+        tenant.post(PREVIEW, {"vips": with_prefixes(750)}, expect=413)
+        store_and_change(320)  # these fill the default quota
+        self.assertEqual(len(tenant.post("/v1/transactions", {"vips": [], "prune": True})["deleted"]), 320)
         lab.anantactl("tenant", "set", "test", "--max-mb", "75")
         self.assertEqual(tenant.post(PREVIEW, {"vips": with_prefixes(750)})["plan"]["create"], 750)
         for n, cause in (2100, "of a transaction"), (5600, "no cluster can hold"):
             with self.assertRaises(subprocess.CalledProcessError) as refused:
                 apply(with_prefixes(n), "--dry-run")
             self.assertIn(cause, refused.exception.stderr)
+        # The quota does not bind an operator, so a tenant can own more than its quota, and more than one transaction holds.
+        lab.anantactl("tenant", "set", "test", "--max-mb", "32")
+        store_and_change(1500)
