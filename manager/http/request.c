@@ -124,7 +124,7 @@ static void read_head(struct http_connection *c, const char *method)
 	(void)MHD_get_connection_values(c->library, MHD_HEADER_KIND, count_field, &census);
 	const union MHD_ConnectionInfo *head = MHD_get_connection_info(c->library, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
 	if (head == NULL || head->header_size > HTTP_HEAD_MAX_BYTES)
-		http_connection_refuse(c, 431, "the request's header fields, with its cookies, are too long");
+		http_connection_refuse(c, 431, "with its header fields and cookies, the request is too long");
 	else if (census.has_bad_name || census.n_hosts > 1 || census.n_authorizations > 1)
 		http_connection_refuse(c, 400, "a header field is malformed or repeated");
 	else if (census.n_lengths > 1 || (coding != NULL && strcasecmp(coding, "chunked") != 0) ||
