@@ -37,6 +37,7 @@ class History:
         self.saved = set()  # those that were seen in the file of a manager that yielded
         self.destroyed = set()  # those that were on a disk that was lost, and that its manager therefore cannot save
         self.lost_managers = set()  # their addresses
+        self.half_joined = set()  # the names of machines whose `join` failed, and which therefore may never have started a mux
         self.has_expelled = False
         self.backups = []
         self.is_parted = False
@@ -141,6 +142,7 @@ class History:
     def take_blank(self, side):
         blank = self.choose([machine for machine in self.world.machines if machine.is_blank()])
         if blank:
+            self.half_joined.discard(blank.name)
             blank.power_off()
             blank.side = side
             blank.power_on()
@@ -165,7 +167,8 @@ class History:
         done = machine.ctl("server", "replace", name, "--yes", "--timeout", "3", "-o", "json", *ROLES)
         self.note_warning(done)
         if self.count("server replace", done) and (blank := self.take_blank(machine.side)):
-            self.count("join", self.world.join(blank, done.json()))
+            if not self.count("join", self.world.join(blank, done.json())):
+                self.half_joined.add(blank.name)
 
     def expel(self):
         machine = self.choose(self.managers())
@@ -310,6 +313,8 @@ class History:
         def follows_or_is_reported(machine):
             if machine.mux_vips() == vips:
                 return "mux that follows the leader"
+            if machine.name in self.half_joined and machine.mux_vips() is None:
+                return "mux that a failed join has not started"
             findings = leader.ask("status")["findings"] if self.may_be_stranded(machine) else ()
             return any(f["object"] == f"mux {machine.server_name()}" for f in findings) and "stranded mux that status reports"
 

@@ -91,6 +91,7 @@ def recover(world):
     first, second = world.begin(2)
     wait_until_well(first, 2)
     first.must_ctl("pool", "create", "before", "198.51.100.0/28")
+    eventually(lambda: second.manager()["version"] == first.manager()["version"], "the standby, for which no change waits, has the change")
     first.power_off()
 
     def check(_):
