@@ -50,6 +50,6 @@ class Memory(ApiTest):
             with self.assertRaises(subprocess.CalledProcessError) as refused:
                 apply(with_prefixes(n), "--dry-run")
             self.assertIn(cause, refused.exception.stderr)
-        # The quota does not bind an operator, so a tenant can own more than its quota, and more than one transaction holds.
-        lab.anantactl("tenant", "set", "test", "--max-mb", "32")
+        # The default quota does not bind an operator, so a tenant can own more than that, and more than one transaction holds.
+        lab.anantactl("tenant", "set", "test", "--max-mb", "none")
         store_and_change(1500)
