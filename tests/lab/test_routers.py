@@ -1,4 +1,4 @@
-"""The routers' and BIRD's configurations of docs/guides/routers.md and docs/reference/routing.md, run as they stand there: only the password is filled in."""
+"""The routers' and BIRD's configurations of docs/guides/routers.md, run as they stand there: only the password is filled in."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from harness import Labs, document, endpoint, eventually
 
 import topology  # of deploy/lab, which harness has made known
 
-GUIDE, REFERENCE = "docs/guides/routers.md", "docs/reference/routing.md"
+GUIDE = "docs/guides/routers.md"
 
 
 class Routers(unittest.TestCase):
@@ -59,7 +59,7 @@ class Routers(unittest.TestCase):
     def test_bird_on_the_router_and_on_a_mux(self):
         self.start_bird("router1", blocks(GUIDE, "Configure the router", "bird")[0])
         self.assert_serves()
-        self.start_bird("mux1", blocks(REFERENCE, "Write it yourself", "bird")[0])
+        self.start_bird("mux1", blocks(GUIDE, "Write BIRD's file yourself", "bird")[0])
         self.assert_serves()
 
     @lengthy

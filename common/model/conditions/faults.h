@@ -169,8 +169,8 @@
 	TROUBLE(FOREIGN_MEMBER, "foreign-member", WARN, ADDRESSES, \
 	  "find the machine with that MAC. If it belongs to another site, give the sites different `networks.prefixes`", \
 	  "mux, host", \
-	  "in the last minute it has dropped frames of a machine that [poses as a member](networks.md#the-border-on-a-" \
-	  "segment)") \
+	  "in the last minute it has dropped frames of a machine that [poses as a member](../guides/networks.md#the-" \
+	  "border-on-a-segment)") \
 	FINDING(NEXT_HOP_DOWN, "next-hop-down", WARN, VIPS, \
 	  "start the VM that has this address, or change the route with `anantactl network apply`") \
 	FINDING(RESOLVER_DOWN, "resolver-down", WARN, OTHERS, \

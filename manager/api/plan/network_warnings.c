@@ -85,7 +85,7 @@ static bool is_on_segment(const struct cluster_settings *s)
 
 static const char open_border[] =
 	"networks.prefixes: any machine of the segment can pose as a member, because the servers cannot recognise "
-	"each other's frames. /usr/share/doc/anantactl/reference/networks.md lists the causes";
+	"each other's frames. /usr/share/doc/anantactl/guides/networks.md lists the causes";
 
 void network_warn_of_segment(struct client *c, const struct cluster_settings *old,
                              const struct cluster_settings *settings, json_t *warnings)

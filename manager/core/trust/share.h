@@ -1,4 +1,4 @@
-// What one client gets of the managers (docs/reference/shares.md): whose share a certificate uses, how large that is, and what a document counts.
+// What one client gets of the managers (docs/guides/tenants.md): whose share a certificate uses, how large that is, and what a document counts.
 //
 // A rate is a GCRA (ITU-T I.371) in microseconds: each request moves a theoretical arrival time (TAT) on by its cost, and the next one waits
 // while the TAT is SHARE_BURST_US or more ahead. The cost is charged afterwards, so no request is too large to ever run.
