@@ -63,6 +63,18 @@ class Page:
     def spans(self):
         return self.find(r"`([^`]+)`")
 
+    def paragraphs(self) -> list[tuple[int, str]]:
+        """(first line number, words) of each paragraph, list item and table row, without names in backticks and the targets of links."""
+        found: list[tuple[int, str]] = []
+        continues = False
+        for number, line in self.prose:
+            if continues and line.strip() and not re.match(r" *(\||- |\d+\. )", line):
+                found[-1] = (found[-1][0], f"{found[-1][1]} {line.strip()}")
+            elif line.strip():
+                found.append((number, line))
+            continues = bool(line.strip())
+        return [(number, re.sub(r"`[^`]+`|\[|\]\([^)]*\)|\*", "", text)) for number, text in found]
+
     def links(self):
         """(line number, path from the repository's root, anchor) of each link that stays in the repository."""
         for number, link in self.find(r"\]\((?!https?://)([^)\s]+)\)"):

@@ -1,10 +1,11 @@
 """The rules for the manual. Each yields its findings as "FILE:LINE: text"."""
 
 import re
+from collections.abc import Iterator
 
 import printed
 from names import Names, other_names
-from repository import CONFIGURATION, PRINTED_BY_PROGRAMS
+from repository import CONFIGURATION, PRINTED_BY_PROGRAMS, Repository
 
 NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md")  # and benchmarks, which other pages for operators do not
 INSTALLED = ("docs/", "deploy/")  # the packages have no other folder that a page could link to
@@ -12,6 +13,9 @@ CONFIGURATION_READERS = ("/io/config.c", "/io/node_config.c", "/bgp/bgp_config.c
 COLUMNS = 160
 README_WORDS = 600
 PAGE_WORDS = 3000  # of each other page for operators that a person wrote
+DIP = re.compile(r"\bDIPs?\b(?!-)")  # DIP-PORT is a column
+DIP_AS_BACKEND = re.compile(r"(?i)\b((un)?(healthy|drained)|eligible|endpoint's|drain(s|ing)? (a|the|its)) DIPs?\b"
+                            r"|\bDIPs? (of (an|the|its) endpoint|(is|are) (not )?((un)?(healthy|drained)|eligible))\b")
 
 
 def links(repository):
@@ -69,6 +73,24 @@ def line_lengths(repository):
                     yield f"{page.path}:{number}: {len(line)} characters, at most {COLUMNS} are allowed outside tables"
 
 
+def one_word_each(repository: Repository) -> Iterator[str]:
+    """The guides say site, backend and floating IP. The reference also has the words of released commands and fields."""
+    for page in repository.pages.values():
+        if not (page.is_guide or page.path == "README.md"):
+            continue
+        for number, text in page.paragraphs():
+            is_about_kubernetes = "kubernetes" in page.path or "Kubernetes" in text
+            if re.search(r"(?i)\bclusters?\b", text) and not is_about_kubernetes:
+                yield f'{page.path}:{number}: write "site", or say that the cluster is one of Kubernetes'
+            if re.search(r"(?i)\bwhole VIPs?\b", text):
+                yield f'{page.path}:{number}: write "floating IP", not "whole VIP"'
+            if phrase := DIP_AS_BACKEND.search(text):
+                yield f'{page.path}:{number}: "{phrase[0]}" means a backend, so write "backend"'
+        with_dips = [(number, text) for number, text in page.paragraphs() if DIP.search(text)]
+        if with_dips and "address" not in with_dips[0][1]:
+            yield f'{page.path}:{with_dips[0][0]}: write "backend", or say at the first use that a DIP is an address'
+
+
 def budgets(repository):
     for page in repository.written_pages():
         budget = README_WORDS if page.path == "README.md" else PAGE_WORDS
@@ -94,4 +116,5 @@ def configuration_fields(repository):
 
 
 def findings(repository):
-    return [finding for rule in (links, paths_of_pages, names, line_lengths, budgets, printed_pages, configuration_fields) for finding in rule(repository)]
+    rules = (links, paths_of_pages, names, line_lengths, one_word_each, budgets, printed_pages, configuration_fields)
+    return [finding for rule in rules for finding in rule(repository)]

@@ -72,6 +72,19 @@ class Rules(unittest.TestCase):
     def test_long_lines_are_for_tables_only(self):
         self.assert_finds(f"{rules.COLUMNS + 1} characters", "| " + "x" * 2 * rules.COLUMNS + " |\n" + "x" * (rules.COLUMNS + 1))
 
+    def test_a_guide_says_site_backend_and_floating_ip(self) -> None:
+        self.assert_finds(f'{GUIDE}:7: write "site"', "\nEach cluster has a seed.")
+        self.assert_finds('write "site"', "\n- Kubernetes has nodes.\n- Each cluster has a seed.")
+        self.assert_finds('write "floating IP"', "\nIt leaves with a [whole\nVIP](#snat).")
+        self.assert_finds('"drained DIP" means a backend', "\nA DIP is an address.\n\nA **drained** DIP gets no clients.")
+        self.assert_finds("say at the first use that a DIP is an address", "\nList the DIPs.\n\nA DIP is an address.")
+
+    def test_other_words_stay_where_they_are_meant(self) -> None:
+        for path, text in [(GUIDE, "\nA Kubernetes\ncluster has nodes."), (GUIDE, "\n```\nthe cluster's whole VIP\n```"),
+                           (GUIDE, "\nA VM's own address is its DIP.\n\nRoute the DIP."), (GUIDE, "\nRead the column `DIP`."),
+                           ("docs/internals/agent.md", "\nA whole VIP of the cluster has a healthy DIP.")]:
+            self.assertEqual(list(rules.one_word_each(Repository({path: text}))), [])
+
     def test_pages_keep_their_budgets(self):
         self.assert_finds(f"the budget is {rules.README_WORDS}", "word\n" * rules.README_WORDS, "README.md")
         self.assert_finds(f"the budget is {rules.PAGE_WORDS}", "word\n" * rules.PAGE_WORDS)
