@@ -15,13 +15,13 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "re
 STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "growth", "growth-ip6", "growth-networks", "lab-lengthy", "lab-ci",
-          "released", "behaviour", "reasons", "doors", "histories", "repeats", "kubernetes", "console-lint", "console-lab"]
+          "released", "behaviour", "reasons", "doors", "histories", "repeats", "kubernetes", "console-lint", "console-lab", "manual"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
         "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks",
         "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
-        "packages", "portable", "api-debian13", "distributions", "architectures", "defects"]
+        "packages", "portable", "manual-browser", "api-debian13", "distributions", "architectures", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -37,7 +37,7 @@ GROUPS = {
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
 NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}
-NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on"}
+NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on", "manual-browser"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
 TAKING_TURNS = {"lab-lengthy", "lab-ci"}  # in CI (turns.py)
 FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # together about as long as the sharp tests, whose idle processors they use
@@ -50,6 +50,8 @@ COMMANDS = {
     "house": ("tests/measure-house --check", CALCULATES, []),
     "docs": ("tests/docs/check", CALCULATES, []),
     "docs-rules": ("tests/docs/test_rules.py", CALCULATES, []),
+    "manual": ("tests/docs/test_site.py Site Markdown", CALCULATES, []),
+    "manual-browser": ("tests/docs/test_site.py Browser", CALCULATES, []),
     "report": ("tests/bench/reporting/test_report.py", CALCULATES, []),
     "mutate": ("tests/mutate/run --check", CALCULATES, []),
     "monitoring": ("tests/monitoring/check", CALCULATES, []),
