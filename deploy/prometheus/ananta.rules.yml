@@ -18,8 +18,8 @@ groups:
         annotations:
           summary: The Ananta cluster reports no metrics
           description: >-
-            Prometheus has had no metrics for a minute. Check the service that runs `anantactl metrics`, and ask the cluster itself:
-            `anantactl status`.
+            Prometheus has had no metrics for a minute. Check the gateways and Prometheus's token, or the service that runs `anantactl metrics`.
+            Then ask the cluster itself: `anantactl status`.
 
       - alert: AnantaMetricsOld
         expr: time() - node_textfile_mtime_seconds{file=~".*ananta.prom"} > 60

@@ -26,10 +26,13 @@ def read(page: str) -> str:
     return pathlib.Path(REPOSITORY, page).read_text(encoding="utf-8")
 
 
+def section(page: str, heading: str) -> str:
+    return read(page).split(f"\n## {heading}\n")[1].split("\n## ")[0]
+
+
 def blocks(page: str, heading: str, language: str) -> list[str]:
     """The blocks in that language, of the section with that heading."""
-    section = read(page).split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    found = [textwrap.dedent(code) for kind, code in BLOCK.findall(section) if kind == language]
+    found = [textwrap.dedent(code) for kind, code in BLOCK.findall(section(page, heading)) if kind == language]
     assert found, f"{page} has no {language} block under {heading}"
     return found
 

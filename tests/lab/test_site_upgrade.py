@@ -13,7 +13,7 @@ from machine import BUILD, package_of
 from test_lost_servers import follow, run_printed_join
 from test_stolen_keys import Expelling
 
-PAGE, HEADING = "docs/guides/upgrading.md", "Upgrade a site of servers"
+PAGE, HEADING = "docs/guides/reboots.md", "Upgrade the servers"
 
 
 @long_tier
@@ -32,7 +32,7 @@ class SiteUpgrade(Expelling):
         os.mkdir(server.path("/root/packages"))
         for name in PACKAGES:
             shutil.copy(package_of(BUILD, name), server.path("/root/packages"))
-        server.run("sh", "-ec", "cd /root/packages\n" + blocks(PAGE, HEADING, "sh")[0], timeout_s=300)
+        server.run("sh", "-ec", "cd /root/packages\n" + blocks(PAGE, HEADING, "sh")[1], timeout_s=300)
         self.assertEqual(server.ask("upgrade")["result"], "unchanged")
 
     def upgrade_site(self, n):
@@ -45,7 +45,7 @@ class SiteUpgrade(Expelling):
             held.assert_whole(f"{server.name} is upgraded")
         self.wait_until_well(servers[0], n)
         self.assertNotIn(" of 0.3.0", servers[0].anantactl("status").stdout)
-        follow(servers[-1], HEADING, 1, PAGE)
+        follow(servers[-1], HEADING, 2, PAGE)
         run_printed_join(servers[-1], servers[0].anantactl("token", "create", "--roles", "gateway"))
         held.assert_whole("the cluster is finalized")
         return servers

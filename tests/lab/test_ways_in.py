@@ -1,6 +1,6 @@
 """The commands of the pages that the three ways in list, taken from the pages and compared with the output that those show.
 
-Other tests run the tutorial, the Kubernetes guide, the routers' configurations, and the pages on relays, lost servers and the upgrade of servers.
+Other tests run the tutorial, the Kubernetes guide, the routers' configurations, and the pages on relays and keepalived.
 """
 
 import codecs
@@ -14,13 +14,15 @@ import unittest
 
 from bare_machines import POOL, Segment
 from classes import long_tier
-from guide import Command, Reader, blocks, commands_of, on_terminal, read
+from guide import Command, Reader, blocks, commands_of, on_terminal, read, section
 from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 from machine import BUILD, ENVIRONMENT, PORTABLE, System, package_of
+from test_lost_servers import manager_exit_code
 from test_routed_links import Site as RoutedSite
 
 VIP = "203.0.113.10"
-FOR_SERVERS = "server2|anantactl status|systemctl"  # the commands of the page on maintenance that need a site of servers
+WEB = "http://192.0.2.240/"  # the VIP of the way for a few servers
+EXPORTER = "docs/reference/exporter.md"
 
 
 def in_home(machine, script):
@@ -38,38 +40,180 @@ def copy_packages(machine, *names):
         shutil.copy(package_of(BUILD, name), machine.path("/root"))
 
 
+def guides_of(way):
+    """The names of the guides that a way lists, in their order."""
+    return re.findall(r"\(\.\./guides/([\w-]+)\.md", section(f"docs/start/{way}.md", "The pages, in order"))
+
+
 class Coverage(unittest.TestCase):
     def test_a_test_runs_each_page_with_commands_that_a_way_lists(self):
         tests = "".join(file.read_text(encoding="utf-8") for file in pathlib.Path(REPOSITORY, "tests").glob("*/test_*.py"))
         followed = set(re.findall(r'self\.page\("([\w-]+)"', tests)) | set(re.findall(r'"docs/guides/([\w-]+)\.md"', tests))
         for way in ("few-servers", "kubernetes", "cloud"):
-            pages = read(f"docs/start/{way}.md").split("\n## The pages, in order\n")[1].split("\n## ")[0]
-            listed = {name for name in re.findall(r"\(\.\./guides/([\w-]+)\.md", pages) if any(commands_of(read(f"docs/guides/{name}.md")))}
+            listed = {name for name in guides_of(way) if any(commands_of(read(f"docs/guides/{name}.md")))}
             self.assertTrue(listed, way)
             self.assertEqual(listed - followed, set(), way)
 
+    def test_the_way_for_a_few_servers_has_six_pages_and_no_vm(self):
+        pages = ["docs/start/few-servers.md", *(f"docs/guides/{name}.md" for name in guides_of("few-servers"))]
+        self.assertLessEqual(len(pages), 6)
+        for page in pages:
+            self.assertEqual(re.findall(r"\bVMs?\b|\bvm\d|\b10\.\d+\.\d+\.\d+", read(page)), [], page)
 
-@long_tier
-class FewServers(unittest.TestCase):
+
+class OnServers(unittest.TestCase):
+    """Three bare machines with nginx, and a client."""
+
     def setUp(self):
         self.segment = self.enterContext(Segment())
         self.machines = {node.name: node for node in (self.segment.client, *(self.segment.add_server(installs=False) for _ in range(3)))}
         self.first, self.second, self.third = self.segment.servers
 
-    def page(self, name):
-        return Reader(f"docs/guides/{name}.md", lambda machine, script: in_home(self.machines[machine], script), "server1")
+    def shell(self, machine, script):
+        return in_home(self.machines[machine], script)
 
-    def test_the_pages_lead_from_bare_machines_to_a_site_with_metrics_and_backups(self):
-        with self.page("installing") as installing:
-            self.install(installing)
-            for follow in (self.segment_vips, self.servers, self.maintenance, self.monitoring, self.backups, self.hardening):
-                with self.subTest(follow.__name__):
-                    follow()
-            self.assertIn("kind: Secret", self.first.anantactl("kubernetes", "add", "prod").stdout, "the Kubernetes guide works with the pool of init")
-            installing.run("context import", replace={"ssh root@server1 ": ""})
-            self.assertIn("operator/alice", self.first.anantactl("context", "show").stdout)
-            installing.run("anantactl reset", "server3", replace={"reset": "reset --yes"})
+    def page(self, name):
+        return Reader(f"docs/guides/{name}.md", self.shell, "server1")
+
+    def wait_until_served_by(self, *servers):
+        def answers():
+            return set(self.segment.remote.run("curl", "-fsS", "-m", "1", "--fail-early", "-H", "Connection: close", WEB + "[1-80]").stdout.split())
+
+        names = {server.name for server in servers}
+        eventually(lambda: answers() == names, f"new connections reach {sorted(names)}")
+
+    def wait_until_well(self):
+        eventually(lambda: self.first.anantactl("status", check=False).returncode == 0, "the site is well")
+
+
+@long_tier
+class FewServers(OnServers):
+    """Runs every command of the way, on one site. The test itself does only what the prose asks for, such as copying a file or cutting the power."""
+
+    def test_the_way_leads_from_bare_machines_through_the_life_of_a_site(self):
+        readers = ((self.page("installing"), self.install), (self.page("publishing"), self.publish), (self.page("monitoring"), self.monitor),
+                   (self.page("lost-servers"), self.lose_servers), (self.page("reboots"), self.reboot_upgrade_and_remove))
+        self.assertEqual([page.page for page, _ in readers], [f"docs/guides/{name}.md" for name in guides_of("few-servers")])
+        self.assertEqual(list(commands_of(read("docs/start/few-servers.md"))), [])
+        for page, follow in readers:
+            with page:
+                follow(page)
+
+    def install_package(self, server):
+        copy_packages(server, PORTABLE)
+        self.page("installing").run("apt install", server.name)
+
+    def reinstall(self, server):
+        """Boots a new machine with the name and the addresses of one that is off."""
+        shutil.rmtree(f"{server.directory}/disk")
+        self.segment.set_up(server, installs=False)
+        self.install_package(server)
+
+    def join(self, server, invitation):
+        server.run(*re.search(r"anantactl join \S+ --token \S+", invitation)[0].split())
+
+    def install(self, page):
+        page.take("apt install")
+        for server in self.segment.servers:
+            self.install_package(server)
+        page.run("anantactl init", n_lines=-1)  # without a terminal as its input, it does not ask
+        invitation = page.run("token create")
+        for server in (self.second, self.third):
+            self.join(server, invitation)
+
+    def publish(self, page):
+        page.run_until("systemctl stop")
+        self.wait_until_served_by(self.first, self.second)
+        page.run_until("systemctl start")
+        self.wait_until_served_by(self.first)
+        page.run("add-backend")
+        self.wait_until_served_by(*self.segment.servers)
+        version = self.first.ask("vip", "history", "web")[0]["version"]
+        before = self.first.ask("vip", "show", "web")["endpoints"]
+        page.run_until("vip rollback")
+        self.assertNotEqual(self.first.ask("vip", "show", "web")["endpoints"], before)
+        page.run("vip rollback", replace={"21": str(version)})
+        self.assertEqual(self.first.ask("vip", "show", "web")["endpoints"], before)
+
+    def monitor(self, page):
+        """The machines have no Prometheus, so curl scrapes the targets of the page's job with the files that the job names."""
+        page.finish()
+        [job] = blocks(page.page, "Connect Prometheus", "yaml")
+        rules, ca, token = (f"/root/prometheus/{name}" for name in re.findall(r"_files?: \[?([\w.]+)", job))
+        self.first.run("grep", "-q", "alert:", rules)
+        header = "Authorization: Bearer " + self.first.run("cat", token).stdout.strip()
+        for target in json.loads(re.search(r"targets: (.*)", job)[1]):
+            self.assertIn("\nananta_up 1\n", self.first.run("curl", "-fsS", "--cacert", ca, "-H", header, f"https://{target}/metrics").stdout)
+
+    def lose_servers(self, page):
+        elsewhere = self.enterContext(tempfile.TemporaryDirectory()) + "/safe"
+        page.run("mkdir")
+        shutil.copytree(self.first.path("/root/safe"), elsewhere)
+        page.run("ananta-backup.timer")
+        self.assertEqual(self.first.systemctl("is-active", "ananta-backup.timer").stdout, "active\n")
+        self.assertRegex(self.first.run("find", "/var/backups", "-name", "*.ananta", "-size", "+1").stdout, r"^/var/backups/ananta-\w{3}\.ananta$")
+
+        self.first.power_off()
+        eventually(lambda: "server replace server1" in self.second.anantactl("status", check=False).stdout, "the others miss the server")
+        invitation = page.run("server replace")
+        self.reinstall(self.first)
+        self.join(self.first, invitation)
+        self.wait_until_served_by(*self.segment.servers)
+        self.wait_until_well()
+
+        for server in (self.first, self.third):
+            server.power_off()
+        page.run("cluster recover", "server2")
+        for server in (self.first, self.third):
+            server.power_on()
+            eventually(lambda server=server: manager_exit_code(server) == "3", "the old manager exits")
+        page.run("rejoin", "server1", "server3", replace={"anantactl": "cd /; anantactl"})  # elsewhere it trips over cp --parents of coreutils 9.1
+        self.wait_until_well()
+
+        for server in self.segment.servers:
+            server.power_off()
+            self.reinstall(server)
+        shutil.copytree(elsewhere, self.first.path("/root/safe"))
+        page.run("--restore")
+        self.wait_until_served_by(self.first)
+        self.join(self.second, page.run("server replace"))
+        self.join(self.third, self.first.anantactl("server", "replace", "server3").stdout)
+        self.wait_until_served_by(*self.segment.servers)
+        self.wait_until_well()
+
+    def reboot_upgrade_and_remove(self, page):
+        """The package of the upgrade is the installed one. test_site_upgrade runs the same commands on an earlier release."""
+        page.run("mux drain")
+        self.second.power_off()
+        self.second.power_on()
+        self.wait_until_served_by(self.first, self.third)
+        page.run("anantactl upgrade", *(server.name for server in self.segment.servers))
+        self.wait_until_served_by(*self.segment.servers)
+        page.run("anantactl reset", replace={"reset": "reset --yes"})
         self.assertEqual([row["name"] for row in self.first.ask("host", "list")], ["server1", "server2"])
+        self.wait_until_served_by(self.first, self.second)
+        self.wait_until_well()
+
+
+@long_tier
+class BeyondTheWay(OnServers):
+    """The other pages whose examples run on servers."""
+
+    def test_changes_segment_vips_and_the_rarer_tasks(self):
+        for server in self.segment.servers:
+            server.install()
+        self.first.anantactl("init", "--pool", POOL)
+        for server in (self.second, self.third):
+            server.join(self.first)
+        self.assertIn("kind: Secret", self.first.anantactl("kubernetes", "add", "prod").stdout, "the Kubernetes guide works with the pool of init")
+        publishing = self.page("publishing")
+        publishing.commands = [command for command in publishing.commands if "web.yaml" in command.script and "vip plan" not in command.script]
+        publishing.run("cat >")
+        publishing.run("vip apply", n_lines=0)
+        self.wait_until_served_by(*self.segment.servers)
+        for follow in (self.changes, self.segment_vips, self.exporter, self.hardening, self.contexts, self.servers):
+            with self.subTest(follow.__name__):
+                follow()
 
     def test_other_software_and_interfaces(self):
         for server in self.segment.servers:
@@ -91,41 +235,26 @@ class FewServers(unittest.TestCase):
             self.segment.remote.run("curl", "-m", "2.5", "http://192.0.2.240/", check=False)
             page.run("vmbr0", "server2")
 
-    def install(self, page):
-        install, *overview = page.take("apt install").script.splitlines()
-        for server in self.segment.servers:
-            copy_packages(server, PORTABLE)
-            server.run("sh", "-ec", f"cd /root; {install}")
-        later = [command.script for command in page.commands] + ["anantactl join 192.0.2.11:7400 --token TOKEN"]
-        self.assertEqual([line for line in overview if line.partition("#")[0].strip() not in later], [], "the overview has the commands of the sections")
-        page.run("anantactl init", n_lines=-1)  # without a terminal as its input, it does not ask
-        join = re.search(r"anantactl join \S+ --token \S+", page.run("token create"))[0]
-        for server in (self.second, self.third):
-            server.run(*join.split())
-        page.run("vip create")
-        self.assertRegex(self.segment.remote.run("curl", "-fsS", "-m", "10", "http://192.0.2.240/").stdout, r"^server\d$")
+    def changes(self):
+        set_editor(self.first, "s/3600/7200/")
+        self.page("changes").finish()
+
+    def contexts(self):
+        """Cloud runs the rest of the page."""
+        page = self.page("security")
+        page.commands = [command for command in page.commands if "context import" in command.script]
+        page.run("context import", replace={"ssh root@server1 ": ""})
+        self.assertIn("operator/alice", self.first.anantactl("context", "show").stdout)
 
     def servers(self):
-        for server in self.segment.servers:
-            server.run("sh", "-ec", "sed -i 's/listen 8080/listen 9443; &/' /etc/nginx/nginx.conf; systemctl restart nginx")
-        self.page("servers").finish()
-
-    def maintenance(self):
-        """Cloud runs the rest of the page."""
-        page = self.page("maintenance")
-        page.commands = [command for command in page.commands if re.search(FOR_SERVERS, command.script)]
-        page.run("host drain")
-        self.second.power_off()
-        self.second.power_on()
-        page.run("systemctl disable", "server2")
+        with self.page("servers") as page:
+            page.take("reset")  # test_lost_servers runs it on a clone
+            page.run("systemctl disable", "server2")
         self.assertEqual(self.second.systemctl("is-active", "ananta-mux", "ananta-agent", check=False).stdout.split(), ["inactive"] * 2)
-        self.second.systemctl("enable", "--now", "ananta-mux", "ananta-agent")
 
     def segment_vips(self):
-        self.first.anantactl("vip", "delete", "web")
         self.segment.router.ip("address add 192.0.2.245/24 dev eth0")
         with self.page("segment") as page:
-            page.run("vip create web")
             holder = self.first.ask("vip", "show", "web")["status"]["held_by"][0]
             page.run("ip neighbour", n_lines=0)
             self.assertEqual(self.segment.holder_of("192.0.2.240").name, holder)
@@ -134,26 +263,18 @@ class FewServers(unittest.TestCase):
             self.assertNotEqual(self.segment.holder_of("192.0.2.240").name, holder)
             page.run("mux undrain", replace={"server1": holder})
 
-    def monitoring(self):
+    def exporter(self):
         """The rest of the page needs BGP and VMs."""
         set_editor(self.first, r"s/10\.0\.0\./192.0.2./g")
-        page = self.page("monitoring")
+        page = Reader(EXPORTER, self.shell, "server1")
         page.take("anantactl metrics")
         page.take("pki issue")  # ByHand runs it
         page.run("curl", replace={"10.0.0.11": "192.0.2.11"})
 
-    def backups(self):
-        """The rest of the page is for managers that were installed by hand."""
-        page = self.page("cluster-members")
-        page.take("cluster status")
-        page.run("ananta-backup.timer")
-        self.assertEqual(self.first.systemctl("is-active", "ananta-backup.timer").stdout, "active\n")
-        self.assertRegex(self.first.run("find", "/var/backups", "-name", "*.ananta", "-size", "+1").stdout, r"^/var/backups/ananta-\w{3}\.ananta$")
-
     def hardening(self):
         set_editor(self.first, "s,/var/log/ananta/audit.jsonl,/srv/audit/record,")
         self.page("hardening").finish()
-        eventually(lambda: self.first.anantactl("status", check=False).returncode == 0, "the site is whole again")
+        self.wait_until_well()
 
 
 @long_tier
@@ -178,8 +299,11 @@ class ByHand(unittest.TestCase):
         machine.boot("--name", node, directory, f"{self.lab.prefix}-{node}")
         return machine
 
+    def shell(self, machine, script):
+        return in_home(self.machines[machine], self.exports + script)
+
     def page(self, name, machine="router1"):
-        return Reader(f"docs/guides/{name}.md", lambda machine, script: in_home(self.machines[machine], self.exports + script), machine)
+        return Reader(f"docs/guides/{name}.md", self.shell, machine)
 
     def test_the_pages_lead_from_packages_to_a_vip_with_bgp(self):
         with self.page("installing-by-hand") as page:
@@ -229,9 +353,9 @@ class ByHand(unittest.TestCase):
 
     def export_metrics(self):
         """Cloud runs the rest of the page."""
-        page = self.page("monitoring")
+        page = Reader(EXPORTER, self.shell, "router1")
         page.take("anantactl metrics")
-        page.take("context create")  # FewServers runs it
+        page.take("context create")  # BeyondTheWay runs it
         page.run("pki issue")
         shutil.copytree(self.workstation.path("/root/authority/viewer-prometheus"), self.machines["mgr1"].path("/etc/ananta/viewer"))
         page.run("ananta-metrics.service", "mgr1")
@@ -254,7 +378,7 @@ class ByHand(unittest.TestCase):
         members = (1, 2, 4)
         self.machines["mgr3"].systemctl("stop", "ananta-manager")
         with self.page("cluster-members") as page:
-            page.take("ananta-backup.timer")  # FewServers runs it
+            page.commands = [command for command in page.commands if not re.search("rejoin|cluster (keep|inspect)", command.script)]  # see test_lost_servers
             page.run_until("cluster add")
             self.workstation.run("anantactl", "pki", "issue", "manager/4", "--authority", "/root/authority")
             shutil.copytree(self.workstation.path("/root/authority/manager-4"), self.machines["mgr4"].path("/etc/ananta/tls"))
@@ -314,8 +438,6 @@ class Upgrading(InLab):
         self.start(Labs.make("c", muxes=1, hosts=1, vms=1).up("--defaults", "0.1.0"))
         self.lab.apply(document(VIP, endpoint(["vm1-1"])))
         with self.page("upgrading") as page:
-            page.take("anantactl upgrade")
-            page.take("cluster finalize")
             # The page's reader declines the first change. This cluster could also go back to more releases than the page's.
             for command, option, n_lines in ((page.take("vip create"), " --dry-run", 1), (page.take("cluster finalize"), "", 2)):
                 shown = "\n".join(command.shown.splitlines()[:n_lines]).replace("rollback to ", "rollback to ...")
@@ -380,32 +502,12 @@ class Cloud(InLab):
         (self.home / target).parent.mkdir(exist_ok=True)
         (self.home / target).write_text(text, encoding="utf-8")
 
-    def test_publishing(self):
-        with self.page("publishing") as page:
-            page.run_until("vip plan")
-            first = str(self.lab.ask("vip", "history", VIP)[0]["version"])
-            self.derive("shop.yaml", "shop.yaml", ("10.1.1.11", "10.1.3.11"))
-            page.run("vip plan", n_lines=1)
-            self.lab.anantactl("vip", "apply", "-f", self.home / "shop.yaml")
-            page.run("vip rollback", replace={"25": first})
-            page.run("--if-version", replace={"25": first})
-            page.run("editor", replace={"editor": "sed -i s/3600/7200/"})
-
     def test_probes(self):
-        with self.page("probes") as page:
-            page.run_until("vip show")
-            self.lab.wait_announced(VIP)
-            self.lab.kill("vm2-1", "TERM")
-            page.run("vip show")
-            eventually(lambda: list(self.lab.http(VIP, 20)["answers"]) == ["vm1-1"] and not self.lab.http(VIP, 20)["errors"], "the muxes avoid the VM")
-            page.run("curl")
-            self.lab.start("vm2-1")
-            eventually(lambda: "dip-healthy" in self.lab.anantactl("events", "--vip", VIP).stdout, "the VM is back")
+        self.page("probes").finish()
 
     def test_maintenance(self):
         self.publish("vm1-1", "vm2-1")
         with self.page("maintenance") as page:
-            page.commands = [command for command in page.commands if not re.search(FOR_SERVERS, command.script)]  # FewServers runs those
             page.run("dip drain 10.1.1.11", n_lines=2)  # there are no connections to wait for
             page.run_until("dip drain 10.1.2.11")
             self.lab.anantactl("dip", "drain", dip("vm1-1"))
@@ -462,12 +564,12 @@ class Cloud(InLab):
         self.page("tenants").finish()
         self.page("audit").run_until("editor")  # ByHand runs the rest
 
-    def test_routers_and_monitoring(self):
+    def test_routers_and_metrics(self):
         self.publish("vm1-1", "vm2-1")
         self.page("routers").finish()
-        page = self.page("monitoring")
+        page = Reader(EXPORTER, self.shell, "mgr1")
         page.run("anantactl metrics")
-        page.commands = [command for command in page.commands if command.script.startswith("anantactl")]  # FewServers sets up the exporter
+        page.commands = [command for command in page.commands if command.script.startswith("anantactl")]  # BeyondTheWay sets up the exporter
         self.publish("vm1-1", vip="203.0.113.30", dips=[{"dip": dip("vm1-1"), "port": 8080}, {"dip": dip("vm2-1"), "port": 81}])
         self.lab.http("203.0.113.30", 60)
         page.finish()
@@ -478,7 +580,7 @@ class Cloud(InLab):
             page.run_until("pki delegate")
             shutil.rmtree(self.home / "authority")  # the cluster trusts the lab's CA
             (self.home / "authority").symlink_to(f"{self.lab.directory}/authority")
-            page.run_until("token create")
+            page.take("context import")  # BeyondTheWay runs it
             for manager in ("mgr1", "mgr2", "mgr3"):
                 self.lab.configure(manager, "manager", issuer={"dir": f"{self.lab.directory}/authority/issuer"})
                 eventually(self.lab.is_well, f"{manager} is back")

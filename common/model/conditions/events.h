@@ -78,7 +78,7 @@
 #define LEADER_EVENTS(X) \
 	X(LEADER_ELECTED, "leader-elected", "\"manager 2\"", "the term and the version") \
 	X(HISTORY_YIELDED, "history-yielded", "\"manager 1\"", \
-	  "it has [given up another history](../guides/lost-servers.md#two-histories-of-one-site) of the site: its " \
+	  "it has [given up another history](../guides/cluster-members.md#two-histories-of-one-site) of the site: its " \
 	  "address, and the file with its changes") \
 	X(MUX_DOWN, "mux-down", "mux", "its connection ended, or it did not reach a new leader within 3 s") \
 	X(MUX_UP, "mux-up", "mux", "it has reconnected: its address, program and version") \
@@ -87,7 +87,8 @@
 	X(MUX_OVERLOADED, "mux-overloaded", "mux", "its load, its capacity and the top talker") \
 	X(MUX_OVERLOAD_OVER, "mux-overload-over", "mux", "how long it was overloaded") \
 	X(CLIENTS_FAILING, "clients-failing", "endpoint or VIP", \
-	  "the [likely cause](../guides/monitoring.md#failing-clients). After 32 of these events, one follows every 5 s") \
+	  "the [likely cause](../guides/troubleshooting.md#failing-clients). After 32 of these events, one follows " \
+	  "every 5 s") \
 	X(CLIENTS_FAILING_OVER, "clients-failing-over", "endpoint or VIP", \
 	  "how long it lasted. The third in a row waits for 10 quiet minutes") \
 	X(VIP_POLICED, "vip-policed", "VIP", \
