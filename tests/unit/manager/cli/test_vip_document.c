@@ -169,10 +169,11 @@ static void print_page(FILE *out)
 	            &security_group_record);
 	print_table(out, "Rules of a security group", "A rule allows the connections that match all of its fields.",
 	            &group_rule_record);
-	print_table(out, "Private networks",
-	            "`anantactl network apply -f FILE` takes these documents, and [Private networks](../guides/networks.md) "
-	            "has the rules for changing them.",
-	            &network_record);
+	print_table(
+		out, "Private networks",
+		"`anantactl network apply -f FILE` takes these documents, and [Private networks](../guides/networks.md) "
+		"has the rules for changing them.",
+		&network_record);
 	print_table(out, "Routes of a private network", "A route sends the packets for a prefix to a member.",
 	            &network_route_record);
 	print_table(out, "Settings of the cluster",
