@@ -74,6 +74,7 @@ ananta_pure_library(model SOURCES
   model/labels/labels.c
   model/pools/pool.c
   model/pools/vip_name.c
+  model/qualified_name.c
   model/trust/access.c model/trust/person.c
   model/trust/grant.c
   model/trust/quota.c

@@ -90,14 +90,18 @@ json_t *group_json_plan(const struct store *before, const struct store *after, c
 	                 list_missing(old, now), "warnings", group_json_warnings(after, now));
 }
 
+int group_json_split_name(const char *text, struct qualified_name *ret_name, struct error *err)
+{
+	if (!qualified_name_parse(text, ret_name) || ret_name->tenant[0] == '\0' || !text_is_name(ret_name->name))
+		return error_set(err, ERR_INVALID, "a group is named by its tenant and its own name, like shop/web");
+	return 0;
+}
+
 int group_json_parse_name(const char *text, struct ip_addr *ret_id, struct error *err)
 {
-	char tenant[GROUP_TEXT_BYTES];
-	char *name = text_copy(tenant, sizeof tenant, text) ? strchr(tenant, '/') : NULL;
-	if (name != NULL)
-		*name++ = '\0';
-	if (name == NULL || !text_is_name(tenant) || !text_is_name(name))
-		return error_set(err, ERR_INVALID, "a group is named by its tenant and its own name, like shop/web");
-	*ret_id = security_group_id(tenant, name);
-	return 0;
+	struct qualified_name group;
+	const int code = group_json_split_name(text, &group, err);
+	if (code == 0)
+		*ret_id = security_group_id(group.tenant, group.name);
+	return code;
 }

@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "common/model/objects/store.h"
+#include "common/model/qualified_name.h"
 
 // `path` stands in front of the field in the sentence of a failure. A member "status" is ignored.
 NODISCARD int group_json_read(json_t *root, const char *path, struct security_group **ret_group, struct error *err);
@@ -17,4 +18,5 @@ json_t *group_json_plan(const struct store *before, const struct store *after, c
                         uint32_t n_members);
 
 // TENANT/NAME. ERR_INVALID.
+NODISCARD int group_json_split_name(const char *text, struct qualified_name *ret_name, struct error *err);
 NODISCARD int group_json_parse_name(const char *text, struct ip_addr *ret_id, struct error *err);

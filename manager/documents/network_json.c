@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/fields_json.h"
+#include "common/model/qualified_name.h"
 #include "manager/documents/json_values.h"
 
 int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err)
@@ -105,16 +106,13 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 int network_json_parse_name(const char *text, const char *tenant, struct network_name *ret_name, struct error *err)
 {
 	struct network_name n = { 0 };
-	const size_t length = strcspn(text, "@/");
-	const bool has_tenant = text[length] != '\0';
-	char *first = text[length] == '/' ? n.tenant : n.name;
-	char *second = text[length] == '/' ? n.name : n.tenant;
-	const bool is_short = length < NAME_BYTES && text_format(first, NAME_BYTES, "%.*s", (int)length, text) &&
-	                      text_copy(second, NAME_BYTES, text + length + has_tenant);
-	if (!is_short || !text_is_name(n.name) || (has_tenant && !text_is_name(n.tenant)))
+	struct qualified_name typed;
+	if (!qualified_name_parse(text, &typed) || !text_is_name(typed.name))
 		return error_set(err, ERR_INVALID,
 		                 "network: must be NAME or NAME@TENANT, each of 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	if (tenant != NULL && has_tenant && strcmp(tenant, n.tenant) != 0)
+	(void)text_copy(n.name, sizeof n.name, typed.name);
+	(void)text_copy(n.tenant, sizeof n.tenant, typed.tenant);
+	if (tenant != NULL && n.tenant[0] != '\0' && strcmp(tenant, n.tenant) != 0)
 		return error_set(err, ERR_INVALID, "tenant: differs from that of the network %s@%s", n.name, n.tenant);
 	if (tenant != NULL && (!text_copy(n.tenant, sizeof n.tenant, tenant) || !text_is_name(tenant)))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");

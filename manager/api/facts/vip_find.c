@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
 #include "manager/documents/config_fetch.h"
 #include "manager/documents/vip_network.h"
@@ -11,14 +12,17 @@
 int vip_reference_parse(const char *text, struct vip_reference *ret_reference, struct error *err)
 {
 	struct vip_reference r = { 0 };
-	const size_t n = strcspn(text, "@");
+	struct qualified_name typed;
+	const size_t n = strcspn(text, "@"); // a VIP's name may have slashes, so here they set no tenant apart
 	if (!text_format(r.name, sizeof r.name, "%.*s", (int)n, text) || !vip_name_is_valid(r.name)) {
 		r.name[0] = '\0';
 		if (typed_addr_parse(text, &r.addr, err) != 0)
 			return error_prefix(err, "vip: ");
-	} else if (text[n] == '@' && (!text_copy(r.tenant, sizeof r.tenant, text + n + 1) || !text_is_name(r.tenant))) {
-		return error_set(err, ERR_INVALID,
-		                 "vip: the tenant in NAME@TENANT must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
+	} else if (text[n] == '@') {
+		if (!qualified_name_parse(text, &typed))
+			return error_set(err, ERR_INVALID,
+			                 "vip: the tenant in NAME@TENANT must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
+		memcpy(r.tenant, typed.tenant, sizeof r.tenant);
 	}
 	*ret_reference = r;
 	return 0;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/base/check.h"
+#include "common/model/qualified_name.h"
 #include "manager/api/facts/vip_find.h"
 #include "manager/api/pools/pools.h"
 #include "manager/api/search/search.h"
@@ -21,6 +22,21 @@ static void try_reference(const char *text)
 	REACHED("a name");
 	CHECK(text_format(printed, sizeof printed, "%s%s%s", r.name, r.tenant[0] != '\0' ? "@" : "", r.tenant));
 	CHECK(strcmp(printed, text) == 0);
+}
+
+// Both forms of a name give the same parts.
+static void try_qualified_name(const char *text)
+{
+	char other_form[VIP_NAME_BYTES + NAME_BYTES];
+	struct qualified_name first, second;
+	if (!qualified_name_parse(text, &first) || first.tenant[0] == '\0')
+		return;
+	REACHED("a tenant's object");
+	const bool has_at = strchr(text, '@') != NULL;
+	CHECK(text_format(other_form, sizeof other_form, has_at ? "%s/%s" : "%s@%s", has_at ? first.tenant : first.name,
+	                  has_at ? first.name : first.tenant));
+	CHECK(qualified_name_parse(other_form, &second));
+	CHECK(strcmp(first.tenant, second.tenant) == 0 && strcmp(first.name, second.name) == 0);
 }
 
 static void try_search(const char *text)
@@ -56,6 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char *text = strndup(size > 0 ? (const char *)data : "", size);
 	CHECK(text != NULL);
 	try_reference(text);
+	try_qualified_name(text);
 	try_search(text);
 	try_pool(text);
 	free(text);

@@ -1,0 +1,14 @@
+// The name of a tenant's object, as people type it: NAME@TENANT, TENANT/NAME, or NAME alone.
+// Fuzz target: tests/fuzz/vip_words.
+#pragma once
+
+#include "common/model/vip.h"
+
+struct qualified_name {
+	char tenant[NAME_BYTES]; // "": the text names none
+	char name[VIP_NAME_BYTES];
+};
+
+// The text is split at its "@", or else at its first slash. So "a/b@shop" and "shop/a/b" both name "a/b" of the tenant
+// "shop". False: the tenant is not a valid name, or the name is too long. Each kind of object checks its own name.
+NODISCARD bool qualified_name_parse(const char *text, struct qualified_name *ret_name);
