@@ -40,7 +40,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
         **dict.fromkeys(("common/io/json_text.c", "manager/documents/yaml_source.c", "manager/gateway/request/arguments.c", "manager/http/syntax.c",
                          "manager/gateway/request/proxies.c", "manager/gateway/request/sign_on.c", "manager/kubernetes/core/watch/splitter.c"),
                         "the syntax of JSON, YAML or HTTP"),
-        **dict.fromkeys(("manager/api/vips/vip_list.c", "manager/cli/bundle/secrets.c", "manager/cli/shell/option_values.c", "manager/cli/views/dip_view.c",
+        **dict.fromkeys(("manager/api/vips/vip_list.c", "manager/cli/bundle/secrets.c", "manager/cli/views/dip_view.c",
                          "manager/core/health/refused_peers.c"), OURS),
     },
     STRICT: {
@@ -50,7 +50,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
                          "manager/cli/kubernetes/cluster_add.c", "manager/cli/shell/context.c", "manager/cli/site/request.c", "manager/config/config.c",
                          "manager/kubernetes/identity/inquiry.c", "manager/kubernetes/secret/secret.c", "manager/kubernetes/site/observe.c",
                          "manager/api/status/servers.c", "manager/cli/site/facts.c"), PEER),
-        **dict.fromkeys(("manager/cli/changes/apply_print.c", "manager/cli/check/evidence.c", "manager/cli/site/steps.c", "manager/cli/views/fastpath_show.c",
+        **dict.fromkeys(("manager/cli/views/apply_print.c", "manager/cli/check/evidence.c", "manager/cli/site/steps.c", "manager/cli/views/fastpath_show.c",
                          "manager/api/status/findings.c", "manager/documents/json_values.c", "manager/kubernetes/site/values.c"), OURS),
         **dict.fromkeys(("manager/kubernetes/api/access.c", "manager/kubernetes/api/transfer.c", "manager/kubernetes/core/watch/follower.c",
                          "manager/kubernetes/decode/decode.c", "manager/kubernetes/decode/service.c", "manager/kubernetes/egress/intake.c"),

@@ -6,10 +6,12 @@
 #include "common/model/schema.h"
 #include "common/tls/certificate.h"
 #include "common/tls/token_text.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/call.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/shell/shared_rows.h"
 
 // An earlier manager would report the requests as unreadable.
 static enum status check_manager(struct cli *cli)
@@ -35,26 +37,16 @@ static enum status call(struct cli *cli, const char *name, json_t *args, json_t 
 	return status;
 }
 
-static enum status list(struct cli *cli, const char *name, json_t *args, const char *titles)
+static enum status perform(struct cli *cli, json_t **ret_result)
 {
-	json_t *page = NULL;
-	const enum status status = call(cli, name, args, &page);
-	if (status == STATUS_DONE)
-		cli_print_rows(cli, titles, json_incref(json_object_get(page, "items")));
-	json_decref(page);
-	return status;
+	const enum status status = check_manager(cli);
+	return status != STATUS_DONE ? status : cli_perform(cli, cli->command->operation, ret_result);
 }
 
-static json_t *word_of(const struct options *o, option_set bit)
+static enum status list_items(struct cli *cli, const char *operand)
 {
-	return options_has(o, bit) ? cli_word(options_get(o, bit)) : NULL;
-}
-
-static json_t *make_args(const struct options *o, const char *name)
-{
-	return json_pack("{s:o, s:o*, s:o*, s:o*, s:o*}", "name", cli_word(name), "role", word_of(o, OPTION_ROLE), "tenant",
-	                 word_of(o, OPTION_TENANT), "ttl", word_of(o, OPTION_TTL), "read_only",
-	                 options_has(o, OPTION_READ_ONLY) ? json_true() : NULL);
+	const enum status status = check_manager(cli);
+	return status != STATUS_DONE ? status : binding_run(cli);
 }
 
 // Into CERTIFICATE_TIME_BYTES.
@@ -67,12 +59,12 @@ static const char *format_expiry(const json_t *token, char *buf)
 
 // ---- tokens ----
 
-static enum status print_secret(struct cli *cli, const char *operation, json_t *args)
+static enum status print_secret(struct cli *cli, const char *operand)
 {
 	char until[CERTIFICATE_TIME_BYTES];
 	json_t *made = NULL;
-	const enum status status = call(cli, operation, args, &made);
-	if (status != STATUS_DONE)
+	const enum status status = perform(cli, &made);
+	if (made == NULL)
 		return status;
 	if (cli->options->is_json) {
 		cli_print_json(made);
@@ -85,16 +77,6 @@ static enum status print_secret(struct cli *cli, const char *operation, json_t *
 	puts(json_get_text(made, "token"));
 	json_decref(made);
 	return STATUS_DONE;
-}
-
-static enum status create_token(struct cli *cli, const char *name)
-{
-	return print_secret(cli, "access.create", make_args(cli->options, name));
-}
-
-static enum status list_tokens(struct cli *cli, const char *name)
-{
-	return list(cli, "access.list", make_args(cli->options, name), "ID NAME KIND WHO EXPIRES CREATOR PARENT READ-ONLY");
 }
 
 // Sessions have the name of their token, and do not count. The text may be a mistyped secret, so no error quotes it.
@@ -145,13 +127,9 @@ static enum status find_token(struct cli *cli, const char *operand, char ret_id[
 static enum status rotate_token(struct cli *cli, const char *operand)
 {
 	char id[ACCESS_ID_BYTES] = "";
-	const struct options *o = cli->options;
 	const enum status status = find_token(cli, operand, id);
-	if (status != STATUS_DONE)
-		return status;
-	return print_secret(
-		cli, "access.rotate",
-		json_pack("{s:s, s:o*, s:o*}", "id", id, "overlap", word_of(o, OPTION_OVERLAP), "ttl", word_of(o, OPTION_TTL)));
+	json_object_set_new(cli->args, "id", json_string(id));
+	return status != STATUS_DONE ? status : print_secret(cli, NULL);
 }
 
 static enum status revoke_token(struct cli *cli, const char *operand)
@@ -159,11 +137,12 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 	char id[ACCESS_ID_BYTES] = "";
 	json_t *result = NULL;
 	enum status status = find_token(cli, operand, id);
+	json_object_set_new(cli->args, "id", json_string(id));
 	if (status == STATUS_DONE)
-		status = call(cli, "access.revoke", json_pack("{s:s}", "id", id), &result);
-	if (status == STATUS_DONE && cli->options->is_json)
+		status = perform(cli, &result);
+	if (result != NULL && cli->options->is_json)
 		cli_print_json(json_incref(result));
-	else if (status == STATUS_DONE)
+	else if (result != NULL)
 		printf("token %s revoked (version %llu)\n", id, (unsigned long long)json_get_number(result, "version"));
 	json_decref(result);
 	return status;
@@ -174,7 +153,7 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 static enum status read_url(const struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
 {
 	struct error err = { 0 };
-	if (gateway_url_parse(options_get(cli->options, OPTION_URL), ret_url, &err) == 0)
+	if (gateway_url_parse(options_get(cli->options, "--url"), ret_url, &err) == 0)
 		return STATUS_DONE;
 	cli_complain("--url: %s", err.text);
 	return STATUS_USAGE;
@@ -191,7 +170,7 @@ static enum status change_gateway(struct cli *cli, const char *name)
 		return STATUS_USAGE;
 	}
 	struct change c = { .key = object_key_of(OBJECT_GATEWAY, &g),
-		                .is_delete = !options_has(cli->options, OPTION_URL),
+		                .is_delete = !options_has(cli->options, "--url"),
 		                .gateway = &g };
 	enum status status = c.is_delete ? STATUS_DONE : read_url(cli, g.url);
 	if (status == STATUS_DONE)
@@ -202,11 +181,6 @@ static enum status change_gateway(struct cli *cli, const char *name)
 	return status != STATUS_DONE
 	           ? status
 	           : report_change(cli, "gateway", name, is_unchanged ? "unchanged" : done, version, NULL);
-}
-
-static enum status list_gateways(struct cli *cli, const char *operand)
-{
-	return list(cli, "gateway.list", json_object(), "NAME URL STATE");
 }
 
 // ---- the console ----
@@ -261,10 +235,10 @@ static enum status print_link(struct cli *cli, const char *operand)
 	char url[GATEWAY_URL_BYTES];
 	char until[CERTIFICATE_TIME_BYTES];
 	json_t *made = NULL;
-	enum status status = options_has(cli->options, OPTION_URL) ? read_url(cli, url) : find_url(cli, url);
+	enum status status = options_has(cli->options, "--url") ? read_url(cli, url) : find_url(cli, url);
 	if (status == STATUS_DONE)
-		status = call(cli, "code.create", make_args(cli->options, NULL), &made);
-	if (status != STATUS_DONE)
+		status = perform(cli, &made);
+	if (made == NULL)
 		return status;
 	json_object_update_new(made,
 	                       json_pack("{s:s, s:s++}", "url", url, "link", url, "/#code=", json_get_text(made, "code")));
@@ -280,23 +254,55 @@ static enum status print_link(struct cli *cli, const char *operand)
 	return STATUS_DONE;
 }
 
+// clang-format off
+#define OPTION_READ_ONLY \
+	FLAG("--read-only", "the holder can change nothing. For an operator, this means the role viewer")
+#define OPTION_ROLE OPTION("--role", "ROLE", VALUE_TEXT, "operator, viewer, placer or tenant (default: your own role)")
+#define OPTION_TENANT OPTION("--tenant", "NAME", VALUE_TEXT, "act with the grant of tenant/NAME")
+
 const struct command access_commands[] = {
-	{ "console", NULL, NULL, 0, OPTION_ROLE | OPTION_TENANT | OPTION_READ_ONLY | OPTION_TTL | OPTION_URL,
-	  "print a link that signs in to the web console once", "console --role viewer", print_link },
-	{ "access", "create", "NAME", 0, OPTION_ROLE | OPTION_TENANT | OPTION_READ_ONLY | OPTION_TTL,
-	  "print a new token for the HTTP API", "access create ansible --role operator --ttl 90d", create_token },
-	{ "access", "list", "[NAME]", 0, OPTION_ROLE | OPTION_TENANT,
-	  "list the tokens and sessions of the HTTP API, without their secrets", "access list", list_tokens },
-	{ "access", "rotate", "TOKEN", 0, OPTION_OVERLAP | OPTION_TTL,
+	// It counts as reading, because the link is all that it is for.
+	{ "console", NULL, READS, TOPIC_OBSERVE, "print a link that signs in to the web console once",
+	  "console --role viewer", .operation = "code.create", .run = print_link,
+	  OPTIONS(OPTION_TENANT,
+	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the session lasts (default: 12h)"),
+	          OPTION_ROLE,
+	          OPTION("--url", "URL", VALUE_TEXT,
+	                 "the gateway's address for your browser (default: one from `gateway list`)"),
+	          OPTION_READ_ONLY, OPTION_DRY_RUN) },
+	{ "access", "create", CHANGES, TOPIC_ACCESS, "print a new token for the HTTP API",
+	  "access create ansible --role operator --ttl 90d", .operation = "access.create", .run = print_secret,
+	  OPERANDS(OPERAND("NAME", VALUE_TEXT, .argument = "name")),
+	  OPTIONS(OPTION_TENANT,
+	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the token is valid, like 12h or 90d (default: 30d)"),
+	          OPTION_ROLE, OPTION_READ_ONLY, OPTION_DRY_RUN) },
+	{ "access", "list", READS, TOPIC_ACCESS, "list the tokens and sessions of the HTTP API, without their secrets",
+	  "access list", .operation = "access.list", .run = list_items,
+	  .columns = "ID NAME KIND WHO EXPIRES CREATOR PARENT READ-ONLY",
+	  OPERANDS(OPTIONAL_OPERAND("NAME", VALUE_TEXT, .argument = "name")),
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's tokens"),
+	          OPTION("--role", "ROLE", VALUE_TEXT, "only tokens of this role")) },
+	{ "access", "rotate", CHANGES, TOPIC_ACCESS,
 	  "print a new secret for a token. The previous one ends at once, or after --overlap",
-	  "access rotate ansible --overlap 1h", rotate_token },
-	{ "access", "revoke", "TOKEN", 0, 0,
+	  "access rotate ansible --overlap 1h", .operation = "access.rotate", .run = rotate_token,
+	  OPERANDS(OPERAND("TOKEN", VALUE_TEXT)),
+	  OPTIONS(OPTION("--ttl", "DURATION", VALUE_TEXT, "extend the token's life to this long from now, like 90d"),
+	          OPTION("--overlap", "DURATION", VALUE_TEXT,
+	                 "how long the previous secret still works, like 10m or 1d (default: it ends at once)"),
+	          OPTION_DRY_RUN) },
+	{ "access", "revoke", CHANGES, TOPIC_ACCESS,
 	  "end a token and all that were created with it. TOKEN is its ID, its name or its secret", "access revoke ansible",
-	  revoke_token },
-	{ "gateway", "set", "NAME", OPTION_URL, 0, "store the URL at which browsers reach a gateway",
-	  "gateway set gw1 --url https://lb.example.org:8443", change_gateway },
-	{ "gateway", "list", NULL, 0, 0, "list the gateways and their URLs", "gateway list", list_gateways },
-	{ "gateway", "remove", "NAME", 0, 0, "forget a gateway's URL; `pki revoke` also shuts it out", "gateway remove gw1",
-	  change_gateway },
+	  .operation = "access.revoke", .run = revoke_token, OPERANDS(OPERAND("TOKEN", VALUE_TEXT)),
+	  OPTIONS(OPTION_DRY_RUN) },
+	{ "gateway", "set", CHANGES, TOPIC_SITE, "store the URL at which browsers reach a gateway",
+	  "gateway set gw1 --url https://lb.example.org:8443", .run = change_gateway, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION("--url", "URL", VALUE_TEXT,
+	                 "the gateway's address for your browser (default: one from `gateway list`)",
+	                 .presence = REQUIRED)) },
+	{ "gateway", "list", READS, TOPIC_SITE, "list the gateways and their URLs", "gateway list",
+	  .operation = "gateway.list", .run = list_items, .columns = "NAME URL STATE" },
+	{ "gateway", "remove", CHANGES, TOPIC_SITE, "forget a gateway's URL; `pki revoke` also shuts it out",
+	  "gateway remove gw1", .run = change_gateway, OPERANDS(OPERAND("NAME", VALUE_TEXT)) },
 	{ 0 },
 };
+// clang-format on

@@ -15,6 +15,7 @@
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/client/network_cache.h"
 
 #define HELD_BYTES_MAX (64u << 20) // of packets that wait for older ones
@@ -235,27 +236,26 @@ static void print_summary(struct capture_view *v, bool is_json)
 
 // ---- the command ----
 
-static enum status read_addr(struct cli *cli, option_set option, const char *name, struct ip_addr *ret_addr)
+static enum status read_addr(struct cli *cli, const char *option, struct ip_addr *ret_addr)
 {
 	const char *text = options_get(cli->options, option);
-	return text == NULL ? STATUS_DONE : cli_parse_addr(name, text, ret_addr);
+	return text == NULL ? STATUS_DONE : cli_parse_addr(option, text, ret_addr);
 }
 
 // The port may name the protocol, as in 53/udp.
 static int read_service(const struct options *o, struct capture_request *r, struct error *err)
 {
 	struct typed_ports ports = { 0 };
-	if (options_has(o, OPTION_PORT) && typed_ports_parse(options_get(o, OPTION_PORT), &ports, err) != 0)
+	if (options_has(o, "--port") && typed_ports_parse(options_get(o, "--port"), &ports, err) != 0)
 		return error_prefix(err, "--port: ");
 	if (ports.last != 0 || ports.target != 0)
 		return error_set(err, ERR_INVALID, "--port: must be one port, like 80 or 53/udp");
 	r->port = ports.first;
 	r->protocol = ports.protocol;
-	if (options_has(o, OPTION_PROTOCOL) &&
-	    typed_protocol_parse(options_get(o, OPTION_PROTOCOL), &r->protocol, err) != 0)
+	if (options_has(o, "--protocol") && typed_protocol_parse(options_get(o, "--protocol"), &r->protocol, err) != 0)
 		return error_prefix(err, "--protocol: ");
 	if (ports.protocol != 0 && ports.protocol != r->protocol)
-		return error_set(err, ERR_INVALID, "--protocol: contradicts --port %s", options_get(o, OPTION_PORT));
+		return error_set(err, ERR_INVALID, "--protocol: contradicts --port %s", options_get(o, "--port"));
 	return 0;
 }
 
@@ -263,9 +263,9 @@ static int read_limits(const struct options *o, struct capture_request *r, struc
 {
 	uint64_t seconds = CAPTURE_MS / 1000;
 	uint64_t snaplen = CAPTURE_SNAPLEN;
-	if (options_get_number(o, OPTION_SECONDS, 1, CAPTURE_MS_MAX / 1000, &seconds, err) != 0 ||
-	    options_get_number(o, OPTION_PACKETS, 1, CAPTURE_PACKETS_MAX, &r->n_packets, err) != 0 ||
-	    options_get_number(o, OPTION_SNAPLEN, 14, UINT16_MAX, &snaplen, err) != 0)
+	if (options_get_number(o, "--seconds", 1, CAPTURE_MS_MAX / 1000, &seconds, err) != 0 ||
+	    options_get_number(o, "--packets", 1, CAPTURE_PACKETS_MAX, &r->n_packets, err) != 0 ||
+	    options_get_number(o, "--snaplen", 14, UINT16_MAX, &snaplen, err) != 0)
 		return ERR_INVALID;
 	r->duration_ms = (uint32_t)seconds * 1000;
 	r->snaplen = (uint32_t)snaplen;
@@ -275,19 +275,19 @@ static int read_limits(const struct options *o, struct capture_request *r, struc
 static enum status read_request(struct cli *cli, struct capture_request *r)
 {
 	struct error err = { 0 };
-	const char *node = options_get(cli->options, OPTION_NODE);
+	const char *node = options_get(cli->options, "--node");
 	*r = (struct capture_request){ .step = CAPTURE_BEGIN, .n_packets = CAPTURE_PACKETS };
-	enum status status = read_addr(cli, OPTION_VIP, "--vip", &r->vip);
+	enum status status = read_addr(cli, "--vip", &r->vip);
 	if (status == STATUS_DONE)
-		status = read_addr(cli, OPTION_CLIENT, "--client", &r->client);
+		status = read_addr(cli, "--client", &r->client);
 	if (status == STATUS_DONE)
-		status = read_addr(cli, OPTION_DIP, "--dip", &r->dip);
+		status = read_addr(cli, "--dip", &r->dip);
 	if (status == STATUS_DONE &&
 	    (read_service(cli->options, r, &err) != 0 || read_limits(cli->options, r, &err) != 0)) {
 		cli_complain("capture: %s", err.text);
 		return STATUS_USAGE;
 	}
-	if (status == STATUS_DONE && !options_has(cli->options, OPTION_VIP | OPTION_CLIENT | OPTION_DIP)) {
+	if (status == STATUS_DONE && !options_has_any(cli->options, "--vip", "--client", "--dip")) {
 		cli_complain("capture: --vip, --client or --dip is missing; try `anantactl capture --help`");
 		return STATUS_USAGE;
 	}
@@ -374,11 +374,24 @@ static enum status capture(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command capture_commands[] = {
-	{ "capture", NULL, "[FILE]", 0,
-	  OPTION_VIP | OPTION_CLIENT | OPTION_DIP | OPTION_PORT | OPTION_PROTOCOL | OPTION_SECONDS | OPTION_PACKETS |
-	      OPTION_SNAPLEN | OPTION_NODE,
+	{ "capture", NULL, READS, TOPIC_OBSERVE,
 	  "capture packets at muxes and hosts as pcapng, each with its fate. Needs --vip, --client or --dip",
-	  "capture --vip 203.0.113.10 --seconds 20 trace.pcapng", capture },
+	  "capture --vip 203.0.113.10 --seconds 20 trace.pcapng", .run = capture,
+	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
+	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "only packets of this DIP",
+	                 .completion = OFFER_DIP),
+	          OPTION_VIP,
+	          OPTION("--protocol", "PROTOCOL", VALUE_TEXT, "only tcp, udp, icmp, icmp6 or this protocol number"),
+	          OPTION("--client", "ADDRESS", VALUE_ADDRESS, "only packets of this client"),
+	          OPTION("--port", "N", VALUE_TEXT, "only packets with this port on either side"),
+	          OPTION("--node", "NAME", VALUE_TEXT, "only this mux or host"),
+	          OPTION("--seconds", "N", VALUE_NUMBER, "the duration: 10 by default, at most 300"),
+	          OPTION("--packets", "N", VALUE_NUMBER,
+	                 "the limit for each node: 10,000 by default, at most 1,000,000 and 64 MB"),
+	          OPTION("--snaplen", "BYTES", VALUE_NUMBER,
+	                 "the bytes to keep of each packet. The default of 192 covers the headers")) },
 	{ 0 },
 };
+// clang-format on

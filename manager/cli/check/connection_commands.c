@@ -6,6 +6,7 @@
 #include "common/packet/headers.h"
 #include "manager/cli/check/check_view.h"
 #include "manager/cli/check/follow.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define COUNT_LEAST 20 // by default
 #define COUNT_PER_DIP 8 // then one DIP of equal ones is missed once in 3,000 checks
@@ -14,7 +15,7 @@
 
 static int read_target(const struct options *o, const char *operand, struct check *c, struct error *err)
 {
-	const char *protocol = options_get(o, OPTION_PROTOCOL);
+	const char *protocol = options_get(o, "--protocol");
 	struct typed_host host;
 	if (typed_host_parse(operand, &host, NULL) != 0 || typed_host_port(&host) == 0 || !ip_addr_is_usable(&host.addr))
 		return error_set(err, ERR_INVALID,
@@ -34,13 +35,13 @@ static int read_target(const struct options *o, const char *operand, struct chec
 // The protocol and the count stay 0 unless they are given.
 static enum status read_arguments(const struct cli *cli, const char *operand, struct check *c, struct ip_addr *client)
 {
-	const char *client_text = options_get(cli->options, OPTION_CLIENT);
+	const char *client_text = options_get(cli->options, "--client");
 	struct error err = { 0 };
 	uint64_t count = c->n;
 	uint64_t seconds = SECONDS;
 	if (read_target(cli->options, operand, c, &err) != 0 ||
-	    options_get_number(cli->options, OPTION_COUNT, 1, CHECK_COUNT_MAX, &count, &err) != 0 ||
-	    options_get_number(cli->options, OPTION_SECONDS, 1, SECONDS_MAX, &seconds, &err) != 0) {
+	    options_get_number(cli->options, "--count", 1, CHECK_COUNT_MAX, &count, &err) != 0 ||
+	    options_get_number(cli->options, "--seconds", 1, SECONDS_MAX, &seconds, &err) != 0) {
 		cli_complain("check: %s", err.text);
 		return STATUS_USAGE;
 	}
@@ -101,9 +102,17 @@ static enum status check_vip(struct cli *cli, const char *operand)
 	return verdict.is_well ? STATUS_DONE : STATUS_WRONG;
 }
 
+// clang-format off
 const struct command connection_commands[] = {
-	{ "check", NULL, "VIP:PORT", 0, OPTION_PROTOCOL | OPTION_COUNT | OPTION_SECONDS | OPTION_CLIENT,
+	{ "check", NULL, READS, TOPIC_OBSERVE,
 	  "open connections from this machine and show how far they get; exit code 5 if any fails", "check 203.0.113.10:80",
-	  check_vip },
+	  .run = check_vip, OPERANDS(OPERAND_VIP_PORT),
+	  OPTIONS(OPTION("--protocol", "PROTOCOL", VALUE_TEXT,
+	                 "tcp or udp. By default TCP, or UDP if the port serves only that"),
+	          OPTION("--client", "ADDRESS", VALUE_ADDRESS, "this machine's public address, if it is behind NAT"),
+	          OPTION("--seconds", "N", VALUE_NUMBER, "the timeout of each connection: 3 by default, at most 60"),
+	          OPTION("--count", "N", VALUE_NUMBER,
+	                 "the number of connections, at most 100. By default 8 for each DIP, and at least 20")) },
 	{ 0 },
 };
+// clang-format on

@@ -3,9 +3,11 @@
 
 #include "manager/api/changes/apply.h"
 #include "manager/api/plan/plan.h"
-#include "manager/cli/changes/apply_print.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/plan_print.h"
+#include "manager/cli/views/apply_print.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/documents/config_fetch.h"
 #include "manager/documents/document.h"
 #include "manager/documents/document_dir.h"
@@ -20,10 +22,10 @@ enum status read_scope(const struct cli *cli, struct config_scope *scope)
 {
 	const struct options *o = cli->options;
 	struct error err = { 0 };
-	*scope = (struct config_scope){ .tenant = options_get(o, OPTION_TENANT),
-		                            .prunes = options_has(o, OPTION_PRUNE),
-		                            .owner = options_get(o, OPTION_OWNER) };
-	if (config_scope_complete(scope, options_get(o, OPTION_SELECTOR), &err) == 0)
+	*scope = (struct config_scope){ .tenant = options_get(o, "--tenant"),
+		                            .prunes = options_has(o, "--prune"),
+		                            .owner = options_get(o, "--owner") };
+	if (config_scope_complete(scope, options_get(o, "--selector"), &err) == 0)
 		return STATUS_DONE;
 	cli_complain("--%s", err.text);
 	return STATUS_USAGE;
@@ -52,7 +54,7 @@ enum status read_documents(const struct cli *cli, struct config_set *ret_set)
 	if (config_files_read(o->files, o->n_files, ret_set, &err) != 0)
 		return complain(&err);
 	warn_of_documents(ret_set);
-	if (!options_has(o, OPTION_PRUNE))
+	if (!options_has(o, "--prune"))
 		return STATUS_DONE;
 	if (ret_set->is_incomplete)
 		cli_complain("--prune would delete what an interrupted export did not write; export again");
@@ -91,7 +93,7 @@ static enum status run_request(struct cli *cli, struct apply_request *r)
 	const struct client_config managers = cli_managers(cli);
 	struct api_call call = { .client = cli->client, .managers = &managers };
 	json_t *result = NULL;
-	r->takes_over = options_has(cli->options, OPTION_TAKE_OVER);
+	r->takes_over = options_has(cli->options, "--take-over");
 	r->is_preview = r->is_dry_run && cli_only_previews(cli);
 	r->omits_names = r->is_dry_run || !cli->options->is_json;
 	r->on_refusal = r->is_dry_run ? on_refused_plan : NULL;
@@ -105,7 +107,12 @@ static enum status run_request(struct cli *cli, struct apply_request *r)
 	return change_report_end(cli, result);
 }
 
-enum accepted { ALL_KINDS, ONLY_GROUPS, ONLY_NETWORKS };
+enum accepted {
+	ALL_KINDS,
+	ALL_KINDS_AS_VIP, // for the commands of VIPs, --if-version is the version of one VIP
+	ONLY_GROUPS,
+	ONLY_NETWORKS,
+};
 
 static enum status check_kinds(const struct config_set *set, enum accepted accepted)
 {
@@ -128,13 +135,12 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, bool
 	struct vip_expect expect;
 	struct error err = { 0 };
 	enum status status = read_scope(cli, &r.scope);
-	if (status == STATUS_DONE && options_has(cli->options, OPTION_IF_VERSION) &&
-	    options_get_number(cli->options, OPTION_IF_VERSION, 0, UINT64_MAX - 1, &r.if_version, &err) != 0)
+	if (status == STATUS_DONE && options_has(cli->options, "--if-version") &&
+	    options_get_number(cli->options, "--if-version", 0, UINT64_MAX - 1, &r.if_version, &err) != 0)
 		status = complain(&err);
-	if (set.n_vips == 1 &&
-	    strcmp(cli->options->operands[0], "vip") == 0) { // for `vip apply --dry-run` it is the version of one VIP
+	if (set.n_vips == 1 && accepted == ALL_KINDS_AS_VIP) {
 		expect = (struct vip_expect){ set.vips[0].config->vip, r.if_version };
-		r.expects = (struct vip_expect_list){ options_has(cli->options, OPTION_IF_VERSION), 1, &expect };
+		r.expects = (struct vip_expect_list){ options_has(cli->options, "--if-version"), 1, &expect };
 		r.expects_only_vip = true;
 		r.if_version = 0;
 	}
@@ -150,12 +156,12 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, bool
 
 enum status apply_set(struct cli *cli, const struct config_set *set)
 {
-	return run_set(cli, set, false, ALL_KINDS);
+	return run_set(cli, set, false, ALL_KINDS_AS_VIP);
 }
 
 enum status plan_set(struct cli *cli, const struct config_set *set)
 {
-	return run_set(cli, set, true, ALL_KINDS);
+	return run_set(cli, set, true, ALL_KINDS_AS_VIP);
 }
 
 static enum status run(struct cli *cli, bool is_plan, enum accepted accepted)
@@ -167,17 +173,17 @@ static enum status run(struct cli *cli, bool is_plan, enum accepted accepted)
 
 static enum status apply_all(struct cli *cli, const char *operand)
 {
-	return run(cli, options_has(cli->options, OPTION_DRY_RUN), ALL_KINDS);
+	return run(cli, options_has(cli->options, "--dry-run"), ALL_KINDS);
 }
 
 enum status plan_vip(struct cli *cli, const char *operand)
 {
-	return run(cli, true, ALL_KINDS);
+	return run(cli, true, ALL_KINDS_AS_VIP);
 }
 
 enum status apply_groups(struct cli *cli, const char *operand)
 {
-	return run(cli, false, ONLY_GROUPS);
+	return run(cli, options_has(cli->options, "--dry-run"), ONLY_GROUPS);
 }
 
 enum status plan_groups(struct cli *cli, const char *operand)
@@ -187,7 +193,7 @@ enum status plan_groups(struct cli *cli, const char *operand)
 
 enum status apply_networks(struct cli *cli, const char *operand)
 {
-	return run(cli, false, ONLY_NETWORKS);
+	return run(cli, options_has(cli->options, "--dry-run"), ONLY_NETWORKS);
 }
 
 enum status plan_networks(struct cli *cli, const char *operand)
@@ -209,7 +215,7 @@ static enum status export_all(struct cli *cli, const char *operand)
 	const struct store *state;
 	struct error err = { 0 };
 	uint32_t n_files = 0;
-	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	const char *tenant = options_get(cli->options, "--tenant");
 	enum status status = cli_get_state(cli, &state);
 	if (status != STATUS_DONE)
 		return status;
@@ -230,19 +236,34 @@ static enum status export_all(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command apply_commands[] = {
-	{ "apply", NULL, NULL, OPTION_FILE,
-	  OPTION_PRUNE | OPTION_TENANT | OPTION_OWNER | OPTION_SELECTOR | OPTION_TAKE_OVER | OPTION_IF_VERSION |
-	      OPTION_DRY_RUN | OPTION_WAIT,
+	{ "apply", NULL, CHANGES, TOPIC_PUBLISH,
 	  "apply VIPs, groups, networks and settings from documents, in one atomic change",
-	  "apply -f vips/ --prune --dry-run", apply_all },
+	  "apply -f vips/ --prune --dry-run", .run = apply_all,
+	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT, "a document or a directory of documents. May be repeated",
+	                 .presence = REQUIRED, .letter = 'f', .is_many = true),
+	          OPTION_WAIT,
+	          OPTION("--if-version", "N", VALUE_NUMBER,
+	                 "refuse if any VIP or setting has changed since this version of the cluster"),
+	          OPTION_DRY_RUN,
+	          FLAG("--prune",
+	               "delete the VIPs that are in no file, and likewise groups and networks, if the files have any"),
+	          OPTION("--tenant", "NAME", VALUE_TEXT, "apply and prune only this tenant's objects"),
+	          OPTION("--owner", "NAME", VALUE_TEXT,
+	                 "the owner of all documents. --prune deletes only its VIPs, and by default only those without "
+	                 "an owner"),
+	          OPTION_SELECTOR, OPTION_TAKE_OVER) },
 	{ 0 },
 };
 
+// The output of `export` goes to `apply --prune`, which would delete everything that an empty --tenant leaves out.
 const struct command export_commands[] = {
-	{ "export", NULL, "[DIR]", 0, OPTION_TENANT,
+	{ "export", NULL, READS, TOPIC_PUBLISH,
 	  "write all VIPs, groups, networks and settings as files for `apply`. Without DIR, or with \"-\", print one "
-	  "document",
-	  "export vips/", export_all },
+	  "document", "export vips/", .run = export_all, .refuses_empty_values = true,
+	  OPERANDS(OPTIONAL_OPERAND("DIR", VALUE_TEXT)),
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's objects")) },
 	{ 0 },
 };
+// clang-format on

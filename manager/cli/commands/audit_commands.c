@@ -171,15 +171,11 @@ static enum status show_audit(struct cli *cli, const char *operand)
 {
 	struct records all = { .sorted.max_bytes = SORT_BYTES };
 	struct audit_walk walk = { .take = take, .user = &all };
-	json_t *args = json_pack("{s:o, s:o}", "since", cli_word(options_get(cli->options, OPTION_SINCE)), "who",
-	                         cli_word(options_get(cli->options, OPTION_WHO)));
-	const int code = audit_walk_select(&walk, args, &all.err);
-	json_decref(args);
-	if (code != 0) {
+	if (audit_walk_select(&walk, cli->args, &all.err) != 0) {
 		cli_complain("--%s", all.err.text);
 		return STATUS_USAGE;
 	}
-	if (options_has(cli->options, OPTION_SINCE) && !cli->options->is_json)
+	if (options_has(cli->options, "--since") && !cli->options->is_json)
 		cli_complain("since %s", utc_format(walk.wanted.since_ms, (char[UTC_TEXT_BYTES]){ 0 }));
 	if (!cli->options->is_json)
 		all.table = table_create("TIME WHO FROM WHAT OBJECT DETAIL");
@@ -192,9 +188,12 @@ static enum status show_audit(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command audit_commands[] = {
-	{ "audit", NULL, NULL, 0, OPTION_SINCE | OPTION_WHO,
-	  "list changes, refusals and reads of secrets, each with its identity", "audit --since 2h --who operator/alice",
-	  show_audit },
+	{ "audit", NULL, READS, TOPIC_OBSERVE, "list changes, refusals and reads of secrets, each with its identity",
+	  "audit --since 2h --who operator/alice", .operation = "audit.list", .run = show_audit,
+	  OPTIONS(OPTION("--since", "TIME", VALUE_TEXT, "start at this time. By default 24 hours ago"),
+	          OPTION("--who", "ROLE[/NAME]", VALUE_TEXT, "only this role or identity")) },
 	{ 0 },
 };
+// clang-format on

@@ -18,8 +18,8 @@
 #include "common/wire/changes.h"
 #include "manager/cli/commands/repair_commands.h"
 #include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/shell/plan_print.h"
 #include "manager/documents/config_diff.h"
-#include "manager/cli/changes/apply_print.h"
 #include "manager/client/transaction.h"
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/core/lineage/lineage_rules.h"
@@ -225,7 +225,7 @@ int backup_inspect(const char *path, struct backup_facts *ret_facts, struct erro
 // Stray nodes can make a cluster in service look as if it needed a restore, so its VIPs go only on request.
 static int check_discarding(const struct cli *cli, const uint8_t *bytes, size_t n, struct error *err)
 {
-	if (options_has(cli->options, OPTION_YES))
+	if (options_has(cli->options, "--yes"))
 		return rehearse(bytes, n, err);
 	return error_set(err, ERR_CONFLICT,
 	                 "the cluster holds %u VIP%s, which the restore would delete; check `anantactl vip list`, and add "
@@ -306,7 +306,7 @@ enum status backup_write(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	}
 	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
-	if (status == STATUS_DONE && !options_has(cli->options, OPTION_YES) && needs_restore(cli)) {
+	if (status == STATUS_DONE && !options_has(cli->options, "--yes") && needs_restore(cli)) {
 		cli_complain("cluster backup: the managers have lost their state, so this could replace the backup that you "
 		             "need; see `anantactl status`, or add --yes");
 		return STATUS_REFUSED;
@@ -382,6 +382,6 @@ enum status backup_print(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	}
 	state_snapshot_fini(&rest);
-	cli_print_json(config_set_make(&cli->state, options_get(cli->options, OPTION_TENANT)));
+	cli_print_json(config_set_make(&cli->state, options_get(cli->options, "--tenant")));
 	return STATUS_DONE;
 }

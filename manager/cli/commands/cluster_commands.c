@@ -12,6 +12,7 @@
 #include "manager/api/status/cluster_notes.h"
 #include "manager/cli/views/status_view.h"
 #include "manager/cli/commands/cluster_commands.h"
+#include "manager/cli/shell/shared_rows.h"
 
 static const char *role_of(const struct replica_view *r)
 {
@@ -216,10 +217,10 @@ static enum status show_status(struct cli *cli, const char *operand)
 		return status;
 	if (cli->options->is_json)
 		print_json(&view);
-	else if (isatty(STDOUT_FILENO) && !options_has(cli->options, OPTION_VERBOSE | OPTION_DIGEST))
+	else if (isatty(STDOUT_FILENO) && !options_has_any(cli->options, "--verbose", "--digest"))
 		print_summary(&view);
 	else
-		print_details(&view, options_has(cli->options, OPTION_DIGEST));
+		print_details(&view, options_has(cli->options, "--digest"));
 	if (cluster_view_leader(&view) != NULL)
 		return STATUS_DONE;
 	for (const struct replica_view *r = view.items; r < view.items + view.n; r++) {
@@ -254,7 +255,7 @@ static enum status finalize(struct cli *cli, const char *operand)
 static enum status reset_nodes(struct cli *cli, const char *operand)
 {
 	uint64_t version = 0;
-	if (!options_has(cli->options, OPTION_YES)) {
+	if (!options_has(cli->options, "--yes")) {
 		cli_complain("cluster reset-nodes: muxes and hosts will stop serving every VIP that these managers do not "
 		             "have; add --yes to confirm");
 		return STATUS_USAGE;
@@ -300,7 +301,7 @@ static void print_keys(const struct cli *cli, const struct cluster_keys *keys)
 // Asks until all steps are made, or the time that --wait gives is over.
 static enum status follow_keys(struct cli *cli)
 {
-	bool waits = options_has(cli->options, OPTION_WAIT);
+	bool waits = options_has(cli->options, "--wait");
 	struct polling polling = polling_begin(KEYS_PAUSE_MS, KEYS_PAUSE_MS, cli->options->wait_ms);
 	for (;;) {
 		const struct store *state = &cli->state;
@@ -322,33 +323,47 @@ static enum status rotate_keys(struct cli *cli, const char *operand)
 	return status != STATUS_DONE ? status : follow_keys(cli);
 }
 
+// clang-format off
 const struct command cluster_commands[] = {
-	{ "cluster", "finalize", NULL, 0, 0,
+	{ "cluster", "finalize", CHANGES, TOPIC_SITE,
 	  "enable the new version's features after all programs are upgraded. This cannot be undone", "cluster finalize",
-	  finalize },
-	{ "cluster", "rotate-keys", NULL, 0, OPTION_WAIT,
+	  .run = finalize },
+	{ "cluster", "rotate-keys", CHANGES, TOPIC_SITE,
 	  "replace the keys that sign messages between muxes and agents, without interruption",
-	  "cluster rotate-keys --wait", rotate_keys },
-	{ "cluster", "status", NULL, 0, OPTION_DIGEST | OPTION_VERBOSE,
+	  "cluster rotate-keys --wait", .run = rotate_keys,
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until the old keys are invalid")) },
+	{ "cluster", "status", READS, TOPIC_SITE,
 	  "ask each manager for its state. A terminal gets Raft terms, queues and counters only with --verbose",
-	  "cluster status", show_status },
-	{ "cluster", "add", "ID", OPTION_API | OPTION_RAFT, 0, "add a manager, and wait until it has a vote",
-	  "cluster add 4 --api 10.0.0.14:7400 --raft 10.0.0.14:7401", member_add },
-	{ "cluster", "remove", "ID", 0, 0, "remove a manager, running or not", "cluster remove 2", member_remove },
-	{ "cluster", "transfer", "[ID]", 0, 0, "transfer leadership to another manager", "cluster transfer 3",
-	  member_transfer },
-	{ "cluster", "backup", "FILE", 0, OPTION_YES, "write the managers' whole state to a file",
-	  "cluster backup monday.ananta", backup_write },
-	{ "cluster", "restore", "FILE", 0, OPTION_YES, "restore a backup into a new cluster",
-	  "cluster restore monday.ananta", backup_restore },
-	{ "cluster", "inspect", "FILE", 0, OPTION_TENANT,
-	  "print the configuration in a backup, as `export` prints a site's", "cluster inspect monday.ananta",
-	  backup_print },
-	{ "cluster", "keep", "MANAGER", 0, OPTION_YES | OPTION_FORCE,
+	  "cluster status", .run = show_status,
+	  OPTIONS(FLAG("--digest",
+	               "add a hash of each manager's state. Managers with the same TERM and APPLIED must agree"),
+	          OPTION_VERBOSE) },
+	{ "cluster", "add", CHANGES, TOPIC_SITE, "add a manager, and wait until it has a vote",
+	  "cluster add 4 --api 10.0.0.14:7400 --raft 10.0.0.14:7401", .run = member_add,
+	  OPERANDS(OPERAND("ID", VALUE_TEXT)),
+	  OPTIONS(OPTION("--api", "ADDRESS:PORT", VALUE_TEXT, "the manager's address for muxes, agents and anantactl",
+	                 .presence = REQUIRED, .on_empty = EMPTY_PASSED),
+	          OPTION("--raft", "ADDRESS:PORT", VALUE_TEXT, "its address for the other managers", .presence = REQUIRED,
+	                 .on_empty = EMPTY_PASSED)) },
+	{ "cluster", "remove", CHANGES, TOPIC_SITE, "remove a manager, running or not", "cluster remove 2",
+	  .run = member_remove, OPERANDS(OPERAND("ID", VALUE_TEXT)) },
+	{ "cluster", "transfer", CHANGES, TOPIC_SITE, "transfer leadership to another manager", "cluster transfer 3",
+	  .run = member_transfer, OPERANDS(OPTIONAL_OPERAND("ID", VALUE_TEXT)) },
+	{ "cluster", "backup", CHANGES, TOPIC_SITE, "write the managers' whole state to a file",
+	  "cluster backup monday.ananta", .run = backup_write, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES) },
+	{ "cluster", "restore", CHANGES, TOPIC_SITE, "restore a backup into a new cluster", "cluster restore monday.ananta",
+	  .run = backup_restore, OPERANDS(OPERAND("FILE", VALUE_TEXT)), OPTIONS(OPTION_YES) },
+	{ "cluster", "inspect", READS, TOPIC_SITE, "print the configuration in a backup, as `export` prints a site's",
+	  "cluster inspect monday.ananta", .run = backup_print, OPERANDS(OPERAND("FILE", VALUE_TEXT)),
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's objects")) },
+	{ "cluster", "keep", CHANGES, TOPIC_SITE,
 	  "end a split of the site: the side of the manager at this address stays, and the other side yields",
-	  "cluster keep 192.0.2.11:7400", repair_keep_history },
-	{ "cluster", "reset-nodes", NULL, 0, OPTION_YES,
+	  "cluster keep 192.0.2.11:7400", .run = repair_keep_history, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
+	  OPTIONS(OPTION_YES,
+	          FLAG("--force", "stop looking for a manager of the other side that cannot be told to yield")) },
+	{ "cluster", "reset-nodes", CHANGES, TOPIC_SITE,
 	  "begin afresh without a backup: make muxes and agents drop the state of another cluster",
-	  "cluster reset-nodes --yes", reset_nodes },
+	  "cluster reset-nodes --yes", .run = reset_nodes, OPTIONS(OPTION_YES) },
 	{ 0 },
 };
+// clang-format on

@@ -3,6 +3,7 @@
 #include "common/io/utc.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/shell/call.h"
+#include "manager/cli/shell/shared_rows.h"
 
 enum { POLL_MS = 500 };
 
@@ -47,48 +48,32 @@ static void follow(struct cli *cli, json_t *args, const json_t *first_page)
 	}
 }
 
-static int read_span(const struct options *o, json_t *args, struct error *err)
+// A time like "15m" becomes a fixed one, which also holds for the later requests of --follow.
+static enum status fix_span(const struct options *o, json_t *args)
 {
 	char time[UTC_TEXT_BYTES];
-	uint64_t n_last = EVENTS_KEPT;
+	struct error err = { 0 };
 	uint64_t since_ms;
-	if (options_get_number(o, OPTION_TAIL, 0, UINT64_MAX - 1, &n_last, err) != 0)
-		return ERR_INVALID;
-	if (n_last < EVENTS_KEPT)
-		json_object_set_new(args, "tail", json_integer((json_int_t)n_last));
-	if (!options_has(o, OPTION_SINCE))
-		return 0;
-	if (utc_parse_past(options_get(o, OPTION_SINCE), clock_ms(CLOCK_REALTIME), &since_ms, err) != 0)
-		return error_prefix(err, "--since: ");
+	if (json_get_number(args, "tail") >= EVENTS_KEPT)
+		json_object_del(args, "tail");
+	if (!options_has(o, "--since"))
+		return STATUS_DONE;
+	if (utc_parse_past(options_get(o, "--since"), clock_ms(CLOCK_REALTIME), &since_ms, &err) != 0) {
+		cli_complain("--since: %s", err.text);
+		return STATUS_USAGE;
+	}
 	json_object_set_new(args, "since", json_from_time(since_ms));
 	if (!o->is_json)
 		cli_complain("since %s", utc_format(since_ms, time));
-	return 0;
-}
-
-static enum status read_arguments(const struct options *o, json_t *args)
-{
-	struct ip_addr vip;
-	struct error err = { 0 };
-	json_object_set_new(args, "object", cli_word(options_get(o, OPTION_OBJECT)));
-	if (read_span(o, args, &err) != 0) {
-		cli_complain("%s", err.text);
-		return STATUS_USAGE;
-	}
-	if (!options_has(o, OPTION_VIP))
-		return STATUS_DONE;
-	const enum status status = cli_parse_addr("--vip", options_get(o, OPTION_VIP), &vip);
-	if (status == STATUS_DONE)
-		json_object_set_new(args, "vip", json_from_addr(&vip));
-	return status;
+	return STATUS_DONE;
 }
 
 static enum status show_events(struct cli *cli, const char *operand)
 {
-	const bool has_to_follow = options_has(cli->options, OPTION_FOLLOW);
-	json_t *args = json_object();
+	const bool has_to_follow = options_has(cli->options, "--follow");
+	json_t *args = cli->args;
 	json_t *page = NULL;
-	enum status status = read_arguments(cli->options, args);
+	enum status status = fix_span(cli->options, args);
 	if (status == STATUS_DONE)
 		status = cli_call(cli, "events.list", json_incref(args), &page);
 	if (status == STATUS_DONE && cli->options->is_json && !has_to_follow) {
@@ -101,12 +86,21 @@ static enum status show_events(struct cli *cli, const char *operand)
 			follow(cli, args, page);
 	}
 	json_decref(page);
-	json_decref(args);
 	return status;
 }
 
+// clang-format off
 const struct command event_commands[] = {
-	{ "events", NULL, NULL, 0, OPTION_FOLLOW | OPTION_VIP | OPTION_OBJECT | OPTION_SINCE | OPTION_TAIL,
-	  "list the cluster's events, oldest first", "events --since 1h --tail 20", show_events },
+	{ "events", NULL, READS, TOPIC_OBSERVE, "list the cluster's events, oldest first", "events --since 1h --tail 20",
+	  .operation = "events.list", .run = show_events,
+	  OPTIONS(OPTION("--vip", "ADDRESS", VALUE_VIP, "only events that name this VIP in their object or cause",
+	                 .completion = OFFER_VIP),
+	          FLAG("--follow", "also print new events, within half a second and across changes of leader. Short: -f",
+	               .letter = 'f'),
+	          OPTION("--object", "TEXT", VALUE_PLACE,
+	                 "only events whose object has these words, such as mux1 or \"203.0.113.10 tcp 80\""),
+	          OPTION("--since", "TIME", VALUE_TEXT, "start at this time, such as 15m or 2026-12-20T10:00Z"),
+	          OPTION("--tail", "N", VALUE_NUMBER, "only the last N events")) },
 	{ 0 },
 };
+// clang-format on

@@ -2,8 +2,9 @@
 #include <string.h>
 
 #include "manager/api/explain/explain_packet.h"
-#include "manager/cli/shell/call.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/views/explain_view.h"
+#include "manager/cli/shell/shared_rows.h"
 
 static bool is_place(const char *what, const char *text)
 {
@@ -14,18 +15,6 @@ static bool is_place(const char *what, const char *text)
 		return true;
 	cli_complain("%s: %s", what, err.text);
 	return false;
-}
-
-// Names what the user has typed in place of the operation's argument.
-static enum status report(struct api_call *call)
-{
-	static const char *const names[][2] = { { "destination", "explain" },
-		                                    { "protocol", "--protocol" },
-		                                    { "address", "--address" } };
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-		if (strcmp(call->err.field, names[i][0]) == 0)
-			error_rename_field(&call->err, names[i][1]);
-	return cli_report(&call->err);
 }
 
 static enum status report_early_end(const json_t *result)
@@ -42,20 +31,17 @@ static enum status report_early_end(const json_t *result)
 
 static enum status explain(struct cli *cli, const char *operand)
 {
-	const char *const *texts = cli->options->operands + 1;
-	const char *address = options_get(cli->options, OPTION_ADDRESS);
-	struct ip_addr vip;
 	struct api_call call;
 	json_t *result;
-	if (!is_place("CLIENT", texts[0]) || !is_place("VIP", texts[1]) ||
-	    (address != NULL && cli_parse_addr("--address", address, &vip) != STATUS_DONE))
+	if (!is_place("CLIENT", operand) || !is_place("VIP", json_get_text(cli->args, "destination")))
 		return STATUS_USAGE;
-	json_t *args = json_pack("{s:s, s:s, s:o, s:o*}", "source", texts[0], "destination", texts[1], "protocol",
-	                         cli_word(options_get(cli->options, OPTION_PROTOCOL)), "address",
-	                         address != NULL ? json_from_addr(&vip) : NULL);
-	enum status status = cli_try(cli, "explain.show", args, &call, &result);
+	enum status status = cli_try(cli, "explain.show", json_copy(cli->args), &call, &result);
+	if (strcmp(call.err.field, "destination") == 0)
+		error_rename_field(&call.err, "explain");
+	else if (strcmp(call.err.field, "address") == 0)
+		error_rename_field(&call.err, "--address");
 	if (result == NULL)
-		return status != STATUS_DONE ? status : report(&call);
+		return status != STATUS_DONE ? status : cli_report_argument(cli, &call.err);
 	if (cli->options->is_json)
 		cli_print_json(json_incref(result));
 	else
@@ -66,9 +52,17 @@ static enum status explain(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command explain_commands[] = {
-	{ "explain", NULL, "CLIENT[:PORT] VIP[:PORT]", 0, OPTION_PROTOCOL | OPTION_ADDRESS,
+	{ "explain", NULL, READS, TOPIC_OBSERVE,
 	  "trace a packet step by step. For a VM's packet, give DIP[:PORT] DESTINATION:PORT",
-	  "explain 198.51.100.7:40000 203.0.113.10:80", explain },
+	  "explain 198.51.100.7:40000 203.0.113.10:80", .operation = "explain.show", .run = explain,
+	  OPERANDS(OPERAND("CLIENT[:PORT]", VALUE_PLACE, .argument = "source"),
+	           OPERAND("VIP[:PORT]", VALUE_VIP_PLACE, .argument = "destination", .completion = OFFER_VIP)),
+	  OPTIONS(OPTION("--protocol", "PROTOCOL", VALUE_TEXT,
+	                 "tcp, udp, icmp or a number. By default TCP, or UDP if the port serves only that"),
+	          OPTION("--address", "VIP", VALUE_ADDRESS,
+	                 "the VIP that the DIP sends from, as under snat with as_is, or an address that it routes for")) },
 	{ 0 },
 };
+// clang-format on

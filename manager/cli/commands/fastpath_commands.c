@@ -1,6 +1,7 @@
 // anantactl fastpath ...: the switch of the cluster and of each VIP, and what comes of it.
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/views/fastpath_show.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define TRIES 5 // while others change the configuration
 
@@ -55,7 +56,7 @@ static enum status turn(struct cli *cli, const struct ip_addr *vip, bool is_on, 
 
 static enum status turn_and_tell(struct cli *cli, bool is_on)
 {
-	const char *operand = options_get(cli->options, OPTION_VIP);
+	const char *operand = options_get(cli->options, "--vip");
 	const char *what = is_on ? "on" : "off";
 	struct ip_addr vip;
 	uint64_t version;
@@ -101,13 +102,15 @@ static enum status show_fastpath(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command fastpath_commands[] = {
-	{ "fastpath", "show", NULL, 0, 0,
+	{ "fastpath", "show", READS, TOPIC_VMS,
 	  "show the share of each VIP's traffic that bypasses the muxes, and the results of offers", "fastpath show",
-	  show_fastpath },
-	{ "fastpath", "on", NULL, 0, OPTION_VIP | OPTION_WAIT,
-	  "let connections between VIPs in fastpath.prefixes bypass the muxes", "fastpath on --vip 203.0.113.10", turn_on },
-	{ "fastpath", "off", NULL, 0, OPTION_VIP | OPTION_WAIT,
-	  "send connections through the muxes again, without breaking any", "fastpath off --wait", turn_off },
+	  .run = show_fastpath },
+	{ "fastpath", "on", CHANGES, TOPIC_VMS, "let connections between VIPs in fastpath.prefixes bypass the muxes",
+	  "fastpath on --vip 203.0.113.10", .run = turn_on, OPTIONS(OPTION_VIP, OPTION_WAIT) },
+	{ "fastpath", "off", CHANGES, TOPIC_VMS, "send connections through the muxes again, without breaking any",
+	  "fastpath off --wait", .run = turn_off, OPTIONS(OPTION_VIP, OPTION_WAIT) },
 	{ 0 },
 };
+// clang-format on

@@ -1,74 +1,80 @@
 // anantactl grant ..., tenant ...: what certificates may do, and how much tenants may have.
 #include <string.h>
 
-#include "manager/cli/commands/tenant_commands.h"
-#include "manager/cli/nodes/node_call.h"
-#include "manager/cli/shell/table.h"
+#include "manager/cli/shell/command.h"
+#include "manager/cli/shell/shared_rows.h"
 
-#define GRANT_OPTIONS (HOST_GRANT_OPTIONS | OPTION_VIP_PREFIXES | OPTION_VERBS)
-
-// Takes the arguments.
-static enum status change_grant(struct cli *cli, const char *operation, const char *operand, json_t *args)
+static bool has_role(const char *who, const char *prefix)
 {
-	struct identity who;
-	struct api_call call = { 0 };
-	json_t *result = NULL;
-	if (identity_parse(operand, &who, &call.err) != 0) {
-		json_decref(args);
-		cli_complain("%s", call.err.text);
-		return STATUS_USAGE;
-	}
-	json_object_update_new(args, json_pack("{s:s, s:s}", "role", identity_role_name(who.role), "name", who.name));
-	const enum status status = cli_try(cli, operation, args, &call, &result);
-	if (status != STATUS_DONE)
-		return status;
-	if (result != NULL)
-		return change_report(cli, "grant", result);
-	return strcmp(call.err.field, "role") == 0 ? cli_report(&call.err) : node_report(&call.err);
+	return strncmp(who, prefix, strlen(prefix)) == 0;
 }
 
-static enum status set_grant(struct cli *cli, const char *operand)
+// A placer without tenants or prefixes may use all of them.
+static enum empty_rule rule_of_tenants(const char *who)
 {
-	const struct options *o = cli->options;
-	struct error err = { 0 };
-	uint32_t max_dips = 0;
-	if (options_get_limit(o, OPTION_MAX_DIPS, &max_dips, &err) != 0) {
-		cli_complain("%s", err.text);
-		return STATUS_USAGE;
-	}
-	json_t *args = json_pack("{s:o*}", "max_dips", options_has(o, OPTION_MAX_DIPS) ? json_integer(max_dips) : NULL);
-	node_put_list(args, "tenants", options_get(o, OPTION_TENANTS));
-	node_put_list(args, "prefixes", options_get(o, OPTION_PREFIXES));
-	node_put_list(args, "vip_prefixes", options_get(o, OPTION_VIP_PREFIXES));
-	node_put_list(args, "verbs", options_get(o, OPTION_VERBS));
-	return change_grant(cli, "grant.set", operand, args);
+	if (has_role(who, "agent/"))
+		return EMPTY_CLEARS;
+	return has_role(who, "placer/") ? EMPTY_LIFTED : EMPTY_NEEDS_BRACKETS;
 }
 
-static enum status delete_grant(struct cli *cli, const char *operand)
+static enum empty_rule rule_of_prefixes(const char *who)
 {
-	return change_grant(cli, "grant.delete", operand, json_object());
+	return has_role(who, "tenant/") ? EMPTY_CLEARS : rule_of_tenants(who);
 }
 
-static void print_grants(const json_t *grants)
-{
-	table_print_rows("WHO TENANTS PREFIXES VIP-PREFIXES VERBS <MAX-DIPS", json_deep_copy(grants));
-}
-
-static enum status list_grants(struct cli *cli, const char *operand)
-{
-	return cli_show(cli, "grant.list", json_object(), print_grants);
-}
+// clang-format off
+#define OPERAND_GRANTEE OPERAND("ROLE/NAME", VALUE_IDENTITY, .argument = "name")
 
 const struct command grant_commands[] = {
-	{ "grant", "list", NULL, 0, 0, "list the rights of hosts, placers and tenants", "grant list", list_grants },
-	{ "grant", "set", "ROLE/NAME", 0, GRANT_OPTIONS,
+	{ "grant", "list", READS, TOPIC_ACCESS, "list the rights of hosts, placers and tenants", "grant list",
+	  .operation = "grant.list", .columns = "WHO TENANTS PREFIXES VIP-PREFIXES VERBS <MAX-DIPS" },
+	{ "grant", "set", CHANGES, TOPIC_ACCESS,
 	  "grant rights to a tenant's certificate, or restrict a placer. Omitted options keep their values",
-	  "grant set tenant/shop --vip-prefixes 203.0.113.0/28 --prefixes 10.1.0.0/16", set_grant },
-	{ "grant", "delete", "ROLE/NAME", 0, 0, "delete a grant", "grant delete tenant/shop", delete_grant },
-	{ "tenant", "list", NULL, 0, 0, "list the tenants with their usage and quotas", "tenant list", tenant_list_show },
-	{ "tenant", "traffic", "[NAME]", 0, 0, "show the connections, packets and bytes of each tenant's VIPs",
-	  "tenant traffic shop", tenant_traffic_show },
-	{ "tenant", "set", "NAME", 0, QUOTA_OPTIONS, "set a tenant's quotas. The value \"none\" removes one",
-	  "tenant set shop --max-vips 10 --max-ports 200000", tenant_quotas_set },
+	  "grant set tenant/shop --vip-prefixes 203.0.113.0/28 --prefixes 10.1.0.0/16", .operation = "grant.set",
+	  OPERANDS(OPERAND_GRANTEE),
+	  OPTIONS(OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
+	                 "the DIPs that a placer may attach, or the DIPs without a tenant that a tenant may use (by "
+	                 "default none)", .is_list = true, .on_empty_for = rule_of_prefixes),
+	          OPTION("--vip-prefixes", "PREFIX,...", VALUE_TEXT,
+	                 "the addresses that it may use as VIPs. By default none", .is_list = true,
+	                 .on_empty = EMPTY_CLEARS),
+	          OPTION("--tenants", "NAME,...", VALUE_TENANT,
+	                 "the tenants whose objects it sees and changes. For a tenant, the default is the certificate's "
+	                 "name", .is_list = true, .on_empty_for = rule_of_tenants),
+	          OPTION("--verbs", "VERB,...", VALUE_TEXT,
+	                 "read, apply, delete, limits (VIPs), drain (DIPs), groups, networks or renew (its "
+	                 "certificate). By default all but limits, networks and renew", .is_list = true,
+	                 .on_empty = EMPTY_CLEARS),
+	          OPTION("--max-dips", "N", VALUE_LIMIT,
+	                 "the maximum number of DIPs on a host, however they are attached. Stopped VMs and prepared "
+	                 "moves count"),
+	          OPTION_DRY_RUN) },
+	{ "grant", "delete", CHANGES, TOPIC_ACCESS, "delete a grant", "grant delete tenant/shop",
+	  .operation = "grant.delete", OPERANDS(OPERAND_GRANTEE), OPTIONS(OPTION_DRY_RUN) },
+	{ "tenant", "list", READS, TOPIC_ACCESS, "list the tenants with their usage and quotas", "tenant list",
+	  .operation = "tenant.list",
+	  .columns = "TENANT <VIPS <MAX-VIPS <ENDPOINTS <MAX-ENDPOINTS <PORTS <MAX-PORTS <GROUPS <MAX-GROUPS <BYTES "
+	             "<MAX-MB ?<MAX-NETWORKS ?<MAX-ADDRESSES <HISTORY-BYTES <EVENTS <REQUESTS <DELAYED" },
+	{ "tenant", "traffic", READS, TOPIC_ACCESS, "show the connections, packets and bytes of each tenant's VIPs",
+	  "tenant traffic shop", .operation = "tenant.traffic",
+	  .columns = "TENANT <CONNECTIONS=begun <FAILED <OPEN <PACKETS-IN <PACKETS-OUT <BYTES-IN <BYTES-OUT",
+	  OPERANDS(OPTIONAL_OPERAND("NAME", VALUE_TEXT, .argument = "tenant")) },
+	{ "tenant", "set", CHANGES, TOPIC_ACCESS, "set a tenant's quotas. The value \"none\" removes one",
+	  "tenant set shop --max-vips 10 --max-ports 200000", .operation = "tenant.set",
+	  OPERANDS(OPERAND("NAME", VALUE_NAME, .argument = "tenant")),
+	  OPTIONS(OPTION("--max-vips", "N", VALUE_LIMIT, "the maximum number of VIPs", .presence = ONE_OF),
+	          OPTION("--max-endpoints", "N", VALUE_LIMIT, "the maximum number of endpoints", .presence = ONE_OF),
+	          OPTION("--max-ports", "N", VALUE_LIMIT, "the maximum number of SNAT ports that its documents allow",
+	                 .presence = ONE_OF),
+	          OPTION("--max-groups", "N", VALUE_LIMIT, "the maximum number of security groups", .presence = ONE_OF),
+	          OPTION("--max-mb", "N", VALUE_LIMIT, "the maximum size of its documents, in MiB", .presence = ONE_OF),
+	          OPTION("--max-addresses", "N", VALUE_LIMIT,
+	                 "the maximum number of IPv4 addresses in all its subnets, used or not (default likewise: 4,096)",
+	                 .presence = ONE_OF),
+	          OPTION("--max-networks", "N", VALUE_LIMIT,
+	                 "the maximum number of private networks (default for a tenant's certificate: 16)",
+	                 .presence = ONE_OF),
+	          OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

@@ -2,38 +2,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/documents/group_json.h"
-
-// The arguments that name the group, with --to and --version. NULL: it has complained.
-static json_t *read_group(const struct cli *cli, const char *operand)
-{
-	struct ip_addr id;
-	struct error err = { 0 };
-	if (group_json_parse_name(operand, &id, &err) != 0) {
-		cli_complain("%s", err.text);
-		return NULL;
-	}
-	const size_t n = strcspn(operand, "/");
-	json_t *args = json_pack("{s:s%, s:s}", "tenant", operand, n, "name", operand + n + 1);
-	if (cli_put_number(cli, OPTION_TO, "to", args) != STATUS_DONE ||
-	    cli_put_number(cli, OPTION_VERSION, "version", args) != STATUS_DONE)
-		return NULL;
-	return args;
-}
-
-static void print_groups(const json_t *groups)
-{
-	table_print_rows("TENANT GROUP <RULES <MEMBERS <REFUSED-IN <REFUSED-OUT", json_incref((json_t *)groups));
-}
-
-static enum status list_groups(struct cli *cli, const char *operand)
-{
-	return cli_show(cli, "group.list", json_pack("{s:o}", "tenant", cli_word(options_get(cli->options, OPTION_TENANT))),
-	                print_groups);
-}
 
 static void print_rules(const struct security_group *g)
 {
@@ -64,42 +38,36 @@ static void print_group(const json_t *document)
 
 static enum status show_group(struct cli *cli, const char *operand)
 {
-	json_t *args = read_group(cli, operand);
-	const char *operation = options_has(cli->options, OPTION_VERSION) ? "group.version" : "group.show";
-	return args != NULL ? cli_show(cli, operation, args, print_group) : STATUS_USAGE;
+	if (cli_put_number(cli, "--version", "version", cli->args) != STATUS_DONE)
+		return STATUS_USAGE;
+	return cli_show(cli, options_has(cli->options, "--version") ? "group.version" : "group.show");
 }
 
-static enum status show_history(struct cli *cli, const char *operand)
-{
-	json_t *args = read_group(cli, operand);
-	return args != NULL ? cli_show_versions(cli, "group.versions", args) : STATUS_USAGE;
-}
-
-static enum status roll_back(struct cli *cli, const char *operand)
-{
-	json_t *args = read_group(cli, operand);
-	return args != NULL ? cli_change(cli, "group.rollback", args, "group") : STATUS_USAGE;
-}
-
-static enum status delete_group(struct cli *cli, const char *operand)
-{
-	json_t *args = read_group(cli, operand);
-	return args != NULL ? cli_change(cli, "group.delete", args, "group") : STATUS_USAGE;
-}
+// clang-format off
+#define OPERAND_GROUP OPERAND("TENANT/NAME", VALUE_GROUP, .argument = "name")
+#define OPTION_IF_GROUP_VERSION \
+	OPTION("--if-version", "N", VALUE_NUMBER, "refuse unless the group is at this version")
 
 const struct command group_commands[] = {
-	{ "group", "apply", NULL, OPTION_FILE, OPTION_IF_VERSION | OPTION_WAIT,
-	  "create or replace security groups from documents", "group apply -f groups.json", apply_groups },
-	{ "group", "plan", NULL, OPTION_FILE, 0, "show which rules `group apply` would add and remove",
-	  "group plan -f groups.json", plan_groups },
-	{ "group", "list", NULL, 0, OPTION_TENANT, "list the security groups, with their members and refusals",
-	  "group list", list_groups },
-	{ "group", "show", "TENANT/NAME", 0, OPTION_VERSION,
-	  "show a group's rules and members. With -o json, print its document", "group show shop/db", show_group },
-	{ "group", "history", "TENANT/NAME", 0, 0, "list a group's versions", "group history shop/db", show_history },
-	{ "group", "rollback", "TENANT/NAME", OPTION_TO, OPTION_WAIT, "restore an earlier version of a group",
-	  "group rollback shop/db --to 12", roll_back },
-	{ "group", "delete", "TENANT/NAME", 0, OPTION_WAIT, "delete a group that has no members", "group delete shop/db",
-	  delete_group },
+	{ "group", "apply", CHANGES, TOPIC_VMS, "create or replace security groups from documents",
+	  "group apply -f groups.json", .run = apply_groups,
+	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_CLUSTER_VERSION, OPTION_DRY_RUN) },
+	{ "group", "plan", PLANS, TOPIC_VMS, "show which rules `group apply` would add and remove",
+	  "group plan -f groups.json", .run = plan_groups, OPTIONS(OPTION_FILE) },
+	{ "group", "list", READS, TOPIC_VMS, "list the security groups, with their members and refusals", "group list",
+	  .operation = "group.list", .columns = "TENANT GROUP <RULES <MEMBERS <REFUSED-IN <REFUSED-OUT",
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's groups")) },
+	{ "group", "show", READS, TOPIC_VMS, "show a group's rules and members. With -o json, print its document",
+	  "group show shop/db", .operation = "group.show", .run = show_group, .print = print_group, OPERANDS(OPERAND_GROUP),
+	  OPTIONS(OPTION_VERSION) },
+	{ "group", "history", READS, TOPIC_VMS, "list a group's versions", "group history shop/db",
+	  .operation = "group.versions", .print = print_versions, OPERANDS(OPERAND_GROUP) },
+	{ "group", "rollback", CHANGES, TOPIC_VMS, "restore an earlier version of a group",
+	  "group rollback shop/db --to 12", .operation = "group.rollback", OPERANDS(OPERAND_GROUP),
+	  OPTIONS(OPTION_WAIT, OPTION_TO_VERSION, OPTION_IF_GROUP_VERSION, OPTION_DRY_RUN) },
+	{ "group", "delete", CHANGES, TOPIC_VMS, "delete a group that has no members", "group delete shop/db",
+	  .operation = "group.delete", OPERANDS(OPERAND_GROUP),
+	  OPTIONS(OPTION_WAIT, OPTION_IF_GROUP_VERSION, OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

@@ -87,8 +87,8 @@ enum status member_add(struct cli *cli, const char *operand)
 		return status;
 	put.key = object_key_of_manager(id);
 	put.manager.id = id;
-	if (!text_copy(put.manager.api, sizeof put.manager.api, options_get(cli->options, OPTION_API)) ||
-	    !text_copy(put.manager.raft, sizeof put.manager.raft, options_get(cli->options, OPTION_RAFT))) {
+	if (!text_copy(put.manager.api, sizeof put.manager.api, options_get(cli->options, "--api")) ||
+	    !text_copy(put.manager.raft, sizeof put.manager.raft, options_get(cli->options, "--raft"))) {
 		cli_complain("an address is too long");
 		return STATUS_USAGE;
 	}

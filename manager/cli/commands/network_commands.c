@@ -1,18 +1,12 @@
 // anantactl network ...: private networks.
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/network_names.h"
-#include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 
-// NULL: it has complained, and *ret_status says how.
-static json_t *read_network(struct cli *cli, const char *operand, enum status *ret_status)
-{
-	struct network_name n;
-	*ret_status = cli_find_network(cli, operand, &n);
-	return *ret_status == STATUS_DONE ? json_pack("{s:s, s:s}", "tenant", n.tenant, "network", n.name) : NULL;
-}
-
-// ---- create and delete ----
+// ---- create ----
 
 // The reader's "subnets[1]" is the option "--subnet".
 static enum status check_document(json_t *document)
@@ -35,16 +29,17 @@ static enum status submit_new(struct cli *cli, json_t *document)
 	json_t *result = NULL;
 	const char *name = json_get_text(document, "network");
 	const char *tenant = json_get_text(document, "tenant");
-	json_t *args =
-		json_pack("{s:s, s:s, s:O, s:i}", "tenant", tenant, "network", name, "document", document, "if_version", 0);
-	const enum status status = cli_try(cli, "network.put", args, &call, &result);
+	json_object_update_new(cli->args, json_pack("{s:s, s:s, s:o, s:i}", "tenant", tenant, "network", name, "document",
+	                                            document, "if_version", 0));
+	enum status status = cli_try(cli, "network.put", json_copy(cli->args), &call, &result);
 	if (error_reason(&call.err) == REASON_PRECONDITION)
 		error_set(&call.err, ERR_CONFLICT,
 		          "network: %s@%s exists with another configuration; change it with `anantactl network apply`", name,
 		          tenant);
-	json_decref(document);
+	if (status == STATUS_DONE)
+		status = cli_conclude(cli, &call.err, &result);
 	if (result == NULL)
-		return status != STATUS_DONE ? status : cli_report(&call.err);
+		return status;
 	if (strcmp(json_get_text(result, "result"), "applied") == 0)
 		json_object_set_new(result, "result", json_string("created"));
 	return change_report(cli, "network", result);
@@ -58,8 +53,8 @@ static enum status create_network(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	const char *tenant = n.tenant;
 	json_t *document = json_pack("{s:s, s:s}", "network", n.name, "tenant", n.name); // until the tenant is known
-	node_put_list(document, "subnets", options_get(cli->options, OPTION_SUBNET));
-	node_put_list(document, "dns", options_get(cli->options, OPTION_DNS));
+	cli_put_list(document, "subnets", options_get(cli->options, "--subnet"));
+	cli_put_list(document, "dns", options_get(cli->options, "--dns"));
 	enum status status = check_document(document);
 	if (status == STATUS_DONE)
 		status = cli_connect(cli);
@@ -73,25 +68,7 @@ static enum status create_network(struct cli *cli, const char *operand)
 	return submit_new(cli, document);
 }
 
-static enum status delete_network(struct cli *cli, const char *operand)
-{
-	enum status status;
-	json_t *args = read_network(cli, operand, &status);
-	return args != NULL ? cli_change(cli, "network.delete", args, "network") : status;
-}
-
-// ---- list and show ----
-
-static void print_networks(const json_t *networks)
-{
-	table_print_rows("TENANT NETWORK SUBNETS <ADDRESSES=status.addresses", json_incref((json_t *)networks));
-}
-
-static enum status list_networks(struct cli *cli, const char *operand)
-{
-	json_t *args = json_pack("{s:o}", "tenant", cli_word(options_get(cli->options, OPTION_TENANT)));
-	return cli_show(cli, "network.list", args, print_networks);
-}
+// ---- show ----
 
 static void print_document(const json_t *document, const json_t *blocks)
 {
@@ -131,28 +108,40 @@ static void print_network(const json_t *document)
 	table_print_rows("VIP=address NAME KIND", json_incref(vips));
 }
 
-static enum status show_network(struct cli *cli, const char *operand)
-{
-	enum status status;
-	json_t *args = read_network(cli, operand, &status);
-	if (args == NULL)
-		return status;
-	json_object_set_new(args, "blocks", json_boolean(options_has(cli->options, OPTION_VERBOSE)));
-	return cli_show(cli, "network.show", args, print_network);
-}
+// clang-format off
+#define OPERAND_NETWORK OPERAND("NAME", VALUE_NETWORK, .argument = "network")
+#define OPTION_TENANT_OF_NETWORK \
+	OPTION("--tenant", "NAME", VALUE_TEXT, "the network's tenant, if several have a network of this name")
 
 const struct command network_commands[] = {
-	{ "network", "create", "NAME", OPTION_SUBNET, OPTION_TENANT | OPTION_DNS | OPTION_WAIT,
-	  "create a private network without a document", "network create prod --tenant shop --subnet 10.0.0.0/24",
-	  create_network },
-	{ "network", "apply", NULL, OPTION_FILE, OPTION_IF_VERSION | OPTION_WAIT,
-	  "create or replace private networks from documents", "network apply -f prod.json", apply_networks },
-	{ "network", "plan", NULL, OPTION_FILE, 0, "preview `network apply`, and exit with 4 if it would change anything",
-	  "network plan -f prod.json", plan_networks },
-	{ "network", "list", NULL, 0, OPTION_TENANT, "list the private networks", "network list", list_networks },
-	{ "network", "show", "NAME", 0, OPTION_TENANT | OPTION_VERBOSE,
-	  "show a network with its members and VIPs. With -o json, print its document", "network show prod", show_network },
-	{ "network", "delete", "NAME", 0, OPTION_TENANT | OPTION_IF_VERSION | OPTION_WAIT,
-	  "delete a network that has no members and no VIPs", "network delete prod", delete_network },
+	{ "network", "create", CHANGES, TOPIC_VMS, "create a private network without a document",
+	  "network create prod --tenant shop --subnet 10.0.0.0/24", .operation = "network.put", .run = create_network,
+	  OPERANDS(OPERAND("NAME", VALUE_TEXT, .argument = "network")),
+	  OPTIONS(OPTION_WAIT,
+	          OPTION("--tenant", "NAME", VALUE_TEXT,
+	                 "the network's tenant (default: that of the certificate, else \"default\")"),
+	          OPTION("--dns", "ADDRESS,...", VALUE_TEXT, "the resolvers that DHCP names, at most two of each family",
+	                 .is_list = true, .on_empty = EMPTY_NEEDS_WORD),
+	          OPTION("--subnet", "PREFIX,...", VALUE_TEXT, "the network's subnets: /16 to /29 in IPv4, and /64 in IPv6",
+	                 .presence = REQUIRED, .is_list = true),
+	          OPTION_DRY_RUN) },
+	{ "network", "apply", CHANGES, TOPIC_VMS, "create or replace private networks from documents",
+	  "network apply -f prod.json", .run = apply_networks,
+	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_CLUSTER_VERSION, OPTION_DRY_RUN) },
+	{ "network", "plan", PLANS, TOPIC_VMS, "preview `network apply`, and exit with 4 if it would change anything",
+	  "network plan -f prod.json", .run = plan_networks, OPTIONS(OPTION_FILE) },
+	{ "network", "list", READS, TOPIC_VMS, "list the private networks", "network list", .operation = "network.list",
+	  .columns = "TENANT NETWORK SUBNETS <ADDRESSES=status.addresses",
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's networks")) },
+	{ "network", "show", READS, TOPIC_VMS, "show a network with its members and VIPs. With -o json, print its document",
+	  "network show prod", .operation = "network.show", .print = print_network, OPERANDS(OPERAND_NETWORK),
+	  OPTIONS(OPTION_TENANT_OF_NETWORK,
+	          FLAG("--verbose", "also print counters and internal identifiers", .argument = "blocks")) },
+	{ "network", "delete", CHANGES, TOPIC_VMS, "delete a network that has no members and no VIPs",
+	  "network delete prod", .operation = "network.delete", OPERANDS(OPERAND_NETWORK),
+	  OPTIONS(OPTION_WAIT,
+	          OPTION("--if-version", "N", VALUE_NUMBER, "refuse unless the network is at this version"),
+	          OPTION_TENANT_OF_NETWORK, OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

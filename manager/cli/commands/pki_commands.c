@@ -13,6 +13,7 @@
 #include "common/tls/server_names.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "common/io/utc.h"
 
 #define DAY_S (24 * 3600u)
@@ -59,7 +60,7 @@ static void warn_of_ignored(const char *dir)
 
 static int read_validity(const struct cli *cli, uint64_t days, struct pki_validity *ret_validity, struct error *err)
 {
-	if (options_get_number(cli->options, OPTION_DAYS, 1, DAYS_MAX, &days, err) != 0)
+	if (options_get_number(cli->options, "--days", 1, DAYS_MAX, &days, err) != 0)
 		return ERR_INVALID;
 	*ret_validity = (struct pki_validity){ .from_s = now_s() - PKI_SKEW_S, .until_s = now_s() + days * DAY_S };
 	return 0;
@@ -130,7 +131,7 @@ static int write_issuer(const char *dir, const struct pki_pair *issuer, uint64_t
 
 static enum status make_issuer(struct cli *cli, const char *operand)
 {
-	const char *authority_dir = options_get(cli->options, OPTION_AUTHORITY);
+	const char *authority_dir = options_get(cli->options, "--authority");
 	struct error err = { 0 };
 	struct pki_validity validity;
 	struct pki_pair authority = { 0 };
@@ -203,8 +204,8 @@ static enum status issue_certificate(struct cli *cli, const char *who)
 	char dir[PATH_BYTES];
 	char name[IDENTITY_TEXT_BYTES];
 	uint64_t until_s = 0;
-	const char *authority_dir = options_get(cli->options, OPTION_AUTHORITY);
-	const char *names = options_get(cli->options, OPTION_ADDRESS);
+	const char *authority_dir = options_get(cli->options, "--authority");
+	const char *names = options_get(cli->options, "--address");
 	if (identity_parse(who, &identity, &err) != 0 || check_names(&identity, names, &err) != 0 ||
 	    read_validity(cli, CERTIFICATE_DAYS, &validity, &err) != 0)
 		return complain(&err);
@@ -282,16 +283,27 @@ static enum status show_certificates(struct cli *cli, const char *dir)
 	return code == 0 ? STATUS_DONE : complain(&err);
 }
 
+// clang-format off
+#define OPTION_AUTHORITY OPTION("--authority", "DIR", VALUE_TEXT, "the CA's directory", .presence = REQUIRED)
+#define OPTION_DAYS \
+	OPTION("--days", "N", VALUE_NUMBER, \
+	       "the validity. By default 3650 for a CA, 1095 for an intermediate CA, and otherwise 365")
+
 const struct command pki_commands[] = {
-	{ "pki", "init", "DIR", 0, OPTION_DAYS, "create a certificate authority (CA) in a directory",
-	  "pki init ./authority", init_authority },
-	{ "pki", "issue", "ROLE/NAME", OPTION_AUTHORITY, OPTION_DAYS | OPTION_ADDRESS,
+	{ "pki", "init", CHANGES, TOPIC_ACCESS, "create a certificate authority (CA) in a directory",
+	  "pki init ./authority", .run = init_authority, OPERANDS(OPERAND("DIR", VALUE_TEXT)), OPTIONS(OPTION_DAYS) },
+	{ "pki", "issue", CHANGES, TOPIC_ACCESS,
 	  "issue a certificate. ROLE is manager (by its number), mux, agent, gateway, operator, viewer, placer or tenant",
-	  "pki issue mux/mux1 --authority ./authority", issue_certificate },
-	{ "pki", "delegate", NULL, OPTION_AUTHORITY, OPTION_DAYS,
+	  "pki issue mux/mux1 --authority ./authority", .run = issue_certificate,
+	  OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION_AUTHORITY, OPTION_DAYS,
+	          OPTION("--address", "ADDRESS[,ADDRESS]", VALUE_TEXT, "a gateway's addresses and DNS names, with commas",
+	                 .is_list = true)) },
+	{ "pki", "delegate", CHANGES, TOPIC_ACCESS,
 	  "create an intermediate CA with which managers renew the nodes' certificates",
-	  "pki delegate --authority ./authority", make_issuer },
-	{ "pki", "show", "[DIR]", 0, 0, "show the identity and expiry of each certificate in a directory",
-	  "pki show /etc/ananta/tls", show_certificates },
+	  "pki delegate --authority ./authority", .run = make_issuer, OPTIONS(OPTION_AUTHORITY, OPTION_DAYS) },
+	{ "pki", "show", READS, TOPIC_ACCESS, "show the identity and expiry of each certificate in a directory",
+	  "pki show /etc/ananta/tls", .run = show_certificates, OPERANDS(OPTIONAL_OPERAND("DIR", VALUE_TEXT)) },
 	{ 0 },
 };
+// clang-format on

@@ -134,7 +134,7 @@ static enum status make_yield(const struct cli *cli, struct decision *d, const c
 	}
 	if (!is_rival(&d->kept, api))
 		return STATUS_DONE;
-	if (!options_has(cli->options, OPTION_FORCE)) {
+	if (!options_has(cli->options, "--force")) {
 		cli_complain("the manager at %s does not yield (%s). Run `anantactl reset` on its machine. If that machine is "
 		             "no longer yours, add --force",
 		             api, err.text);

@@ -1,7 +1,7 @@
 #include "manager/cli/commands/schema_raise.h"
 
 #include "manager/api/plan/submit.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 
 static enum status submit(struct cli *cli, struct submission *s)
 {

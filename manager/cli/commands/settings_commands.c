@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "common/tls/credentials.h"
-#include "manager/cli/changes/apply_print.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/views/apply_print.h"
+#include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/documents/settings_edit.h"
 #include "manager/documents/settings_json.h"
-
-#define CHANGE_OPTIONS (OPTION_DRY_RUN | OPTION_IF_VERSION | OPTION_WAIT)
 
 // ---- history ----
 
@@ -32,11 +32,6 @@ static void print_history(const json_t *versions)
 		json_object_set_new(row, "changes", join_keys(json_object_get(row, "changes")));
 	}
 	table_print_rows("<VERSION TIME AUTHOR CHANGES", rows);
-}
-
-static enum status show_history(struct cli *cli, const char *operand)
-{
-	return cli_show(cli, "settings.versions", json_object(), print_history);
 }
 
 // ---- show ----
@@ -76,11 +71,10 @@ static void print_settings(const json_t *document)
 
 static enum status show_settings(struct cli *cli, const char *operand)
 {
-	json_t *args = json_pack("{s:b}", "verbose", (int)!cli->options->is_json);
-	if (cli_put_number(cli, OPTION_VERSION, "version", args) != STATUS_DONE)
+	json_object_set_new(cli->args, "verbose", json_boolean(!cli->options->is_json));
+	if (cli_put_number(cli, "--version", "version", cli->args) != STATUS_DONE)
 		return STATUS_USAGE;
-	return cli_show(cli, options_has(cli->options, OPTION_VERSION) ? "settings.version" : "settings.show", args,
-	                print_settings);
+	return cli_show(cli, options_has(cli->options, "--version") ? "settings.version" : "settings.show");
 }
 
 // ---- changes ----
@@ -125,7 +119,7 @@ static enum status report_plan(const struct cli *cli, json_t *result)
 	return differs ? STATUS_CHANGES : STATUS_DONE;
 }
 
-static enum status plan(struct cli *cli, const char *operation, json_t *args)
+static enum status plan(struct cli *cli)
 {
 	struct api_call call;
 	json_t *result = NULL;
@@ -135,12 +129,11 @@ static enum status plan(struct cli *cli, const char *operation, json_t *args)
 	if (role == IDENTITY_TENANT || role == IDENTITY_PLACER) // older leaders would show them the defaults
 		status = cli_report(
 			&(struct error){ .code = ERR_DENIED, .text = "settings: --dry-run needs the role operator or viewer" });
-	if (status != STATUS_DONE) {
-		json_decref(args);
+	if (status != STATUS_DONE)
 		return status;
-	}
-	json_object_set_new(args, cli_only_previews(cli) ? "preview" : "dry_run", json_true());
-	status = cli_try(cli, operation, args, &call, &result);
+	json_object_del(cli->args, "dry_run");
+	json_object_set_new(cli->args, cli_only_previews(cli) ? "preview" : "dry_run", json_true());
+	status = cli_try(cli, cli->command->operation, json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (result != NULL)
@@ -150,20 +143,16 @@ static enum status plan(struct cli *cli, const char *operation, json_t *args)
 	return cli_report(&call.err);
 }
 
-// Scripts expect `what` also when the settings were so already. NULL: the operation's word stays.
-static enum status change_settings(struct cli *cli, const char *operation, json_t *args, const char *what)
+static enum status change_settings(struct cli *cli, const char *operand)
 {
 	json_t *result = NULL;
-	if (cli_put_number(cli, OPTION_TO, "to", args) != STATUS_DONE ||
-	    cli_put_number(cli, OPTION_IF_VERSION, "unchanged_since", args) != STATUS_DONE)
-		return STATUS_USAGE;
-	if (options_has(cli->options, OPTION_DRY_RUN))
-		return plan(cli, operation, args);
-	const enum status status = cli_call(cli, operation, args, &result);
-	if (status != STATUS_DONE)
+	if (options_has(cli->options, "--dry-run"))
+		return plan(cli);
+	const enum status status = cli_perform(cli, cli->command->operation, &result);
+	if (result == NULL)
 		return status;
-	if (what != NULL)
-		json_object_set_new(result, "result", json_string(what));
+	if (cli->command->outcome != NULL)
+		json_object_set_new(result, "result", json_string(cli->command->outcome));
 	print_result(cli, result);
 	return change_report_end(cli, result);
 }
@@ -186,7 +175,8 @@ static enum status set_settings(struct cli *cli, const char *operand)
 	json_t *assignments = json_array();
 	for (int i = 2; i < o->n_operands; i++)
 		json_array_append_new(assignments, cli_word(o->operands[i]));
-	return change_settings(cli, "settings.set", json_pack("{s:o}", "assignments", assignments), NULL);
+	json_object_set_new(cli->args, "assignments", assignments);
+	return change_settings(cli, NULL);
 }
 
 static enum status apply_settings(struct cli *cli, const char *operand)
@@ -198,35 +188,39 @@ static enum status apply_settings(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	}
 	json_t *warnings = json_array();
-	const int code = settings_json_read_file(options_get(cli->options, OPTION_FILE), warnings, &document, &err);
+	const int code = settings_json_read_file(options_get(cli->options, "--file"), warnings, &document, &err);
 	if (report_input(code, &err, warnings) != STATUS_DONE)
 		return STATUS_USAGE;
-	return change_settings(cli, "settings.put", json_pack("{s:o}", "document", document), "applied");
+	json_object_set_new(cli->args, "document", document);
+	return change_settings(cli, NULL);
 }
 
-static enum status reset_settings(struct cli *cli, const char *operand)
-{
-	return change_settings(cli, "settings.reset", json_object(), "reset to the defaults");
-}
-
-static enum status roll_back(struct cli *cli, const char *operand)
-{
-	return change_settings(cli, "settings.rollback", json_object(), "rolled back");
-}
+// clang-format off
+#define OPTION_IF_VERSION_OF_SETTINGS \
+	OPTION("--if-version", "N", VALUE_NUMBER, "refuse if the settings have changed since this version", \
+	       .argument = "unchanged_since")
 
 const struct command settings_commands[] = {
-	{ "settings", "show", NULL, 0, OPTION_VERSION,
+	{ "settings", "show", READS, TOPIC_SITE,
 	  "show the cluster's settings. With -o json, print a document for `settings apply`", "settings show -o json",
-	  show_settings },
-	{ "settings", "set", "KEY=VALUE...", 0, CHANGE_OPTIONS,
+	  .operation = "settings.show", .run = show_settings, .print = print_settings, OPTIONS(OPTION_VERSION) },
+	{ "settings", "set", CHANGES, TOPIC_SITE,
 	  "change some settings, and keep the others. KEY=default resets one. Lists take A,B or JSON, also with += and -=",
-	  "settings set walls.dips=closed walls.prefixes+=10.0.0.0/16", set_settings },
-	{ "settings", "apply", NULL, OPTION_FILE, CHANGE_OPTIONS,
+	  "settings set walls.dips=closed walls.prefixes+=10.0.0.0/16", .operation = "settings.set", .run = set_settings,
+	  OPERANDS(OPERAND("KEY=VALUE", VALUE_TEXT, .is_many = true)),
+	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN) },
+	{ "settings", "apply", CHANGES, TOPIC_SITE,
 	  "replace all settings from a JSON or YAML document. Omitted settings return to their defaults",
-	  "settings apply -f settings.json", apply_settings },
-	{ "settings", "reset", NULL, 0, CHANGE_OPTIONS, "restore the default settings", "settings reset", reset_settings },
-	{ "settings", "history", NULL, 0, 0, "list the versions of the settings", "settings history", show_history },
-	{ "settings", "rollback", NULL, OPTION_TO, CHANGE_OPTIONS, "restore an earlier version of the settings",
-	  "settings rollback --to 12", roll_back },
+	  "settings apply -f settings.json", .operation = "settings.put", .run = apply_settings, .outcome = "applied",
+	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN) },
+	{ "settings", "reset", CHANGES, TOPIC_SITE, "restore the default settings", "settings reset",
+	  .operation = "settings.reset", .run = change_settings, .outcome = "reset to the defaults",
+	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN) },
+	{ "settings", "history", READS, TOPIC_SITE, "list the versions of the settings", "settings history",
+	  .operation = "settings.versions", .print = print_history },
+	{ "settings", "rollback", CHANGES, TOPIC_SITE, "restore an earlier version of the settings",
+	  "settings rollback --to 12", .operation = "settings.rollback", .run = change_settings, .outcome = "rolled back",
+	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN, OPTION_TO_VERSION) },
 	{ 0 },
 };
+// clang-format on

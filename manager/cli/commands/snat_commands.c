@@ -7,9 +7,11 @@
 #include "common/io/utc.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/snat_show.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define PORTS_TEXT_BYTES 16
 #define REVOKED_SHOWN 20 // -o json prints all
@@ -33,15 +35,7 @@ static const char *format_ports(struct lease lease, char buf[PORTS_TEXT_BYTES])
 	return buf;
 }
 
-// `flag` is "--vip" for the argument "vip". False after a complaint, as are the next two.
-static bool put_option(const struct cli *cli, option_set option, const char *flag, json_t *args)
-{
-	struct ip_addr addr;
-	const char *text = options_get(cli->options, option);
-	return text == NULL || (cli_parse_addr(flag, text, &addr) == STATUS_DONE &&
-	                        json_object_set_new(args, flag + 2, json_from_addr(&addr)) == 0);
-}
-
+// False after a complaint, as is the next one.
 static bool put_vip_port(const char *text, json_t *args)
 {
 	struct error err = { 0 };
@@ -63,12 +57,6 @@ static bool put_time(const char *text, json_t *args)
 		return json_object_set_new(args, "at", json_from_time(at_ms)) == 0;
 	cli_complain("--at: %s", err.text);
 	return false;
-}
-
-static enum status give_up(json_t *args)
-{
-	json_decref(args);
-	return STATUS_USAGE;
 }
 
 // ---- list ----
@@ -144,9 +132,8 @@ static enum status list_leases(struct cli *cli, const char *operand)
 {
 	struct run_rows rows = { 0 };
 	uint32_t n_printed = 0;
-	json_t *args = json_pack("{s:b}", "runs", true);
-	if (!put_option(cli, OPTION_VIP, "--vip", args) || !put_option(cli, OPTION_DIP, "--dip", args))
-		return give_up(args);
+	json_t *args = json_copy(cli->args);
+	json_object_set_new(args, "runs", json_true());
 	const enum status status = cli->options->is_json ? cli_walk(cli, "snat.list", args, print_ranges, &n_printed)
 	                                                 : cli_walk(cli, "snat.list", args, keep_run, &rows);
 	if (status == STATUS_DONE && cli->options->is_json) {
@@ -188,10 +175,17 @@ static void print_holders(const json_t *result)
 
 static enum status show_holders(struct cli *cli, const char *operand)
 {
-	json_t *args = json_object();
-	if (!put_vip_port(operand, args) || !put_time(options_get(cli->options, OPTION_AT), args))
-		return give_up(args);
-	return cli_show(cli, "snat.lookup", args, print_holders);
+	if (!put_vip_port(operand, cli->args) || !put_time(options_get(cli->options, "--at"), cli->args))
+		return STATUS_USAGE;
+	return binding_run(cli);
+}
+
+// ---- show ----
+
+static enum status show_usage(struct cli *cli, const char *operand)
+{
+	json_object_set_new(cli->args, "max_dips", json_integer(LIMIT_SNAT_DIPS_PER_VIP));
+	return binding_run(cli);
 }
 
 // ---- revoke ----
@@ -215,28 +209,34 @@ static void print_revoked(const json_t *result)
 
 static enum status revoke(struct cli *cli, const char *operand)
 {
-	if ((operand != NULL) == options_has(cli->options, OPTION_DIP)) {
+	if ((operand != NULL) == options_has(cli->options, "--dip")) {
 		cli_complain("snat revoke: needs either VIP:PORT or --dip ADDRESS");
 		return STATUS_USAGE;
 	}
-	json_t *args = json_object();
-	if (operand != NULL ? !put_vip_port(operand, args) : !put_option(cli, OPTION_DIP, "--dip", args))
-		return give_up(args);
-	return cli_show(cli, "snat.revoke", args, print_revoked);
+	return operand == NULL || put_vip_port(operand, cli->args) ? binding_run(cli) : STATUS_USAGE;
 }
 
+// clang-format off
+#define OPTION_AT OPTION("--at", "TIME", VALUE_TEXT, "the holder at this time. By default, all holders in the log")
+#define OPTION_DIP_OF_SNAT OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "the leases of this DIP", .completion = OFFER_DIP)
+
 const struct command snat_commands[] = {
-	{ "snat", "show", "VIP", 0, 0, "show the use of a VIP's ports: in total, by DIP, and for the busiest destinations",
-	  "snat show 203.0.113.10", show_snat },
-	{ "snat", "list", NULL, 0, OPTION_VIP | OPTION_DIP, "list the current port leases", "snat list --vip 203.0.113.10",
-	  list_leases },
-	{ "snat", "whohad", "VIP:PORT", 0, OPTION_AT, "the same as `snat lookup`",
-	  "snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00Z", show_holders },
-	{ "snat", "lookup", "VIP:PORT", 0, OPTION_AT,
+	{ "snat", "show", READS, TOPIC_VMS,
+	  "show the use of a VIP's ports: in total, by DIP, and for the busiest destinations", "snat show 203.0.113.10",
+	  .operation = "snat.show", .run = show_usage, .print = snat_show_print, OPERANDS(OPERAND_VIP) },
+	{ "snat", "list", READS, TOPIC_VMS, "list the current port leases", "snat list --vip 203.0.113.10",
+	  .operation = "snat.list", .run = list_leases, OPTIONS(OPTION_DIP_OF_SNAT, OPTION_VIP) },
+	{ "snat", "whohad", READS, TOPIC_VMS, "the same as `snat lookup`",
+	  "snat whohad 203.0.113.10:2056 --at 2026-11-24T10:00:00Z", .operation = "snat.lookup", .run = show_holders,
+	  .print = print_holders, OPERANDS(OPERAND_VIP_PORT), OPTIONS(OPTION_AT) },
+	{ "snat", "lookup", READS, TOPIC_VMS,
 	  "find the holders of a port of a VIP or outside address. Exit with 0 even if there is none",
-	  "snat lookup 198.51.100.101:2056", show_holders },
-	{ "snat", "revoke", "[VIP:PORT]", 0, OPTION_DIP,
-	  "end the lease of a port, or all leases of a DIP. Their connections break", "snat revoke 203.0.113.10:2056",
-	  revoke },
+	  "snat lookup 198.51.100.101:2056", .operation = "snat.lookup", .run = show_holders, .print = print_holders,
+	  OPERANDS(OPERAND_VIP_PORT), OPTIONS(OPTION_AT) },
+	{ "snat", "revoke", CHANGES, TOPIC_VMS, "end the lease of a port, or all leases of a DIP. Their connections break",
+	  "snat revoke 203.0.113.10:2056", .operation = "snat.revoke", .run = revoke, .print = print_revoked,
+	  OPERANDS(OPTIONAL_OPERAND("VIP:PORT", VALUE_VIP_PLACE, .completion = OFFER_VIP)),
+	  OPTIONS(OPTION_DIP_OF_SNAT, OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

@@ -9,7 +9,8 @@
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define PEM_MAX_BYTES (1u << 20)
 
@@ -95,7 +96,7 @@ static int take_certificate(const char *path, const struct standing *old, struct
 
 static enum status admit(struct cli *cli, const char *operand)
 {
-	const char *path = options_get(cli->options, OPTION_FILE);
+	const char *path = options_get(cli->options, "--file");
 	struct change change;
 	struct error err = { 0 };
 	enum status status = read_standing(operand, STANDING_ADMITTED, &change);
@@ -201,17 +202,21 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command standing_commands[] = {
-	{ "pki", "list", NULL, 0, 0,
+	{ "pki", "list", READS, TOPIC_ACCESS,
 	  "list the certificates in use with their expiry and source address, and revoked or removed identities",
-	  "pki list", list_certificates },
-	{ "pki", "revoke", "ROLE/NAME", 0, OPTION_WAIT,
+	  "pki list", .run = list_certificates },
+	{ "pki", "revoke", CHANGES, TOPIC_ACCESS,
 	  "refuse all certificates of an identity, close its connections, and rotate the cluster's keys",
-	  "pki revoke agent/host1", revoke },
-	{ "pki", "admit", "ROLE/NAME", 0, OPTION_FILE, "readmit a removed node or a revoked identity",
-	  "pki admit agent/host1 -f authority/agent-host1/tls.crt", admit },
-	{ "pki", "forget", "ROLE/NAME", 0, 0,
+	  "pki revoke agent/host1", .run = revoke, OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)), OPTIONS(OPTION_WAIT) },
+	{ "pki", "admit", CHANGES, TOPIC_ACCESS, "readmit a removed node or a revoked identity",
+	  "pki admit agent/host1 -f authority/agent-host1/tls.crt", .run = admit,
+	  OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT, "the new certificate of a revoked identity", .letter = 'f')) },
+	{ "pki", "forget", CHANGES, TOPIC_ACCESS,
 	  "delete a revocation or removal. All unexpired certificates of the identity are valid again",
-	  "pki forget agent/host1", forget },
+	  "pki forget agent/host1", .run = forget, OPERANDS(OPERAND("ROLE/NAME", VALUE_TEXT)) },
 	{ 0 },
 };
+// clang-format on

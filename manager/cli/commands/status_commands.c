@@ -50,7 +50,7 @@ static enum status show_once(struct cli *cli, bool is_watched, bool is_first)
 {
 	json_t *result;
 	const bool is_in_place = is_watched && isatty(STDOUT_FILENO);
-	enum status status = cli_call(cli, "status.show", json_object(), &result);
+	enum status status = cli_call(cli, "status.show", json_copy(cli->args), &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (is_in_place && is_first && !cli->options->is_json)
@@ -87,11 +87,14 @@ static enum status watch(struct cli *cli)
 
 static enum status show_status(struct cli *cli, const char *operand)
 {
-	return options_has(cli->options, OPTION_WATCH) ? watch(cli) : show_once(cli, false, true);
+	return options_has(cli->options, "--watch") ? watch(cli) : show_once(cli, false, true);
 }
 
+// clang-format off
 const struct command status_commands[] = {
-	{ "status", NULL, NULL, 0, OPTION_WATCH, "show the cluster's health and its faults; exit code 5 if there are any",
-	  "status", show_status },
+	{ "status", NULL, READS, TOPIC_OBSERVE, "show the cluster's health and its faults; exit code 5 if there are any",
+	  "status", .operation = "status.show", .run = show_status,
+	  OPTIONS(FLAG("--watch", "refresh every 2 s. Ctrl-C exits with the last result's code")) },
 	{ 0 },
 };
+// clang-format on

@@ -117,7 +117,7 @@ static enum status show_once(struct cli *cli, const char *mux, struct host_count
 {
 	struct api_call call;
 	json_t *result;
-	enum status status = cli_try(cli, "top.show", json_pack("{s:s}", "mux", mux), &call, &result);
+	enum status status = cli_try(cli, "top.show", json_copy(cli->args), &call, &result);
 	if (call.err.code == ERR_NOT_FOUND) {
 		cli_complain("top: no mux \"%s\" is known", mux);
 		return STATUS_REFUSED;
@@ -134,7 +134,7 @@ static enum status show_once(struct cli *cli, const char *mux, struct host_count
 static enum status show_top(struct cli *cli, const char *operand)
 {
 	const char *mux = operand != NULL ? operand : "";
-	const bool is_live = !options_has(cli->options, OPTION_ONCE) && (cli->options->is_json || isatty(STDOUT_FILENO));
+	const bool is_live = !options_has(cli->options, "--once") && (cli->options->is_json || isatty(STDOUT_FILENO));
 	if (mux[0] != '\0' && !text_is_name(mux)) {
 		cli_complain("top: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
 		return STATUS_USAGE;
@@ -150,8 +150,12 @@ static enum status show_top(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command top_commands[] = {
-	{ "top", NULL, "[MUX]", 0, OPTION_ONCE, "show the VIPs with the most packets, at all muxes or at one, every 2 s",
-	  "top --once", show_top },
+	{ "top", NULL, READS, TOPIC_OBSERVE, "show the VIPs with the most packets, at all muxes or at one, every 2 s",
+	  "top --once", .operation = "top.show", .run = show_top,
+	  OPERANDS(OPTIONAL_OPERAND("MUX", VALUE_TEXT, .argument = "mux", .completion = OFFER_MUX)),
+	  OPTIONS(FLAG("--once", "print once, as when the output is not a terminal")) },
 	{ 0 },
 };
+// clang-format on

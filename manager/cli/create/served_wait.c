@@ -5,7 +5,7 @@
 #include "common/io/mux_verdict.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/api/facts/dip_health.h"

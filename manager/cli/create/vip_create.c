@@ -8,12 +8,13 @@
 #include "common/tls/credentials.h"
 #include "manager/api/plan/body.h"
 #include "manager/cli/commands/apply_commands.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/vips/lookup.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
 #include "manager/cli/shell/network_names.h"
 #include "manager/cli/vips/vip_commands.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/client/access_client.h"
 #include "manager/client/network_cache.h"
 #include "manager/documents/vip_json.h"
@@ -109,7 +110,7 @@ static const struct network *find_network_of(const struct store *state, const st
 static int name_network(const struct cli *cli, struct vip_line *line, struct error *err)
 {
 	const struct network *n = find_network_of(&cli->state, &line->servers[0].addr);
-	if (n == NULL && options_has(cli->options, OPTION_PRIVATE))
+	if (n == NULL && options_has(cli->options, "--private"))
 		return error_set(err, ERR_INVALID, "--private: the backends are in no private network");
 	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		const struct ip_addr dip = s->addr;
@@ -120,7 +121,7 @@ static int name_network(const struct cli *cli, struct vip_line *line, struct err
 		return 0;
 	json_object_set_new(line->document, "in", json_string(n->name));
 	struct ip_addr address; // --address ADDRESS%NETWORK has become a DIP
-	if (options_has(cli->options, OPTION_PRIVATE) && network_find_subnet(n, &line->vip) < 0 &&
+	if (options_has(cli->options, "--private") && network_find_subnet(n, &line->vip) < 0 &&
 	    network_to_address(n, &line->vip, &address))
 		json_object_set_new(line->document, "private", json_from_addr(&address));
 	return 0;
@@ -130,9 +131,9 @@ static int complete(struct cli *cli, const struct network *network, struct vip_l
 {
 	const struct backend_scope in = { &cli->state, .network = network };
 	const struct pool *pool = NULL;
-	const char *tenant = options_get(cli->options, OPTION_TENANT);
-	if (!options_has(cli->options, OPTION_ADDRESS | OPTION_PRIVATE) &&
-	    lookup_pool(&cli->state, options_get(cli->options, OPTION_POOL), &pool, err) != 0)
+	const char *tenant = options_get(cli->options, "--tenant");
+	if (!options_has_any(cli->options, "--address", "--private") &&
+	    lookup_pool(&cli->state, options_get(cli->options, "--pool"), &pool, err) != 0)
 		return err->code;
 	if (pool != NULL)
 		json_object_set_new(line->document, "pool", json_string(pool->name));
@@ -171,7 +172,7 @@ static int check_conflicts(struct cli *cli, struct vip_config vip, struct error 
 	if (holder != NULL && holder != old)
 		return error_set(err, ERR_CONFLICT, "--address: another VIP has it; see `anantactl vip show %s`",
 		                 ip_addr_format(&vip.vip, text));
-	if (old == NULL || options_has(cli->options, OPTION_REPLACE))
+	if (old == NULL || options_has(cli->options, "--replace"))
 		return 0;
 	if (vip_is_unplaced(&vip))
 		vip.vip = old->vip;
@@ -187,7 +188,7 @@ static int check_conflicts(struct cli *cli, struct vip_config vip, struct error 
 static void keep_pool(const struct cli *cli, json_t *document, struct vip_config *vip)
 {
 	const struct vip_config *old = find_namesake(&cli->state, vip);
-	if (old == NULL || old->pool[0] == '\0' || options_has(cli->options, OPTION_POOL | OPTION_PRIVATE))
+	if (old == NULL || old->pool[0] == '\0' || options_has_any(cli->options, "--pool", "--private"))
 		return;
 	memcpy(vip->pool, old->pool, sizeof vip->pool);
 	json_object_set_new(document, "pool", json_string(old->pool));
@@ -198,8 +199,8 @@ static void warn_of_endpoint(const struct options *o, const json_t *before, cons
 {
 	char subject[2 * NAME_BYTES];
 	json_t *named = json_pack("{s:b, s:b, s:o*, s:o*}", "name", true, "dips", true, "probe",
-	                          options_has(o, OPTION_PROBE) ? json_true() : NULL, "as_is",
-	                          options_has(o, OPTION_AS_IS) ? json_true() : NULL);
+	                          options_has(o, "--probe") ? json_true() : NULL, "as_is",
+	                          options_has(o, "--as-is") ? json_true() : NULL);
 	(void)text_format(subject, sizeof subject, "endpoint %s", json_get_text(before, "name"));
 	body_warn_of_omissions(subject, before, after, named, warnings);
 	json_decref(named);
@@ -223,7 +224,7 @@ static void warn_of_omissions(const struct cli *cli, json_t *document, const str
 	const json_t *old_endpoints = json_object_get(before, "endpoints");
 	const json_t *endpoints = json_object_get(after, "endpoints");
 	json_object_del(before, "vip");
-	if (!options_has(cli->options, OPTION_LABELS))
+	if (!options_has(cli->options, "--labels"))
 		json_object_del(document, "labels");
 	body_warn_of_omissions("the VIP", before, after, document, warnings);
 	for (size_t i = 0; i < json_array_size(old_endpoints); i++)
@@ -274,7 +275,7 @@ static enum status submit(struct cli *cli, const char *name, json_t *document, s
 	bool has_probe = false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		has_probe |= vip->endpoints[i].probe.type != PROBE_NONE;
-	const bool replaces = options_has(cli->options, OPTION_REPLACE) && find_namesake(&cli->state, vip) != NULL;
+	const bool replaces = options_has(cli->options, "--replace") && find_namesake(&cli->state, vip) != NULL;
 	json_t *advice = warn_of_consoles(cli, vip);
 	warn_of_omissions(cli, document, vip, advice);
 	enum status status = vip_submit(cli, vip, !replaces, &made);
@@ -342,9 +343,9 @@ static enum status create(struct cli *cli, const char *name, struct vip_line *li
 	struct vip_config *vip;
 	struct network_name in;
 	const struct network *network = NULL;
-	const bool has_network = options_has(cli->options, OPTION_NETWORK);
+	const bool has_network = options_has(cli->options, "--network");
 	enum status status =
-		has_network ? cli_parse_network(cli, options_get(cli->options, OPTION_NETWORK), &in) : STATUS_DONE;
+		has_network ? cli_parse_network(cli, options_get(cli->options, "--network"), &in) : STATUS_DONE;
 	if (status == STATUS_DONE)
 		status = cli_connect(cli);
 	if (status != STATUS_DONE)
@@ -362,7 +363,7 @@ static enum status create(struct cli *cli, const char *name, struct vip_line *li
 		return complain(&err);
 	keep_pool(cli, line->document, vip);
 	const int code = review(cli, vip, &err);
-	if (code == 0 && !options_has(cli->options, OPTION_DRY_RUN))
+	if (code == 0 && !options_has(cli->options, "--dry-run"))
 		return submit(cli, name, line->document, vip);
 	vip_config_destroy(vip);
 	return code == 0 ? plan(cli, line->document) : cli_report(&err);
@@ -378,12 +379,40 @@ static enum status vip_create(struct cli *cli, const char *name)
 	return status;
 }
 
+// clang-format off
 const struct command vip_create_commands[] = {
-	{ "vip", "create", "NAME", OPTION_PORT | OPTION_TO,
-	  OPTION_NETWORK | OPTION_PRIVATE | OPTION_POOL | OPTION_ADDRESS | OPTION_TENANT | OPTION_ANNOUNCE | OPTION_AS_IS |
-	      OPTION_LABELS | OPTION_PROBE | OPTION_WHEN_ALL_DOWN | OPTION_SERVE | OPTION_REPLACE | OPTION_WAIT |
-	      OPTION_DRY_RUN,
+	{ "vip", "create", CHANGES, TOPIC_PUBLISH,
 	  "create a VIP without a document, wait until it is served, and print its address",
-	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", vip_create },
+	  "vip create web --port 80 --to 192.0.2.11:8080,server2:8080", .run = vip_create,
+	  OPERANDS(OPERAND("NAME", VALUE_TEXT, .completion = OFFER_VIP)),
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "limit the wait, which is 30 s by default"),
+	          OPTION_DRY_RUN,
+	          OPTION("--tenant", "NAME", VALUE_TEXT,
+	                 "the VIP's tenant (default: that of the backends or the certificate, else \"default\")",
+	                 .on_empty = EMPTY_PASSED),
+	          OPTION("--to", "SERVER[:PORT],...", VALUE_PLACE,
+	                 "the backends: addresses (IPv6 in brackets), names or URLs. PORT defaults to TARGET, or else "
+	                 "to the VIP's", .presence = REQUIRED, .is_list = true),
+	          OPTION("--port", "PORT[:TARGET][/udp],...", VALUE_TEXT,
+	                 "the VIP's ports, such as 80, 53/udp or 5000-5999. 443:8443 maps port 443 to the servers' "
+	                 "8443. Each port becomes an endpoint", .presence = REQUIRED, .is_list = true),
+	          OPTION("--address", "ADDRESS", VALUE_ADDRESS, "use this address instead of the pool's next one"),
+	          FLAG("--as-is", "do not translate: the backends accept packets for the VIP itself"),
+	          OPTION("--pool", "NAME", VALUE_TEXT,
+	                 "the pool that gives the address (default: \"default\", or the only pool)",
+	                 .on_empty = EMPTY_PASSED, .completion = OFFER_POOL),
+	          OPTION("--announce", "HOW", VALUE_TEXT, "bgp or segment (default: the setting vips.announce)"),
+	          OPTION("--labels", "KEY=VALUE,...", VALUE_TEXT, "labels for --selector", .is_list = true),
+	          OPTION("--probe", "TYPE[:PORT][/PATH]", VALUE_TEXT,
+	                 "the health check, such as tcp, http/healthz, http:10256/healthz, a URL, dns or none. With "
+	                 "PORT:TARGET, a list gives each port its own. A single TCP port gets tcp by default, or "
+	                 "passive health with --as-is"),
+	          OPTION("--when-all-down", "WHAT", VALUE_TEXT, "send (the default), refuse or withdraw"),
+	          FLAG("--replace", "replace the whole configuration of a VIP that has this name. It keeps its address"),
+	          OPTION("--network", "NAME", VALUE_TEXT, "the private network of the backends, as NAME or NAME@TENANT"),
+	          FLAG("--private", "give the VIP an address of --network, which only its members reach"),
+	          OPTION("--serve", "all|holder", VALUE_TEXT,
+	                 "all servers get connections (the default), or only the one that holds the address")) },
 	{ 0 },
 };
+// clang-format on

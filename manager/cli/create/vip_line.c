@@ -69,9 +69,9 @@ static int take_endpoint(struct parser *p, char *item)
 	json_t *endpoint =
 		json_pack("{s:o, s:s, s:o, s:b}", "name", json_sprintf("%s-%s", protocol, ports), "protocol", protocol,
 	              is_range ? "ports" : "port", is_range ? json_string(ports) : json_integer(e.port), "as_is",
-	              options_has(p->options, OPTION_AS_IS));
-	if (is_tcp && !is_range && !options_has(p->options, OPTION_PROBE))
-		set_default_check(endpoint, options_has(p->options, OPTION_AS_IS));
+	              options_has(p->options, "--as-is"));
+	if (is_tcp && !is_range && !options_has(p->options, "--probe"))
+		set_default_check(endpoint, options_has(p->options, "--as-is"));
 	json_array_append_new(endpoints_of(p->line), endpoint);
 	p->has_range |= is_range;
 	p->has_target |= typed.target != 0;
@@ -130,10 +130,9 @@ static int take_label(struct parser *p, char *item)
 	return set_text(labels, item, value, p->err);
 }
 
-static int name_option(struct parser *p, option_set bit)
+static int name_option(struct parser *p, const char *option)
 {
-	char name[OPTION_NAME_BYTES];
-	return error_prefix(p->err, "%s: ", option_name(option_usage(bit), name));
+	return error_prefix(p->err, "%s: ", option);
 }
 
 static int take_items(struct parser *p, const char *text, int (*take)(struct parser *p, char *item))
@@ -144,10 +143,10 @@ static int take_items(struct parser *p, const char *text, int (*take)(struct par
 	return code;
 }
 
-static int take_list(struct parser *p, option_set bit, int (*take)(struct parser *p, char *item))
+static int take_list(struct parser *p, const char *option, int (*take)(struct parser *p, char *item))
 {
-	const char *text = options_get(p->options, bit);
-	return text != NULL && take_items(p, text, take) != 0 ? name_option(p, bit) : 0;
+	const char *text = options_get(p->options, option);
+	return text != NULL && take_items(p, text, take) != 0 ? name_option(p, option) : 0;
 }
 
 // Does the host of a probe's URL stand for the server that is probed?
@@ -228,7 +227,7 @@ static int take_next_probe(struct parser *p, char *item)
 static int take_probes(struct parser *p, const char *text)
 {
 	const size_t n_endpoints = json_array_size(endpoints_of(p->line));
-	if ((p->options->repeated & OPTION_PROBE) != 0 && (p->has_target || (p->options->repeated & OPTION_PORT) != 0))
+	if (options_is_repeated(p->options, "--probe") && (p->has_target || options_is_repeated(p->options, "--port")))
 		return error_set(p->err, ERR_INVALID,
 		                 "is given twice; write one list, such as --port 80:8080,443:8443 --probe http,tls");
 	if (p->has_target && n_endpoints > 1 && list_count(text) > 1) {
@@ -248,19 +247,19 @@ static int take_probes(struct parser *p, const char *text)
 static int take_fields(struct parser *p)
 {
 	static const struct {
-		option_set bit;
+		const char *option;
 		const char *field;
 	} rows[] = {
-		{ OPTION_ADDRESS, "vip" },       { OPTION_POOL, "pool" },   { OPTION_TENANT, "tenant" },
-		{ OPTION_ANNOUNCE, "announce" }, { OPTION_SERVE, "serve" }, { OPTION_WHEN_ALL_DOWN, "when_all_down" },
+		{ "--address", "vip" },       { "--pool", "pool" },   { "--tenant", "tenant" },
+		{ "--announce", "announce" }, { "--serve", "serve" }, { "--when-all-down", "when_all_down" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		const char *text = options_get(p->options, rows[i].bit);
-		const bool is_private = rows[i].bit == OPTION_ADDRESS && options_has(p->options, OPTION_PRIVATE);
+		const char *text = options_get(p->options, rows[i].option);
+		const bool is_private = strcmp(rows[i].option, "--address") == 0 && options_has(p->options, "--private");
 		if (is_private && text == NULL)
 			text = "auto";
 		if (text != NULL && set_text(p->line->document, is_private ? "private" : rows[i].field, text, p->err) != 0)
-			return name_option(p, rows[i].bit);
+			return name_option(p, rows[i].option);
 	}
 	return 0;
 }
@@ -268,23 +267,23 @@ static int take_fields(struct parser *p)
 int vip_line_parse(struct vip_line *line, const char *name, const struct options *o, struct error *err)
 {
 	struct parser p = { .line = line, .options = o, .err = err };
-	const char *probe = options_get(o, OPTION_PROBE);
+	const char *probe = options_get(o, "--probe");
 	memset(line, 0, sizeof *line);
 	if (!vip_name_is_valid(name))
 		return error_set(
 			err, ERR_INVALID,
 			"NAME: " LABEL_WORD_RULE " with at least one letter, got \"%.60s\"; --address sets the address", name);
-	if (options_has(o, OPTION_PRIVATE) && options_has(o, OPTION_POOL))
+	if (options_has(o, "--private") && options_has(o, "--pool"))
 		return error_set(err, ERR_INVALID,
 		                 "--pool: cannot be combined with --private, which uses the network's addresses");
 	line->document = json_pack("{s:s, s:[], s:{}}", "name", name, "endpoints", "labels");
-	if (take_list(&p, OPTION_PORT, take_endpoint) != 0 || take_list(&p, OPTION_TO, take_server) != 0 ||
-	    take_list(&p, OPTION_LABELS, take_label) != 0)
+	if (take_list(&p, "--port", take_endpoint) != 0 || take_list(&p, "--to", take_server) != 0 ||
+	    take_list(&p, "--labels", take_label) != 0)
 		return err->code;
 	if (probe != NULL && take_probes(&p, probe) != 0)
-		return name_option(&p, OPTION_PROBE);
-	if (options_has(o, OPTION_ADDRESS) && typed_addr_parse(options_get(o, OPTION_ADDRESS), &line->vip, err) != 0)
-		return name_option(&p, OPTION_ADDRESS);
+		return name_option(&p, "--probe");
+	if (options_has(o, "--address") && typed_addr_parse(options_get(o, "--address"), &line->vip, err) != 0)
+		return name_option(&p, "--address");
 	return take_fields(&p);
 }
 

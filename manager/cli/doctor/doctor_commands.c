@@ -99,7 +99,7 @@ static enum status examine_machine(struct cli *cli, const char *operand)
 
 static enum status examine(struct cli *cli, const char *operand)
 {
-	if (options_has(cli->options, OPTION_LOCAL))
+	if (options_has(cli->options, "--local"))
 		return examine_machine(cli, operand);
 	if (operand == NULL)
 		return examine_cluster(cli);
@@ -107,12 +107,18 @@ static enum status examine(struct cli *cli, const char *operand)
 	return STATUS_USAGE;
 }
 
+// clang-format off
 const struct command doctor_commands[] = {
-	{ "doctor", NULL, "[FILE]", 0, OPTION_LOCAL,
+	{ "doctor", NULL, READS, TOPIC_OBSERVE,
 	  "find faults and suggest repairs; with --local, check this machine and its programs' configuration",
-	  "doctor --local", examine },
-	{ "report", NULL, "[FILE]", 0, OPTION_FILE,
+	  "doctor --local", .run = examine, OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
+	  OPTIONS(FLAG("--local", "check this machine, using FILE or the files in /etc/ananta")) },
+	{ "report", NULL, READS, TOPIC_OBSERVE,
 	  "write a tar archive for a bug report, about the cluster and this machine, without keys or passwords",
-	  "report bug.tar", bundle_write },
+	  "report bug.tar", .run = bundle_write, OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
+	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT,
+	                 "a program's configuration, instead of those in /etc/ananta. May be repeated", .letter = 'f',
+	                 .is_many = true)) },
 	{ 0 },
 };
+// clang-format on

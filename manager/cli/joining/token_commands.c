@@ -5,46 +5,36 @@
 
 #include "common/io/utc.h"
 #include "common/tls/certificate.h"
-#include "manager/cli/nodes/node_call.h"
+#include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 
 int token_read_limits(const struct options *o, struct token *t, struct error *err)
 {
 	uint64_t ttl_s = t->ttl_s;
 	uint64_t max_uses = t->max_uses;
-	if (options_get_number(o, OPTION_TTL, 1, TOKEN_TTL_MAX_S, &ttl_s, err) != 0 ||
-	    options_get_number(o, OPTION_USES, 1, LIMIT_TOKEN_USES, &max_uses, err) != 0)
+	if (options_get_number(o, "--ttl", 1, TOKEN_TTL_MAX_S, &ttl_s, err) != 0 ||
+	    options_get_number(o, "--uses", 1, LIMIT_TOKEN_USES, &max_uses, err) != 0)
 		return ERR_INVALID;
 	t->ttl_s = (uint32_t)ttl_s;
 	t->max_uses = (uint32_t)max_uses;
 	return 0;
 }
 
-// The options as the arguments of "token.create", and as a token. Complains about wrong ones.
-static enum status read_arguments(const struct options *o, json_t *args, struct token *ret_token)
+enum status token_read_options(struct cli *cli, struct token *ret_token)
 {
 	struct api_call call = { 0 };
 	struct token limits = { 0 };
-	if (token_read_limits(o, &limits, &call.err) != 0) {
+	if (token_read_limits(cli->options, &limits, &call.err) != 0) {
 		cli_complain("%s", call.err.text);
 		return STATUS_USAGE;
 	}
-	json_object_set_new(args, "tenant", cli_word(options_get(o, OPTION_TENANT)));
-	if (options_has(o, OPTION_ROLES)) // the operation splits it
-		json_object_set_new(args, "roles", json_pack("[o]", cli_word(options_get(o, OPTION_ROLES))));
 	if (limits.ttl_s != 0)
-		json_object_set_new(args, "ttl", json_integer(limits.ttl_s));
-	if (limits.max_uses != 0)
-		json_object_set_new(args, "uses", json_integer(limits.max_uses));
-	return join_tokens_read(&call, args, ret_token) == 0 ? STATUS_DONE : node_report(&call.err);
-}
-
-enum status token_read_options(const struct options *o, struct token *ret_token)
-{
-	json_t *args = json_object();
-	const enum status status = read_arguments(o, args, ret_token);
-	json_decref(args);
-	return status;
+		json_object_set_new(cli->args, "ttl", json_integer(limits.ttl_s));
+	if (options_has(cli->options, "--roles")) // the operation splits it, and refuses an empty item
+		json_object_set_new(cli->args, "roles", json_pack("[o]", cli_word(options_get(cli->options, "--roles"))));
+	return join_tokens_read(&call, cli->args, ret_token) == 0 ? STATUS_DONE : cli_report_argument(cli, &call.err);
 }
 
 static void print_invitation(const json_t *invitation)
@@ -91,25 +81,13 @@ void token_print_invitation(const struct cli *cli, json_t *invitation)
 static enum status create_token(struct cli *cli, const char *operand)
 {
 	struct token token;
-	json_t *args = json_object();
 	json_t *invitation = NULL;
-	enum status status = read_arguments(cli->options, args, &token);
+	enum status status = token_read_options(cli, &token);
 	if (status == STATUS_DONE)
-		status = cli_call(cli, "token.create", json_incref(args), &invitation);
-	if (status == STATUS_DONE)
+		status = cli_perform(cli, "token.create", &invitation);
+	if (invitation != NULL)
 		token_print_invitation(cli, invitation);
-	json_decref(args);
 	return status;
-}
-
-static void print_tokens(const json_t *tokens)
-{
-	table_print_rows("ID STATE ROLES <USED <USES EXPIRES CREATOR TENANT", json_deep_copy(tokens));
-}
-
-static enum status list_tokens(struct cli *cli, const char *operand)
-{
-	return cli_show(cli, "token.list", json_object(), print_tokens);
 }
 
 // The operand may be a whole token, so no error quotes it.
@@ -127,15 +105,27 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 		cli_complain("ID: must be a token, or its ID from `anantactl token list`");
 		return STATUS_USAGE;
 	}
-	return cli_change(cli, "token.revoke", json_pack("{s:s}", "id", id), "token");
+	json_object_set_new(cli->args, "id", json_string(id));
+	return binding_run(cli);
 }
 
+// clang-format off
 const struct command token_commands[] = {
-	{ "token", "create", NULL, 0, OPTION_ROLES | OPTION_TENANT | OPTION_TTL | OPTION_USES,
-	  "print the command with which another machine joins this site", "token create --roles agent --uses 10",
-	  create_token },
-	{ "token", "list", NULL, 0, 0, "list the tokens, without their secrets", "token list", list_tokens },
-	{ "token", "revoke", "ID", 0, 0, "refuse further joins with a token; machines that have joined stay",
-	  "token revoke 5f0c91d2", revoke_token },
+	{ "token", "create", CHANGES, TOPIC_SERVERS, "print the command with which another machine joins this site",
+	  "token create --roles agent --uses 10", .operation = "token.create", .run = create_token,
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT,
+	                 "the tenant that owns what joins. The role is agent, or tenant for the certificate tenant/NAME"),
+	          OPTION("--roles", "ROLE,...", VALUE_TEXT,
+	                 "the roles that the token allows, with commas (default: mux,agent, and manager with issuer.share)",
+	                 .is_list = true),
+	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the token is valid, like 15m, 1h or 7d (default: 1h)"),
+	          OPTION("--uses", "N", VALUE_NUMBER, "how many machines may join with the token (default: 1)"),
+	          OPTION_DRY_RUN) },
+	{ "token", "list", READS, TOPIC_SERVERS, "list the tokens, without their secrets", "token list",
+	  .operation = "token.list", .columns = "ID STATE ROLES <USED <USES EXPIRES CREATOR TENANT" },
+	{ "token", "revoke", CHANGES, TOPIC_SERVERS, "refuse further joins with a token; machines that have joined stay",
+	  "token revoke 5f0c91d2", .operation = "token.revoke", .run = revoke_token, OPERANDS(OPERAND("ID", VALUE_TEXT)),
+	  OPTIONS(OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

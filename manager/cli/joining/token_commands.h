@@ -4,8 +4,8 @@
 #include "manager/api/access/join_tokens.h"
 #include "manager/cli/shell/command.h"
 
-// A token for one machine and one hour, unless the options say otherwise.
-NODISCARD enum status token_read_options(const struct options *o, struct token *ret_token);
+// A token for one machine and one hour, unless the options say otherwise. The command's operation is "token.create".
+NODISCARD enum status token_read_options(struct cli *cli, struct token *ret_token);
 
 // Reads --ttl and --uses. The token brings the defaults.
 NODISCARD int token_read_limits(const struct options *o, struct token *t, struct error *err);

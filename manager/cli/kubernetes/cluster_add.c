@@ -75,7 +75,7 @@ static int read_prefixes(const char *text, struct ip_prefix **ret_list, uint32_t
 
 static int read_options(const struct options *o, struct addition *a, struct error *err)
 {
-	const char *nodes = options_get(o, OPTION_NODES);
+	const char *nodes = options_get(o, "--nodes");
 	struct token *t = &a->tokens[CONTROLLER];
 	if (token_check_tenant(a->name, err) != 0)
 		return error_prefix(err, "NAME: ");
@@ -93,7 +93,7 @@ static int read_options(const struct options *o, struct addition *a, struct erro
 		return ERR_INVALID;
 	a->tokens[AGENT] = *t;
 	a->tokens[AGENT].roles = 1u << JOIN_AGENT;
-	return read_prefixes(options_get(o, OPTION_PREFIXES), &a->asked.dips, &a->asked.n_dips, err);
+	return read_prefixes(options_get(o, "--prefixes"), &a->asked.dips, &a->asked.n_dips, err);
 }
 
 // ---- the pool ----
@@ -215,10 +215,10 @@ static int plan_tokens(const struct store *s, const struct options *o, struct ad
 		earlier_roles |= strcmp(t->tenant, a->name) == 0 && !t->is_revoked ? t->roles : 0;
 		a->n_earlier += kube_cluster_has_token(s, a->name, t);
 	}
-	if (!options_has(o, OPTION_NODES))
+	if (!options_has(o, "--nodes"))
 		a->has_vms = earlier_roles == JOIN_AS_TENANT;
 	a->n_tokens = a->has_vms ? 1 : TOKENS;
-	int code = options_has(o, OPTION_REPLACE) ? kube_cluster_revoke_tokens(s, a->name, &a->changes) : 0;
+	int code = options_has(o, "--replace") ? kube_cluster_revoke_tokens(s, a->name, &a->changes) : 0;
 	for (uint32_t i = 0; code == 0 && i < a->n_tokens; i++) {
 		code = join_tokens_draw(&a->tokens[i], &a->texts[i], err);
 		if (code == 0)
@@ -231,7 +231,7 @@ static enum status plan(struct cli *cli, struct addition *a)
 {
 	const struct store *s = &cli->state;
 	struct error err = { 0 };
-	int code = kube_cluster_choose_pool(s, a->name, options_get(cli->options, OPTION_POOL), &a->pool, &err);
+	int code = kube_cluster_choose_pool(s, a->name, options_get(cli->options, "--pool"), &a->pool, &err);
 	if (code == 0 && a->pool->n_tenants == 0)
 		code = client_query_more(cli->client, query_name(OBJECT_VIP, QUERY_POOL, a->pool->name, 0), &cli->state, &err);
 	if (code == 0 && !pool_lists_tenant(a->pool, a->name))
@@ -322,7 +322,7 @@ static void explain(const struct cli *cli, const struct addition *a)
 	        certificate_format_time(a->tokens[CONTROLLER].expires_ms / 1000, until));
 	if (a->n_earlier > 0)
 		fprintf(stderr, "Earlier tokens %s: %u\n",
-		        options_has(cli->options, OPTION_REPLACE) ? "revoked" : "that stay valid, unless you add --replace",
+		        options_has(cli->options, "--replace") ? "revoked" : "that stay valid, unless you add --replace",
 		        a->n_earlier);
 	explain_overlaps(&cli->state, a);
 	if (!a->has_vms)

@@ -2,8 +2,9 @@
 #include <string.h>
 
 #include "common/io/utc.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/kubernetes/cluster.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/client/transaction.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -193,7 +194,7 @@ static enum status remove_cluster(struct cli *cli, const char *name)
 	const uint32_t n_vips = changes.n;
 	if (code == 0)
 		code = remove_hosts(s, name, false, &changes);
-	if (options_has(cli->options, OPTION_YES))
+	if (options_has(cli->options, "--yes"))
 		return submit(cli, code != 0 ? code : remove_access(s, name, &changes), &changes, name, "removed");
 	cli_complain("this deletes the cluster's VIPs (%u) and hosts (%u), and revokes tenant/%s; confirm it with --yes",
 	             n_vips, changes.n - n_vips, name);
@@ -201,20 +202,38 @@ static enum status remove_cluster(struct cli *cli, const char *name)
 	return STATUS_USAGE;
 }
 
+// clang-format off
 const struct command kubernetes_commands[] = {
-	{ "kubernetes", "add", "NAME", 0,
-	  OPTION_POOL | OPTION_NODES | OPTION_PREFIXES | OPTION_TTL | OPTION_USES | OPTION_REPLACE,
+	{ "kubernetes", "add", CHANGES, TOPIC_KUBERNETES,
 	  "make a Kubernetes cluster a tenant, and print a Secret with new tokens for `kubectl apply`",
-	  "kubernetes add prod --pool public", kube_cluster_add },
-	{ "kubernetes", "list", NULL, 0, 0, "list the Kubernetes clusters with their nodes, VIPs and tokens",
-	  "kubernetes list", list_clusters },
-	{ "kubernetes", "plan", "NAME", 0, OPTION_FILE | OPTION_POOL,
+	  "kubernetes add prod --pool public", .run = kube_cluster_add, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
+	                 "the nodes' networks. Machines must lie in them, and the cluster may use VMs there that have "
+	                 "no tenant", .is_list = true, .on_empty = EMPTY_LIFTED),
+	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the tokens are valid, like 12h or 30d (default: 365d)"),
+	          OPTION("--uses", "N", VALUE_NUMBER, "how often each token can be used (default: 10,000)"),
+	          OPTION("--pool", "NAME", VALUE_TEXT,
+	                 "the pool of Services that name none (default: the one that lists the cluster, \"default\", or "
+	                 "the only pool)", .on_empty = EMPTY_PASSED, .completion = OFFER_POOL),
+	          FLAG("--replace", "revoke the cluster's earlier tokens"),
+	          OPTION("--nodes", "machines|vms", VALUE_TEXT,
+	                 "machines run an agent each, and VMs run on Ananta's hosts (default: as before, or machines)")) },
+	{ "kubernetes", "list", READS, TOPIC_KUBERNETES, "list the Kubernetes clusters with their nodes, VIPs and tokens",
+	  "kubernetes list", .run = list_clusters },
+	{ "kubernetes", "plan", PLANS, TOPIC_KUBERNETES,
 	  "report which address each Service in `kubectl get services -A -o json` would get, and change nothing",
-	  "kubernetes plan prod -f services.json", kube_cluster_plan },
-	{ "kubernetes", "prune", "NAME", 0, 0, "remove a cluster's hosts that are gone, and that none of its VIPs lists",
-	  "kubernetes prune prod", prune_cluster },
-	{ "kubernetes", "remove", "NAME", 0, OPTION_YES,
+	  "kubernetes plan prod -f services.json", .run = kube_cluster_plan, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION_FILE_IF_ANY,
+	          OPTION("--pool", "NAME", VALUE_TEXT,
+	                 "the pool of Services that name none (default: the one that lists the cluster, \"default\", or "
+	                 "the only pool)", .completion = OFFER_POOL)) },
+	{ "kubernetes", "prune", CHANGES, TOPIC_KUBERNETES,
+	  "remove a cluster's hosts that are gone, and that none of its VIPs lists", "kubernetes prune prod",
+	  .run = prune_cluster, OPERANDS(OPERAND("NAME", VALUE_TEXT)) },
+	{ "kubernetes", "remove", CHANGES, TOPIC_KUBERNETES,
 	  "delete a cluster's VIPs, hosts and grant, and revoke its certificates and tokens",
-	  "kubernetes remove prod --yes", remove_cluster },
+	  "kubernetes remove prod --yes", .run = remove_cluster, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION_YES) },
 	{ 0 },
 };
+// clang-format on

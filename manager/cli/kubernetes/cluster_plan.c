@@ -152,7 +152,7 @@ static enum status report(const struct cli *cli, const struct preview *p)
 static enum status read_input(const struct cli *cli, json_t **ret_root)
 {
 	struct error err = { 0 };
-	const char *path = options_has(cli->options, OPTION_FILE) ? options_get(cli->options, OPTION_FILE) : "-";
+	const char *path = options_has(cli->options, "--file") ? options_get(cli->options, "--file") : "-";
 	if (strcmp(path, "-") == 0 && isatty(STDIN_FILENO))
 		cli_complain("pipe the output of " LISTING " into this command, or name a file with -f");
 	else if (json_read_file(path, INPUT_BYTES, ret_root, &err) != 0)
@@ -186,7 +186,7 @@ static enum status report_preview(struct cli *cli, const char *name, const json_
 	struct preview p = { 0 };
 	struct error err = { 0 };
 	const struct pool *pool = store_lookup_pool(&cli->state, POOL_DEFAULT);
-	const char *given = options_get(cli->options, OPTION_POOL);
+	const char *given = options_get(cli->options, "--pool");
 	if ((given != NULL || pool == NULL || !pool_lists_tenant(pool, name)) &&
 	    kube_cluster_choose_pool(&cli->state, name, given, &pool, &err) != 0)
 		return cli_report(&err);

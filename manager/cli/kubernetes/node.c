@@ -24,6 +24,7 @@
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/request.h"
 #include "manager/cli/site/system.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/kubernetes/secret/secret.h"
 
@@ -87,7 +88,7 @@ static const char *find_own_agent(const struct node *n)
 static bool is_skipped(const struct options *o, struct node *n, const char *state_dir, const char *run_dir)
 {
 	struct error ignored = { 0 };
-	return options_has(o, OPTION_SKIP_JOINED) && find_paths(n, state_dir, run_dir, &ignored) == 0 &&
+	return options_has(o, "--skip-joined") && find_paths(n, state_dir, run_dir, &ignored) == 0 &&
 	       find_own_agent(n) != NULL;
 }
 
@@ -490,25 +491,43 @@ static enum status clean(struct cli *cli, const char *operand)
 {
 	struct node n = { 0 };
 	struct error err = { 0 };
-	if (!options_has(cli->options, OPTION_YES))
+	if (!options_has(cli->options, "--yes"))
 		error_set(&err, ERR_INVALID, "this deletes the keys and data of the chart's pods; confirm it with --yes");
 	else if (clean_programs(&n, cli->options->timeout_ms, &err) == 0)
 		(void)!system_remove_all(WORDS(CHART_STATE_DIR, CHART_SITE_DIR), &err);
 	return conclude(cli, &n, "cleaned", &err);
 }
 
+// clang-format off
+#define OPTION_ADDRESS_OF_KUBERNETES \
+	OPTION("--address", "ADDRESS[,ADDRESS]", VALUE_TEXT, "the Node's addresses, at most one of each family", \
+	       .presence = REQUIRED, .is_list = true)
+#define OPTION_NAME \
+	OPTION("--name", "NODE", VALUE_TEXT, "the Node's name. The host is called CLUSTER.NODE", .presence = REQUIRED)
+#define OPTION_SKIP_JOINED FLAG("--skip-joined", "do nothing, and succeed, on a machine that has an agent of its own")
+
 const struct command kubernetes_node_commands[] = {
-	{ "kubernetes", "join", "SECRET-DIR STATE-DIR RUN-DIR", OPTION_NAME | OPTION_ADDRESS, OPTION_SKIP_JOINED,
+	{ "kubernetes", "join", CHANGES, TOPIC_KUBERNETES,
 	  "in the agent's pod: get the node's certificate if it has none, and write STATE-DIR/agent.json",
-	  "kubernetes join /etc/ananta/join /var/lib/ananta-node /run/ananta --name node1 --address 192.0.2.21", join },
-	{ "kubernetes", "follow", "SECRET-DIR STATE-DIR RUN-DIR", OPTION_NAME | OPTION_ADDRESS, OPTION_SKIP_JOINED,
+	  "kubernetes join /etc/ananta/join /var/lib/ananta-node /run/ananta --name node1 --address 192.0.2.21",
+	  .run = join,
+	  OPERANDS(OPERAND("SECRET-DIR", VALUE_TEXT), OPERAND("STATE-DIR", VALUE_TEXT), OPERAND("RUN-DIR", VALUE_TEXT)),
+	  OPTIONS(OPTION_NAME, OPTION_ADDRESS_OF_KUBERNETES, OPTION_SKIP_JOINED) },
+	{ "kubernetes", "follow", CHANGES, TOPIC_KUBERNETES,
 	  "in the agent's pod: keep running, and join again whenever the machine gets another address",
-	  "kubernetes follow /etc/ananta/join /var/lib/ananta-node /run/ananta --name node1 --address 192.0.2.21", follow },
-	{ "kubernetes", "ready", "RUN-DIR", 0, OPTION_SKIP_JOINED,
-	  "in the agent's pod: check that the agent serves the node", "kubernetes ready /run/ananta", ready },
-	{ "kubernetes", "leave", "STATE-DIR RUN-DIR", 0, 0, "undo `kubernetes join` on a node whose agent has stopped",
-	  "kubernetes leave /var/lib/ananta-node /run/ananta", leave },
-	{ "kubernetes", "clean", NULL, 0, OPTION_YES,
-	  "remove the filters and files that the chart's pods have left on a node", "kubernetes clean --yes", clean },
+	  "kubernetes follow /etc/ananta/join /var/lib/ananta-node /run/ananta --name node1 --address 192.0.2.21",
+	  .run = follow,
+	  OPERANDS(OPERAND("SECRET-DIR", VALUE_TEXT), OPERAND("STATE-DIR", VALUE_TEXT), OPERAND("RUN-DIR", VALUE_TEXT)),
+	  OPTIONS(OPTION_NAME, OPTION_ADDRESS_OF_KUBERNETES, OPTION_SKIP_JOINED) },
+	{ "kubernetes", "ready", CHANGES, TOPIC_KUBERNETES, "in the agent's pod: check that the agent serves the node",
+	  "kubernetes ready /run/ananta", .run = ready, OPERANDS(OPERAND("RUN-DIR", VALUE_TEXT)),
+	  OPTIONS(OPTION_SKIP_JOINED) },
+	{ "kubernetes", "leave", CHANGES, TOPIC_KUBERNETES, "undo `kubernetes join` on a node whose agent has stopped",
+	  "kubernetes leave /var/lib/ananta-node /run/ananta", .run = leave,
+	  OPERANDS(OPERAND("STATE-DIR", VALUE_TEXT), OPERAND("RUN-DIR", VALUE_TEXT)) },
+	{ "kubernetes", "clean", CHANGES, TOPIC_KUBERNETES,
+	  "remove the filters and files that the chart's pods have left on a node", "kubernetes clean --yes", .run = clean,
+	  OPTIONS(OPTION_YES) },
 	{ 0 },
 };
+// clang-format on

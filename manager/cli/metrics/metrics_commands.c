@@ -10,7 +10,7 @@
 
 enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader)
 {
-	const char *tenant = options_get(cli->options, OPTION_TENANT);
+	const char *tenant = options_get(cli->options, "--tenant");
 	const enum status status = cli_connect(cli);
 	*ret_has_no_leader = false;
 	if (status != STATUS_DONE) {
@@ -75,7 +75,7 @@ static enum status show_once(struct cli *cli, const char *path)
 
 static enum status show_metrics(struct cli *cli, const char *operand)
 {
-	const char *address = options_get(cli->options, OPTION_LISTEN);
+	const char *address = options_get(cli->options, "--listen");
 	if (cli->options->is_json) {
 		cli_complain(
 			"metrics: prints the Prometheus format only; for JSON, use `anantactl cluster status` or `mux show`");
@@ -88,9 +88,15 @@ static enum status show_metrics(struct cli *cli, const char *operand)
 	return address != NULL ? metrics_server_run(cli, address) : show_once(cli, operand);
 }
 
+// clang-format off
 const struct command metrics_commands[] = {
-	{ "metrics", NULL, "[FILE]", 0, OPTION_LISTEN | OPTION_TENANT,
+	{ "metrics", NULL, READS, TOPIC_OBSERVE,
 	  "print all metrics in Prometheus's text format, or atomically replace FILE with them",
-	  "metrics /var/lib/prometheus/node-exporter/ananta.prom", show_metrics },
+	  "metrics /var/lib/prometheus/node-exporter/ananta.prom", .run = show_metrics,
+	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
+	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only the traffic of this tenant's DIPs"),
+	          OPTION("--listen", "ADDRESS[:PORT]", VALUE_TEXT,
+	                 "serve the metrics over HTTP, by default on port 7410")) },
 	{ 0 },
 };
+// clang-format on

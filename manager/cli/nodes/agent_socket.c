@@ -29,8 +29,10 @@ static int fit_to_agent(const struct cli *cli, const char *socket, struct change
 
 static enum status check_options(const struct options *o, const char *socket)
 {
-	if (options_has(o, OPTION_WAIT) && !options_has(o, OPTION_INCOMING))
+	if (options_has(o, "--wait") && !options_has(o, "--incoming"))
 		cli_complain("--wait: needs the managers, and cannot be combined with --agent-socket");
+	else if (options_has(o, "--dry-run"))
+		cli_complain("--dry-run: needs the managers, and cannot be combined with --agent-socket");
 	else if (socket[0] != '/')
 		cli_complain("--agent-socket: must be an absolute path, got \"%.80s\"", socket);
 	else
@@ -41,15 +43,15 @@ static enum status check_options(const struct options *o, const char *socket)
 enum status agent_socket_send(const struct cli *cli, const json_t *args, struct attachment *a, json_t **ret_result,
                               struct error *err)
 {
-	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
+	const char *socket = options_get(cli->options, "--agent-socket");
 	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = { a->n, a->n, a->changes } };
 	struct change *c = &a->changes[0];
 	struct message reply = { 0 };
 	if (check_options(cli->options, socket) != STATUS_DONE)
 		return STATUS_USAGE;
-	c->dip.move.may_defer = options_has(cli->options, OPTION_MAY_DEFER);
-	c->dip.move.clears_omitted = options_has(cli->options, OPTION_CLEAR_OMITTED);
-	c->dip.move.frees_address = options_has(cli->options, OPTION_FREE);
+	c->dip.move.may_defer = options_has(cli->options, "--may-defer");
+	c->dip.move.clears_omitted = options_has(cli->options, "--clear-omitted");
+	c->dip.move.frees_address = options_has(cli->options, "--free");
 	if (fit_to_agent(cli, socket, c, err) != 0 ||
 	    client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;
@@ -73,8 +75,8 @@ int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_
 	struct message request = { .type = MESSAGE_STATUS_REQUEST };
 	struct message reply = { 0 };
 	(void)text_copy(request.interface, sizeof request.interface, interface);
-	int code = client_ask(NULL, options_get(cli->options, OPTION_AGENT_SOCKET), cli->options->timeout_ms, &request,
-	                      &reply, err);
+	int code =
+		client_ask(NULL, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request, &reply, err);
 	if (code != 0)
 		return code;
 	const char *obstacle = node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL, version);

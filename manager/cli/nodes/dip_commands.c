@@ -5,6 +5,7 @@
 #include "manager/cli/nodes/drain_commands.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/views/dip_view.h"
+#include "manager/cli/shell/shared_rows.h"
 
 static void print_item(json_t *item, void *user)
 {
@@ -29,7 +30,7 @@ static enum status list_dips(struct cli *cli, const char *operand)
 	struct api_call call = { .client = cli->client };
 	// Scripts of 0.2.0 take each item for an attachment.
 	const struct address_sink json = { print_item, &n, .wants_policy = true,
-		                               .wants_stopped = options_has(cli->options, OPTION_ALL) };
+		                               .wants_stopped = options_has(cli->options, "--all") };
 	const struct address_sink text = { add_row, t, .wants_stopped = true };
 	const int code = addresses_list_all(&call, cli->options->is_json ? &json : &text);
 	api_call_clear(&call);
@@ -43,23 +44,10 @@ static enum status list_dips(struct cli *cli, const char *operand)
 	return code == 0 ? STATUS_DONE : cli_report(&call.err);
 }
 
-static enum status call_for_dip(struct cli *cli, const char *operation, const char *operand, json_t **ret_result)
-{
-	json_t *args = json_object();
-	enum status status = node_put_addr(args, "dip", "DIP", operand);
-	node_put_list(args, "between", options_get(cli->options, OPTION_BETWEEN));
-	if (status == STATUS_DONE)
-		status = node_put_policy(cli, args);
-	if (status == STATUS_DONE)
-		status = node_call(cli, operation, args, ret_result);
-	json_decref(args);
-	return status;
-}
-
 static enum status show_dip(struct cli *cli, const char *operand)
 {
 	json_t *result = NULL;
-	const enum status status = call_for_dip(cli, "address.show", operand, &result);
+	const enum status status = cli_perform(cli, "address.show", &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (strcmp(json_get_text(result, "state"), "stopped") != 0)
@@ -73,46 +61,44 @@ static enum status show_dip(struct cli *cli, const char *operand)
 	return STATUS_DONE;
 }
 
-static enum status change_dip(struct cli *cli, const char *operation, const char *operand)
-{
-	json_t *result = NULL;
-	const enum status status = call_for_dip(cli, operation, operand, &result);
-	return status != STATUS_DONE ? status : change_report(cli, "dip", result);
-}
-
-static enum status set_dip(struct cli *cli, const char *operand)
-{
-	if (!options_has(cli->options, POLICY_OPTIONS)) {
-		cli_complain("dip set: needs --tenant, --groups, --egress-pps or --egress-bps");
-		return STATUS_USAGE;
-	}
-	return change_dip(cli, "address.set", operand);
-}
-
-static enum status share_dip(struct cli *cli, const char *operand)
-{
-	return change_dip(cli, "address.share", operand);
-}
-
-static enum status unshare_dip(struct cli *cli, const char *operand)
-{
-	return change_dip(cli, "address.unshare", operand);
-}
+// clang-format off
+#define OPERAND_DIP OPERAND("DIP", VALUE_ADDRESS, .argument = "dip", .completion = OFFER_DIP)
 
 const struct command dip_commands[] = {
-	{ "dip", "list", NULL, 0, OPTION_ALL, "list the DIPs with their hosts, connections, VIPs and health", "dip list",
-	  list_dips },
-	{ "dip", "show", "DIP", 0, 0, "show a DIP's tenant, security groups, limits and recently refused packets",
-	  "dip show 10.1.1.11", show_dip },
-	{ "dip", "set", "DIP", 0, POLICY_OPTIONS | OPTION_WAIT, "change a DIP's tenant, security groups or egress limits",
-	  "dip set 10.1.1.11 --tenant shop --groups web,ssh", set_dip },
-	{ "dip", "share", "DIP", OPTION_BETWEEN, OPTION_WAIT,
+	{ "dip", "list", READS, TOPIC_SERVERS, "list the DIPs with their hosts, connections, VIPs and health", "dip list",
+	  .run = list_dips,
+	  OPTIONS(FLAG("--all", "include stopped VMs in JSON, too")) },
+	{ "dip", "show", READS, TOPIC_SERVERS, "show a DIP's tenant, security groups, limits and recently refused packets",
+	  "dip show 10.1.1.11", .operation = "address.show", .run = show_dip, OPERANDS(OPERAND_DIP) },
+	{ "dip", "set", CHANGES, TOPIC_SERVERS, "change a DIP's tenant, security groups or egress limits",
+	  "dip set 10.1.1.11 --tenant shop --groups web,ssh", .operation = "address.set", OPERANDS(OPERAND_DIP),
+	  OPTIONS(OPTION_WAIT,
+	          OPTION("--tenant", "NAME", VALUE_TEXT, "the DIP's tenant", .presence = ONE_OF, .on_empty = EMPTY_CLEARS),
+	          OPTION("--groups", "NAME,...", VALUE_OWN_GROUP, "the DIP's security groups, or \"\" for none",
+	                 .presence = ONE_OF, .is_list = true, .on_empty = EMPTY_CLEARS),
+	          OPTION("--egress-pps", "N", VALUE_NUMBER,
+	                 "packets a second that the DIP may send. 0: the cluster's limit", .presence = ONE_OF),
+	          OPTION("--egress-bps", "N", VALUE_NUMBER,
+	                 "bits a second that the DIP may send, like 1.5G. 0: the cluster's limit", .presence = ONE_OF),
+	          OPTION_DRY_RUN) },
+	{ "dip", "share", CHANGES, TOPIC_SERVERS,
 	  "let up to four VMs claim one address, as keepalived does, or replace that list",
-	  "dip share 10.1.1.100 --between db1,db2", share_dip },
-	{ "dip", "unshare", "DIP", 0, OPTION_WAIT, "delete a shared address", "dip unshare 10.1.1.100", unshare_dip },
-	{ "dip", "drain", "DIP", 0, OPTION_VIP | OPTION_WAIT, "stop sending new connections to a DIP",
-	  "dip drain 10.1.1.11 --wait", drain_dip },
-	{ "dip", "undrain", "DIP", 0, OPTION_VIP, "send new connections to a drained DIP again", "dip undrain 10.1.1.11",
-	  undrain_dip },
+	  "dip share 10.1.1.100 --between db1,db2", .operation = "address.share", OPERANDS(OPERAND_DIP),
+	  OPTIONS(OPTION_WAIT,
+	          OPTION("--between", "VM,...", VALUE_TEXT,
+	                 "the VMs that may claim the address, by their names or their own addresses", .presence = REQUIRED,
+	                 .is_list = true),
+	          OPTION_DRY_RUN) },
+	{ "dip", "unshare", CHANGES, TOPIC_SERVERS, "delete a shared address", "dip unshare 10.1.1.100",
+	  .operation = "address.unshare", OPERANDS(OPERAND_DIP), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "dip", "drain", CHANGES, TOPIC_SERVERS, "stop sending new connections to a DIP", "dip drain 10.1.1.11 --wait",
+	  .operation = "address.drain", .run = drain_dip, OPERANDS(OPERAND_DIP),
+	  OPTIONS(OPTION_VIP,
+	          OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left"),
+	          OPTION_DRY_RUN) },
+	{ "dip", "undrain", CHANGES, TOPIC_SERVERS, "send new connections to a drained DIP again", "dip undrain 10.1.1.11",
+	  .operation = "address.undrain", .run = undrain_dip, OPERANDS(OPERAND_DIP),
+	  OPTIONS(OPTION_VIP, OPTION_WAIT, OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

@@ -113,13 +113,11 @@ static enum status wait_for_mux(struct cli *cli, const char *name, json_t *repor
 enum status drain_mux(struct cli *cli, const char *name)
 {
 	json_t *result = NULL;
-	enum status status = node_check_name("mux", name);
-	if (status == STATUS_DONE)
-		status = cli_call(cli, "mux.drain", json_pack("{s:s}", "name", name), &result);
-	if (status != STATUS_DONE)
+	enum status status = cli_perform(cli, "mux.drain", &result);
+	if (result == NULL)
 		return status;
 	print_change(cli, "mux", "draining", result);
-	if (options_has(cli->options, OPTION_WAIT))
+	if (options_has(cli->options, "--wait"))
 		status = wait_for_mux(cli, name, result);
 	finish(cli, status != STATUS_REFUSED, result);
 	return status;
@@ -176,13 +174,15 @@ static enum status wait_for_dip(struct cli *cli, const char *host, uint64_t bega
 }
 
 // Agents count a DIP's connections of all VIPs together, so waiting makes sense only if no other VIP gives it new ones.
-static enum status check_can_wait(struct cli *cli, json_t *args)
+static enum status check_can_wait(struct cli *cli)
 {
 	struct api_call call;
 	json_t *progress = NULL;
-	enum status status = cli_try(cli, "address.progress", json_incref(args), &call, &progress);
+	json_t *args = json_copy(cli->args);
+	node_keep_fields(args, "dip vip");
+	enum status status = cli_try(cli, "address.progress", args, &call, &progress);
 	if (status == STATUS_DONE && call.err.code != 0 && call.err.code != ERR_NOT_FOUND)
-		status = node_report(&call.err);
+		status = cli_report_argument(cli, &call.err);
 	if (json_given(progress, "other_vip") != NULL) {
 		cli_complain("dip drain: --wait would wait for the connections of %s, too, which keeps giving %s new ones; "
 		             "leave out --wait, or --vip",
@@ -207,36 +207,30 @@ static enum status wait_and_report(struct cli *cli, json_t *drain)
 	return STATUS_UNREACHABLE;
 }
 
-static enum status change_dip(struct cli *cli, const char *operation, const char *what, const char *operand)
+enum status drain_dip(struct cli *cli, const char *operand)
 {
-	const bool waits = options_has(cli->options, OPTION_WAIT);
-	json_t *args = json_object();
+	const bool waits = options_has(cli->options, "--wait");
 	json_t *result = NULL;
-	enum status status = node_put_addr(args, "dip", "DIP", operand);
+	enum status status = waits && options_has(cli->options, "--vip") ? check_can_wait(cli) : STATUS_DONE;
 	if (status == STATUS_DONE)
-		status = node_put_addr(args, "vip", "--vip", options_get(cli->options, OPTION_VIP));
-	if (status == STATUS_DONE && waits && options_has(cli->options, OPTION_VIP))
-		status = check_can_wait(cli, args);
-	if (status == STATUS_DONE)
-		status = node_call(cli, operation, args, &result);
-	json_decref(args);
-	if (status != STATUS_DONE)
+		status = cli_perform(cli, "address.drain", &result);
+	if (result == NULL)
 		return status;
-	print_change(cli, "dip", what, result);
+	print_change(cli, "dip", "drained", result);
 	if (waits)
 		status = wait_and_report(cli, result);
 	finish(cli, status != STATUS_REFUSED, result);
 	return status;
 }
 
-enum status drain_dip(struct cli *cli, const char *operand)
-{
-	return change_dip(cli, "address.drain", "drained", operand);
-}
-
 enum status undrain_dip(struct cli *cli, const char *operand)
 {
-	return change_dip(cli, "address.undrain", "undrained", operand);
+	json_t *result = NULL;
+	const enum status status = cli_perform(cli, "address.undrain", &result);
+	if (result == NULL)
+		return status;
+	print_change(cli, "dip", "undrained", result);
+	return change_report_end(cli, result);
 }
 
 // ---- hosts ----
@@ -285,12 +279,12 @@ static enum status wait_for_host(struct cli *cli, const char *host, json_t *repo
 enum status drain_host(struct cli *cli, const char *host)
 {
 	json_t *result = NULL;
-	enum status status = cli_call(cli, "host.drain", json_pack("{s:o}", "name", cli_word(host)), &result);
-	if (status != STATUS_DONE)
+	enum status status = cli_perform(cli, "host.drain", &result);
+	if (result == NULL)
 		return status;
 	print_change(cli, "host", "drained", result);
 	node_complain_of_warnings(result);
-	if (options_has(cli->options, OPTION_WAIT))
+	if (options_has(cli->options, "--wait"))
 		status = wait_for_host(cli, host, result);
 	node_keep_fields(result, "host result version serving end");
 	finish(cli, true, result);
@@ -330,14 +324,14 @@ static enum status wait_for_vms(struct cli *cli, const char *host, json_t *left)
 enum status evacuate_host(struct cli *cli, const char *host)
 {
 	json_t *left = NULL;
-	enum status status =
-		cli_call(cli, "host.drain", json_pack("{s:o, s:b}", "name", cli_word(host), "evacuate", true), &left);
-	if (status != STATUS_DONE)
+	json_object_set_new(cli->args, "evacuate", json_true());
+	enum status status = cli_perform(cli, "host.drain", &left);
+	if (left == NULL)
 		return status;
 	node_complain_of_warnings(left);
 	node_keep_fields(left, "host vms forwards_for");
 	print_names(cli, "VMs left", json_object_get(left, "vms"));
-	if (options_has(cli->options, OPTION_WAIT))
+	if (options_has(cli->options, "--wait"))
 		status = wait_for_vms(cli, host, left);
 	if (json_array_size(json_object_get(left, "forwards_for")) > 0)
 		print_names(cli, "keep it running until their DIPs are routed elsewhere; it forwards for",

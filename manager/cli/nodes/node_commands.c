@@ -6,8 +6,7 @@
 #include "manager/cli/nodes/vm_commands.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/views/node_view.h"
-
-// ---- reading ----
+#include "manager/cli/shell/shared_rows.h"
 
 static void print_item(json_t *item, void *user)
 {
@@ -23,11 +22,14 @@ static void add_row(json_t *item, void *table)
 static enum status list_nodes(struct cli *cli, bool of_muxes)
 {
 	const bool is_json = cli->options->is_json;
-	const char *operation = of_muxes ? "mux.list" : "host.list";
 	struct table *t = node_view_create_table(of_muxes);
 	uint32_t n = 0;
-	const enum status status = is_json ? cli_walk(cli, operation, json_pack("{s:s}", "counters", "all"), print_item, &n)
-	                                   : cli_walk(cli, operation, json_object(), add_row, t);
+	json_t *args = json_copy(cli->args);
+	if (is_json)
+		json_object_set_new(args, "counters", json_string("all"));
+	const char *operation = cli->command->operation;
+	const enum status status =
+		is_json ? cli_walk(cli, operation, args, print_item, &n) : cli_walk(cli, operation, args, add_row, t);
 	if (status == STATUS_DONE && is_json) {
 		cli_end_items(n, 0);
 		putchar('\n');
@@ -48,130 +50,96 @@ static enum status list_hosts(struct cli *cli, const char *operand)
 	return list_nodes(cli, false);
 }
 
-static enum status show_node(struct cli *cli, const char *operation, const char *noun, const char *name)
+static enum status show_node(struct cli *cli, const char *name)
 {
-	if (node_check_name(noun, name) != STATUS_DONE)
-		return STATUS_USAGE;
-	return cli_show(cli, operation, json_pack("{s:s, s:s}", "name", name, "counters", "all"), node_view_print);
+	json_object_set_new(cli->args, "counters", json_string("all"));
+	return binding_run(cli);
 }
 
-static enum status show_mux(struct cli *cli, const char *name)
-{
-	return show_node(cli, "mux.show", "mux", name);
-}
-
-static enum status show_host(struct cli *cli, const char *name)
-{
-	return show_node(cli, "host.show", "host", name);
-}
-
-// ---- changing ----
-
-static enum status put_numbers(const struct options *o, json_t *args)
-{
-	struct error err = { 0 };
-	uint64_t n_ports = 0;
-	uint32_t n_dips = 0;
-	if (options_get_number(o, OPTION_OUTSIDE_PORTS, 0, UINT32_MAX, &n_ports, NULL) != 0)
-		n_ports = 0; // the operation refuses it, and names the range
-	if (options_get_limit(o, OPTION_MAX_DIPS, &n_dips, &err) != 0) {
-		cli_complain("%s", err.text);
-		return STATUS_USAGE;
-	}
-	if (options_has(o, OPTION_OUTSIDE_PORTS))
-		json_object_set_new(args, "outside_ports", json_integer((json_int_t)n_ports));
-	if (options_has(o, OPTION_MAX_DIPS))
-		json_object_set_new(args, "max_dips", json_integer((json_int_t)n_dips));
-	return STATUS_DONE;
-}
-
-// Each command takes only the options that its operation has arguments for.
-static enum status change_node(struct cli *cli, const char *operation, const char *noun, const char *name)
-{
-	const struct options *o = cli->options;
-	json_t *result = NULL;
-	if (node_check_name(noun, name) != STATUS_DONE)
-		return STATUS_USAGE;
-	json_t *args = json_pack("{s:s}", "name", name);
-	node_put_list(args, "addresses", options_get(o, OPTION_ADDRESS));
-	node_put_list(args, "outside", options_get(o, OPTION_OUTSIDE));
-	node_put_list(args, "prefixes", options_get(o, OPTION_PREFIXES));
-	node_put_list(args, "tenants", options_get(o, OPTION_TENANTS));
-	enum status status = put_numbers(o, args);
-	if (status == STATUS_DONE)
-		status = node_call(cli, operation, args, &result);
-	json_decref(args);
-	return status != STATUS_DONE ? status : change_report(cli, noun, result);
-}
-
-static enum status set_mux(struct cli *cli, const char *name)
-{
-	return change_node(cli, "mux.set", "mux", name);
-}
-
-static enum status set_host(struct cli *cli, const char *name)
-{
-	if (options_has(cli->options, HOST_GRANT_OPTIONS | OPTION_ADDRESS | OPTION_OUTSIDE | OPTION_OUTSIDE_PORTS))
-		return change_node(cli, "host.set", "host", name);
-	cli_complain("host set: needs --prefixes, --tenants, --max-dips, --address or --outside");
-	return STATUS_USAGE;
-}
-
-static enum status remove_mux(struct cli *cli, const char *name)
-{
-	return change_node(cli, "mux.remove", "mux", name);
-}
-
-static enum status remove_host(struct cli *cli, const char *name)
-{
-	return change_node(cli, "host.remove", "host", name);
-}
-
-static enum status undrain_mux(struct cli *cli, const char *name)
-{
-	return change_node(cli, "mux.undrain", "mux", name);
-}
-
-static enum status undrain_host(struct cli *cli, const char *name)
-{
-	return cli_change(cli, "host.undrain", json_pack("{s:o}", "name", cli_word(name)), "host");
-}
+// clang-format off
+#define OPERAND_HOST OPERAND("HOST", VALUE_TEXT, .argument = "name", .completion = OFFER_HOST)
+#define OPERAND_HOST_NAME OPERAND("NAME", VALUE_NAME, .argument = "name", .completion = OFFER_HOST)
+#define OPERAND_MUX OPERAND("NAME", VALUE_NAME, .argument = "name", .completion = OFFER_MUX)
 
 const struct command mux_commands[] = {
-	{ "mux", "list", NULL, 0, 0, "list the muxes, with their state and packets", "mux list", list_muxes },
-	{ "mux", "show", "NAME", 0, 0, "show a mux with all its counters", "mux show mux1", show_mux },
-	{ "mux", "drain", "NAME", 0, OPTION_WAIT, "shift a mux's traffic to the other muxes, then withdraw its routes",
-	  "mux drain mux1 --wait", drain_mux },
-	{ "mux", "undrain", "NAME", 0, 0, "let a drained mux announce its routes again", "mux undrain mux1", undrain_mux },
-	{ "mux", "set", "NAME", OPTION_ADDRESS, 0, "change the address that a mux may subscribe with",
-	  "mux set mux1 --address 10.0.0.31,2001:db8:f::31", set_mux },
-	{ "mux", "remove", "NAME", 0, 0, "remove a decommissioned mux, and lock it out", "mux remove mux1", remove_mux },
+	{ "mux", "list", READS, TOPIC_SERVERS, "list the muxes, with their state and packets", "mux list",
+	  .operation = "mux.list", .run = list_muxes },
+	{ "mux", "show", READS, TOPIC_SERVERS, "show a mux with all its counters", "mux show mux1", .operation = "mux.show",
+	  .run = show_node, .print = node_view_print, OPERANDS(OPERAND_MUX) },
+	{ "mux", "drain", CHANGES, TOPIC_SERVERS, "shift a mux's traffic to the other muxes, then withdraw its routes",
+	  "mux drain mux1 --wait", .operation = "mux.drain", .run = drain_mux, OPERANDS(OPERAND_MUX),
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no more packets arrive"),
+	          OPTION_DRY_RUN) },
+	{ "mux", "undrain", CHANGES, TOPIC_SERVERS, "let a drained mux announce its routes again", "mux undrain mux1",
+	  .operation = "mux.undrain", OPERANDS(OPERAND_MUX), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "mux", "set", CHANGES, TOPIC_SERVERS, "change the address that a mux may subscribe with",
+	  "mux set mux1 --address 10.0.0.31,2001:db8:f::31", .operation = "mux.set", OPERANDS(OPERAND_MUX),
+	  OPTIONS(OPTION("--address", "ADDRESS[,ADDRESS]", VALUE_TEXT, "the address with which the node may connect",
+	                 .presence = REQUIRED, .is_list = true, .argument = "addresses"),
+	          OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "mux", "remove", CHANGES, TOPIC_SERVERS, "remove a decommissioned mux, and lock it out", "mux remove mux1",
+	  .operation = "mux.remove", OPERANDS(OPERAND_MUX), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
 	{ 0 },
 };
 
 const struct command host_commands[] = {
-	{ "host", "list", NULL, 0, 0, "list the hosts, with their state, DIPs, flows and packets", "host list",
-	  list_hosts },
-	{ "host", "show", "NAME", 0, 0, "show a host with all its agent's counters", "host show host1", show_host },
-	{ "host", "set", "NAME", 0, HOST_GRANT_OPTIONS | OPTION_ADDRESS | OPTION_OUTSIDE | OPTION_OUTSIDE_PORTS,
+	{ "host", "list", READS, TOPIC_SERVERS, "list the hosts, with their state, DIPs, flows and packets", "host list",
+	  .operation = "host.list", .run = list_hosts },
+	{ "host", "show", READS, TOPIC_SERVERS, "show a host with all its agent's counters", "host show host1",
+	  .operation = "host.show", .run = show_node, .print = node_view_print, OPERANDS(OPERAND_HOST_NAME) },
+	{ "host", "set", CHANGES, TOPIC_SERVERS,
 	  "change a host's rights, address or outside address. The value \"none\" clears an option",
-	  "host set host1 --prefixes 10.1.1.0/24,2001:db8:1:1::/64", set_host },
-	{ "host", "remove", "NAME", 0, 0, "remove a decommissioned host, and lock it out", "host remove host1",
-	  remove_host },
-	{ "host", "attach", "HOST", OPTION_NAME,
-	  DIP_OR_NETWORK | OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
-	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_INCOMING | OPTION_TAKE_INTERFACE | OPTION_WAIT,
-	  "attach a VM to a host, or change its attachment",
-	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00", attach_vm },
-	{ "host", "detach", "HOST", OPTION_DIP, OPTION_AGENT_SOCKET | OPTION_WAIT,
+	  "host set host1 --prefixes 10.1.1.0/24,2001:db8:1:1::/64", .operation = "host.set", OPERANDS(OPERAND_HOST_NAME),
+	  OPTIONS(OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
+	                 "the DIPs and via addresses that the host may attach itself. Without any, only operators and "
+	                 "placers can", .presence = ONE_OF, .is_list = true, .on_empty = EMPTY_CLEARS),
+	          OPTION("--tenants", "NAME,...", VALUE_TENANT,
+	                 "the tenants that the host may name for its DIPs, and whose VMs it may take from other hosts",
+	                 .presence = ONE_OF, .is_list = true, .on_empty = EMPTY_CLEARS),
+	          OPTION("--address", "ADDRESS[,ADDRESS]", VALUE_TEXT, "the address with which the node may connect",
+	                 .presence = ONE_OF, .is_list = true, .argument = "addresses"),
+	          OPTION("--max-dips", "N", VALUE_LIMIT,
+	                 "the maximum number of DIPs on a host, however they are attached. Stopped VMs and prepared "
+	                 "moves count", .presence = ONE_OF),
+	          OPTION("--outside", "ADDRESS[,ADDRESS]", VALUE_TEXT,
+	                 "the source address for outbound connections of DIPs without SNAT", .presence = ONE_OF,
+	                 .is_list = true, .on_empty = EMPTY_CLEARS),
+	          OPTION("--outside-ports", "N", VALUE_NUMBER, "the ports of that address for each DIP: 1024 by default",
+	                 .presence = ONE_OF),
+	          OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "host", "remove", CHANGES, TOPIC_SERVERS, "remove a decommissioned host, and lock it out", "host remove host1",
+	  .operation = "host.remove", OPERANDS(OPERAND_HOST_NAME), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "host", "attach", CHANGES, TOPIC_SERVERS, "attach a VM to a host, or change its attachment",
+	  "host attach host1 --name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00",
+	  .operation = "attachment.put", .run = attach_vm, OPERANDS(OPERAND_VM_HOST),
+	  OPTIONS(OPTION("--name", "VM", VALUE_TEXT, "the VM's name", .presence = REQUIRED, .argument = "vm"),
+	          OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
+	          OPTION("--tenant", "NAME", VALUE_TEXT, "the DIP's tenant", .on_empty = EMPTY_CLEARS),
+	          OPTION("--via", "ADDRESS", VALUE_ADDRESS, "the DIP's tunnel endpoint in the other address family"),
+	          OPTION_VHOST_USER, OPTION_GROUPS, OPTION_EGRESS_PPS, OPTION_EGRESS_BPS, OPTION_MEMBER_ADDRESS,
+	          OPTION_DHCP_DNS,
+	          OPTION("--gateway", "ADDRESS/LENGTH", VALUE_TEXT, "the gateway and prefix length that DHCP offers"),
+	          FLAG("--incoming", "prepare a live migration. The DIP moves with the VM's first frame on this host"),
+	          FLAG("--take-interface", "with --incoming, mark other VMs at this interface as stopped"),
+	          OPTION_NETWORK, OPTION_DRY_RUN) },
+	{ "host", "detach", CHANGES, TOPIC_SERVERS,
 	  "delete a VM's address with its tenant and groups, or cancel its move to this host",
-	  "host detach host1 --dip 10.1.1.11", detach_vm },
-	{ "host", "drain", "HOST", 0, OPTION_WAIT,
+	  "host detach host1 --dip 10.1.1.11", .operation = "address.delete", .run = detach_vm, OPERANDS(OPERAND_VM_HOST),
+	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "the VM's IP address", .presence = REQUIRED,
+	                 .completion = OFFER_DIP),
+	          OPTION_AGENT_SOCKET, OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "host", "drain", CHANGES, TOPIC_SERVERS,
 	  "send no new connections to a host's DIPs, including those that arrive later", "host drain host1 --wait",
-	  drain_host },
-	{ "host", "undrain", "HOST", 0, 0, "end a host's drain or evacuation. DIPs that were drained by hand stay drained",
-	  "host undrain host1", undrain_host },
-	{ "host", "evacuate", "HOST", 0, OPTION_WAIT, "drain a host's VMs until they have moved",
-	  "host evacuate host1 --wait", evacuate_host },
+	  .operation = "host.drain", .run = drain_host, OPERANDS(OPERAND_HOST),
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no connection is left, or the drain time has passed"),
+	          OPTION_DRY_RUN) },
+	{ "host", "undrain", CHANGES, TOPIC_SERVERS,
+	  "end a host's drain or evacuation. DIPs that were drained by hand stay drained", "host undrain host1",
+	  .operation = "host.undrain", OPERANDS(OPERAND_HOST), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "host", "evacuate", CHANGES, TOPIC_SERVERS, "drain a host's VMs until they have moved",
+	  "host evacuate host1 --wait", .operation = "host.drain", .run = evacuate_host, OPERANDS(OPERAND_HOST),
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no VM is left"),
+	          OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

@@ -9,6 +9,7 @@
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/shell/shared_rows.h"
 
 enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000, READY_MS = 10000 };
 
@@ -38,19 +39,19 @@ static enum status put_name(json_t *args, const char *name, const char *what, co
 // An agent knows its own name: "." stands for it.
 static enum status put_host(const struct options *o, const char *host, json_t *args)
 {
-	const bool is_own = strcmp(host, ".") == 0 && options_has(o, OPTION_AGENT_SOCKET);
+	const bool is_own = strcmp(host, ".") == 0 && options_has(o, "--agent-socket");
 	return is_own ? STATUS_DONE : put_name(args, "host", "HOST", host);
 }
 
 static enum status put_interface(const struct options *o, const char *command, json_t *args)
 {
-	const char *path = options_get(o, OPTION_VHOST_USER);
-	if ((path != NULL) == options_has(o, OPTION_INTERFACE)) {
+	const char *path = options_get(o, "--vhost-user");
+	if ((path != NULL) == options_has(o, "--interface")) {
 		cli_complain("%s: needs either --interface NAME or --vhost-user PATH", command);
 		return STATUS_USAGE;
 	}
 	if (path == NULL)
-		return put_name(args, "interface", "--interface", options_get(o, OPTION_INTERFACE));
+		return put_name(args, "interface", "--interface", options_get(o, "--interface"));
 	if (text_is_path(path) && strlen(path) < NAME_BYTES &&
 	    json_object_set_new(args, "interface", json_string(path)) == 0)
 		return STATUS_DONE;
@@ -62,17 +63,17 @@ static enum status put_interface(const struct options *o, const char *command, j
 
 static enum status check_address_options(const struct options *o, enum move_step step)
 {
-	const bool is_member = options_has(o, OPTION_NETWORK);
+	const bool is_member = options_has(o, "--network");
 	const char *problem = NULL;
-	if (!options_has(o, OPTION_DIP | OPTION_NETWORK))
+	if (!options_has_any(o, "--dip", "--network"))
 		problem = "--dip ADDRESS is missing; give it, or --network NAME";
-	else if (is_member && options_has(o, OPTION_DIP))
+	else if (is_member && options_has(o, "--dip"))
 		problem = "--dip cannot be combined with --network; --address chooses an address of the network";
-	else if (!is_member && options_has(o, OPTION_ADDRESS))
+	else if (!is_member && options_has(o, "--address"))
 		problem = "--address needs --network; outside a private network, use --dip";
-	else if (!is_member && step == MOVE_STOP && options_has(o, OPTION_TENANT))
+	else if (!is_member && step == MOVE_STOP && options_has(o, "--tenant"))
 		problem = "--tenant needs --network";
-	else if (is_member && options_has(o, OPTION_VIA | OPTION_DNS | OPTION_GATEWAY))
+	else if (is_member && options_has_any(o, "--via", "--dns", "--gateway"))
 		problem = "--via, --dns and --gateway cannot be combined with --network, which sets the DHCP options itself";
 	if (problem != NULL)
 		cli_complain("%s: %s", steps[step].command, problem);
@@ -82,9 +83,13 @@ static enum status check_address_options(const struct options *o, enum move_step
 static enum status put_network(struct cli *cli, json_t *args)
 {
 	struct network_name n;
-	if (node_put_addr(args, "address", "--address", options_get(cli->options, OPTION_ADDRESS)) != STATUS_DONE)
+	struct ip_addr addr;
+	const char *address = options_get(cli->options, "--address");
+	if (address != NULL && cli_parse_addr("--address", address, &addr) != STATUS_DONE)
 		return STATUS_USAGE;
-	const enum status status = cli_find_network(cli, options_get(cli->options, OPTION_NETWORK), &n);
+	if (address != NULL)
+		json_object_set_new(args, "address", json_from_addr(&addr));
+	const enum status status = cli_find_network(cli, options_get(cli->options, "--network"), &n);
 	if (status == STATUS_DONE)
 		json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
 	return status;
@@ -93,26 +98,19 @@ static enum status put_network(struct cli *cli, json_t *args)
 static enum status put_options(const struct cli *cli, enum move_step step, json_t *args)
 {
 	const struct options *o = cli->options;
-	if ((step != MOVE_STOP && put_interface(o, steps[step].command, args) != STATUS_DONE) ||
-	    node_put_addr(args, "dip", "--dip", options_get(o, OPTION_DIP)) != STATUS_DONE ||
-	    node_put_addr(args, "via", "--via", options_get(o, OPTION_VIA)) != STATUS_DONE)
+	if (step != MOVE_STOP && put_interface(o, steps[step].command, args) != STATUS_DONE)
 		return STATUS_USAGE;
-	const option_set policy = options_has(o, OPTION_NETWORK) ? POLICY_OPTIONS & ~OPTION_TENANT : POLICY_OPTIONS;
-	if (step == MOVE_PREPARE && options_has(o, policy | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY)) {
+	const bool sets_tenant = options_has(o, "--tenant") && !options_has(o, "--network");
+	const bool sets_more =
+		options_has_any(o, "--groups", "--egress-pps", "--egress-bps", "--via", "--dns", "--gateway");
+	if (step == MOVE_PREPARE && (sets_tenant || sets_more)) {
 		cli_complain(
 			"--incoming: a VM keeps its tenant, groups, limits, via and DHCP options when it moves; leave them out");
 		return STATUS_USAGE;
 	}
-	node_put_list(args, "dns", list_is_none(options_get(o, OPTION_DNS)) ? "" : options_get(o, OPTION_DNS));
-	if (options_has(o, OPTION_GATEWAY))
-		json_object_set_new(args, "gateway", cli_word(options_get(o, OPTION_GATEWAY)));
-	if (options_has(o, OPTION_MAC))
-		json_object_set_new(args, "mac", cli_word(options_get(o, OPTION_MAC)));
-	if (options_has(o, OPTION_TAKE_INTERFACE))
-		json_object_set_new(args, "take_interface", json_true());
 	if (step == MOVE_NONE)
 		json_object_set_new(args, "replace", json_true());
-	return node_put_policy(cli, args);
+	return STATUS_DONE;
 }
 
 // ---- attaching and detaching ----
@@ -149,7 +147,7 @@ static enum status report(struct cli *cli, const char *what, json_t *result)
 	if (!cli->options->is_json)
 		print_result(what, result);
 	node_keep_fields(result, "dip vm address addresses network tenant host result version vips schema");
-	if (!options_has(cli->options, OPTION_AGENT_SOCKET))
+	if (!options_has(cli->options, "--agent-socket"))
 		return change_report_end(cli, result);
 	if (cli->options->is_json)
 		cli_print_json(json_incref(result));
@@ -161,7 +159,7 @@ static int ask_ready(struct cli *cli, const json_t *args, uint64_t version, stru
 {
 	struct api_call call;
 	json_t *move = NULL;
-	if (options_has(cli->options, OPTION_AGENT_SOCKET))
+	if (options_has(cli->options, "--agent-socket"))
 		return agent_socket_ask_ready(cli, json_get_text(args, "interface"), version, err);
 	json_t *which = json_pack("{s:s, s:I}", "dip", json_get_text(args, "dip"), "version", (json_int_t)version);
 	if (cli_try(cli, "move.show", which, &call, &move) == STATUS_DONE && json_given(move, "obstacle") != NULL)
@@ -188,14 +186,14 @@ static enum status wait_until_ready(struct cli *cli, const json_t *args, uint64_
 
 static enum status report_agent_failure(const struct cli *cli, struct error *err)
 {
-	error_prefix(err, "agent at %s: ", options_get(cli->options, OPTION_AGENT_SOCKET));
+	error_prefix(err, "agent at %s: ", options_get(cli->options, "--agent-socket"));
 	return cli_report(err);
 }
 
 // The arguments are read here in any case, so that their faults are reported before those of the connection.
 static enum status send_step(struct cli *cli, enum move_step step, json_t *args, json_t **ret_result)
 {
-	const char *socket = options_get(cli->options, OPTION_AGENT_SOCKET);
+	const char *socket = options_get(cli->options, "--agent-socket");
 	struct api_call call;
 	enum status status = STATUS_DONE;
 	bool is_read;
@@ -206,90 +204,86 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 		if (is_read && socket != NULL)
 			status = agent_socket_send(cli, args, &a, ret_result, &call.err);
 		attachment_fini(&a);
-	} while (node_clear_groups(cli, args, &call.err));
+	} while (cli_clear_groups(cli, &call.err));
 	if (!is_read) {
 		api_bad_request(&call);
-		return node_report(&call.err);
+		return cli_report_argument(cli, &call.err);
 	}
-	const bool is_member = options_has(cli->options, OPTION_NETWORK);
+	const bool is_member = options_has(cli->options, "--network");
 	if (socket == NULL)
-		return node_call(cli, is_member ? steps[step].member_operation : steps[step].operation, args, ret_result);
+		return cli_perform(cli, is_member ? steps[step].member_operation : steps[step].operation, ret_result);
 	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
 }
 
 static enum status take_step(struct cli *cli, enum move_step step, const char *host, const char *vm)
 {
-	json_t *args = json_object();
+	json_t *args = cli->args;
 	json_t *result = NULL;
 	enum status status = STATUS_USAGE;
 	if (check_address_options(cli->options, step) == STATUS_DONE && put_host(cli->options, host, args) == STATUS_DONE &&
 	    put_name(args, "vm", steps[step].vm, vm) == STATUS_DONE)
 		status = put_options(cli, step, args);
-	if (status == STATUS_DONE && options_has(cli->options, OPTION_NETWORK))
+	if (status == STATUS_DONE && options_has(cli->options, "--network"))
 		status = put_network(cli, args);
 	if (status == STATUS_DONE)
 		status = send_step(cli, step, args, &result);
+	if (result == NULL)
+		return status;
 	const uint64_t version = json_get_number(result, "version");
 	const char *address = json_string_value(json_array_get(json_object_get(result, "addresses"), 0));
 	if (address != NULL) // for the wait: all addresses of an interface become ready together
 		json_object_set_new(
 			args, "dip",
 			json_sprintf("%s%%%s@%s", address, json_get_text(args, "network"), json_get_text(args, "tenant")));
-	if (status == STATUS_DONE)
-		status = report(cli, steps[step].what, result);
-	if (status == STATUS_DONE && step == MOVE_PREPARE && options_has(cli->options, OPTION_WAIT))
+	status = report(cli, steps[step].what, result);
+	if (status == STATUS_DONE && step == MOVE_PREPARE && options_has(cli->options, "--wait"))
 		status = wait_until_ready(cli, args, version);
-	json_decref(args);
 	return status;
 }
 
 enum status attach_vm(struct cli *cli, const char *host)
 {
-	return take_step(cli, options_has(cli->options, OPTION_INCOMING) ? MOVE_PREPARE : MOVE_NONE, host,
-	                 options_get(cli->options, OPTION_NAME));
+	return take_step(cli, options_has(cli->options, "--incoming") ? MOVE_PREPARE : MOVE_NONE, host,
+	                 options_get(cli->options, "--name"));
 }
 
-static bool lacks_socket(const struct options *o, option_set option)
+static bool lacks_socket(const struct options *o, const char *option)
 {
-	if (!options_has(o, option) || options_has(o, OPTION_AGENT_SOCKET))
+	if (!options_has(o, option) || options_has(o, "--agent-socket"))
 		return false;
-	cli_complain("%s: needs --agent-socket", option_usage(option));
+	cli_complain("%s: needs --agent-socket", option);
 	return true;
 }
 
 static enum status start_vm(struct cli *cli, const char *vm)
 {
-	if (lacks_socket(cli->options, OPTION_MAY_DEFER) || lacks_socket(cli->options, OPTION_CLEAR_OMITTED))
+	if (lacks_socket(cli->options, "--may-defer") || lacks_socket(cli->options, "--clear-omitted"))
 		return STATUS_USAGE;
 	return take_step(cli, MOVE_START, cli->options->operands[3], vm);
 }
 
 static enum status stop_vm(struct cli *cli, const char *vm)
 {
-	if (lacks_socket(cli->options, OPTION_FREE))
+	if (lacks_socket(cli->options, "--free"))
 		return STATUS_USAGE;
 	return take_step(cli, MOVE_STOP, cli->options->operands[3], vm);
 }
 
 enum status detach_vm(struct cli *cli, const char *host)
 {
-	json_t *args = json_object();
+	json_t *args = cli->args;
 	struct error refusal = { 0 };
 	json_t *result = NULL;
 	enum status status = put_host(cli->options, host, args);
-	if (status == STATUS_DONE)
-		status = node_put_addr(args, "dip", "--dip", options_get(cli->options, OPTION_DIP));
 	struct attachment delete = {
 		1, { { .key = { .kind = OBJECT_DIP, .addr = json_get_addr(args, "dip") }, .is_delete = true } }
 	};
 	if (status == STATUS_DONE)
-		status = options_has(cli->options, OPTION_AGENT_SOCKET)
-		             ? agent_socket_send(cli, args, &delete, &result, &refusal)
-		             : node_call(cli, "address.delete", args, &result);
+		status = options_has(cli->options, "--agent-socket") ? agent_socket_send(cli, args, &delete, &result, &refusal)
+		                                                     : cli_perform(cli, "address.delete", &result);
 	if (refusal.code != 0)
 		status = report_agent_failure(cli, &refusal);
-	json_decref(args);
-	if (status != STATUS_DONE)
+	if (result == NULL)
 		return status;
 	node_complain_of_warnings(result);
 	return report(cli, "detached from", result);
@@ -298,7 +292,7 @@ enum status detach_vm(struct cli *cli, const char *host)
 static enum status put_moved_network(struct cli *cli, json_t *args)
 {
 	struct network_name n;
-	const enum status status = cli_find_network(cli, options_get(cli->options, OPTION_NETWORK), &n);
+	const enum status status = cli_find_network(cli, options_get(cli->options, "--network"), &n);
 	if (status == STATUS_DONE)
 		json_object_set_new(args, "network", json_sprintf("%s@%s", n.name, n.tenant));
 	return status;
@@ -306,37 +300,64 @@ static enum status put_moved_network(struct cli *cli, json_t *args)
 
 static enum status move_vm(struct cli *cli, const char *vm)
 {
-	const char *host = cli->options->operands[3];
-	json_t *args = json_pack("{s:o, s:o}", "vm", cli_word(vm), "host", cli_word(host));
+	struct api_call call;
 	json_t *result = NULL;
-	enum status status = put_interface(cli->options, "vm move", args);
+	enum status status = put_interface(cli->options, "vm move", cli->args);
+	if (status == STATUS_DONE && options_has(cli->options, "--network"))
+		status = put_moved_network(cli, cli->args);
 	if (status == STATUS_DONE)
-		status = node_put_addr(args, "dip", "--dip", options_get(cli->options, OPTION_DIP));
-	if (status == STATUS_DONE && options_has(cli->options, OPTION_NETWORK))
-		status = put_moved_network(cli, args);
-	if (status == STATUS_DONE)
-		status = node_call(cli, "move.cold", args, &result);
-	json_decref(args);
+		status = cli_try(cli, "move.cold", json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
 		return status;
+	if (strcmp(call.err.field, "vm") == 0)
+		error_rename_field(&call.err, "vm move");
+	status = cli_conclude(cli, &call.err, &result);
+	if (result == NULL)
+		return status;
 	if (!cli->options->is_json)
-		printf("vm %s is on host %s (version %" PRIu64 ")\n", vm, host, json_get_number(result, "version"));
+		printf("vm %s is on host %s (version %" PRIu64 ")\n", vm, json_get_text(cli->args, "host"),
+		       json_get_number(result, "version"));
 	json_object_del(result, "result");
 	return change_report_end(cli, result);
 }
 
+// clang-format off
 const struct command vm_commands[] = {
-	{ "vm", "start", "VM HOST", 0,
-	  DIP_OR_NETWORK | OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_MAC | OPTION_VIA | OPTION_DNS | OPTION_GATEWAY |
-	      OPTION_AGENT_SOCKET | POLICY_OPTIONS | OPTION_TAKE_INTERFACE | OPTION_MAY_DEFER | OPTION_CLEAR_OMITTED |
-	      OPTION_WAIT,
+	{ "vm", "start", CHANGES, TOPIC_VMS,
 	  "attach a starting VM on any host, by --dip or --network. Omitted options keep their values",
-	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", start_vm },
-	{ "vm", "stop", "VM HOST", 0, DIP_OR_NETWORK | OPTION_TENANT | OPTION_AGENT_SOCKET | OPTION_FREE | OPTION_WAIT,
-	  "detach a stopped VM. It keeps its address, tenant, groups and leases", "vm stop vm1-1 host1 --dip 10.1.1.11",
-	  stop_vm },
-	{ "vm", "move", "VM HOST", 0, OPTION_INTERFACE | OPTION_VHOST_USER | OPTION_DIP | OPTION_NETWORK | OPTION_WAIT,
+	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", .operation = "attachment.put", .run = start_vm,
+	  OPERANDS(OPERAND("VM", VALUE_TEXT), OPERAND_VM_HOST),
+	  OPTIONS(OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
+	          OPTION("--tenant", "NAME", VALUE_TEXT, "the DIP's tenant", .on_empty = EMPTY_CLEARS),
+	          OPTION("--via", "ADDRESS", VALUE_ADDRESS, "the DIP's tunnel endpoint in the other address family"),
+	          OPTION_VHOST_USER, OPTION_GROUPS, OPTION_EGRESS_PPS, OPTION_EGRESS_BPS, OPTION_MEMBER_ADDRESS,
+	          OPTION_DHCP_DNS,
+	          OPTION("--gateway", "ADDRESS/LENGTH", VALUE_TEXT, "the gateway and prefix length that DHCP offers"),
+	          FLAG("--take-interface", "mark other VMs at this interface as stopped"),
+	          FLAG("--may-defer", "the VM ran on this host before, and may start without a leader"),
+	          FLAG("--clear-omitted",
+	               "with --agent-socket: remove what the last start with this option named and this one omits, "
+	               "except the tenant"),
+	          OPTION_NETWORK, OPTION_DRY_RUN) },
+	{ "vm", "stop", CHANGES, TOPIC_VMS, "detach a stopped VM. It keeps its address, tenant, groups and leases",
+	  "vm stop vm1-1 host1 --dip 10.1.1.11", .operation = "attachment.delete", .run = stop_vm,
+	  OPERANDS(OPERAND("VM", VALUE_TEXT), OPERAND_VM_HOST),
+	  OPTIONS(OPTION_DIP, OPTION_AGENT_SOCKET, OPTION_WAIT,
+	          OPTION("--tenant", "NAME", VALUE_TEXT, "the tenant of --network"),
+	          OPTION_MEMBER_ADDRESS,
+	          FLAG("--free", "with --agent-socket: also free the address, if it still belongs to this VM on this host"),
+	          OPTION_NETWORK, OPTION_DRY_RUN) },
+	{ "vm", "move", CHANGES, TOPIC_VMS,
 	  "move the attached DIPs of a powered-off VM to another host, with their leases, groups and endpoints",
-	  "vm move vm1-1 host2 --interface vnet3", move_vm },
+	  "vm move vm1-1 host2 --interface vnet3", .operation = "move.cold", .run = move_vm,
+	  OPERANDS(OPERAND("VM", VALUE_TEXT, .argument = "vm"),
+	           OPERAND("HOST", VALUE_TEXT, .argument = "host", .completion = OFFER_HOST)),
+	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "identify the VM's interface by this DIP",
+	                 .completion = OFFER_DIP),
+	          OPTION_INTERFACE, OPTION_WAIT, OPTION_VHOST_USER,
+	          OPTION("--network", "NAME", VALUE_TEXT,
+	                 "identify the VM's interface by its private network, as NAME or NAME@TENANT"),
+	          OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

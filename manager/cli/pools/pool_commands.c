@@ -1,11 +1,12 @@
 // anantactl pool ...
 #include <string.h>
 
-#include "common/base/list_reader.h"
 #include "common/io/utc.h"
 #include "common/model/typed_addr.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define FIRST_ADDRESS_WORD 3 // after "pool", the verb and the name
 
@@ -19,14 +20,6 @@ static bool check_name(const char *name)
 
 // ---- changes ----
 
-static json_t *split_tenants(const char *text)
-{
-	json_t *list = json_array();
-	for (struct list_reader l = { .rest = text }; list_next(&l);)
-		json_array_append_new(list, cli_word(l.item));
-	return list;
-}
-
 // NULL after a complaint.
 static json_t *make_document(const struct options *o, const char *name)
 {
@@ -37,16 +30,17 @@ static json_t *make_document(const struct options *o, const char *name)
 		cli_complain("pool: NAME comes first, got the address %s", name);
 		return NULL;
 	}
-	if (options_get_number(o, OPTION_REST, 0, LIMIT_POOL_REST_S, &rest_s, &err) != 0) {
+	if (options_get_number(o, "--rest", 0, LIMIT_POOL_REST_S, &rest_s, &err) != 0) {
 		cli_complain("pool: %s", err.text);
 		return NULL;
 	}
 	json_t *addresses = o->n_operands > FIRST_ADDRESS_WORD ? json_array() : NULL;
 	for (int i = FIRST_ADDRESS_WORD; i < o->n_operands; i++)
 		json_array_append_new(addresses, cli_word(o->operands[i]));
-	return json_pack("{s:o*, s:o*, s:o*}", "addresses", addresses, "tenants",
-	                 options_has(o, OPTION_TENANTS) ? split_tenants(options_get(o, OPTION_TENANTS)) : NULL, "rest_s",
-	                 options_has(o, OPTION_REST) ? json_integer((json_int_t)rest_s) : NULL);
+	json_t *document = json_pack("{s:o*, s:o*}", "addresses", addresses, "rest_s",
+	                             options_has(o, "--rest") ? json_integer((json_int_t)rest_s) : NULL);
+	cli_put_list(document, "tenants", options_get(o, "--tenants"));
+	return document;
 }
 
 static enum status put_pool(struct cli *cli, const char *name, bool is_new)
@@ -56,16 +50,18 @@ static enum status put_pool(struct cli *cli, const char *name, bool is_new)
 	json_t *document = check_name(name) ? make_document(cli->options, name) : NULL;
 	if (document == NULL)
 		return STATUS_USAGE;
-	json_t *args = json_pack("{s:s, s:o, s:o*}", "name", name, "document", document, "if_version",
-	                         is_new ? json_integer(0) : NULL);
-	const enum status status = cli_try(cli, is_new ? "pool.put" : "pool.set", args, &call, &result);
+	json_object_set_new(cli->args, "document", document);
+	if (is_new)
+		json_object_set_new(cli->args, "if_version", json_integer(0));
+	enum status status = cli_try(cli, cli->command->operation, json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (error_reason(&call.err) == REASON_PRECONDITION)
 		error_set(&call.err, ERR_CONFLICT, "pool: \"%s\" exists, and differs; `anantactl pool set` changes it", name);
 	if (error_reason(&call.err) == REASON_BAD_REQUEST)
 		error_prefix(&call.err, "pool: ");
-	return result != NULL ? change_report(cli, "pool", result) : cli_report(&call.err);
+	status = cli_conclude(cli, &call.err, &result);
+	return result != NULL ? change_report(cli, "pool", result) : status;
 }
 
 static enum status create_pool(struct cli *cli, const char *operand)
@@ -75,16 +71,10 @@ static enum status create_pool(struct cli *cli, const char *operand)
 
 static enum status set_pool(struct cli *cli, const char *operand)
 {
-	if (cli->options->n_operands > FIRST_ADDRESS_WORD || options_has(cli->options, OPTION_TENANTS | OPTION_REST))
+	if (cli->options->n_operands > FIRST_ADDRESS_WORD || options_has_any(cli->options, "--tenants", "--rest"))
 		return put_pool(cli, operand, false);
 	cli_complain("pool set: give NAME, and then addresses, --tenants or --rest");
 	return STATUS_USAGE;
-}
-
-static enum status delete_pool(struct cli *cli, const char *operand)
-{
-	return check_name(operand) ? cli_change(cli, "pool.delete", json_pack("{s:s}", "name", operand), "pool")
-	                           : STATUS_USAGE;
 }
 
 // ---- views ----
@@ -113,11 +103,6 @@ static void print_pools(const json_t *pools)
 	table_print_rows("POOL <SIZE <USED <RESTING <FREE <REST-S TENANTS ADDRESSES", rows);
 }
 
-static enum status list_pools(struct cli *cli, const char *operand)
-{
-	return cli_show(cli, "pool.list", json_object(), print_pools);
-}
-
 static enum status add_holders(struct cli *cli, const char *name, const char *state, json_t *holders)
 {
 	json_t *page = NULL;
@@ -131,8 +116,7 @@ static enum status add_holders(struct cli *cli, const char *name, const char *st
 static enum status show_pool(struct cli *cli, const char *operand)
 {
 	json_t *pool = NULL;
-	enum status status =
-		check_name(operand) ? cli_call(cli, "pool.show", json_pack("{s:s}", "name", operand), &pool) : STATUS_USAGE;
+	enum status status = check_name(operand) ? cli_perform(cli, "pool.show", &pool) : STATUS_USAGE;
 	if (status != STATUS_DONE)
 		return status;
 	json_t *pools = json_pack("[o]", pool);
@@ -152,15 +136,34 @@ static enum status show_pool(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
+#define OPERAND_POOL OPERAND("NAME", VALUE_TEXT, .argument = "name", .completion = OFFER_POOL)
+#define OPTION_REST \
+	OPTION("--rest", "DURATION", VALUE_NUMBER, \
+	       "how long a freed address is kept from other names, like 90s, 1h or 7d (default: 5m)")
+#define OPTION_TENANTS \
+	OPTION("--tenants", "NAME,...", VALUE_TENANT, \
+	       "the tenants that may use it, or \"*\" for all. With none, only operators use it, for any tenant", \
+	       .is_list = true, .on_empty = EMPTY_CLEARS)
+
 const struct command pool_commands[] = {
-	{ "pool", "create", "NAME ADDRESSES...", 0, OPTION_TENANTS | OPTION_REST,
+	{ "pool", "create", CHANGES, TOPIC_PUBLISH,
 	  "create a pool for VIPs from prefixes, ranges FIRST-LAST and single addresses",
-	  "pool create public 203.0.113.64/26 2001:db8:f::/64", create_pool },
-	{ "pool", "set", "NAME [ADDRESSES...]", 0, OPTION_TENANTS | OPTION_REST,
+	  "pool create public 203.0.113.64/26 2001:db8:f::/64", .operation = "pool.put", .run = create_pool,
+	  OPERANDS(OPERAND_POOL, OPERAND("ADDRESSES", VALUE_TEXT, .is_many = true)),
+	  OPTIONS(OPTION_TENANTS, OPTION_REST, OPTION_DRY_RUN) },
+	{ "pool", "set", CHANGES, TOPIC_PUBLISH,
 	  "replace a pool's addresses, tenants or rest time, and keep what is not given",
-	  "pool set public --tenants shop,blog", set_pool },
-	{ "pool", "list", NULL, 0, 0, "list the pools and their usage", "pool list", list_pools },
-	{ "pool", "show", "NAME", 0, 0, "show a pool with its VIPs and resting addresses", "pool show public", show_pool },
-	{ "pool", "delete", "NAME", 0, 0, "delete a pool that no VIP names", "pool delete public", delete_pool },
+	  "pool set public --tenants shop,blog", .operation = "pool.set", .run = set_pool,
+	  OPERANDS(OPERAND_POOL, OPTIONAL_OPERAND("ADDRESSES", VALUE_TEXT, .is_many = true)),
+	  OPTIONS(OPTION_TENANTS, OPTION_REST, OPTION_DRY_RUN) },
+	{ "pool", "list", READS, TOPIC_PUBLISH, "list the pools and their usage", "pool list", .operation = "pool.list",
+	  .print = print_pools },
+	{ "pool", "show", READS, TOPIC_PUBLISH, "show a pool with its VIPs and resting addresses", "pool show public",
+	  .operation = "pool.show", .run = show_pool, OPERANDS(OPERAND_POOL) },
+	{ "pool", "delete", CHANGES, TOPIC_PUBLISH, "delete a pool that no VIP names", "pool delete public",
+	  .operation = "pool.delete", OPERANDS(OPERAND("NAME", VALUE_NAME, .argument = "name", .completion = OFFER_POOL)),
+	  OPTIONS(OPTION_DRY_RUN) },
 	{ 0 },
 };
+// clang-format on

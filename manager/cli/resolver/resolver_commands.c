@@ -7,20 +7,20 @@
 #include "common/base/memory.h"
 #include "common/io/program.h"
 #include "common/model/objects/covered.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/doctor/network.h"
 #include "manager/cli/resolver/feeder.h"
 #include "manager/cli/site/resolver_unit.h"
 #include "manager/cli/site/site.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define UNIT_OPTIONS_BYTES (PATH_MAX + 2048)
 
 // ---- addresses ----
 
-static enum status read_addresses(const struct cli *cli, option_set option, const char *name,
-                                  struct resolver_addresses *list)
+static enum status read_addresses(const struct cli *cli, const char *name, struct resolver_addresses *list)
 {
-	const char *text = options_get(cli->options, option);
+	const char *text = options_get(cli->options, name);
 	*list = (struct resolver_addresses){ 0 };
 	for (struct list_reader l = { .rest = text }; text != NULL && list_next(&l);) {
 		if (list->n == LIMIT_RESOLVERS) {
@@ -36,8 +36,8 @@ static enum status read_addresses(const struct cli *cli, option_set option, cons
 static enum status read_options(const struct cli *cli, struct resolver_addresses *own,
                                 struct resolver_addresses *upstream)
 {
-	const enum status status = read_addresses(cli, OPTION_ADDRESS, "--address", own);
-	return status != STATUS_DONE ? status : read_addresses(cli, OPTION_DNS, "--dns", upstream);
+	const enum status status = read_addresses(cli, "--address", own);
+	return status != STATUS_DONE ? status : read_addresses(cli, "--dns", upstream);
 }
 
 // A machine sends to one of its addresses from that address, unless it is a secondary one.
@@ -167,7 +167,7 @@ static enum status disable_resolver(struct cli *cli, const char *operand)
 {
 	struct resolver_addresses list;
 	struct error err = { 0 };
-	enum status status = read_addresses(cli, OPTION_ADDRESS, "--address", &list);
+	enum status status = read_addresses(cli, "--address", &list);
 	if (status == STATUS_DONE)
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status != STATUS_DONE)
@@ -218,15 +218,30 @@ static enum status run_resolver(struct cli *cli, const char *operand)
 	feeder_run(cli, &own);
 }
 
+// clang-format off
+#define OPTION_DNS_OF_RESOLVER \
+	OPTION("--dns", "ADDRESS,...", VALUE_TEXT, \
+	       "the resolvers for all other names (default: those of /etc/resolv.conf)", .is_list = true)
+
 const struct command resolver_commands[] = {
-	{ "resolver", "enable", NULL, 0, OPTION_ADDRESS | OPTION_DNS | OPTION_WAIT,
+	{ "resolver", "enable", CHANGES, TOPIC_VMS,
 	  "start a resolver for private networks on this machine, and announce it by DHCP", "resolver enable",
-	  enable_resolver },
-	{ "resolver", "disable", NULL, 0, OPTION_ADDRESS | OPTION_WAIT,
-	  "stop announcing this machine's resolver, and remove it", "resolver disable", disable_resolver },
-	{ "resolver", "list", NULL, 0, 0, "list the site's resolvers", "resolver list", list_resolvers },
-	{ "resolver", "run", "[DIRECTORY]", OPTION_ADDRESS, OPTION_DNS,
-	  "run a resolver in the foreground, as the unit of `resolver enable` does", "resolver run --address 192.0.2.11",
-	  run_resolver },
+	  .run = enable_resolver,
+	  OPTIONS(OPTION_WAIT,
+	          OPTION("--address", "ADDRESS,...", VALUE_TEXT, "the addresses of this machine at which it answers",
+	                 .is_list = true),
+	          OPTION_DNS_OF_RESOLVER) },
+	{ "resolver", "disable", CHANGES, TOPIC_VMS, "stop announcing this machine's resolver, and remove it",
+	  "resolver disable", .run = disable_resolver,
+	  OPTIONS(OPTION_WAIT,
+	          OPTION("--address", "ADDRESS,...", VALUE_TEXT,
+	                 "only stop announcing these addresses, such as those of a lost machine", .is_list = true)) },
+	{ "resolver", "list", READS, TOPIC_VMS, "list the site's resolvers", "resolver list", .run = list_resolvers },
+	{ "resolver", "run", CHANGES, TOPIC_VMS, "run a resolver in the foreground, as the unit of `resolver enable` does",
+	  "resolver run --address 192.0.2.11", .run = run_resolver, OPERANDS(OPTIONAL_OPERAND("DIRECTORY", VALUE_TEXT)),
+	  OPTIONS(OPTION("--address", "ADDRESS,...", VALUE_TEXT, "the addresses of this machine at which it answers",
+	                 .presence = REQUIRED, .is_list = true),
+	          OPTION_DNS_OF_RESOLVER) },
 	{ 0 },
 };
+// clang-format on

@@ -39,7 +39,7 @@ enum status ack_wait(struct cli *cli, uint64_t version, json_t *document)
 {
 	struct error err = { 0 };
 	const struct options *o = cli->options;
-	if (!options_has(o, OPTION_WAIT))
+	if (!options_has(o, "--wait"))
 		return STATUS_DONE;
 	json_t *result = document != NULL ? json_incref(document) : json_object();
 	const int code =

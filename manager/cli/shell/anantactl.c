@@ -30,7 +30,7 @@ int main(int argc, char **argv)
 		completion_print(argc - 2, argv + 2);
 		return STATUS_DONE;
 	}
-	if (options_parse(argc - 1, argv + 1, &options, &err) != 0) {
+	if (options_parse(dispatch_table, argc - 1, argv + 1, &options, &err) != 0) {
 		cli_complain("%s; try `anantactl --help`", err.text);
 		return STATUS_USAGE;
 	}

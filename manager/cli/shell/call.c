@@ -32,22 +32,6 @@ enum status cli_call(struct cli *cli, const char *name, json_t *args, json_t **r
 	return status != STATUS_DONE || call.err.code == 0 ? status : cli_report(&call.err);
 }
 
-enum status cli_show(struct cli *cli, const char *name, json_t *args, void (*print)(const json_t *result))
-{
-	json_t *result = NULL;
-	const enum status status = cli_call(cli, name, args, &result);
-	if (status != STATUS_DONE)
-		return status;
-	const bool is_page = operation_argument(operation_lookup(name), "cursor") != NULL;
-	json_t *shown = is_page ? json_object_get(result, "items") : result;
-	if (cli->options->is_json)
-		cli_print_json(json_incref(shown));
-	else
-		print(shown);
-	json_decref(result);
-	return STATUS_DONE;
-}
-
 json_t *cli_word(const char *text)
 {
 	json_t *word = text != NULL ? json_string(text) : json_null();

@@ -11,8 +11,5 @@ NODISCARD enum status cli_call(struct cli *cli, const char *name, json_t *args, 
 NODISCARD enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_call *ret_call,
                               json_t **ret_result);
 
-// cli_call, and then the result as JSON or through `print`. A page gives its items.
-enum status cli_show(struct cli *cli, const char *name, json_t *args, void (*print)(const json_t *result));
-
 // A word of the command line as an argument; NULL gives null, which counts as absent. Bytes that are not UTF-8 are escaped.
 json_t *cli_word(const char *text);

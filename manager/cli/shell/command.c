@@ -126,7 +126,7 @@ static bool reads_document_from_stdin(const struct options *o)
 static bool can_ask(const struct cli *cli)
 {
 	const pid_t foreground = tcgetpgrp(STDERR_FILENO);
-	if (cli->means_to_raise || options_has(cli->options, OPTION_YES) || !isatty(STDERR_FILENO))
+	if (cli->means_to_raise || options_has(cli->options, "--yes") || !isatty(STDERR_FILENO))
 		return false;
 	if (foreground > 0 && foreground != getpgrp()) // reading would stop it, so it counts as a script
 		return false;
@@ -180,7 +180,7 @@ enum status cli_ask_managers(const struct cli *cli, struct cluster_view *ret_vie
 {
 	struct error err = { 0 };
 	struct client_config config = cli_managers(cli);
-	const bool wants_digest = options_has(cli->options, OPTION_DIGEST);
+	const bool wants_digest = options_has(cli->options, "--digest");
 	if (wants_digest && cli->options->wait_ms == 0)
 		config.timeout_ms = DIGEST_TIMEOUT_MS;
 	return cluster_view_ask(&config, wants_digest, ret_view, &err) == 0 ? STATUS_DONE : cli_report(&err);
@@ -262,7 +262,9 @@ void cli_fini(struct cli *cli)
 		context_refresh(&cli->context, cli->client);
 	client_destroy(cli->client);
 	credentials_unref(cli->credentials);
-	*cli = (struct cli){ .options = cli->options };
+	*cli = (struct cli){
+		.options = cli->options, .command = cli->command, .args = cli->args, .only_reads = cli->only_reads
+	};
 }
 
 enum status cli_parse_addr(const char *what, const char *text, struct ip_addr *ret_addr)
@@ -327,11 +329,4 @@ void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows)
 		cli_print_json(rows);
 	else
 		table_print_rows(titles, rows);
-}
-
-const char *command_name(const struct command *c, char *buf)
-{
-	(void)text_format(buf, COMMAND_NAME_BYTES, "%s%s%s", c->noun, c->verb != NULL ? " " : "",
-	                  c->verb != NULL ? c->verb : "");
-	return buf;
 }

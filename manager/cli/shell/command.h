@@ -1,4 +1,4 @@
-// The subcommands of anantactl as a table, and what they share: connecting, reporting, printing.
+// What the commands of anantactl share: connecting, reporting, printing.
 #pragma once
 
 #include <jansson.h>
@@ -10,18 +10,10 @@
 #include "manager/client/manager_names.h"
 #include "manager/cli/shell/options.h"
 
-// Exit codes.
-enum status {
-	STATUS_DONE = 0,
-	STATUS_REFUSED = 1, // by the cluster; the sentence says why
-	STATUS_USAGE = 2, // wrong command line or input file
-	STATUS_UNREACHABLE = 3, // no manager, no leader, no answer in time
-	STATUS_CHANGES = 4, // of a plan: it would change something
-	STATUS_WRONG = 5, // of `status`, `doctor` and `check`: something is wrong with the cluster
-};
-
 struct cli {
 	const struct options *options;
+	const struct command *command; // NULL if the dispatcher did not make this struct
+	json_t *args; // for the command's operation (binding.h)
 	struct client *client; // once connected
 	struct credentials *credentials; // with the managers
 	uint32_t n_managers;
@@ -34,18 +26,6 @@ struct cli {
 	bool only_reads; // the command neither makes nor plans a change
 	bool makes_keys; // so it needs all of OpenSSL
 	bool means_to_raise; // the command exists to raise the schema, so it warns but does not ask
-};
-
-struct command {
-	const char *noun; // "vip"
-	const char *verb; // "apply"; NULL: the noun alone is the command
-	const char *
-		operand; // "VIP", or "[VIP]" when it may be left out, or NULL; "CLIENT VIP": the second is the next of the options' operands; "FILE...": any number
-	option_set required;
-	option_set optional;
-	const char *summary; // one line
-	const char *example; // what follows `anantactl `
-	enum status (*run)(struct cli *cli, const char *operand);
 };
 
 // The commands of each file, ended by one without noun.
@@ -86,10 +66,6 @@ extern const struct command issuer_commands[];
 extern const struct command grant_commands[];
 extern const struct command audit_commands[];
 
-// "vip apply", into COMMAND_NAME_BYTES. Returns buf.
-#define COMMAND_NAME_BYTES 64
-const char *command_name(const struct command *c, char *buf);
-
 // ---- for the commands ----
 
 // "anantactl: ..." on stderr.
@@ -128,7 +104,7 @@ NODISCARD enum status cli_query_both(struct cli *cli, struct query first, struct
 // Into cli->nodes: all nodes of a role (ROLE_NONE: of both).
 NODISCARD enum status cli_list_nodes(struct cli *cli, enum node_role role, enum status_detail detail);
 
-// Frees all of it, also the client: it is as at the beginning.
+// Frees the client and the managers' answers. The command may connect again afterwards.
 void cli_fini(struct cli *cli);
 
 // An address that the user typed; `what` names it in the complaint.

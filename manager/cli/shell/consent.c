@@ -11,7 +11,7 @@ bool consent_can_ask(void)
 enum status consent_ask(const struct options *o, const char *command, bool is_final)
 {
 	char answer[16] = "n";
-	if (options_has(o, OPTION_YES) || (!consent_can_ask() && !is_final))
+	if (options_has(o, "--yes") || (!consent_can_ask() && !is_final))
 		return STATUS_DONE;
 	if (!consent_can_ask()) {
 		cli_complain("%s: this cannot be undone; confirm it with --yes", command);

@@ -1,17 +1,19 @@
 #include "manager/cli/shell/dispatch.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/api/table/openapi.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/help.h"
-#include "manager/cli/shell/member_operands.h"
+#include "manager/cli/shell/named_addresses.h"
 #include "manager/cli/shell/option_values.h"
 #include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/terminal.h"
-#include "manager/cli/shell/vip_operands.h"
+#include "manager/cli/shell/shared_rows.h"
 
 static enum status show_version(struct cli *cli, const char *operand)
 {
@@ -22,10 +24,12 @@ static enum status show_version(struct cli *cli, const char *operand)
 	return STATUS_DONE;
 }
 
+// clang-format off
 static const struct command version_commands[] = {
-	{ "version", NULL, NULL, 0, 0, "print the version of anantactl", "version", show_version },
+	{ "version", NULL, READS, TOPIC_OBSERVE, "print the version of anantactl", "version", .run = show_version },
 	{ 0 },
 };
+// clang-format on
 
 const struct command *const dispatch_table[] = { status_commands,     doctor_commands,
 	                                             site_commands,       server_commands,
@@ -72,10 +76,9 @@ static const char *singular(const char *noun)
 // Of a noun that is a command alone, whatever word follows.
 static const struct command *find_exactly(const char *noun, const char *verb)
 {
-	for (const struct command *const *group = dispatch_table; *group != NULL; group++)
-		for (const struct command *c = *group; c->noun != NULL; c++)
-			if (strcmp(c->noun, noun) == 0 && (c->verb == NULL || (verb != NULL && strcmp(c->verb, verb) == 0)))
-				return c;
+	EACH_COMMAND (c, dispatch_table)
+		if (strcmp(c->noun, noun) == 0 && (c->verb == NULL || (verb != NULL && strcmp(c->verb, verb) == 0)))
+			return c;
 	return NULL;
 }
 
@@ -93,43 +96,98 @@ const struct command *dispatch_find(const char *noun, const char *verb, int *ret
 static bool list_verbs(const char *noun, char *buf, size_t size)
 {
 	buf[0] = '\0';
-	for (const struct command *const *group = dispatch_table; *group != NULL; group++)
-		for (const struct command *c = *group; c->noun != NULL; c++)
-			if (c->verb != NULL && strcmp(c->noun, singular(noun)) == 0)
-				(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->verb);
+	EACH_COMMAND (c, dispatch_table)
+		if (c->verb != NULL && strcmp(c->noun, singular(noun)) == 0)
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->verb);
 	return buf[0] != '\0';
 }
 
-// One word is misspelled and the other is right, or the two are swapped.
-static bool may_be_meant(const struct command *c, const char *noun, const char *verb, bool is_noun_known)
+// Words for a noun that people bring from the guides or from other products.
+static const char *const other_nouns[][2] = { { "backend", "dip" },  { "backends", "dip" }, { "node", "host" },
+	                                          { "nodes", "host" },   { "servers", "host" }, { "service", "vip" },
+	                                          { "services", "vip" }, { "site", "cluster" }, { "logs", "events" },
+	                                          { NULL, NULL } };
+
+// "vpi" for "vip". text_is_like counts that as two slips, which is too many for a short word.
+static bool has_letters_swapped(const char *typed, const char *word)
 {
-	if (c->verb == NULL || verb == NULL)
-		return c->verb == NULL && !is_noun_known && text_is_like(noun, c->noun);
-	if (is_noun_known)
-		return strcmp(singular(noun), c->noun) == 0 && text_is_like(verb, c->verb);
-	return (text_is_like(noun, c->noun) && strcmp(verb, c->verb) == 0) ||
-	       (strcmp(singular(verb), c->noun) == 0 && strcmp(noun, c->verb) == 0);
+	size_t i = 0;
+	while (typed[i] != '\0' && typed[i] == word[i])
+		i++;
+	return typed[i] != '\0' && word[i] != '\0' && typed[i] == word[i + 1] && typed[i + 1] == word[i] &&
+	       strcmp(typed + i + 2, word + i + 2) == 0;
+}
+
+// 0: the words differ. An equal word or a synonym counts most, and then one that has a slip.
+static int rate_word(const char *typed, const char *word)
+{
+	if (strcmp(singular(typed), word) == 0)
+		return 3;
+	for (size_t i = 0; synonyms[i][0] != NULL; i++)
+		if (strcmp(synonyms[i][0], typed) == 0 && strcmp(synonyms[i][1], word) == 0)
+			return 3;
+	for (size_t i = 0; other_nouns[i][0] != NULL; i++)
+		if (strcmp(other_nouns[i][0], typed) == 0)
+			return strcmp(other_nouns[i][1], word) == 0 ? 2 : 0;
+	if (text_is_like(typed, word) || has_letters_swapped(typed, word))
+		return 2;
+	return strlen(typed) >= 3 && strncmp(typed, word, strlen(typed)) == 0;
+}
+
+// How likely is the command meant? 0: not at all. Either word may have a slip, and the two may be swapped.
+static int rate_command(const struct command *c, const char *noun, const char *verb)
+{
+	if (c->verb == NULL)
+		return 3 * rate_word(noun, c->noun);
+	if (verb == NULL)
+		return 0;
+	const int in_order = rate_word(noun, c->noun) * rate_word(verb, c->verb);
+	const int swapped = rate_word(verb, c->noun) * rate_word(noun, c->verb);
+	return in_order > swapped ? in_order : swapped;
+}
+
+// "vip list", or the noun alone if no command fits. False: nothing is like the words.
+static bool suggest(const char *noun, const char *verb, bool is_noun_known, char buf[COMMAND_NAME_BYTES])
+{
+	int best = 0;
+	EACH_COMMAND (c, dispatch_table) {
+		const bool is_of_other_noun = is_noun_known && strcmp(c->noun, singular(noun)) != 0;
+		if (!is_of_other_noun && rate_command(c, noun, verb) > best) {
+			best = rate_command(c, noun, verb);
+			command_name(c, buf);
+		}
+	}
+	EACH_COMMAND (c, dispatch_table)
+		if (best == 0 && !is_noun_known && rate_word(noun, c->noun) > 0)
+			best = text_format(buf, COMMAND_NAME_BYTES, "help %s", c->noun);
+	return best > 0;
+}
+
+// "mux, host, dip". False: no noun has such a verb.
+static bool list_nouns(const char *verb, char *buf, size_t size)
+{
+	buf[0] = '\0';
+	EACH_COMMAND (c, dispatch_table)
+		if (c->verb != NULL && strcmp(c->verb, verb) == 0)
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->noun);
+	return buf[0] != '\0';
 }
 
 static enum status complain_unknown(const char *noun, const char *verb)
 {
 	char asked[COMMAND_NAME_BYTES];
-	char name[COMMAND_NAME_BYTES];
-	char verbs[ERROR_TEXT_BYTES];
-	const bool is_noun_known = list_verbs(noun, verbs, sizeof verbs);
+	char meant[COMMAND_NAME_BYTES];
+	char words[ERROR_TEXT_BYTES];
+	const bool is_noun_known = list_verbs(noun, words, sizeof words);
 	(void)text_format(asked, sizeof asked, "%s%s%s", noun, verb != NULL ? " " : "", verb != NULL ? verb : "");
-	for (const struct command *const *group = dispatch_table; *group != NULL; group++) {
-		for (const struct command *c = *group; c->noun != NULL; c++) {
-			if (may_be_meant(c, noun, verb, is_noun_known)) {
-				cli_complain("unknown command \"%s\"; did you mean `anantactl %s`?", asked, command_name(c, name));
-				return STATUS_USAGE;
-			}
-		}
-	}
-	if (is_noun_known && verb == NULL)
+	if (suggest(noun, verb, is_noun_known, meant))
+		cli_complain("unknown command \"%s\"; did you mean `anantactl %s`?", asked, meant);
+	else if (is_noun_known && verb == NULL)
 		cli_complain("%s: a subcommand is missing; try `anantactl %s --help`", noun, noun);
 	else if (is_noun_known)
-		cli_complain("unknown command \"%s\"; %s has: %s", asked, singular(noun), verbs);
+		cli_complain("unknown command \"%s\"; %s has: %s", asked, singular(noun), words);
+	else if (list_nouns(noun, words, sizeof words))
+		cli_complain("unknown command \"%s\"; the noun comes first, and these have `%s`: %s", asked, noun, words);
 	else
 		cli_complain("unknown command \"%s\"; try `anantactl --help`", asked);
 	return STATUS_USAGE;
@@ -152,7 +210,9 @@ static enum status show_help(const char *noun, const char *verb)
 	char verbs[ERROR_TEXT_BYTES];
 	int n_words;
 	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
-	if (noun == NULL)
+	if (noun == NULL && isatty(STDOUT_FILENO)) // scripts read the whole list from a pipe
+		help_print_overview(dispatch_table);
+	else if (noun == NULL || strcmp(noun, "all") == 0)
 		help_print_all(dispatch_table);
 	else if (c != NULL)
 		help_print_command(c);
@@ -169,49 +229,70 @@ static enum status show_help(const char *noun, const char *verb)
 	return STATUS_DONE;
 }
 
+// "--tenant, --groups or --egress-pps". False: the command needs none of them, or one is given.
+static bool list_missing_choice(const struct command *c, const struct options *o, char *buf, size_t size)
+{
+	const char *last = NULL;
+	buf[0] = '\0';
+	EACH_PARAMETER (p, c->options) {
+		if (p->presence != ONE_OF)
+			continue;
+		if (options_has(o, p->name))
+			return false;
+		if (last != NULL)
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", last);
+		last = p->name;
+	}
+	return last != NULL && text_format(buf + strlen(buf), size - strlen(buf), " or %s", last);
+}
+
 static enum status check_options(const struct command *c, const struct options *o)
 {
 	char name[COMMAND_NAME_BYTES];
+	char text[ERROR_TEXT_BYTES];
 	command_name(c, name);
-	for (option_set bit = 1; bit < OPTION_BIT(OPTION_BITS); bit <<= 1) {
-		if ((c->required & bit) != 0 && (o->given & bit) == 0) {
-			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, help_option_usage(c, bit), name);
-			return STATUS_USAGE;
-		}
-		if ((o->given & bit) != 0 && ((c->required | c->optional) & bit) == 0) {
-			cli_complain("%s: %s is not an option of this command", name, option_usage(bit));
+	for (const struct given_option *given = o->given; given < o->given + o->n_given; given++) {
+		if (command_option(c, given->row->name) == NULL) {
+			cli_complain("%s: %s is not an option of this command", name, parameter_usage(given->row, text));
 			return STATUS_USAGE;
 		}
 	}
-	return STATUS_DONE;
+	EACH_PARAMETER (p, c->options) {
+		if (p->presence == REQUIRED && !options_has(o, p->name)) {
+			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, parameter_usage(p, text), name);
+			return STATUS_USAGE;
+		}
+	}
+	if (!list_missing_choice(c, o, text, sizeof text))
+		return STATUS_DONE;
+	cli_complain("%s: needs %s", name, text);
+	return STATUS_USAGE;
 }
 
-// "CLIENT VIP" are two.
-static int count_operands(const struct command *c)
+// A command that takes any number of operands says itself which ones it lacks.
+static enum status check_operands(const struct command *c, const char *const *operands)
 {
-	int n = c->operand != NULL;
-	for (const char *at = c->operand; at != NULL && *at != '\0'; at++)
-		n += *at == ' ';
-	return n;
+	char name[COMMAND_NAME_BYTES];
+	EACH_PARAMETER (p, c->operands)
+		if (p->is_many)
+			return STATUS_DONE;
+	EACH_PARAMETER (p, c->operands) {
+		if (*operands == NULL && p->presence == REQUIRED) {
+			cli_complain("%s: %s is missing", command_name(c, name), p->name);
+			return STATUS_USAGE;
+		}
+		operands += *operands != NULL;
+	}
+	if (*operands == NULL)
+		return STATUS_DONE;
+	cli_complain("%s: \"%.60s\" is one argument too many; try `anantactl %s --help`", command_name(c, name), *operands,
+	             name);
+	return STATUS_USAGE;
 }
 
-// Is the output all that it is for? Others have made their change, whatever becomes of the sentence that says so.
-static bool only_prints(const struct command *c, const struct options *o)
+static enum effect effect_of(const struct command *c, const struct options *o)
 {
-	static const char *const verbs[] = { "list",   "show", "history", "whohad", "lookup",
-		                                 "status", "plan", "check",   "inspect" };
-	if (c->verb == NULL)
-		return (c->optional & (OPTION_DRY_RUN | OPTION_YES)) == 0 || options_has(o, OPTION_DRY_RUN);
-	for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-		if (strcmp(c->verb, verbs[i]) == 0)
-			return true;
-	return options_has(o, OPTION_DRY_RUN);
-}
-
-static bool only_reads(const struct command *c, const struct options *o)
-{
-	const bool plans = options_has(o, OPTION_DRY_RUN) || (c->verb != NULL && strcmp(c->verb, "plan") == 0);
-	return only_prints(c, o) && !plans;
+	return options_has(o, "--dry-run") ? PLANS : c->effect;
 }
 
 // A cluster whose managers do not answer counts as a current one.
@@ -223,43 +304,35 @@ static bool keeps_earlier_release(struct cli *cli)
 
 static enum status run_command(const struct command *c, int n_words, const struct options *o)
 {
-	char name[COMMAND_NAME_BYTES];
-	const int n_wanted = n_words + count_operands(c);
-	const bool takes_many = c->operand != NULL && strstr(c->operand, "...") != NULL;
-	if (c->operand != NULL && c->operand[0] != '[' && !takes_many && o->n_operands < n_wanted) {
-		cli_complain("%s: %s is missing", command_name(c, name), c->operand);
-		return STATUS_USAGE;
-	}
-	enum status status = check_options(c, o);
-	if (status != STATUS_DONE)
-		return status;
-	if (o->n_operands > n_wanted && !takes_many) {
-		cli_complain("%s: \"%.60s\" is one argument too many; try `anantactl %s --help`", command_name(c, name),
-		             o->operands[n_wanted], name);
-		return STATUS_USAGE;
-	}
 	struct options resolved = *o;
-	struct vip_operands room;
-	struct cli cli = { .options = &resolved, .only_reads = only_reads(c, o) };
-	struct member_operands members = { 0 };
+	const char **operands = resolved.operands + n_words;
+	if (check_options(c, o) != STATUS_DONE || check_operands(c, operands) != STATUS_DONE)
+		return STATUS_USAGE;
+	struct cli cli = {
+		.options = &resolved, .command = c, .args = json_object(), .only_reads = effect_of(c, o) == READS
+	};
+	json_t *addresses = json_array();
 	char *lists = NULL;
+	enum status status = STATUS_DONE;
 	if (strcmp(c->noun, "network") != 0) // those print private addresses themselves
 		private_io_begin(&cli, &cli.client, o->is_json);
-	const bool may_lift = option_values_would_lift(c, n_words, o) && keeps_earlier_release(&cli);
-	status = option_values_check_empty(c, n_words, o, cli.only_reads, may_lift);
+	const bool may_lift = option_values_would_lift(c, operands[0], o) && keeps_earlier_release(&cli);
+	if (!cli.only_reads || c->refuses_empty_values)
+		status = option_values_check_empty(c, operands[0], o, may_lift);
 	if (status == STATUS_DONE)
-		status = option_values_merge(c, &resolved, &lists);
+		status = option_values_merge(c, operands[0], &resolved, &lists);
 	if (status == STATUS_DONE)
-		status = option_values_clear_lists(&cli, c, n_words, &resolved);
+		status = option_values_clear_lists(&cli, c, operands[0], &resolved);
 	if (status == STATUS_DONE)
-		status = member_operands_resolve(&cli, c, n_words, &resolved, &members);
+		status = named_addresses_resolve(&cli, operands, addresses);
+	if (status == STATUS_DONE && c->operation != NULL)
+		status = binding_read(&cli, operands);
 	if (status == STATUS_DONE)
-		status = vip_operands_resolve(c, n_words, &resolved, &room);
-	if (status == STATUS_DONE)
-		status = c->run(&cli, resolved.operands[n_words]);
+		status = c->run != NULL ? c->run(&cli, operands[0]) : binding_run(&cli);
 	private_io_end();
 	cli_fini(&cli);
-	member_operands_fini(&members);
+	json_decref(cli.args);
+	json_decref(addresses);
 	memory_free(lists);
 	return status;
 }
@@ -269,27 +342,40 @@ static enum status finish(enum status status, bool is_output_all)
 	return !terminal_finish() && is_output_all && status == STATUS_DONE ? STATUS_USAGE : status;
 }
 
+// `--version` without a value would print the program's version, where the user has meant an object's.
+static bool refuse_bare_version(const struct command *c)
+{
+	const struct parameter *to = command_option(c, "--to");
+	if (command_option(c, "--version") != NULL)
+		cli_complain("--version: needs a value here");
+	else if (to != NULL && to->type == VALUE_NUMBER)
+		cli_complain("--version is not an option of this command; use --to N");
+	else
+		return false;
+	return true;
+}
+
 enum status dispatch_run(const struct options *options)
 {
 	const char *noun = options->operands[0];
 	const char *verb = options->operands[1];
 	int n_words = 0;
 	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
-	if (options->wants_version && c != NULL && ((c->optional & OPTION_VERSION) != 0 || c->required == OPTION_TO)) {
-		cli_complain("%s", (c->optional & OPTION_VERSION) != 0
-		                       ? "--version: needs a value here"
-		                       : "--version is not an option of this command; use --to N");
+	if (options->wants_version && c != NULL && refuse_bare_version(c))
 		return STATUS_USAGE;
-	}
 	if (options->wants_version)
 		return finish(show_version(NULL, NULL), true);
 	if (noun != NULL && strcmp(noun, "help") == 0)
 		return finish(show_help(verb, options->operands[2]), true);
 	if (options->wants_help)
 		return finish(show_help(noun, verb), true);
-	if (noun == NULL) {
+	if (noun == NULL && isatty(STDOUT_FILENO))
+		help_print_overview(dispatch_table);
+	else if (noun == NULL)
 		cli_complain("a command is missing; try `anantactl --help`");
+	if (noun == NULL)
 		return STATUS_USAGE;
-	}
-	return c != NULL ? finish(run_command(c, n_words, options), only_prints(c, options)) : complain_unknown(noun, verb);
+	if (c == NULL)
+		return complain_unknown(noun, verb);
+	return finish(run_command(c, n_words, options), effect_of(c, options) != CHANGES);
 }

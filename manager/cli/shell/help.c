@@ -4,56 +4,44 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "manager/cli/shell/option_help.h"
 #include "manager/cli/shell/terminal.h"
 
 #define USAGE_BYTES 512
+#define OVERVIEW_TERM_WIDTH 13
 #define HELP_USAGE "help [NOUN [VERB]]"
-#define HELP_SUMMARY \
-	"print help. `help man` and `help markdown` print the whole reference, and `help openapi` describes the HTTP API"
+#define HELP_SUMMARY                                                                                             \
+	"print help. `help all` lists every command, `help man` and `help markdown` print the whole reference, and " \
+	"`help openapi` describes the HTTP API"
 
 static const char exit_codes[] = "0 success; 1 refused by the cluster; 2 wrong usage or input file; 3 no leader or no "
 								 "answer in time; 4 a plan would change something; 5 status or doctor found a problem";
 
-static const char *find_text(const struct option_help *rows, const struct command *c, option_set bit,
-                             const char *otherwise)
+static void add_usage(char buf[USAGE_BYTES], const struct parameter *p, const char *format)
 {
-	char name[COMMAND_NAME_BYTES];
-	for (const struct option_help *h = rows; h->bit != 0; h++)
-		if (h->bit == bit && strncmp(command_name(c, name), h->commands, strlen(h->commands)) == 0)
-			return h->text;
-	return otherwise;
-}
-
-const char *help_option_usage(const struct command *c, option_set bit)
-{
-	return find_text(option_usages, c, bit, option_usage(bit));
-}
-
-static void add_options(char *buf, const struct command *c, option_set bits, const char *format)
-{
-	for (option_set bit = 1; bit < OPTION_BIT(OPTION_BITS); bit <<= 1) {
-		size_t used = strlen(buf);
-		if ((bits & bit) != 0)
-			(void)text_format(buf + used, USAGE_BYTES - used, format, help_option_usage(c, bit));
-	}
+	char usage[PARAMETER_USAGE_BYTES];
+	(void)text_format(buf + strlen(buf), USAGE_BYTES - strlen(buf), format, parameter_usage(p, usage));
 }
 
 // "host attach HOST --name VM --dip ADDRESS ... [--agent-socket PATH]"
 static const char *format_usage(const struct command *c, char buf[USAGE_BYTES])
 {
-	char name[COMMAND_NAME_BYTES];
-	(void)text_format(buf, USAGE_BYTES, "%s%s%s", command_name(c, name), c->operand != NULL ? " " : "",
-	                  c->operand != NULL ? c->operand : "");
-	add_options(buf, c, c->required, " %s");
-	add_options(buf, c, c->optional, " [%s]");
+	command_name(c, buf);
+	EACH_PARAMETER (p, c->operands)
+		add_usage(buf, p, " %s");
+	EACH_PARAMETER (p, c->options)
+		if (p->presence == REQUIRED)
+			add_usage(buf, p, " %s");
+	EACH_PARAMETER (p, c->options)
+		if (p->presence != REQUIRED)
+			add_usage(buf, p, " [%s]");
 	return buf;
 }
 
-static void print_own_options(const struct command *c, void (*print)(const char *usage, const char *text))
+static void print_each_option(const struct parameter *options, void (*print)(const char *usage, const char *text))
 {
-	for (option_set left = c->required | c->optional; left != 0; left &= left - 1)
-		print(help_option_usage(c, left & -left), find_text(option_helps, c, left & -left, ""));
+	char usage[PARAMETER_USAGE_BYTES];
+	EACH_PARAMETER (p, options)
+		print(parameter_usage(p, usage), p->help);
 }
 
 // The text begins in the column behind the term's, on a line of its own where the term is longer.
@@ -73,10 +61,9 @@ static void print_entry(const char *term, size_t term_width, const char *text)
 static void print_commands(const struct command *const *groups, const char *noun)
 {
 	char usage[USAGE_BYTES];
-	for (; *groups != NULL; groups++)
-		for (const struct command *c = *groups; c->noun != NULL; c++)
-			if (noun == NULL || strcmp(c->noun, noun) == 0)
-				print_entry(format_usage(c, usage), 26, c->summary);
+	EACH_COMMAND (c, groups)
+		if (noun == NULL || strcmp(c->noun, noun) == 0)
+			print_entry(format_usage(c, usage), 26, c->summary);
 }
 
 static void print_option(const char *usage, const char *text)
@@ -87,8 +74,55 @@ static void print_option(const char *usage, const char *text)
 static void print_options(void)
 {
 	puts("\noptions, for all commands and in any position:");
-	for (const struct global_option *g = global_options; g->usage != NULL; g++)
-		print_option(g->usage, g->text);
+	print_each_option(global_options, print_option);
+}
+
+// A first site needs these, in this order.
+static const char *const first_commands[][2] = {
+	{ "init", "make this machine a new site" },
+	{ "token create", "print the command with which another machine joins" },
+	{ "join", "add this machine to a site" },
+	{ "vip create", "publish a service at an address, the VIP" },
+	{ "status", "show the site's health" },
+	{ "doctor", "find faults, and suggest repairs" },
+	{ "check", "connect to a VIP, and show how far the packets get" },
+	{ "console", "print a link to the web console" },
+};
+
+static const char *const topic_titles[TOPIC_COUNT] = {
+	[TOPIC_PUBLISH] = "publish", [TOPIC_OBSERVE] = "observe", [TOPIC_SERVERS] = "servers",       [TOPIC_SITE] = "site",
+	[TOPIC_VMS] = "VMs",         [TOPIC_ACCESS] = "access",   [TOPIC_KUBERNETES] = "Kubernetes",
+};
+
+static bool is_first_of_noun(const struct command *const *groups, const struct command *command)
+{
+	EACH_COMMAND (c, groups)
+		if (strcmp(c->noun, command->noun) == 0 && c->topic == command->topic)
+			return c == command;
+	return false;
+}
+
+static void print_topic(const struct command *const *groups, enum help_topic topic)
+{
+	char nouns[USAGE_BYTES] = "";
+	EACH_COMMAND (c, groups) {
+		const size_t n = strlen(nouns);
+		if (c->topic == topic && is_first_of_noun(groups, c))
+			(void)text_format(nouns + n, sizeof nouns - n, "%s%s", n > 0 ? ", " : "", c->noun);
+	}
+	print_entry(topic_titles[topic], OVERVIEW_TERM_WIDTH, nouns);
+}
+
+void help_print_overview(const struct command *const *groups)
+{
+	puts("usage: anantactl [options] NOUN VERB ...\n\nStart with these commands:");
+	for (size_t i = 0; i < sizeof first_commands / sizeof *first_commands; i++)
+		print_entry(first_commands[i][0], OVERVIEW_TERM_WIDTH, first_commands[i][1]);
+	puts("\nAll nouns, by topic:");
+	for (enum help_topic topic = 0; topic < TOPIC_COUNT; topic++)
+		print_topic(groups, topic);
+	putchar('\n');
+	terminal_print_wrapped("`anantactl help NOUN` lists a noun's commands, and `help all` lists everything.", 0, 0);
 }
 
 void help_print_all(const struct command *const *groups)
@@ -116,9 +150,9 @@ void help_print_command(const struct command *c)
 	terminal_print_wrapped(format_usage(c, usage), (size_t)printf("usage: anantactl [options] "), 7);
 	putchar('\n');
 	terminal_print_wrapped(c->summary, 0, 0);
-	if ((c->required | c->optional) != 0)
+	if (c->options != NULL)
 		putchar('\n');
-	print_own_options(c, print_option);
+	print_each_option(c->options, print_option);
 	fputs("\nexample:\n  anantactl ", stdout);
 	terminal_print_wrapped(c->example, 12, 12);
 	print_options();
@@ -153,15 +187,13 @@ void help_print_manual(const struct command *const *groups)
 	     ".TH ANANTACTL 8 \"\" \"Ananta\" \"System administration\"\n"
 	     ".SH NAME\nanantactl \\- operate an Ananta cluster\n"
 	     ".SH SYNOPSIS\n.B anantactl\n.RI [ options ]\n.I NOUN VERB\n\\&...\n.SH COMMANDS");
-	for (; *groups != NULL; groups++)
-		for (const struct command *c = *groups; c->noun != NULL; c++) {
-			print_item(format_usage(c, usage), c->summary);
-			print_own_options(c, print_sub_item);
-		}
+	EACH_COMMAND (c, groups) {
+		print_item(format_usage(c, usage), c->summary);
+		print_each_option(c->options, print_sub_item);
+	}
 	print_item(HELP_USAGE, HELP_SUMMARY);
 	puts(".SH OPTIONS");
-	for (const struct global_option *g = global_options; g->usage != NULL; g++)
-		print_item(g->usage, g->text);
+	print_each_option(global_options, print_item);
 	print_roff(".SH EXIT STATUS\n", exit_codes,
 	           "\n.SH SEE ALSO\n.BR ananta-manager (8),\n/usr/share/doc/anantactl/reference/anantactl.md");
 }
@@ -179,8 +211,8 @@ static void print_section(const struct command *c)
 	char usage[USAGE_BYTES];
 	printf("\n## %s\n\n`%s`\n\n%c%s.\n\n", command_name(c, name), format_usage(c, usage),
 	       toupper((unsigned char)c->summary[0]), c->summary + 1);
-	print_own_options(c, print_bullet);
-	printf("%s```sh\nanantactl %s\n```\n", (c->required | c->optional) != 0 ? "\n" : "", c->example);
+	print_each_option(c->options, print_bullet);
+	printf("%s```sh\nanantactl %s\n```\n", c->options != NULL ? "\n" : "", c->example);
 }
 
 void help_print_markdown(const struct command *const *groups)
@@ -188,9 +220,7 @@ void help_print_markdown(const struct command *const *groups)
 	puts("# Commands\n\n`anantactl help markdown` prints this page. "
 	     "[anantactl](anantactl.md) explains the output and the exit codes.\n\n"
 	     "All commands take these options, in any position:\n");
-	for (const struct global_option *g = global_options; g->usage != NULL; g++)
-		print_bullet(g->usage, g->text);
-	for (; *groups != NULL; groups++)
-		for (const struct command *c = *groups; c->noun != NULL; c++)
-			print_section(c);
+	print_each_option(global_options, print_bullet);
+	EACH_COMMAND (c, groups)
+		print_section(c);
 }

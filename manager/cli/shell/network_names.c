@@ -8,9 +8,9 @@
 enum status cli_parse_network(const struct cli *cli, const char *text, struct network_name *ret_name)
 {
 	struct error err = { 0 };
-	if (network_json_parse_name(text, options_get(cli->options, OPTION_TENANT), ret_name, &err) == 0)
+	if (network_json_parse_name(text, options_get(cli->options, "--tenant"), ret_name, &err) == 0)
 		return STATUS_DONE;
-	const bool is_option = strcmp(err.field, "tenant") == 0 || options_has(cli->options, OPTION_NETWORK);
+	const bool is_option = strcmp(err.field, "tenant") == 0 || options_has(cli->options, "--network");
 	cli_complain("%s%s", is_option ? "--" : "", err.text);
 	return STATUS_USAGE;
 }
@@ -22,7 +22,7 @@ enum status cli_find_network(struct cli *cli, const char *text, struct network_n
 	enum status status = cli_parse_network(cli, text, ret_name);
 	if (status != STATUS_DONE || ret_name->tenant[0] != '\0')
 		return status;
-	if (options_has(cli->options, OPTION_AGENT_SOCKET)) {
+	if (options_has(cli->options, "--agent-socket")) {
 		cli_complain("--network: an agent cannot look up a network's tenant; add --tenant");
 		return STATUS_USAGE;
 	}

@@ -7,6 +7,7 @@
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/site.h"
 #include "manager/cli/site/system.h"
+#include "manager/cli/shell/shared_rows.h"
 
 enum { PERSON_DAYS = 365, PEM_BYTES = 16384, FILE_BYTES_MAX = 4 * PEM_BYTES };
 
@@ -45,7 +46,7 @@ static int read_person(const struct options *o, const char *name, struct identit
                        struct error *err)
 {
 	char text[2 * IDENTITY_TEXT_BYTES];
-	if (options_get_number(o, OPTION_DAYS, 1, KEYS_LASTING_DAYS, days, err) != 0)
+	if (options_get_number(o, "--days", 1, KEYS_LASTING_DAYS, days, err) != 0)
 		return ERR_INVALID;
 	(void)text_format(text, sizeof text, "%s%s", strchr(name, '/') == NULL ? "operator/" : "", name);
 	if (identity_parse(text, ret_who, err) != 0)
@@ -102,22 +103,28 @@ static enum status import_context(struct cli *cli, const char *operand)
 	json_t *document = NULL;
 	if (!context_user_dir(c.dir) || !text_format(c.tls, sizeof c.tls, "%s/tls", c.dir))
 		error_set(&err, ERR_INVALID, "neither HOME nor XDG_CONFIG_HOME names a usable directory");
-	else if (system_is_used(c.dir) && !options_has(cli->options, OPTION_YES))
+	else if (system_is_used(c.dir) && !options_has(cli->options, "--yes"))
 		error_set(&err, ERR_CONFLICT, "%s holds a context already; --yes replaces it and its key", c.dir);
 	const bool is_done = err.code == 0 &&
-	                     json_read_file(options_get(cli->options, OPTION_FILE), FILE_BYTES_MAX, &document, &err) == 0 &&
+	                     json_read_file(options_get(cli->options, "--file"), FILE_BYTES_MAX, &document, &err) == 0 &&
 	                     install(document, &c, &err) == 0;
 	json_decref(document);
 	return is_done ? show_context(cli, NULL) : complain(&err);
 }
 
+// clang-format off
 const struct command context_commands[] = {
-	{ "context", "show", NULL, 0, 0, "show the managers and the certificate that anantactl uses by default",
-	  "context show", show_context },
-	{ "context", "create", "NAME", 0, OPTION_DAYS,
+	{ "context", "show", READS, TOPIC_SITE, "show the managers and the certificate that anantactl uses by default",
+	  "context show", .run = show_context },
+	{ "context", "create", CHANGES, TOPIC_SITE,
 	  "on a manager, print a context with a new private key, for an operator or for ROLE/NAME", "context create alice",
-	  create_context },
-	{ "context", "import", NULL, OPTION_FILE, OPTION_YES, "make the output of `context create` this user's context",
-	  "context import -f alice.json", import_context },
+	  .run = create_context, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION("--days", "N", VALUE_NUMBER, "the certificate's validity: 365 by default")) },
+	{ "context", "import", CHANGES, TOPIC_SITE, "make the output of `context create` this user's context",
+	  "context import -f alice.json", .run = import_context,
+	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT, "the input file, or \"-\" for standard input", .presence = REQUIRED,
+	                 .letter = 'f'),
+	          FLAG("--yes", "replace an existing context and its key")) },
 	{ 0 },
 };
+// clang-format on

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/feature.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/site/cluster.h"
@@ -53,7 +53,7 @@ static enum status decide_on_issuer(struct cli *cli, struct expulsion *e)
 	const struct rotation *r = &e->rotation;
 	const uint64_t id = e->removal.lost.manager_id;
 	const uint64_t n_departed = cluster_view_best(&e->removal.managers)->last_manager - cli->state.managers.n;
-	const bool is_demanded = options_has(cli->options, OPTION_NEW_CA);
+	const bool is_demanded = options_has(cli->options, "--new-ca");
 	const bool has_key = id != 0 || was_interrupted(cli, e);
 	if (id == 0 && n_departed == 0 && !is_demanded)
 		return STATUS_DONE;
@@ -104,7 +104,7 @@ static enum status plan_expulsion(struct cli *cli, const char *operand, struct e
 		status = rotation_prepare(cli, r->lost.name, &e->rotation);
 	if (status != STATUS_DONE)
 		return status;
-	if (is_founder && !options_has(cli->options, OPTION_NEW_CA))
+	if (is_founder && !options_has(cli->options, "--new-ca"))
 		cli_complain("warning: `init` made the CA on %s. If its key is still there, you need --new-ca", operand);
 	fprintf(stderr, "%s leaves the cluster without a drain, and its identities are revoked.\n", operand);
 	return consent_ask(cli->options, "server expel", true);

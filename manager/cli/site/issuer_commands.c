@@ -3,6 +3,7 @@
 
 #include "manager/cli/shell/consent.h"
 #include "manager/cli/site/rotation.h"
+#include "manager/cli/shell/shared_rows.h"
 
 static void add_row(json_t *rows, const struct manager_issuers *m, const char *kind, const char *state,
                     const char *fingerprint, const struct certificate *c)
@@ -78,10 +79,18 @@ static enum status rotate_issuer(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command issuer_commands[] = {
-	{ "pki", "issuers", NULL, 0, 0, "list the CAs and issuers that each manager accepts", "pki issuers", list_issuers },
-	{ "pki", "rotate", NULL, 0, ROTATION_OPTIONS,
+	{ "pki", "issuers", READS, TOPIC_ACCESS, "list the CAs and issuers that each manager accepts", "pki issuers",
+	  .run = list_issuers },
+	{ "pki", "rotate", CHANGES, TOPIC_ACCESS,
 	  "replace the issuer under traffic, renew all machines, and refuse everything that earlier issuers have signed",
-	  "pki rotate", rotate_issuer },
+	  "pki rotate", .run = rotate_issuer,
+	  OPTIONS(OPTION("--authority", "DIR", VALUE_TEXT, "the CA's directory, by default /etc/ananta/authority"),
+	          OPTION_YES,
+	          FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one"),
+	          OPTION_KEEP_TOKENS,
+	          FLAG("--force", "replace the issuer even if that locks out machines that cannot be renewed now")) },
 	{ 0 },
 };
+// clang-format on

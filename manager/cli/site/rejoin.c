@@ -27,7 +27,7 @@ static enum status run_join(const struct options *o, const json_t *invitation)
 		                    "--yes",   "-o",
 		                    "json" };
 	const int n_words = (int)(sizeof words / sizeof *words) - (o->is_json ? 0 : 2);
-	if (options_parse(n_words, (char **)words, &options, &err) != 0)
+	if (options_parse(dispatch_table, n_words, (char **)words, &options, &err) != 0)
 		return cli_report(&err);
 	options.wait_ms = o->wait_ms;
 	return dispatch_run(&options);

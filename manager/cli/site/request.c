@@ -67,18 +67,18 @@ static int read_backup(struct site_request *r, struct error *err)
 
 int request_read(const struct options *o, struct site_request *r, struct error *err)
 {
-	r->name = options_get(o, OPTION_NAME);
-	r->interface = options_get(o, OPTION_INTERFACE);
-	r->pool = options_get(o, OPTION_POOL);
-	r->authority = options_get(o, OPTION_AUTHORITY);
-	r->restore = options_get(o, OPTION_RESTORE);
+	r->name = options_get(o, "--name");
+	r->interface = options_get(o, "--interface");
+	r->pool = options_get(o, "--pool");
+	r->authority = options_get(o, "--authority");
+	r->restore = options_get(o, "--restore");
 	if (o->managers != NULL || o->tls_dir != NULL)
 		return error_set(err, ERR_INVALID, "it acts on this machine, and takes neither --managers nor --tls");
-	if (options_has(o, OPTION_ROLES) && join_roles_parse(options_get(o, OPTION_ROLES), &r->roles, err) != 0)
+	if (options_has(o, "--roles") && join_roles_parse(options_get(o, "--roles"), &r->roles, err) != 0)
 		return error_prefix(err, "--roles: ");
-	if (options_has(o, OPTION_ADDRESS) && read_addresses(options_get(o, OPTION_ADDRESS), r, err) != 0)
+	if (options_has(o, "--address") && read_addresses(options_get(o, "--address"), r, err) != 0)
 		return error_prefix(err, "--address: ");
-	if (options_has(o, OPTION_PORT) && read_port(options_get(o, OPTION_PORT), r, err) != 0)
+	if (options_has(o, "--port") && read_port(options_get(o, "--port"), r, err) != 0)
 		return error_prefix(err, "--port: ");
 	if (r->restore != NULL && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
@@ -87,8 +87,8 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 
 static int read_token(const struct options *o, struct token_text *ret_token, struct error *err)
 {
-	const char *token = options_get(o, OPTION_TOKEN);
-	const char *file = options_get(o, OPTION_TOKEN_FILE);
+	const char *token = options_get(o, "--token");
+	const char *file = options_get(o, "--token-file");
 	char *text;
 	size_t n;
 	if ((token == NULL) == (file == NULL))

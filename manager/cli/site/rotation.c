@@ -133,9 +133,9 @@ static int check_kept_ca(const struct rotation *r, struct error *err)
 
 static int choose_ca(const struct options *o, struct rotation *r, struct error *err)
 {
-	const char *given = options_get(o, OPTION_AUTHORITY);
+	const char *given = options_get(o, "--authority");
 	r->ca_dir = given != NULL ? given : SITE_AUTHORITY_DIR;
-	r->replaces_ca = options_has(o, OPTION_NEW_CA);
+	r->replaces_ca = options_has(o, "--new-ca");
 	if (given == NULL && r->replaces_ca && access(SITE_AUTHORITY_DIR, W_OK) == 0)
 		return 0;
 	if (given == NULL && r->replaces_ca)
@@ -229,7 +229,7 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 	if (status != STATUS_DONE)
 		return status;
 	print_unreachable(r, stderr, "These would be locked out: ", ".");
-	for (uint32_t i = 0; i < r->holders.n && !options_has(cli->options, OPTION_FORCE); i++)
+	for (uint32_t i = 0; i < r->holders.n && !options_has(cli->options, "--force"); i++)
 		if (r->holders.items[i].is_unreachable) {
 			cli_complain("they are not connected, run an older version, or are gateways that `gateway list` lacks. "
 			             "Repair or remove them, or use --force, and join them again later");
@@ -242,7 +242,7 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 		fprintf(stderr, "The CA is replaced too, so browsers must trust %s/ca.crt afterwards.\n", r->ca_dir);
 	else
 		fprintf(stderr, "The CA stays, so browsers and curl go on trusting the old issuer. --new-ca ends that too.\n");
-	if (!options_has(cli->options, OPTION_KEEP_TOKENS))
+	if (!options_has(cli->options, "--keep-tokens"))
 		fprintf(stderr, "All join tokens and access tokens are revoked.\n");
 	return STATUS_DONE;
 }
@@ -288,7 +288,7 @@ static int revoke_access_tokens(struct cli *cli, struct rotation *r, struct erro
 static enum status revoke_tokens(struct cli *cli, struct rotation *r)
 {
 	struct error err = { 0 };
-	if (options_has(cli->options, OPTION_KEEP_TOKENS))
+	if (options_has(cli->options, "--keep-tokens"))
 		return STATUS_DONE;
 	if (revoke_join_tokens(cli, r, &err) == 0 && feature_is_enabled(FEATURE_ACCESS_TOKENS, cli->state.schema))
 		(void)revoke_access_tokens(cli, r, &err);
@@ -369,7 +369,7 @@ static enum status wait_for_holders(struct cli *cli, struct rotation *r, const c
 	enum status status = reconnect(cli);
 	if (status == STATUS_DONE)
 		status = holders_wait(cli, &r->holders, issuer_list_generation(&r->managers[0].list), RENEW_MS, &n_left);
-	if (status != STATUS_DONE || n_left == 0 || options_has(cli->options, OPTION_FORCE))
+	if (status != STATUS_DONE || n_left == 0 || options_has(cli->options, "--force"))
 		return status;
 	print_unreachable(r, stderr, "These have not been renewed: ", ". `anantactl events` may say why.");
 	return STATUS_UNREACHABLE;

@@ -5,8 +5,6 @@
 #include "common/tls/pki.h"
 #include "manager/cli/site/holders.h"
 
-#define ROTATION_OPTIONS (OPTION_AUTHORITY | OPTION_NEW_CA | OPTION_KEEP_TOKENS | OPTION_FORCE | OPTION_YES)
-
 // What one manager says about its issuers.
 struct manager_issuers {
 	struct replica_info info;

@@ -2,11 +2,12 @@
 #include <string.h>
 
 #include "common/model/node_state.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/joining/token_commands.h"
 #include "manager/cli/site/expel.h"
 #include "manager/cli/site/removal.h"
 #include "manager/cli/site/rotation.h"
+#include "manager/cli/shell/shared_rows.h"
 #include "manager/core/joining/join_rules.h"
 
 // ---- the lost server ----
@@ -151,7 +152,7 @@ static enum status replace_server(struct cli *cli, const char *operand)
 {
 	static struct removal r;
 	struct token token;
-	enum status status = token_read_options(cli->options, &token);
+	enum status status = token_read_options(cli, &token);
 	r = (struct removal){ 0 };
 	if (status == STATUS_DONE)
 		status = plan_removal(cli, operand, &r);
@@ -161,15 +162,27 @@ static enum status replace_server(struct cli *cli, const char *operand)
 	return status;
 }
 
+// clang-format off
 const struct command server_commands[] = {
-	{ "server", "replace", "SERVER", 0, OPTION_ROLES | OPTION_TTL | OPTION_YES,
+	{ "server", "replace", CHANGES, TOPIC_SERVERS,
 	  "remove a lost server, and print the command with which a new machine takes its place", "server replace server2",
-	  replace_server },
-	{ "server", "remove", "SERVER", 0, OPTION_YES,
+	  .operation = "token.create", .run = replace_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)),
+	  OPTIONS(OPTION_NO_PROMPT,
+	          OPTION("--roles", "ROLE,...", VALUE_TEXT,
+	                 "the new machine's roles, with commas (default: those of the lost server)", .is_list = true),
+	          OPTION("--ttl", "DURATION", VALUE_TEXT,
+	                 "how long the token is valid, like 15m, 1h or 7d (default: 1h)")) },
+	{ "server", "remove", CHANGES, TOPIC_SERVERS,
 	  "remove the manager, mux, host and gateway of a lost server, given by name or address", "server remove server2",
-	  remove_server },
-	{ "server", "expel", "SERVER", 0, ROTATION_OPTIONS,
+	  .run = remove_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)), OPTIONS(OPTION_NO_PROMPT) },
+	{ "server", "expel", CHANGES, TOPIC_SERVERS,
 	  "remove a machine that you no longer trust, running or not, and end every key that it holds",
-	  "server expel server2", expel_server },
+	  "server expel server2", .run = expel_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)),
+	  OPTIONS(OPTION("--authority", "DIR", VALUE_TEXT, "the CA's directory, by default /etc/ananta/authority"),
+	          OPTION_NO_PROMPT,
+	          FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one"),
+	          OPTION_KEEP_TOKENS,
+	          FLAG("--force", "replace the issuer even if that locks out machines that cannot be renewed now")) },
 	{ 0 },
 };
+// clang-format on

@@ -14,6 +14,7 @@
 #include "manager/cli/site/rejoin.h"
 #include "manager/cli/site/request.h"
 #include "manager/cli/site/steps.h"
+#include "manager/cli/shell/shared_rows.h"
 
 #define LOCK_PATH "/run/ananta-site.lock"
 
@@ -184,7 +185,7 @@ static enum status confirm(const struct options *o, enum site_verb verb, const s
 {
 	if (!site_plan_has_changes(p))
 		return STATUS_DONE;
-	if (!options_has(o, OPTION_YES) && consent_can_ask() && (o->is_json || !isatty(STDOUT_FILENO)))
+	if (!options_has(o, "--yes") && consent_can_ask() && (o->is_json || !isatty(STDOUT_FILENO)))
 		print_plan(p, stderr);
 	return consent_ask(o, verbs[verb], verb == SITE_RESET);
 }
@@ -229,7 +230,7 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 
 static enum status carry_out(const struct options *o, struct site_run *run, const struct site_plan *p)
 {
-	const bool is_dry = options_has(o, OPTION_DRY_RUN);
+	const bool is_dry = options_has(o, "--dry-run");
 	const bool has_changes = site_plan_has_changes(p);
 	if (!o->is_json)
 		print_plan(p, stdout);
@@ -258,7 +259,7 @@ static int make_plan(const struct options *o, struct site_request *r, const stru
                      struct site_facts *facts, struct site_plan *plan, struct error *err)
 {
 	struct site site;
-	const bool locks = geteuid() == 0 && !options_has(o, OPTION_DRY_RUN);
+	const bool locks = geteuid() == 0 && !options_has(o, "--dry-run");
 	if ((locks && lock(err) != 0) || facts_gather(r, facts, err) != 0)
 		return err->code;
 	if (r->verb == SITE_JOIN) {
@@ -321,24 +322,50 @@ static enum status recover(struct cli *cli, const char *operand)
 	return run_verb(cli->options, SITE_RECOVER, NULL);
 }
 
-#define PLAN_OPTIONS (OPTION_DRY_RUN | OPTION_YES)
-#define MACHINE_OPTIONS (OPTION_NAME | OPTION_INTERFACE | OPTION_ADDRESS | OPTION_ROLES | OPTION_PORT)
+// clang-format off
+#define OPTION_ADDRESS_OF_INIT \
+	OPTION("--address", "ADDRESS[,ADDRESS]", VALUE_TEXT, "its own addresses. By default a stable one of each family", \
+	       .is_list = true)
+#define OPTION_NAME_OF_INIT \
+	OPTION("--name", "NAME", VALUE_TEXT, "the machine's name in the cluster. By default its host name")
+#define OPTION_PORT OPTION("--port", "N", VALUE_TEXT, "the gateway's HTTPS port (default: 8443)")
 
 const struct command site_commands[] = {
-	{ "init", NULL, NULL, 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_POOL | OPTION_AUTHORITY | OPTION_RESTORE,
+	{ "init", NULL, CHANGES, TOPIC_SERVERS,
 	  "make this machine a new site: certificate authority, manager, mux, agent and gateway",
-	  "init --pool 192.0.2.240/28", init },
-	{ "join", NULL, "MANAGER", 0, PLAN_OPTIONS | MACHINE_OPTIONS | OPTION_TOKEN | OPTION_TOKEN_FILE,
-	  "add this machine to a site, with a token from `token create`", "join 192.0.2.11:7400 --token-file token.txt",
-	  join },
-	{ "rejoin", NULL, NULL, 0, OPTION_YES,
-	  "give this server a new manager, after its own was removed or has lost its data", "rejoin", rejoin_server },
-	{ "reset", NULL, NULL, 0, PLAN_OPTIONS, "take this machine out of its site, and undo `init` or `join`",
-	  "reset --yes", reset },
-	{ "upgrade", NULL, NULL, 0, PLAN_OPTIONS,
-	  "restart this machine's programs one by one, after new packages are installed", "upgrade", upgrade },
-	{ "cluster", "recover", NULL, 0, PLAN_OPTIONS,
+	  "init --pool 192.0.2.240/28", .run = init,
+	  OPTIONS(OPTION_NAME_OF_INIT,
+	          OPTION("--interface", "NAME", VALUE_TEXT,
+	                 "by default the one in the pool's subnet, or that of the default route"),
+	          OPTION_DRY_RUN,
+	          OPTION("--authority", "DIR", VALUE_TEXT,
+	                 "the directory with the site's ca.key and ca.crt. By default a new CA is created"),
+	          OPTION_PORT, OPTION_ADDRESS_OF_INIT, OPTION_NO_PROMPT,
+	          OPTION("--roles", "ROLE,...", VALUE_TEXT, "manager, mux, agent or gateway. By default all",
+	                 .is_list = true),
+	          OPTION("--pool", "ADDRESSES,...", VALUE_TEXT,
+	                 "unused addresses for the pool \"default\": prefixes, ranges A-B or single ones", .is_list = true),
+	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`")) },
+	{ "join", NULL, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
+	  "join 192.0.2.11:7400 --token-file token.txt", .run = join, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
+	  OPTIONS(OPTION_NAME_OF_INIT,
+	          OPTION("--interface", "NAME", VALUE_TEXT, "by default the one that leads to the manager"),
+	          OPTION_DRY_RUN, OPTION_PORT, OPTION_ADDRESS_OF_INIT, OPTION_NO_PROMPT,
+	          OPTION("--roles", "ROLE,...", VALUE_TEXT, "manager, mux, agent or gateway. By default the token's roles",
+	                 .is_list = true),
+	          OPTION("--token", "TOKEN", VALUE_TEXT, "the token from `token create`"),
+	          OPTION("--token-file", "FILE", VALUE_TEXT, "a file with the token, or \"-\" for standard input")) },
+	{ "rejoin", NULL, CHANGES, TOPIC_SERVERS,
+	  "give this server a new manager, after its own was removed or has lost its data", "rejoin", .run = rejoin_server,
+	  OPTIONS(OPTION_NO_PROMPT) },
+	{ "reset", NULL, CHANGES, TOPIC_SERVERS, "take this machine out of its site, and undo `init` or `join`",
+	  "reset --yes", .run = reset, OPTIONS(OPTION_DRY_RUN, OPTION_YES) },
+	{ "upgrade", NULL, CHANGES, TOPIC_SERVERS,
+	  "restart this machine's programs one by one, after new packages are installed", "upgrade", .run = upgrade,
+	  OPTIONS(OPTION_DRY_RUN, OPTION_NO_PROMPT) },
+	{ "cluster", "recover", CHANGES, TOPIC_SITE,
 	  "go on with this machine's manager alone, after the majority of the managers is lost", "cluster recover",
-	  recover },
+	  .run = recover, OPTIONS(OPTION_DRY_RUN, OPTION_NO_PROMPT) },
 	{ 0 },
 };
+// clang-format on

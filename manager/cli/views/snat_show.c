@@ -2,9 +2,8 @@
 
 #include <inttypes.h>
 
-#include "common/model/limits.h"
-#include "manager/cli/shell/call.h"
 #include "manager/cli/shell/table.h"
+#include "manager/documents/json_values.h"
 
 #define BUSIEST_SHOWN 20
 
@@ -43,7 +42,7 @@ static void print_busiest(const json_t *dips)
 	json_decref(rows);
 }
 
-static void print_usage(const json_t *usage)
+void snat_show_print(const json_t *usage)
 {
 	printf("vip          %s\n", json_get_text(usage, "vip"));
 	printf("ports        %" PRIu64 "\n", json_get_number(usage, "ports"));
@@ -58,13 +57,4 @@ static void print_usage(const json_t *usage)
 		"DIP HOST VM <LEASED <LIMIT <USED=agent.used <FLOWS=agent.flows <WAITING=agent.waiting <REFUSED=agent.refused",
 		json_incref(json_object_get(usage, "dips")));
 	print_busiest(json_object_get(usage, "dips"));
-}
-
-enum status show_snat(struct cli *cli, const char *operand)
-{
-	struct ip_addr addr;
-	if (cli_parse_addr("VIP", operand, &addr) != STATUS_DONE)
-		return STATUS_USAGE;
-	return cli_show(cli, "snat.show", json_pack("{s:s, s:i}", "vip", operand, "max_dips", LIMIT_SNAT_DIPS_PER_VIP),
-	                print_usage);
 }

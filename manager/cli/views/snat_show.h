@@ -1,6 +1,6 @@
-// anantactl snat show; snat_show.c.
+// The text of `anantactl snat show`.
 #pragma once
 
-#include "manager/cli/shell/command.h"
+#include <jansson.h>
 
-enum status show_snat(struct cli *cli, const char *operand);
+void snat_show_print(const json_t *usage);

@@ -75,7 +75,7 @@ int lookup_backend_of_vip(struct cli *cli, const struct ip_addr *vip, const char
 	    client_query_more(cli->client, query_name(OBJECT_DIP, QUERY_VM, name, WITH_POLICY), &cli->state, err) != 0)
 		return err->code;
 	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
-	struct backend_scope in = { &cli->state, .tenant = options_get(cli->options, OPTION_TENANT) };
+	struct backend_scope in = { &cli->state, .tenant = options_get(cli->options, "--tenant") };
 	if (config != NULL && config->n_endpoints > 0)
 		in.network = vip_network_lookup(&cli->state, config);
 	if (config != NULL && in.tenant == NULL)

@@ -1,7 +1,7 @@
 #include "manager/cli/vips/vip_reading.h"
 
 #include "common/model/limits.h"
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/vips/vip_view.h"
@@ -71,11 +71,11 @@ static bool check_filters(const char *owner, const char *selector)
 enum status list_vips(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
-	if (!check_filters(options_get(o, OPTION_OWNER), options_get(o, OPTION_SELECTOR)))
+	if (!check_filters(options_get(o, "--owner"), options_get(o, "--selector")))
 		return STATUS_USAGE;
-	struct listing l = { .is_verbose = options_has(o, OPTION_VERBOSE) };
-	l.args = json_pack("{s:s*, s:s*, s:b, s:b}", "owner", options_get(o, OPTION_OWNER), "selector",
-	                   options_get(o, OPTION_SELECTOR), "brief", !o->is_json, "arrivals", !o->is_json || l.is_verbose);
+	struct listing l = { .is_verbose = options_has(o, "--verbose") };
+	l.args = json_pack("{s:b, s:b}", "brief", !o->is_json, "arrivals", !o->is_json || l.is_verbose);
+	json_object_update(l.args, cli->args);
 	if (!o->is_json)
 		return print_table(cli, &l);
 	const enum status status = cli_walk(cli, "vip.list", l.args, print_document, &l);
@@ -87,22 +87,20 @@ enum status list_vips(struct cli *cli, const char *operand)
 }
 
 // Scripts compare the JSON, so it has counters only on request.
-static enum status get_status(struct cli *cli, const char *vip, json_t **ret_status)
+static enum status get_status(struct cli *cli, json_t **ret_status)
 {
 	struct api_call call;
 	const struct options *o = cli->options;
-	const bool wants_traffic = !o->is_json || options_has(o, OPTION_VERBOSE);
-	json_t *args = json_pack("{s:s, s:b, s:b, s:i}", "vip", vip, "document", true, "traffic", wants_traffic, "max_dips",
-	                         wants_traffic ? LIMIT_DIPS_PER_VIP : 0);
-	if (cli_put_number(cli, OPTION_VERSION, "version", args) != STATUS_DONE)
-		return STATUS_USAGE;
-	if (options_has(o, OPTION_VERSION) && json_get_number(args, "version") == 0) {
-		json_decref(args);
+	const bool wants_traffic = !o->is_json || options_has(o, "--verbose");
+	if (options_has(o, "--version") && json_get_number(cli->args, "version") == 0) {
 		cli_complain("--version: versions start at 1");
 		return STATUS_USAGE;
 	}
+	json_t *args = json_pack("{s:b, s:b, s:i}", "document", true, "traffic", wants_traffic, "max_dips",
+	                         wants_traffic ? LIMIT_DIPS_PER_VIP : 0);
+	json_object_update(args, cli->args);
 	const enum status status = cli_try(cli, "vip.status", args, &call, ret_status);
-	if (call.err.code != ERR_NOT_FOUND || options_has(o, OPTION_VERSION))
+	if (call.err.code != ERR_NOT_FOUND || options_has(o, "--version"))
 		return call.err.code != 0 ? cli_report(&call.err) : status;
 	cli_complain("%s; `anantactl vip list` shows those that are", call.err.text);
 	return STATUS_REFUSED;
@@ -110,11 +108,8 @@ static enum status get_status(struct cli *cli, const char *vip, json_t **ret_sta
 
 enum status show_vip(struct cli *cli, const char *operand)
 {
-	struct ip_addr addr;
 	json_t *result = NULL;
-	enum status status = cli_parse_addr("VIP", operand, &addr);
-	if (status == STATUS_DONE)
-		status = get_status(cli, operand, &result);
+	const enum status status = get_status(cli, &result);
 	if (status == STATUS_DONE && cli->options->is_json)
 		cli_print_json(json_incref(json_object_get(result, "document")));
 	else if (status == STATUS_DONE)

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "manager/cli/create/vip_line.h"
+#include "manager/cli/shell/dispatch.h"
 #include "manager/documents/vip_json.h"
 #include "tests/fuzz/reached.h"
 
@@ -35,8 +36,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	int n = 0;
 	for (char *rest = text; rest != NULL && n < WORDS_MAX;)
 		words[n++] = strsep(&rest, " \n");
-	if (options_parse(n, words, &o, &err) == 0 && o.n_operands > 0 && options_has(&o, OPTION_PORT) &&
-	    options_has(&o, OPTION_TO))
+	if (options_parse(dispatch_table, n, words, &o, &err) == 0 && o.n_operands > 0 && options_has(&o, "--port") &&
+	    options_has(&o, "--to"))
 		try_line(&o);
 	free(text);
 	return 0;

@@ -152,9 +152,10 @@ static void answer_command(struct conn *c, const struct message *m)
 		(void)conn_send_error(c, m->request_id, &refusal);
 		return;
 	}
-	for (uint32_t i = 0; i < m->changes.n; i++)
+	for (uint32_t i = 0; !m->terms.is_dry_run && i < m->changes.n; i++)
 		apply(&m->changes.items[i]);
-	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id, .version = ++version };
+	version += !m->terms.is_dry_run;
+	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id, .version = version };
 	(void)conn_send(c, &reply);
 }
 
@@ -185,7 +186,9 @@ static void begin_left(uint32_t n, const int32_t *counts)
 START_TEST(a_dip_is_drained_and_undrained)
 {
 	BEGIN_LEFT(12);
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --dry-run", 4, "`dip drain` would be accepted");
 	CHECK_RUN("ctl dip drain 10.1.1.11", 0, "dip 10.1.1.11 drained (version 6)\n");
+	CHECK_RUN("ctl dip undrain 10.1.1.11 --dry-run", 4, "`dip undrain` would be accepted");
 	CHECK_RUN("ctl dip list", 0, "10.1.1.11  host1  vm1  if1        02:00:00:00:00:01  draining              12  ",
 	          "203.0.113.10,203.0.113.11               all      -\n");
 	CHECK_RUN("ctl dip undrain 10.1.1.11", 0, "dip 10.1.1.11 undrained (version 7)\n");

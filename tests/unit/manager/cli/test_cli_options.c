@@ -5,7 +5,6 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "manager/cli/shell/dispatch.h"
-#include "manager/cli/shell/help.h"
 #include "manager/cli/shell/option_values.h"
 #include "tests/support/suite.h"
 #include "tests/unit/manager/cluster.h"
@@ -17,8 +16,7 @@
 
 struct row {
 	const struct command *command;
-	option_set bit;
-	char option[OPTION_NAME_BYTES];
+	char option[PARAMETER_USAGE_BYTES];
 	char title[LINE_BYTES]; // "dip set --groups"
 };
 
@@ -26,17 +24,15 @@ static void visit_options(void (*visit)(struct row *r))
 {
 	char name[COMMAND_NAME_BYTES];
 	uint32_t n = 0;
-	for (const struct command *const *group = dispatch_table; *group != NULL; group++) {
-		for (const struct command *c = *group; c->noun != NULL; c++) {
-			for (option_set left = c->required | c->optional; left != 0; left &= left - 1) {
-				struct row r = { .command = c, .bit = left & -left };
-				if (strchr(option_usage(r.bit), ' ') == NULL)
-					continue;
-				option_name(option_usage(r.bit), r.option);
-				(void)text_format(r.title, sizeof r.title, "%s %s", command_name(c, name), r.option);
-				visit(&r);
-				n++;
-			}
+	EACH_COMMAND (c, dispatch_table) {
+		EACH_PARAMETER (p, c->options) {
+			struct row r = { .command = c };
+			if (p->type == VALUE_NONE || p->type == VALUE_WAIT)
+				continue;
+			(void)text_copy(r.option, sizeof r.option, p->name);
+			(void)text_format(r.title, sizeof r.title, "%s %s", command_name(c, name), r.option);
+			visit(&r);
+			n++;
 		}
 	}
 	ck_assert_uint_gt(n, 150);
@@ -52,11 +48,11 @@ static enum status give_twice(struct row *r, char *first, char *second, char **r
 	FILE *messages = tmpfile();
 	const int old_stderr = dup(STDERR_FILENO);
 	dup2(fileno(messages), STDERR_FILENO);
-	ck_assert_int_eq(options_parse(5, words, &options, NULL), 0);
+	ck_assert_int_eq(options_parse(dispatch_table, 5, words, &options, NULL), 0);
 	*ret_lists = NULL;
-	enum status status = option_values_check_empty(r->command, 1, &options, false, false);
+	enum status status = option_values_check_empty(r->command, NULL, &options, false);
 	if (status == STATUS_DONE)
-		status = option_values_merge(r->command, &options, ret_lists);
+		status = option_values_merge(r->command, NULL, &options, ret_lists);
 	dup2(old_stderr, STDERR_FILENO);
 	close(old_stderr);
 	rewind(messages);
@@ -95,10 +91,10 @@ static void check_repetition(struct row *r)
 	static const char *const single_files[] = { "context import --file", "pki admit --file", NULL };
 	char *room;
 	ck_assert_int_eq(give_twice(r, "1", "2", &room), STATUS_DONE);
-	const char *value = options_get(&options, r->bit);
+	const char *value = options_get(&options, r->option);
 	if (is_one_of(r->option, lists) || is_one_of(r->title, own_lists))
 		ck_assert_msg(strcmp(value, "1,2") == 0 && said[0] == '\0', "%s: %s %s", r->title, value, said);
-	else if (r->bit == OPTION_FILE && !is_one_of(r->title, single_files))
+	else if (strcmp(r->option, "--file") == 0 && !is_one_of(r->title, single_files))
 		ck_assert_msg(options.n_files == 2 && said[0] == '\0', "%s: %s", r->title, said);
 	else
 		ck_assert_msg(strcmp(value, "2") == 0 && strstr(said, "more than once") != NULL, "%s: %s", r->title, value);
@@ -217,7 +213,7 @@ static bool may_run(const struct command *const *group, const struct command *c)
 {
 	const bool is_local = *group == site_commands || *group == kubernetes_node_commands || *group == doctor_commands ||
 	                      *group == context_commands;
-	return !is_local && *group != capture_commands && c->operand != NULL && c->verb != NULL;
+	return !is_local && *group != capture_commands && c->operands != NULL && c->verb != NULL;
 }
 
 static void check_empty_operand(const struct command *c, const char *word)

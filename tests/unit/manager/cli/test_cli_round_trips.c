@@ -118,8 +118,8 @@ START_TEST(every_view_prints_valid_json_whatever_its_operand_holds)
 		for (const struct command *c = *group; c->noun != NULL; c++) {
 			if (c->verb == NULL || (strcmp(c->verb, "list") != 0 && strcmp(c->verb, "show") != 0))
 				continue;
-			(void)text_format(line, sizeof line, "%s %s", command_name(c, name), c->operand != NULL ? ODD : "");
-			check_json(line, c->operand != NULL || *group == context_commands);
+			(void)text_format(line, sizeof line, "%s %s", command_name(c, name), c->operands != NULL ? ODD : "");
+			check_json(line, c->operands != NULL || *group == context_commands);
 			n++;
 		}
 	}

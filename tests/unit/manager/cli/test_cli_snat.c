@@ -377,6 +377,7 @@ START_TEST(revoke_takes_a_lease_or_all_of_a_dip)
 	          "203.0.113.10:2056-2063 taken from 10.1.1.11\n203.0.113.10:2064-2071 taken from 10.1.1.11\n"
 	          "203.0.113.12:1024-1031 taken from 10.1.1.11\nConnections");
 	CHECK_RUN("ctl snat revoke --dip 10.1.1.11 -o json", 0, "\"version\": 4242");
+	CHECK_RUN("ctl snat revoke --dip 10.1.1.11 --dry-run -o json", 4, "\"dry_run\": true", "\"first_port\": 2056");
 	CHECK_RUN("ctl snat revoke 203.0.113.10:80", 1, "anantactl: snat: 203.0.113.10:80 is not leased\n");
 	CHECK_RUN("ctl snat revoke --dip 10.1.1.13", 1, "anantactl: snat: 10.1.1.13 holds no lease\n");
 	end();

@@ -16,11 +16,8 @@ enum status change_report_end(struct cli *cli, json_t *result);
 // Prints "schema", "warnings" and "blocked_endpoints" on stderr, as far as the output format wants them there.
 void change_report_notes(const struct cli *cli, json_t *result);
 
-// cli_call with --if-version, and change_report.
-enum status cli_change(struct cli *cli, const char *operation, json_t *args, const char *noun);
-
-// Sets the argument `name` to the option's number, if the option is given. It frees the arguments after a failure.
-NODISCARD enum status cli_put_number(const struct cli *cli, option_set option, const char *name, json_t *args);
+// Prints and frees the result of a dry run. STATUS_CHANGES: the command would change something.
+enum status change_report_plan(const struct cli *cli, json_t *result);
 
 // After cli_connect. A role or a tenant that may change no document still gets plans, which then ignore rights.
 bool cli_only_previews(const struct cli *cli);
@@ -28,9 +25,7 @@ bool cli_only_previews(const struct cli *cli);
 // Marks the failure of a dry run as a refusal, unless nobody has decided it.
 void change_report_refused_plan(struct error *err);
 
-// cli_show for an operation that lists versions.
-enum status cli_show_versions(struct cli *cli, const char *operation, json_t *args);
-
+void print_versions(const json_t *versions);
 void print_warnings(const json_t *warnings);
 void print_blocked_endpoints(const json_t *result);
 void print_schema_raised(uint32_t schema); // nothing for 0

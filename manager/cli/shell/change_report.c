@@ -1,9 +1,10 @@
-#include "manager/cli/changes/change_report.h"
+#include "manager/cli/shell/change_report.h"
 
 #include <inttypes.h>
 
 #include "common/tls/credentials.h"
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/plan_print.h"
 #include "manager/cli/shell/table.h"
 
 enum { WARNINGS_SHOWN = 20 };
@@ -76,28 +77,27 @@ enum status report_change(struct cli *cli, const char *noun, const char *name, c
 	                               "warnings", warnings));
 }
 
-enum status cli_put_number(const struct cli *cli, option_set option, const char *name, json_t *args)
+// Operations on documents answer with a plan, and the others only say whether they would change anything.
+enum status change_report_plan(const struct cli *cli, json_t *result)
 {
-	struct error err = { 0 };
-	uint64_t number = 0;
-	if (!options_has(cli->options, option))
-		return STATUS_DONE;
-	if (options_get_number(cli->options, option, 0, UINT64_MAX - 1, &number, &err) != 0) {
-		json_decref(args);
-		cli_complain("%s", err.text);
-		return STATUS_USAGE;
+	char name[COMMAND_NAME_BYTES];
+	const json_t *plan = json_given(result, "plan");
+	const bool differs = strcmp(json_get_text(result, "result"), "unchanged") != 0;
+	print_schema_plan(result);
+	print_blocked_endpoints(result);
+	if (cli->options->is_json) {
+		cli_print_json(result);
+		return differs ? STATUS_CHANGES : STATUS_DONE;
 	}
-	json_object_set_new(args, name, json_integer(number < INT64_MAX ? (json_int_t)number : INT64_MAX));
-	return STATUS_DONE;
-}
-
-enum status cli_change(struct cli *cli, const char *operation, json_t *args, const char *noun)
-{
-	json_t *result = NULL;
-	enum status status = cli_put_number(cli, OPTION_IF_VERSION, "if_version", args);
-	if (status == STATUS_DONE)
-		status = cli_call(cli, operation, args, &result);
-	return status != STATUS_DONE ? status : change_report(cli, noun, result);
+	if (plan != NULL) {
+		plan_print(plan);
+	} else {
+		print_warnings(json_object_get(result, "warnings"));
+		printf("plan: `%s` would %s\n", command_name(cli->command, name),
+		       differs ? "be accepted, and make its change" : "change nothing");
+	}
+	json_decref(result);
+	return differs ? STATUS_CHANGES : STATUS_DONE;
 }
 
 bool cli_only_previews(const struct cli *cli)
@@ -122,7 +122,7 @@ void change_report_refused_plan(struct error *err)
 		error_prefix(err, "this would be refused: ");
 }
 
-static void print_versions(const json_t *versions)
+void print_versions(const json_t *versions)
 {
 	json_t *rows = json_deep_copy(versions);
 	for (size_t i = 0; i < json_array_size(rows); i++) {
@@ -134,9 +134,4 @@ static void print_versions(const json_t *versions)
 		                                                              : ""));
 	}
 	table_print_rows("<VERSION TIME AUTHOR WHAT", rows);
-}
-
-enum status cli_show_versions(struct cli *cli, const char *operation, json_t *args)
-{
-	return cli_show(cli, operation, args, print_versions);
 }

@@ -1,4 +1,4 @@
-#include "manager/cli/changes/apply_print.h"
+#include "manager/cli/views/apply_print.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

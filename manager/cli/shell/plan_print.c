@@ -1,9 +1,9 @@
-// A plan as text.
+#include "manager/cli/shell/plan_print.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "manager/cli/changes/apply_print.h"
 #include "manager/cli/shell/private_io.h"
 
 static const char *text_of(const json_t *object, const char *field)

@@ -1,0 +1,156 @@
+// One row describes a command of anantactl, and one row each of its operands and options.
+//
+// The parser, the help, the completion and the rules for empty values all follow from the rows. If a command names an
+// operation, binding.h turns its operands and options into that operation's arguments. So a new option of an existing
+// operation is one more row: `OPTION("--max-vips", "N", VALUE_LIMIT, "...")` gives the argument `max_vips`.
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+
+// Exit codes.
+enum status {
+	STATUS_DONE = 0,
+	STATUS_REFUSED = 1, // by the cluster; the sentence says why
+	STATUS_USAGE = 2, // wrong command line or input file
+	STATUS_UNREACHABLE = 3, // no manager, no leader, no answer in time
+	STATUS_CHANGES = 4, // of a plan: it would change something
+	STATUS_WRONG = 5, // of `status`, `doctor` and `check`: something is wrong with the cluster
+};
+
+enum value_type {
+	VALUE_NONE, // a flag
+	VALUE_TEXT,
+	VALUE_NUMBER, // also a duration or a size, in the unit that the option's name implies (common/base/quantity.h)
+	VALUE_LIMIT, // a number from 1 on, or "none"
+	VALUE_WAIT, // a time limit that may be left out. anantactl does the waiting, so it is never an argument
+	VALUE_NAME, // of a mux, host, pool or tenant
+	VALUE_TENANT, // a tenant's name, which may be "none"
+	VALUE_OWN_GROUP, // the name of one of a DIP's groups, which may be "none"
+	VALUE_GROUP, // TENANT/NAME or NAME@TENANT. It gives the arguments `tenant` and `name`
+	VALUE_NETWORK, // likewise, or NAME alone. It gives `tenant` and `network`
+	VALUE_IDENTITY, // ROLE/NAME. It gives `role` and `name`
+	// In the rest, ADDRESS%NETWORK is replaced by the member's DIP.
+	VALUE_ADDRESS,
+	VALUE_PLACE, // a text that may hold addresses, such as DIP:PORT
+	// In the rest, a VIP's name is replaced by its address, too.
+	VALUE_VIP,
+	VALUE_VIP_PLACE, // VIP:PORT
+	VALUE_FLOATING_IP, // a VIP or a prefix
+};
+
+enum presence {
+	OPTIONAL,
+	REQUIRED,
+	ONE_OF, // the command needs at least one of the options that have this
+};
+
+// A script passes an empty value when a variable is unset, so an option of a change must say if it takes one.
+enum empty_rule {
+	EMPTY_REFUSED,
+	EMPTY_PASSED, // the command refuses it itself, with the exit code that it was released with
+	EMPTY_CLEARS, // it means "none". A list also takes the words "none" and "[]"
+	EMPTY_NEEDS_WORD, // only "none" and "[]" clear the list
+	EMPTY_NEEDS_BRACKETS, // an empty list may allow everything, so only "[]" clears it
+	EMPTY_LIFTED, // likewise, but before 0.4.0 an empty value did too, as it does in a cluster that keeps such a release
+};
+
+// The objects that the shell offers as a value.
+enum completion { OFFER_NOTHING, OFFER_VIP, OFFER_DIP, OFFER_MUX, OFFER_HOST, OFFER_POOL };
+
+// An operand or an option. Rows of the same option name agree on whether it takes a value, because the parser reads
+// options before it knows the command.
+struct parameter {
+	const char *name; // "VIP" or "--max-vips". NULL ends a list
+	const char *placeholder; // an option's value in the help: "N"
+	enum value_type type;
+	const char *help;
+	enum presence presence;
+	char letter; // 'f' for -f
+	bool is_list; // it has commas between its items, and a repeated option adds to it
+	bool is_many; // the operand takes all further words, or each occurrence of -f counts
+	enum empty_rule on_empty;
+	enum empty_rule (*on_empty_for)(const char *operand); // instead, if the rule depends on the first operand
+	// The operation's argument. An option has its own name by default, with underscores, and an operand has none.
+	const char *argument;
+	enum completion completion;
+};
+
+enum effect {
+	READS, // a tenant needs the verb "read", empty values are allowed, and output that is lost is a failure
+	PLANS, // it needs the rights of the change, and output that is lost is a failure. --dry-run makes a change a plan
+	CHANGES, // it has done its work, whatever becomes of the sentence that says so
+};
+
+// The short help lists the nouns under these.
+enum help_topic {
+	TOPIC_PUBLISH,
+	TOPIC_OBSERVE,
+	TOPIC_SERVERS,
+	TOPIC_SITE,
+	TOPIC_VMS,
+	TOPIC_ACCESS,
+	TOPIC_KUBERNETES,
+	TOPIC_COUNT,
+};
+
+struct cli;
+
+struct command {
+	const char *noun; // "vip". NULL ends a list
+	const char *verb; // "apply". NULL: the noun alone is the command
+	enum effect effect;
+	enum help_topic topic;
+	const char *summary; // one line
+	const char *example; // what follows `anantactl `
+	const struct parameter *operands; // may be NULL, as may all that follow
+	const struct parameter *options;
+	const char *operation; // "vip.delete"
+	// A command has a function only if it does more than to run its operation and print the result.
+	enum status (*run)(struct cli *cli, const char *first_operand);
+	const char *columns; // prints a list as a table (table.h)
+	void (*print)(const json_t *result);
+	const char *outcome; // replaces a change's "result", since scripts expect this word also when nothing has changed
+	bool refuses_empty_values; // although it only reads
+};
+
+// clang-format off
+#define OPERANDS(...) .operands = (const struct parameter[]){ __VA_ARGS__, { 0 } }
+#define OPTIONS(...) .options = (const struct parameter[]){ __VA_ARGS__, { 0 } }
+#define OPERAND(name_, type_, ...) { .name = (name_), .type = (type_), .presence = REQUIRED, __VA_ARGS__ }
+#define OPTIONAL_OPERAND(name_, type_, ...) { .name = (name_), .type = (type_), __VA_ARGS__ }
+#define OPTION(name_, placeholder_, type_, help_, ...) \
+	{ .name = (name_), .placeholder = (placeholder_), .type = (type_), .help = (help_), __VA_ARGS__ }
+#define FLAG(name_, help_, ...) { .name = (name_), .help = (help_), __VA_ARGS__ }
+// clang-format on
+
+#define EACH_PARAMETER(p, list) for (const struct parameter *p = (list); p != NULL && p->name != NULL; p++)
+
+// `tables` is a list of lists of commands, which ends with NULL. A `break` only leaves one of these lists.
+#define EACH_COMMAND(c, tables)                                                           \
+	for (const struct command *const *c##_list = (tables); *c##_list != NULL; c##_list++) \
+		for (const struct command *c = *c##_list; c->noun != NULL; c++)
+
+// "vip apply". Returns buf.
+#define COMMAND_NAME_BYTES 64
+const char *command_name(const struct command *c, char buf[COMMAND_NAME_BYTES]);
+
+// NULL: the command has no option of this name.
+const struct parameter *command_option(const struct command *c, const char *name);
+
+// As the help shows it: "--tenant NAME", "-f FILE", "[VIP]" or "FILE...". Returns buf.
+#define PARAMETER_USAGE_BYTES 48
+const char *parameter_usage(const struct parameter *p, char buf[PARAMETER_USAGE_BYTES]);
+
+// The name of its argument, or "". Returns buf.
+const char *parameter_argument(const struct parameter *p, char buf[PARAMETER_USAGE_BYTES]);
+
+static inline bool parameter_may_name_member(const struct parameter *p)
+{
+	return p->type >= VALUE_ADDRESS;
+}
+
+static inline bool parameter_may_name_vip(const struct parameter *p)
+{
+	return p->type >= VALUE_VIP;
+}
