@@ -342,8 +342,6 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	if (code != 0)
 		return error_set(err, (enum error_code)code, "the request cannot be sent (%s)",
 		                 error_code_name((enum error_code)code));
-	if (c->config.on_networks != NULL && client_has_networks(c))
-		c->config.on_networks(c->config.user);
 	if (c->err.code == 0 && check_input(c, &c->err) == 0)
 		return 0;
 	message_fini(&c->answer);

@@ -18,7 +18,6 @@ struct client_config {
 	bool is_for_reading; // as in struct message
 	// api_submit calls it before it raises the cluster's schema, and changes nothing if it returns false. May be NULL.
 	bool (*confirm_raise)(const char *notice, const void *user);
-	void (*on_networks)(const void *user); // called after each request while client_has_networks. May be NULL
 	const void *user;
 };
 

@@ -87,6 +87,11 @@ static const char *format_dip(struct client *c, const struct ip_addr *dip, bool 
 	return network_format_dip(network, dip, has_tenant, buf);
 }
 
+const char *private_format_dip(struct client *c, const struct ip_addr *dip, char buf[MEMBER_TEXT_BYTES])
+{
+	return has_work(c) ? format_dip(c, dip, false, buf) : NULL;
+}
+
 // If memory runs out, the networks of the other addresses are fetched one by one.
 static void collect_addrs(const char *text, struct addr_list *addrs)
 {
@@ -107,15 +112,6 @@ static bool prefetch_dips(struct client *c, struct addr_list *addrs)
 	return has_dip;
 }
 
-// A longer name takes its room from the padding behind it, so that the next column stays in place.
-static size_t count_spare_padding(const char *rest, size_t n_before, size_t n_after)
-{
-	const size_t n_spaces = strspn(rest, " ");
-	if (n_spaces <= 2 || n_after <= n_before)
-		return 0;
-	return n_spaces - 2 < n_after - n_before ? n_spaces - 2 : n_after - n_before;
-}
-
 static char *replace_dips(struct client *c, const char *text, bool is_in_full)
 {
 	struct text_builder b = { 0 };
@@ -130,7 +126,6 @@ static char *replace_dips(struct client *c, const char *text, bool is_in_full)
 			continue;
 		append(&b, text, (size_t)(start - text));
 		append(&b, shown, strlen(shown));
-		at += count_spare_padding(at, part.n, strlen(shown));
 		text = at;
 	}
 	return finish_text(&b, text);
@@ -178,6 +173,9 @@ static bool is_verbatim(const json_t *object, const char *key)
 	static const char *const always[] = { "next", "labels", "networks", NULL };
 	static const char *const of_documents[] = { "private", "endpoints", "snat", "vm", NULL };
 	static const char *const of_members[] = { "address", "addresses", NULL };
+	static const char *const names[] = { "group", "groups", "host", "interface", "pool", "tenant", "vm", NULL };
+	if (is_among(key, names) && !json_is_object(json_object_get(object, key))) // a name may look like an address
+		return true;
 	if (json_given(object, "in") != NULL && is_among(key, of_documents))
 		return true;
 	return is_among(key, always) || (json_given(object, "network") != NULL && is_among(key, of_members));

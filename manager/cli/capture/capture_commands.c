@@ -13,7 +13,7 @@
 #include "manager/cli/capture/packet_order.h"
 #include "manager/cli/capture/pcapng.h"
 #include "manager/cli/shell/command.h"
-#include "manager/cli/shell/private_io.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/shell/shared_rows.h"
 #include "manager/client/network_cache.h"
@@ -71,17 +71,15 @@ static bool flush(struct capture_view *v)
 static void write_packet(struct capture_view *v, struct ordered_packet *o)
 {
 	const struct captured_packet *p = &o->packet;
-	char *comment = private_io_show_text(p->comment);
 	const struct pcapng_packet packet = {
 		.interface = o->interface,
 		.time_us = p->time_us,
 		.length = p->length,
 		.n_bytes = (uint32_t)p->n_bytes,
 		.bytes = p->bytes,
-		.comment = comment != NULL ? comment : p->comment,
+		.comment = member_names_in(p->comment),
 	};
 	pcapng_add_packet(&v->writer, &packet);
-	memory_free(comment);
 	memory_free(o->packet.bytes);
 	if (v->writer.n >= WRITE_BYTES)
 		(void)flush(v);
@@ -314,7 +312,7 @@ static enum status open_file(struct capture_view *v)
 	else if (!is_stdout)
 		fd = new_file_create(v->path, 0600);
 	if (is_stdout)
-		v->file = private_io_raw_stdout();
+		v->file = stdout;
 	else if (fd >= 0)
 		v->file = fdopen(fd, "wb");
 	if (v->file != NULL)

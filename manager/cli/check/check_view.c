@@ -5,6 +5,7 @@
 #include "common/packet/headers.h"
 #include "manager/api/explain/explain_steps.h"
 #include "manager/cli/shell/command.h"
+#include "manager/cli/shell/member_names.h"
 
 static const char *const stage_names[CHECK_STAGES + 1] = { "client", "router", "mux", "host", "vm", "back", NULL };
 static const char *const outcome_names[] = {
@@ -17,14 +18,14 @@ static const struct endpoint *endpoint_of(const struct check *c)
 	return c->config != NULL ? vip_config_match_endpoint(c->config, c->protocol, c->port) : NULL;
 }
 
-// The path's DIP with its port; NULL: it is not known, or plays no part.
-static const char *format_dip(const struct check *c, const struct check_path *p, char buf[IP_ENDPOINT_TEXT_BYTES])
+// The port at the path's DIP. 0: the DIP is not known, or plays no part.
+static uint16_t port_at_dip(const struct check *c, const struct check_path *p)
 {
 	const struct endpoint *e = endpoint_of(c);
 	const struct endpoint_dip *d = e != NULL && e->last_port == 0 ? endpoint_lookup_dip(e, &p->first->dip) : NULL;
 	if (p->stage <= CHECK_MUX || ip_addr_is_unspecified(&p->first->dip))
-		return NULL;
-	return ip_endpoint_format(&p->first->dip, d != NULL ? d->port : c->port, buf);
+		return 0;
+	return d != NULL ? d->port : c->port;
 }
 
 // These three give NULL if there is none.
@@ -87,12 +88,12 @@ static json_t *make_notes(const struct check *c, const struct check_verdict *v)
 // "client --> router --> mux1 --X host2 ... 10.1.2.11:8080 ... back"
 static void print_path(const struct check *c, const struct check_path *p, FILE *out)
 {
-	char dip[IP_ENDPOINT_TEXT_BYTES];
+	const uint16_t port = port_at_dip(c, p);
 	const struct check_connection *k = p->first;
 	const char *names[CHECK_STAGES] = { [CHECK_ROUTER] = c->is_on_segment ? "segment" : NULL,
 		                                [CHECK_MUX] = mux_of(p),
 		                                [CHECK_HOST] = host_of(p),
-		                                [CHECK_VM] = format_dip(c, p, dip) };
+		                                [CHECK_VM] = port != 0 ? member_name_of_addr(&k->dip, port) : NULL };
 	if (names[CHECK_VM] == NULL)
 		names[CHECK_VM] = k->is_server ? "server" : "VM";
 	const char *outcome = outcome_names[k->outcome];
@@ -145,7 +146,8 @@ void check_view_print(const struct check *c, const struct check_verdict *v, FILE
 			print_cause(p, out);
 	}
 	if (c->outside_fault[0] != '\0')
-		fprintf(out, "\nFAIL  outside clients fail: %s\n      %s\n", c->outside_fault, c->outside_advice);
+		fprintf(out, "\nFAIL  outside clients fail: %s\n      %s\n", member_names_in(c->outside_fault),
+		        c->outside_advice);
 	json_t *notes = make_notes(c, v);
 	for (size_t i = 0; i < json_array_size(notes); i++)
 		fprintf(out, "%snote  %s\n", i == 0 ? "\n" : "", json_string_value(json_array_get(notes, i)));
@@ -156,12 +158,14 @@ void check_view_print(const struct check *c, const struct check_verdict *v, FILE
 
 static json_t *make_path(const struct check *c, const struct check_path *p)
 {
-	char dip[IP_ENDPOINT_TEXT_BYTES];
+	char text[IP_ENDPOINT_TEXT_BYTES];
+	const uint16_t port = port_at_dip(c, p);
+	const char *dip = port != 0 ? ip_endpoint_format(&p->first->dip, port, text) : NULL;
 	const struct check_cause cause = p->cause != NULL ? *p->cause : (struct check_cause){ 0 };
 	return json_pack("{s:i, s:s, s:I, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?}", "connections", (int)p->n,
 	                 "outcome", outcome_names[p->first->outcome], "slowest_us", (json_int_t)p->slowest_us, "mux",
-	                 mux_of(p), "host", host_of(p), "dip", format_dip(c, p, dip), "failed_at", stage_names[p->stage],
-	                 "cause", cause.word, "drop", drop_of(p), "text", cause.text, "advice", cause.advice);
+	                 mux_of(p), "host", host_of(p), "dip", dip, "failed_at", stage_names[p->stage], "cause", cause.word,
+	                 "drop", drop_of(p), "text", cause.text, "advice", cause.advice);
 }
 
 json_t *check_view_json(const struct check *c, const struct check_verdict *v)

@@ -6,6 +6,7 @@
 #include "common/packet/headers.h"
 #include "manager/cli/check/check_view.h"
 #include "manager/cli/check/follow.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/shared_rows.h"
 
 #define COUNT_LEAST 20 // by default
@@ -72,7 +73,6 @@ static void choose_defaults(struct check *c)
 
 static enum status check_vip(struct cli *cli, const char *operand)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct check c = { 0 };
 	struct check_verdict verdict;
 	struct ip_addr client = { 0 };
@@ -83,13 +83,13 @@ static enum status check_vip(struct cli *cli, const char *operand)
 	c.config = store_match_vip(&cli->state, &c.vip);
 	if (c.config == NULL && c.blind.code == 0) {
 		cli_complain("check: %s is not configured; `anantactl vip list` shows the VIPs that are",
-		             ip_addr_format(&c.vip, text));
+		             member_name_of_addr(&c.vip, 0));
 		return STATUS_REFUSED;
 	}
 	if (c.config != NULL && c.config->is_private) {
 		cli_complain(
 			"check: only members of its network reach %s; `anantactl explain MEMBER VIP:PORT` traces their packets",
-			ip_addr_format(&c.vip, text));
+			member_name_of_addr(&c.vip, 0));
 		return STATUS_REFUSED;
 	}
 	choose_defaults(&c);

@@ -18,6 +18,7 @@
 #include "common/wire/changes.h"
 #include "manager/cli/commands/repair_commands.h"
 #include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/plan_print.h"
 #include "manager/documents/config_diff.h"
 #include "manager/client/transaction.h"
@@ -236,7 +237,6 @@ static int check_discarding(const struct cli *cli, const uint8_t *bytes, size_t 
 // Automation may have applied them before the first node reconnected. Managers restore only into a cluster without VIPs.
 static enum status delete_early_vips(struct cli *cli)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	struct config_diff diff = { 0 };
 	struct error err = { 0 };
 	uint64_t version;
@@ -248,7 +248,7 @@ static enum status delete_early_vips(struct cli *cli)
 			transaction_submit(cli->client, &diff.changes, &(struct command_terms){ 0 }, &version, &is_unchanged, &err);
 	for (uint32_t i = 0; code == 0 && i < diff.changes.n; i++)
 		cli_complain("warning: vip %s is deleted; if the restore fails, `anantactl vip rollback` brings it back",
-		             ip_addr_format(&diff.changes.items[i].key.addr, text));
+		             member_name_of_addr(&diff.changes.items[i].key.addr, 0));
 	config_diff_fini(&diff);
 	return code == 0 ? STATUS_DONE : cli_report(&err);
 }

@@ -3,6 +3,7 @@
 #include "common/io/utc.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/shell/call.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/shared_rows.h"
 
 enum { POLL_MS = 500 };
@@ -21,8 +22,8 @@ static void print_lines(const struct cli *cli, const json_t *page)
 		if (cli->options->is_json) {
 			cli_print_json_line(json_incref(e));
 		} else {
-			printf(LINE, json_get_text(e, "time"), json_get_text(e, "what"), json_get_text(e, "object"),
-			       json_get_text(e, "cause"));
+			printf(LINE, json_get_text(e, "time"), json_get_text(e, "what"), member_names_in_field(e, "object"),
+			       member_names_in_field(e, "cause"));
 		}
 	}
 }

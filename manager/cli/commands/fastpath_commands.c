@@ -1,5 +1,6 @@
 // anantactl fastpath ...: the switch of the cluster and of each VIP, and what comes of it.
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/views/fastpath_show.h"
 #include "manager/cli/shell/shared_rows.h"
 
@@ -70,7 +71,7 @@ static enum status turn_and_tell(struct cli *cli, bool is_on)
 		document = json_pack("{s:s, s:s, s:I}", "of", operand == NULL ? "cluster" : operand, "fastpath", what,
 		                     "version", (json_int_t)version);
 	else
-		printf("fastpath of %s is %s (version %llu)\n", operand == NULL ? "the cluster" : operand, what,
+		printf("fastpath of %s is %s (version %llu)\n", operand == NULL ? "the cluster" : member_name_of(operand), what,
 		       (unsigned long long)version);
 	status = ack_wait(cli, version, document);
 	if (document != NULL)

@@ -33,7 +33,7 @@ static void print_group(const json_t *document)
 		return;
 	printf("refused  %" PRIu64 " packets in, %" PRIu64 " out\n\n", json_get_number(status, "refused_in"),
 	       json_get_number(status, "refused_out"));
-	table_print_rows("DIP VM HOST", json_incref(json_object_get(status, "members")));
+	table_print_rows("@DIP VM HOST", json_incref(json_object_get(status, "members")));
 }
 
 static enum status show_group(struct cli *cli, const char *operand)

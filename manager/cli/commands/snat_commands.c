@@ -8,6 +8,7 @@
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
 #include "manager/cli/shell/binding.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/snat_show.h"
@@ -114,7 +115,7 @@ static void add_range(struct table *t, const struct run_row *row, uint32_t i)
 // The last range of a run has its widest row.
 static void print_table(const struct run_rows *rows)
 {
-	struct table *t = table_create("VIP PORTS DIP HOST SINCE <EPOCH");
+	struct table *t = table_create("VIP PORTS @DIP HOST SINCE <EPOCH");
 	for (uint32_t i = 0; i < rows->n; i++) {
 		add_range(t, &rows->items[i], rows->items[i].run.n_more);
 		table_drop_rows(t);
@@ -161,11 +162,11 @@ static void print_holders(const json_t *result)
 		if (json_given(lease, "reference") != NULL)
 			json_object_set(lease, "dip", json_object_get(lease, "reference"));
 		if (json_given(lease, "vm_until") != NULL && json_given(lease, "vm") != NULL)
-			cli_complain("%s belonged to VM %s until %s", json_get_text(lease, "dip"), json_get_text(lease, "vm"),
-			             json_get_text(lease, "vm_until"));
+			cli_complain("%s belonged to VM %s until %s", member_name_of_field(lease, "dip"),
+			             json_get_text(lease, "vm"), json_get_text(lease, "vm_until"));
 	}
 	if (json_array_size(leases) > 0)
-		table_print_rows("VIP PORTS DIP HOST SINCE UNTIL <EPOCH", json_incref(leases));
+		table_print_rows("VIP PORTS @DIP HOST SINCE UNTIL <EPOCH", json_incref(leases));
 	else
 		printf("nobody%s\n", is_before_log ? " on record" : "");
 	if (is_before_log)
@@ -198,7 +199,7 @@ static void print_revoked(const json_t *result)
 		const json_t *item = json_array_get(leases, i);
 		const struct lease lease = read_lease(item);
 		printf(ip_addr_is_v4(&lease.vip) ? "%s:%s taken from %s\n" : "[%s]:%s taken from %s\n",
-		       json_get_text(item, "vip"), format_ports(lease, ports), json_get_text(item, "dip"));
+		       json_get_text(item, "vip"), format_ports(lease, ports), member_name_of_field(item, "dip"));
 	}
 	if (json_array_size(leases) > REVOKED_SHOWN)
 		printf("... and %zu leases more\n", json_array_size(leases) - REVOKED_SHOWN);

@@ -84,13 +84,13 @@ static void print_table(const json_t *loads, const struct host_counts *hosts)
 		json_object_set_new(row, "kbps", json_integer((json_int_t)(json_get_number(row, "bps") / 1000)));
 		json_array_append_new(vips, row);
 	}
-	table_print_rows("VIP <PACKETS/S=pps <KBIT/S=kbps <PACKETS/S-10S=pps_10s <OVER-SHARE=over_share_pps "
+	table_print_rows("@VIP <PACKETS/S=pps <KBIT/S=kbps <PACKETS/S-10S=pps_10s <OVER-SHARE=over_share_pps "
 	                 "<OVER-LIMIT=over_limit_pps <DENIED=denied_pps <SHARE=share_pps SOURCES",
 	                 json_incref(vips));
 	if (hosts->after.n > 0) {
 		putchar('\n');
 		table_print_rows(
-			"AT-HOSTS=vip <CONNECTIONS/S=hosts.connections_per_s <FAILED/S=hosts.failed_per_s <OPEN=hosts.open "
+			"@AT-HOSTS=vip <CONNECTIONS/S=hosts.connections_per_s <FAILED/S=hosts.failed_per_s <OPEN=hosts.open "
 			"<BIT/S-IN=hosts.in_bps <BIT/S-OUT=hosts.out_bps",
 			json_incref(vips));
 	}

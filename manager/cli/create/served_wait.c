@@ -7,6 +7,7 @@
 #include "common/model/objects/machine.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/api/facts/dip_health.h"
 #include "manager/api/facts/vip_arrivals.h"
@@ -93,7 +94,6 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 
 static void report(const struct store *state, const struct vip_config *vip, json_t *document)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	char text[VIP_HEALTH_TEXT_BYTES];
 	const struct vip_health h = vip_health_of(state, vip);
 	const bool is_served = vip_health_is_served(&h);
@@ -106,7 +106,7 @@ static void report(const struct store *state, const struct vip_config *vip, json
 	warn_of_servers(state, vip, warnings);
 	print_warnings(warnings);
 	json_decref(warnings);
-	ip_addr_format(&vip->vip, addr);
+	const char *addr = member_name_of_addr(&vip->vip, 0);
 	if (is_served)
 		printf("%s is served at %s\n", vip->name, addr);
 	else
@@ -134,7 +134,7 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 		if (missing == NULL && !is_being_probed(&cli->nodes))
 			break;
 		if (check_prospects(cli, vip, &err) != 0) {
-			cli_complain("the VIP is created, but %s", err.text);
+			cli_complain("the VIP is created, but %s", member_names_in(err.text));
 			return STATUS_UNREACHABLE;
 		}
 		if (missing == NULL && !has_reported_probes) {

@@ -9,6 +9,7 @@
 #include "manager/api/plan/body.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/vips/lookup.h"
 #include "manager/cli/create/served_wait.h"
 #include "manager/cli/create/vip_line.h"
@@ -294,7 +295,7 @@ static enum status submit(struct cli *cli, const char *name, json_t *document, s
 	json_array_extend(json_object_get(result, "warnings"), advice);
 	json_decref(advice);
 	if (!cli->options->is_json)
-		printf("vip %s %s (version %llu)\n", json_get_text(result, "vip"), what, (unsigned long long)version);
+		printf("vip %s %s (version %llu)\n", member_name_of_field(result, "vip"), what, (unsigned long long)version);
 	(void)fflush(stdout);
 	change_report_notes(cli, result);
 	status = served_wait(cli, &addr, version, has_probe && !is_unchanged, cli->options->is_json ? result : NULL);
@@ -318,7 +319,7 @@ static enum status plan(struct cli *cli, const json_t *document)
 
 static enum status complain(const struct error *err)
 {
-	cli_complain("vip create: %s", err->text);
+	cli_complain("vip create: %s", member_names_in(err->text));
 	return STATUS_USAGE;
 }
 

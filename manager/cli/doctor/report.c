@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "manager/cli/shell/call.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/views/status_view.h"
 
 static const struct {
@@ -44,8 +45,8 @@ static void print_line(const json_t *line, bool has_colours, FILE *out)
 		i++;
 	fprintf(out, "%s%s%s  %-13s  %s%s%s\n", has_colours ? words[i].colour : "", words[i].shown,
 	        has_colours ? COLOUR_NONE : "", json_string_value(json_object_get(line, "check")),
-	        json_string_value(json_object_get(line, "text")), repair != NULL ? ". Repair: " : "",
-	        repair != NULL ? repair : "");
+	        member_names_in_field(line, "text"), repair != NULL ? ". Repair: " : "",
+	        repair != NULL ? member_names_in(repair) : "");
 }
 
 void report_print(const struct report *r, bool has_colours, FILE *out)

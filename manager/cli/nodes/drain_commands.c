@@ -4,17 +4,21 @@
 #include <string.h>
 
 #include "manager/cli/nodes/node_call.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/polling.h"
 
-enum { FIRST_PAUSE_MS = 50, MUX_PAUSE_MS = 500, VMS_PAUSE_MS = 1000, DIP_PAUSE_MS = 2000, LINE_BYTES = 128 };
+enum { FIRST_PAUSE_MS = 50, MUX_PAUSE_MS = 500, VMS_PAUSE_MS = 1000, DIP_PAUSE_MS = 2000 };
+enum { LINE_BYTES = 2 * MEMBER_TEXT_BYTES + sizeof " of " };
 
 // These commands say the same when nothing has changed.
 static void print_change(const struct cli *cli, const char *noun, const char *what, json_t *result)
 {
+	const bool is_dip = json_given(result, "dip") != NULL;
+	const char *name = is_dip ? member_name_of_field(result, "dip") : json_get_text(result, noun);
 	json_object_set_new(result, "result", json_string(what));
 	if (!cli->options->is_json)
-		printf("%s %s %s%s%s (version %" PRIu64 ")\n", noun, json_get_text(result, noun), what,
-		       json_given(result, "vip") != NULL ? " of " : "", json_get_text(result, "vip"),
+		printf("%s %s %s%s%s (version %" PRIu64 ")\n", noun, name, what,
+		       json_given(result, "vip") != NULL ? " of " : "", member_name_of_field(result, "vip"),
 		       json_get_number(result, "version"));
 	(void)fflush(stdout);
 }
@@ -128,8 +132,8 @@ enum status drain_mux(struct cli *cli, const char *name)
 // "10.1.1.11", or "10.1.1.11 of 203.0.113.10".
 static const char *format_target(const json_t *drain, char buf[LINE_BYTES])
 {
-	(void)text_format(buf, LINE_BYTES, "%s%s%s", json_get_text(drain, "dip"),
-	                  json_given(drain, "vip") != NULL ? " of " : "", json_get_text(drain, "vip"));
+	(void)text_format(buf, LINE_BYTES, "%s%s%s", member_name_of_field(drain, "dip"),
+	                  json_given(drain, "vip") != NULL ? " of " : "", member_name_of_field(drain, "vip"));
 	return buf;
 }
 
@@ -186,7 +190,7 @@ static enum status check_can_wait(struct cli *cli)
 	if (json_given(progress, "other_vip") != NULL) {
 		cli_complain("dip drain: --wait would wait for the connections of %s, too, which keeps giving %s new ones; "
 		             "leave out --wait, or --vip",
-		             json_get_text(progress, "other_vip"), json_get_text(progress, "dip"));
+		             member_name_of_field(progress, "other_vip"), member_name_of_field(progress, "dip"));
 		status = STATUS_REFUSED;
 	}
 	json_decref(progress);
@@ -246,7 +250,7 @@ static enum status wait_for_dips(struct cli *cli, const char *host, json_t *repo
 		json_t *drain =
 			json_pack("{s:O, s:O}", "dip", json_array_get(dips, i), "version", json_object_get(report, "version"));
 		if (!cli->options->is_json)
-			printf("waiting for %s\n", json_get_text(drain, "dip"));
+			printf("waiting for %s\n", member_name_of_field(drain, "dip"));
 		status = wait_for_dip(cli, host, began_ms, drain);
 		if (status != STATUS_DONE)
 			json_object_del(report, "end");

@@ -1,4 +1,5 @@
 #include "manager/cli/nodes/node_call.h"
+#include "manager/cli/shell/member_names.h"
 
 #include <string.h>
 
@@ -28,6 +29,6 @@ void node_complain_of_warnings(json_t *result)
 	const json_t *warnings = json_object_get(result, "warnings");
 	(void)fflush(stdout);
 	for (size_t i = 0; i < json_array_size(warnings); i++)
-		cli_complain("warning: %s", json_string_value(json_array_get(warnings, i)));
+		cli_complain("warning: %s", member_names_in(json_string_value(json_array_get(warnings, i))));
 	json_object_del(result, "warnings");
 }

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/network_names.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
-#include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/shell/shared_rows.h"
 
@@ -130,9 +130,9 @@ static void print_result(const char *what, const json_t *result)
 {
 	const uint64_t version = json_get_number(result, "version");
 	if (json_object_get(result, "addresses") != NULL)
-		private_io_print_verbatim(print_member, result);
+		print_member(result);
 	else
-		printf("dip %s %s host %s ", json_get_text(result, "dip"), what, json_get_text(result, "host"));
+		printf("dip %s %s host %s ", member_name_of_field(result, "dip"), what, json_get_text(result, "host"));
 	if (version == 0)
 		puts("(the managers have not been told yet)");
 	else
@@ -178,7 +178,7 @@ static enum status wait_until_ready(struct cli *cli, const json_t *args, uint64_
 		if (!polling_pause(&polling)) {
 			cli_complain(
 				"VM %s would lose connections: %s. The move stays prepared until `host detach` at the new host",
-				json_get_text(args, "vm"), err.text);
+				json_get_text(args, "vm"), member_names_in(err.text));
 			return STATUS_UNREACHABLE;
 		}
 	return STATUS_DONE;

@@ -4,6 +4,7 @@
 
 #include "common/tls/credentials.h"
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/plan_print.h"
 #include "manager/cli/shell/table.h"
 
@@ -13,7 +14,7 @@ void print_warnings(const json_t *warnings)
 {
 	const size_t n = json_array_size(warnings);
 	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
-		fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+		fprintf(stderr, "warning: %s\n", member_names_in(json_string_value(json_array_get(warnings, i))));
 	if (n > WARNINGS_SHOWN)
 		fprintf(stderr, "warning: %zu more; the plan, or `-o json`, has them all\n", n - WARNINGS_SHOWN);
 }
@@ -23,7 +24,7 @@ void print_blocked_endpoints(const json_t *result)
 	const json_t *list = json_object_get(result, "blocked_endpoints");
 	const size_t n = json_array_size(list);
 	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
-		fprintf(stderr, "warning: %s\n", json_get_text(json_array_get(list, i), "text"));
+		fprintf(stderr, "warning: %s\n", member_names_in_field(json_array_get(list, i), "text"));
 	if (n > WARNINGS_SHOWN)
 		fprintf(stderr, "warning: %zu more like this; `-o json` has all\n", n - WARNINGS_SHOWN);
 }
@@ -63,8 +64,10 @@ enum status change_report_end(struct cli *cli, json_t *result)
 
 enum status change_report(struct cli *cli, const char *noun, json_t *result)
 {
+	const bool is_address = strcmp(noun, "vip") == 0 || strcmp(noun, "dip") == 0;
+	const char *name = is_address ? member_name_of_field(result, noun) : json_get_text(result, noun);
 	if (!cli->options->is_json)
-		printf("%s %s %s (version %" PRIu64 ")\n", noun, json_get_text(result, noun), json_get_text(result, "result"),
+		printf("%s %s %s (version %" PRIu64 ")\n", noun, name, json_get_text(result, "result"),
 		       json_get_number(result, "version"));
 	return change_report_end(cli, result);
 }

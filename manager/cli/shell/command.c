@@ -14,7 +14,7 @@
 #include "common/model/typed_addr.h"
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials.h"
-#include "manager/cli/shell/private_io.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/root_certificate.h"
 #include "manager/cli/shell/table.h"
 
@@ -44,7 +44,7 @@ void cli_complain(const char *format, ...)
 enum status cli_report(const struct error *err)
 {
 	bool is_about_managers = err->code == ERR_UNAVAILABLE;
-	cli_complain("%s%s", err->text, is_about_managers ? "; see `anantactl cluster status`" : "");
+	cli_complain("%s%s", member_names_in(err->text), is_about_managers ? "; see `anantactl cluster status`" : "");
 	return (enum status)error_row(err)->exit_code;
 }
 
@@ -168,7 +168,6 @@ struct client_config cli_managers(const struct cli *cli)
 		                            .timeout_ms = cli->options->timeout_ms,
 		                            .is_for_reading = cli->only_reads,
 		                            .confirm_raise = confirm_raise,
-		                            .on_networks = private_io_on_networks,
 		                            .user = cli };
 	memcpy(config.managers, cli->managers, sizeof config.managers);
 	return config;
@@ -278,9 +277,9 @@ enum status cli_parse_addr(const char *what, const char *text, struct ip_addr *r
 
 static void print_document(json_t *document, size_t layout)
 {
-	document = private_io_show_json(document);
+	document = member_names_in_json(document);
 	CHECK(document != NULL); // never less output, with the exit code of success
-	json_dumpf(document, private_io_raw_stdout(), layout | JSON_PRESERVE_ORDER);
+	json_dumpf(document, stdout, layout | JSON_PRESERVE_ORDER);
 	putchar('\n');
 	json_decref(document);
 }
@@ -312,7 +311,7 @@ static void print_nested(json_t *value, int depth)
 void cli_print_item(json_t *item, uint32_t index, int depth)
 {
 	printf("%c\n%*s", index == 0 ? '[' : ',', 2 * depth + 2, "");
-	print_nested(private_io_show_json(item), depth + 1);
+	print_nested(member_names_in_json(item), depth + 1);
 }
 
 void cli_end_items(uint32_t n, int depth)

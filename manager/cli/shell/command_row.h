@@ -112,6 +112,8 @@ struct command {
 	void (*print)(const json_t *result);
 	const char *outcome; // replaces a change's "result", since scripts expect this word also when nothing has changed
 	bool refuses_empty_values; // although it only reads
+	// Its results and errors hold bare private addresses, which look like DIPs if a subnet overlaps `networks.prefixes`.
+	bool has_private_addresses;
 };
 
 // clang-format off

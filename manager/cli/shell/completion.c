@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/base/memory.h"
 #include "manager/api/base/private_addresses.h"
 #include "manager/cli/shell/dispatch.h"
 #include "manager/core/query/query_filter.h"
@@ -42,10 +41,8 @@ static void offer_options(const char *typed, const struct parameter *options)
 
 static void offer_addr(const char *typed, struct cli *cli, const struct ip_addr *addr)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	char *member = private_show_text(cli->client, ip_addr_format(addr, text));
-	offer(typed, member != NULL ? member : text);
-	memory_free(member);
+	char text[MEMBER_TEXT_BYTES];
+	offer(typed, private_format_dip(cli->client, addr, text) != NULL ? text : ip_addr_format(addr, text));
 }
 
 static void offer_objects(const char *typed, struct cli *cli, enum object_kind kind)

@@ -6,12 +6,13 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/model/objects/compatibility.h"
+#include "manager/api/base/private_addresses.h"
 #include "manager/api/table/openapi.h"
 #include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/help.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/named_addresses.h"
 #include "manager/cli/shell/option_values.h"
-#include "manager/cli/shell/private_io.h"
 #include "manager/cli/shell/terminal.h"
 #include "manager/cli/shell/shared_rows.h"
 
@@ -314,8 +315,9 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	json_t *addresses = json_array();
 	char *lists = NULL;
 	enum status status = STATUS_DONE;
-	if (strcmp(c->noun, "network") != 0) // those print private addresses themselves
-		private_io_begin(&cli, &cli.client, o->is_json);
+	if (!c->has_private_addresses)
+		member_names_begin(
+			(struct member_source){ &cli.client, private_format_dip, private_show_text, private_show_json });
 	const bool may_lift = option_values_would_lift(c, operands[0], o) && keeps_earlier_release(&cli);
 	if (!cli.only_reads || c->refuses_empty_values)
 		status = option_values_check_empty(c, operands[0], o, may_lift);
@@ -329,7 +331,7 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		status = binding_read(&cli, operands);
 	if (status == STATUS_DONE)
 		status = c->run != NULL ? c->run(&cli, operands[0]) : binding_run(&cli);
-	private_io_end();
+	member_names_end();
 	cli_fini(&cli);
 	json_decref(cli.args);
 	json_decref(addresses);

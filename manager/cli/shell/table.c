@@ -8,7 +8,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
-#include "manager/cli/shell/private_io.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/terminal.h"
 
 #define COLUMNS_MAX 20
@@ -17,6 +17,8 @@ struct table {
 	uint32_t n_columns;
 	bool is_number[COLUMNS_MAX];
 	bool is_optional[COLUMNS_MAX];
+	bool has_addresses[COLUMNS_MAX];
+	bool has_sentences[COLUMNS_MAX];
 	int widths[COLUMNS_MAX]; // of all rows that were ever added, as are the next two
 	bool has_value[COLUMNS_MAX];
 	bool has_rows;
@@ -49,7 +51,9 @@ struct table *table_create(const char *titles)
 		t->is_optional[t->n_columns] = *at == '?';
 		at += *at == '?';
 		t->is_number[t->n_columns] = *at == '<';
-		at += *at == '<';
+		t->has_addresses[t->n_columns] = *at == '@';
+		t->has_sentences[t->n_columns] = *at == '~';
+		at += strspn(at, "<@~");
 		size_t n = strcspn(at, " =");
 		add_cell(t, at, n);
 		t->widths[t->n_columns] = (int)n;
@@ -70,21 +74,21 @@ void table_destroy(struct table *t)
 
 void table_add(struct table *t, const char *text)
 {
-	char *private_text = private_io_show_text(text); // the column's width depends on it
-	if (private_text != NULL)
-		text = private_text;
+	const uint32_t column = t->n_cells % t->n_columns;
+	if (t->has_addresses[column])
+		text = member_name_of(text);
+	else if (t->has_sentences[column])
+		text = member_names_in(text);
 	const size_t size = UNICODE_ESCAPED_BYTES(strlen(text) + 1);
 	char *shown = memory_array(size, 1);
 	CHECK(shown != NULL);
 	unicode_escape(text[0] == '\0' ? "-" : text, shown, size);
-	const uint32_t column = t->n_cells % t->n_columns;
 	if ((int)strlen(shown) > t->widths[column])
 		t->widths[column] = (int)strlen(shown);
 	t->has_value[column] |= strcmp(shown, "-") != 0;
 	t->has_rows = true;
 	add_cell(t, shown, strlen(shown));
 	memory_free(shown);
-	memory_free(private_text);
 }
 
 void table_add_u64(struct table *t, uint64_t value)

@@ -5,6 +5,7 @@
 
 #include "common/base/sorted.h"
 #include "manager/cli/shell/command.h"
+#include "manager/cli/shell/member_names.h"
 
 static void print_value(const json_t *value, const char *end)
 {
@@ -35,10 +36,9 @@ static const struct config_vip *document_at(const json_t *list, size_t i, const 
 
 static void print_put(const struct config_vip *document, const char *what)
 {
-	char text[IP_ADDR_TEXT_BYTES];
 	if (document == NULL)
 		return;
-	printf("vip %s %s", ip_addr_format(&document->config->vip, text), what);
+	printf("vip %s %s", member_name_of_addr(&document->config->vip, 0), what);
 	if (document->config->name[0] != '\0')
 		printf(" (%s)", document->config->name);
 	putchar('\n');
@@ -70,7 +70,7 @@ void apply_print(const json_t *result, const struct config_set *set)
 	for (void *at = json_object_iter(networks); at != NULL; at = json_object_iter_next(networks, at), n++)
 		printf("network %s %s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
 	for (size_t i = 0; i < json_array_size(deleted); i++)
-		printf("vip %s deleted\n", json_string_value(json_array_get(deleted, i)));
+		printf("vip %s deleted\n", member_name_of(json_string_value(json_array_get(deleted, i))));
 	n += print_puts(json_object_get(result, "created"), json_object_get(result, "changed"), set);
 	for (void *at = json_object_iter(groups); at != NULL; at = json_object_iter_next(groups, at))
 		printf("group %s %s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
@@ -82,5 +82,6 @@ void apply_print(const json_t *result, const struct config_set *set)
 	const json_t *chosen = json_object_get(result, "chosen");
 	for (size_t i = 0; i < json_array_size(chosen); i++)
 		printf("%s has vip %s; add that to the document before you edit it, or you get a second VIP\n",
-		       json_get_text(json_array_get(chosen, i), "file"), json_get_text(json_array_get(chosen, i), "vip"));
+		       json_get_text(json_array_get(chosen, i), "file"),
+		       member_name_of_field(json_array_get(chosen, i), "vip"));
 }

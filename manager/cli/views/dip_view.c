@@ -2,16 +2,19 @@
 
 #include <string.h>
 
+#include "common/model/networks/network.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/documents/json_values.h"
 
-#define VIPS_TEXT_BYTES 96
+#define VIPS_CUT_BYTES 45 // no further VIP is added to a longer list
+#define VIPS_TEXT_BYTES (VIPS_CUT_BYTES + MEMBER_TEXT_BYTES + sizeof ",,...")
 
 // Appends to a list that is cut with "..." where it would be long.
 static void append_text(char *buf, const char *text)
 {
 	size_t used = strlen(buf);
-	if (used + IP_ADDR_TEXT_BYTES + sizeof ",..." <= VIPS_TEXT_BYTES)
-		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, "%s%s", used == 0 ? "" : ",", text);
+	if (used <= VIPS_CUT_BYTES)
+		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, "%s%s", used == 0 ? "" : ",", member_name_of(text));
 	else if (strstr(buf, ",...") == NULL)
 		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, ",...");
 }
@@ -48,7 +51,7 @@ static json_t *format_host(const char *host, const json_t *move)
 
 struct table *dip_view_create_table(void)
 {
-	return table_create("DIP ?VIA HOST ?VM INTERFACE MAC STATE <FLOWS VIPS DRAINED HEALTH=health_text");
+	return table_create("@DIP ?@VIA HOST ?VM INTERFACE MAC STATE <FLOWS VIPS DRAINED ~HEALTH=health_text");
 }
 
 bool dip_view_is_server(const json_t *row)
@@ -70,15 +73,22 @@ void dip_view_add_row(struct table *t, json_t *address)
 	table_add_row(t, address);
 }
 
+static const char *format_item(const char *field, const json_t *item)
+{
+	const bool is_address =
+		strcmp(field, "dip") == 0 || strcmp(field, "between") == 0 || strcmp(field, "claimed_by") == 0;
+	return is_address ? member_name_of(json_string_value(item)) : json_string_value(item);
+}
+
 static void print_line(const char *name, const json_t *value)
 {
 	printf("%-11s ", name);
 	for (size_t i = 0; i < json_array_size(value); i++)
-		printf("%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(value, i)));
+		printf("%s%s", i > 0 ? ", " : "", format_item(name, json_array_get(value, i)));
 	if (json_is_integer(value))
 		printf("%lld\n", json_integer_value(value));
 	else
-		puts(json_is_string(value) ? json_string_value(value) : json_array_size(value) > 0 ? "" : "-");
+		puts(json_is_string(value) ? format_item(name, value) : json_array_size(value) > 0 ? "" : "-");
 }
 
 void dip_view_print(json_t *details)
@@ -91,7 +101,7 @@ void dip_view_print(json_t *details)
 			print_line(json_object_iter_key(at), json_object_iter_value(at));
 	if (json_array_size(refusals) > 0) {
 		puts("\nrefused last:");
-		table_print_rows("<AGE-S DIRECTION REMOTE PROTOCOL <PORT <PACKETS REASON", json_incref(refusals));
+		table_print_rows("<AGE-S DIRECTION @REMOTE PROTOCOL <PORT <PACKETS REASON", json_incref(refusals));
 	} else {
 		printf("%-11s %s\n", "refused", json_is_null(refusals) ? "not known: the host does not answer" : "nothing");
 	}

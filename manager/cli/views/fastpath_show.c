@@ -158,7 +158,7 @@ void fastpath_show_text(const struct store *state, const struct node_list *nodes
 		(void)text_format(share, sizeof share, "%.1f%%", json_real_value(json_object_get(vip, "percent_of_bytes")));
 		json_object_set_new(vip, "share", json_string(share));
 	}
-	table_print_rows("VIP FASTPATH <DIRECT-PACKETS <MUX-PACKETS <DIRECT-BYTES <MUX-BYTES <SHARE", vips);
+	table_print_rows("@VIP FASTPATH <DIRECT-PACKETS <MUX-PACKETS <DIRECT-BYTES <MUX-BYTES <SHARE", vips);
 }
 
 json_t *fastpath_show_json(const struct store *state, const struct node_list *nodes)

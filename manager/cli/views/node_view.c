@@ -134,7 +134,7 @@ static void print_workers(const json_t *counters)
 
 static void print_counters(json_t *counters)
 {
-	struct table *t = table_create("COUNTER <VALUE");
+	struct table *t = table_create("~COUNTER <VALUE");
 	for (void *at = json_object_iter(counters); at != NULL; at = json_object_iter_next(counters, at)) {
 		struct counter c = { 0 };
 		counter_parse(json_object_iter_key(at), &c);
@@ -171,7 +171,7 @@ void node_view_print(const json_t *node)
 	if (is_mux(node))
 		print_mux_facts(node);
 	printf("program  %s\n\n", json_get_text(node, "program_version"));
-	print_section("TROUBLE=what SINCE ABOUT=object CAUSE", json_object_get(node, "troubles"));
+	print_section("TROUBLE=what SINCE ~ABOUT=object ~CAUSE", json_object_get(node, "troubles"));
 	print_section(
 		"UPLINK=name DRIVER MODE LINK <MBIT/S=speed_mbps <MTU IPV4 IPV6 <MISSED=rx_missed <DROPPED=rx_dropped "
 		"<DAMAGED=rx_errors <UNSENT=tx_errors",

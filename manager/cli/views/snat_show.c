@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/table.h"
 #include "manager/documents/json_values.h"
 
@@ -10,7 +11,6 @@
 // Keeps the rows in descending order.
 static void insert_destination(json_t *rows, const json_t *dip, json_t *destination)
 {
-	char text[IP_ENDPOINT_TEXT_BYTES];
 	const struct ip_addr addr = json_get_addr(destination, "address");
 	const uint16_t port = (uint16_t)json_get_number(destination, "port"); // 0 of ICMP
 	const uint64_t n_ports = json_get_number(destination, "ports");
@@ -18,10 +18,9 @@ static void insert_destination(json_t *rows, const json_t *dip, json_t *destinat
 	size_t at = json_array_size(rows);
 	while (at > 0 && json_get_number(json_array_get(rows, at - 1), "ports") < n_ports)
 		at--;
-	json_t *row =
-		json_pack("{s:s, s:s, s:I, s:I}", "dip", json_get_text(dip, "dip"), "destination",
-	              port == 0 ? ip_addr_format(&addr, text) : ip_endpoint_format(&addr, port, text), "of",
-	              (json_int_t)n_leased, "percent", (json_int_t)(n_leased == 0 ? 100 : n_ports * 100 / n_leased));
+	json_t *row = json_pack("{s:s, s:s, s:I, s:I}", "dip", json_get_text(dip, "dip"), "destination",
+	                        member_name_of_addr(&addr, port), "of", (json_int_t)n_leased, "percent",
+	                        (json_int_t)(n_leased == 0 ? 100 : n_ports * 100 / n_leased));
 	json_object_update(row, destination);
 	json_array_insert_new(rows, at, row);
 	json_array_remove(rows, BUSIEST_SHOWN);
@@ -37,24 +36,24 @@ static void print_busiest(const json_t *dips)
 	}
 	if (json_array_size(rows) > 0) {
 		putchar('\n');
-		table_print_rows("DIP DESTINATION PROTOCOL <PORTS <OF <PERCENT", json_incref(rows));
+		table_print_rows("@DIP DESTINATION PROTOCOL <PORTS <OF <PERCENT", json_incref(rows));
 	}
 	json_decref(rows);
 }
 
 void snat_show_print(const json_t *usage)
 {
-	printf("vip          %s\n", json_get_text(usage, "vip"));
+	printf("vip          %s\n", member_name_of_field(usage, "vip"));
 	printf("ports        %" PRIu64 "\n", json_get_number(usage, "ports"));
 	printf("leased       %" PRIu64 " (%" PRIu64 " %%)\n", json_get_number(usage, "leased"),
 	       json_get_number(usage, "leased_percent"));
 	printf("quarantined  %" PRIu64 "\n", json_get_number(usage, "quarantined"));
 	printf("free         %" PRIu64 "\n", json_get_number(usage, "free"));
 	if (json_given(usage, "note") != NULL)
-		printf("note         %s\n", json_get_text(usage, "note"));
+		printf("note         %s\n", member_names_in_field(usage, "note"));
 	putchar('\n');
 	table_print_rows(
-		"DIP HOST VM <LEASED <LIMIT <USED=agent.used <FLOWS=agent.flows <WAITING=agent.waiting <REFUSED=agent.refused",
+		"@DIP HOST VM <LEASED <LIMIT <USED=agent.used <FLOWS=agent.flows <WAITING=agent.waiting <REFUSED=agent.refused",
 		json_incref(json_object_get(usage, "dips")));
 	print_busiest(json_object_get(usage, "dips"));
 }

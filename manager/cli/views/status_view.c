@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "manager/api/status/findings.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/documents/json_values.h"
 
 bool status_view_has_colours(void)
@@ -47,9 +48,9 @@ static void print_effects(const json_t *effects, FILE *out)
 	const size_t n = json_array_size(effects);
 	for (size_t i = 0; i < n && i < FINDINGS_SHOWN_PER_KIND; i++) {
 		const json_t *f = json_array_get(effects, i);
-		finding_format_subject(json_get_text(f, "object"), json_get_text(f, "name"), json_get_text(f, "tenant"),
+		finding_format_subject(member_names_in_field(f, "object"), json_get_text(f, "name"), json_get_text(f, "tenant"),
 		                       subject);
-		fprintf(out, "      %s: %s\n", subject, json_get_text(f, "text"));
+		fprintf(out, "      %s: %s\n", subject, member_names_in_field(f, "text"));
 	}
 	if (n > FINDINGS_SHOWN_PER_KIND)
 		fprintf(out, "      and %zu more effects; `-o json` has all\n", n - FINDINGS_SHOWN_PER_KIND);
@@ -72,11 +73,13 @@ static json_t *sort_out_effects(const json_t *findings, json_t *effects)
 static void print_finding(const json_t *f, bool has_colours, FILE *out)
 {
 	char subject[FINDING_SUBJECT_BYTES];
-	finding_format_subject(json_get_text(f, "object"), json_get_text(f, "name"), json_get_text(f, "tenant"), subject);
+	finding_format_subject(member_names_in_field(f, "object"), json_get_text(f, "name"), json_get_text(f, "tenant"),
+	                       subject);
 	const bool is_failure = strcmp(json_get_text(f, "severity"), "fail") == 0;
 	const char *colour = is_failure ? COLOUR_RED : COLOUR_YELLOW;
 	fprintf(out, "%s%s%s  %s: %s; see `anantactl %s`\n", has_colours ? colour : "", is_failure ? "FAIL" : "warn",
-	        has_colours ? COLOUR_NONE : "", subject, json_get_text(f, "text"), json_get_text(f, "command"));
+	        has_colours ? COLOUR_NONE : "", subject, member_names_in_field(f, "text"),
+	        member_names_in_field(f, "command"));
 }
 
 static const char *kind_at(const json_t *findings, size_t i)
@@ -105,7 +108,7 @@ static void print_findings(const json_t *findings, json_t *effects, bool has_col
 void status_view_print_notes(const json_t *notes, const char *before, FILE *out)
 {
 	for (size_t i = 0; i < json_array_size(notes); i++)
-		fprintf(out, "%s%s\n", before, json_get_text(json_array_get(notes, i), "text"));
+		fprintf(out, "%s%s\n", before, member_names_in_field(json_array_get(notes, i), "text"));
 }
 
 // "2 announcing, 1 down"
@@ -173,7 +176,7 @@ static void print_first(const char *title, const json_t *list, void (*print)(con
 
 static void print_away(const json_t *item, FILE *out)
 {
-	const char *vip = json_get_text(item, "vip");
+	const char *vip = member_name_of_field(item, "vip");
 	const char *what = json_get_text(item, "what");
 	fprintf(out, "%s is %s%s; `anantactl vip restore %s` ends that\n", vip, what,
 	        strcmp(what, "withdrawn") == 0 ? " (black-holed)" : "", vip);
@@ -181,13 +184,13 @@ static void print_away(const json_t *item, FILE *out)
 
 static void print_denied(const json_t *item, FILE *out)
 {
-	fprintf(out, "vip %s: %s\n", json_get_text(item, "object"), json_get_text(item, "text"));
+	fprintf(out, "vip %s: %s\n", member_names_in_field(item, "object"), member_names_in_field(item, "text"));
 }
 
 static void print_foreign_dip(const json_t *item, FILE *out)
 {
-	fprintf(out, "vip %s of %s uses %s of %s\n", json_get_text(item, "vip"), json_get_text(item, "tenant"),
-	        json_get_text(item, "dip"), json_get_text(item, "owner"));
+	fprintf(out, "vip %s of %s uses %s of %s\n", member_name_of_field(item, "vip"), json_get_text(item, "tenant"),
+	        member_name_of_field(item, "dip"), json_get_text(item, "owner"));
 }
 
 static void print_unused(const json_t *vips, FILE *out)
@@ -197,14 +200,14 @@ static void print_unused(const json_t *vips, FILE *out)
 	const size_t n = json_array_size(list);
 	for (size_t i = 0; i < n && i < FINDINGS_SHOWN_PER_KIND; i++)
 		fprintf(out, "%s%s", i == 0 ? "no packets    no mux has forwarded a packet for " : ", ",
-		        json_string_value(json_array_get(list, i)));
+		        member_name_of(json_string_value(json_array_get(list, i))));
 	if (n > FINDINGS_SHOWN_PER_KIND)
 		fprintf(out, " and %s%zu more; see `anantactl vip list`",
 		        json_get_flag(vips, "more_without_packets") ? "at least " : "", n - FINDINGS_SHOWN_PER_KIND);
 	if (n > 0)
 		fputc('\n', out);
 	for (size_t i = 0; i < json_array_size(advice); i++)
-		fprintf(out, "%-14s%s\n", "", json_string_value(json_array_get(advice, i)));
+		fprintf(out, "%-14s%s\n", "", member_names_in(json_string_value(json_array_get(advice, i))));
 }
 
 static void print_vips(const json_t *vips, FILE *out)

@@ -1,5 +1,6 @@
 #include "manager/cli/vips/traffic_view.h"
 
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/table.h"
 #include "manager/documents/json_values.h"
 
@@ -31,17 +32,17 @@ static void print_endpoints(const json_t *endpoints)
 		for (size_t k = 0; k < json_array_size(dips); k++)
 			add_row(rows, json_array_get(dips, k), "name", json_incref(json_object_get(e, "name")));
 	}
-	print_table("CONNECTIONS=name DIP <BEGUN <COMPLETED <REFUSED <UNANSWERED <INCOMPLETE <DENIED <LIMITED <OPEN", rows);
-	print_table("TRAFFIC=name DIP " VOLUME_TITLES " <HANDSHAKE-P50-US <P99-US=handshake_p99_us", rows);
+	print_table("CONNECTIONS=name @DIP <BEGUN <COMPLETED <REFUSED <UNANSWERED <INCOMPLETE <DENIED <LIMITED <OPEN",
+	            rows);
+	print_table("TRAFFIC=name @DIP " VOLUME_TITLES " <HANDSHAKE-P50-US <P99-US=handshake_p99_us", rows);
 	json_decref(rows);
 }
 
 static void print_findings(const char *title, const json_t *list)
 {
 	for (size_t i = 0; i < json_array_size(list); i++)
-		printf("%s%-9s%s: %s\n", i == 0 ? "\n" : "", title,
-		       json_string_value(json_object_get(json_array_get(list, i), "object")),
-		       json_string_value(json_object_get(json_array_get(list, i), "text")));
+		printf("%s%-9s%s: %s\n", i == 0 ? "\n" : "", title, member_names_in_field(json_array_get(list, i), "object"),
+		       member_names_in_field(json_array_get(list, i), "text"));
 }
 
 static bool has_volume(const json_t *counts)
@@ -68,8 +69,8 @@ void traffic_view_print(const json_t *status)
 	if (n_over_limits == 0 && n_denied == 0 && !has_news(traffic, json_object_get(status, "totals")))
 		return;
 	print_endpoints(json_object_get(traffic, "endpoints"));
-	print_table("OUTBOUND=dip <BEGUN <REFUSED <OPEN " VOLUME_TITLES, json_object_get(traffic, "snat"));
-	print_table("VM=dip " VOLUME_TITLES, json_object_get(traffic, "vm"));
+	print_table("@OUTBOUND=dip <BEGUN <REFUSED <OPEN " VOLUME_TITLES, json_object_get(traffic, "snat"));
+	print_table("@VM=dip " VOLUME_TITLES, json_object_get(traffic, "vm"));
 	if (n_missing > 0)
 		printf("the counts of %lld host%s are missing\n", n_missing, n_missing == 1 ? "" : "s");
 	if (n_over_limits != 0 || n_denied != 0)

@@ -7,6 +7,7 @@
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/shell/binding.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/vips/vip_commands.h"
 #include "manager/cli/vips/lookup.h"
 #include "manager/cli/shell/network_names.h"
@@ -88,7 +89,7 @@ static enum status give_new_vip(struct cli *cli, const struct ip_addr *dip)
 	const char *tenant = store_owner(&cli->state, dip);
 	if (store_lookup_address(&cli->state, dip) == NULL) {
 		cli_complain("vip give: %s is not configured yet; name its tenant with --tenant",
-		             json_get_text(cli->args, "vip"));
+		             member_name_of_field(cli->args, "vip"));
 		return STATUS_USAGE;
 	}
 	if (tenant[0] == '\0' && cli_default_tenant(cli, &tenant, &err) != 0)

@@ -2,6 +2,7 @@
 
 #include "common/model/limits.h"
 #include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/vips/vip_view.h"
@@ -45,8 +46,8 @@ static void add_row(json_t *vip, void *user)
 
 static enum status print_table(struct cli *cli, struct listing *l)
 {
-	l->tables[0] = table_create("VIP TENANT ENDPOINTS=ports <DIPS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
-	l->tables[1] = table_create("VIP TENANT NAME ENDPOINTS=ports <DIPS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
+	l->tables[0] = table_create("@VIP TENANT ENDPOINTS=ports <DIPS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
+	l->tables[1] = table_create("@VIP TENANT NAME ENDPOINTS=ports <DIPS=n_dips <SNAT=n_snat_dips HEALTH=health.text");
 	const enum status status = cli_walk(cli, "vip.list", l->args, add_row, l);
 	if (status == STATUS_DONE)
 		table_print(l->tables[l->has_names], stdout);
@@ -102,7 +103,7 @@ static enum status get_status(struct cli *cli, json_t **ret_status)
 	const enum status status = cli_try(cli, "vip.status", args, &call, ret_status);
 	if (call.err.code != ERR_NOT_FOUND || options_has(o, "--version"))
 		return call.err.code != 0 ? cli_report(&call.err) : status;
-	cli_complain("%s; `anantactl vip list` shows those that are", call.err.text);
+	cli_complain("%s; `anantactl vip list` shows those that are", member_names_in(call.err.text));
 	return STATUS_REFUSED;
 }
 

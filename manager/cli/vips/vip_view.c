@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/table.h"
 #include "manager/cli/views/dip_view.h"
 #include "manager/cli/vips/traffic_view.h"
@@ -54,7 +55,8 @@ static void print_away(const json_t *marks)
 	for (size_t i = 0; i < json_array_size(marks); i++) {
 		const json_t *m = json_array_get(marks, i);
 		printf("away     %s since %s%s%s: %s\n", json_get_text(m, "what"), json_get_text(m, "since"),
-		       json_given(m, "until") != NULL ? ", until " : "", json_get_text(m, "until"), json_get_text(m, "cause"));
+		       json_given(m, "until") != NULL ? ", until " : "", json_get_text(m, "until"),
+		       member_names_in_field(m, "cause"));
 	}
 }
 
@@ -63,7 +65,7 @@ static void print_vm(const json_t *document, const json_t *vm)
 	const json_t *config = json_object_get(document, "vm");
 	const size_t n_access =
 		json_array_size(json_object_get(config, "allow")) + json_array_size(json_object_get(config, "deny"));
-	printf("vm       %s", json_get_text(vm, "dip"));
+	printf("vm       %s", member_name_of_field(vm, "dip"));
 	if (json_given(vm, "host") != NULL)
 		printf(" (%s on %s)", json_get_text(vm, "name"), json_get_text(vm, "host"));
 	printf(", %s%s\n", json_get_flag(config, "as_is") ? "as it is" : "translated",
@@ -73,7 +75,7 @@ static void print_vm(const json_t *document, const json_t *vm)
 	if (n_access > 0)
 		printf("access   %zu prefixes in \"allow\" and \"deny\"\n", n_access);
 	if (json_given(vm, "trouble") != NULL)
-		printf("down     %s\n", json_get_text(vm, "trouble"));
+		printf("down     %s\n", member_names_in_field(vm, "trouble"));
 }
 
 // ---- endpoints ----
@@ -104,9 +106,9 @@ static bool lists_a_server(const json_t *endpoints)
 	return false;
 }
 
-#define DIP_TITLES(vm)                                                                         \
-	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports DIP <DIP-PORT=port <WEIGHT HOST " vm \
-	" DRAINED=drained_since HEALTH=health_text"
+#define DIP_TITLES(vm)                                                                          \
+	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @DIP <DIP-PORT=port <WEIGHT HOST " vm \
+	" DRAINED=drained_since ~HEALTH=health_text"
 
 static void print_dips(const json_t *endpoints)
 {
@@ -201,7 +203,7 @@ static void print_snat(const json_t *policy, const json_t *snat)
 	printf("snat     range_size %u, first_port %u, prealloc_ports %u, max_ports_per_dip %u, idle_s %u\n",
 	       number(policy, "range_size"), number(policy, "first_port"), number(snat, "prealloc_ports"),
 	       number(policy, "max_ports_per_dip"), number(policy, "idle_s"));
-	print_paragraph("SNAT-DIP=dip HOST VM", json_incref(json_object_get(snat, "dips")));
+	print_paragraph("@SNAT-DIP=dip HOST VM", json_incref(json_object_get(snat, "dips")));
 }
 
 static void print_advice(const json_t *status)
@@ -209,19 +211,19 @@ static void print_advice(const json_t *status)
 	const char *away = json_get_text(json_object_get(status, "health"), "away");
 	const json_t *advice = json_object_get(status, "advice");
 	if (away[0] != '\0')
-		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, json_get_text(status, "vip"));
+		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, member_name_of_field(status, "vip"));
 	if (advice != NULL)
 		puts("\nno packets yet: no mux has forwarded one for this VIP");
 	for (size_t i = 0; i < json_array_size(advice); i++)
-		printf("  %s\n", json_string_value(json_array_get(advice, i)));
+		printf("  %s\n", member_names_in(json_string_value(json_array_get(advice, i))));
 }
 
 void vip_view_print(const json_t *status)
 {
 	const json_t *document = json_object_get(status, "document");
 	const json_t *endpoints = json_object_get(status, "endpoints");
-	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", json_get_text(status, "vip"), json_get_text(status, "tenant"),
-	       number(document, "drain_s"));
+	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", member_name_of_field(status, "vip"),
+	       json_get_text(status, "tenant"), number(document, "drain_s"));
 	print_naming(status);
 	print_policies(document, json_object_get(status, "segment"));
 	print_away(json_object_get(status, "away"));

@@ -6,7 +6,6 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "manager/api/base/private_addresses.h"
-#include "manager/cli/shell/private_io.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 
@@ -150,7 +149,6 @@ START_TEST(ports_prefixes_and_other_addresses_keep_their_meaning)
 	add_networks(1, "10.0.0.0/24");
 	ck_assert_str_eq(show("[fd00:a::7]:80 and 198.18.0.7:80, not 198.18.1.7 of 198.18.0.0/15"),
 	                 "[fd12::7%prod]:80 and 10.0.0.7%prod:80, not 198.18.1.7 of 198.18.0.0/15");
-	ck_assert_str_eq(show("198.18.0.7      next"), "10.0.0.7%prod   next");
 	ck_assert_str_eq(resolve("fd12::7%prod:80,[fd12::8%prod]:80,fd12::9%prod"),
 	                 "[fd00:a::7]:80,[fd00:a::8]:80,fd00:a::9");
 	ck_assert_str_eq(resolve("10.0.0.7%test"), "there is no network test");
@@ -179,30 +177,28 @@ START_TEST(a_document_stays_as_it_is_although_its_subnet_overlaps_a_block)
 }
 END_TEST
 
-// What reaches the standard output if a command flushes it after the first n_first bytes of the text.
-static const char *print_in_two_parts(const char *text, size_t n_first)
+START_TEST(a_command_names_members_and_leaves_what_only_looks_like_one)
 {
-	static char printed[256];
-	FILE *const original = stdout;
-	stdout = fmemopen(printed, sizeof printed, "w");
-	private_io_begin(&cluster, &cluster.client, false);
-	private_io_on_networks(&cluster);
-	CHECK(fwrite(text, 1, n_first, stdout) == n_first && fflush(stdout) == 0 && fputs(text + n_first, stdout) >= 0);
-	private_io_end();
-	CHECK(fclose(stdout) == 0);
-	stdout = original;
-	return printed;
-}
-
-START_TEST(a_dip_is_translated_wherever_the_output_is_cut)
-{
-	static const char text[] = "failed: [fd00:a::7]:80, 198.18.0.0/15, 198.18.0.9%prod and 198.18.0.17";
 	begin();
 	add_networks(1, "10.0.0.0/24");
-	for (size_t i = 0; i < sizeof text; i++)
-		ck_assert_str_eq(print_in_two_parts(text, i),
-		                 "failed: [fd12::7%prod]:80, 198.18.0.0/15, 198.18.0.9%prod and 10.0.0.17%prod");
-	CHECK_RUN("ctl events > /dev/full", 2, "the output cannot be written");
+	CHECK_RUN("ctl host set host1 --address 10.9.0.21 && "
+	          "echo '{\"tenant\": \"t0\", \"group\": \"198.18.0.7\", \"rules\": []}' | ctl group apply -f - && "
+	          "ctl host attach host1 --name 198.18.0.8 --dip 10.1.1.11 --interface vm1 --tenant t0 --groups 198.18.0.7",
+	          0, "group t0/198.18.0.7 ");
+	CHECK_RUN("ctl group list; ctl dip list; ctl dip show 10.1.1.11; ctl dip show 10.1.1.11 -o json", 0,
+	          "t0      198.18.0.7 ", "host1  198.18.0.8 ", "vm          198.18.0.8\n", "groups      198.18.0.7\n",
+	          "\"vm\": \"198.18.0.8\"");
+	ck_assert_msg(strstr(ctl_output, "%prod") == NULL, "%s", ctl_output);
+#define DB(label)                                                                                                  \
+	"echo '{\"private\": \"10.0.0.200\", \"tenant\": \"t0\", \"in\": \"prod\", \"name\": \"db\", \"labels\": "     \
+	"{\"a\": \"" label "\"}, \"endpoints\": [{\"name\": \"db\", \"protocol\": \"tcp\", \"port\": 5432, \"dips\": " \
+	"[{\"dip\": \"10.0.0.2\", \"port\": 5432}]}]}' | "
+	CHECK_RUN(DB("198.18.0.9") "ctl vip apply -f -", 0, "vip 10.0.0.200%prod ");
+	CHECK_RUN("ctl vip show db", 0, "vip      10.0.0.200%prod\n", "a=198.18.0.9\n", " 10.0.0.2%prod ");
+	CHECK_RUN(DB("198.18.0.10") "ctl vip plan -f -", 4, "vip 10.0.0.200%prod of", "198.18.0.9", "198.18.0.10");
+	CHECK_RUN("ctl fastpath off --vip db && ctl fastpath show", 0, "of 10.0.0.200%prod is off", "\n10.0.0.200%prod ");
+	CHECK_RUN("ctl vip delete db --dry-run", 4, "vip 10.0.0.200%prod of");
+	CHECK_RUN("ctl vip delete db", 0, "vip 10.0.0.200%prod deleted");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -211,4 +207,4 @@ SUITE_MAIN("api-private-addresses", a_cluster_without_networks_is_asked_nothing,
            every_member_is_shown_as_it_can_be_typed_whatever_the_cache_holds, a_long_result_takes_a_few_queries,
            ports_prefixes_and_other_addresses_keep_their_meaning,
            a_document_stays_as_it_is_although_its_subnet_overlaps_a_block,
-           a_dip_is_translated_wherever_the_output_is_cut)
+           a_command_names_members_and_leaves_what_only_looks_like_one)
