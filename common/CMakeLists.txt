@@ -42,6 +42,7 @@ ananta_pure_library(model SOURCES
   model/counters/counter_info.c
   model/dip_traffic.c
   model/event.c
+  model/event_object.c
   model/field_values.c
   model/fields.c
   model/history.c

@@ -18,7 +18,7 @@ struct cluster_event {
 	uint64_t seq; // from 1, without gaps; 0 until the state has taken it
 	uint64_t time_ms; // of the command that brought it
 	char what[EVENT_WHAT_BYTES]; // a word of docs/reference/events.md: "dip-unhealthy", "mux-down", "leader-elected"
-	char object[NAME_BYTES]; // what it happened to: "10.1.1.11", "mux1", "203.0.113.10 tcp 80"
+	char object[NAME_BYTES]; // what it happened to: "10.1.1.11", "mux1", "203.0.113.10 tcp 80"; see event_object.h
 	char cause[EVENT_CAUSE_BYTES];
 	char tenant[NAME_BYTES]; // whose share it counts against, which the state decides; "": nobody's
 };

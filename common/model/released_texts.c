@@ -115,12 +115,16 @@ bool released_read_mux_state(const char *cause, char *ret_word, size_t size)
 	return copy_word(cause, ", ", ret_word, size);
 }
 
-bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip)
+bool released_read_leading_addr(const char *text, struct ip_addr *ret_addr)
 {
 	char word[IP_ADDR_TEXT_BYTES];
+	return copy_word(text, " ", word, sizeof word) && ip_addr_parse(word, ret_addr, NULL) == 0;
+}
+
+bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip)
+{
 	const char *of_drain = skip_start(cause, "of VIP ");
-	return copy_word(of_drain != NULL ? of_drain : cause, " ", word, sizeof word) &&
-	       ip_addr_parse(word, ret_vip, NULL) == 0;
+	return released_read_leading_addr(of_drain != NULL ? of_drain : cause, ret_vip);
 }
 
 enum link_end released_read_link_end(const char *cause)

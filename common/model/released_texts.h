@@ -60,6 +60,7 @@ enum link_end {
 bool released_read_back_in(const char *cause, uint64_t most_s, uint64_t *ret_s);
 bool released_read_trouble_object(const char *cause, char *ret_object, size_t size); // of a trouble's event
 bool released_read_mux_state(const char *cause, char *ret_word, size_t size); // of a mux-state
+bool released_read_leading_addr(const char *text, struct ip_addr *ret_addr); // also of the name of a DIP's mark
 // Of dip-unhealthy and dip-healthy, and of dip-drained and dip-undrained unless they are of all VIPs.
 bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip);
 

@@ -36,6 +36,7 @@
 #define SCHEMA_EVENT_TEXTS 12 // plainer texts for the events of VIPs and endpoints, which are part of the state
 #define SCHEMA_STAYS 13 // of 0.4.0: SNAT requests and blocks of outside addresses stay right when a VM moves
 #define SCHEMA_SEAMS 14 // of 0.5.0: the behaviour of 0.3.0, policies of undefined domains, `serve`, and outliers
+#define SCHEMA_EVENT_NAMES SCHEMA_SEAMS // the state does not take a name in an event's object for an address
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
 #define SCHEMA_KNOWN 14

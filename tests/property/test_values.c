@@ -2,7 +2,9 @@
 #include "common/base/list_reader.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
+#include "common/model/event_object.h"
 #include "common/model/typed_port.h"
+#include "common/model/vip.h"
 #include "tests/support/suite.h"
 
 #define ROUNDS 20000
@@ -172,6 +174,57 @@ START_TEST(printed_lists_of_addresses_and_ports_parse_back)
 }
 END_TEST
 
-SUITE_MAIN("property-values", a_printed_quantity_parses_back, released_numbers_and_suffixes_keep_their_values,
-           released_floats_keep_their_values, released_lists_keep_their_items,
-           printed_lists_of_addresses_and_ports_parse_back)
+// Often one that looks like an address.
+static void draw_name(char name[TEXT_BYTES])
+{
+	if (draw(3) == 0)
+		(void)text_format(name, TEXT_BYTES, "10.0.%u.%u", draw(256), draw(256));
+	else
+		draw_text("ab01._-", NAME_BYTES - 1, name);
+	if (!text_is_name(name))
+		name[0] = 'a';
+}
+
+static struct event_object draw_object(void)
+{
+	static const char *const protocols[] = { "none", "tcp", "udp", "any" };
+	struct event_object o = { .kind = 1 + draw(EVENT_OBJECT_GATEWAY) };
+	if (o.kind == EVENT_OBJECT_QUALIFIED)
+		draw_name(o.tenant);
+	if (event_object_is_name(&o)) {
+		draw_name(o.name);
+	} else if (o.kind == EVENT_OBJECT_ENTRY) {
+		o.entry_idx = draw_number();
+	} else {
+		const bool is_dense = draw(2) == 0;
+		for (size_t i = 0; i < sizeof o.addr.bytes; i++)
+			o.addr.bytes[i] = is_dense || draw(4) == 0 ? (uint8_t)draw(256) : 0;
+		if (draw(2) == 0)
+			o.addr = ip_addr_from_v4(load32(o.addr.bytes));
+		o.protocol = protocol_parse(protocols[draw(4)]);
+		o.port = o.protocol != 0 && o.protocol != protocol_parse("any") ? (uint16_t)(1 + draw(UINT16_MAX)) : 0;
+	}
+	return o;
+}
+
+START_TEST(the_formatted_object_of_an_event_parses_back)
+{
+	char text[NAME_BYTES];
+	seed = test_seed();
+	for (int i = 0; i < ROUNDS; i++) {
+		struct event_object want = draw_object();
+		const struct event_object got = event_object_parse(want.kind, event_object_format(&want, text));
+		const size_t n_tenant = strlen(want.tenant);
+		if (n_tenant > 0) // the name gets the room that the tenant and the slash leave
+			want.name[n_tenant < NAME_BYTES - 2 ? NAME_BYTES - 2 - n_tenant : 0] = '\0';
+		ck_assert_msg(got.kind == want.kind && ip_addr_equal(&got.addr, &want.addr) && got.protocol == want.protocol &&
+		                  got.port == want.port && got.entry_idx == want.entry_idx &&
+		                  strcmp(got.tenant, want.tenant) == 0 && strcmp(got.name, want.name) == 0,
+		              "%s", text);
+	}
+}
+END_TEST
+
+SUITE_MAIN("property-values", the_formatted_object_of_an_event_parses_back, a_printed_quantity_parses_back,
+           released_numbers_and_suffixes_keep_their_values, released_floats_keep_their_values,
+           released_lists_keep_their_items, printed_lists_of_addresses_and_ports_parse_back)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#define EVENT(name, word, object, meaning) word,
+#define EVENT(name, word, ...) word,
 #define FAULT(name, word, severity, subject, repair, ...) { word, SEVERITY_##severity, SUBJECT_##subject, repair },
 #define NOTE(name, word, text) { word, text },
 #define CAUSE(name, word, text, advice) { CAUSE_##name, word, text, advice },

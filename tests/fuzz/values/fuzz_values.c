@@ -1,9 +1,10 @@
-// Any text as a quantity of each unit, as a list, as ports and as a host.
+// Any text as a quantity of each unit, as a list, as ports, as a host and as the object of an event.
 #include <stdlib.h>
 
 #include "common/base/check.h"
 #include "common/base/list_reader.h"
 #include "common/base/quantity.h"
+#include "common/model/event_object.h"
 #include "common/model/networks/member_name.h"
 #include "common/model/typed_port.h"
 #include "tests/fuzz/reached.h"
@@ -78,6 +79,27 @@ static void try_host(const char *text)
 	CHECK(ip_addr_equal(&again.addr, &host.addr) && again.port == host.port);
 }
 
+static void try_event_object(const char *text, enum event_object_kind kind)
+{
+	char printed[NAME_BYTES];
+	const struct event_object o = event_object_parse(kind, text);
+	if (o.kind == EVENT_OBJECT_NONE) {
+		CHECK(ip_addr_is_unspecified(&o.addr) && o.tenant[0] == '\0' && o.name[0] == '\0');
+		return;
+	}
+	const struct event_object again = event_object_parse(kind, event_object_format(&o, printed));
+	CHECK(o.kind == kind && again.kind == kind && ip_addr_equal(&again.addr, &o.addr));
+	CHECK(again.protocol == o.protocol && again.port == o.port && again.entry_idx == o.entry_idx);
+	if (event_object_is_name(&o))
+		CHECK(strcmp(printed, text) == 0 && ip_addr_is_unspecified(&o.addr));
+	if (o.protocol != 0)
+		REACHED("the endpoint of an event");
+	if (kind == EVENT_OBJECT_QUALIFIED) {
+		REACHED("a tenant's object");
+		CHECK(text_is_name(o.tenant));
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = strndup((const char *)data, size);
@@ -87,6 +109,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_ports(text);
 	try_host(text);
 	try_member(text);
+	for (enum event_object_kind kind = EVENT_OBJECT_NONE; kind <= EVENT_OBJECT_GATEWAY; kind++)
+		try_event_object(text, kind);
 	free(text);
 	return 0;
 }
