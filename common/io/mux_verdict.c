@@ -2,6 +2,7 @@
 
 #include "common/base/sorted.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/node_state.h"
 
 enum mux_verdict mux_verdict_reported(const struct node_status *mux, const struct ip_addr *vip)
@@ -24,11 +25,10 @@ enum mux_verdict mux_verdict_reported(const struct node_status *mux, const struc
 
 const struct trouble *mux_verdict_find_conflict(const struct node_status *mux, const struct ip_addr *vip)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
 	char object[NAME_BYTES];
 	if (mux->n_troubles == 0)
 		return NULL;
-	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(vip, addr));
+	event_object_format_addr(EVENT_OBJECT_VIP, vip, object);
 	return trouble_lookup(mux->troubles, mux->n_troubles, TROUBLE_VIP_CONFLICT, object);
 }
 

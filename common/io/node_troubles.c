@@ -4,6 +4,7 @@
 #include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 
 static void tell(const struct node_troubles *t)
 {
@@ -54,8 +55,7 @@ void node_trouble_set_gateway(struct node_troubles *t, const struct ip_addr *gat
                               const char *effect)
 {
 	char object[NAME_BYTES];
-	char text[IP_ADDR_TEXT_BYTES];
-	(void)text_format(object, sizeof object, "gateway %s", ip_addr_format(gateway, text));
+	event_object_format_addr(EVENT_OBJECT_GATEWAY, gateway, object);
 	if (is_silent)
 		node_trouble_begin(t, TROUBLE_NO_GATEWAY, object, "does not answer %s; %s",
 		                   ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations", effect);

@@ -2,6 +2,7 @@
 
 #include "common/base/sorted.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/vip.h"
 
 // The DIP stands between the two parts of the text.
@@ -35,8 +36,12 @@ const char *traffic_finding_name(const struct traffic_finding *f)
 
 const char *traffic_finding_format_object(const struct traffic_finding *f, char buf[NAME_BYTES])
 {
-	return protocol_name(f->key.protocol) != NULL ? endpoint_key_format(&f->key.vip, f->key.protocol, f->key.port, buf)
-	                                              : ip_addr_format(&f->key.vip, buf);
+	struct event_object o = { .kind = EVENT_OBJECT_ADDRESS, .addr = f->key.vip };
+	if (protocol_name(f->key.protocol) != NULL) {
+		o.protocol = f->key.protocol;
+		o.port = f->key.port;
+	}
+	return event_object_format(&o, buf);
 }
 
 const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRAFFIC_FINDING_TEXT_BYTES])

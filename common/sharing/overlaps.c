@@ -8,6 +8,7 @@
 #include "common/io/log.h"
 #include "common/io/netlink_listeners.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/routes/overlap.h"
 
 #define LISTENERS_FRESH_MS 100
@@ -184,10 +185,9 @@ static const struct takeover *find_kept_port(const struct overlaps *o, uint32_t 
 void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
 {
 	char objects[OVERLAPS_REPORTED][NAME_BYTES];
-	char text[IP_ADDR_TEXT_BYTES];
 	const uint32_t n = o->n < OVERLAPS_REPORTED ? o->n : OVERLAPS_REPORTED;
 	for (uint32_t i = 0; i < n; i++) {
-		(void)text_format(objects[i], NAME_BYTES, "vip %s", ip_addr_format(&o->vips[i], text));
+		event_object_format_addr(EVENT_OBJECT_VIP, &o->vips[i], objects[i]);
 		const struct takeover *kept = find_kept_port(o, i);
 		if (kept == NULL)
 			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i],

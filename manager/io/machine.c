@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/wire/changes.h"
 
 // A snapshot copies staged transactions and the parts of a backup on the loop's thread, so it waits while they are more than this.
@@ -201,7 +202,7 @@ static int pass_over(struct machine *m, const struct replica_entry *entry, struc
 	char object[NAME_BYTES];
 	log_error("entry-passed-over", "index=%llu bytes=%zu reason=\"%s\"", (unsigned long long)entry->index, entry->n,
 	          err->text);
-	(void)text_format(object, sizeof object, "entry %llu", (unsigned long long)entry->index);
+	event_object_format(&(struct event_object){ .kind = EVENT_OBJECT_ENTRY, .entry_idx = entry->index }, object);
 	struct cluster_event e =
 		event_make(EVENT_ENTRY_PASSED_OVER, object,
 	               "nobody can read it; nothing of what it asked for was done (%zu bytes)", entry->n);

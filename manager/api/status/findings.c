@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/model/event_object.h"
 #include "manager/api/status/judges.h"
 
 const char *finding_name_of(const struct finding *f, const char *kind)
@@ -16,10 +17,11 @@ const char *finding_name_of(const struct finding *f, const char *kind)
 
 bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip)
 {
-	char addr[IP_ADDR_TEXT_BYTES];
-	const char *rest = finding_name_of(f, "vip");
-	return rest != NULL && text_format(addr, sizeof addr, "%.*s", (int)strcspn(rest, " "), rest) &&
-	       ip_addr_parse(addr, ret_vip, NULL) == 0;
+	const struct event_object o = event_object_parse(EVENT_OBJECT_VIP, f->object);
+	if (o.kind == EVENT_OBJECT_NONE)
+		return false;
+	*ret_vip = o.addr;
+	return true;
 }
 
 const char *finding_format_subject(const char *object, const char *vip_name, const char *tenant, char *buf)

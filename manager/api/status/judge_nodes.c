@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/model/event_object.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
 #include "common/model/released_texts.h"
@@ -205,7 +206,8 @@ static bool lacks_gateway(const struct node_status *host, bool is_ip6)
 {
 	for (uint32_t i = 0; i < host->n_troubles; i++) {
 		const struct trouble *t = &host->troubles[i];
-		if (trouble_is(t, TROUBLE_NO_GATEWAY) && (strchr(t->object, ':') != NULL) == is_ip6 &&
+		const struct event_object o = event_object_of_trouble(t);
+		if (o.kind == EVENT_OBJECT_GATEWAY && ip_addr_is_v4(&o.addr) != is_ip6 &&
 		    !released_has_other_gateways(t->cause))
 			return true;
 	}

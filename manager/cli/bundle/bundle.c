@@ -15,6 +15,7 @@
 #include "common/model/limits.h"
 #include "manager/cli/bundle/archive.h"
 #include "manager/cli/bundle/secrets.h"
+#include "manager/documents/json_values.h"
 
 #define SELF "/proc/self/exe"
 
@@ -222,15 +223,15 @@ static void collect_nodes(struct bundle *b, const json_t *findings)
 {
 	json_t *seen = json_object();
 	for (size_t i = 0; i < json_array_size(findings) && json_object_size(seen) < NODES_MAX; i++) {
-		const char *object = json_string_value(json_object_get(json_array_get(findings, i), "object"));
-		char kind[8];
-		char node[NAME_BYTES];
+		const json_t *link = json_object_get(json_array_get(findings, i), "link");
+		const char *kind = json_get_text(link, "kind");
+		const char *node = json_get_text(link, "name");
 		char name[PART_NAME_BYTES];
-		if (object == NULL || sscanf(object, "%7s %63s", kind, node) != 2 || !text_is_name(node) ||
-		    (strcmp(kind, "mux") != 0 && strcmp(kind, "host") != 0) || json_object_get(seen, object) != NULL)
-			continue;
-		json_object_set_new(seen, object, json_true());
 		(void)text_format(name, sizeof name, "%s-%s.json", kind, node);
+		if (!text_is_name(node) || (strcmp(kind, "mux") != 0 && strcmp(kind, "host") != 0) ||
+		    json_object_get(seen, name) != NULL)
+			continue;
+		json_object_set_new(seen, name, json_true());
 		collect_in(b, "cluster/nodes", (struct part){ name, { SELF, kind, "show", node, "-o", "json" } });
 	}
 	json_decref(seen);

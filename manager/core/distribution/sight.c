@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/released_texts.h"
 #include "manager/core/trust/rights.h"
@@ -132,25 +133,20 @@ static bool has_event_of_dip(const struct sight *s, const struct cluster_event *
 	return false;
 }
 
-// The object of an event begins with an address, or is a host or TENANT/GROUP.
 bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 {
-	char word[NAME_BYTES];
-	struct ip_addr addr;
 	if (sight_is_whole(s))
 		return true;
 	if (e->tenant[0] != '\0' && !has_tenant(s, e->tenant))
 		return false;
-	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(e->object, " /"), e->object);
-	if (event_is(e, EVENT_GROUP_APPLIED) || event_is(e, EVENT_GROUP_DELETED))
-		return has_tenant(s, word);
-	if (event_is(e, EVENT_NETWORK_APPLIED) || event_is(e, EVENT_NETWORK_DELETED))
-		return has_tenant(s, e->tenant);
-	if (event_is(e, EVENT_HOST_GONE) || event_is(e, EVENT_HOST_BACK))
-		return s->role == IDENTITY_TENANT && sight_has_dip_on(s, e->object);
-	if (ip_addr_parse(word, &addr, NULL) != 0)
+	const struct event_object o = event_object_of(e);
+	if (o.kind == EVENT_OBJECT_QUALIFIED)
+		return has_tenant(s, o.tenant);
+	if (o.kind == EVENT_OBJECT_NODE && (event_is(e, EVENT_HOST_GONE) || event_is(e, EVENT_HOST_BACK)))
+		return s->role == IDENTITY_TENANT && sight_has_dip_on(s, o.name);
+	if (o.kind != EVENT_OBJECT_ADDRESS)
 		return false;
-	return is_about_service(e) ? has_event_of_dip(s, e, &addr) : sight_has_vip_at(s, &addr, e->time_ms);
+	return is_about_service(e) ? has_event_of_dip(s, e, &o.addr) : sight_has_vip_at(s, &o.addr, e->time_ms);
 }
 
 // An address loses its owner when it is detached, so the event does not show whose VM it names.
@@ -163,10 +159,8 @@ void event_redact_for(const struct sight *s, struct cluster_event *e)
 // The name of a DIP's mark is "" or begins with a VIP.
 static bool has_mark_of_dip(const struct sight *s, const struct object_key *key)
 {
-	char word[NAME_BYTES];
 	struct ip_addr vip;
-	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(key->name, " "), key->name);
-	return ip_addr_parse(word, &vip, NULL) == 0 ? sight_has_vip(s, &vip) : sight_has_dip(s, &key->addr);
+	return released_read_leading_addr(key->name, &vip) ? sight_has_vip(s, &vip) : sight_has_dip(s, &key->addr);
 }
 
 bool sight_has_dip_on(const struct sight *s, const char *host)

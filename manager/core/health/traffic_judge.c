@@ -5,6 +5,7 @@
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "manager/core/state/vip_health.h"
 
 #define SECOND_US 1000000ull
@@ -388,14 +389,15 @@ void traffic_judge_recall(struct traffic_judge *j, const struct event_ring *even
 {
 	j->clock_ms = clock_ms;
 	for (const struct cluster_event *e = event_ring_after(events, 0); e != NULL; e = event_ring_after(events, e->seq)) {
-		struct traffic_key key = { 0 };
 		const bool is_begin = event_is(e, EVENT_CLIENTS_FAILING);
 		if (!is_begin && !event_is(e, EVENT_CLIENTS_FAILING_OVER))
 			continue;
-		if (ip_addr_parse(e->object, &key.vip, NULL) == 0)
-			key.kind = TRAFFIC_OF_WHOLE;
-		else if (endpoint_key_parse(e->object, &key.vip, &key.protocol, &key.port) != 0)
+		const struct event_object o = event_object_of(e);
+		if (o.kind != EVENT_OBJECT_ADDRESS)
 			continue;
+		struct traffic_key key = { .vip = o.addr, .protocol = o.protocol, .port = o.port };
+		if (o.protocol == 0)
+			key.kind = TRAFFIC_OF_WHOLE;
 		struct watched *w = watch(j, &key);
 		if (w == NULL)
 			continue;

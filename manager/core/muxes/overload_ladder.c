@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/released_texts.h"
 #include "common/model/schema.h"
 
@@ -224,9 +225,10 @@ void overload_ladder_recall(struct overload_ladder *l, const struct event_ring *
 {
 	uint64_t seq = 0;
 	for (const struct cluster_event *e; (e = event_ring_after(events, seq)) != NULL; seq = e->seq) {
-		struct ladder_return r;
-		if (ip_addr_parse(e->object, &r.vip, NULL) != 0)
+		const struct event_object o = event_object_of(e);
+		if (o.kind != EVENT_OBJECT_ADDRESS)
 			continue;
+		struct ladder_return r = { .vip = o.addr };
 		if (read_away(e, &r.away_s)) {
 			r.back_ms = e->time_ms + r.away_s * 1000ull;
 			remember_return(l, &r);

@@ -1,4 +1,5 @@
 // Changes of networks, and requests that name a network instead of a DIP. The rules are in manager/core/networks.
+#include "common/model/event_object.h"
 #include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
 #include "common/model/objects/feature.h"
@@ -261,7 +262,9 @@ int cluster_state_name_former_members(struct cluster_state *s, const struct prog
 		code = network_map_fill(&former, &networks);
 	for (uint32_t i = 0; code == 0 && has_rest && i < s->events.n; i++) {
 		struct cluster_event *e = &s->events.items[i];
-		name_members(&naming, e->object, sizeof e->object);
+		const struct event_object object = event_object_of_replicated(e, s->store.schema);
+		if (!event_object_is_name(&object))
+			name_members(&naming, e->object, sizeof e->object);
 		name_members(&naming, e->cause, sizeof e->cause);
 	}
 	network_map_fini(&former);

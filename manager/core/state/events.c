@@ -5,9 +5,11 @@
 
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/fields.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/objects/machine.h"
+#include "common/model/released_texts.h"
 #include "common/model/schema.h"
 #include "manager/core/state/protections.h"
 #include "manager/core/state/sharing_rules.h"
@@ -24,16 +26,11 @@ struct turn {
 
 // ---- whose an event is ----
 
-// Of the VIP or DIP that the text begins with; "": none.
-static const char *tenant_of_address(const struct store *store, const char *text)
+// Of a VIP or DIP; "": none.
+static const char *tenant_of_address(const struct store *store, const struct ip_addr *addr)
 {
-	char word[NAME_BYTES];
-	struct ip_addr addr;
-	(void)text_format(word, sizeof word, "%.*s", (int)strcspn(text, " "), text);
-	if (ip_addr_parse(word, &addr, NULL) != 0)
-		return "";
-	const struct vip_config *vip = store_lookup_vip(store, &addr);
-	const struct dip_policy *policy = store_lookup_policy(store, &addr);
+	const struct vip_config *vip = store_lookup_vip(store, addr);
+	const struct dip_policy *policy = store_lookup_policy(store, addr);
 	if (vip != NULL)
 		return vip->tenant;
 	return policy != NULL ? policy->tenant : "";
@@ -48,16 +45,18 @@ static const char *tenant_of_change(const struct store *store, const struct chan
 		return (old->is_delete ? store_lookup_group(store, &old->key.addr) : old->group)->tenant;
 	if (old->key.kind == OBJECT_NETWORK)
 		return (old->is_delete ? store_lookup_network(store, &old->key.addr) : old->network)->tenant;
+	struct ip_addr vip;
 	const bool may_name_vip = old->key.kind == OBJECT_UNHEALTHY || old->key.kind == OBJECT_DRAIN;
-	return may_name_vip ? tenant_of_address(store, old->key.name) : "";
+	return may_name_vip && released_read_leading_addr(old->key.name, &vip) ? tenant_of_address(store, &vip) : "";
 }
 
 static void append(const struct turn *t, struct cluster_event e)
 {
 	const struct identity owner = share_owner(t->store, t->author);
 	const char *tenant = t->old != NULL ? tenant_of_change(t->store, t->old) : "";
-	if (tenant[0] == '\0')
-		tenant = tenant_of_address(t->store, e.object);
+	const struct event_object object = event_object_of_replicated(&e, t->store->schema);
+	if (tenant[0] == '\0' && object.kind == EVENT_OBJECT_ADDRESS)
+		tenant = tenant_of_address(t->store, &object.addr);
 	if (tenant[0] == '\0' && owner.role == IDENTITY_TENANT)
 		tenant = owner.name;
 	if (t->store->schema >= SCHEMA_OWNERS)
@@ -413,12 +412,13 @@ static void append_manager(const struct turn *t)
 
 static void append_group(const struct turn *t)
 {
-	char name[GROUP_TEXT_BYTES];
+	char name[NAME_BYTES];
 	const struct security_group *old = t->old->is_delete ? NULL : t->old->group;
 	const struct security_group *g = store_lookup_group(t->store, &t->old->key.addr);
 	if (security_group_equal(old, g))
 		return;
-	security_group_format(g != NULL ? g : old, name);
+	const struct security_group *known = g != NULL ? g : old;
+	event_object_format_qualified(known->tenant, known->name, name);
 	if (g == NULL)
 		append(t, event_make(EVENT_GROUP_DELETED, name, "it had %u rules", old->n_rules));
 	else if (old == NULL)
@@ -429,14 +429,14 @@ static void append_group(const struct turn *t)
 
 static void append_network(const struct turn *t)
 {
-	char name[2 * NAME_BYTES];
+	char name[NAME_BYTES];
 	char parts[EVENT_CAUSE_BYTES] = "";
 	const struct network *old = t->old->is_delete ? NULL : t->old->network;
 	const struct network *now = store_lookup_network(t->store, &t->old->key.addr);
 	if (network_equal(old, now))
 		return;
 	const struct network *known = now != NULL ? now : old;
-	(void)text_format(name, sizeof name, "%s/%s", known->tenant, known->name);
+	event_object_format_qualified(known->tenant, known->name, name);
 	list_count(parts, known->n_subnets, "subnet");
 	list_count(parts, known->n_routes, "route");
 	if (now == NULL)

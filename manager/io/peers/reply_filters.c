@@ -6,6 +6,7 @@
 
 #include "common/io/manager_link.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/model/schema.h"
 #include "manager/core/trust/rights.h"
 #include "manager/io/peers/peer.h"
@@ -35,14 +36,13 @@ static bool has_counter(const struct sight *sight, const struct counter *c)
 
 static bool has_trouble(const struct sight *sight, const struct trouble *t)
 {
-	struct ip_addr dip;
-	struct ip_addr vip;
-	const char *last_word = strrchr(t->object, ' ');
+	const struct event_object o = event_object_of_trouble(t);
+	if (o.kind == EVENT_OBJECT_NONE)
+		return false;
 	if (trouble_is(t, TROUBLE_VIP_CONFLICT))
-		return last_word != NULL && ip_addr_parse(last_word + 1, &vip, NULL) == 0 && sight_has_vip(sight, &vip);
+		return sight_has_vip(sight, &o.addr);
 	// The cause names a destination of the VM, which only its owner may know.
-	return trouble_is(t, TROUBLE_SNAT_EXHAUSTED) && ip_addr_parse(t->object, &dip, NULL) == 0 &&
-	       rights_has_dip(&sight->state->store, sight->grant, &dip);
+	return trouble_is(t, TROUBLE_SNAT_EXHAUSTED) && rights_has_dip(&sight->state->store, sight->grant, &o.addr);
 }
 
 // Plans and drains need the states and flow counts of DIPs. Traffic, refusals and destinations take the verb "read".

@@ -2,11 +2,10 @@
 // many there were since the last one.
 #include "manager/io/peers/unreadable.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/snat_stats.h"
 
@@ -57,7 +56,7 @@ static void put_passed_over(const struct event_ring *ring, struct counter *count
 		if (!event_is(e, EVENT_ENTRY_PASSED_OVER))
 			continue;
 		n_entries++;
-		(void)sscanf(e->object, "entry %" SCNu64, &last);
+		last = event_object_of(e).entry_idx;
 	}
 	snat_stats_put(counters, n, "entries_passed_over", n_entries);
 	snat_stats_put(counters, n, "entry_passed_over_last", last);

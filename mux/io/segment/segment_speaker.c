@@ -7,6 +7,7 @@
 #include "common/io/long_work.h"
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/event_object.h"
 #include "common/sharing/shared_uplink.h"
 #include "common/io/uplink/node_groups.h"
 
@@ -95,7 +96,7 @@ static void review_conflicts(struct segment_speaker *s)
 		     c++) {
 			if (!c->is_conflict)
 				continue;
-			(void)text_format(objects[n], NAME_BYTES, "vip %s", ip_addr_format(&c->vip, text));
+			event_object_format_addr(EVENT_OBJECT_VIP, &c->vip, objects[n]);
 			node_trouble_begin(troubles, TROUBLE_VIP_CONFLICT, objects[n++], "the machine at %s %s",
 			                   mac_format(c->foreign.bytes, text),
 			                   c->is_yielded ? "had this address first, so the mux does not answer for it"

@@ -173,6 +173,31 @@ START_TEST(a_gateway_gets_charted_counters_and_the_tenants_of_rows_and_nothing_e
 }
 END_TEST
 
-SUITE_MAIN("figures", sums_are_zero_without_traffic_and_unknown_without_a_whole_round,
-           a_restart_or_a_gap_makes_no_spike, no_tenant_takes_the_room_of_the_others,
+START_TEST(a_tenant_gets_only_the_conflicts_of_its_own_vips)
+{
+	static struct cluster_state state;
+	static struct grant_tenant shop = { "shop" };
+	const struct grant grant = { .verbs = GRANT_READ, .n_tenants = 1, .tenants = &shop };
+	const struct trouble troubles[] = { { .what = "vip-conflict", .object = "vip 203.0.113.2" },
+		                                { .what = "vip-conflict", .object = "gateway 203.0.113.1" },
+		                                { .what = "vip-conflict", .object = "vip 203.0.113.1" },
+		                                { .what = "vip-overlap", .object = "vip 203.0.113.1" },
+		                                { .what = "path-lossy", .object = "203.0.113.1" } };
+	struct node_status status = { .role = ROLE_MUX,
+		                          .n_troubles = 5,
+		                          .troubles = memory_copy(troubles, sizeof troubles) };
+	ck_assert_int_eq(cluster_state_init(&state), 0);
+	must_apply(&state,
+	           "cluster 7 ; vip 203.0.113.1 shop web tcp 80 10.1.1.1:80 ; vip 203.0.113.2 bank web tcp 80 10.1.1.2:80");
+	ck_assert(reply_filters_status(&(struct sight){ &state, IDENTITY_TENANT, &grant }, &status));
+	ck_assert_uint_eq(status.n_troubles, 1);
+	ck_assert_str_eq(status.troubles[0].object, "vip 203.0.113.1");
+	node_status_fini(&status);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("figures", a_tenant_gets_only_the_conflicts_of_its_own_vips,
+           sums_are_zero_without_traffic_and_unknown_without_a_whole_round, a_restart_or_a_gap_makes_no_spike,
+           no_tenant_takes_the_room_of_the_others,
            a_gateway_gets_charted_counters_and_the_tenants_of_rows_and_nothing_else)

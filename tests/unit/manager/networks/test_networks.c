@@ -768,6 +768,18 @@ START_TEST(events_keep_their_private_addresses_when_the_block_goes_to_another_ne
 }
 END_TEST
 
+START_TEST(a_group_that_is_named_like_a_dip_keeps_its_name_when_the_block_is_freed)
+{
+	begin();
+	ALLOWED(say("", "schema 14"));
+	ALLOWED(put(OPERATOR, test_put_grant("tenant/bank", "bank", GRANT_READ)));
+	ALLOWED(put(OPERATOR, test_put_group("bank", "198.18.0.5", "")));
+	ALLOWED(put(OPERATOR, delete_network("shop", "prod")));
+	ck_assert_str_eq(last_event("tenant/bank", EVENT_GROUP_APPLIED), "bank/198.18.0.5: new: rules 0");
+	end();
+}
+END_TEST
+
 START_TEST(a_refusal_that_grows_too_long_is_cut)
 {
 	struct error long_one = { 0 };
@@ -849,9 +861,10 @@ START_TEST(after_a_restore_members_go_on_and_new_blocks_wait_for_all_nodes)
 }
 END_TEST
 
-SUITE_MAIN("manager-networks", a_subnet_gets_the_lowest_aligned_block_and_keeps_it,
-           a_network_without_room_says_what_the_operator_can_do, a_freed_block_rests_until_its_version_is_acknowledged,
-           a_subnet_or_network_in_use_stays, the_prefixes_and_other_addresses_exclude_each_other_in_either_order,
+SUITE_MAIN("manager-networks", a_group_that_is_named_like_a_dip_keeps_its_name_when_the_block_is_freed,
+           a_subnet_gets_the_lowest_aligned_block_and_keeps_it, a_network_without_room_says_what_the_operator_can_do,
+           a_freed_block_rests_until_its_version_is_acknowledged, a_subnet_or_network_in_use_stays,
+           the_prefixes_and_other_addresses_exclude_each_other_in_either_order,
            the_prefixes_may_grow_and_shrink_around_their_blocks,
            a_vm_gets_the_lowest_free_addresses_and_the_same_ones_again,
            each_nic_of_a_vm_keeps_its_addresses_through_a_stop,

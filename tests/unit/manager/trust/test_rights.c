@@ -568,7 +568,60 @@ START_TEST(a_tenant_does_not_hear_what_a_dip_did_before_it_joined_its_vip)
 }
 END_TEST
 
-SUITE_MAIN("rights", a_tenant_hears_why_its_dips_fail_and_nothing_of_other_tenants,
+START_TEST(a_tenant_hears_nothing_of_a_node_that_is_named_like_its_vip)
+{
+	begin(true);
+	ALLOWED(say("", "schema 12 ; vip 203.0.113.10 shop web tcp 80 10.1.1.11:80"));
+	ck_assert_str_eq(events_of(SHOP, "host 203.0.113.10 10.0.0.103"), "");
+	ck_assert_str_eq(events_of(SHOP, "mux 203.0.113.10 10.0.0.32"), "");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_tenant_hears_of_its_host_although_it_is_named_like_the_vip_of_another)
+{
+	begin(true);
+	ALLOWED(say("", "schema 14 ; host 203.0.113.40 10.0.0.103 ; dip 10.1.1.12 203.0.113.40 vm2 if2" MAC));
+	ALLOWED(put(OPERATOR, test_put_policy("10.1.1.12", "shop", "")));
+	ALLOWED(say("", "-gone 203.0.113.40"));
+	ck_assert_str_eq(events_of(SHOP, "gone 203.0.113.40"), "host-gone ");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(an_event_whose_object_cannot_be_decoded_is_hidden_from_tenants)
+{
+	static const struct {
+		struct cluster_event event;
+		bool is_shown;
+	} rows[] = {
+		{ { .what = "all-down", .object = "203.0.113.10 tcp 80" }, true },
+		{ { .what = "all-down", .object = "203.0.113.10 of bank" }, false },
+		{ { .what = "group-applied", .object = "shop/db" }, true },
+		{ { .what = "group-applied", .object = "bank/shop" }, false },
+		{ { .what = "group-applied", .object = "shop" }, false },
+		{ { .what = "protection-removed", .object = "203.0.113.10" }, true },
+		{ { .what = "protection-removed", .object = "203.0.113.10/db" }, false },
+		{ { .what = "bgp-down", .object = "203.0.113.10" }, false },
+		{ { .what = "of-a-newer-program", .object = "203.0.113.10", .tenant = "shop" }, false },
+	};
+	const struct identity who = identity_of(SHOP);
+	begin(true);
+	ALLOWED(say("", "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80"));
+	const struct sight sight = sight_of(&state, &who);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct cluster_event e = rows[i].event;
+		e.time_ms = now_ms;
+		ck_assert_msg(sight_has_event(&sight, &e) == rows[i].is_shown, "%s %s", e.what, e.object);
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("rights", a_tenant_hears_nothing_of_a_node_that_is_named_like_its_vip,
+           a_tenant_hears_of_its_host_although_it_is_named_like_the_vip_of_another,
+           an_event_whose_object_cannot_be_decoded_is_hidden_from_tenants,
+           a_tenant_hears_why_its_dips_fail_and_nothing_of_other_tenants,
            a_tenant_does_not_hear_what_a_dip_did_before_it_joined_its_vip,
            the_hash_of_ipv6_changes_only_while_no_connection_depends_on_it, a_host_speaks_for_its_own_vms_only,
            a_cluster_that_began_before_goes_on_until_ownership_is_switched_on,
