@@ -16,7 +16,7 @@ const { findField, formatJson, scanJson } = await load("base/json.js");
 const { bitRate, label, percent, replaceAddresses, withPort } = await load("base/format.js");
 const { merge } = await load("base/merge.js");
 const { overWindow, WINDOW_MS } = await load("base/rates.js");
-const { wordingOf } = await load("views/events/wording.js");
+const { objectOf, wordingOf } = await load("views/events/wording.js");
 const form = await load("views/vips/document.js");
 const { conditionOf, sortRows, withRates } = await load("views/backends/rows.js");
 const { GAP_MS, KEPT_MS, latest, pointsOf, record, recordRates, setPast } = await load("data/series.js");
@@ -223,6 +223,18 @@ test("each event has a title of its own", () => {
   assert.ok(words.length > 80);
   assert.deepEqual(words.filter((word) => !table.includes(`"${word}": [`)), []);
   assert.equal(new Set(words.map((what) => wordingOf({ what, cause: "" }).title)).size, words.length);
+});
+
+test("an event's word decides whether its object is an address or a name", () => {
+  for (const [what, object, address, name] of [
+    ["all-down", "203.0.113.10 tcp 80", "203.0.113.10", ""],
+    ["dip-attached", "10.0.0.2%prod@shop", "10.0.0.2%prod@shop", ""],
+    ["group-applied", "shop/10.1.1.11", "", "10.1.1.11"],
+    ["host-gone", "10.1.1.11", "", ""],
+    ["protection-removed", "2001:db8::1", "2001:db8::1", ""],
+    ["protection-removed", "shop/10.1.1.11", "", ""],
+    ["protection-removed", "cluster", "", ""],
+  ]) assert.deepEqual(objectOf({ what, object }), { address, name });
 });
 
 test("released causes read as plain English", () => {

@@ -8,7 +8,7 @@ import { withNames } from "../../data/names.js";
 import { card, empty, feed, heading, loaded, prose, state } from "../../widgets/parts.js";
 import { choiceFilter, PAGE_ROWS, pager, table, textFilter } from "../../widgets/table.js";
 import { link, showsTenants } from "../links.js";
-import { endpointText, wordingOf } from "./wording.js";
+import { endpointText, objectOf, wordingOf } from "./wording.js";
 
 /** @typedef {import("../../data/api.js").Shapes["Event"]} ClusterEvent */
 
@@ -17,17 +17,18 @@ const EVENTS_KEPT = 1000;
 /** @param {ClusterEvent} event */
 function reword(event) {
   const { kind, tone, title, text } = wordingOf(event);
+  const { address, name } = objectOf(event);
   // Elsewhere an address is that of a machine, which a name would hide.
   const hasNames = kind === "vip" || kind === "dip" || event.what === "protection-removed";
   /** @param {string} words */
   const named = (words) => (hasNames ? withNames(words, event.seq) : words);
   const isOwn = (kind === "network" || kind === "group") && !showsTenants();
-  const subject = isOwn ? event.object.replace(/.*\//, "") : named(endpointText(event.object));
-  const [id] = event.object.split(" ");
+  const full = address ? named(endpointText(event.object)) : event.object;
+  const subject = (isOwn && name) || full;
   return {
     ...event, key: event.seq, tone, title, subject, text: named(text),
-    link: link(event.what.endsWith("-deleted") ? "" : kind, id, subject),
-    address: named(id) !== id && id,
+    link: link(event.what.endsWith("-deleted") ? "" : kind, address || event.object, subject),
+    address: named(address) !== address && address,
   };
 }
 

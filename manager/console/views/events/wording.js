@@ -117,6 +117,19 @@ function troubleRow(word) {
   return { kind, tone: /-(down|broken|exhausted)$/.test(word) ? "fail" : "warn", title: label(word) };
 }
 
+/**
+ * The parts of an event's object, which only this function takes apart. The word says what it is, because a name may look like an address.
+ * @param {{what: string, object: string}} event
+ * @returns {{address: string, name: string}} the address of a VIP, endpoint or DIP, or the name of a group or network without its tenant
+ */
+export function objectOf({ what, object }) {
+  const kind = ROWS.get(what)?.kind;
+  const [, name = ""] = object.split("/");
+  if (kind === "group" || kind === "network") return { address: "", name };
+  const isAddress = kind === "vip" || kind === "dip" || (what === "protection-removed" && /^[^/]*[.:][^/]*$/.test(object));
+  return { address: isAddress ? object.split(" ")[0] : "", name: "" };
+}
+
 /** @param {string} text "203.0.113.10 tcp 80" becomes "203.0.113.10 (TCP 80)" */
 export const endpointText = (text) =>
   text.replace(/^(\S+) (tcp|udp|sctp) (\d+)$/, (_, vip, protocol, port) => `${vip} (${protocol.toUpperCase()} ${port})`);
