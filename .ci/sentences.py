@@ -1,4 +1,6 @@
-"""No decision reads a sentence: finds C code that searches an error's text or a cause, or that looks for a phrase in any text."""
+"""No decision reads a sentence: finds C code that searches an error's text or a cause, or that looks for a phrase in any text.
+It also finds code that takes the object of an event, a trouble or a finding apart.
+"""
 
 import re
 from collections.abc import Iterator
@@ -29,6 +31,22 @@ SEARCH = re.compile(r"\b(str(?:case)?str|strn?(?:case)?cmp|str[r]?chr|strc?spn|s
 TOKEN = re.compile(r'''"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|//[^\n]*|[()]''')
 PHRASE = re.compile(r'"[^"\n]*[a-z] [a-z][^"\n]*"')
 ERROR_NAME = re.compile(r"struct error \*?(\w+)")
+
+# They decode the objects of events, in C and in the console.
+OBJECT_OWNERS = ("common/model/event_object.c", "manager/console/views/events/wording.js")
+# File: why it may look into an object.
+OBJECT_EXCEPTIONS = {
+    "manager/api/audit/audit_walk.c": "it looks for the filter's text in a line before it parses the line",
+    "manager/api/events/events_operations.c": "the released filters match whole words of the text",
+    "manager/api/status/findings.c": "the object of a finding begins with its kind, which finding_name_of reads",
+    "manager/core/state/cluster_state_networks.c": "it rewrites the DIPs of a freed block in stored events",
+    "manager/kubernetes/api/mirror.c": "the object of a watch event is JSON from the API server",
+}
+OBJECT = r'(?:\.|->)object\b(?!->)|, "object"\)'
+SCAN = re.compile(r"str(?:case)?str|strn(?:case)?cmp|strr?chr\w*|strc?spn|strpbrk|strsep|strto\w+|ato[il]+|memmem|memr?chr|sscanf"
+                  r"|\w+_parse\w*|text_find_\w+|member_name_find|released_read_leading_addr")
+SCRIPT_SCAN = re.compile(r"\.object\??\.\w+\(|\.(?:test|exec)\(\w+\.object\)")
+FUNCTION = re.compile(r"^\w[^\n(]*\b(\w+)\(([^{};]*)\)\n\{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
 
 
 def arguments(code: str, start: int) -> str:
@@ -63,3 +81,47 @@ def breaches(sources: dict[str, str]) -> Iterator[str]:
             yield from (f"{path}:{number}: decides by a sentence; give the error a reason (common/base/reason.h), or the fact a field" for number in numbers)
         elif not numbers:
             yield f"{path}: searches no sentence; remove it from the exceptions in .ci/sentences.py"
+
+
+def object_helpers(code: str) -> set[str]:
+    """The file's functions that scan a text of their caller, or pass it to one that does."""
+    helpers: set[str] = set()
+    for name, parameters, body in FUNCTION.findall(code):
+        texts = re.findall(r"char \*(\w+)", parameters)
+        if texts and any(scans(body, words(texts), helpers)):
+            helpers.add(name)
+    return helpers
+
+
+def words(names: list[str]) -> str:
+    """A pattern for these variables, which does not match the members of the same names."""
+    return rf"(?<![.>\w])(?:{'|'.join(names)})\b(?!->|\.)"
+
+
+def scans(code: str, text: str, helpers: set[str]) -> Iterator[int]:
+    """The positions at which the code looks into a text that matches the pattern `text`."""
+    if aliases := re.findall(rf"char \*(\w+) = (?:[^;(]*|json_\w+\([^;]*)(?:{text})", code):
+        text += "|" + words(aliases)
+    for call in re.finditer(r"\b(\w+)\(", code):
+        is_scan = call[1] in helpers or (SCAN.fullmatch(call[1]) and call[1] != "event_object_parse")
+        if is_scan and re.search(text, arguments(code, call.end())):
+            yield call.start()
+    yield from (match.start() for match in re.finditer(rf"(?:{text})(?:\[[1-9a-z]\w*\] [!=]=| \+ )", code))
+
+
+def object_breaches(sources: dict[str, str]) -> Iterator[str]:
+    """`sources` has the text of each file, in C or JavaScript. Comparing or copying a whole object is allowed."""
+    for path, code in sources.items():
+        code = TOKEN.sub(lambda token: "" if token[0].startswith("//") else token[0], code)
+        if path in OBJECT_OWNERS or not re.search(OBJECT, code):
+            found = []
+        elif path.endswith(".js"):
+            found = [match.start() for match in SCRIPT_SCAN.finditer(code)]
+        else:
+            found = list(scans(code, OBJECT, object_helpers(code)))
+        if path not in OBJECT_EXCEPTIONS:
+            numbers = sorted({code.count("\n", 0, at) + 1 for at in found})
+            owner = OBJECT_OWNERS[path.endswith(".js")]
+            yield from (f"{path}:{number}: takes the text of an object apart; let {owner} decode it" for number in numbers)
+        elif not found:
+            yield f"{path}: takes no object apart; remove it from the exceptions in .ci/sentences.py"

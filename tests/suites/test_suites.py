@@ -21,6 +21,7 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
+import sentences  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
 from suites import conda_programs, fuzz, ledger, long_tier, sim, tiers, turns, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
@@ -188,6 +189,31 @@ class Harness(unittest.TestCase):
     def test_the_class_of_a_method_goes_before_that_of_its_test_case(self):
         tests = [of(name) for of in (Examples.OfLab, Examples.OfLongTier) for name in ("passes", "causes_an_election")]
         self.assertEqual([classes.class_of(test) for test in tests], ["steady", "sharp", "long", "sharp"])
+
+
+class ObjectsOfEvents(unittest.TestCase):
+    HELPER = "static size_t first_word(const char *text)\n{\n\treturn strcspn(text, \" \");\n}\n"
+
+    def test_code_that_takes_an_object_apart_is_refused(self):
+        for path, code in [("a.c", 'strcspn(e->object, " /");'),
+                           ("a.c", 'sscanf(e.object, "entry %u", &n);'),
+                           ("a.c", "ip_addr_parse(t->object, &dip, NULL);"),
+                           ("a.c", "if (e->object[n] == ' ')"),
+                           ("a.c", "const char *text = e->object;\nstrrchr(text, ' ');"),
+                           ("a.c", 'const char *o = json_get_text(event, "object");\nstrstr(o, name);'),
+                           ("a.c", self.HELPER + "first_word(e.object);"),
+                           ("a.js", 'const [id] = event.object.split(" ");')]:
+            with self.subTest(code):
+                (breach,) = sentences.object_breaches({path: code})
+                self.assertTrue(breach.startswith(f"{path}:{len(code.splitlines())}: "), breach)
+
+    def test_a_whole_object_may_be_compared_and_its_module_may_decode_it(self):
+        self.assertEqual([], list(sentences.object_breaches({
+            "a.c": self.HELPER + "strcmp(e->object, mux); first_word(e->what); event_object_parse(kind, f->object); // strchr(e->object, ' ')",
+            "common/model/event_object.c": "strchr(e->object, '/');"})))
+
+    def test_an_exception_that_is_not_needed_is_refused(self):
+        self.assertTrue(list(sentences.object_breaches(dict.fromkeys(sentences.OBJECT_EXCEPTIONS, ""))))
 
 
 class LintPasses(unittest.TestCase):
