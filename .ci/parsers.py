@@ -50,7 +50,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
                          "manager/kubernetes/identity/inquiry.c", "manager/kubernetes/secret/secret.c", "manager/kubernetes/site/observe.c",
                          "manager/api/status/servers.c", "manager/cli/site/facts.c"), PEER),
         **dict.fromkeys(("manager/cli/views/apply_print.c", "manager/cli/check/evidence.c", "manager/cli/site/steps.c", "manager/cli/views/fastpath_show.c",
-                         "manager/documents/json_values.c", "manager/kubernetes/site/values.c"), OURS),
+                         "manager/cli/shell/member_names.c", "manager/documents/json_values.c", "manager/kubernetes/site/values.c"), OURS),
         **dict.fromkeys(("manager/kubernetes/api/access.c", "manager/kubernetes/api/transfer.c", "manager/kubernetes/core/watch/follower.c",
                          "manager/kubernetes/decode/decode.c", "manager/kubernetes/decode/service.c", "manager/kubernetes/egress/intake.c"),
                         "what the API server or a kubeconfig says"),

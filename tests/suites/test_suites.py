@@ -22,6 +22,7 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
 import sentences  # noqa: E402
+import command_rows  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
 from suites import conda_programs, fuzz, ledger, long_tier, sim, tiers, turns, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
@@ -214,6 +215,21 @@ class ObjectsOfEvents(unittest.TestCase):
 
     def test_an_exception_that_is_not_needed_is_refused(self):
         self.assertTrue(list(sentences.object_breaches(dict.fromkeys(sentences.OBJECT_EXCEPTIONS, ""))))
+
+
+class CommandRows(unittest.TestCase):
+    ROW = 'OPTION("--tenant", "NAME", VALUE_TEXT, "the tenant")\n'
+
+    def test_an_option_without_a_row_and_a_decision_by_a_commands_word_are_refused(self):
+        for code in ('options_get(o, "--tennant");', 'options_has_any(o, "--tenant", "--pool");', 'strcmp(cli->command->verb, "list");',
+                     'strstr(o->operands[0], "vip");'):
+            with self.subTest(code):
+                (breach,) = command_rows.breaches({"manager/cli/a.c": self.ROW + code})
+                self.assertTrue(breach.startswith("manager/cli/a.c:2: "), breach)
+
+    def test_the_lookup_of_a_command_may_read_its_words(self):
+        code = self.ROW + 'options_get(o, "--tenant"); strcmp(c->noun, noun);'
+        self.assertEqual(list(command_rows.breaches({"manager/cli/shell/dispatch.c": code})), [])
 
 
 class LintPasses(unittest.TestCase):

@@ -93,7 +93,8 @@
 	X(MUX_OVERLOADED, "mux-overloaded", NODE, "mux", "its load, its capacity and the top talker") \
 	X(MUX_OVERLOAD_OVER, "mux-overload-over", NODE, "mux", "how long it was overloaded") \
 	X(CLIENTS_FAILING, "clients-failing", ADDRESS, "endpoint or VIP", \
-	  "the [likely cause](../guides/troubleshooting.md#failing-clients). After 32 of these events, one follows every 5 s") \
+	  "the [likely cause](../guides/troubleshooting.md#failing-clients). After 32 of these events, one follows " \
+	  "every 5 s") \
 	X(CLIENTS_FAILING_OVER, "clients-failing-over", ADDRESS, "endpoint or VIP", \
 	  "how long it lasted. The third in a row waits for 10 quiet minutes") \
 	X(VIP_POLICED, "vip-policed", ADDRESS, "VIP", \

@@ -12,7 +12,7 @@
 NODISCARD int private_resolve_text(struct client *c, const char *text, const char *tenant, char **ret_text,
                                    struct error *err);
 
-// ADDRESS%NETWORK, with @TENANT if that is needed to type it back. Returns buf, or NULL if the address is no member's DIP.
+// ADDRESS%NETWORK, with @TENANT if that is needed to type it back. Returns buf, or NULL for other addresses.
 const char *private_format_dip(struct client *c, const struct ip_addr *dip, char buf[MEMBER_TEXT_BYTES]);
 
 // Replaces each DIP in a sentence by that name.

@@ -128,10 +128,10 @@ static enum status check_kinds(const struct config_set *set, enum accepted accep
 	return STATUS_USAGE;
 }
 
-static enum status run_set(struct cli *cli, const struct config_set *taken, bool is_plan, enum accepted accepted)
+static enum status run_set(struct cli *cli, const struct config_set *taken, enum accepted accepted)
 {
 	struct config_set set = *taken;
-	struct apply_request r = { .set = &set, .is_dry_run = is_plan };
+	struct apply_request r = { .set = &set, .is_dry_run = cli->is_plan };
 	struct vip_expect expect;
 	struct error err = { 0 };
 	enum status status = read_scope(cli, &r.scope);
@@ -156,49 +156,34 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, bool
 
 enum status apply_set(struct cli *cli, const struct config_set *set)
 {
-	return run_set(cli, set, false, ALL_KINDS_AS_VIP);
+	return run_set(cli, set, ALL_KINDS_AS_VIP);
 }
 
-enum status plan_set(struct cli *cli, const struct config_set *set)
-{
-	return run_set(cli, set, true, ALL_KINDS_AS_VIP);
-}
-
-static enum status run(struct cli *cli, bool is_plan, enum accepted accepted)
+static enum status run(struct cli *cli, enum accepted accepted)
 {
 	struct config_set set;
 	const enum status status = read_documents(cli, &set);
-	return status != STATUS_DONE ? status : run_set(cli, &set, is_plan, accepted);
+	return status != STATUS_DONE ? status : run_set(cli, &set, accepted);
 }
 
 static enum status apply_all(struct cli *cli, const char *operand)
 {
-	return run(cli, options_has(cli->options, "--dry-run"), ALL_KINDS);
+	return run(cli, ALL_KINDS);
 }
 
 enum status plan_vip(struct cli *cli, const char *operand)
 {
-	return run(cli, true, ALL_KINDS_AS_VIP);
+	return run(cli, ALL_KINDS_AS_VIP);
 }
 
 enum status apply_groups(struct cli *cli, const char *operand)
 {
-	return run(cli, options_has(cli->options, "--dry-run"), ONLY_GROUPS);
-}
-
-enum status plan_groups(struct cli *cli, const char *operand)
-{
-	return run(cli, true, ONLY_GROUPS);
+	return run(cli, ONLY_GROUPS);
 }
 
 enum status apply_networks(struct cli *cli, const char *operand)
 {
-	return run(cli, options_has(cli->options, "--dry-run"), ONLY_NETWORKS);
-}
-
-enum status plan_networks(struct cli *cli, const char *operand)
-{
-	return run(cli, true, ONLY_NETWORKS);
+	return run(cli, ONLY_NETWORKS);
 }
 
 // ---- export ----

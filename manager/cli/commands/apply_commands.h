@@ -6,9 +6,7 @@
 
 enum status plan_vip(struct cli *cli, const char *operand);
 enum status apply_groups(struct cli *cli, const char *operand);
-enum status plan_groups(struct cli *cli, const char *operand);
 enum status apply_networks(struct cli *cli, const char *operand);
-enum status plan_networks(struct cli *cli, const char *operand);
 enum status check_documents(struct cli *cli, const char *operand);
 
 NODISCARD enum status read_scope(const struct cli *cli,
@@ -16,6 +14,5 @@ NODISCARD enum status read_scope(const struct cli *cli,
 
 // What -f names. On failure there is nothing to finish.
 NODISCARD enum status read_documents(const struct cli *cli, struct config_set *ret_set);
-enum status apply_set(struct cli *cli, const struct config_set *set); // as `anantactl apply`; takes the set
-enum status plan_set(struct cli *cli, const struct config_set *set); // likewise, with --dry-run
+enum status apply_set(struct cli *cli, const struct config_set *set); // or plans it. It takes the set
 void warn_of_documents(const struct config_set *set); // names ignored files and doubtful values

@@ -53,7 +53,7 @@ const struct command group_commands[] = {
 	  "group apply -f groups.json", .run = apply_groups,
 	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_CLUSTER_VERSION, OPTION_DRY_RUN) },
 	{ "group", "plan", PLANS, TOPIC_VMS, "show which rules `group apply` would add and remove",
-	  "group plan -f groups.json", .run = plan_groups, OPTIONS(OPTION_FILE) },
+	  "group plan -f groups.json", .run = apply_groups, OPTIONS(OPTION_FILE) },
 	{ "group", "list", READS, TOPIC_VMS, "list the security groups, with their members and refusals", "group list",
 	  .operation = "group.list", .columns = "TENANT GROUP <RULES <MEMBERS <REFUSED-IN <REFUSED-OUT",
 	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's groups")) },

@@ -314,7 +314,7 @@ static enum status plan(struct cli *cli, const json_t *document)
 	const int code = text != NULL ? config_set_parse(text, strlen(text), "vip create", &set, &err)
 	                              : error_set(&err, ERR_NO_MEMORY, "out of memory");
 	free(text);
-	return code == 0 ? plan_set(cli, &set) : cli_report(&err);
+	return code == 0 ? apply_set(cli, &set) : cli_report(&err);
 }
 
 static enum status complain(const struct error *err)

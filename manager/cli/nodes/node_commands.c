@@ -19,15 +19,15 @@ static void add_row(json_t *item, void *table)
 	node_view_add_row(table, item);
 }
 
-static enum status list_nodes(struct cli *cli, bool of_muxes)
+static enum status list_nodes(struct cli *cli, const char *operand)
 {
 	const bool is_json = cli->options->is_json;
-	struct table *t = node_view_create_table(of_muxes);
+	const char *operation = cli->command->operation;
+	struct table *t = table_create(cli->command->columns);
 	uint32_t n = 0;
 	json_t *args = json_copy(cli->args);
 	if (is_json)
 		json_object_set_new(args, "counters", json_string("all"));
-	const char *operation = cli->command->operation;
 	const enum status status =
 		is_json ? cli_walk(cli, operation, args, print_item, &n) : cli_walk(cli, operation, args, add_row, t);
 	if (status == STATUS_DONE && is_json) {
@@ -38,16 +38,6 @@ static enum status list_nodes(struct cli *cli, bool of_muxes)
 	}
 	table_destroy(t);
 	return status;
-}
-
-static enum status list_muxes(struct cli *cli, const char *operand)
-{
-	return list_nodes(cli, true);
-}
-
-static enum status list_hosts(struct cli *cli, const char *operand)
-{
-	return list_nodes(cli, false);
 }
 
 static enum status show_node(struct cli *cli, const char *name)
@@ -63,7 +53,8 @@ static enum status show_node(struct cli *cli, const char *name)
 
 const struct command mux_commands[] = {
 	{ "mux", "list", READS, TOPIC_SERVERS, "list the muxes, with their state and packets", "mux list",
-	  .operation = "mux.list", .run = list_muxes },
+	  .operation = "mux.list", .run = list_nodes,
+	  .columns = "NAME ADDRESS STATE <VERSION <LAG <PACKETS <DROPS BGP" },
 	{ "mux", "show", READS, TOPIC_SERVERS, "show a mux with all its counters", "mux show mux1", .operation = "mux.show",
 	  .run = show_node, .print = node_view_print, OPERANDS(OPERAND_MUX) },
 	{ "mux", "drain", CHANGES, TOPIC_SERVERS, "shift a mux's traffic to the other muxes, then withdraw its routes",
@@ -84,7 +75,8 @@ const struct command mux_commands[] = {
 
 const struct command host_commands[] = {
 	{ "host", "list", READS, TOPIC_SERVERS, "list the hosts, with their state, DIPs, flows and packets", "host list",
-	  .operation = "host.list", .run = list_hosts },
+	  .operation = "host.list", .run = list_nodes,
+	  .columns = "NAME ADDRESS STATE <VERSION <VMS <FLOWS <PACKETS <DROPS REACH" },
 	{ "host", "show", READS, TOPIC_SERVERS, "show a host with all its agent's counters", "host show host1",
 	  .operation = "host.show", .run = show_node, .print = node_view_print, OPERANDS(OPERAND_HOST_NAME) },
 	{ "host", "set", CHANGES, TOPIC_SERVERS,

@@ -182,12 +182,11 @@ bool cli_clear_groups(struct cli *cli, const struct error *refusal)
 
 enum status cli_conclude(struct cli *cli, struct error *err, json_t **result)
 {
-	const bool is_plan = options_has(cli->options, "--dry-run");
-	if (err->code != 0 && is_plan && error_reason(err) != REASON_BAD_REQUEST && err->code != ERR_NOT_FOUND)
+	if (err->code != 0 && cli->is_plan && error_reason(err) != REASON_BAD_REQUEST && err->code != ERR_NOT_FOUND)
 		change_report_refused_plan(err);
 	if (err->code != 0)
 		return cli_report_argument(cli, err);
-	if (!is_plan)
+	if (!cli->is_plan)
 		return STATUS_DONE;
 	json_t *plan = *result;
 	*result = NULL;

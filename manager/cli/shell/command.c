@@ -261,9 +261,11 @@ void cli_fini(struct cli *cli)
 		context_refresh(&cli->context, cli->client);
 	client_destroy(cli->client);
 	credentials_unref(cli->credentials);
-	*cli = (struct cli){
-		.options = cli->options, .command = cli->command, .args = cli->args, .only_reads = cli->only_reads
-	};
+	*cli = (struct cli){ .options = cli->options,
+		                 .command = cli->command,
+		                 .args = cli->args,
+		                 .only_reads = cli->only_reads,
+		                 .is_plan = cli->is_plan };
 }
 
 enum status cli_parse_addr(const char *what, const char *text, struct ip_addr *ret_addr)

@@ -24,6 +24,7 @@ struct cli {
 	struct store state;
 	struct node_list nodes;
 	bool only_reads; // the command neither makes nor plans a change
+	bool is_plan; // it is a plan by its row, or by --dry-run
 	bool makes_keys; // so it needs all of OpenSSL
 	bool means_to_raise; // the command exists to raise the schema, so it warns but does not ask
 };

@@ -52,7 +52,7 @@ enum empty_rule {
 	EMPTY_CLEARS, // it means "none". A list also takes the words "none" and "[]"
 	EMPTY_NEEDS_WORD, // only "none" and "[]" clear the list
 	EMPTY_NEEDS_BRACKETS, // an empty list may allow everything, so only "[]" clears it
-	EMPTY_LIFTED, // likewise, but before 0.4.0 an empty value did too, as it does in a cluster that keeps such a release
+	EMPTY_LIFTED, // likewise, but an empty value does too in a cluster that keeps a release before 0.4.0
 };
 
 // The objects that the shell offers as a value.
@@ -112,7 +112,7 @@ struct command {
 	void (*print)(const json_t *result);
 	const char *outcome; // replaces a change's "result", since scripts expect this word also when nothing has changed
 	bool refuses_empty_values; // although it only reads
-	// Its results and errors hold bare private addresses, which look like DIPs if a subnet overlaps `networks.prefixes`.
+	// It prints bare private addresses, which look like DIPs if their subnet overlaps `networks.prefixes`.
 	bool has_private_addresses;
 };
 

@@ -309,9 +309,11 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	const char **operands = resolved.operands + n_words;
 	if (check_options(c, o) != STATUS_DONE || check_operands(c, operands) != STATUS_DONE)
 		return STATUS_USAGE;
-	struct cli cli = {
-		.options = &resolved, .command = c, .args = json_object(), .only_reads = effect_of(c, o) == READS
-	};
+	struct cli cli = { .options = &resolved,
+		               .command = c,
+		               .args = json_object(),
+		               .only_reads = effect_of(c, o) == READS,
+		               .is_plan = effect_of(c, o) == PLANS };
 	json_t *addresses = json_array();
 	char *lists = NULL;
 	enum status status = STATUS_DONE;

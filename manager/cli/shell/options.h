@@ -51,7 +51,7 @@ extern const struct parameter global_options[];
 NODISCARD int options_parse(const struct command *const *tables, int n_words, char **words, struct options *ret_options,
                             struct error *err);
 
-// The functions below take an option's name, such as "--tenant". .ci/commands.py checks that a row has it.
+// The functions below take an option's name, such as "--tenant". .ci/check-layers checks that a row has it.
 
 // NULL: the option was not given. The caller may replace its value if it owns the options.
 struct given_option *options_find(const struct options *o, const char *name);

@@ -10,7 +10,7 @@
 struct table;
 
 // Titles as "NAME ADDRESS STATE <PACKETS": a '<' in front makes a column of numbers, and a '?' before that one that is left out if it is empty.
-// In place of the '<', an '@' marks addresses that may be DIPs, and a '~' sentences that may name some (member_names.h).
+// An '@' in front marks addresses that may be DIPs, and a '~' sentences that may name some (member_names.h).
 struct table *table_create(const char *titles);
 void table_destroy(struct table *t);
 

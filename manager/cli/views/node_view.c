@@ -29,12 +29,6 @@ static const char *join(const json_t *node, const char *first, const char *secon
 
 // ---- lists ----
 
-struct table *node_view_create_table(bool of_muxes)
-{
-	return table_create(of_muxes ? "NAME ADDRESS STATE <VERSION <LAG <PACKETS <DROPS BGP"
-	                             : "NAME ADDRESS STATE <VERSION <VMS <FLOWS <PACKETS <DROPS REACH");
-}
-
 void node_view_add_row(struct table *t, json_t *node)
 {
 	char text[ADDRESSES_BYTES];
