@@ -290,7 +290,7 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		{ "ctl dip drain 10.1.1.1 --vip x", "--vip: \"x\" is not an IP address" },
 		{ "ctl dip drain 10.1.1.1 --wait=x", "--wait: must be 1ms to 1h, got \"x\"" },
 		{ "ctl dip drain 10.1.1.1 --wait --timeout 3601", "--timeout: must be 1ms to 1h, got \"3601\"" },
-		{ "ctl dip undrain 10.1.1.1 --wait", "dip undrain: --wait[=SECONDS] is not an option of this command" },
+		{ "ctl dip show 10.1.1.1 --wait", "dip show: --wait[=SECONDS] is not an option of this command" },
 		{ "ctl dip undrain x", "DIP: \"x\" is not an IP address" },
 		{ "ctl snat show", "snat show: VIP is missing" },
 		{ "ctl snat show 1.2.3", "VIP: \"1.2.3\" is not an IP address" },
