@@ -167,7 +167,7 @@ class FewServers(OnServers):
         for server in (self.first, self.third):
             server.power_on()
             eventually(lambda server=server: manager_exit_code(server) == "3", "the old manager exits")
-        page.run("rejoin", "server1", "server3", replace={"anantactl": "cd /; anantactl"})  # elsewhere it trips over cp --parents of coreutils 9.1
+        page.run("rejoin", "server1", "server3")
         self.wait_until_well()
 
         for server in self.segment.servers:

@@ -189,12 +189,15 @@ static int back_up(struct site_run *run, struct error *err)
 	return 0;
 }
 
+// The cp of coreutils 9.1 looks for the parents of an absolute path in its working directory.
 static int keep(struct site_run *run, const char *const *paths, struct error *err)
 {
 	int code = make_backup_dir(run, err);
 	for (; code == 0 && *paths != NULL; paths++)
 		if (system_is_used(*paths))
-			code = system_run(WORDS("cp", "--archive", "--parents", "--sparse=always", *paths, run->backup_dir), err);
+			code = system_run(
+				WORDS("env", "--chdir=/", "cp", "--archive", "--parents", "--sparse=always", *paths, run->backup_dir),
+				err);
 	return code != 0 ? code : system_run(WORDS("sync", "--file-system", run->backup_dir), err);
 }
 
