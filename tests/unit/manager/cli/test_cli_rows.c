@@ -351,6 +351,18 @@ START_TEST(every_dry_run_reports_its_change_and_makes_none)
 }
 END_TEST
 
+START_TEST(a_bound_change_takes_a_version_and_waits)
+{
+	begin();
+	RUN("ctl group delete shop/db --if-version 1", STATUS_REFUSED, "version");
+	RUN("ctl group delete shop/db --if-version $(ctl group history shop/db | awk 'NR == 2 { print $1 }')", 0,
+	    "deleted");
+	RUN("ctl vip policy web --on-overload divert --if-version 1", STATUS_REFUSED, "version");
+	RUN("ctl mux set mux1 --address 10.0.0.33 --wait", 0, "mux mux1 set", "acknowledged by 0");
+	cluster_end(&cluster);
+}
+END_TEST
+
 // These read the machine or a file, or need packets.
 #define NOT_OF_THE_MANAGERS "version,context show,pki show,vip check,cluster inspect,report,capture,check"
 // A tenant that may only change things still finds the managers and gateways, and sees its own grant and tokens.
@@ -416,5 +428,5 @@ SUITE_MAIN("cli rows", options_of_one_name_agree_on_what_the_parser_needs,
            no_operand_or_option_is_lost_on_its_way_to_the_operation,
            a_terminal_gets_one_screen_with_every_noun_and_a_pipe_gets_every_command,
            a_mistyped_command_gets_a_suggestion, every_dry_run_reports_its_change_and_makes_none,
-           every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk,
+           a_bound_change_takes_a_version_and_waits, every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk,
            a_tenants_object_may_be_named_in_both_forms)
