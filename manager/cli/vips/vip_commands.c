@@ -84,8 +84,9 @@ static enum status read_backend(struct cli *cli, const char *vip, const char *wo
 static enum status give_new_vip(struct cli *cli, const struct ip_addr *dip)
 {
 	struct error err = { 0 };
-	if (client_query(cli->client, query_addr(OBJECT_DIP, QUERY_KEY, dip, WITH_POLICY), &cli->state, &err) != 0)
-		return cli_report(&err);
+	const enum status status = cli_query(cli, query_addr(OBJECT_DIP, QUERY_KEY, dip, WITH_POLICY));
+	if (status != STATUS_DONE)
+		return status;
 	const char *tenant = store_owner(&cli->state, dip);
 	if (store_lookup_address(&cli->state, dip) == NULL) {
 		cli_complain("vip give: %s is not configured yet; name its tenant with --tenant",
