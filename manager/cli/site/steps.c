@@ -1,11 +1,13 @@
 #include "manager/cli/site/steps.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/check.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/configs.h"
@@ -190,14 +192,24 @@ static int back_up(struct site_run *run, struct error *err)
 }
 
 // The cp of coreutils 9.1 looks for the parents of an absolute path in its working directory.
+static int copy_with_parents(const char *path, const char *dir, struct error *err)
+{
+	const int here = open(".", O_PATH | O_CLOEXEC);
+	CHECK(chdir("/") == 0);
+	const int code = system_run(WORDS("cp", "--archive", "--parents", "--sparse=always", path, dir), err);
+	if (here >= 0) { // later steps may read files whose paths are relative
+		CHECK(fchdir(here) == 0);
+		(void)close(here);
+	}
+	return code;
+}
+
 static int keep(struct site_run *run, const char *const *paths, struct error *err)
 {
 	int code = make_backup_dir(run, err);
 	for (; code == 0 && *paths != NULL; paths++)
 		if (system_is_used(*paths))
-			code = system_run(
-				WORDS("env", "--chdir=/", "cp", "--archive", "--parents", "--sparse=always", *paths, run->backup_dir),
-				err);
+			code = copy_with_parents(*paths, run->backup_dir, err);
 	return code != 0 ? code : system_run(WORDS("sync", "--file-system", run->backup_dir), err);
 }
 
