@@ -4,7 +4,6 @@
 #include "common/tls/credentials.h"
 #include "manager/cli/shell/call.h"
 #include "manager/cli/shell/member_names.h"
-#include "manager/cli/shell/shared_rows.h"
 
 enum { POLL_MS = 500 };
 

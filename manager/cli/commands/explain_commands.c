@@ -4,7 +4,6 @@
 #include "manager/api/explain/explain_packet.h"
 #include "manager/cli/shell/binding.h"
 #include "manager/cli/views/explain_view.h"
-#include "manager/cli/shell/shared_rows.h"
 
 static bool is_place(const char *what, const char *text)
 {

@@ -13,7 +13,6 @@
 #include "common/tls/server_names.h"
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/table.h"
-#include "manager/cli/shell/shared_rows.h"
 #include "common/io/utc.h"
 
 #define DAY_S (24 * 3600u)

@@ -14,7 +14,6 @@
 #include "manager/cli/shell/named_addresses.h"
 #include "manager/cli/shell/option_values.h"
 #include "manager/cli/shell/terminal.h"
-#include "manager/cli/shell/shared_rows.h"
 
 static enum status show_version(struct cli *cli, const char *operand)
 {

@@ -7,7 +7,6 @@
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/site.h"
 #include "manager/cli/site/system.h"
-#include "manager/cli/shell/shared_rows.h"
 
 enum { PERSON_DAYS = 365, PEM_BYTES = 16384, FILE_BYTES_MAX = 4 * PEM_BYTES };
 
