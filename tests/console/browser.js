@@ -28,6 +28,7 @@ export async function api(method, path, body) {
 export const button = (scope, name) => scope.getByRole("button", { name, exact: true });
 export const link = (scope, name) => scope.getByRole("link", { name, exact: true }).first();
 export const see = (scope, text) => scope.getByText(text).first().waitFor();
+export const titled = (page, text) => page.waitForFunction((text) => document.title.includes(text), text, { polling: 100, timeout: 60_000 });
 export const dialog = (page) => page.getByRole("dialog");
 export const editor = (page) => page.getByLabel("VIP document");
 export const input = (scope, name) => scope.getByLabel(name, { exact: true });
@@ -82,6 +83,8 @@ export async function visit(role, steps) {
     await steps(page);
     assert.deepEqual(complaints, []);
   } catch (error) {
+    // The runner's summary repeats only the first lines of a failure, so the cause comes before the page's text.
+    console.log(error.stack);
     console.log(page.url(), complaints, await page.locator("body").innerText());
     throw error;
   } finally {

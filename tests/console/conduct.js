@@ -1,7 +1,7 @@
 // How the console treats roles, hostile text, the keyboard, hidden tabs and a lost gateway.
 
 import assert from "node:assert/strict";
-import { api, axeViolations, browser, button, dialog, editor, go, hasFocus, lab, labCommand, link, see, signIn, visit } from "./browser.js";
+import { api, axeViolations, browser, button, dialog, editor, go, hasFocus, lab, labCommand, link, see, signIn, titled, visit } from "./browser.js";
 
 const sections = (page) => page.getByRole("navigation", { name: "Sections" }).getByRole("link").allInnerTexts();
 const changeWiki = async (fields) => api("PUT", "/v1/vips/wiki", { ...(await api("GET", "/v1/vips/wiki")), ...fields });
@@ -113,7 +113,7 @@ const CASES = {
     labCommand("kill", "gateway1", "KILL");
     await see(page, "This page is stale");
     await see(page.locator(".map"), "mux1");
-    assert.match(await page.title(), /No answer/);
+    await titled(page, "No answer"); // Any request can make the page stale, but the title follows the overview's alone.
     assert.deepEqual(await axeViolations(page), []);
     labCommand("start", "gateway1");
     await see(page.getByRole("banner"), /^Outage$/);

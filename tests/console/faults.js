@@ -1,10 +1,9 @@
 // What the console shows while parts of the site fail, one after the other.
 
 import assert from "node:assert/strict";
-import { api, browser, go, green, labCommand, see, visit } from "./browser.js";
+import { api, browser, go, green, labCommand, see, titled, visit } from "./browser.js";
 
 const noGreen = (scope) => green(scope).first().waitFor({ state: "detached" });
-const titled = (page, text) => page.waitForFunction((text) => document.title.includes(text), text, { polling: 100, timeout: 60_000 });
 const box = (page, name) => page.locator(".node", { hasText: name });
 
 const CASES = {
