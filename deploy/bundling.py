@@ -1,4 +1,4 @@
-"""Collects programs with their libraries and notices, for deploy/image and deploy/portable.
+"""Collects programs with their libraries and notices, for deploy/image, deploy/portable and deploy/release.
 
 The programs come from Ananta's native packages. The rest comes from the Debian packages under a root: this machine's, or that of deploy/sysroot.
 """
@@ -19,7 +19,10 @@ class Failure(Exception):
 
 
 def output_of(*argv: str | Path, check: bool = True) -> str:
-    done = subprocess.run(argv, capture_output=True, encoding="utf-8", errors="replace", check=False, env={"PATH": "/usr/sbin:/usr/bin", "LC_ALL": "C"})
+    environment = {"PATH": "/usr/sbin:/usr/bin", "LC_ALL": "C"}
+    if "SOURCE_DATE_EPOCH" in os.environ:  # the time that archives record instead of the present one
+        environment["SOURCE_DATE_EPOCH"] = os.environ["SOURCE_DATE_EPOCH"]
+    done = subprocess.run(argv, capture_output=True, encoding="utf-8", errors="replace", check=False, env=environment)
     if check and done.returncode != 0:
         raise Failure(f"{' '.join(map(str, argv))} failed: {done.stderr.strip()}")
     return done.stdout
@@ -76,6 +79,12 @@ def common_field(packages: list[Path], field: str) -> str:
     if len(values) > 1:
         raise Failure(f"the packages differ in their {field.lower()}: {', '.join(values)}")
     return values[0]
+
+
+def packages_of(architecture: str) -> Path:
+    """The directory into which deploy/package builds."""
+    is_native = architecture == output_of("dpkg", "--print-architecture").strip()
+    return BUILD / ("packages" if is_native else f"packages-{architecture}")
 
 
 def root_of(architecture: str) -> Path:

@@ -5,6 +5,10 @@
 %global _binary_payload w3.xzdio
 %global _binary_filedigest_algorithm 8
 
+# deploy/release sets SOURCE_DATE_EPOCH, so that two builds give the same bytes.
+%global use_source_date_epoch_as_buildtime 1
+%global clamp_mtime_to_source_date_epoch 1
+
 Name: ananta-portable
 Version: @version@
 Release: 1
