@@ -47,7 +47,7 @@ def ask_all(managers):
 
 
 def differences(was, now, where):
-    """What is gone or other than it was. What is new is no fault, except elements of lists."""
+    """What is gone or other than it was. What is new is not a fault, except elements of lists."""
     if isinstance(was, dict) and isinstance(now, dict):
         for key, value in was.items():
             if key in now:

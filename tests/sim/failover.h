@@ -23,7 +23,7 @@ bool failover_is_in_plan(const struct sim *s);
 // Can the node talk to the leader, if there is one?
 bool failover_reaches_leader(const struct sim *s, uint32_t node);
 
-// May muxes have avoided the VM at any time since then? A UDP flow then moves, and that is no fault.
+// May muxes have avoided the VM at any time since then? A UDP flow then moves, and that is not a fault.
 bool failover_was_avoided(const struct sim *s, uint32_t vm, uint64_t since_us);
 
 // Checks a new connection that a VM has answered, or one whose SYN or datagram had no answer.

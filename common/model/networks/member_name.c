@@ -47,7 +47,7 @@ static size_t read_other(const char *text)
 	return is_one_of(text[0], ALPHANUMERICS) ? strspn(text, ALPHANUMERICS ".") : 1;
 }
 
-// Finds the next address from part->at on, which is no part of a longer word.
+// Finds the next address from part->at on, which is not part of a longer word.
 static bool find_addr(const char *text, struct text_part *part, struct ip_addr *ret_addr)
 {
 	for (size_t i = part->at; text[i] != '\0'; i += read_other(text + i)) {

@@ -129,7 +129,7 @@ static int add_withdrawn(const struct vip_config *vip, struct findings *f)
 	return findings_add(f, FAULT_VIP_WITHDRAWN, 0, object, command, "all its DIPs are down, so no mux announces it");
 }
 
-// What an operator has taken away is no fault; what managers did because of a flood is.
+// What an operator has taken away is not a fault; what managers did because of a flood is.
 static int judge_marks(const struct paged_array *marks, const char *word, struct findings *f)
 {
 	int code = 0;

@@ -99,7 +99,7 @@ static struct graded_vip make_graded(const struct store *store, const struct vip
 	struct graded_vip v = { vip->vip, addr_index_key_of_name(vip->tenant), vip_health_grade(&h), false };
 	if (!has_mark_of_leader(store, OBJECT_VIP_BLACKHOLE, &vip->vip) &&
 	    !has_mark_of_leader(store, OBJECT_VIP_DIVERT, &vip->vip))
-		h.away = NULL; // an operator's mark is no fault
+		h.away = NULL; // an operator's mark is not a fault
 	v.is_faulty = vip_health_grade(&h) != GRADE_WHOLE;
 	return v;
 }

@@ -14,7 +14,7 @@ static bool is_node(const struct site_round *r, const char *name)
 	return false;
 }
 
-// `server remove` refuses a server that still runs. That passes when its pods have ended, so it is no fault of the
+// `server remove` refuses a server that still runs. That passes when its pods have ended, so it is not a fault of the
 // site.
 static int remove_deleted_nodes(struct site_round *r, struct error *err)
 {
