@@ -33,3 +33,6 @@ const struct cluster_reply *cluster_view_best(const struct cluster_view *v);
 
 // The value of a counter, by its text; `otherwise`: it is not among them.
 uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *text, uint64_t otherwise);
+
+// The managers hide their counters from tenants and placers, so a missing counter then says nothing about their version.
+bool cluster_reply_is_filtered(const struct cluster_reply *reply);

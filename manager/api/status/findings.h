@@ -23,6 +23,7 @@ struct moment {
 struct status_facts {
 	const struct cluster_view *managers;
 	const struct store *state; // NULL: no leader has answered
+	const struct error *refusal; // set if the leader has refused the caller the state
 	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct event_list *events; // fetched only while a mux is down; may be NULL

@@ -16,12 +16,6 @@
 
 #define MANAGER_ANSWER_MS 2000 // a manager that takes longer counts as unreachable
 
-// The managers hide their counters from tenants and placers. Every release has this one.
-static bool is_filtered(const struct cluster_reply *reply)
-{
-	return cluster_reply_counter(reply, "lease_version", UINT64_MAX) == UINT64_MAX;
-}
-
 // A tenant's overview says nothing about followers, so the open connection spares it a TLS handshake with each manager.
 static bool ask_leader_alone(struct client *c, struct cluster_view *view)
 {
@@ -33,7 +27,7 @@ static bool ask_leader_alone(struct client *c, struct cluster_view *view)
 	view->n = 1;
 	view->items[0] = (struct replica_view){ .has_answered = true, .reply = reply.cluster };
 	message_fini(&reply);
-	return view->items[0].reply.is_leader && is_filtered(&view->items[0].reply);
+	return view->items[0].reply.is_leader && cluster_reply_is_filtered(&view->items[0].reply);
 }
 
 static int ask_managers(struct api_call *call, enum gather_extent extent, struct cluster_view *view)
@@ -211,10 +205,14 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 	if (ask_managers(call, extent, g->managers) != 0)
 		return call->err.code;
 	facts->managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	facts->is_partial = is_filtered(cluster_view_best(g->managers));
+	facts->is_partial = cluster_reply_is_filtered(cluster_view_best(g->managers));
 	const int code = cluster_view_leader(g->managers) != NULL ? ask_leader(g, call, extent) : 0;
 	if (caller_is_refused(call, &call->err) || (code == ERR_DENIED && caller_has_token(call)))
 		return code;
+	if (code == ERR_DENIED) {
+		error_copy(&g->refusal, &call->err);
+		facts->refusal = &g->refusal;
+	}
 	call->err = (struct error){ 0 };
 	facts->now_ms = clock_ms(CLOCK_REALTIME);
 	if (findings_make(facts, &g->findings) != 0)

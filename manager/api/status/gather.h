@@ -16,6 +16,7 @@ struct gathering {
 	struct cluster_view *managers;
 	struct event_list events;
 	struct store networks;
+	struct error refusal;
 };
 
 // A leader that is missing or does not answer is a finding, not an error. Call gathering_fini after a failure, too.

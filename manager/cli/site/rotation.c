@@ -54,7 +54,7 @@ static int check_member(const struct replica_view *v, struct error *err)
 		return error_set(err, ERR_UNAVAILABLE,
 		                 "manager %llu does not answer (%s); start it, or remove it with `anantactl server remove`", id,
 		                 v->err.text);
-	if (cluster_reply_counter(&v->reply, "issuer_generation", 0) == 0)
+	if (!cluster_reply_is_filtered(&v->reply) && cluster_reply_counter(&v->reply, "issuer_generation", 0) == 0)
 		return error_set(err, ERR_VERSION, "manager %llu runs version %s; upgrade it first", id,
 		                 v->reply.program_version);
 	return 0;

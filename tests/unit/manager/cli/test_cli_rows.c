@@ -394,9 +394,11 @@ START_TEST(every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk)
 		if (is_among(name, NEEDED_FOR_CHANGES))
 			CHECK_RUN(line, STATUS_DONE, "");
 		else if (is_among(name, "status,doctor")) // they still print the managers' own view
-			CHECK_RUN(line, STATUS_UNREACHABLE, "the leader does not report the state");
+			CHECK_RUN(line, STATUS_UNREACHABLE, "the verb \"read\"");
+		else if (is_among(name, "pki issuers"))
+			CHECK_RUN(line, STATUS_REFUSED, "tenant/shop");
 		else
-			CHECK_RUN(line, STATUS_REFUSED, is_among(name, "audit,pki issuers,console") ? "" : "the verb \"read\"");
+			CHECK_RUN(line, STATUS_REFUSED, is_among(name, "audit,console") ? "" : "the verb \"read\"");
 		(void)text_format(line, sizeof line, "cd $DIR; ctl %s >/dev/full", reading_line(c, name));
 		ck_assert_msg(ctl_run(line) != 0, "%s: %s", line, ctl_output);
 		n_written += strstr(ctl_output, "the output cannot be written") != NULL;
