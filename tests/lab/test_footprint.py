@@ -42,12 +42,16 @@ class Footprint(unittest.TestCase):
         time.sleep(WINDOW_S)  # what is measured, not what is waited for
         return (sum_of(r"^voluntary_ctxt_switches:\s+(\d+)", threads) - before) / (time.monotonic() - began)
 
+    def agent_maps(self):
+        """The kernel's description of each."""
+        agent, = self.processes("ananta-agent")
+        maps = self.server.run("find", f"/proc/{agent.name}/fd", "-lname", "*bpf-map*", "-printf", "%f ").stdout.split()
+        return [agent / "fdinfo" / fd for fd in maps]
+
     def agent_mb(self):
         """Its private and shared memory, and that of its maps. Libraries are left out, since they depend on the installed drivers."""
         agent, = self.processes("ananta-agent")
-        maps = self.server.run("find", f"/proc/{agent.name}/fd", "-lname", "*bpf-map*", "-printf", "%f ").stdout.split()
-        descriptors = [agent / "fdinfo" / fd for fd in maps]
-        return (1024 * sum_of(r"^Rss(?:Anon|Shmem):\s+(\d+)", [agent / "status"]) + sum_of(r"^memlock:\s+(\d+)", descriptors)) / 1e6
+        return (1024 * sum_of(r"^Rss(?:Anon|Shmem):\s+(\d+)", [agent / "status"]) + sum_of(r"^memlock:\s+(\d+)", self.agent_maps())) / 1e6
 
     def socket(self, node, address, port):
         made = self.enterContext(socket_in(node.namespace, socket.AF_INET, socket.SOCK_DGRAM))
@@ -56,7 +60,7 @@ class Footprint(unittest.TestCase):
         return made
 
     def test_an_idle_server_takes_little_and_its_tables_grow_with_its_flows(self):
-        wake_ups, idle_mb = self.wake_ups_per_s(), self.agent_mb()
+        wake_ups, idle_mb, n_maps = self.wake_ups_per_s(), self.agent_mb(), len(self.agent_maps())
         print(f"\n  idle: {wake_ups:.0f} wake-ups a second, and {idle_mb:.0f} MB for the agent", end="")
         self.assertLess(wake_ups, WAKE_UPS_PER_S)
         self.assertLess(idle_mb, AGENT_MB)
@@ -68,8 +72,8 @@ class Footprint(unittest.TestCase):
             client.sendto(b"?", (VIP, PORT))
             service.sendto(*service.recvfrom(1))
             self.assertEqual(client.recvfrom(1), (b"?", (VIP, PORT)))
-            if i == FLOWS // 2:
-                eventually(lambda: self.agent_mb() > idle_mb + 10, "the filters get their large table")
+            if i == FLOWS // 2:  # the memory does not show this, since the flow table grows too
+                eventually(lambda: len(self.agent_maps()) == n_maps + 2, "the filters get their large tables for calm and busy ports")
         for client in clients:  # the server speaks first, so an entry that was lost is not made anew
             service.sendto(b"!", (self.segment.client.address, client.getsockname()[1]))
             self.assertEqual(client.recvfrom(1), (b"!", (VIP, PORT)))
