@@ -20,14 +20,6 @@ static void count(struct tally *t, const char *word, uint32_t n)
 	t->n += n;
 }
 
-uint32_t tally_of(const struct tally *t, const char *word)
-{
-	for (uint32_t i = 0; i < t->n_words; i++)
-		if (strcmp(t->words[i].word, word) == 0)
-			return t->words[i].n;
-	return 0;
-}
-
 static void look_at_certificate(struct status_summary *s, uint64_t days, const char *kind, const char *name)
 {
 	if (days >= s->certificate_days)

@@ -39,5 +39,3 @@ struct status_summary {
 };
 
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary);
-
-uint32_t tally_of(const struct tally *t, const char *word);

@@ -37,11 +37,6 @@ void snat_view_destroy(struct snat_view *view)
 	memory_free(view);
 }
 
-uint64_t snat_view_version(const struct snat_view *view)
-{
-	return view->head.version;
-}
-
 static int append_held(const struct snat_pool *pool, enum lease_form form, struct lease_list *list)
 {
 	for (uint32_t i = 0; i < pool->held.n; i++) {

@@ -11,7 +11,6 @@ struct snat_view;
 NODISCARD int snat_view_create(const struct snat_state *s, struct snat_view **ret_view);
 void snat_view_destroy(struct snat_view *view);
 
-uint64_t snat_view_version(const struct snat_view *view);
 NODISCARD int snat_view_get_image(const struct snat_view *view, struct snat_image *ret_image);
 
 // Appends the held leases of the next VIP, at most SNAT_UNITS records, as a mux of that schema reads them. *cursor starts at 0.

@@ -8,9 +8,7 @@
 #include "common/base/error.h"
 
 #define KUBE_TIMEOUT_MS 15000
-#define KUBE_MERGE_PATCH "application/merge-patch+json"
 #define KUBE_STRATEGIC_PATCH "application/strategic-merge-patch+json"
-#define KUBE_JSON_PATCH "application/json-patch+json"
 
 struct kube_reply {
 	unsigned
