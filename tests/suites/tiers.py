@@ -21,7 +21,8 @@ PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
         "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks",
         "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
-        "packages", "portable", "manual-browser", "api-debian13", "distributions", "architectures", "downloads", "defects"]
+        "packages", "portable", "manual-browser", "api-debian13", "distributions", "architectures", "downloads", "soak-servers",
+        "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -66,6 +67,8 @@ COMMANDS = {
     "gateway-memory": ("tests/bench/gateway/gateway-load --transactions 5", ALONE, PROGRAMS),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "downloads": ("tests/test_downloads.py", ALONE, []),
+    "soak-servers": ("tests/soak/run servers", ALONE, []),
+    "soak-cloud": ("tests/soak/run cloud", ALONE, []),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
     "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
     "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
@@ -125,7 +128,7 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"histories-long", "repeats-long", "downloads"}
+HOURS_LONG = {"histories-long", "repeats-long", "downloads", "soak-servers", "soak-cloud"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": "asan", "fuzz-long": "asan"}  # and their presets
 

@@ -1,0 +1,184 @@
+"""Two tenants whose VMs have the same addresses. The lab begins with the newest release, and is upgraded under traffic to the build with ASan.
+
+    host1   vm1-1 shop .2    vm1-2 bank .2
+    host2   vm2-1 shop .3    vm2-2 bank .3
+    host3   vm3-1 shop .4    vm3-2 bank .4          no step stops mgr3, mux3 or host3
+"""
+
+import collections
+import json
+import os
+import pathlib
+import re
+import signal
+import unittest
+import unittest.mock
+
+import harness
+from harness import SUBNETS, TOOLS, Lab, Labs, eventually
+from profiles import PROFILES
+from record import Record
+from test_previous_release import Upgrade
+from test_survival import PORT, Load
+
+TENANTS = {"shop": ["vm1-1", "vm2-1", "vm3-1"], "bank": ["vm1-2", "vm2-2", "vm3-2"]}
+PUBLIC = {"shop": "203.0.113.10", "bank": "203.0.113.11"}
+PRIVATE, OUTSIDE = "10.0.0.200", "198.51.100.11"
+ADDRESSES = ("10.0.0.2", "10.0.0.3", "10.0.0.4")
+PATIENCE = ("--patience", 120, "--every", 2)  # under ASan an agent takes long to start, and the longest pause is reported
+HELD, HELD_UDP, NEW = 40, 10, 12  # on each path
+FINDING = re.compile(r"^.*(?:ERROR: \w+Sanitizer|runtime error:).*$", re.M)
+
+Path = collections.namedtuple("Path", "name client target servers")
+
+
+def paths_of(tenant):
+    vms = TENANTS[tenant]
+    return [Path(f"to the public VIP of {tenant}", "client1", PUBLIC[tenant], set(vms)), Path(f"to the private VIP of {tenant}", vms[0], PRIVATE, set(vms)),
+            Path(f"between members of {tenant}", vms[1], ADDRESSES[2], {vms[2]}), Path(f"from {tenant} by SNAT", vms[2], OUTSIDE, {"client1"})]
+
+
+class Cloud(Upgrade, unittest.TestCase):
+    version = "0.4.0"
+
+    def __init__(self, chance, record):
+        super().__init__()
+        self.chance, self.record = chance, record
+        self.setUp()
+        self.lab = Labs.make("k", muxes=3, hosts=3, vms=2)
+        self.machine = None
+        self.has_stopped_a_leader = True  # so an upgrade hands the leadership over
+        self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
+        self.weights = {tenant: dict.fromkeys(ADDRESSES, 1) for tenant in TENANTS}
+        self.servers, self.loads = {}, {}
+
+    def start_with_the_release(self):
+        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
+            self.lab.up("--networks", "bgp")
+        self.machine = harness.lifecycle.Lab(self.lab.prefix)
+        self.lab.apply_settings(health={"host_gone_ms": 60000, "host_dead_s": 0})  # as in test_survival, a slow start must not count as a death
+        for tenant, vms in TENANTS.items():
+            self.lab.create_network("prod", tenant, SUBNETS[:1])
+            for vm in vms:
+                self.lab.join(vm, "prod", tenant)
+            self.lab.wait_routed(*vms)
+        self.change()
+        for vip in PUBLIC.values():
+            self.lab.wait_announced(vip)
+        for node in ("client1", *TENANTS["shop"], *TENANTS["bank"]):
+            self.servers[node] = self.lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", PORT, node, *PATIENCE)
+            assert self.servers[node].stdout.readline() == "ready\n", f"{node} does not serve"
+        self.loads = {path.name: Load(self.lab, path.target, HELD, HELD_UDP, *PATIENCE, node=path.client) for path in self.paths}
+
+    def upgrade_and_finalize(self):
+        self.record.when = "during the upgrade"
+        for kind in ("mgr", "mux", "host"):
+            self.upgrade([kind])
+            self.check()
+        self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize")
+        self.record.note(f"upgraded from {self.version}")
+
+    def anantactl(self, *words, **more):
+        return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words, **more)
+
+    def change(self):
+        """Applies the weights. Returns whether all muxes and agents have acknowledged them."""
+        documents = []
+        for tenant, weights in self.weights.items():
+            dips = [{"dip": address, "port": PORT, "weight": weight} for address, weight in weights.items()]
+            common = {"tenant": tenant, "in": "prod", "drain_s": 86400,
+                      "endpoints": [{"name": protocol, "protocol": protocol, "port": PORT, "dips": dips} for protocol in ("tcp", "udp")]}
+            documents += [{**common, "vip": PUBLIC[tenant], "snat": {"dips": [SUBNETS[0]]}}, {**common, "name": "inner", "private": PRIVATE}]
+        said = json.loads(self.lab.anantactl("-o", "json", "apply", "-f", "-", "--wait", stdin=json.dumps(documents), node="mgr3").stdout)
+        return said["wait"]["acknowledged"] == len(self.nodes("mux") + self.nodes("host"))
+
+    def evaluate(self, kind, path, outcome):
+        """A crossing is an answer from a VM of the other tenant, or bytes of another connection."""
+        udp, count, problems = outcome["udp"], self.record.count, self.record.count_problems
+        details = f"{path.name}: {outcome}"
+        count(f"{kind} connections were opened", outcome["opened"])
+        problems(f"{kind} connections failed or broke", sum(outcome["failed"].values()) + sum(outcome["broken"].values()), details)
+        count(f"{kind} UDP flows were opened", udp["flows"])
+        problems(f"{kind} UDP flows moved or stalled", udp["changed"] + udp["stalled"], details)
+        strangers = sum(n for by_vm in (outcome["by_vm"], udp["by_vm"]) for vm, n in by_vm.items() if vm not in path.servers)
+        problems("crossings", strangers + udp["wrong"] + (outcome["wrong_bytes"] > 0), details)
+
+    def check(self):
+        eventually(lambda: self.can_do_without("mgr3") and self.change(), "all programs are back")
+        tries = [self.lab.spawn(path.client, "python3", f"{TOOLS}/long_lived.py", "run", f"{path.target}:{PORT}", "--connections", NEW, "--udp-flows", 2,
+                                "--seconds", 0, "--reset", *PATIENCE) for path in self.paths]
+        for path, child in zip(self.paths, tries):
+            self.evaluate("new", path, json.loads(child.communicate(timeout=600)[0].splitlines()[-1]))
+            self.lab.children.remove(child)
+
+    def spared_processes(self):
+        rows = self.lab.status()
+        return {name: pathlib.Path(f"/proc/{rows[name]['programs'][0]['pid']}") for name in ("mgr3", "mux3", "host3")}
+
+    def end(self):
+        """LeakSanitizer reports when a program exits by itself."""
+        for path in self.paths:
+            self.loads[path.name].child.send_signal(signal.SIGTERM)
+        pauses = []
+        for path in self.paths:
+            outcome = json.loads(self.loads[path.name].child.communicate(timeout=600)[0])
+            self.evaluate("held", path, outcome)
+            pauses.append(outcome["longest_gap_ms"])
+        self.record.count("ms was the longest pause of a held connection, which sends every 2000 ms", max(pauses))
+        for name in reversed(self.nodes()):
+            if self.machine.process(self.machine.node(name)).pid() is None:
+                self.record.add_problem(f"{name} has ended by itself: {self.lab.log_tail(name, 20)}")
+            else:
+                self.lab.kill(name, "TERM")
+            log = self.lab.log(name)
+            findings = [log[found.start():][:3000] for found in FINDING.finditer(log)]
+            self.record.count_problems("leaks or other findings of the sanitizers", len(findings), "\n".join([name, *findings[:1]]))
+
+    # ---- The steps ----
+
+    def restart(self, name):
+        """After SIGTERM, LeakSanitizer checks the program."""
+        eventually(lambda: self.can_do_without(name), f"the others can do the work of {name}")
+        self.lab.kill(name, self.chance.choice(("KILL", "TERM")))
+        self.lab.start(name)
+
+    def restart_the_leader(self):
+        if eventually(self.lab.leader, "a leader") == "mgr3":
+            self.anantactl("cluster", "transfer", self.chance.randint(1, 2))
+        self.restart(eventually(lambda: {self.lab.leader()} & {"mgr1", "mgr2"}, "another manager leads").pop())
+
+    def restart_a_mux(self):
+        self.restart(self.chance.choice(("mux1", "mux2")))
+
+    def restart_an_agent(self):
+        self.restart(self.chance.choice(("host1", "host2")))
+
+    def change_the_backends(self):
+        self.weights = {tenant: {address: self.chance.randint(1, 4) for address in self.chance.sample(ADDRESSES, self.chance.randint(1, 3))}
+                        for tenant in TENANTS}
+        assert self.change(), "a mux or an agent has not acknowledged the change"
+
+    def migrate_a_vm(self):
+        vm = self.chance.choice(TENANTS["shop"] + TENANTS["bank"])
+        here = harness.lifecycle.Lab(self.lab.prefix).node(vm).host_number
+        self.lab.lab("migrate", vm, f"host{self.chance.choice([number for number in (1, 2, 3) if number != here])}")
+        self.lab.wait_routed(vm)
+
+    def create_and_delete_a_network(self):
+        self.anantactl("network", "create", "brief", "--tenant", "blog", "--subnet", SUBNETS[0], "--wait")
+        self.anantactl("network", "delete", "brief", "--tenant", "blog", "--wait")
+
+
+def soak(chance, seconds):
+    Lab.profile = PROFILES["steady"]
+    record = Record()
+    c = Cloud(chance, record)
+    try:
+        c.start_with_the_release()
+        c.upgrade_and_finalize()
+        steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network]
+        record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
+        c.end()
+    finally:
+        Labs.close()
+    return record.report()
