@@ -147,7 +147,7 @@ static const struct shape shapes[] = {
 	  "The effect of a change on an endpoint." },
 	{ "VipPlan",
 	  "{vip: address|null, tenant: string, name?: string, pool?: string, network?: string, "
-	  "vm?: address (the DIP that has the whole VIP), "
+	  "vm?: {dip: address} (the VM that has the whole VIP), "
 	  "action: 'create'|'change'|'delete', fields: "
 	  "[FieldChange], endpoints: [EndpointPlan], "
 	  "snat: {add: [address], remove: [address]}, warnings: [string]}",

@@ -471,7 +471,7 @@ static json_t *make_vip(const struct plan_sides *sides)
 	if (vip->name[0] != '\0')
 		json_object_set_new(document, "name", json_string(vip->name));
 	if (vip_config_has_vm(vip))
-		json_object_set_new(document, "vm", json_from_addr(&vip->vm.dip));
+		json_object_set_new(document, "vm", json_pack("{s:o}", "dip", json_from_addr(&vip->vm.dip)));
 	json_object_set_new(document, "warnings", plan_make_warnings(sides));
 	return document;
 }

@@ -78,7 +78,7 @@ function vipPlan({ vip, name, pool, action, fields, snat, endpoints, vm }) {
   /** @type {Row[]} */
   const rows = action === "change" ? [] : [[action, vip ? named(vip, 0, name ?? "") : `${name}, with an address from ${source}`]];
   rows.push(...fields.map(fieldRow));
-  if (vm && action === "create") rows.push(fieldRow({ field: "vm.dip", from: null, to: vm }));
+  if (vm && action === "create") rows.push(fieldRow({ field: "vm", from: null, to: vm }));
   for (const verb of /** @type {const} */ (["add", "remove"])) {
     snat[verb].forEach((dip, i) => rows.push([verb, "SNAT for ", named(dip, i)]));
   }

@@ -84,6 +84,15 @@ static void begin_with_networks(void)
 	          0, "with 10.0.0.3");
 }
 
+START_TEST(the_plan_of_a_floating_ip_has_its_members_private_address)
+{
+	begin_with_networks();
+	CHECK_RUN("echo '--- {vip: 203.0.113.9, tenant: shop, in: prod, vm: {dip: 10.0.0.2}}' | ctl vip plan -f - -o json",
+	          4, "\"reference\": \"10.0.0.2%prod\"");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(a_tenant_shares_an_address_within_one_network)
 {
 	begin_with_networks();
@@ -132,5 +141,6 @@ START_TEST(a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
 END_TEST
 
 SUITE_MAIN("floating addresses", an_address_is_shared_by_names_and_shown_and_ended, a_reserved_vip_outlasts_its_vms,
-           a_tenant_shares_an_address_within_one_network, a_reserved_vip_leaves_the_network_of_its_last_vm,
+           the_plan_of_a_floating_ip_has_its_members_private_address, a_tenant_shares_an_address_within_one_network,
+           a_reserved_vip_leaves_the_network_of_its_last_vm,
            a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
