@@ -34,11 +34,16 @@ def lines_of(suite, seed):
             yield number, expected, options
 
 
+def expected_seconds(options):
+    """A clean clone knows no earlier times. Without this estimate, the largest run would begin late, and end after all others."""
+    return 2 + (int(options[options.index("--connections") + 1]) / 10000 if "--connections" in options else 0)
+
+
 def jobs(report, directory, suite):
     for number, expected, options in lines_of(suite, int(os.environ.get("ANANTA_TEST_SEED", 0))):
         name = f"sim: {expected} {' '.join(options)}"
         if report.needs(name):
-            yield Job(name, lambda line=(name, number, expected, options): run_line(report, directory, *line), expected_s=2)
+            yield Job(name, lambda line=(name, number, expected, options): run_line(report, directory, *line), expected_s=expected_seconds(options))
     if suite == "sim":
         yield Job("sim: the same seed", lambda: run_twice(report, directory), expected_s=5)
 
