@@ -77,7 +77,8 @@ class Release(unittest.TestCase):
                        env={"PATH": "/usr/sbin:/usr/bin", "TZ": "UTC-14", "LC_ALL": "C"})
         self.assertEqual(done.returncode, 0, done.stdout[-3000:] + done.stderr)
         self.assertIn("without your uncommitted changes", done.stderr)
-        self.assertEqual(self.checksums(output), self.checksums(self.downloads))
+        differing = self.checksums(output).items() ^ self.checksums(self.downloads).items()
+        self.assertFalse(differing, sorted({name for name, _ in differing}))
         self.assertFalse((output / "old.deb").exists())
 
 
