@@ -10,12 +10,13 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import unittest
 import unittest.mock
 
 import harness
-from harness import SUBNETS, TOOLS, Lab, Labs, eventually
+from harness import REPOSITORY, SUBNETS, TOOLS, Lab, Labs, eventually
 from profiles import PROFILES
 from record import Record
 from test_previous_release import Upgrade
@@ -115,6 +116,18 @@ class Cloud(Upgrade, unittest.TestCase):
         rows = self.lab.status()
         return {name: pathlib.Path(f"/proc/{rows[name]['programs'][0]['pid']}") for name in ("mgr3", "mux3", "host3")}
 
+    def keep_evidence(self):
+        """Copies the logs and the managers' view, because the lab's directory goes with the lab."""
+        kept = pathlib.Path(REPOSITORY, "build", "soak")
+        shutil.rmtree(kept, ignore_errors=True)
+        kept.mkdir()
+        for log in pathlib.Path(self.lab.directory).glob("*/*.log"):
+            shutil.copy(log, kept / f"{log.parent.name}-{log.name}")
+        for line in ("status", "events", "dip list --all", "host list", "mux list"):
+            done = self.lab.exec("mgr3", f"{self.today}/anantactl", *line.split(), check=False)
+            (kept / f"{line.split()[0]}.txt").write_text(done.stdout + done.stderr, encoding="utf-8")
+        self.record.note(f"the logs are in {kept}")
+
     def end(self):
         """LeakSanitizer reports when a program exits by itself."""
         for path in self.paths:
@@ -139,7 +152,9 @@ class Cloud(Upgrade, unittest.TestCase):
     def restart(self, name):
         """After SIGTERM, LeakSanitizer checks the program."""
         eventually(lambda: self.can_do_without(name), f"the others can do the work of {name}")
-        self.lab.kill(name, self.chance.choice(("KILL", "TERM")))
+        signal_name = self.chance.choice(("KILL", "TERM"))
+        self.record.note(f"  {name} gets SIG{signal_name}")
+        self.lab.kill(name, signal_name)
         self.lab.start(name)
 
     def restart_the_leader(self):
@@ -161,7 +176,9 @@ class Cloud(Upgrade, unittest.TestCase):
     def migrate_a_vm(self):
         vm = self.chance.choice(TENANTS["shop"] + TENANTS["bank"])
         here = harness.lifecycle.Lab(self.lab.prefix).node(vm).host_number
-        self.lab.lab("migrate", vm, f"host{self.chance.choice([number for number in (1, 2, 3) if number != here])}")
+        there = self.chance.choice([number for number in (1, 2, 3) if number != here])
+        self.record.note(f"  {vm} moves from host{here} to host{there}")
+        self.lab.lab("migrate", vm, f"host{there}")
         self.lab.wait_routed(vm)
 
     def create_and_delete_a_network(self):
@@ -178,6 +195,8 @@ def soak(chance, seconds):
         c.upgrade_and_finalize()
         steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network]
         record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
+        if record.problems:
+            c.keep_evidence()
         c.end()
     finally:
         Labs.close()
