@@ -28,6 +28,7 @@ PRIVATE, OUTSIDE = "10.0.0.200", "198.51.100.11"
 ADDRESSES = ("10.0.0.2", "10.0.0.3", "10.0.0.4")
 PATIENCE = ("--patience", 120, "--every", 2)  # under ASan an agent takes long to start, and the longest pause is reported
 HELD, HELD_UDP, NEW = 40, 10, 12  # on each path
+MAX_VMS = 4  # of a lab's host that begins with two
 FINDING = re.compile(r"^.*(?:ERROR: \w+Sanitizer|runtime error:).*$", re.M)
 
 Path = collections.namedtuple("Path", "name client target servers")
@@ -175,8 +176,9 @@ class Cloud(Upgrade, unittest.TestCase):
 
     def migrate_a_vm(self):
         vm = self.chance.choice(TENANTS["shop"] + TENANTS["bank"])
-        here = harness.lifecycle.Lab(self.lab.prefix).node(vm).host_number
-        there = self.chance.choice([number for number in (1, 2, 3) if number != here])
+        places = {node.name: node.host_number for node in harness.lifecycle.Lab(self.lab.prefix).topo.vms}
+        here, n_vms = places[vm], collections.Counter(places.values())
+        there = self.chance.choice([number for number in (1, 2, 3) if number != here and n_vms[number] < MAX_VMS])
         self.record.note(f"  {vm} moves from host{here} to host{there}")
         self.lab.lab("migrate", vm, f"host{there}")
         self.lab.wait_routed(vm)
