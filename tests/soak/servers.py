@@ -4,7 +4,7 @@ import contextlib
 import json
 import pathlib
 
-from bare_machines import POOL, Segment
+from bare_machines import NGINX, POOL, Segment
 from harness import eventually
 from machine import PORTABLE
 from record import Record
@@ -20,7 +20,10 @@ class Servers:
         self.segment, self.chance, self.record = segment, chance, record
         self.clients = (segment.client, segment.remote)
         for _ in range(3):
-            segment.add_server(installs=False).install(PORTABLE)
+            server = segment.add_server(installs=False)
+            server.install(PORTABLE)
+            server.write("/etc/nginx/nginx.conf", NGINX.replace("http {", "http {\n  keepalive_time 7d;"))  # by default it closes a connection after an hour
+            server.systemctl("restart", "nginx")
         *self.victims, self.spared = segment.servers
         segment.servers[0].anantactl("init", "--pool", POOL)
         for server in segment.servers[1:]:
