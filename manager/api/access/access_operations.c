@@ -348,8 +348,7 @@ static const struct operation operations[] = {
 	{ "session.show", "GET", "/v1/session", "Show the caller", NULL, NULL, "Session", .run = show_session },
 	{ "session.end", "DELETE", "/v1/session", "Sign out",
 	  "Revokes the caller's session. A token that is not a session stays valid. Under sign-on, it ends the person's "
-	  "event "
-	  "streams.",
+	  "event streams.",
 	  NULL, "{ended: boolean}", .run = end_session },
 	{ "gateway.list", "GET", "/v1/gateways", "List the gateways", NULL, ARGUMENTS(ARGS_PAGE),
 	  "Page<{name: string, url: string, state: 'connected'|'away'}>", .is_shared = true, .run = list_gateways },

@@ -1,4 +1,4 @@
-// Conditions that are not faults, but that an operator should know of: open walls, and an upgrade that is not finalized.
+// Conditions that are not faults, but that an operator should know of: open walls, and an unfinalized upgrade.
 #pragma once
 
 #include <jansson.h>

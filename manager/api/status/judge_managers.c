@@ -144,7 +144,7 @@ static int judge_leader(const struct status_facts *facts, uint32_t n_answering, 
 		return findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
 		                    "there is no leader: nothing can be changed, and no new SNAT ports are leased");
 	if (facts->state == NULL && facts->refusal != NULL)
-		return findings_advise(f, "ask an operator for a grant with the verb \"read\"",
+		return findings_advise(f, "ask an operator for a grant that allows reading",
 		                       findings_add(f, FAULT_NO_ANSWER, 0, "managers", "grant list",
 		                                    "the leader does not report the state: %s", facts->refusal->text));
 	if (facts->state == NULL)

@@ -12,7 +12,8 @@
 
 #define HOSTS_FOR_PREFIXES 200 // from so many on, telling every agent of every host costs noticeably
 
-// VIPs that use a DIP of another tenant: an operator wrote the pair, or it is older than SCHEMA_OWNERS. That is not a fault.
+// VIPs that use a DIP of another tenant: an operator wrote the pair, or it is older than SCHEMA_OWNERS.
+// That is not a fault.
 static json_t *make_foreign_dips(const struct store *state)
 {
 	json_t *list = json_array();
