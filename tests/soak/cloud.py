@@ -105,8 +105,17 @@ class Cloud(Upgrade, unittest.TestCase):
         strangers = sum(n for by_vm in (outcome["by_vm"], udp["by_vm"]) for vm, n in by_vm.items() if vm not in path.servers)
         problems("crossings", strangers + udp["wrong"] + (outcome["wrong_bytes"] > 0), details)
 
+    def have_hosts_stable_routes(self):
+        """A restarted agent's BGP session may end once more, as expect_route() explains. The router then answers that its VMs are unreachable."""
+        for host in self.nodes("host"):
+            self.assertIn("Established", self.lab.birdc(host, "show", "protocols"))
+            self.expect_bfd_up("router1", host)
+            self.expect_bfd_up(host, "router1")
+        return True
+
     def check(self):
-        eventually(lambda: self.can_do_without("mgr3") and self.change(), "all programs are back")
+        eventually(lambda: self.can_do_without("mgr3") and self.change() and self.have_hosts_stable_routes(), "all programs are back")
+        self.lab.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
         tries = [self.lab.spawn(path.client, "python3", f"{TOOLS}/long_lived.py", "run", f"{path.target}:{PORT}", "--connections", NEW, "--udp-flows", 2,
                                 "--seconds", 0, "--reset", *PATIENCE) for path in self.paths]
         for path, child in zip(self.paths, tries):
