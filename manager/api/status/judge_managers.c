@@ -144,8 +144,8 @@ static int judge_leader(const struct status_facts *facts, uint32_t n_answering, 
 		return findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
 		                    "there is no leader: nothing can be changed, and no new SNAT ports are leased");
 	if (facts->state == NULL && facts->refusal != NULL)
-		return findings_advise(f, "ask an operator for a grant that allows reading",
-		                       findings_add(f, FAULT_NO_ANSWER, 0, "managers", "grant list",
+		return findings_advise(f, "use a certificate that may read the state",
+		                       findings_add(f, FAULT_NO_ANSWER, 0, "managers", "cluster status",
 		                                    "the leader does not report the state: %s", facts->refusal->text));
 	if (facts->state == NULL)
 		return findings_add(f, FAULT_NO_ANSWER, 0, "managers", "cluster status",
