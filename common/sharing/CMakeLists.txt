@@ -7,8 +7,8 @@ set(system_headers --sysroot=${CMAKE_SYSROOT}/ -idirafter ${CMAKE_SYSROOT}/usr/i
 add_custom_command(OUTPUT ${filters}
   COMMAND ${ANANTA_CLANG} -target bpf -mcpu=v3 -std=gnu11 -O2 -g -Wall -Wextra -ffreestanding -fno-strict-aliasing -fdebug-compilation-dir=.
           -ffile-prefix-map=${CMAKE_SOURCE_DIR}=. -I. ${system_headers} -c common/sharing/bpf/filters.c -o ${filters}
-  DEPENDS bpf/addresses.h bpf/aliases.h bpf/cache.h bpf/filters.c bpf/flows.h bpf/maps.h bpf/overlaps.h bpf/parse.h bpf/rewrite.h bpf/routes.h
-          bpf/serve.h bpf/sockets.h bpf/wrap.h ../cache/layout.h
+  DEPENDS bpf/addresses.h bpf/aliases.h bpf/border.h bpf/cache.h bpf/filters.c bpf/flows.h bpf/maps.h bpf/overlaps.h bpf/parse.h
+          bpf/rewrite.h bpf/routes.h bpf/serve.h bpf/sockets.h bpf/wrap.h ../cache/layout.h
   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_custom_command(OUTPUT filters_object.c
   COMMAND ${CMAKE_COMMAND} -DINPUT=${filters} -DOUTPUT=filters_object.c -DNAME=filters_object -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
