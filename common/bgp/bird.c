@@ -18,6 +18,7 @@
 #include "common/base/text.h"
 #include "common/io/file_access.h"
 #include "common/io/long_work.h"
+#include "common/io/new_file.h"
 
 #define FILE_BYTES_MAX (1 << 20)
 #define WORDS_BYTES 400 // of BIRD's, that are kept
@@ -56,18 +57,6 @@ int bird_read_file(const char *path, char **ret_text, struct error *err)
 	return 0;
 }
 
-static int write_all(int fd, const char *text, size_t n)
-{
-	while (n > 0) {
-		ssize_t written = write(fd, text, n);
-		if (written <= 0)
-			return ERR_IO;
-		text += written;
-		n -= (size_t)written;
-	}
-	return 0;
-}
-
 // Whom the file belongs to. BIRD gives its control socket to the user that it runs as.
 static void find_owner(const struct bird_files *f, struct stat *ret_owner)
 {
@@ -101,7 +90,7 @@ static int write_new(const char *path, const char *text, const struct stat *owne
 	if (fd < 0)
 		return fail(err, "make", path);
 	int code = 0;
-	if (write_all(fd, text, strlen(text)) != 0 || fsync(fd) != 0)
+	if (!new_file_write(fd, text, strlen(text)) || fsync(fd) != 0)
 		code = fail(err, "write", path);
 	else if ((owner->st_uid != geteuid() || owner->st_gid != getegid()) &&
 	         fchown(fd, owner->st_uid, owner->st_gid) != 0)
@@ -194,7 +183,7 @@ static int check(const struct bird_files *f, const char *path, int inherited, st
 int bird_check_text(const struct bird_files *f, const char *text, struct error *err)
 {
 	int fd = memfd_create("bird.conf", MFD_CLOEXEC);
-	if (fd < 0 || write_all(fd, text, strlen(text)) != 0) {
+	if (fd < 0 || !new_file_write(fd, text, strlen(text))) {
 		if (fd >= 0)
 			close(fd);
 		return error_set(err, ERR_IO, "out of memory for BIRD's input");
@@ -278,7 +267,7 @@ int bird_configure(const struct bird_files *f, struct error *err)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
 	unsigned code = read_answer(answers, words, sizeof words); // its greeting
-	if (code != 0 && write_all(fd, command, sizeof command - 1) == 0)
+	if (code != 0 && new_file_write(fd, command, sizeof command - 1))
 		code = read_answer(answers, words, sizeof words);
 	else
 		code = 0;

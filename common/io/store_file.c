@@ -19,17 +19,11 @@ static int write_file(const char *path, const uint8_t *bytes, size_t n, struct e
 	int fd = new_file_create(path, 0600);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "cannot make %s: %s", path, strerror(errno));
-	for (size_t done = 0; done < n;) {
-		ssize_t written = write(fd, bytes + done, n - done);
-		if (written <= 0) {
-			int code = error_set(err, ERR_IO, "cannot write %s: %s", path, strerror(errno));
-			close(fd);
-			return code;
-		}
-		done += (size_t)written;
-	}
+	int code = 0;
+	if (!new_file_write(fd, bytes, n))
+		code = error_set(err, ERR_IO, "cannot write %s: %s", path, strerror(errno));
 	close(fd);
-	return 0;
+	return code;
 }
 
 // `objects`: NULL for those of `all`.
