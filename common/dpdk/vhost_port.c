@@ -1,7 +1,6 @@
 #include "common/dpdk/vhost_port.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <rte_vhost.h>
 #include <stdatomic.h>
