@@ -34,7 +34,7 @@ NODISCARD int other_links_update(struct other_links *o, bool replaces, uint32_t 
 
 void other_links_fini(struct other_links *o);
 
-// True: an update is due. The kernel's watch sees no change of the firewall, so call it once a second.
+// True: an update is due. The kernel's watch sees no change of the firewall, so call it in each poll.
 bool other_links_has_firewall_changed(const struct other_links *o);
 
 // Does the interface have, or need, the filters?
