@@ -286,6 +286,7 @@ START_TEST(a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it)
 	lose_everything();
 	CHECK_RUN(BACK_UP " && cmp $DIR/daily.kept-1 $DIR/second", 0, "is from another cluster", "daily.kept-1", "0 VIPs");
 	CHECK_RUN("ctl cluster inspect $DIR/daily.kept-1", 0, "203.0.113.11");
+	CHECK_RUN("ctl cluster inspect $DIR/daily.kept-1 --tenant ''", 2, "--tenant is empty");
 
 	// The restored cluster has the higher version, but lacks the second VIP.
 	CHECK_RUN("ctl cluster restore $DIR/first && cp $DIR/second $DIR/daily", 0, "restored");
