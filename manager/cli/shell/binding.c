@@ -202,10 +202,10 @@ enum status cli_perform(struct cli *cli, const char *operation, json_t **ret_res
 	return status != STATUS_DONE ? status : cli_conclude(cli, &call.err, ret_result);
 }
 
-enum status cli_change(struct cli *cli, const char *operation)
+static enum status perform_change(struct cli *cli)
 {
 	json_t *result = NULL;
-	const enum status status = cli_perform(cli, operation, &result);
+	const enum status status = cli_perform(cli, cli->command->operation, &result);
 	if (result == NULL)
 		return status;
 	if (cli->command->outcome != NULL)
@@ -237,5 +237,5 @@ enum status cli_show(struct cli *cli, const char *operation)
 enum status binding_run(struct cli *cli)
 {
 	const struct command *c = cli->command;
-	return c->columns != NULL || c->print != NULL ? cli_show(cli, c->operation) : cli_change(cli, c->operation);
+	return c->columns != NULL || c->print != NULL ? cli_show(cli, c->operation) : perform_change(cli);
 }

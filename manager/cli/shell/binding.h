@@ -21,9 +21,6 @@ NODISCARD enum status cli_conclude(struct cli *cli, struct error *err, json_t **
 // cli_report, with the option's name in place of the argument's.
 enum status cli_report_argument(const struct cli *cli, struct error *err);
 
-// cli_perform, and then change_report.
-enum status cli_change(struct cli *cli, const char *operation);
-
 // cli_perform, and then the result as JSON, or as the command's row says. A page gives its items.
 enum status cli_show(struct cli *cli, const char *operation);
 
