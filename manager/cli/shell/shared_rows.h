@@ -16,6 +16,9 @@
 #define OPTION_DHCP_DNS \
 	OPTION("--dns", "ADDRESS[,ADDRESS]", VALUE_TEXT, "the DNS servers that DHCP offers", .is_list = true, \
 	       .on_empty = EMPTY_NEEDS_WORD)
+#define OPTION_DHCP_GATEWAY \
+	OPTION("--gateway", "ADDRESS/LENGTH", VALUE_TEXT, "the gateway and prefix length that DHCP offers")
+#define OPTION_DIP_TENANT OPTION("--tenant", "NAME", VALUE_TEXT, "the DIP's tenant", .on_empty = EMPTY_CLEARS)
 #define OPTION_DRY_RUN FLAG("--dry-run", "print the plan, and change nothing")
 #define OPTION_EGRESS_BPS \
 	OPTION("--egress-bps", "N", VALUE_NUMBER, \
@@ -28,6 +31,8 @@
 #define OPTION_FILE_IF_ANY \
 	OPTION("--file", "FILE", VALUE_TEXT, "the input file, or \"-\" for standard input", .letter = 'f', \
 	       .is_many = true)
+#define OPTION_FORCE_ROTATION \
+	FLAG("--force", "replace the issuer even if that locks out machines that cannot be renewed now")
 #define OPTION_GROUPS \
 	OPTION("--groups", "NAME,...", VALUE_OWN_GROUP, "the DIP's security groups", .is_list = true, \
 	       .on_empty = EMPTY_CLEARS)
@@ -41,10 +46,13 @@
 	OPTION("--mac", "MAC", VALUE_TEXT, "the VM's MAC address. By default the agent learns it from the first frame")
 #define OPTION_NETWORK \
 	OPTION("--network", "NAME", VALUE_TEXT, "the VM's private network, as NAME or NAME@TENANT, instead of --dip")
+#define OPTION_NEW_CA FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one")
 #define OPTION_SELECTOR \
 	OPTION("--selector", "LABEL,...", VALUE_TEXT, \
 	       "only VIPs whose labels match all of KEY=VALUE, KEY!=VALUE, KEY and !KEY, with commas between them", \
 	       .is_list = true)
+#define OPTION_SITE_AUTHORITY \
+	OPTION("--authority", "DIR", VALUE_TEXT, "the CA's directory, by default /etc/ananta/authority")
 #define OPTION_TAKE_OVER \
 	FLAG("--take-over", "replace VIPs of another owner or name. An operator may also take a resting address")
 #define OPTION_TO_VERSION OPTION("--to", "N", VALUE_NUMBER, "the version to restore", .presence = REQUIRED)
@@ -52,6 +60,7 @@
 #define OPTION_VERSION OPTION("--version", "N", VALUE_NUMBER, "show this earlier version")
 #define OPTION_VHOST_USER \
 	OPTION("--vhost-user", "PATH", VALUE_TEXT, "the VM's vhost-user socket, instead of --interface")
+#define OPTION_VIA OPTION("--via", "ADDRESS", VALUE_ADDRESS, "the DIP's tunnel endpoint in the other address family")
 #define OPTION_VIP OPTION("--vip", "ADDRESS", VALUE_VIP, "only this VIP", .completion = OFFER_VIP)
 #define OPTION_WAIT OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until the affected muxes and agents have the change")
 #define OPTION_YES FLAG("--yes", "confirm a step that cannot be undone")

@@ -86,11 +86,7 @@ const struct command issuer_commands[] = {
 	{ "pki", "rotate", CHANGES, TOPIC_ACCESS,
 	  "replace the issuer under traffic, renew all machines, and refuse everything that earlier issuers have signed",
 	  "pki rotate", .run = rotate_issuer,
-	  OPTIONS(OPTION("--authority", "DIR", VALUE_TEXT, "the CA's directory, by default /etc/ananta/authority"),
-	          OPTION_YES,
-	          FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one"),
-	          OPTION_KEEP_TOKENS,
-	          FLAG("--force", "replace the issuer even if that locks out machines that cannot be renewed now")) },
+	  OPTIONS(OPTION_SITE_AUTHORITY, OPTION_YES, OPTION_NEW_CA, OPTION_KEEP_TOKENS, OPTION_FORCE_ROTATION) },
 	{ 0 },
 };
 // clang-format on

@@ -178,11 +178,7 @@ const struct command server_commands[] = {
 	{ "server", "expel", CHANGES, TOPIC_SERVERS,
 	  "remove a machine that you no longer trust, running or not, and end every key that it holds",
 	  "server expel server2", .run = expel_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)),
-	  OPTIONS(OPTION("--authority", "DIR", VALUE_TEXT, "the CA's directory, by default /etc/ananta/authority"),
-	          OPTION_NO_PROMPT,
-	          FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one"),
-	          OPTION_KEEP_TOKENS,
-	          FLAG("--force", "replace the issuer even if that locks out machines that cannot be renewed now")) },
+	  OPTIONS(OPTION_SITE_AUTHORITY, OPTION_NO_PROMPT, OPTION_NEW_CA, OPTION_KEEP_TOKENS, OPTION_FORCE_ROTATION) },
 	{ 0 },
 };
 // clang-format on
