@@ -7,7 +7,6 @@
 #include "common/tls/certificate.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/binding.h"
-#include "manager/cli/shell/table.h"
 #include "manager/cli/shell/shared_rows.h"
 
 int token_read_limits(const struct options *o, struct token *t, struct error *err)

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "manager/cli/nodes/drain_commands.h"
-#include "manager/cli/nodes/node_call.h"
 #include "manager/cli/nodes/vm_commands.h"
+#include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/views/node_view.h"
 #include "manager/cli/shell/shared_rows.h"

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/base/list_reader.h"
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/network_names.h"
 #include "manager/cli/nodes/agent_socket.h"

@@ -6,7 +6,6 @@
 #include "manager/cli/joining/token_commands.h"
 #include "manager/cli/site/expel.h"
 #include "manager/cli/site/removal.h"
-#include "manager/cli/site/rotation.h"
 #include "manager/cli/shell/shared_rows.h"
 #include "manager/core/joining/join_rules.h"
 

@@ -1,7 +1,7 @@
 #include "manager/cli/views/explain_view.h"
 
-#include "manager/api/explain/explain_packet.h"
 #include "manager/cli/shell/member_names.h"
+#include "manager/documents/json_values.h"
 
 static const char *format_end(const json_t *result, const char *addr_field, const char *port_field)
 {

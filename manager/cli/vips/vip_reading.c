@@ -1,7 +1,7 @@
 #include "manager/cli/vips/vip_reading.h"
 
 #include "common/model/limits.h"
-#include "manager/cli/shell/change_report.h"
+#include "manager/cli/shell/call.h"
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/page_walk.h"
 #include "manager/cli/shell/table.h"
