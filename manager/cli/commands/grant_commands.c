@@ -69,8 +69,8 @@ const struct command grant_commands[] = {
 	          OPTION("--max-groups", "N", VALUE_LIMIT, "the maximum number of security groups", .presence = ONE_OF),
 	          OPTION("--max-mb", "N", VALUE_LIMIT, "the maximum size of its documents, in MiB", .presence = ONE_OF),
 	          OPTION("--max-addresses", "N", VALUE_LIMIT,
-	                 "the maximum number of IPv4 addresses in all its subnets, used or not (default likewise: 4,096)",
-	                 .presence = ONE_OF),
+	                 "the maximum number of IPv4 addresses in all its subnets, used or not (default for a tenant's "
+	                 "certificate: 4,096)", .presence = ONE_OF),
 	          OPTION("--max-networks", "N", VALUE_LIMIT,
 	                 "the maximum number of private networks (default for a tenant's certificate: 16)",
 	                 .presence = ONE_OF),
