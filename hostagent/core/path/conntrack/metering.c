@@ -272,17 +272,12 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 	                                      .begun = a->now });
 }
 
-static struct addr_ref ref_of(const struct agent *a, const struct ip_addr *addr)
-{
-	return ip_addr_is_v4(addr) ? addr_ref_of_ip4(ip_addr_to_v4(addr)) : agent_lookup_handle(a, addr->bytes);
-}
-
 void metering_sample(const struct agent *a, struct dip_sample *sample)
 {
 	if (a->meters == NULL || a->config == NULL)
 		return;
-	const struct meter_key key = { .vip = ref_of(a, &sample->key.vip),
-		                           .dip = ref_of(a, &sample->key.dip),
+	const struct meter_key key = { .vip = agent_lookup_ref(a, &sample->key.vip),
+		                           .dip = agent_lookup_ref(a, &sample->key.dip),
 		                           .port = be16_from(sample->key.port),
 		                           .protocol = sample->key.protocol };
 	const uint16_t number = meters_lookup(a->meters, key);

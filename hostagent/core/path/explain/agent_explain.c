@@ -277,8 +277,7 @@ static void explain_reply(struct agent_explainer *x, const struct agent *a, stru
 // The port of the VM that has this address; AGENT_NO_PORT: none here has.
 static uint16_t find_vm(const struct agent *a, const struct ip_addr *dip)
 {
-	const struct addr_ref ref =
-		ip_addr_is_v4(dip) ? addr_ref_of_ip4(ip_addr_to_v4(dip)) : agent_lookup_handle(a, dip->bytes);
+	const struct addr_ref ref = agent_lookup_ref(a, dip);
 	return addr_ref_is_none(ref) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, ref);
 }
 

@@ -33,6 +33,12 @@ static inline struct addr_ref arp_addr_ref(be32 addr)
 	return addr_ref_is_ip6(ref) ? ADDR_REF_NONE : ref;
 }
 
+// 0: it is an IPv6 address without a handle.
+static inline struct addr_ref agent_lookup_ref(const struct agent *a, const struct ip_addr *addr)
+{
+	return ip_addr_is_v4(addr) ? addr_ref_of_ip4(ip_addr_to_v4(addr)) : agent_lookup_handle(a, addr->bytes);
+}
+
 static HOT_PATH bool packet_is_to_host(const struct agent *a, const struct packet *p)
 {
 	if (!p->ip.is_ip6)
