@@ -489,7 +489,7 @@ END_TEST
 START_TEST(vms_with_ip6_are_told_of_the_router_again_and_again)
 {
 	set_up();
-	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	uint8_t frame[AGENT_ADVERTISEMENT_BYTES_MAX];
 	uint16_t port;
 	uint32_t seen = 0;
 	f.agent.port_mtu[0] = 1450;
