@@ -30,7 +30,7 @@ struct vm_macs {
 #define VM_MACS_ASKED 3
 #define VM_MACS_DEAF 3
 
-// Writes an ARP probe or a neighbor solicitation, which a VM answers if it has the address. Returns its bytes.
+// Writes an ARP request or a neighbor solicitation, which a VM answers if it has the address. Returns its bytes.
 uint32_t vm_macs_write_probe(const struct agent_config *c, uint16_t port, const struct ip_addr *addr, uint8_t *frame);
 
 // Writes this round's ARP request or neighbor solicitation for the DIP (ND_FRAME_BYTES_MAX), and returns its bytes; 0: none is due.
