@@ -20,7 +20,7 @@ struct vip_plans {
 	json_t *list;
 };
 
-static bool take_vip(json_t *vip, json_t *list, void *user)
+static bool take_vip(json_t *vip, void *user)
 {
 	struct vip_plans *all = user;
 	json_t *sentences = json_object_get(all->unannounced, json_get_text(vip, "vip"));

@@ -549,7 +549,7 @@ static uint32_t *count_members(const struct store *s)
 	return counts;
 }
 
-static bool append_vip(json_t *vip, json_t *list, void *user)
+static bool append_vip(json_t *vip, void *list)
 {
 	return json_array_append(list, vip) == 0;
 }
@@ -557,7 +557,10 @@ static bool append_vip(json_t *vip, json_t *list, void *user)
 json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,
                   uint32_t n_unchanged, const struct node_list *hosts)
 {
-	return plan_make_by(before, after, changes, n_unchanged, hosts, append_vip, NULL);
+	json_t *vips = json_array();
+	json_t *plan = plan_make_by(before, after, changes, n_unchanged, hosts, append_vip, vips);
+	json_object_set_new(plan, "vips", vips);
+	return plan;
 }
 
 json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
@@ -565,7 +568,6 @@ json_t *plan_make_by(const struct store *before, const struct store *after, cons
 {
 	json_t *plan = json_pack("{s:I, s:i, s:i, s:i, s:i}", "version", (json_int_t)before->version, "create", 0, "change",
 	                         0, "delete", 0, "unchanged", (int)n_unchanged);
-	json_t *vips = json_array();
 	struct plan_sides sides = { .before = before, .after = after };
 	uint32_t *members = count_members(after);
 	bool ok = plan_flows_init(&sides.flows, hosts) == 0 && members != NULL;
@@ -595,11 +597,10 @@ json_t *plan_make_by(const struct store *before, const struct store *after, cons
 				json_object_update_new(vip, make_unplaced(changes->items[i].vip));
 			add_lost_of(json_object_get(vip, "warnings"), before, after, key);
 			count_up(plan, json_string_value(json_object_get(vip, "action")));
-			ok = take(vip, vips, user);
+			ok = take(vip, user);
 			json_decref(vip);
 		}
 	}
-	json_object_set_new(plan, "vips", vips);
 	plan_flows_fini(&sides.flows);
 	memory_free(members);
 	if (ok)

@@ -36,8 +36,8 @@ NODISCARD int plan_apply_as(const struct store *before, const struct change_list
 json_t *plan_make(const struct store *before, const struct store *after, const struct change_list *changes,
                   uint32_t n_unchanged, const struct node_list *hosts);
 
-// The same, but `take` gets the plan of each VIP and the list "vips", to which it may add it. False: out of memory.
-typedef bool plan_take_fn(json_t *vip, json_t *list, void *user);
+// The same without the list "vips": `take` borrows the plan of each VIP instead. False: out of memory.
+typedef bool plan_take_fn(json_t *vip, void *user);
 json_t *plan_make_by(const struct store *before, const struct store *after, const struct change_list *changes,
                      uint32_t n_unchanged, const struct node_list *hosts, plan_take_fn *take, void *user);
 
