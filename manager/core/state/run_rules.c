@@ -9,7 +9,6 @@
 #include "common/model/objects/feature.h"
 #include "common/model/released_texts.h"
 #include "manager/core/networks/leftovers.h"
-#include "manager/core/networks/member_rules.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
 

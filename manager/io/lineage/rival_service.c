@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/reason.h"
-#include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/lineage/rival_table.h"

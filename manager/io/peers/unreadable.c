@@ -2,8 +2,6 @@
 // many there were since the last one.
 #include "manager/io/peers/unreadable.h"
 
-#include <string.h>
-
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "manager/io/peers/event_service.h"

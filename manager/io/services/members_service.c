@@ -2,9 +2,6 @@
 // wanted.
 #include "manager/io/services/members_service.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "common/io/log.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
