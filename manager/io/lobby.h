@@ -19,9 +19,8 @@ struct lobby {
 	void (*on_found)(void *user); // an operator asks it to found a cluster. NULL: it refuses
 	void (*on_waiting)(void *user); // every few seconds. May be NULL
 	void *user;
-	// The callbacks may set these:
 	bool is_apart; // other managers must not count on it as a founder
-	bool is_done;
+	bool is_done; // a callback sets it to end the run
 };
 
 // Runs the loop until `is_done` or *is_stopping is true. ERR_IO, ERR_NO_MEMORY.
