@@ -95,8 +95,9 @@ static int apply_log(const struct manager_config *config, struct credentials *cr
 		.machine = machine_callbacks(m),
 	};
 	alone.machine.on_leadership = ignore_leadership;
-	if (uv_loop_init(&loop) != 0)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const int status = uv_loop_init(&loop);
+	if (status != 0)
+		return error_set(err, ERR_IO, "cannot make an event loop: %s", uv_strerror(status));
 	const int code = replica_create(&loop, &alone, &replica, err);
 	if (code == 0)
 		replica_stop(replica, NULL, NULL);
