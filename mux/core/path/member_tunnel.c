@@ -41,10 +41,11 @@ bool member_tunnel_parse(const struct mux_tables *t, const uint8_t *frame, const
 	return ip_addr_equal(&dst, &m.vip) && !ip_protocol_is_tunnel(m.inner.protocol);
 }
 
-void member_tunnel_leave(struct mux_frame *f, struct member_tunnel *tunnel)
+bool member_tunnel_leave(struct mux_frame *f, struct member_tunnel *tunnel)
 {
 	const uint16_t n = outer_bytes(tunnel->inner.is_ip6);
-	(void)ecn_leave_tunnel(f->data + ETH_BYTES + n, ip_tos(f->data + ETH_BYTES));
+	if (!ecn_leave_tunnel(f->data + ETH_BYTES + n, ip_tos(f->data + ETH_BYTES)))
+		return false;
 	memcpy(f->data + n, f->data, ETH_BYTES);
 	f->data += n;
 	f->len -= n;
@@ -52,6 +53,7 @@ void member_tunnel_leave(struct mux_frame *f, struct member_tunnel *tunnel)
 	tunnel->inner.l4_off -= n;
 	if (tunnel->inner.fragment_off != 0)
 		tunnel->inner.fragment_off -= n;
+	return true;
 }
 
 void member_tunnel_return(struct mux_frame *f, const struct member_tunnel *tunnel)

@@ -17,8 +17,9 @@ struct member_tunnel {
 bool member_tunnel_parse(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p,
                          struct member_tunnel *ret_tunnel);
 
-// Removes the outer header from the frame, and from the offsets of tunnel->inner.
-void member_tunnel_leave(struct mux_frame *f, struct member_tunnel *tunnel);
+// Removes the outer header from the frame, and from the offsets of tunnel->inner. False: the tunnel has a congestion
+// mark that the packet cannot carry on, so the packet must be dropped.
+bool member_tunnel_leave(struct mux_frame *f, struct member_tunnel *tunnel);
 
 // If the mux has answered the inner packet itself, the answer takes the tunnel back.
 void member_tunnel_return(struct mux_frame *f, const struct member_tunnel *tunnel);

@@ -94,8 +94,9 @@ COLD_PATH static bool take_member_tunnel(struct mux_worker *w, const struct mux_
 	struct member_tunnel tunnel;
 	if (!member_tunnel_parse(t, f->data, outer, &tunnel))
 		return false;
-	member_tunnel_leave(f, &tunnel);
-	if (tunnel.is_fragment)
+	if (!member_tunnel_leave(f, &tunnel))
+		mux_drop(w, f, DROP_ENCAP_ECN);
+	else if (tunnel.is_fragment)
 		fragment_path_take(w, t, f, &tunnel.inner);
 	else
 		take_vip_packet(w, t, f, &tunnel.inner);

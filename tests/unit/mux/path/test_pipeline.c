@@ -54,6 +54,44 @@ START_TEST(a_packet_to_an_endpoint_is_encapsulated_for_one_of_its_dips)
 }
 END_TEST
 
+// A client behind a network's route sends to a private VIP, and the routing member's host wraps the packet.
+static struct test_frame tunnel_from_member(enum ecn inner_ecn, enum ecn outer_ecn)
+{
+	struct test_frame inner =
+		test_tcp(&(struct test_tuple){ .src = "192.168.9.7", .dst = "198.18.0.10", .dst_port = 80 }, TCP_ACK, NULL, 8);
+	test_data(&inner)[ETH_BYTES + 1] = (uint8_t)inner_ecn;
+	test_fix_checksums(&inner);
+	struct test_frame frame = test_ipip(&(struct test_tuple){ .src = "198.18.0.5", .dst = "198.18.0.10" }, &inner);
+	test_data(&frame)[ETH_BYTES + 1] = (uint8_t)outer_ecn;
+	test_fix_checksums(&frame);
+	return frame;
+}
+
+START_TEST(congestion_on_a_members_tunnel_marks_or_drops_the_packet)
+{
+	struct fixture *f = fixture_create(MUX_ADDRESS);
+	f->store.settings.n_network_prefixes = 1;
+	ck_assert_int_eq(ip_prefix_parse("198.18.0.0/15", &f->store.settings.network_prefixes[0], NULL), 0);
+	fixture_put_vip(f, test_vip("198.18.0.10", "shop", dips));
+	fixture_rebuild(f);
+
+	struct test_frame frame = tunnel_from_member(ECN_NOT_ECT, ECN_NOT_ECT);
+	ck_assert_int_eq(fixture_send(f, &frame).verdict, MUX_TO_UPLINK);
+
+	frame = tunnel_from_member(ECN_ECT0, ECN_CE);
+	struct mux_frame m = fixture_send(f, &frame);
+	ck_assert_int_eq(m.verdict, MUX_TO_UPLINK);
+	ck_assert(is_a_dip(outer_dst(&m)));
+	ck_assert_int_eq(ip_tos(m.data + ETH_BYTES + ENCAP_BYTES), ECN_CE);
+
+	frame = tunnel_from_member(ECN_NOT_ECT, ECN_CE);
+	m = fixture_send(f, &frame);
+	ck_assert_int_eq(m.verdict, MUX_DROP);
+	ck_assert_int_eq(m.reason, DROP_ENCAP_ECN);
+	fixture_destroy(f);
+}
+END_TEST
+
 START_TEST(padding_after_the_packet_is_not_carried_on)
 {
 	struct fixture *f = with_vip();
@@ -732,7 +770,7 @@ START_TEST(counters_of_a_vip_survive_changes_of_it_and_of_others)
 END_TEST
 
 SUITE_MAIN("mux pipeline", a_packet_to_an_endpoint_is_encapsulated_for_one_of_its_dips,
-           padding_after_the_packet_is_not_carried_on,
+           congestion_on_a_members_tunnel_marks_or_drops_the_packet, padding_after_the_packet_is_not_carried_on,
            a_flow_always_goes_to_the_same_dip_whatever_its_flags_and_payload,
            two_muxes_choose_the_same_dip_for_every_flow, every_kind_of_packet_gets_its_verdict,
            without_configuration_only_own_traffic_passes, a_vip_that_is_deleted_is_no_vip,
