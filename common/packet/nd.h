@@ -72,6 +72,6 @@ struct nd_router {
 	uint16_t routes_lifetime_s;
 };
 
-// Writes ND_ROUTER_ADVERTISEMENT_BYTES without any prefix: addresses are not the router's to give (RFC 4861 section 4.2). To the address
+// Writes ND_ROUTER_ADVERTISEMENT_BYTES, and ND_PREFIX_BYTES for each route. It offers no addresses (RFC 4861 section 4.2). To the address
 // `dst` at the MAC `to`; to all nodes when dst is NULL.
 void nd_write_router_advertisement(uint8_t *frame, const struct nd_router *r, const struct mac *to, const uint8_t *dst);
