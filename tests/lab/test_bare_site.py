@@ -33,6 +33,15 @@ def curl(node, vip, path="/", *options, **more):
     return node.run("curl", "-fsS", "--connect-timeout", "10", "--max-time", "60", *options, f"http://{bracketed(vip)}{path}", **more).stdout.strip()
 
 
+def wait_for_answers(client, vip, servers, deadline_s=None):
+    """Waits until new connections reach exactly these servers. By chance, 80 connections miss one of four less than once in a billion."""
+    def answers():
+        return set(curl(client, vip, "/[1-80]", "--header", "Connection: close", "--fail-early", "--connect-timeout", "1").split())
+
+    names = {server.name for server in servers}
+    eventually(lambda: answers() == names, f"new connections to {vip} reach {sorted(names)}", deadline_s)
+
+
 class Held(contextlib.ExitStack):
     """So many connections, in equal parts from each client to each VIP."""
 
@@ -149,13 +158,8 @@ class BareSite(unittest.TestCase):
         self.wait_until_whole()
 
     def wait_until_served_by(self, servers):
-        """By chance, 80 connections miss one of four servers less than once in a billion."""
-        def answers(client, vip):
-            return set(curl(client, vip, "/[1-80]", "--header", "Connection: close", "--fail-early", "--connect-timeout", "0.5").split())
-
-        names = {server.name for server in servers}
         for client, vip in zip(self.clients, self.vips):
-            eventually(lambda client=client, vip=vip: answers(client, vip) == names, f"new connections to {vip} reach {sorted(names)}")
+            wait_for_answers(client, vip, servers)
 
     def wait_until_whole(self):
         def is_whole():

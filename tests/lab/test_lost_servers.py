@@ -11,7 +11,7 @@ from bare_machines import POOL, Segment
 from classes import in_ci, long_tier
 from guide import commands_of, section
 from harness import eventually
-from test_bare_site import VIP6, Held, curl
+from test_bare_site import VIP6, Held, wait_for_answers
 
 PAGE = "docs/guides/lost-servers.md"
 MANAGERS_PAGE = "docs/guides/cluster-members.md"
@@ -62,11 +62,7 @@ class Site(unittest.TestCase):
         return servers
 
     def wait_until_served_by(self, *servers, vip=VIP):
-        def answers():
-            return set(curl(self.segment.remote, vip, "/[1-80]", "--header", "Connection: close", "--fail-early", "--connect-timeout", "1").split())
-
-        names = {server.name for server in servers}
-        eventually(lambda: answers() == names, f"new connections to {vip} reach {sorted(names)}")
+        wait_for_answers(self.segment.remote, vip, servers)
 
     def wait_until_well(self, server, n_managers):
         def is_well():

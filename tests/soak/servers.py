@@ -8,7 +8,7 @@ from bare_machines import NGINX, POOL, Segment
 from harness import eventually
 from machine import PORTABLE
 from record import Record
-from test_bare_site import VIP6, Held, curl
+from test_bare_site import VIP6, Held, curl, wait_for_answers
 
 VIPS = {"web": "192.0.2.240", "web6": VIP6}
 UNITS = ("ananta-manager", "ananta-mux", "ananta-agent", "ananta-gateway")
@@ -47,12 +47,8 @@ class Servers:
         return held
 
     def wait_until_served_by(self, servers):
-        def answers(vip):
-            return set(curl(self.segment.remote, vip, "/[1-80]", "--header", "Connection: close", "--fail-early", "--connect-timeout", "1").split())
-
-        names = {server.name for server in servers}
         for vip in VIPS.values():
-            eventually(lambda vip=vip: answers(vip) == names, f"new connections to {vip} reach {sorted(names)}", 120)
+            wait_for_answers(self.segment.remote, vip, servers, 120)
 
     def wait_until_well(self):
         eventually(lambda: self.spared.anantactl("status"), "status finds nothing wrong", 120)
