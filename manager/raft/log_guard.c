@@ -57,7 +57,13 @@ static int append(struct raft_io *io, struct raft_io_append *request, const stru
 	for (unsigned i = 0; i < n; i++)
 		if (entries[i].type == RAFT_CHANGE)
 			raft->configuration_uncommitted_index = raft_last_index(raft) - n + 1 + i;
-	return r->guard.append(io, request, entries, n, on_done);
+	const int status = r->guard.append(io, request, entries, n, on_done);
+	// If the kernel refuses to begin the write, the library keeps the request in its queue, and frees the entries twice.
+	if (HAS_KNOWN_FAULTS && status == RAFT_IOERR) {
+		error_set(&err, ERR_IO, "%s", io->errmsg);
+		replica_die(r, "the log cannot be written", &err);
+	}
+	return status;
 }
 
 void log_guard_install(struct replica *r)
