@@ -31,7 +31,7 @@ sys.path[:0] = [HERE, os.path.join(REPOSITORY, "tests", "lab")]
 import disks  # noqa: E402
 import history  # noqa: E402
 import power  # noqa: E402
-from harness import TOOLS, Lab, dip, eventually  # noqa: E402
+from harness import TOOLS, Lab, dip, eventually, processes  # noqa: E402
 
 MANAGERS = ("mgr1", "mgr2", "mgr3")
 VMS = ("vm1-1", "vm2-1", "vm3-1")
@@ -244,6 +244,29 @@ class Nemesis:
         node = leader if leader is not None and self.random.random() < 0.6 else self.random.choice(MANAGERS)
         fault(node)
         self.wait(0.3, 1.5)
+        self.start_the_dead()
+
+    def judge_end(self, node):
+        """A manager may end by itself if it cannot write, but it must say so."""
+        last_words = self.lab.log_tail(node, 1)
+        if not re.search(r"event=stopping .* cannot be written|^ananta-manager: data_dir: ", "".join(last_words)):
+            self.problems.append(f"{node} has ended by itself: {last_words}")
+
+    def start_the_dead(self):
+        """As systemd would."""
+        for node, row in self.lab.status().items():
+            if node in MANAGERS and row["programs"][0]["state"] == "dead":
+                self.judge_end(node)
+                self.lab.start(node)
+
+    def send(self, node, signal_name="KILL"):
+        """False: it had ended already. That can happen at any time after a fault of its disk."""
+        try:
+            self.lab.kill(node, signal_name)
+            return True
+        except processes.ProcessError:
+            self.judge_end(node)
+            return False
 
     def lab_leader(self):
         try:
@@ -252,20 +275,20 @@ class Nemesis:
             return None
 
     def kill(self, node):
-        self.lab.kill(node)
+        self.send(node)
         self.wait(0.3, 2)
         self.lab.start(node)
 
     def kill_all(self, _):
         for node in MANAGERS:
-            self.lab.kill(node)
+            self.send(node)
         for node in MANAGERS:
             self.lab.start(node)
 
     def stop(self, node):
-        self.lab.kill(node, "STOP")
-        self.wait(1, 4)
-        self.lab.kill(node, "CONT")
+        if self.send(node, "STOP"):
+            self.wait(1, 4)
+            self.send(node, "CONT")
 
     def partition(self, node):
         self.lab.partition(node)
@@ -298,8 +321,7 @@ class Nemesis:
         self.faults_of(node, text)
         self.wait(least, most)
         self.faults_of(node, "")
-        if self.lab.status()[node]["programs"][0]["state"] == "dead":  # it may end itself, and is started again as systemd would
-            self.lab.start(node)
+        self.start_the_dead()
 
     def full_disk(self, node):
         self.disturb(node, "full", 1, 4)
@@ -350,7 +372,12 @@ class Nemesis:
     def lose_power(self, supply):
         """The first cut only moves the managers to their own disks. Between two cuts, the cluster takes a change."""
         for n in range(N_POWER_CUTS + 1):
-            supply.cut(*(MANAGERS if n % 2 == 0 else [self.lab_leader() or MANAGERS[0]]))
+            nodes = MANAGERS if n % 2 == 0 else [self.lab_leader() or MANAGERS[0]]
+            for node in nodes:
+                self.send(node)
+            supply.cut(*nodes)
+            for node in nodes:
+                self.lab.start(node)
             document = json.dumps(document_of(DISKS_VIP, f"power{n}"))
             eventually(lambda d=document: self.operator.run("mgr1", "vip", "apply", "-f", "-", stdin=d)[0] == 0, "a change after the loss of power", 60)
             self.wait(0.3, 1.5)
@@ -371,7 +398,7 @@ class Managers:
     def __init__(self, nemesis):
         self.nemesis = nemesis
         self.leader = nemesis.lab_leader
-        self.kill = nemesis.lab.kill
+        self.kill = nemesis.send
         self.start = nemesis.lab.start
 
     def disturb(self, node, text):

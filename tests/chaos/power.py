@@ -73,15 +73,12 @@ class Power:
         path.write_text(json.dumps({**config, "data_dir": str(disk.root / "data")}), encoding="utf-8")
 
     def cut(self, *nodes):
-        for node in nodes:
-            self.lab.kill(node)
+        """Of managers that have been killed."""
         for node in nodes:
             if node in self.disks:
                 self.n_losses += self.disks[node].lose_power()
             else:
                 self.move(node)
-        for node in nodes:
-            self.lab.start(node)
 
     def end(self):
         for disk in self.disks.values():

@@ -19,9 +19,9 @@ CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
-        "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "noisy", "slow-disks",
-        "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all", "cards",
-        "packages", "portable", "manual-browser", "api-debian13", "distributions", "architectures", "downloads", "soak-servers",
+        "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
+        "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
+        "cards", "packages", "portable", "manual-browser", "api-debian13", "distributions", "architectures", "downloads", "soak-servers",
         "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
@@ -75,6 +75,7 @@ COMMANDS = {
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
+    "broken-disks": ("tests/chaos/run --seconds 10 --faults broken_disk --name chaosdisk", LAB, [*PROGRAMS, "ananta-faults"]),
     "histories": ("tests/histories/run model --count 8", LAB, ["histories"]),
     "histories-long": ("tests/histories/run model --count 1000", LAB, ["histories"]),
     "repeats": ("tests/histories/run repeats --sample", LAB, ["histories"]),
