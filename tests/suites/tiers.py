@@ -75,7 +75,7 @@ COMMANDS = {
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
-    "broken-disks": ("tests/chaos/run --seconds 10 --faults broken_disk --name chaosdisk", LAB, [*PROGRAMS, "ananta-faults"]),
+    "broken-disks": ("tests/chaos/run --seconds 10 --faults broken_disk --name chaosio", LAB, [*PROGRAMS, "ananta-faults"]),
     "histories": ("tests/histories/run model --count 8", LAB, ["histories"]),
     "histories-long": ("tests/histories/run model --count 1000", LAB, ["histories"]),
     "repeats": ("tests/histories/run repeats --sample", LAB, ["histories"]),
