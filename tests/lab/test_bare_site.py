@@ -192,7 +192,7 @@ class BareSite(unittest.TestCase):
             report(f"{server.name} answers for {[vip for vip in self.vips if self.segment.holder_of(vip) is server] or 'no VIP'}")
             server.power_off()
             began = time.monotonic()
-            self.wait_until_served_by(other for other in self.servers if other is not server)
+            self.wait_until_served_by([other for other in self.servers if other is not server])
             report(f"{server.name} is off: new connections avoid it within {time.monotonic() - began:.1f} s")
             held.assert_whole(f"{server.name} is off", but=server.name)
             server.power_on()
