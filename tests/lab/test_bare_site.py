@@ -206,7 +206,7 @@ class BareSite(unittest.TestCase):
             self.publish_all_servers()
             for address in (drained.address, drained.address6):
                 first.anantactl("dip", "drain", address)
-            self.wait_until_served_by(server for server in self.servers if server is not drained)
+            self.wait_until_served_by([server for server in self.servers if server is not drained])
             held.assert_whole(f"server4 has joined, and {drained.name} is drained")
         for address in (drained.address, drained.address6):
             first.anantactl("dip", "undrain", address)
