@@ -1,12 +1,14 @@
 """What the product prints, it reads: on a site that `init` has made, with every kind of object and setting in use."""
 
 import json
+import pathlib
 import re
 import shlex
 import unittest
 
 from bare_machines import POOL, POOL6, Segment
 from classes import long_tier
+from harness import REPOSITORY
 
 DOCUMENTS = {
     "groups": [{"group": "web", "tenant": "shop", "rules": [{"direction": "in", "protocol": "tcp", "ports": "80-90", "prefix": "192.0.2.0/24"},
@@ -27,6 +29,8 @@ anantactl pool set default --tenants default --tenants shop --rest 90s
 anantactl host set host1 --address 10.0.0.21 --prefixes 10.1.0.0/16 --tenants shop
 anantactl host attach host1 --name vm1 --dip 10.1.1.11 --interface vm1 --tenant shop
 anantactl settings set walls.prefixes=10.0.0.0/16 keys.rotate_s=0 snat.never= 'walls.open={{"prefix":"10.0.0.53/32","protocol":"udp","ports":53}}'
+anantactl settings set networks.prefixes=198.18.0.0/15,fd00:a::/40
+anantactl network create prod --tenant shop --subnet 10.0.0.0/24,fd00:1::/64 --dns 198.51.100.53
 anantactl apply -f documents.json
 anantactl dip set 10.1.1.11 --groups web --egress-pps 1000
 anantactl grant set tenant/shop --prefixes 10.1.0.0/16,10.2.0.0/16 --vip-prefixes 192.0.2.200/32
@@ -41,6 +45,9 @@ ROUND_TRIPS = {
                  "anantactl vip show web --version $(anantactl vip history web -o json | jq '.[0].version') -o json | anantactl vip plan -f -",
                  "anantactl vip list -o json | anantactl apply -f - --prune --dry-run"],
     "group show": ["anantactl group show shop/web -o json | anantactl group plan -f -"],
+    "network create": ["anantactl network create test --tenant shop --subnet 10.0.0.0/24 -o json | jq -r .network | xargs anantactl network show"],
+    "network show": ["anantactl network show prod -o json | anantactl network plan -f -",
+                     "anantactl network show prod --verbose -o json | anantactl apply -f - --dry-run"],
     "settings show": ["anantactl settings show -o json | anantactl settings apply -f - --dry-run",
                       "anantactl settings show -o json | anantactl apply -f - --dry-run",
                       "v=$(anantactl settings history -o json | jq '.[0].version'); anantactl settings show --version $v -o json | "
@@ -64,7 +71,15 @@ ROUND_TRIPS = {
     "pki show": ["anantactl pki show -o json | jq -e '.[0].subject'"],
 }
 # What GET returns, PUT accepts without a change.
-RESOURCES = ("settings", "settings?verbose", "pools/default", "groups/shop/web", "vips/web", "vips/shop%2Fall", "vips/192.0.2.200")
+RESOURCES = ("settings", "settings?verbose", "pools/default", "groups/shop/web", "networks/shop/prod", "vips/web", "vips/shop%2Fall", "vips/192.0.2.200")
+
+
+class Table(unittest.TestCase):
+    """This needs no site, so it notices a new command long before the long tier runs."""
+
+    def test_every_show_export_and_create_has_a_round_trip(self):
+        reference = pathlib.Path(REPOSITORY, "docs/reference/commands.md").read_text(encoding="utf-8")
+        self.assertCountEqual(ROUND_TRIPS, re.findall(r"^## (\w+ show|\w+ create|export)$", reference, re.M))
 
 
 @long_tier
@@ -77,8 +92,6 @@ class RoundTrips(unittest.TestCase):
         first, second = segment.add_server(), segment.add_server()
         first.write("/tmp/documents.json", json.dumps(DOCUMENTS))
         self.shell(first, SET_UP)
-        commands = re.findall(r"^## (\w+ show|\w+ create|export)$", first.anantactl("help", "markdown").stdout, re.M)
-        self.assertCountEqual(ROUND_TRIPS, commands)
         for script in (script for scripts in ROUND_TRIPS.values() for script in scripts):
             with self.subTest(script):
                 self.shell(first, script)
