@@ -9,6 +9,7 @@ import unittest
 from bare_machines import POOL, Segment
 from classes import long_tier
 from harness import DEADLINE_S, eventually
+from test_bare_site import curl
 from test_sharing import socket_in
 
 VIP = "192.0.2.240"
@@ -43,6 +44,7 @@ class Stopping(unittest.TestCase):
         self.first.anantactl("init", "--pool", POOL)
         self.second.run(*shlex.split(re.search(r"anantactl join .*", self.first.anantactl("token", "create").stdout)[0]))
         self.first.anantactl("vip", "create", "web", "--address", VIP, "--port", "80", "--to", "server1:8080")
+        self.first.anantactl("settings", "set", "health.host_dead_s=0")  # on a slow machine the stop must not count as a death
         kept = self.connect()
 
         port = self.first.run("cat", "/sys/class/net/ananta-mux/ifindex").stdout
@@ -64,6 +66,8 @@ class Stopping(unittest.TestCase):
         self.assertEqual(self.ask(session), "server1")
 
         self.first.systemctl("enable", "--now", *UNITS)
+        # systemd does not wait until the mux has its VIPs. Until then the address is the machine's, whose kernel would reset `kept`.
+        eventually(lambda: curl(self.segment.remote, VIP) == "server1", "the VIP serves its port again")
         self.assertEqual([self.ask(session), self.ask(kept)], ["server1"] * 2)
 
         self.first.write("/etc/ananta/mux.json", "broken")
