@@ -50,10 +50,14 @@ class Plan:
         return names
 
     def steps(self, names, chance, episode):
-        """Uses up the names. Each step is made when the one before has been carried out."""
+        """Uses up the names. Each step is made when the one before has been carried out.
+
+        If the clusters diverge before a step's turn, its name stays for the next pair of clusters.
+        """
+        n_at_start = len(names)
         while names:
-            name = names.pop()
-            if len(names) % REBUILD_EVERY == 0:
+            name = names[-1]
+            if len(names) < n_at_start and len(names) % REBUILD_EVERY == 1:
                 episode.rebuild()
             maker = self.makers[name]
             caller = chance.choices(list(maker.callers), list(maker.callers.values()))[0]
@@ -63,7 +67,7 @@ class Plan:
                 values.choose_other_host()
             if first and values.happens(0.8):
                 yield self.makers[first].make(first, values, OPERATOR)
-            yield maker.make(name, values, caller)
+            yield maker.make(names.pop(), values, caller)
 
 
 def count_of(name):
