@@ -37,8 +37,11 @@ void context_read_managers(struct json_reader *r, struct context *c)
 		json_reader_fail(r, "managers", "must contain 1 to %d addresses, got %zu", REPLICAS_MAX, n);
 	for (size_t i = 0; i < n && r->err->code == 0; i++) {
 		const char *api = json_reader_element(r, "managers", list, i);
-		if (api != NULL && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != NULL && list_count(api) == 1)
-			context_add_manager(c, api);
+		// A comma, bracket or quote beside the address stays out of the joined list, where it would count as a manager.
+		struct list_reader l = { .rest = api };
+		if (api != NULL && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != NULL && list_count(api) == 1 &&
+		    list_next(&l))
+			context_add_manager(c, l.item);
 		else
 			json_reader_fail(r, "managers", "each must be ADDRESS:PORT, of at most %d characters",
 			                 (int)ENDPOINT_TEXT_BYTES - 1);

@@ -20,16 +20,29 @@ static void read_record(json_t *document)
 	json_decref(second);
 }
 
-static void read_context(json_t *document)
+// The context as it would be written. NULL if it is refused.
+static json_t *rewrite_context(json_t *document)
 {
 	struct error err = { 0 };
 	struct context c = { 0 };
 	struct json_reader r;
 	json_reader_init(&r, document, "", &err);
 	context_read_managers(&r, &c);
-	json_t *list = context_managers_json(&c);
-	CHECK(err.code != 0 || json_equal(list, json_object_get(document, "managers")));
-	json_decref(list);
+	return err.code != 0 ? NULL : json_pack("{s:o}", "managers", context_managers_json(&c));
+}
+
+// The first reading may drop a stray comma or quote, but neither loses nor invents a manager.
+static void read_context(json_t *document)
+{
+	json_t *first = rewrite_context(document);
+	if (first == NULL)
+		return;
+	CHECK(json_array_size(json_object_get(first, "managers")) ==
+	      json_array_size(json_object_get(document, "managers")));
+	json_t *second = rewrite_context(first);
+	CHECK(json_equal(first, second));
+	json_decref(first);
+	json_decref(second);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
