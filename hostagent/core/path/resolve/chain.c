@@ -427,6 +427,26 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 	return false;
 }
 
+// A mux has followed the pin of a connection that has ended here. The packet goes to the present owner as if this DIP were
+// no owner and had not been asked, so the chain brings it back unless somebody knows it.
+COLD_PATH static bool pass_to_present_owner(const struct agent *a, const struct packet *p, struct decision *d,
+                                            const struct chain_flow *f, const struct endpoint_owners *owners)
+{
+	const struct bucket_owners bucket = chain_find_owners(a, owners, f);
+	if ((p->mark & be16_from(CHAIN_MARK)) != 0 || chain_position(&bucket, d->flow->dip) == CHAIN_NOT_OWNER)
+		return false;
+	d->by = BY_CHAIN;
+	if (!is_within_limit(a, d, f->vip, SHARE_CHAIN))
+		return decide_drop(d, DROP_CHAIN_LIMITED);
+	struct chain_asked asked;
+	read_names(a, p, 0, &asked);
+	const struct chain_packet nobody = { .kind = CHAIN_TCP, .position = CHAIN_NOT_OWNER, .asked = &asked };
+	const struct chain_step step = chain_decide(&bucket, &nobody);
+	chain_asked_add(&asked, nobody.name);
+	send_on(a, p, d, &step, &asked);
+	return true;
+}
+
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, d->flow);
@@ -439,7 +459,7 @@ bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct d
 		return false;
 	const bool is_searched = may_have_stand_in || search_round_of(be16_to(p->mark)) != SEARCH_NONE;
 	if (!is_searched && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES)
-		return false;
+		return pass_to_present_owner(a, p, d, &f, owners);
 	d->by = BY_CHAIN;
 	return !take_step(a, p, d, &f, owners);
 }

@@ -14,7 +14,7 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 #define CHAIN_ENDED_S 2u // after which no packet of an ended connection is expected any more
 
 // A packet of d->flow, which has ended. The other owners are asked first, but only by the present one, to which the
-// chain brings back what nobody knows.
+// chain brings back what nobody knows. An earlier owner passes a mux's packet to the present one.
 // A search passes it by. False: it is the flow's.
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d);
 

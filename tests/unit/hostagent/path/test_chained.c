@@ -284,20 +284,47 @@ static struct test_frame segment_at(uint8_t flags, uint32_t seq)
 	return marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0);
 }
 
-// The client's next connection began while the bucket was elsewhere.
-START_TEST(a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners)
+static void open_and_close(void)
 {
 	const struct test_tuple t = vm_tuple("10.1.1.11", 8080, CLIENT, 40000);
 	struct test_frame fin = test_tcp(&t, TCP_FIN | TCP_ACK, NULL, 0);
 	uint16_t mark;
-	set_up();
 	(void)next_of(segment_at(TCP_SYN, 100), &mark);
 	vm_answers(0, "10.1.1.11", 40000);
 	(void)next_of(segment_at(TCP_ACK, 101), &mark);
 	(void)next_of(segment_at(TCP_FIN | TCP_ACK, 101), &mark);
 	ck_assert_int_eq(fixture_outbound(&f, 0, &fin).verdict, AGENT_TO_UPLINK);
+}
+
+// The client's next connection began while the bucket was elsewhere.
+START_TEST(a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners)
+{
+	uint16_t mark;
+	set_up();
+	open_and_close();
 	ck_assert_mem_eq(next_of(segment_at(TCP_ACK, 102), &mark), TO_VM1, strlen(TO_VM1));
 	ck_assert_str_eq(next_of(segment_at(TCP_ACK, 900001), &mark), "10.1.2.11");
+	fixture_fini(&f);
+}
+END_TEST
+
+// The SYN of the client's next connection has passed another mux, so this one still has the pin of the ended one.
+START_TEST(an_outdated_pin_does_not_bring_the_next_connection_to_the_ended_ones_vm)
+{
+	uint16_t mark;
+	set_up();
+	open_and_close();
+	fixture_change(&f, fixture_history(VIP, IP_PROTO_TCP, 80, (const char *const[]){ "10.1.1.11", "10.1.2.11", NULL }));
+	ck_assert_mem_eq(next_of(segment_at(TCP_ACK, 102), &mark), TO_VM1, strlen(TO_VM1));
+	ck_assert_str_eq(next_of(segment_at(TCP_ACK, 900001), &mark), "10.1.2.11");
+
+	// If the present owner does not know it either, the chain returns it, and then this VM gets it.
+	const struct bucket_owners owners = { .n = 2, .dips = { test_ref4("10.1.2.11"), test_ref4("10.1.1.11") } };
+	const struct chain_asked asked = { .n = CHAIN_NO_NAMES };
+	const struct chain_step step =
+		chain_decide(&owners, &(struct chain_packet){ .kind = CHAIN_TCP, .mark = mark, .asked = &asked });
+	ck_assert(step.action == CHAIN_FORWARD && addr_ref_equal(step.to, owners.dips[1]));
+	ck_assert_mem_eq(next_of(marked(segment_at(TCP_ACK, 900001), step.mark), &mark), TO_VM1, strlen(TO_VM1));
 	fixture_fini(&f);
 }
 END_TEST
@@ -518,6 +545,7 @@ SUITE_MAIN("agent chained", what_is_unknown_goes_to_the_next_owner_in_a_header_o
            who_was_asked_stands_behind_the_packet_where_there_is_room, a_vm_gets_its_packet_without_the_names,
            every_kind_of_packet_has_its_way, a_drained_dip_gets_no_connection_but_keeps_those_that_it_has,
            a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners,
+           an_outdated_pin_does_not_bring_the_next_connection_to_the_ended_ones_vm,
            a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow,
            a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux,
            an_icmp_error_follows_the_chain_of_the_packet_inside, a_flood_of_strays_is_limited,
