@@ -75,6 +75,8 @@ class Sources:
             path = self.paths[bisect.bisect_right(self.starts, at) - 1]
             if path.startswith(defect.folder):
                 found.append(path)
+                if re.fullmatch(r"\w\w", self.text[at - 1:at + 1]):
+                    raise ListError(f"{defect.area}:{edit.line}: the text begins in the middle of a name in {path}: {wanted[:100]}")
             at = self.text.find(wanted, at + 1)
         if len(found) != 1:
             where = f" ({', '.join(sorted(set(found))[:5])}); add lines around it, or `in:`" if found else ""

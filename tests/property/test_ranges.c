@@ -96,6 +96,8 @@ static void check_burst(struct fixture *f, struct gate *gate)
 	for (uint32_t i = 0; i < n; i++) {
 		struct mux_frame one = { .data = test_data(&asked[i].twin), .len = asked[i].twin.len };
 		ck_assert_int_eq((admitted >> i & 1) == 0, asked[i].is_denied);
+		ck_assert_int_eq(gate_ask(gate, &f->worker, f->tables, one.data, one.len),
+		                 asked[i].is_denied ? DROP_ACCESS_DENIED : DROP_NONE);
 		mux_pipeline_one(&f->worker, f->tables, &one);
 		must_go_to(&frames[i], asked[i].endpoint);
 		must_go_to(&one, asked[i].endpoint);

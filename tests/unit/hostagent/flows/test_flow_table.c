@@ -39,6 +39,28 @@ START_TEST(a_flow_is_found_from_both_directions)
 }
 END_TEST
 
+// The two states share a number, and a VM's datagram ends only the doubt.
+START_TEST(a_datagram_of_the_vm_confirms_a_doubted_flow_but_not_a_forbidden_one)
+{
+	void *block = flow_block_create(100);
+	struct flow_table t;
+	flow_table_init(&t, block, 100, TEST_SEED, TEST_OWNER, test_handles(), at_s(5));
+	for (uint32_t is_plain = 0; is_plain < 2; is_plain++) {
+		struct flow_tuple tuple = flow_number(7 + is_plain);
+		tuple.protocol = IP_PROTO_UDP;
+		if (is_plain) {
+			tuple.vip = tuple.dip;
+			tuple.vip_port = tuple.dip_port;
+		}
+		struct flow_entry *e = flow_table_insert(&t, &tuple, FLOW_UDP);
+		flow_entry_turn(&t, e, FLOW_UDP_FORBIDDEN);
+		flow_entry_touch(&t, e, FLOW_REPLY, 0);
+		ck_assert_int_eq(flow_entry_state(e), is_plain ? FLOW_UDP_FORBIDDEN : FLOW_UDP);
+	}
+	free(block);
+}
+END_TEST
+
 // The scalar twin of the vector comparison.
 static uint32_t match_scalar(const struct flow_bucket *b, uint16_t signature)
 {
@@ -927,6 +949,7 @@ SUITE_MAIN("flow table", a_flow_is_found_from_both_directions, vector_and_scalar
            a_half_open_flow_of_an_older_layout_is_taken_for_open, attach_refuses_what_is_not_this_hosts_table,
            a_process_that_ends_leaves_a_table_for_the_version_before, a_table_with_shown_ports_is_left_as_it_is,
            a_table_of_the_oldest_layout_attaches_and_becomes_one_of_this,
+           a_datagram_of_the_vm_confirms_a_doubted_flow_but_not_a_forbidden_one,
            a_state_that_does_not_fit_its_protocol_is_damage, a_flow_that_is_there_twice_is_damage,
            a_clock_that_went_back_does_not_keep_flows_for_ever, random_damage_is_refused_or_harmless_and_never_crashes,
            every_damaged_byte_of_the_header_is_refused, a_process_killed_at_any_instant_leaves_a_table_to_attach)

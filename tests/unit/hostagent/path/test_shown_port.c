@@ -307,6 +307,7 @@ static void expect_restart(uint32_t capacity)
 	ck_assert_uint_eq(flow_table_copy(&copy, &next), 0);
 	const struct flow_table *tables[] = { &next, &copy };
 	for (uint32_t i = 0; i < 2; i++) {
+		ck_assert_uint_eq(tables[i]->n_escaped, 1);
 		agent_use_flows(&f.agent, tables[i]);
 		for (uint32_t k = 0; k < 2; k++) {
 			ck_assert_uint_eq(client_sends(vips[k], 40000, TCP_ACK), shown[k]);

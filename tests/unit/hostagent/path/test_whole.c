@@ -125,6 +125,12 @@ START_TEST(only_its_vm_sends_from_a_vip_and_a_list_keeps_clients_out)
 	t.src_mac = &FIXTURE_VM2_MAC;
 	struct test_frame frame = test_udp(&t, NULL, 30);
 	ck_assert_int_eq(fixture_outbound(&f, 1, &frame).reason, DROP_SPOOFED_SOURCE);
+	// A burst that begins with a packet of the VIP's own VM takes another path.
+	struct test_frame own = from_vm(AS_IS, IP_PROTO_UDP);
+	struct agent_packet burst[] = { { .frame = test_data(&own), .len = own.len },
+		                            { .frame = test_data(&frame), .len = frame.len, .port = 1 } };
+	agent_outbound(&f.agent, burst, 2);
+	ck_assert(burst[0].verdict == AGENT_TO_UPLINK && burst[1].reason == DROP_SPOOFED_SOURCE);
 	frame = from_vm(VIP, IP_PROTO_UDP);
 	ck_assert_int_eq(fixture_outbound(&f, 0, &frame).reason, DROP_SPOOFED_SOURCE);
 	struct vip_config *v = whole(VIP, DIP, false);

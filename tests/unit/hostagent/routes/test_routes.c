@@ -3,6 +3,7 @@
 
 #include "common/packet/arp.h"
 #include "common/packet/icmp.h"
+#include "hostagent/core/path/conntrack/metering_begin.h"
 #include "hostagent/core/path/explain/agent_explain.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/routes/routed_site.h"
@@ -394,6 +395,23 @@ START_TEST(a_route_may_hide_the_infrastructure_and_leaves_no_way_into_it)
 }
 END_TEST
 
+// An agent notes which flows are routed only in its own memory, so a restart or a move loses the notes.
+START_TEST(a_flow_that_has_lost_its_note_leaves_no_way_into_the_infrastructure)
+{
+	for (int family = 0; begin(family); family++) {
+		close_manager();
+		site_set_rules(&s, DB, "in any from anywhere, out any to anywhere");
+		site_set_routes(&s, "shop", over_manager, 1);
+		ck_assert(reaches(VPN, udp(MANAGER, 161, of(DB), 4001), DB));
+		ck_assert_uint_eq(s.hosts[0].agent.flows.n_flows, 1);
+		handshake_at(&s.hosts[0].agent, 0)->isn = 0;
+		site_set_routes(&s, "shop", NULL, 0);
+		ck_assert_uint_eq(s.hosts[0].agent.flows.n_flows + counters(0)->flows_forbidden, 0);
+		ck_assert_int_eq(refusal(DB, udp(of(DB), 4001, MANAGER, 161)), DROP_INFRASTRUCTURE);
+	}
+}
+END_TEST
+
 START_TEST(a_flow_ends_with_its_route_although_a_floating_ip_would_reach_the_same_address)
 {
 	static const struct site_route over_internet[] = { { "198.51.100.0", 24, VPN } };
@@ -605,6 +623,7 @@ SUITE_MAIN("agent routes", a_route_carries_packets_both_ways_unchanged,
            groups_see_the_inner_packet_at_both_ends,
            a_routed_address_is_in_no_group_although_a_dip_with_that_address_is,
            a_route_may_hide_the_infrastructure_and_leaves_no_way_into_it,
+           a_flow_that_has_lost_its_note_leaves_no_way_into_the_infrastructure,
            a_floating_ip_on_the_interface_does_not_pass_a_route_into_the_infrastructure,
            forwarded_packets_count_against_the_routers_egress_limit, a_handshake_is_clamped_to_what_the_tunnel_carries,
            a_packet_that_does_not_fit_the_tunnel_or_the_receiver_is_answered,

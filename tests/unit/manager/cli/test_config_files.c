@@ -107,6 +107,32 @@ static void check_files(const struct store *s)
 	remove_dir();
 }
 
+static uint32_t count_deletions(const struct store *s, struct config_scope scope)
+{
+	struct config_diff d;
+	ck_assert_int_eq(config_diff_make(s, &(struct config_set){ 0 }, &scope, &d, NULL), 0);
+	const uint32_t n = d.changes.n;
+	config_diff_fini(&d);
+	return n;
+}
+
+// Commands fetch only what is in their scope, but the difference must not rely on that.
+START_TEST(only_pruning_deletes_and_only_in_its_scope)
+{
+	struct store s;
+	store_init(&s);
+	const char *const dips[] = { "10.1.1.1", NULL };
+	struct change of_shop = test_put_vip(test_vip("203.0.113.1", "shop", dips));
+	struct change of_bank = test_put_vip(test_vip("203.0.113.2", "bank", dips));
+	ck_assert(store_apply(&s, &of_shop) == 0 && store_apply(&s, &of_bank) == 0);
+	ck_assert_uint_eq(count_deletions(&s, (struct config_scope){ 0 }), 0);
+	ck_assert_uint_eq(count_deletions(&s, (struct config_scope){ .prunes = true }), 2);
+	ck_assert_uint_eq(count_deletions(&s, (struct config_scope){ .prunes = true, .tenant = "shop" }), 1);
+	ck_assert_uint_eq(count_deletions(&s, (struct config_scope){ .prunes = true, .owner = "ci" }), 0);
+	store_fini(&s);
+}
+END_TEST
+
 START_TEST(what_is_exported_reads_back_to_the_same)
 {
 	unsigned seed = test_seed();
@@ -398,5 +424,5 @@ SUITE_MAIN("config_files", the_output_of_tools_is_read, ambiguous_input_is_refus
            input_past_a_limit_is_refused_before_it_is_read, the_limits_of_a_document_do_not_add_up_over_a_file,
            thousands_of_vips_may_share_an_anchor_up_to_the_size_of_a_transaction,
            the_census_counts_only_keys_of_documents, the_files_of_a_directory_are_counted_together,
-           what_is_exported_reads_back_to_the_same, a_document_that_is_wrong_is_refused_with_its_field,
-           a_vip_that_is_in_two_files_is_refused_with_both_names)
+           only_pruning_deletes_and_only_in_its_scope, what_is_exported_reads_back_to_the_same,
+           a_document_that_is_wrong_is_refused_with_its_field, a_vip_that_is_in_two_files_is_refused_with_both_names)

@@ -211,6 +211,45 @@ START_TEST(who_says_nothing_makes_room)
 }
 END_TEST
 
+static void trust_and_answer(struct http_request *r, void *user)
+{
+	r->is_trusted = true;
+	n_wanted++;
+	http_respond(r, &(struct http_answer){ .status = 204 });
+}
+
+// The server beneath the page also keeps the gateway's connections open between requests.
+START_TEST(who_says_nothing_displaces_no_trusted_connection)
+{
+	enum { N_PLACES = 16 };
+	struct http_server *http;
+	struct http_server_config config = { .listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0),
+		                                 .n_connections_max = N_PLACES,
+		                                 .request_ms = LONG_MS,
+		                                 .send_ms = LONG_MS,
+		                                 .handler.on_request = trust_and_answer };
+	socklen_t n_where = sizeof where;
+	ck_assert(uv_ip4_addr("127.0.0.1", 0, &where) == 0 && uv_loop_init(&loop) == 0);
+	ck_assert(bind(config.listener, (struct sockaddr *)&where, n_where) == 0 &&
+	          listen(config.listener, 2 * N_PLACES) == 0);
+	ck_assert_int_eq(getsockname(config.listener, (struct sockaddr *)&where, &n_where), 0);
+	ck_assert_int_eq(http_server_create(&loop, &config, &http, NULL), 0);
+	const int trusted = say(GET);
+	run_until_wanted(1);
+	int silent[N_PLACES];
+	for (int i = 0; i < N_PLACES; i++)
+		silent[i] = say("GET /met");
+	ck_assert_str_eq(hear(silent[0]), "");
+	ck_assert_int_eq(write(trusted, GET, strlen(GET)), (ssize_t)strlen(GET));
+	run_until_wanted(2);
+	close(trusted);
+	for (int i = 1; i < N_PLACES; i++)
+		close(silent[i]);
+	http_server_destroy(http);
+	ck_assert(uv_run(&loop, UV_RUN_DEFAULT) == 0 && uv_loop_close(&loop) == 0);
+}
+END_TEST
+
 START_TEST(who_says_nothing_is_not_waited_for)
 {
 	begin_with(LONG_MS, 1);
@@ -264,5 +303,6 @@ END_TEST
 SUITE_MAIN("pages over HTTP", a_check_answers_at_once_with_its_problem,
            one_page_serves_all_who_ask_at_the_same_time_and_soon_after, an_old_page_is_made_anew,
            every_refusal_says_why, a_head_is_the_answer_without_the_page, a_page_that_could_not_be_made_is_tried_again,
-           who_says_nothing_makes_room, who_says_nothing_is_not_waited_for, visitors_may_leave_at_any_time,
+           who_says_nothing_makes_room, who_says_nothing_displaces_no_trusted_connection,
+           who_says_nothing_is_not_waited_for, visitors_may_leave_at_any_time,
            who_has_closed_its_end_still_gets_the_answer)

@@ -100,8 +100,12 @@ END_TEST
 START_TEST(a_holder_announces_again_when_a_mux_dies_that_held_its_vips_in_doubt)
 {
 	struct lan *l = settled(false, 2);
+	lan_run(l, PROBATION_MS); // the first announcements are over
 	l->loss_percent[0][1] = 100;
-	lan_run(l, 200);
+	lan_run(l, TAKEOVER_MS / 2);
+	l->loss_percent[1][0] = 100; // or the holder would hear the other's announcements, and answer them
+	lan_run(l, TAKEOVER_MS / 2 + 10);
+	ck_assert_uint_eq(count_held(l, 1), N_VIPS);
 	l->muxes[1].is_up = false;
 	lan_run(l, TAKEOVER_MS);
 	ck_assert(lan_is_settled(l));
