@@ -1,4 +1,4 @@
-"""Two tenants whose VMs have the same addresses. The lab begins with the newest release, and is upgraded under traffic to the build with ASan.
+"""Two tenants whose VMs have the same addresses. The lab begins with 0.4.0, and is upgraded under traffic to the build with ASan.
 
     host1   vm1-1 shop .2    vm1-2 bank .2
     host2   vm2-1 shop .3    vm2-2 bank .3
@@ -52,7 +52,7 @@ class Cloud(Upgrade, unittest.TestCase):
         self.has_stopped_a_leader = True  # so an upgrade hands the leadership over
         self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
         self.weights = {tenant: dict.fromkeys(ADDRESSES, 1) for tenant in TENANTS}
-        self.servers, self.loads = {}, {}
+        self.loads = {}
 
     def start_with_the_release(self):
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
@@ -68,8 +68,8 @@ class Cloud(Upgrade, unittest.TestCase):
         for vip in PUBLIC.values():
             self.lab.wait_announced(vip)
         for node in ("client1", *TENANTS["shop"], *TENANTS["bank"]):
-            self.servers[node] = self.lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", PORT, node, *PATIENCE)
-            assert self.servers[node].stdout.readline() == "ready\n", f"{node} does not serve"
+            server = self.lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", PORT, node, *PATIENCE)
+            assert server.stdout.readline() == "ready\n", f"{node} does not serve"
         self.loads = {path.name: Load(self.lab, path.target, HELD, HELD_UDP, *PATIENCE, node=path.client) for path in self.paths}
 
     def upgrade_and_finalize(self):
@@ -80,8 +80,8 @@ class Cloud(Upgrade, unittest.TestCase):
         self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize")
         self.record.note(f"upgraded from {self.version}")
 
-    def anantactl(self, *words, **more):
-        return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words, **more)
+    def anantactl(self, *words):
+        return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words)
 
     def change(self):
         """Applies the weights. Returns whether all muxes and agents have acknowledged them."""
@@ -138,8 +138,7 @@ class Cloud(Upgrade, unittest.TestCase):
             (kept / f"{line.split()[0]}.txt").write_text(done.stdout + done.stderr, encoding="utf-8")
         self.record.note(f"the logs are in {kept}")
 
-    def end(self):
-        """LeakSanitizer reports when a program exits by itself."""
+    def end_loads(self):
         for path in self.paths:
             self.loads[path.name].child.send_signal(signal.SIGTERM)
         pauses = []
@@ -148,6 +147,9 @@ class Cloud(Upgrade, unittest.TestCase):
             self.evaluate("held", path, outcome)
             pauses.append(outcome["longest_gap_ms"])
         self.record.count("ms was the longest pause of a held connection, which sends every 2000 ms", max(pauses))
+
+    def end_programs(self):
+        """LeakSanitizer reports when a program exits by itself."""
         for name in reversed(self.nodes()):
             if self.machine.process(self.machine.node(name)).pid() is None:
                 self.record.add_problem(f"{name} has ended by itself: {self.lab.log_tail(name, 20)}")
@@ -206,9 +208,10 @@ def soak(chance, seconds):
         c.upgrade_and_finalize()
         steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network]
         record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
+        c.end_loads()
         if record.problems:
             c.keep_evidence()
-        c.end()
+        c.end_programs()
     finally:
         Labs.close()
     return record.report()

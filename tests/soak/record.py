@@ -30,8 +30,9 @@ class Record:
         self.when = "at the start"
 
     def note(self, text):
+        """The time of day is that of the programs' logs."""
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
-        print(f"[{minutes}:{seconds:02}] {text}", flush=True)
+        print(f"[{minutes}:{seconds:02}, {time.strftime('%T', time.gmtime())}] {text}", flush=True)
 
     def count(self, what, n):
         self.counts[what] += n

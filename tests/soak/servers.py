@@ -1,5 +1,6 @@
 """Three servers with the portable package and production timers. nginx runs on each, and no step stops anything on server3."""
 
+import collections
 import contextlib
 import json
 import pathlib
@@ -13,6 +14,10 @@ from test_bare_site import VIP6, Held, curl, wait_for_answers
 VIPS = {"web": "192.0.2.240", "web6": VIP6}
 UNITS = ("ananta-manager", "ananta-mux", "ananta-agent", "ananta-gateway")
 LASTING, RECENT, NEW = 600, 200, 100  # connections: those of the whole soak, those since the last boot, and those after each step
+
+
+def count_causes(held):
+    return sum(map(collections.Counter, held.broken.values()), collections.Counter())
 
 
 class Servers:
@@ -55,11 +60,11 @@ class Servers:
         self.wait_until_served_by(self.segment.servers)
 
     def ask_held(self, but=""):
-        """A connection that has broken is listed in every later report, so only new ones count."""
+        """A connection that has broken is listed in every later report, until its server is given up. So only new ones count."""
         for held in (self.lasting, self.recent):
-            n_broken = sum(sum(causes.values()) for causes in held.broken.values())
+            before = count_causes(held)
             held.ask(but)
-            self.record.count_problems("held connections broke", sum(sum(causes.values()) for causes in held.broken.values()) - n_broken, held.broken)
+            self.record.count_problems("held connections broke", (count_causes(held) - before).total(), held.broken)
 
     def check(self):
         self.wait_until_well()

@@ -10,7 +10,8 @@
       forget sooner; "finished" are then those that were well until then.
       {"opened": N, "failed": {WHY: N}, "broken": {WHY: N}, "first_broken": [[WHY, NAME, SECONDS SINCE "open"], ...], "finished": N, "wrong_bytes": N,
        "sent": BYTES, "received": BYTES, "longest_gap_ms": N, "by_vm": {NAME: N},
-       "udp": {"flows": N, "asked": N, "answered": N, "changed": N, "stalled": N, "wrong": N, "longest_gap_ms": N, "by_vm": {NAME: N}}}
+       "udp": {"flows": N, "asked": N, "answered": N, "changed": N, "stalled": N, "wrong": N, "longest_gap_ms": N, "by_vm": {NAME: N},
+               "first_moves": [[FROM, TO, TIME IN UTC, SECONDS WITHOUT AN ANSWER], ...]}}
 
 A TCP connection: the client sends its number (8 bytes), the server its name and a newline; then each sends a block of its own stream every
 --every seconds. A stream is a part of one random pattern, beginning at a place that follows from the number and the direction, so that bytes of
@@ -276,6 +277,7 @@ class UdpFlow(asyncio.DatagramProtocol):
         self.transport = None
         self.n_asked = self.n_answered = self.n_wrong = 0
         self.names = []
+        self.moves = []
         self.last_s = time.monotonic()
         self.gap_s = 0.0
 
@@ -288,13 +290,15 @@ class UdpFlow(asyncio.DatagramProtocol):
 
     def datagram_received(self, data, addr):
         now = time.monotonic()
-        self.gap_s, self.last_s = max(self.gap_s, now - self.last_s), now
+        pause_s, self.last_s = now - self.last_s, now
+        self.gap_s = max(self.gap_s, pause_s)
         name, _, answer = data.partition(b" ")
         which, _, content = answer.partition(b" ")
         number, _, n = which.decode().partition("/")
         self.n_answered += 1
         self.n_wrong += number != str(self.number) or content != PATTERN[int(n):int(n) + 100]
         if not self.names or self.names[-1] != name.decode():
+            self.moves += [[old, name.decode(), time.strftime("%T", time.gmtime()), round(pause_s, 1)] for old in self.names[-1:]]
             self.names.append(name.decode())
 
     def error_received(self, exc):
@@ -409,6 +413,7 @@ class Client:
             "udp": {
                 "flows": len(flows), "asked": sum(flow.n_asked for flow in flows), "answered": sum(flow.n_answered for flow in flows),
                 "changed": sum(len(flow.names) > 1 for flow in flows), "wrong": sum(flow.n_wrong for flow in flows),
+                "first_moves": sorted((move for flow in flows for move in flow.moves), key=lambda move: move[2])[:SHOWN],
                 "stalled": sum(max(flow.gap_s, now - flow.last_s) > self.args.patience for flow in flows),
                 "longest_gap_ms": round(max((max(flow.gap_s, now - flow.last_s) for flow in flows), default=0) * 1000),
                 "by_vm": collections.Counter(flow.names[0] for flow in flows if flow.names),
