@@ -15,7 +15,7 @@
 // clang-format off
 #define FAULTS(FINDING, TROUBLE) \
 	FINDING(SITE_SPLIT, "site-split", FAIL, MANAGERS, \
-	  "choose the side that stays with `anantactl cluster keep MANAGER`: docs/guides/lost-servers.md") \
+	  "choose the side that stays with `anantactl cluster keep MANAGER`: docs/guides/cluster-members.md") \
 	FINDING(NO_MANAGER, "no-manager", FAIL, MANAGERS, \
 	  "start ananta-manager; check --managers, and that its port is open from here") \
 	FINDING(NO_LEADER, "no-leader", FAIL, MANAGERS, \

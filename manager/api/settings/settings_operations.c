@@ -13,7 +13,7 @@ static const struct operation operations[] = {
 	  .has_etag = true, .is_shared = true, .run = settings_show },
 	{ "settings.put", "PUT", "/v1/settings", "Replace all settings",
 	  "Omitted settings return to their defaults. But if no mux has BGP and `vips.announce` is omitted, it stays "
-	  "`segment`, and an omitted `walls.link_local` stays too.",
+	  "`segment`, and an omitted `walls.link_local` or `networks.snat_to_open` stays too.",
 	  ARGUMENTS(ARG("document", ARG_JSON, AS_BODY, "The settings.", .is_required = true, .shape = "SettingsDocument"),
 	            ARGS_SETTINGS),
 	  "SettingsChange", .has_etag = true, .run = settings_put },
