@@ -98,7 +98,7 @@ static void revive(struct agent *a, const struct packet *p, struct flow_entry *f
 static HOT_PATH void check_interface(struct agent *a, const struct decision *d, struct flow_entry *flow)
 {
 	if (__builtin_expect(!a->port_is_open[d->port], 0) && a->port_was_open[d->port])
-		unanswered_on_refused(a, flow);
+		unanswered_on_interface_gone(a, flow);
 }
 
 static HOT_PATH void follow(struct agent *a, const struct agent_packet *io, struct decision *d, struct flow_entry *flow)

@@ -150,3 +150,10 @@ void unanswered_on_refused(struct agent *a, struct flow_entry *flow)
 	if (is_concerned(flow) && flow_entry_state(flow) != FLOW_UDP_LOST && chain_owner_of(a, flow) != CHAIN_HERE)
 		agent_flow_turn(a, flow, FLOW_UDP_LOST);
 }
+
+void unanswered_on_interface_gone(struct agent *a, struct flow_entry *flow)
+{
+	const struct agent_move *m = agent_config_lookup_move(a->config, flow->dip);
+	if (m == NULL || !m->is_leaving)
+		unanswered_on_refused(a, flow);
+}

@@ -6,7 +6,7 @@
 //   ... so often that the VM is unhealthy             UDP_DOUBTED, UDP_IN --> UDP_LOST      the VM said nothing since the first failure
 //   ... and succeeds again                            UDP_DOUBTED --> UDP, UDP_LOST --> UDP_IN
 //   the VM answers that the port is unreachable,
-//   or its interface is gone                          any --> UDP_LOST
+//   or its interface is gone, except by a move        any --> UDP_LOST
 //   its DIP gets no new flows (drained, removed):
 //      and never answered this one                    UDP_IN --> UDP_LOST                   syslog, metrics
 //      and used to answer                             UDP --> UDP_DOUBTED --client asks for UNANSWERED_PATIENCE_MS--> it ends
@@ -45,5 +45,8 @@ bool unanswered_ends(const struct agent *a, const struct flow_entry *flow);
 // That packet has come, and the flow stays.
 void unanswered_on_asked(struct agent *a, struct flow_entry *flow);
 
-// The VM refused a packet of the flow, or has no interface to get it by.
+// The VM refused a packet of the flow.
 void unanswered_on_refused(struct agent *a, struct flow_entry *flow);
+
+// The VM has no interface to get a packet by. That counts as a refusal, unless the VM is on its way to another host.
+void unanswered_on_interface_gone(struct agent *a, struct flow_entry *flow);

@@ -314,6 +314,25 @@ START_TEST(a_vm_without_an_interface_loses_its_client_after_one_packet)
 }
 END_TEST
 
+// The interface may vanish here before the new host has claimed the VM.
+START_TEST(a_vm_that_migrates_keeps_its_client)
+{
+	begin_answered(false);
+	set_generations(DIP, OTHER);
+	const struct ip_addr dip = test_addr(DIP);
+	struct change c = { .key = object_key_of_addr(OBJECT_DIP, &dip), .dip = *store_lookup_dip(&f.store, &dip) };
+	c.dip.move = (struct dip_move){
+		.number = 1 << MOVE_SWITCH_BITS, .other_host = "host2", .other_interface = "vm9", .is_incoming = true
+	};
+	fixture_change(&f, c);
+	f.agent.port_is_open[0] = false;
+	for (int i = 0; i < 2; i++)
+		ck_assert_int_eq(client_asks(PORT).reason, DROP_VM_NOT_READY);
+	ck_assert_int_eq(flow_entry_state(&f.agent.flows.entries[0]), FLOW_UDP);
+	fixture_fini(&f);
+}
+END_TEST
+
 // An agent that was started anew opens one port after the other, while packets come already.
 START_TEST(a_vm_whose_port_is_not_open_yet_keeps_its_client)
 {
@@ -393,4 +412,5 @@ SUITE_MAIN("agent unanswered", a_vm_whose_port_is_not_open_yet_keeps_its_client,
            what_is_never_answered_leaves_a_drained_vm_and_no_other,
            a_vm_that_no_longer_answers_loses_its_client_after_half_a_minute,
            where_the_bucket_is_the_vms_own_its_client_stays, a_vm_that_refuses_a_packet_loses_its_client,
-           a_vm_without_an_interface_loses_its_client_after_one_packet, many_probes_that_fail_at_once_are_all_heard)
+           a_vm_that_migrates_keeps_its_client, a_vm_without_an_interface_loses_its_client_after_one_packet,
+           many_probes_that_fail_at_once_are_all_heard)
