@@ -28,6 +28,7 @@ vm start vm1 host1 --dip 2001:db8:1:1::11 --interface vnet1 --tenant {TENANT}
 vm start app host1 --network prod --address 10.0.0.2 --interface vnet2
 pool create public 203.0.113.160/28 --tenants {TENANT} --rest 0""".splitlines()
 DEFAULT_POOL = {"addresses": ["203.0.113.128/28"], "tenants": [TENANT], "rest_s": 0}
+OTHER_LISTS = "addresses", "grants", "hosts", "muxes", "tenants", "tokens", "join-tokens"  # of objects without a document
 REPORT = re.compile(r"Sanitizer|runtime error: ")
 # These keys hold what the agent and the managers observe at times of their own.
 OBSERVED = {"state", "health", "health_text", "status", "grade", "served", "flows", "host_gone", "port_closed", "sampled_ms", "traffic", "usage"}
@@ -44,7 +45,7 @@ class World:
         self.cluster = cluster
         self.problems = {}  # by their door and kind, since one fault shows in many attempts
         self.n_steps = 0
-        self.lists = ["/v1/addresses", "/v1/grants", *(f"/v1/{kind.name.lower().removesuffix('s')}s" for kind in kinds)]
+        self.lists = [f"/v1/{noun}" for noun in (*OTHER_LISTS, *(f"{kind.name.lower().removesuffix('s')}s" for kind in kinds))]
         cluster.wait_until_ready()
         cluster.start_agent()
         for line in ONCE:

@@ -205,7 +205,7 @@ class World:
         self.install("anantactl", BIN / "anantactl-dynamic")
         self.install("ananta-mux", BIN / "ananta-subscriber")
         self.install("systemctl", HERE / "systemctl")
-        self.install("ananta-manager", os.environ.get("ANANTA_MANAGER", BIN / "ananta-manager"))
+        self.install("ananta-manager", BIN / "ananta-manager")
         for name in ("cat", "cp", "find", "flock", "ip", "jq", "nsenter", "rm", "setsid", "sh", "sleep", "sync", "true"):
             (self.programs / name).symlink_to(os.path.realpath(shutil.which(name)))
         (self.root / "interrupt").write_bytes(bytes(24))

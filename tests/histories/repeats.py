@@ -17,7 +17,7 @@ AUTHORITY = ("--authority", f"{SAFE}/authority")
 
 def require(is_true, what):
     if not is_true:
-        raise Wrong(f"after the repetition, it is not true that {what}")
+        raise Wrong(f"it is not true that {what}")
 
 
 def wait_until_well(machine, n_managers):
@@ -101,6 +101,7 @@ def recover(world):
         first.must_ctl("rejoin", "--yes")
         wait_until_well(first, 2)
 
+    require(second.ctl("cluster", "recover", "--dry-run").code == 4, "a dry run finds something to recover")
     return second, ("cluster", "recover", "--yes"), check
 
 
@@ -157,6 +158,8 @@ def upgrade(world):
             require(os.readlink(f"/proc/{first.pid(unit)}/exe") == str(world.programs / unit), f"{unit} runs the new program")
         wait_until_well(first, 2)
 
+    old = first.pid("ananta-manager")
+    require(first.ctl("upgrade", "--dry-run").code == 4 and first.pid("ananta-manager") == old, "a dry run finds something to upgrade, and restarts nothing")
     return first, ("upgrade", "--yes"), check
 
 
@@ -187,14 +190,12 @@ REPAIRS = {
     "apply": apply,
 }
 VICTIMS = ("command", "leader")
+LEADERLESS = ("replace-of-two", "recover", "recover-of-five", "restore")  # these begin without a leader that could be killed
 
 
 def interrupt(world, repair, victim, write, counts, ended):
     machine, words, check = REPAIRS[repair](world)
     leader = next(iter(world.leaders()), None)
-    if victim == "leader" and leader is None:
-        ended.append(write)
-        return
     command = machine.start("sh", "-c", 'read -r _; exec anantactl "$@"', "sh", *words)  # waits until the plan is in place
     world.plan_interruption(write, -command.pid if victim == "command" else leader.pid("ananta-manager"))
     done = machine.finish(command, "\n")
@@ -216,6 +217,8 @@ def case_of(world, repair, victim, write, counts, ended):
 def cases(world, names, victims, steps, counts):
     """Takes one of the steps after the other, until the command has ended before it."""
     for repair, victim in itertools.product(names or REPAIRS, victims):
+        if victim == "leader" and repair in LEADERLESS:
+            continue
         ended = []
         for write in itertools.takewhile(lambda _, ended=ended: not ended, itertools.count(*steps)):
             yield case_of(world, repair, victim, write, counts, ended)
@@ -225,4 +228,5 @@ def sample(world, names, seed, counts):
     """The repairs have between a few steps and over a hundred, so early steps are the likelier ones."""
     chance = random.Random(seed)
     for repair in names or REPAIRS:
-        yield case_of(world, repair, chance.choice(VICTIMS), int(100 ** chance.random()), counts, [])
+        victim = "command" if repair in LEADERLESS else chance.choice(VICTIMS)
+        yield case_of(world, repair, victim, int(100 ** chance.random()), counts, [])

@@ -46,7 +46,7 @@ class ChartTest(MetalTest):
             managers = self.managers()
             self.assertEqual({node.name for node, role in managers.items() if role in ("leader", "follower")}, {node.name for node in nodes})
             self.assertEqual(len(managers), len(nodes))
-            return next(node for node, role in managers.items() if role == "leader")
+            return next((node for node, role in managers.items() if role == "leader"), None)
 
         return self.wait(find_leader, "these nodes have the managers")
 

@@ -10,11 +10,11 @@ import time
 from bare_machines import POOL
 from classes import long_tier
 from guide import missing_lines
-from harness import REPOSITORY
 from kubernetes import traffic
 from kubernetes.chart import LOST_AFTER_S, ChartTest
 from kubernetes.cluster import SYSTEM
 from kubernetes.kubelet import commands_of_guide
+from scripts import build
 
 N_CONNECTIONS = 1000
 ROUTER = """
@@ -261,10 +261,11 @@ class Chart(ChartTest):
         def visible_secrets():
             found = {}
             for process in node.kubelet.path("/proc").glob("[0-9]*"):
-                name, root = (process / "comm").read_text("ascii").strip(), process / "root"
-                if name in wanted:
-                    paths = [*root.glob("etc/ananta/*/*.key"), *root.glob("var/lib/ananta/manager/*"), *root.glob("run/secrets/*/*/token")]
-                    found[name] = {path.parent.name for path in paths}
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+                    name, root = (process / "comm").read_text("ascii").strip(), process / "root"
+                    if name in wanted:
+                        paths = [*root.glob("etc/ananta/*/*.key"), *root.glob("var/lib/ananta/manager/*"), *root.glob("run/secrets/*/*/token")]
+                        found[name] = {path.parent.name for path in paths}
             return found
 
         wanted = {"ananta-manager": {"manager-tls", "issuer", "manager"}, "ananta-mux": {"mux-tls"}, "ananta-agent": {"agent-tls"},
@@ -277,7 +278,7 @@ class Chart(ChartTest):
         self.wait(lambda: self.assertEqual(visible_secrets(), wanted) or True, "all programs run again")
 
     def test_a_site_of_0_4_0_is_upgraded_and_rolled_back_with_its_connections(self):
-        binaries = subprocess.run([f"{REPOSITORY}/tests/released/build", "0.4.0"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        binaries = build("0.4.0")
         subprocess.run(["cmake", "--build", os.path.dirname(binaries), "--target", "ananta-kubernetes"], stdout=subprocess.DEVNULL, check=True)
         self.pack_image(os.path.dirname(binaries), "old.tar")
         for node in self.add_nodes(3):

@@ -1,6 +1,6 @@
 """Kubernetes' objects or the nodes' files are lost or outdated, and the Services return to their addresses without a person.
 
-The chart has its default of lostAfterSeconds, which is longer than any wait here. So no test passes by waiting for lost nodes.
+A node counts as lost only after a day, so no test passes by waiting for that.
 """
 
 import base64
@@ -17,7 +17,7 @@ from kubernetes.chart import ChartTest
 from kubernetes.cluster import SYSTEM
 from machine import BUILD
 
-INSTALL = f"helm install ananta deploy/helm --set pool={POOL}"
+INSTALL = f"helm install ananta deploy/helm --set pool={POOL},lostAfterSeconds=86400"
 
 
 def expires_within(pem, seconds):

@@ -276,22 +276,3 @@ def no_cache(site):
 
 
 ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, holder, second_nic, real_wire, plugin, as_is, members, no_cache)
-
-
-# ---- What fails today
-
-
-@dataclasses.dataclass(frozen=True)
-class Fault:
-    """It shows in a site with all its `rows` and none of `unless`. At least one of its promises must break there, and no other may."""
-
-    cause: str
-    rows: tuple
-    promises: tuple
-    unless: tuple = ()
-
-    def shows_in(self, rows):
-        return set(self.rows) <= set(rows) and not set(self.unless) & set(rows)
-
-
-FAULTS = ()

@@ -10,6 +10,7 @@ from bare_machines import ROOT
 from classes import long_tier
 from harness import REPOSITORY, eventually
 from machine import BUILD, PACKAGES, kernel_state, package_of, portable_packages
+from scripts import build
 from test_bare_site import curl
 from test_lost_servers import VIP, Site
 
@@ -97,9 +98,8 @@ class Formats(Site):
 @long_tier
 class Changes(Site):
     def add_server(self):
-        programs = subprocess.run([f"{REPOSITORY}/tests/released/build", "0.4.0"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
         server = self.segment.add_server(installs=False)
-        server.install(*PACKAGES, build=os.path.dirname(programs))
+        server.install(*PACKAGES, build=os.path.dirname(build("0.4.0")))
         copy_portable(server)
         os.mkdir(server.path("/srv/packages/native"))
         for name in PACKAGES:

@@ -205,7 +205,8 @@ class CutOff(SharingTest):
 
     def test_a_former_holder_without_managers_withdraws_its_route(self):
         self.fail_over("bgp")
-        eventually(lambda: "10.0.0.101" not in self.lab.exec("router1", "ip", "route", "show", "198.18.0.100").stdout, "only host2 has a route")
+        eventually(lambda: re.findall(r"10\.0\.0\.10\d", self.lab.exec("router1", "ip", "route", "show", "198.18.0.100").stdout) == ["10.0.0.102"],
+                   "only host2 has a route")
 
     def test_a_former_holder_without_managers_answers_no_arp(self):
         self.fail_over("proxy_arp")

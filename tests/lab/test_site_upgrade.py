@@ -3,13 +3,12 @@
 import functools
 import os
 import shutil
-import subprocess
 
 from bare_machines import PACKAGES
 from classes import long_tier
 from guide import blocks
-from harness import REPOSITORY
 from machine import BUILD, package_of
+from scripts import build
 from test_lost_servers import follow, run_printed_join
 from test_stolen_keys import Expelling
 
@@ -20,8 +19,7 @@ PAGE, HEADING = "docs/guides/reboots.md", "Upgrade the servers"
 class SiteUpgrade(Expelling):
     @functools.cached_property
     def old_build(self):
-        programs = subprocess.run([f"{REPOSITORY}/tests/released/build", "0.3.0"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
-        return os.path.dirname(programs)
+        return os.path.dirname(build("0.3.0"))
 
     def add_server(self):
         server = self.segment.add_server(installs=False)

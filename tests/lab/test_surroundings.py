@@ -16,12 +16,12 @@ import unittest
 from classes import every_pair, in_ci
 from harness import STEADY_DEADLINE_S, Labs, document, eventually, lifecycle
 from promises import SHORT, TRAFFIC, Clients
-from surroundings import FAULTS, PORTS, ROWS, SERVERS, STATUS, Site
+from surroundings import PORTS, ROWS, SERVERS, STATUS, Site
 
 PAIRS = list(itertools.combinations(ROWS, 2))
 N_PAIRS_IN_CI = 3
-DOUBTED_S = 3  # for a promise that is listed as broken. On a slow machine it only seems broken for longer
 SURVEY_S = int(os.environ.get("ANANTA_TEST_SURVEY", 0))
+PATIENCE_S = SURVEY_S or STEADY_DEADLINE_S
 NODE_PROGRAMS = ("ananta-mux", "ananta-agent")
 
 
@@ -29,16 +29,12 @@ class Surroundings(unittest.TestCase):
     has_own_lab = True  # so the runner may spread these tests over its jobs
 
     def try_rows(self, rows):
-        faults = [fault for fault in FAULTS if fault.shows_in(rows)]
-        self.excused = {promise for fault in faults for promise in fault.promises}
         self.broken = {}  # how each promise broke first
         self.build_site(rows)
         self.go_through_events()
         for promise, text in self.broken.items():
             print(f"{promise}: {text}")
-        for fault in faults:
-            self.assertTrue(self.broken.keys() & set(fault.promises), f"this works now, so take it out of FAULTS: {fault.cause}")
-        self.assertEqual(self.broken.keys() - self.excused, set())
+        self.assertEqual(list(self.broken), [])
 
     # --- the site
 
@@ -158,19 +154,16 @@ class Surroundings(unittest.TestCase):
 
     # --- the promises
 
-    def timeout_of(self, promise):
-        return DOUBTED_S if promise in self.excused else SURVEY_S or STEADY_DEADLINE_S
-
     def note(self, promise, text):
         self.broken[promise] = text
-        if promise not in self.excused and not SURVEY_S:
+        if not SURVEY_S:
             self.fail(f"{promise}: {text}\nstatus: {self.lab.anantactl('status', check=False).stdout}")
 
     def check_traffic(self, when):
         """Returns the promises that break now. One that has broken before is not tried again."""
         newly_broken = []
         for promise in TRAFFIC:
-            if promise not in self.broken and (problem := self.clients.check(promise, self.backends, self.timeout_of(promise))):
+            if promise not in self.broken and (problem := self.clients.check(promise, self.backends, PATIENCE_S)):
                 self.note(promise, f"{when}: {problem}")
                 newly_broken.append(promise)
         return newly_broken
@@ -192,7 +185,7 @@ class Surroundings(unittest.TestCase):
 
         try:
             if STATUS not in self.broken:
-                eventually(is_right, "status reports a fault" if provoke else "status finds nothing", self.timeout_of(STATUS))
+                eventually(is_right, "status reports a fault" if provoke else "status finds nothing", PATIENCE_S)
         except AssertionError as error:
             self.note(STATUS, f"{when}: {error}")
 

@@ -17,11 +17,12 @@ from classes import long_tier
 from guide import Command, Reader, blocks, commands_of, on_terminal, read, section
 from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 from machine import BUILD, ENVIRONMENT, PORTABLE, System, package_of
+from test_bare_site import wait_for_answers
 from test_lost_servers import manager_exit_code
 from test_routed_links import Site as RoutedSite
 
 VIP = "203.0.113.10"
-WEB = "http://192.0.2.240/"  # the VIP of the way for a few servers
+WEB = "192.0.2.240"  # the VIP of the way for a few servers
 EXPORTER = "docs/reference/exporter.md"
 
 
@@ -76,11 +77,7 @@ class OnServers(unittest.TestCase):
         return Reader(f"docs/guides/{name}.md", self.shell, "server1")
 
     def wait_until_served_by(self, *servers):
-        def answers():
-            return set(self.segment.remote.run("curl", "-fsS", "-m", "1", "--fail-early", "-H", "Connection: close", WEB + "[1-80]").stdout.split())
-
-        names = {server.name for server in servers}
-        eventually(lambda: answers() == names, f"new connections reach {sorted(names)}")
+        wait_for_answers(self.segment.remote, WEB, servers)
 
     def wait_until_well(self):
         eventually(lambda: self.first.anantactl("status", check=False).returncode == 0, "the site is well")

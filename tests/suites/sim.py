@@ -8,6 +8,7 @@ sim-long    the lines in which nothing may break, each with a new seed
 import json
 import os
 
+from suites import turns
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import Job
 
@@ -40,7 +41,7 @@ def expected_seconds(options):
 
 
 def jobs(report, directory, suite):
-    for number, expected, options in lines_of(suite, int(os.environ.get("ANANTA_TEST_SEED", 0))):
+    for number, expected, options in lines_of(suite, turns.seed()):
         name = f"sim: {expected} {' '.join(options)}"
         if report.needs(name):
             yield Job(name, lambda line=(name, number, expected, options): run_line(report, directory, *line), expected_s=expected_seconds(options))

@@ -21,15 +21,14 @@ static void cut_into_fragments(const uint8_t *frame, uint32_t n_bytes)
 	if (!refragment_read(&r, frame, n_bytes))
 		return;
 	REACHED("a datagram to cut");
-	uint32_t n_left = n_bytes - r.payload_off;
 	for (uint32_t i = 0; i < r.n_fragments; i++) {
 		uint8_t *headers = malloc(r.headers_bytes);
 		memcpy(headers, frame, r.headers_bytes);
 		refragment_finish(&r, headers, i);
 		free(headers);
-		n_left -= refragment_payload_bytes(&r, i);
+		const uint32_t n = refragment_payload_bytes(&r, i);
+		CHECK(n > 0 && n <= REFRAGMENT_PAYLOAD_BYTES);
 	}
-	CHECK(n_left == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

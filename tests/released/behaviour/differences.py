@@ -89,7 +89,7 @@ class Comparison:
             now = [item for item in now if item["field"] in {known["field"] for known in was}]
         if (self.operation, path) == ("anantactl doctor", "json"):  # nor is the advice on a release's behaviour, whose result is "ok"
             now = [item for item in now if item["check"] != "compatibility" or item["result"] != "ok" or item in was]
-            about_networks = {item["check"] for item in now if item["text"].startswith("network ")}  # see below
+            about_networks = {item["check"] for item in now if item["text"].startswith("network ") and item not in was}  # see below
             was, now = ([item for item in items if item["check"] not in about_networks] for items in (was, now))
         if path == "json.findings":  # nor are the faults of private networks that 0.4.0 overlooked
             now = [item for item in now if item.get("what") not in ("next-hop-down", "resolver-down") or item in was]

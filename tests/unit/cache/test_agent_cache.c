@@ -279,14 +279,11 @@ static bool opens_after_detour(uint16_t bits)
 
 START_TEST(new_datagrams_take_the_detour_until_the_earlier_owner_is_vacant)
 {
-	char generations[2][IP_ADDR_TEXT_BYTES];
 	protocol = IP_PROTO_UDP;
 	begin();
-	ck_assert(text_copy(generations[0], sizeof generations[0], addr("10.1.2.11")) &&
-	          text_copy(generations[1], sizeof generations[1], addr(MACHINE)));
 	fixture_change(&f, fixture_cluster());
 	fixture_change(&f, fixture_history(addr(VIP), IP_PROTO_UDP, 53,
-	                                   (const char *const[]){ generations[0], generations[1], NULL }));
+	                                   (const char *const[]){ addr("10.1.2.11"), addr(MACHINE), NULL }));
 	ck_assert(!opens_after_detour(0));
 	client = "198.51.100.8";
 	ck_assert(opens_after_detour(1 << 6));

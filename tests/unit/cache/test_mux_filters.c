@@ -174,10 +174,11 @@ static struct test_frame frame_to_endpoint(unsigned *seed)
 START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources)
 {
 	unsigned seed = test_seed();
-	struct mux_counters of_filters = { 0 };
+	uint64_t n_pin_hits = 0;
 	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
 	make_random_site(&seed);
 	for (int round = 0; round < 400; round++) {
+		struct mux_counters of_filters = { 0 };
 		struct test_frame pins = random_pins(mux, &seed);
 		(void)fixture_send(mux, &pins);
 		mux->worker.spreads_sources = round % 2 == 0;
@@ -197,15 +198,14 @@ START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_
 		mux_cache_update(cache);
 		ck_assert_uint_eq(mux->worker.counters.pin_hits - before.pin_hits, of_filters.pin_hits);
 		ck_assert_uint_eq(mux->worker.counters.history_packets - before.history_packets, of_filters.history_packets);
-		totals.n_flows += (unsigned)of_filters.pin_hits;
-		of_filters = (struct mux_counters){ 0 };
+		n_pin_hits += of_filters.pin_hits;
 		mux_cache_destroy(cache);
 	}
-	ck_assert(totals.n_carried > 1000 && totals.n_denied > 10);
+	ck_assert(totals.n_carried > 1000 && totals.n_denied > 10 && n_pin_hits > 0);
 	mux->pins.sets = NULL;
 	fixture_destroy(mux);
 	keyed_array_fini(&avoided.dips);
-	finish("random site, pinned", 1);
+	finish("random site", 0);
 }
 
 static struct test_frame segment(uint32_t n_bytes)

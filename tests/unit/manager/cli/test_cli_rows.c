@@ -368,16 +368,6 @@ END_TEST
 // A tenant that may only change things still finds the managers and gateways, and sees its own grant and tokens.
 #define NEEDED_FOR_CHANGES "cluster status,gateway list,grant list,access list"
 
-static const char *reading_line(const struct command *c, char buf[COMMAND_NAME_BYTES])
-{
-	static const char *const own[][2] = { { "doctor", "doctor" }, { "export", "export" }, { "metrics", "metrics" } };
-	command_name(c, buf);
-	for (size_t i = 0; i < sizeof own / sizeof *own; i++)
-		if (strcmp(buf, own[i][0]) == 0)
-			return own[i][1];
-	return c->example;
-}
-
 START_TEST(every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk)
 {
 	char name[COMMAND_NAME_BYTES];
@@ -390,7 +380,9 @@ START_TEST(every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk)
 	EACH_COMMAND (c, dispatch_table) {
 		if (c->effect != READS || is_among(command_name(c, name), NOT_OF_THE_MANAGERS))
 			continue;
-		(void)text_format(line, sizeof line, "cd $DIR; ANANTA_TLS=$DIR/shop ctl %s", reading_line(c, name));
+		const char *words =
+			is_among(name, "doctor,export,metrics") ? name : c->example; // their examples use the machine
+		(void)text_format(line, sizeof line, "cd $DIR; ANANTA_TLS=$DIR/shop ctl %s", words);
 		if (is_among(name, NEEDED_FOR_CHANGES))
 			CHECK_RUN(line, STATUS_DONE, "");
 		else if (is_among(name, "status,doctor")) // they still print the managers' own view
@@ -399,7 +391,7 @@ START_TEST(every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk)
 			CHECK_RUN(line, STATUS_REFUSED, "tenant/shop");
 		else
 			CHECK_RUN(line, STATUS_REFUSED, is_among(name, "audit,console") ? "" : "the verb \"read\"");
-		(void)text_format(line, sizeof line, "cd $DIR; ctl %s >/dev/full", reading_line(c, name));
+		(void)text_format(line, sizeof line, "cd $DIR; ctl %s >/dev/full", words);
 		ck_assert_msg(ctl_run(line) != 0, "%s: %s", line, ctl_output);
 		n_written += strstr(ctl_output, "the output cannot be written") != NULL;
 	}

@@ -324,8 +324,9 @@ static void expect_raise(enum feature f, const struct promise *p)
 		EXPECT(schema_now() == p->schema - 1);
 		disconnect_mux();
 	}
-	const bool is_first_of_release = p->schema == SCHEMA_OWNERS || p->schema == SCHEMA_STAYS;
-	const uint32_t to = !is_first_of_release ? p->schema : p->schema == SCHEMA_OWNERS ? SCHEMA_STAYS : SCHEMA_SEAMS;
+	const uint32_t to = p->schema == SCHEMA_OWNERS  ? SCHEMA_STAYS
+	                    : p->schema == SCHEMA_STAYS ? SCHEMA_SEAMS
+	                                                : p->schema;
 	EXPECT(use(f));
 	EXPECT(schema_now() == to);
 	(void)text_format(notice, sizeof notice, "warning: this raises the cluster's schema from %u to %u,", p->schema - 1,

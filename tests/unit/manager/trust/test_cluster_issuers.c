@@ -397,6 +397,7 @@ START_TEST(an_outgoing_issuer_serves_only_those_that_await_their_renewal)
 END_TEST
 
 // A node that knows only one manager subscribes there, whether it leads or not, and waits for the election.
+// Either manager may win it, so the test holds elections until the one that the node knows has won.
 START_TEST(a_node_that_has_waited_through_an_election_is_renewed)
 {
 	struct test_node mux;
