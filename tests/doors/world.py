@@ -28,7 +28,10 @@ vm start vm1 host1 --dip 2001:db8:1:1::11 --interface vnet1 --tenant {TENANT}
 vm start app host1 --network prod --address 10.0.0.2 --interface vnet2
 pool create public 203.0.113.160/28 --tenants {TENANT} --rest 0""".splitlines()
 DEFAULT_POOL = {"addresses": ["203.0.113.128/28"], "tenants": [TENANT], "rest_s": 0}
-OTHER_LISTS = "addresses", "grants", "hosts", "muxes", "tenants", "tokens", "join-tokens"  # of objects without a document
+# The lists that no document changes, and the keys of their items that an operator decides. The others hold counters.
+# Access tokens are left out, since every caller may create some with its own rights.
+OTHER_LISTS = {"hosts": "name|address6?|drained_since|outside", "muxes": "name|address6?|drained_since|encap_sources", "tenants": "tenant|max_.*",
+               "join-tokens": ".*"}
 REPORT = re.compile(r"Sanitizer|runtime error: ")
 # These keys hold what the agent and the managers observe at times of their own.
 OBSERVED = {"state", "health", "health_text", "status", "grade", "served", "flows", "host_gone", "port_closed", "sampled_ms", "traffic", "usage"}
@@ -45,7 +48,7 @@ class World:
         self.cluster = cluster
         self.problems = {}  # by their door and kind, since one fault shows in many attempts
         self.n_steps = 0
-        self.lists = [f"/v1/{noun}" for noun in (*OTHER_LISTS, *(f"{kind.name.lower().removesuffix('s')}s" for kind in kinds))]
+        self.lists = ["/v1/addresses", "/v1/grants", *(f"/v1/{kind.name.lower().removesuffix('s')}s" for kind in kinds)]
         cluster.wait_until_ready()
         cluster.start_agent()
         for line in ONCE:
@@ -83,9 +86,13 @@ class World:
             self.complain(f"{step.operation} fails", f"{step}\n{outcome.code} {outcome.text[:400]}{outcome.stderr[:3000]}")
         return outcome
 
-    def look(self):
-        """All that a change can alter."""
-        return [configured(self.as_operator("GET", path).json) for path in self.lists]
+    def look(self, subject):
+        """All that a change of such a subject can alter."""
+        seen = [self.as_operator("GET", path).json for path in self.lists]
+        for noun, keys in () if subject.document else OTHER_LISTS.items():
+            items = self.as_operator("GET", f"/v1/{noun}").json["items"]
+            seen.append([{key: value for key, value in item.items() if re.fullmatch(keys, key)} for item in items])
+        return configured(seen)
 
     def rebuild(self):
         """Takes away what an attempt has created, and puts back what it has deleted."""

@@ -195,7 +195,7 @@ LEADERLESS = ("replace-of-two", "recover", "recover-of-five", "restore")  # thes
 
 def interrupt(world, repair, victim, write, counts, ended):
     machine, words, check = REPAIRS[repair](world)
-    leader = next(iter(world.leaders()), None)
+    leader = next(iter(eventually(world.leaders, "a manager leads"))) if victim == "leader" else None
     command = machine.start("sh", "-c", 'read -r _; exec anantactl "$@"', "sh", *words)  # waits until the plan is in place
     world.plan_interruption(write, -command.pid if victim == "command" else leader.pid("ananta-manager"))
     done = machine.finish(command, "\n")
