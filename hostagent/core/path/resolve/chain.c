@@ -427,8 +427,8 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 	return false;
 }
 
-// A mux has followed the pin of a connection that has ended here. The packet goes to the present owner as if this DIP were
-// no owner and had not been asked, so the chain brings it back unless somebody knows it.
+// A mux has followed the pin of a connection that has ended here. The packet goes to the present owner as if this
+// DIP were no owner and had not been asked, so the chain brings it back unless somebody knows it.
 COLD_PATH static bool pass_to_present_owner(const struct agent *a, const struct packet *p, struct decision *d,
                                             const struct chain_flow *f, const struct endpoint_owners *owners)
 {
