@@ -21,6 +21,17 @@ enum { TICK_MS = 250, STOPPING_TICK_MS = 10, TICKS_A_RELOAD = 4, SEND_MS = 60000
 // Requests wait out an election. In a longer outage they fail quickly, which keeps workers free for those that need no leader.
 enum { OUTAGE_AFTER_MS = 5000, OUTAGE_TIMEOUT_MS = 1000 };
 
+static void adjust_timeout(struct gateway *g)
+{
+	const uint32_t usual_ms = g->config->limits.managers_ms;
+	const bool is_outage = !g->leader.has_leader && gateway_now_ms(g) - g->leader.seen_ms > OUTAGE_AFTER_MS;
+	const uint32_t timeout_ms = is_outage && usual_ms > OUTAGE_TIMEOUT_MS ? OUTAGE_TIMEOUT_MS : usual_ms;
+	if (timeout_ms == g->link.timeout_ms)
+		return;
+	g->link.timeout_ms = timeout_ms;
+	workers_relink(g->workers, &g->link);
+}
+
 // ---- requests ----
 
 static void answer_check(struct gateway *g, struct http_request *r, bool is_well)
@@ -51,6 +62,8 @@ static bool serve_page(struct gateway *g, struct http_request *r, struct span pa
 	const bool is_check = span_equals(path, "/healthz") || span_equals(path, "/readyz");
 	if (file == NULL && !is_check && !span_equals(path, metrics_page_row.path))
 		return false;
+	if (is_check && g->leader.has_leader) // once it says that it is ready, no request may get the short timeout
+		adjust_timeout(g);
 	if (!http_request_is_read(r))
 		refuse_path(g, r, path, "GET, HEAD");
 	else if (file != NULL)
@@ -145,17 +158,6 @@ static void watch_leader(struct gateway *g)
 	if (g->is_watch_outdated && !g->leader.is_asking)
 		g->is_watch_outdated = leader_watch_start(&g->leader, g->tick.loop, &g->link, &(struct error){ 0 }) != 0;
 	leader_watch_on_tick(&g->leader);
-}
-
-static void adjust_timeout(struct gateway *g)
-{
-	const uint32_t usual_ms = g->config->limits.managers_ms;
-	const bool is_outage = !g->leader.has_leader && gateway_now_ms(g) - g->leader.seen_ms > OUTAGE_AFTER_MS;
-	const uint32_t timeout_ms = is_outage && usual_ms > OUTAGE_TIMEOUT_MS ? OUTAGE_TIMEOUT_MS : usual_ms;
-	if (timeout_ms == g->link.timeout_ms)
-		return;
-	g->link.timeout_ms = timeout_ms;
-	workers_relink(g->workers, &g->link);
 }
 
 // ---- starting and stopping ----

@@ -82,7 +82,9 @@ class Site(unittest.TestCase):
         self.segment.set_up(server)
 
     def assert_console_works(self, server):
+        """After an outage, the gateway refuses requests quickly until it has found the leader again."""
         link = server.ask("console")
+        eventually(lambda: self.segment.client.run("curl", "-kfsS", f"{link['url']}/readyz"), "the gateway is ready")
         session = self.segment.client.run("curl", "-ksS", "--fail-with-body", "-H", f"Origin: {link['url']}", "--json", json.dumps({"code": link["code"]}),
                                           f"{link['url']}/v1/session")
         self.assertEqual(json.loads(session.stdout)["role"], "operator")
