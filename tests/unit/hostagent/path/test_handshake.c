@@ -320,9 +320,10 @@ START_TEST(what_nobody_else_has_comes_to_the_ended_flow_without_a_wait)
 }
 END_TEST
 
+// Its DIP is no owner, or the only one. An earlier owner lets the packet take the chain (test_chained.c).
 START_TEST(an_ended_flow_keeps_what_the_chain_would_not_bring_back)
 {
-	static const char *const histories[][3] = { { "10.1.1.11", "10.1.2.11" }, { "10.1.1.11" } };
+	static const char *const histories[][3] = { { "10.1.2.12", "10.1.2.11" }, { "10.1.1.11" } };
 	for (size_t i = 0; i < sizeof histories / sizeof *histories; i++) {
 		set_up();
 		end_connection(0);
