@@ -21,8 +21,8 @@ PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
         "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
-        "cards", "packages", "portable", "manual-browser", "api-debian13", "distributions", "architectures", "downloads", "soak-servers",
-        "soak-cloud", "defects"]
+        "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
+        "soak-servers", "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -62,6 +62,7 @@ COMMANDS = {
     "lint-all": (".ci/check-lint --all", CALCULATES, []),
     "packages": ("tests/distributions --packages", ALONE, PROGRAMS),
     "portable": ("tests/distributions --portable", ALONE, PROGRAMS),
+    "readme": ("tests/distributions --readme", ALONE, []),
     "distributions": ("tests/distributions", ALONE, []),
     "api-debian13": ("tests/distributions --api", ALONE, []),
     "gateway-memory": ("tests/bench/gateway/gateway-load --transactions 5", ALONE, PROGRAMS),
@@ -129,7 +130,7 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"histories-long", "repeats-long", "downloads", "soak-servers", "soak-cloud"}
+HOURS_LONG = {"histories-long", "repeats-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": "asan", "fuzz-long": "asan"}  # and their presets
 
