@@ -36,6 +36,7 @@ class History:
         self.warned_of = set()  # those of them that existed when a command said that changes may be lost
         self.saved = set()  # those that were seen in the file of a manager that yielded
         self.destroyed = set()  # those that were on a disk that was lost, and that its manager therefore cannot save
+        self.left_with = collections.defaultdict(set)  # by a removed server's name: those that its remover had, and that it need not save
         self.lost_managers = set()  # their addresses
         self.half_joined = set()  # the names of machines whose `join` failed, and which therefore may never have started a mux
         self.has_expelled = False
@@ -47,6 +48,9 @@ class History:
 
     def managers(self):
         return [machine for machine in self.world.running() if machine.has_manager()]
+
+    def changes_on(self, machine):
+        return {vip for vip in self.acknowledged if is_in_log(vip, machine.root / DATA)}
 
     def count(self, what, done):
         self.counts[what if done.code == 0 else f"{what} (refused)"] += 1
@@ -85,7 +89,7 @@ class History:
         self.fault(what, machine)
         self.read_saved_files(machine)
         machine.power_off()
-        self.destroyed |= {vip for vip in self.acknowledged if is_in_log(vip, machine.root / DATA)}
+        self.destroyed |= self.changes_on(machine)
         self.lost_managers.add(machine.api)
 
     def lose_power(self):
@@ -153,29 +157,31 @@ class History:
         lost = self.choose([m for m in self.world.machines if m is not machine and (not m.is_on or m.side != machine.side) and m.journal()])
         return lost and (lost.name if lost.is_blank() else lost.server_name())
 
+    def take_out(self, machine, verb, name, *options):
+        done = machine.ctl("server", verb, name, "--yes", "--timeout", "3", *options)
+        self.note_warning(done)
+        if self.count(f"server {verb}", done):
+            self.left_with[name] |= self.changes_on(machine)
+        return done
+
     def remove(self):
         machine = self.choose(self.managers())
         if machine and (name := self.choose_lost(machine)):
-            done = machine.ctl("server", "remove", name, "--yes", "--timeout", "3")
-            self.note_warning(done)
-            self.count("server remove", done)
+            self.take_out(machine, "remove", name)
 
     def replace(self):
         machine = self.choose(self.managers())
         if machine is None or not (name := self.choose_lost(machine)):
             return
-        done = machine.ctl("server", "replace", name, "--yes", "--timeout", "3", "-o", "json", *ROLES)
-        self.note_warning(done)
-        if self.count("server replace", done) and (blank := self.take_blank(machine.side)):
+        done = self.take_out(machine, "replace", name, "-o", "json", *ROLES)
+        if done.code == 0 and (blank := self.take_blank(machine.side)):
             if not self.count("join", self.world.join(blank, done.json())):
                 self.half_joined.add(blank.name)
 
     def expel(self):
         machine = self.choose(self.managers())
         if machine and (name := self.choose_lost(machine)):
-            done = machine.ctl("server", "expel", name, "--yes", "--force", "--timeout", "3", "--authority", f"{SAFE}/authority")
-            self.note_warning(done)
-            self.count("server expel", done)
+            self.take_out(machine, "expel", name, "--force", "--authority", f"{SAFE}/authority")
             self.has_expelled = True
 
     def restore(self, machine=None):
@@ -285,9 +291,10 @@ class History:
             self.saved |= {row["vip"] for row in machine.must("anantactl", "cluster", "inspect", f"{SAFE}/yielded").json()["vips"]}
 
     def holders_of(self, vip):
-        """The managers that have left the site with this change in their logs."""
+        """The managers that have left the site with this change in their logs, and have not left it with those who removed them."""
         folders = [(m, folder) for m in self.world.machines for folder in (m.root / DATA, *m.root.glob(f"var/backups/*/{DATA}"))]
-        return [m.name for m, folder in folders if (folder / "removed").exists() and is_in_log(vip, folder)]
+        return [m.name for m, folder in folders
+                if (folder / "removed").exists() and is_in_log(vip, folder) and vip not in self.left_with[m.server_name()]]
 
     def check_changes(self, vips):
         for machine in self.world.machines:
