@@ -6,6 +6,7 @@ An acknowledged change may be missing only if a command has warned of that, or i
 
 import collections
 import functools
+import itertools
 import json
 import random
 import re
@@ -26,6 +27,10 @@ def is_in_log(vip, folder):
     return any(mark in path.read_bytes() for path in folder.glob("*-*"))
 
 
+def are_strangers(leaders):
+    return not any(other.api.encode() in (leader.root / DATA / "lineage").read_bytes() for leader, other in itertools.permutations(leaders, 2))
+
+
 class History:
     def __init__(self, world, seed, counts):
         self.world = world
@@ -40,6 +45,7 @@ class History:
         self.lost_managers = set()  # their addresses
         self.half_joined = set()  # the names of machines whose `join` failed, and which therefore may never have started a mux
         self.has_expelled = False
+        self.has_reset = False
         self.backups = []
         self.is_parted = False
 
@@ -235,6 +241,8 @@ class History:
             reports = [machine.run("anantactl", "--timeout", "2", "status").out for machine in self.world.leaders()]
             if self.has_expelled and any("refuses the other's certificate" in report for report in reports):
                 raise KnownLimit("split after an expulsion in which status names only managers that have yielded") from None
+            if self.has_reset and are_strangers(self.world.leaders()):
+                raise KnownLimit("split between sides that knew only an untrusted machine, and not each other") from None
             raise
 
     def end_split(self):
@@ -256,6 +264,7 @@ class History:
         machine = next(m for m in self.world.machines if m.api == api)
         self.destroy("wiping an untrusted machine", machine)
         machine.wipe()
+        self.has_reset = True
 
     def heal(self):
         self.world.tell("the network is whole")
