@@ -38,7 +38,8 @@ class CaptureTest(LabTest):
         fields = (word for field in FIELDS for word in ("-e", field))
         done = subprocess.run(["tshark", "-n", "-r", self.path, "-T", "fields", "-E", "separator=|", "-E", "occurrence=l", *fields],
                               capture_output=True, text=True, check=True)
-        return [Packet(*line.split("|")) for line in done.stdout.splitlines()]
+        rows = (line.split("|") for line in done.stdout.splitlines())
+        return [Packet(*texts, is_syn=flag in ("1", "True")) for *texts, flag in rows]  # Debian 13's tshark prints a flag as a word
 
     def test_a_connection_and_one_that_is_denied(self):
         web = {"name": "web", "protocol": "tcp", "port": 80, "dips": [{"dip": dip("vm2-1"), "port": 8080}]}
@@ -52,7 +53,7 @@ class CaptureTest(LabTest):
         self.assertEqual([p.time for p in packets], sorted(p.time for p in packets))
 
         # The connection, step by step: each SYN has to come to a mux before it comes to the host, and so on.
-        syn = dict.fromkeys((p.port, p.comment) for p in packets if p.is_syn == "1" and CLIENT_PORT in (p.src_port, p.dst_port))  # some may be sent twice
+        syn = dict.fromkeys((p.port, p.comment) for p in packets if p.is_syn and CLIENT_PORT in (p.src_port, p.dst_port))  # some may be sent twice
         mux = packets[0].port.split("/")[0]
         client = f"{packets[0].src}:{CLIENT_PORT}"
         way = [(f"{mux}/uplink", f"{mux}: forwarded to {dip('vm2-1')}"),
@@ -63,4 +64,4 @@ class CaptureTest(LabTest):
         self.assertTrue(denied)
         for packet in denied:
             self.assertRegex(packet.comment, r"^mux\d: dropped: access_denied: ")
-            self.assertEqual((packet.src, packet.dst, packet.is_syn), (packets[0].src, self.vip, "1"))
+            self.assertEqual((packet.src, packet.dst, packet.is_syn), (packets[0].src, self.vip, True))

@@ -15,12 +15,18 @@ def call(*argv, **more):
     return subprocess.run(argv, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", **more)
 
 
+def download(directory):
+    """Debian 13 has a package for the tool alone. Debian 12 ships it with the server."""
+    has_own = "Filename:" in call("apt-cache", "show", "promtool").stdout
+    return call("apt-get", "download", "promtool" if has_own else "prometheus", cwd=directory)
+
+
 def fetch():
     with tempfile.TemporaryDirectory() as directory:
-        done = call("apt-get", "download", "prometheus", cwd=directory)
+        done = download(directory)
         if done.returncode != 0:  # what apt knows may be old
             call("apt-get", "update", "-q")
-            done = call("apt-get", "download", "prometheus", cwd=directory)
+            done = download(directory)
         packages = [name for name in os.listdir(directory) if name.endswith(".deb")]
         if done.returncode != 0 or not packages:
             raise SystemExit(f"there is no promtool, and apt does not give it:\n{done.stdout}")
