@@ -18,6 +18,10 @@ class PathsTest(LabTest):
         for mux in self.lab.all_muxes():
             eventually(lambda mux=mux: self.paths(mux).get(host, REACHED) == state, f"{mux} finds the path to {host} {state}")
 
+    def wait_answers(self):
+        answered = self.lab.counters("mux", "mux1")["host_probes_answered"]
+        eventually(lambda: self.lab.counters("mux", "mux1")["host_probes_answered"] > answered + 6, "every host has answered")
+
     @contextlib.contextmanager
     def dropped(self, match):
         """Packets between nodes that match are lost on the fabric."""
@@ -52,13 +56,21 @@ class PathsTest(LabTest):
         self.wait_path("host2", REACHED)
         with self.dropped('iifname "host2" tcp dport 7400'):
             eventually(lambda: self.host("host2")["state"] != "ready", "the managers miss host2")
-            answered = self.lab.counters("mux", "mux1")["host_probes_answered"]
-            eventually(lambda: self.lab.counters("mux", "mux1")["host_probes_answered"] > answered + 6, "every host has answered")
+            self.wait_answers()
             self.assertNotIn("host2", self.paths())
         self.lab.partition("host2")
         self.wait_path("host2", {"ipv4": "silent", "ipv6": "silent"})
         self.assertEqual(self.lab.counters("mux", "mux1")["hosts_silent"], 1)
         self.lab.heal("host2")
+        self.wait_path("host2", REACHED)
+
+    def test_a_host_is_still_probed_when_the_dip_that_it_named_has_left(self):
+        self.wait_answers()
+        for vm in ("vm2-1", "vm2-2"):
+            self.addCleanup(self.lab.attach, vm)
+            self.lab.detach(vm)
+        with self.dropped('oifname "host2" ip protocol 4'):
+            self.wait_path("host2", {"ipv4": "silent", "ipv6": "reached"})
         self.wait_path("host2", REACHED)
 
     def test_a_lossy_host_is_a_finding_while_it_lasts(self):

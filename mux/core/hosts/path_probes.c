@@ -385,6 +385,24 @@ uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct pa
 	return n;
 }
 
+// Where hosts have keys of their own, the mux cannot sign a probe for a DIP that has left. The host then names another one. If the mux
+// cannot send to the host either, it knows nothing of the path.
+static void note_not_sent(struct path_probes *p, struct probed_host *h, uint32_t family, struct mono_time now)
+{
+	struct path *x = &h->paths[family];
+	x->awaits = false;
+	x->n_copies = 0;
+	if (!is_none(&x->next)) {
+		x->next = (struct pin_addr){ { 0 } };
+		x->kind = KIND_HOST;
+		due_of(p, h)[family] = step_of(now);
+		return;
+	}
+	x->n_lost = x->n_missed = 0;
+	set_state(p, h, x, PATH_UNKNOWN, true);
+	due_of(p, h)[family] = step_of(now) + PATH_PROBES_USED_US / PATH_PROBES_STEP_US;
+}
+
 void path_probes_on_answer(struct path_probes *p, const struct path_note *answer, struct mono_time now)
 {
 	const uint32_t number = answer->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
@@ -397,11 +415,8 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 		take_copy(x, answer, kind - KINDS);
 		return;
 	}
-	if (is_none(&answer->addr) && answer->stamp_us == x->sent_us) { // not sent: the mux knows no more than that
-		x->awaits = false;
-		x->n_lost = x->n_missed = 0;
-		set_state(p, h, x, PATH_UNKNOWN, true);
-		p->due[number] = step_of(now) + PATH_PROBES_USED_US / PATH_PROBES_STEP_US;
+	if (is_none(&answer->addr) && answer->stamp_us == x->sent_us) {
+		note_not_sent(p, h, number % PATH_FAMILIES, now);
 		return;
 	}
 	if (!pin_addr_equal(&answer->addr, &x->host) || answer->stamp_us > x->sent_us ||

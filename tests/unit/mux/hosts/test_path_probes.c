@@ -28,6 +28,7 @@ struct world {
 	uint64_t random;
 	uint32_t loss_per_10000; // each way
 	bool has_no_gateway; // the mux
+	bool has_host_keys; // the mux can sign a probe only for an address that a host has
 	bool has_trains;
 	uint32_t n_reports;
 	struct host_path last; // report
@@ -100,6 +101,21 @@ static void arrive(const struct path_note *probe)
 	w.answers[w.n_answers++] = answer;
 }
 
+static bool can_send(const struct path_note *probe)
+{
+	const uint8_t *a = probe->addr.bytes + 12;
+	const bool is_gone = a[1] != 0 && a[1] != w.hosts[a[2] * 250u + a[3] - 1].dip + 1;
+	return !w.has_no_gateway && !(w.has_host_keys && is_gone);
+}
+
+static void transmit(const struct path_note *probe)
+{
+	if (can_send(probe))
+		arrive(probe);
+	else
+		w.answers[w.n_answers++] = (struct path_note){ .stamp_us = probe->stamp_us, .cookie = probe->cookie };
+}
+
 static void step(void)
 {
 	struct path_note probes[PROBES_MAX];
@@ -114,11 +130,8 @@ static void step(void)
 		const uint32_t n_copies = path_probes_train(&w.paths, &probes[i], copies, room);
 		room -= n_copies;
 		for (uint32_t k = 0; k < n_copies; k++)
-			arrive(&copies[k]);
-		if (w.has_no_gateway)
-			w.answers[w.n_answers++] = (struct path_note){ .stamp_us = probes[i].stamp_us, .cookie = probes[i].cookie };
-		else
-			arrive(&probes[i]);
+			transmit(&copies[k]);
+		transmit(&probes[i]);
 	}
 	while (path_probes_next_report(&w.paths, &report)) {
 		w.n_reports++;
@@ -257,6 +270,30 @@ START_TEST(a_dip_that_is_gone_is_not_taken_for_a_broken_path)
 	run_ms(60000);
 	ck_assert_uint_eq(w.n_reports, 1);
 	ck_assert_uint_gt(w.paths.counters.lost, 50);
+	end();
+}
+END_TEST
+
+START_TEST(a_host_is_still_probed_when_the_key_for_its_dip_is_gone)
+{
+	begin(1);
+	w.has_host_keys = w.has_trains = true;
+	run_ms(2000);
+	w.hosts[0].dip++;
+	run_ms(5000);
+	ck_assert_uint_eq(w.n_reports, 1);
+
+	w.hosts[0].drops_dips = true;
+	run_ms(10000);
+	w.hosts[0].dip++;
+	run_ms(10000);
+	ck_assert_uint_eq(w.n_reports, 2);
+	ck_assert_int_eq(w.last.ip4, PATH_HOST_ONLY);
+
+	w.hosts[0].dip++;
+	w.hosts[0].is_dead = true;
+	ck_assert_uint_le(ms_to_report(), 2500);
+	ck_assert_int_eq(w.last.ip4, PATH_SILENT);
 	end();
 }
 END_TEST
@@ -519,10 +556,11 @@ END_TEST
 SUITE_MAIN("path_probes", a_servers_ipv6_address_is_probed_only_while_there_is_an_ipv6_vip,
            hosts_that_answer_are_reached, what_breaks_is_told_apart, the_leader_hears_of_a_dead_host_in_time,
            a_rack_that_dies_is_known_as_soon, a_host_that_cannot_be_probed_is_reported_as_unknown,
-           a_dip_that_is_gone_is_not_taken_for_a_broken_path, to_a_mux_that_cannot_send_paths_are_unknown,
-           loss_for_an_hour_changes_nothing, used_paths_are_probed_each_second_and_all_each_minute,
-           when_all_paths_are_used_they_take_turns, answers_of_others_and_repeated_ones_are_ignored,
-           what_is_known_stays_when_hosts_come_and_go, a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others,
+           a_dip_that_is_gone_is_not_taken_for_a_broken_path, a_host_is_still_probed_when_the_key_for_its_dip_is_gone,
+           to_a_mux_that_cannot_send_paths_are_unknown, loss_for_an_hour_changes_nothing,
+           used_paths_are_probed_each_second_and_all_each_minute, when_all_paths_are_used_they_take_turns,
+           answers_of_others_and_repeated_ones_are_ignored, what_is_known_stays_when_hosts_come_and_go,
+           a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others,
            a_fifth_of_the_packets_lost_is_found_within_15_s_and_ends_by_itself,
            an_hour_of_one_percent_loss_on_thousands_of_paths_raises_nothing, outages_and_broken_paths_are_no_loss,
            all_muxes_together_stay_below_what_an_agent_answers)
