@@ -155,6 +155,12 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 		}
 }
 
+void lineage_service_note_joining(struct server *s)
+{
+	if (s->lineage->cluster_id == 0 && store_lookup_manager(&s->machine.state.store, s->config.id) != NULL)
+		tick(s);
+}
+
 static int init(struct server *s)
 {
 	if (data_dir_has_note(s->config.data_dir, LINEAGE_FILE)) {

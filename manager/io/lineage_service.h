@@ -12,6 +12,10 @@ void lineage_service_describe(const struct server *s, struct cluster_reply *ret_
 // Replaces the lineage, with the leader's or with a changed copy.
 void lineage_service_set(struct server *s, const struct lineage *next);
 
+// Saves the cluster's identity as soon as the state lists this manager. If the manager lost its power before the next
+// tick, it would not recognise a restored site as its own.
+void lineage_service_note_joining(struct server *s);
+
 // For the machine: a backup with these managers has become the state.
 void lineage_service_on_adopted(const struct lineage *former, void *server);
 

@@ -132,7 +132,7 @@ def rejoin(world):
 
 def restore(world):
     first, second = world.begin(2)
-    wait_until_well(first, 2)
+    second.power_off()  # its manager has run for only a moment since it joined
     first.must_ctl("pool", "create", "before", "198.51.100.0/28")
     first.must_ctl("cluster", "backup", f"{SAFE}/site.ananta")
     world.switch_off()

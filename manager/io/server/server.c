@@ -68,7 +68,10 @@ static void on_applied(const struct change_list *changes, const struct apply_res
 	s->has_updates = true;
 	admission_on_applied(s, changes);
 	warn_of_unused_defaults(s);
-	if (s->replica == NULL || !replica_leads(s->replica)) // what is read from the disk at start
+	if (s->replica == NULL) // what is read from the disk at start
+		return;
+	lineage_service_note_joining(s);
+	if (!replica_leads(s->replica))
 		return;
 	if (result->is_changed)
 		log_applied(changes, result->version);
