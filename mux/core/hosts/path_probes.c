@@ -385,8 +385,8 @@ uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct pa
 	return n;
 }
 
-// Where hosts have keys of their own, the mux cannot sign a probe for a DIP that has left. The host then names another one. If the mux
-// cannot send to the host either, it knows nothing of the path.
+// Where hosts have keys of their own, the mux cannot sign a probe for a DIP that has left. The host then names
+// another one. If the mux cannot send to the host either, it knows nothing of the path.
 static void note_not_sent(struct path_probes *p, struct probed_host *h, uint32_t family, struct mono_time now)
 {
 	struct path *x = &h->paths[family];
