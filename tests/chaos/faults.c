@@ -182,12 +182,19 @@ long syscall(long number, ...)
 	return REAL(syscall)(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }
 
+static __typeof__(&clock_gettime) next_clock; // the virtual clock of a test, where that is loaded
+
+// ASan's allocator reads the clock, and dlsym uses the allocator, so clock_gettime must not call dlsym.
+__attribute__((constructor)) static void find_next_clock(void)
+{
+	next_clock = REAL(clock_gettime);
+}
+
 int clock_gettime(clockid_t id, struct timespec *t)
 {
-	static __typeof__(&clock_gettime) real; // the virtual clock of a test, where that is loaded
-	if (real == NULL)
-		real = REAL(clock_gettime);
-	if (real(id, t) != 0)
+	if (next_clock == NULL)
+		return raw(SYS_clock_gettime, id, (long)t, 0, 0) == 0 ? 0 : -1;
+	if (next_clock(id, t) != 0)
 		return -1;
 	if (id != CLOCK_REALTIME && id != CLOCK_REALTIME_COARSE)
 		return 0;

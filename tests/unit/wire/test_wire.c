@@ -349,33 +349,38 @@ END_TEST
 
 START_TEST(a_subscription_and_a_cluster_reply_come_back_equal)
 {
+	// The comparisons include the padding, which is zero only in static objects.
+	static const struct subscribe subscribe = { .role = ROLE_AGENT,
+		                                        .node = { .name = "host1" },
+		                                        .cluster_id = 1,
+		                                        .have_version = 2,
+		                                        .program_version = "0.1.0",
+		                                        .n_gateways = 2 };
 	struct message m = { .type = MESSAGE_SUBSCRIBE };
-	m.subscribe = (struct subscribe){ .role = ROLE_AGENT,
-		                              .node = { .name = "host1", .addr = test_addr("10.0.0.21") },
-		                              .cluster_id = 1,
-		                              .have_version = 2,
-		                              .program_version = "0.1.0",
-		                              .n_gateways = 2,
-		                              .gateways = { { test_addr("10.0.0.1") }, { test_addr("fe80::1") } } };
+	memcpy(&m.subscribe, &subscribe, sizeof subscribe);
+	m.subscribe.node.addr = test_addr("10.0.0.21");
+	m.subscribe.gateways[0].addr = test_addr("10.0.0.1");
+	m.subscribe.gateways[1].addr = test_addr("fe80::1");
 	struct message got = sent_and_received(&m);
 	ck_assert_mem_eq(&got.subscribe, &m.subscribe, sizeof m.subscribe);
 
+	static const struct cluster_reply reply = {
+		.id = 2,
+		.is_leader = true,
+		.leader_id = 2,
+		.term = 3,
+		.applied_index = 4,
+		.version = 5,
+		.cluster_id = 6,
+		.program_version = "0.1.0",
+		.n_replicas = 2,
+		.replicas = { { 1, "10.0.0.11:7400", "10.0.0.11:7401" }, { 2, "10.0.0.12:7400", "10.0.0.12:7401" } },
+		.n_subscribers = 5,
+		.n_counters = 2,
+		.counters = { { "snat_requests", 7, "" }, { "snat_granted_ports", UINT64_MAX, "" } }
+	};
 	m = (struct message){ .type = MESSAGE_CLUSTER_REPLY, .request_id = 8 };
-	m.cluster =
-		(struct cluster_reply){ .id = 2,
-		                        .is_leader = true,
-		                        .leader_id = 2,
-		                        .term = 3,
-		                        .applied_index = 4,
-		                        .version = 5,
-		                        .cluster_id = 6,
-		                        .program_version = "0.1.0",
-		                        .n_replicas = 2,
-		                        .replicas = { { 1, "10.0.0.11:7400", "10.0.0.11:7401" },
-		                                      { 2, "10.0.0.12:7400", "10.0.0.12:7401" } },
-		                        .n_subscribers = 5,
-		                        .n_counters = 2,
-		                        .counters = { { "snat_requests", 7, "" }, { "snat_granted_ports", UINT64_MAX, "" } } };
+	memcpy(&m.cluster, &reply, sizeof reply);
 	got = sent_and_received(&m);
 	ck_assert_mem_eq(&got.cluster, &m.cluster, sizeof m.cluster);
 }
