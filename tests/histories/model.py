@@ -27,8 +27,18 @@ def is_in_log(vip, folder):
     return any(mark in path.read_bytes() for path in folder.glob("*-*"))
 
 
+def knows(leader, machine):
+    return machine.api.encode() in (leader.root / DATA / "lineage").read_bytes()
+
+
 def are_strangers(leaders):
-    return not any(other.api.encode() in (leader.root / DATA / "lineage").read_bytes() for leader, other in itertools.permutations(leaders, 2))
+    return not any(knows(leader, other) for leader, other in itertools.permutations(leaders, 2))
+
+
+def is_isolated(leader, others, world):
+    """It has no other side's address, none has its own, and all machines that could introduce them are down."""
+    shared = {machine for machine in world.machines if knows(leader, machine) and any(knows(other, machine) for other in others)}
+    return all(are_strangers([leader, other]) for other in others) and bool(shared) and not shared & set(world.running())
 
 
 class History:
@@ -241,8 +251,11 @@ class History:
             reports = [machine.run("anantactl", "--timeout", "2", "status").out for machine in self.world.leaders()]
             if self.has_expelled and any("refuses the other's certificate" in report for report in reports):
                 raise KnownLimit("split after an expulsion in which status names only managers that have yielded") from None
-            if self.has_reset and are_strangers(self.world.leaders()):
+            leaders = set(self.world.leaders())
+            if self.has_reset and are_strangers(leaders):
                 raise KnownLimit("split between sides that knew only an untrusted machine, and not each other") from None
+            if any(is_isolated(leader, leaders - {leader}, self.world) for leader in leaders):
+                raise KnownLimit("split with a side that knows only machines that are down") from None
             raise
 
     def end_split(self):
