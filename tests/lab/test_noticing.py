@@ -263,6 +263,17 @@ class Hosts(NoticingTest):
     def wait_for_muxes_to_reach_all(self):
         eventually(lambda: not any(self.lab.counters("mux", mux)["hosts_avoided"] for mux in self.lab.all_muxes()), "no mux avoids a host")
 
+    @contextlib.contextmanager
+    def cut_off_together(self, *hosts):
+        """The managers judge hosts together only if they fail within a second. Two calls of partition() can take longer, so one command cuts off all."""
+        ports = ", ".join(f'"{host}"' for host in hosts)
+        rules = f"iifname {{ {ports} }} drop; oifname {{ {ports} }} drop;"
+        self.lab.exec("fabric", "nft", f"table bridge together {{ chain c {{ type filter hook forward priority 0; {rules} }}; }}")
+        try:
+            yield
+        finally:
+            self.lab.exec("fabric", "nft", "delete table bridge together")
+
     @sharp
     def test_a_host_that_is_gone_gets_no_more_connections(self):
         self.apply(endpoint(VMS))
@@ -283,13 +294,10 @@ class Hosts(NoticingTest):
     def test_many_hosts_gone_at_once_are_not_marked(self):
         self.apply(endpoint(VMS))
         after = self.last_seq()
-        for host in ("host2", "host3"):
-            self.lab.partition(host)
-        self.wait_event("fail-static", "hosts", after)
-        self.assertEqual(self.gone(), set())
-        eventually(lambda: self.lab.http(self.vip, 60, timeout=2)["answers"] == {"vm1-1": 60}, "the muxes avoid the others by themselves")
-        for host in ("host2", "host3"):
-            self.lab.heal(host)
+        with self.cut_off_together("host2", "host3"):
+            self.wait_event("fail-static", "hosts", after)
+            self.assertEqual(self.gone(), set())
+            eventually(lambda: self.lab.http(self.vip, 60, timeout=2)["answers"] == {"vm1-1": 60}, "the muxes avoid the others by themselves")
         self.wait_event("fail-static-over", "hosts", after)
         eventually(lambda: self.lab.is_well(), "all hosts are back")
         self.wait_for_muxes_to_reach_all()
