@@ -135,8 +135,8 @@ static enum status reserve_vip(struct cli *cli, const char *name)
 		return cli_report(&err);
 	if (needs_pool && lookup_pool(&cli->state, NULL, &only, NULL) == 0)
 		pool = only->name;
-	json_t *document = json_pack("{s:o, s:o, s:b, s:o}", "name", cli_word(name), "tenant", cli_word(tenant), "reserved",
-	                             true, "pool", cli_word(pool));
+	json_t *document = json_pack("{s:o, s:o, s:b, s:o*}", "name", cli_word(name), "tenant", cli_word(tenant),
+	                             "reserved", true, "pool", pool != NULL ? cli_word(pool) : NULL);
 	json_object_set_new(document, address != NULL ? "vip" : "family", cli_word(address != NULL ? address : "ipv4"));
 	json_object_set_new(cli->args, "document", document);
 	return binding_run(cli);

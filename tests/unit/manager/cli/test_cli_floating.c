@@ -56,6 +56,7 @@ START_TEST(a_reserved_vip_outlasts_its_vms)
 	CHECK_RUN("ctl -o json vip show mail | ctl vip apply -f -", 0, "unchanged");
 	CHECK_RUN("ctl vip reserve other --tenant bank", 0, "vip 203.0.113.65");
 	CHECK_RUN("ctl vip reserve six --tenant shop --address 2001:db8:5::1", 0, "vip 2001:db8:5::1");
+	ck_assert_msg(strstr(ctl_output, "warning") == NULL, "%s", ctl_output);
 	CHECK_RUN("ctl vip give 203.0.113.9 10.1.1.11 --tenant shop && ctl vip take 203.0.113.9", 0, "deleted");
 	CHECK_RUN("ctl vip give 203.0.113.9 10.1.1.11 --tenant shop && ctl vip take 203.0.113.9 --reserve", 0, "taken");
 	CHECK_RUN("ctl vip show 203.0.113.9", 0, "reserved");
