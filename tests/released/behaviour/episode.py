@@ -129,7 +129,9 @@ class Episode:
             version = cluster.run(command_of("cluster status")).json["version"]
             return version, cluster.run(Command("", OPERATOR, ["export", "-"])).json
 
-        return not any(Comparison("", False).of_values(*(list(seen) for seen in self.in_both(look)), ""))
+        was, now = self.in_both(look)
+        # A Comparison accepts new keys. But an export may omit a setting that has its default, so a further setting is a difference.
+        return not any(Comparison("", False).of_values(list(was), list(now), "")) and was[1]["settings"] == now[1]["settings"]
 
     def carry_out(self, step):
         """Also waits for all that the managers do on their own after it."""
