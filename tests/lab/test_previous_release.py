@@ -466,8 +466,9 @@ class UpgradeFromTheThirdRelease(UpgradeWithGateway, unittest.TestCase):
         self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
 
 
-class UpgradeFromTheFourthRelease(UpgradeWithGateway, unittest.TestCase):
-    version = "0.4.0"
+class UpgradeWithNetworks(UpgradeWithGateway):
+    """What holds from 0.4.0 on."""
+
     lab_options = ("--networks", "proxy_arp")
 
     def use_features(self):
@@ -480,7 +481,7 @@ class UpgradeFromTheFourthRelease(UpgradeWithGateway, unittest.TestCase):
         self.assertEqual(self.request("GET", "/v1/addresses/172.20.0.7%25prod")["vm"], "member")
 
     def more_steps(self):
-        """Only this version's managers could keep the tenant of a domain that is undefined, so they must not do so yet."""
+        """Managers keep the tenant of an undefined domain since 0.5.0, and must not do so beside older ones."""
         def undefine_a_domain():
             xml = domains.domain("10.1.1.60", "02:00:00:00:00:60", "vnet60")
             domains.hook(self.lab, "host1", "guest", "prepare", xml).check_returncode()
@@ -490,6 +491,10 @@ class UpgradeFromTheFourthRelease(UpgradeWithGateway, unittest.TestCase):
                           "--agent-socket", f"{self.lab.directory}/host1/agent.sock")
 
         return {**super().more_steps(), "a domain was undefined": undefine_a_domain}
+
+
+class UpgradeFromTheFourthRelease(UpgradeWithNetworks, unittest.TestCase):
+    version = "0.4.0"
 
     def test_managers_of_0_4_0_and_of_today_have_the_same_state(self):
         self.compare_states_of_managers()
@@ -503,7 +508,38 @@ class UpgradeFromTheFourthRelease(UpgradeWithGateway, unittest.TestCase):
         self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
 
 
+class UpgradeFromTheFifthRelease(UpgradeWithNetworks, unittest.TestCase):
+    version = "0.5.0"
+
+    def use_features(self):
+        super().use_features()
+        self.run_line("settings set networks.snat_to_open=true")
+
+    def expect_features(self):
+        super().expect_features()
+        self.assertTrue(self.request("GET", "/v1/settings")["networks"]["snat_to_open"])
+        self.assertIn("named", json.dumps(self.request("GET", f"/v1/names?q={self.named}")))
+
+    def more_steps(self):
+        lines = ('settings set networks.prefixes=198.18.0.0/15 networks.resolvers=[{"address":"10.0.0.11"}]',
+                 "network create brief --tenant test --subnet 172.21.0.0/24",
+                 "network delete brief --tenant test")
+        return {**super().more_steps(), **{line: lambda line=line: self.run_line(line) for line in lines}}
+
+    def test_managers_of_0_5_0_and_of_today_have_the_same_state(self):
+        self.compare_states_of_managers()
+
+    def test_an_upgrade_from_0_5_0_in_each_order_and_back_breaks_no_connection(self):
+        self.upgrade_in_each_order_and_back()
+
+    def test_muxes_and_agents_of_0_5_0_join_a_new_cluster(self):
+        self.join_a_new_cluster()
+        self.use_features()
+        self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
+
+
 class Releases(unittest.TestCase):
     def test_every_release_has_its_upgrade_tests(self):
         released = {name for name in os.listdir(f"{REPOSITORY}/tests/released") if name[0].isdigit()}
-        self.assertEqual({tests.version for tests in Upgrade.__subclasses__() + UpgradeWithGateway.__subclasses__()} - {""}, released)
+        tested = {tests.version for base in (Upgrade, UpgradeWithGateway, UpgradeWithNetworks) for tests in base.__subclasses__()}
+        self.assertEqual(tested - {""}, released)

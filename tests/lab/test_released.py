@@ -33,6 +33,9 @@ class Released(unittest.TestCase):
     def test_saved_states_of_0_4_0_are_used_and_its_outputs_have_their_keys(self):
         self.check("0.4.0")
 
+    def test_saved_states_of_0_5_0_are_used_and_its_outputs_have_their_keys(self):
+        self.check("0.5.0")
+
     def test_every_release_has_such_a_test(self):
         for release in map(os.path.basename, releases.all_of_them()):
             self.assertTrue(any(f"_of_{release.replace('.', '_')}_" in name for name in dir(self)), release)

@@ -340,3 +340,31 @@ class ScriptOfTheFourthRelease(Script):
         domains.hook(self.lab, "host1", "second", "prepare", xml).check_returncode()
         shown = self.lab.ask("dip", "show", "10.1.1.60")
         self.assertEqual((shown["vm"], shown.get("tenant") or ""), ("second", ""))
+
+
+@in_ci
+class ScriptOfTheFifthRelease(Script):
+    def test_a_script_written_for_0_5_0_works_with_dry_runs_and_the_names_of_vms(self):
+        self.begin("--networks", "proxy_arp", muxes=1)
+        self.give_a_floating_ip_to_a_vm_by_its_name()
+        self.preview_changes()
+        self.read_a_backup()
+
+    def give_a_floating_ip_to_a_vm_by_its_name(self):
+        self.ctl("pool", "create", "default", "203.0.113.128/28")
+        self.ctl("network", "create", "prod", "--tenant", "shop", "--subnet", "172.20.0.0/24")
+        self.ctl("vm", "start", "db1", "host1", "--network", "shop/prod", "--interface", "vnet50")
+        self.ctl("vip", "reserve", "door", "--tenant", "shop")
+        self.ctl("vip", "give", "door@shop", "db1")
+        self.assertEqual(self.lab.ask("vip", "show", "shop/door")["vm"]["dip"], "172.20.0.2")
+
+    def preview_changes(self):
+        before = self.ctl("export")
+        for line in ("vip delete shop/door", "vip take door@shop", "host drain host1", "vm start db2 host1 --network prod --interface vnet51"):
+            self.ctl(*line.split(), "--dry-run", code=4)
+        self.ctl("network", "delete", "prod", "--dry-run", code=1)
+        self.assertEqual(self.ctl("export"), before)
+
+    def read_a_backup(self):
+        self.ctl("cluster", "backup", self.files / "backup")
+        self.assertIn("door", self.ctl("cluster", "inspect", self.files / "backup", "--tenant", "shop"))

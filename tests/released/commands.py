@@ -30,7 +30,7 @@ VALUES = {
     "RUN-DIR": "/nonexistent/run", "SECRET-DIR": "/nonexistent/secret", "STATE-DIR": "/nonexistent/state", "URL": "https://lb.example.org:8443",
     "ADDRESS,...": "192.0.2.53,2001:db8::53", "ADDRESSES,...": "192.0.2.240/28,2001:db8::f0/124", "DIP[:PORT]": "10.1.1.11:8080", "LABEL,...": "env=prod",
     "PORT[:TARGET][/udp],...": "80,53/udp", "ROLE,...": "mux,agent", "SERVER": "server2", "VM,...": "vm1-1,vm2-1", "ADDRESS[:PORT]": "127.0.0.1:9100",
-    "SUBNET": "172.20.0.0/24",
+    "SUBNET": "172.20.0.0/24", "DIRECTORY": "/nonexistent/resolver",
 }
 # By the first word of a command. The others take a VIP.
 KINDS_OF_FILES = {"settings": "settings", "group": "group", "network": "network", "doctor": "manager", "report": "manager"}
@@ -38,7 +38,8 @@ ENDLESS = ("--listen", "--watch")  # these go on without a manager; lab tests ha
 # These use the site of the machine that they run on, so their lines end with --help, which still refuses an unknown option.
 OF_THE_MACHINE = ("anantactl init", "anantactl join", "anantactl reset", "anantactl kubernetes join", "anantactl kubernetes follow",
                   "anantactl kubernetes leave", "anantactl context create", "anantactl upgrade", "anantactl cluster recover", "anantactl server",
-                  "anantactl pki rotate", "anantactl kubernetes clean", "anantactl kubernetes plan")
+                  "anantactl pki rotate", "anantactl kubernetes clean", "anantactl kubernetes plan", "anantactl rejoin",
+                  "anantactl resolver enable", "anantactl resolver disable", "anantactl resolver run")
 PLACEHOLDER = re.compile("|".join(sorted(map(re.escape, [*VALUES, "DIR", "FILE"]), key=len, reverse=True)))
 
 
@@ -72,7 +73,7 @@ class Runner:
     def _file(self, program, command, own):
         if command in ("cluster backup", "metrics FILE", "capture FILE", "report FILE"):
             return f"{own}/new"
-        if command == "cluster restore":
+        if command in ("cluster restore", "cluster inspect"):
             return f"{self.release}/backup.ananta"
         if command == "pki admit":
             return f"{self.authority}/operator-check/tls.crt"
@@ -157,7 +158,7 @@ def usages(binaries):
 def command_lines(usage):
     """The usage with nothing that may be left out, and with each of those words alone."""
     program, *words = WORD.findall(re.sub(r"(?<=[A-Z])\.\.\.", "", usage))
-    needed = [word for word in words if not word.startswith("[")]
+    needed = [re.sub(r"\|[a-z|]+$", "", word) for word in words if not word.startswith("[")]  # the first choice of "all|holder"
     yield " ".join([program, *needed])
     for word in words:
         if word.startswith("["):

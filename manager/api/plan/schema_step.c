@@ -125,6 +125,7 @@ static const char *const releases[SCHEMA_KNOWN + 1] = {
 	[SCHEMA_SERVICES] = "0.2.0",
 	[SCHEMA_EVENT_TEXTS] = "0.3.0",
 	[SCHEMA_STAYS] = "0.4.0",
+	[SCHEMA_SEAMS] = "0.5.0",
 };
 
 const char *schema_oldest_release(uint32_t schema)

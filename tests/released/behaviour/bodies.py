@@ -21,6 +21,7 @@ KINDS = {
     "state": "state", "ownership": "ownership", "network": "network", "in": "network", "private": "private", "subnets": "subnet", "routes.via": "member",
     "networks.address": "member", "networks.prefixes": "block", "between": "vm", "endpoint": "endpoint", "overlap": "duration", "vip_prefixes": "vip prefix",
     "verbs": "verb", "roles": "roles", "max_networks": "quota", "max_addresses": "quota", "uses": "count",
+    "resolvers.address": "client", "names.q": "dip",
 }
 OF_THE_STEP = ("tenant", "host", "vm", "pool", "vip", "network")  # one step has one value of each of these kinds
 NOUNS = {"vips": "vip", "groups": "group"}

@@ -11,8 +11,9 @@ from behaviour.values import P_BAD, P_OTHER
 LEFT_OUT = {
     "they use the machine and its files": ("init", "join", "reset", "report", "context", "kubernetes join", "kubernetes leave", "kubernetes ready",
                                            "pki init", "pki issue", "pki delegate", "pki show", "cluster restore", "--agent-socket", "--local",
-                                           "upgrade", "cluster recover", "server", "pki rotate", "kubernetes plan", "kubernetes clean"),
-    "they need packets, or more managers": ("check", "capture", "cluster add", "cluster remove", "cluster transfer"),
+                                           "upgrade", "cluster recover", "server", "pki rotate", "kubernetes plan", "kubernetes clean", "rejoin",
+                                           "resolver enable", "resolver disable", "resolver run", "cluster inspect"),
+    "they need packets, or more managers": ("check", "capture", "cluster add", "cluster remove", "cluster transfer", "cluster keep"),
     "they print the program's own text": ("help", "version", "--version", "--help", "-h"),
     "the test sets them": ("--managers", "--tls", "--timeout", "-o", "--output"),
     "they do not end": ("--follow", "-f"),
@@ -39,8 +40,9 @@ KINDS = {
     "access NAME": "token name", "kubernetes NAME": "cluster", "pki ROLE/NAME": "identity", "grant ROLE/NAME": "grantee",
     "--verbs": ["verb"], "--network": "network", "network NAME": "network", "--subnet": ["subnet"], "--between": ["vm"], "--endpoint": "endpoint",
     "--weight": "count", "--overlap": "duration", "--max-networks": "quota", "--max-addresses": "quota", "ADDRESSES,...": "range",
+    "--serve": "serve",
 }
-PART = re.compile(r"--?[a-z-]+(?:=\S+| [A-Z0-9]\S*| machines| vms)?|\S+")  # an option with its value, or an operand
+PART = re.compile(r"--?[a-z-]+(?:=\S+| [A-Z0-9]\S*| machines| vms| all| holder)?|\S+")  # an option with its value, or an operand
 
 
 class CliSteps:

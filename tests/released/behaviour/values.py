@@ -65,6 +65,7 @@ POOLS = {
     "on_overload": (["police", "divert", "blackhole"], ["panic"]),
     "when_all_down": (["send", "refuse", "withdraw"], ["panic"]),
     "announce": (["bgp", "segment"], ["ospf"]),
+    "serve": (["all", "holder"], ["nobody"]),
     "duration": (["12h", "7d"], ["soon", "-1", "9999d"]),
     "rest": (["0", "7d"], ["soon", "-1"]),
     "rest_s": ([0, 604800], [-1, 2 ** 40]),
