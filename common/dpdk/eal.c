@@ -1,5 +1,6 @@
 #include "common/dpdk/eal.h"
 
+#include <limits.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_lcore.h>
@@ -14,6 +15,8 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/base/text.h"
+#include "common/dpdk/cpus.h"
 #include "common/dpdk/frame_port.h"
 #include "common/dpdk/library_log.h"
 #include "common/dpdk/memory_policy.h"
@@ -24,7 +27,7 @@
 
 enum {
 	ARGS_MAX = NODE_EAL_ARGS_MAX + 16,
-	ARG_BYTES = 256,
+	ARG_BYTES = 256, // the configuration bounds each argument but the list of CPUs
 	POOL_CACHE = 256,
 	OVERHEAD_BYTES_PER_BUFFER = 304, // mbuf, mempool header and spreading, beside headroom and data
 	ZERO_COPY_BYTES = 4096, // of a buffer with its headers
@@ -36,7 +39,8 @@ enum {
 
 struct args {
 	int n;
-	char text[ARGS_MAX][ARG_BYTES];
+	size_t n_bytes;
+	char text[(size_t)ARGS_MAX * ARG_BYTES + CPUS_TEXT_BYTES];
 	char *argv[ARGS_MAX + 1]; // rte_eal_init permutes it
 };
 
@@ -45,12 +49,14 @@ static void args_add(struct args *a, const char *format, ...) __attribute__((for
 static void args_add(struct args *a, const char *format, ...)
 {
 	CHECK(a->n < ARGS_MAX);
+	char *arg = a->text + a->n_bytes;
 	va_list list;
 	va_start(list, format);
-	vsnprintf(a->text[a->n], ARG_BYTES, format, list);
+	const bool is_whole = text_vformat(arg, sizeof a->text - a->n_bytes, format, list);
 	va_end(list);
-	a->argv[a->n] = a->text[a->n];
-	a->n++;
+	CHECK(is_whole);
+	a->n_bytes += strlen(arg) + 1;
+	a->argv[a->n++] = arg;
 }
 
 static uint32_t pool_buffers(const struct dpdk_eal_config *config)
@@ -79,21 +85,29 @@ static uint32_t memory_mb(const struct dpdk_eal_config *config)
 
 // "(0-2)@(0,1,5)": all lcores on all CPUs that this process may use, the kernel schedules them. Pinning is for servers,
 // where "eal" says so.
-static void add_lcores(struct args *a, uint32_t n_workers)
+static void add_lcores(struct args *a, uint32_t n_workers, const cpu_set_t *allowed)
 {
-	char text[ARG_BYTES];
-	cpu_set_t cpus;
-	CPU_ZERO(&cpus);
-	(void)sched_getaffinity(0, sizeof cpus, &cpus);
-	int used = snprintf(text, sizeof text, "(0-%u)@(", n_workers);
-	const char *comma = "";
-	for (int cpu = 0; cpu < CPU_SETSIZE && used < ARG_BYTES - 8; cpu++) {
-		if (!CPU_ISSET(cpu, &cpus))
-			continue;
-		used += snprintf(text + used, sizeof text - (size_t)used, "%s%d", comma, cpu);
-		comma = ",";
-	}
-	args_add(a, "--lcores=%s)", text);
+	char text[CPUS_TEXT_BYTES];
+	cpu_set_t cpus = *allowed;
+	cpus_add_known_node(&cpus);
+	args_add(a, "--lcores=(0-%u)@(%s)", n_workers, cpus_format(&cpus, text));
+}
+
+// Takes back the CPU that add_lcores may have added. DPDK must not hear of that.
+static int restore_affinity(void *allowed)
+{
+	return sched_setaffinity(0, sizeof(cpu_set_t), allowed);
+}
+
+static int read_allowed_cpus(cpu_set_t *ret_cpus, struct error *err)
+{
+	const int n_unusable = cpus_read_allowed(ret_cpus);
+	if (CPU_COUNT(ret_cpus) == 0)
+		return error_set(err, ERR_LIMIT, "DPDK can use only CPUs 0 to %d, and the program's affinity has none of them",
+		                 CPU_SETSIZE - 1);
+	if (n_unusable > 0)
+		log_info("cpus-unused", "n=%d text=\"DPDK can use only CPUs 0 to %d\"", n_unusable, CPU_SETSIZE - 1);
+	return 0;
 }
 
 // A PCI device is probed by its address ("0000:3b:00.0", "3b:00.0"); all others are made by name.
@@ -121,7 +135,7 @@ static void allow_cards(struct args *a, const struct node_config *node)
 		args_add(a, "--no-pci");
 }
 
-static void build_args(struct args *a, const struct dpdk_eal_config *config)
+static void build_args(struct args *a, const struct dpdk_eal_config *config, const cpu_set_t *allowed)
 {
 	const struct node_config *node = config->node;
 	args_add(a, "%s", config->program);
@@ -134,7 +148,7 @@ static void build_args(struct args *a, const struct dpdk_eal_config *config)
 		args_add(a, "%u", memory_mb(config) + rings_mb(config));
 	}
 	if (!node_config_names_lcores(node))
-		add_lcores(a, config->n_workers);
+		add_lcores(a, config->n_workers, allowed);
 	if (!node_config_has_eal_arg(node, "--file-prefix") && !node_config_has_eal_arg(node, "--in-memory"))
 		args_add(a, "--file-prefix=%s-%s", config->program, node->name);
 	if (!node_config_has_eal_arg(node, "--telemetry"))
@@ -311,18 +325,34 @@ void dpdk_take_tap_signals(void)
 	mask_tap_signals(SIG_UNBLOCK);
 }
 
-int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_eal, struct error *err)
+static int init_eal(const struct dpdk_eal_config *config, struct error *err)
 {
 	static struct args args; // EAL keeps pointers into it
-	CHECK(config->n_workers >= 1 && config->n_workers <= DPDK_WORKERS_MAX);
-	args.n = 0;
-	build_args(&args, config);
+	const bool chooses_cpus = !node_config_names_lcores(config->node);
+	cpu_set_t allowed = { 0 };
+	if (chooses_cpus && read_allowed_cpus(&allowed, err) != 0)
+		return ERR_LIMIT;
+	args = (struct args){ 0 };
+	build_args(&args, config, &allowed);
 	library_log_redirect();
 	mask_tap_signals(SIG_BLOCK);
 	if (rte_eal_init(args.n, args.argv) < 0)
 		return error_set(err, ERR_IO, "DPDK did not start: %s (its own messages are above)", rte_strerror(rte_errno));
+	if (chooses_cpus) {
+		(void)rte_eal_mp_remote_launch(restore_affinity, &allowed, CALL_MAIN);
+		rte_eal_mp_wait_lcore();
+	}
+	return 0;
+}
+
+int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_eal, struct error *err)
+{
+	CHECK(config->n_workers >= 1 && config->n_workers <= DPDK_WORKERS_MAX);
+	int code = init_eal(config, err);
+	if (code != 0)
+		return code;
 	xsk_silence_libraries();
-	int code = collect_workers(config->n_workers, ret_eal, err);
+	code = collect_workers(config->n_workers, ret_eal, err);
 	if (code != 0) {
 		rte_eal_cleanup();
 		return code;
@@ -345,7 +375,7 @@ int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_ea
 
 void dpdk_eal_stop(struct dpdk_eal *eal)
 {
-	char runtime_dir[256];
+	char runtime_dir[PATH_MAX];
 	snprintf(runtime_dir, sizeof runtime_dir, "%s", rte_eal_get_runtime_dir());
 	rte_mempool_free(eal->frame_pool);
 	rte_mempool_free(eal->pool);

@@ -44,7 +44,7 @@ struct dpdk_eal {
 };
 
 // Starts the EAL and makes the pools; once in a process. The log of DPDK (warnings and worse) goes to log_event.
-// ERR_IO or ERR_INVALID with what EAL refused.
+// ERR_IO or ERR_INVALID with what EAL refused. ERR_LIMIT: DPDK can use none of the allowed CPUs.
 NODISCARD int dpdk_eal_start(const struct dpdk_eal_config *config, struct dpdk_eal *ret_eal, struct error *err);
 
 // The thread that reads a tap calls this first. The tap's driver sees a packet only after a real-time signal. If another thread gets

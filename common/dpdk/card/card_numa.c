@@ -68,7 +68,6 @@ struct card_numa card_numa_read(const char *root, const char *card)
 {
 	struct card_numa numa = { 0 };
 	char directory[PATH_MAX];
-	char list[4096];
 	unsigned domain, bus, slot, function;
 	const bool has_domain = sscanf(card, "%x:%x:%x.%x", &domain, &bus, &slot, &function) == 4;
 	if (has_domain || sscanf(card, "%x:%x.%x", &bus, &slot, &function) == 3) {
@@ -80,9 +79,8 @@ struct card_numa card_numa_read(const char *root, const char *card)
 		numa.node = node_of_interface(directory, LOWER_LEVELS_MAX);
 	}
 	(void)text_format(directory, sizeof directory, "%s/sys/devices/system/node/node%d", root, numa.node);
-	read_line(directory, "cpulist", list, sizeof list);
-	add_cpus(&numa.cpus, list);
-	(void)text_format(numa.cpu_list, sizeof numa.cpu_list, "%s", list);
+	read_line(directory, "cpulist", numa.cpu_list, sizeof numa.cpu_list);
+	add_cpus(&numa.cpus, numa.cpu_list);
 	return numa;
 }
 
@@ -129,7 +127,7 @@ void card_numa_place(const char *root, const struct node_config *node, uint32_t 
 	struct card_numa_start start = { .node = node,
 		                             .n_threads = n_workers + 1,
 		                             .has_memory_policy = memory_policy_read().mode != MPOL_DEFAULT };
-	(void)sched_getaffinity(0, sizeof start.allowed, &start.allowed);
+	(void)cpus_read_allowed(&start.allowed);
 	struct card_numa_plan plan = card_numa_plan(&card, &start);
 	if (plan.moves_threads && sched_setaffinity(0, sizeof plan.cpus, &plan.cpus) != 0)
 		plan.threads_text = "anywhere: the kernel refused the node";
@@ -138,8 +136,8 @@ void card_numa_place(const char *root, const struct node_config *node, uint32_t 
 	if (card.node == CARD_NUMA_NONE)
 		log_info("numa", "node=none");
 	else
-		log_info("numa", "node=%d cpus=%s threads=\"%s\" memory=\"%s\"", card.node, card.cpu_list, plan.threads_text,
-		         plan.memory_text);
+		log_info("numa", "node=%d threads=\"%s\" memory=\"%s\" cpus=%s", card.node, plan.threads_text, plan.memory_text,
+		         card.cpu_list);
 }
 
 void card_numa_print(const char *card)

@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <stdbool.h>
 
+#include "common/dpdk/cpus.h"
 #include "common/io/node_config.h"
 
 #define CARD_NUMA_NONE (-1) // as in sysfs, and DPDK's SOCKET_ID_ANY
@@ -14,7 +15,7 @@
 struct card_numa {
 	int node;
 	cpu_set_t cpus;
-	char cpu_list[128]; // "0-7,16-23"
+	char cpu_list[CPUS_TEXT_BYTES]; // "0-7,16-23"
 };
 
 // Of an interface or a PCI address, from `root`/sys. A bond or VLAN has the node that all cards below it share.

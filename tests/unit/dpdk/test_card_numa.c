@@ -98,5 +98,17 @@ START_TEST(the_program_moves_to_the_cpus_of_its_card)
 }
 END_TEST
 
+START_TEST(the_longest_list_of_cpus_is_read_and_printed_whole)
+{
+	char text[CPUS_TEXT_BYTES];
+	make_machine(0);
+	netns_run("seq -s, 0 %d > %s/sys/devices/system/node/node1/cpulist", CPU_SETSIZE - 1, root);
+	const struct card_numa numa = card_numa_read(root, "eth1");
+	ck_assert_int_eq(CPU_COUNT(&numa.cpus), CPU_SETSIZE);
+	ck_assert_int_eq(strcmp(cpus_format(&numa.cpus, text), numa.cpu_list), 0);
+	netns_run("rm -r %s", root);
+}
+END_TEST
+
 SUITE_MAIN("card numa", a_card_has_its_node_and_a_bond_the_one_that_its_cards_share, the_operators_choice_goes_first,
-           the_program_moves_to_the_cpus_of_its_card)
+           the_program_moves_to_the_cpus_of_its_card, the_longest_list_of_cpus_is_read_and_printed_whole)
