@@ -17,6 +17,7 @@
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/origin.h"
+#include "manager/cli/site/plan.h"
 #include "manager/cli/site/system.h"
 
 #define RECORD_PATH SITE_DIR "/" SITE_RECORD
@@ -277,6 +278,19 @@ static bool needs_cluster(const struct site_request *r, const struct site_facts 
 	return r->verb != SITE_JOIN || f->roles[JOIN_MANAGER].has_config;
 }
 
+// Each reading lists all interfaces, so only the interface that the plan will choose is read.
+static void gather_hooks(const struct site_request *r, struct site_facts *f)
+{
+	struct site site;
+	struct error refusal = { 0 }; // the plan meets it again
+	if (site_plan_identify(r, f, &site, &refusal) != 0)
+		return;
+	const struct hooks hooks = hooks_read(site.interface);
+	for (uint32_t i = 0; i < f->network.n_addresses; i++)
+		if (strcmp(f->network.addresses[i].interface, site.interface) == 0)
+			f->network.addresses[i].hooks = hooks;
+}
+
 int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err)
 {
 	struct context context;
@@ -308,9 +322,8 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 		gather_machine(r, f);
 	if (network_read(&f->network, err) != 0)
 		return err->code;
-	for (uint32_t i = 0; site_verb_sets_up(r->verb) && i < f->network.n_addresses; i++)
-		if (f->network.addresses[i].is_ethernet)
-			f->network.addresses[i].hooks = hooks_read(f->network.addresses[i].interface);
+	if (site_verb_sets_up(r->verb))
+		gather_hooks(r, f);
 	return 0;
 }
 
