@@ -12,17 +12,25 @@
 
 struct listing {
 	struct listeners *all;
+	uint32_t capacity;
+	bool is_out_of_memory;
 	uint8_t protocol;
 };
 
 // The workers of one service often have a socket each, and these come in a row.
-static void add_listener(const struct listing *l, struct ip_addr addr, uint16_t port)
+static void add_listener(struct listing *l, struct ip_addr addr, uint16_t port)
 {
 	const struct listener socket = { addr, port, l->protocol };
+	struct listener *items = memory_grow(l->all->items, l->all->n, &l->capacity, sizeof socket);
+	if (items == NULL) {
+		l->is_out_of_memory = true;
+		return;
+	}
+	l->all->items = items;
 	const uint32_t n_recent = l->all->n < 2 ? l->all->n : 2;
-	const struct listeners recent = { n_recent, l->all->items + l->all->n - n_recent };
-	if (l->all->n < NETLINK_LISTENERS_MAX && !listeners_accept(&recent, &socket))
-		l->all->items[l->all->n++] = socket;
+	const struct listeners recent = { n_recent, items + l->all->n - n_recent };
+	if (!listeners_accept(&recent, &socket))
+		items[l->all->n++] = socket;
 }
 
 static int read_v6_only(const struct nlattr *attr, void *is_v6_only)
@@ -51,15 +59,14 @@ int netlink_list_listeners(struct listeners *ret_listeners, struct error *err)
 {
 	struct netlink *nl;
 	int cause = 0;
-	*ret_listeners = (struct listeners){ .items = memory_array(NETLINK_LISTENERS_MAX, sizeof(struct listener)) };
-	if (ret_listeners->items == NULL)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	struct listing listing = { .all = ret_listeners };
+	*ret_listeners = (struct listeners){ 0 };
 	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err) != 0)
 		return err->code;
 	for (int i = 0; cause == 0 && i < 4; i++) {
 		_Alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES];
 		const bool is_tcp = i < 2;
-		struct listing listing = { ret_listeners, is_tcp ? IPPROTO_TCP : IPPROTO_UDP };
+		listing.protocol = is_tcp ? IPPROTO_TCP : IPPROTO_UDP;
 		struct nlmsghdr *nlh = netlink_begin_request(nl, buf, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
 		struct inet_diag_req_v2 *request = mnl_nlmsg_put_extra_header(nlh, sizeof *request);
 		request->sdiag_family = i % 2 == 0 ? AF_INET : AF_INET6;
@@ -68,5 +75,7 @@ int netlink_list_listeners(struct listeners *ret_listeners, struct error *err)
 		cause = netlink_transact(nl, nlh, on_socket, &listing);
 	}
 	netlink_close(nl);
+	if (listing.is_out_of_memory)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	return cause == 0 ? 0 : netlink_fail(err, "listing the listening sockets", cause);
 }

@@ -3,7 +3,5 @@
 
 #include "common/model/routes/takeover.h"
 
-#define NETLINK_LISTENERS_MAX 4096 // further ones are left out
-
 // The items are for memory_free, also after a failure. ERR_IO, ERR_NO_MEMORY.
 NODISCARD int netlink_list_listeners(struct listeners *ret_listeners, struct error *err);

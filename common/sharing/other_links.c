@@ -119,24 +119,44 @@ static bool leads_to_other_machines(const struct netlink_link *link)
 	return link->is_ethernet && (link->flags & IFF_NOARP) == 0 && !shared_is_internal_interface(link->name);
 }
 
+// Adds the links of the routes with a gateway, or of those without. False: some have found no room.
+static bool add_links(struct other_links *o, const struct route_facts *before, bool has_gateway, bool replaces,
+                      uint32_t *repaired)
+{
+	struct route_facts *f = &o->facts;
+	for (const struct netlink_route *r = f->routes; r < f->routes + f->n_routes; r++) {
+		struct netlink_link link;
+		bool is_restored = false;
+		if (r->has_gateway != has_gateway)
+			continue;
+		if (r->link_index == f->uplink || route_choice_find_link(f, r->link_index) != NULL ||
+		    netlink_get_link_at(o->nl, r->link_index, &link, NULL) != 0 || !leads_to_other_machines(&link))
+			continue;
+		if (f->n_links == ROUTE_LINKS_MAX)
+			return false;
+		if (is_agent(o) && !put_filters(o, link.index, replaces, &is_restored))
+			continue;
+		if (is_restored && route_choice_find_link(before, link.index) != NULL)
+			*repaired |= REPAIRED_FILTERS;
+		f->links[f->n_links].index = link.index;
+		memcpy(f->links[f->n_links++].mac, link.mac, sizeof link.mac);
+	}
+	return true;
+}
+
+// Most clients are behind a gateway, so the links that have one come first.
 static int update_links(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err)
 {
 	struct route_facts *f = &o->facts;
 	const struct route_facts before = *f;
 	f->n_links = 0;
-	for (const struct netlink_route *r = f->routes; r < f->routes + f->n_routes && f->n_links < ROUTE_LINKS_MAX; r++) {
-		struct netlink_link link;
-		bool is_restored = false;
-		if (r->link_index == f->uplink || route_choice_find_link(f, r->link_index) != NULL ||
-		    netlink_get_link_at(o->nl, r->link_index, &link, NULL) != 0 || !leads_to_other_machines(&link))
-			continue;
-		if (is_agent(o) && !put_filters(o, link.index, replaces, &is_restored))
-			continue;
-		if (is_restored && route_choice_find_link(&before, link.index) != NULL)
-			*repaired |= REPAIRED_FILTERS;
-		f->links[f->n_links].index = link.index;
-		memcpy(f->links[f->n_links++].mac, link.mac, sizeof link.mac);
-	}
+	bool has_all = add_links(o, &before, true, replaces, repaired);
+	if (has_all)
+		has_all = add_links(o, &before, false, replaces, repaired);
+	if (!has_all && !o->has_too_many_links)
+		log_warn("too-many-interfaces", "limit=%d text=\"clients whose route uses a further one are not served\"",
+		         ROUTE_LINKS_MAX);
+	o->has_too_many_links = !has_all;
 	for (const struct route_link *l = before.links; is_agent(o) && l < before.links + before.n_links; l++) {
 		if (route_choice_find_link(f, l->index) != NULL)
 			continue;

@@ -21,6 +21,7 @@ struct other_links {
 	struct netlink *firewalld; // NULL until an agent sees an IPv6 route by another interface
 	struct route_facts facts; // has the routes only during an update
 	bool has_too_many_routes;
+	bool has_too_many_links;
 	uint32_t n_keys;
 	struct shared_prefix keys[SHARED_ROUTES_MAX]; // of the copy
 	struct shared_unanswered unanswered; // at the last poll

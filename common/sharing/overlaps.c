@@ -101,8 +101,15 @@ bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const st
 	uint32_t i = 0;
 	while (i < o->n && !ip_addr_equal(&o->vips[i], vip))
 		i++;
-	if (i == o->n && (config == NULL || o->n == STEERING_OVERLAPS))
+	if (i == o->n && config == NULL)
 		return true;
+	if (i == STEERING_OVERLAPS) {
+		if (!o->has_overflowed)
+			log_warn("too-many-overlaps", "limit=%d text=\"further VIPs take all ports of the server's addresses\"",
+			         STEERING_OVERLAPS);
+		o->has_overflowed = true;
+		return true;
+	}
 	if (config == NULL)
 		return remove_overlap(o, i);
 	if (!put_ports(o, store, config, &o->ports[i], may_be_new))
@@ -211,18 +218,35 @@ static struct ip_addr *list_addrs(const struct overlaps *o, bool is_on_uplink, u
 	return list;
 }
 
+static int compare_ports(const void *a, const void *b)
+{
+	return ((const struct listener *)a)->port - ((const struct listener *)b)->port;
+}
+
+static void add_bound_services(const struct overlaps *o, const struct listeners *of_port,
+                               struct announce_status *status)
+{
+	for (uint32_t i = 0; i < of_port->n && status->n_bound_services < ANNOUNCE_ADDRS_MAX; i++) {
+		const struct listener *s = &of_port->items[i];
+		const struct listener at_own = { o->own[!ip_addr_is_v4(&s->addr)], s->port, s->protocol };
+		if (ip_addr_is_usable(&s->addr) && !listeners_accept(of_port, &at_own))
+			status->bound_services[status->n_bound_services++] = *s;
+	}
+}
+
+// A media server has tens of thousands of sockets, so each is compared only with those of its port.
 static void list_bound_services(const struct overlaps *o, struct announce_status *status)
 {
 	struct listeners all;
 	struct error err = { 0 };
-	if (netlink_list_listeners(&all, &err) == 0)
+	if (netlink_list_listeners(&all, &err) == 0 && all.n > 0) {
+		qsort(all.items, all.n, sizeof *all.items, compare_ports);
 		status->bound_services = memory_array(ANNOUNCE_ADDRS_MAX, sizeof *status->bound_services);
-	for (uint32_t i = 0; status->bound_services != NULL && i < all.n && status->n_bound_services < ANNOUNCE_ADDRS_MAX;
-	     i++) {
-		const struct listener *s = &all.items[i];
-		const struct listener at_own = { o->own[!ip_addr_is_v4(&s->addr)], s->port, s->protocol };
-		if (ip_addr_is_usable(&s->addr) && !listeners_accept(&all, &at_own))
-			status->bound_services[status->n_bound_services++] = *s;
+	}
+	for (uint32_t first = 0, end = 0; status->bound_services != NULL && first < all.n; first = end) {
+		while (end < all.n && all.items[end].port == all.items[first].port)
+			end++;
+		add_bound_services(o, &(struct listeners){ end - first, all.items + first }, status);
 	}
 	memory_free(all.items);
 }

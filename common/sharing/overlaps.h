@@ -19,6 +19,7 @@ struct overlaps {
 	uint64_t listed_ms; // when they were read
 	uint32_t n_addrs;
 	struct netlink_addr *addrs; // ascending, and each address once
+	bool has_overflowed; // the log has said so
 	uint32_t version; // rises whenever the list below changes
 	uint32_t n;
 	struct ip_addr vips[STEERING_OVERLAPS];

@@ -55,7 +55,7 @@ static int create_table(const struct reply_tables *r, struct table_shape t, int 
 int reply_tables_expect_aliases(struct reply_tables *r, struct error *err)
 {
 	const struct table_shape shape = { "aliased", "aliases", 0, sizeof(struct shared_alias),
-		                               3 * REPLY_TABLES_ALIASED_FLOWS }; // an entry of each kind
+		                               3 * REPLY_TABLES_ALIASED_FLOWS + r->n_spare }; // an entry of each kind
 	return r->aliases_fd != 0 ? 0 : create_table(r, shape, &r->aliases_fd, err);
 }
 

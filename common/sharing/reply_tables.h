@@ -19,6 +19,7 @@ struct bpf_object;
 struct reply_tables {
 	struct bpf_object *object; // borrowed; NULL: the filters are a mux's, which has no such tables
 	uint32_t full_sizes[SHARED_TABLES];
+	uint32_t n_spare; // free entries that the CPUs may hoard in an LRU map
 	int large_fds[SHARED_TABLES]; // 0: there is none yet
 	int aliases_fd; // likewise
 	int32_t n_restored[SHARED_TABLES]; // which the filters have not counted

@@ -2,10 +2,13 @@
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/io/netlink.h"
+#include "common/io/netlink_listeners.h"
 #include "tests/unit/dpdk/netns.h"
 
 #define TABLE 100
@@ -230,6 +233,28 @@ START_TEST(an_address_by_which_others_reach_the_interface_is_found)
 }
 END_TEST
 
+START_TEST(all_of_many_listening_sockets_are_listed)
+{
+	enum { N_SOCKETS = 2500 }; // each listens in both families
+	int fds[N_SOCKETS];
+	struct rlimit files;
+	struct listeners all;
+	struct error err;
+	ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
+	files.rlim_cur = files.rlim_max;
+	ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+	for (int i = 0; i < N_SOCKETS; i++) {
+		fds[i] = socket(AF_INET6, SOCK_STREAM, 0);
+		ck_assert_int_eq(listen(fds[i], 1), 0);
+	}
+	ck_assert_msg(netlink_list_listeners(&all, &err) == 0, "%s", err.text);
+	ck_assert_uint_eq(all.n, N_SOCKETS + N_SOCKETS);
+	memory_free(all.items);
+	for (int i = 0; i < N_SOCKETS; i++)
+		close(fds[i]);
+}
+END_TEST
+
 int main(void)
 {
 	if (!netns_enter())
@@ -245,6 +270,7 @@ int main(void)
 	tcase_add_test(tc, routes_of_others_are_not_listed);
 	tcase_add_test(tc, a_tun_whose_name_is_taken_is_refused);
 	tcase_add_test(tc, an_address_by_which_others_reach_the_interface_is_found);
+	tcase_add_test(tc, all_of_many_listening_sockets_are_listed);
 	suite_add_tcase(suite, tc);
 	SRunner *runner = srunner_create(suite);
 	srunner_set_fork_status(runner, CK_NOFORK);
