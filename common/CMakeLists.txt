@@ -1,4 +1,4 @@
-ananta_pure_library(base SOURCES base/arena.c base/error.c base/list_reader.c base/memory.c base/paged_array.c base/quantity.c
+ananta_pure_library(base SOURCES base/arena.c base/error.c base/list_reader.c base/memory.c base/paged_array.c base/prose.c base/quantity.c
   base/siphash.c base/text.c base/unicode.c base/watchdog.c base/yield.c)
 ananta_pure_library(packet SOURCES
   packet/addr_handles.c

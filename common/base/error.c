@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/base/reason.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
@@ -109,8 +110,8 @@ static size_t measure_field(const char *text)
 // Replaces n bytes of the text. The new ones are escaped, since they may quote what a user wrote.
 static int splice(struct error *err, size_t at, size_t n, const char *insert)
 {
-	char raw[ERROR_TEXT_BYTES];
-	(void)text_format(raw, sizeof raw, "%.*s%s%s", (int)at, err->text, insert, err->text + at + n);
+	char raw[ERROR_TEXT_BYTES] = "";
+	prose_append(raw, sizeof raw, "%.*s%s%s", (int)at, err->text, insert, err->text + at + n);
 	unicode_escape(raw, err->text, sizeof err->text);
 	const char *field = err->text + measure_position(err);
 	(void)text_format(err->field, sizeof err->field, "%.*s", (int)measure_field(field), field);
@@ -120,7 +121,7 @@ static int splice(struct error *err, size_t at, size_t n, const char *insert)
 static __attribute__((format(printf, 2, 0))) void prepend(struct error *err, const char *format, va_list args)
 {
 	char head[ERROR_TEXT_BYTES];
-	text_vformat(head, sizeof head, format, args);
+	prose_vformat(head, sizeof head, format, args);
 	splice(err, 0, 0, head);
 }
 

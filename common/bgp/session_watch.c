@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
+#include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/routes/bird_sessions.h"
 
@@ -34,6 +35,7 @@ struct session_watch {
 	uint32_t n; // as BIRD said last,
 	struct bgp_session sessions[BGP_SESSIONS_MAX];
 	struct session_past past[BGP_SESSIONS_MAX];
+	bool has_more; // sessions than these
 	bool has_answered; // ever
 	bool is_bird_down;
 	bool is_isolated;
@@ -157,6 +159,9 @@ static void use_answer(struct session_watch *w)
 		a->items[i].since_ms = is_same ? w->sessions[k].since_ms : clock_ms(CLOCK_REALTIME);
 		past[i] = extend_past(w, k, &a->items[i]);
 	}
+	if (a->has_more && !w->has_more)
+		log_warn("too-many-bgp-sessions", "limit=%d text=\"further ones are not watched\"", BGP_SESSIONS_MAX);
+	w->has_more = a->has_more;
 	w->n = a->n;
 	memcpy(w->sessions, a->items, sizeof w->sessions);
 	memcpy(w->past, past, w->n * sizeof *past);

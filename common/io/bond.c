@@ -91,7 +91,8 @@ static int on_member(const struct nlmsghdr *nlh, void *user)
 	struct bond *b = ((struct search *)user)->bond;
 	const struct attributes link = attributes_of(nlh);
 	const struct attributes data = find(find(link, IFLA_LINKINFO), IFLA_INFO_SLAVE_DATA);
-	if (b->n_members == BOND_MEMBERS_MAX)
+	b->has_more_members = b->n_members == BOND_MEMBERS_MAX;
+	if (b->has_more_members)
 		return MNL_CB_OK;
 	struct bond_member *m = &b->members[b->n_members++];
 	(void)text_copy(m->name, sizeof m->name, find(link, IFLA_IFNAME).start);
@@ -162,6 +163,8 @@ const char *bond_problem(const struct bond *b)
 		return "changes its MAC at a failover; set fail_over_mac to none or follow";
 	if (b->miimon_ms == 0 && (b->arp_interval_ms == 0 || b->n_targets == 0))
 		return "does not watch its members; set miimon, or arp_interval with arp_ip_target";
+	if (b->has_more_members)
+		return "has too many members, so the last ones are not watched";
 	return b->n_members < 2 ? "has fewer than two members" : NULL;
 }
 

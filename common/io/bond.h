@@ -7,7 +7,7 @@
 #include "common/base/bytes.h"
 #include "common/base/error.h"
 
-#define BOND_MEMBERS_MAX 8
+#define BOND_MEMBERS_MAX 64
 #define BOND_TARGETS_MAX 16
 
 struct bond_member {
@@ -36,6 +36,7 @@ struct bond {
 	uint16_t aggregator; // the active one
 	uint32_t n_targets;
 	be32 targets[BOND_TARGETS_MAX]; // of the ARP monitor
+	bool has_more_members; // than the list holds
 	uint32_t n_members;
 	struct bond_member members[BOND_MEMBERS_MAX];
 };

@@ -12,6 +12,7 @@
 #include "common/base/unicode.h"
 
 #define LINE_BYTES 1024
+#define CUT_MARK " cut=true" // comes on top of LINE_BYTES
 
 static enum log_level min_level = LOG_INFO;
 
@@ -61,7 +62,7 @@ static size_t measure_pair(const char *format)
 }
 
 // Appends a formatted pair to the n bytes of the line, and returns the new length. It leaves room for the line feed.
-static size_t append_pair(char *line, size_t n, char *pair, bool has_quotes)
+static size_t append_pair(char *line, size_t n, char *pair, bool has_quotes, bool *is_whole)
 {
 	enum { FRAME_BYTES = 5 }; // a space, "=", two quotes and the line feed
 	char value[LINE_BYTES];
@@ -69,8 +70,12 @@ static size_t append_pair(char *line, size_t n, char *pair, bool has_quotes)
 		if (*p == '\n')
 			*p = ' ';
 	const size_t n_key = strcspn(pair, "=");
-	if (pair[n_key] == '\0' || n + n_key + FRAME_BYTES >= LINE_BYTES)
+	if (pair[n_key] == '\0')
 		return n;
+	if (n + n_key + FRAME_BYTES >= LINE_BYTES) {
+		*is_whole = false;
+		return n;
+	}
 	const char *raw = pair + n_key + 1;
 	raw += has_quotes && *raw == '"';
 	size_t room = LINE_BYTES - FRAME_BYTES - n - n_key;
@@ -78,14 +83,16 @@ static size_t append_pair(char *line, size_t n, char *pair, bool has_quotes)
 	const bool is_quoted = has_quotes || strpbrk(value, " =\"\\") != NULL;
 	(void)text_format(line + n, LINE_BYTES - n, " %.*s=%s", (int)n_key, pair, is_quoted ? "\"" : "");
 	n += strlen(line + n);
-	for (const char *p = value; *p != '\0' && (room > 4 || (*p & 0xc0) == 0x80);
-	     p++, room--) { // cuts between characters
+	const char *p = value;
+	for (; *p != '\0' && (room > 4 || (*p & 0xc0) == 0x80); p++, room--) { // cuts between characters
 		if (*p == '"' || *p == '\\') {
 			line[n++] = '\\';
 			room--;
 		}
 		line[n++] = *p;
 	}
+	if (*p != '\0')
+		*is_whole = false;
 	if (is_quoted)
 		line[n++] = '"';
 	return n;
@@ -118,16 +125,19 @@ static size_t append_pairs(char *line, size_t n, const char *format, va_list arg
 		n_done = strlen(raw);
 		if (has_quotes && is_whole)
 			raw[n_done - 1] = '\0';
-		n = append_pair(line, n, pair, has_quotes);
+		n = append_pair(line, n, pair, has_quotes, &is_whole);
 	}
-	return n;
+	if (is_whole)
+		return n;
+	memcpy(line + n, CUT_MARK, sizeof CUT_MARK);
+	return n + strlen(CUT_MARK);
 }
 
 void log_event(enum log_level level, const char *event, const char *format, ...)
 {
 	if (!log_is_enabled(level))
 		return;
-	char line[LINE_BYTES];
+	char line[LINE_BYTES + sizeof CUT_MARK];
 	size_t n = format_head(line, sizeof line - 1, level, event);
 	va_list args;
 	va_start(args, format);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/hash.h"
+#include "common/base/prose.h"
 #include "common/base/text.h"
 #include "common/io/json_reader.h"
 #include "common/io/log.h"
@@ -65,9 +66,8 @@ static json_t *list_changes(json_t *a, json_t *b)
 
 static void add_pending(struct reload *r, const char *field, const char *member)
 {
-	const size_t n = strlen(r->pending);
-	(void)text_format(r->pending + n, sizeof r->pending - n, "%s%s%s%s", n > 0 ? ", " : "", field,
-	                  member[0] != '\0' ? "." : "", member);
+	prose_append(r->pending, sizeof r->pending, "%s%s%s%s", r->pending[0] != '\0' ? ", " : "", field,
+	             member[0] != '\0' ? "." : "", member);
 }
 
 static void list_pending(struct reload *r, json_t *fresh)

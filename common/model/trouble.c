@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/released_texts.h"
 
@@ -36,7 +37,7 @@ bool trouble_vbegin(struct troubles *t, uint64_t now_ms, enum trouble_type type,
 	struct trouble new = { .since_ms = now_ms };
 	(void)text_format(new.what, sizeof new.what, "%s", fault_rows[type].word);
 	(void)text_format(new.object, sizeof new.object, "%s", object);
-	(void)text_vformat(new.cause, sizeof new.cause, cause_format, args);
+	prose_vformat(new.cause, sizeof new.cause, cause_format, args);
 	uint32_t i = find(t->items, t->n, new.what, new.object);
 	if (i == TROUBLES_MAX || (i < t->n && strcmp(t->items[i].cause, new.cause) == 0))
 		return false;
@@ -75,7 +76,7 @@ struct cluster_event trouble_make_begin_event(const struct trouble *t, const cha
 	struct cluster_event e = { 0 };
 	(void)text_format(e.what, sizeof e.what, "%s", t->what);
 	(void)text_format(e.object, sizeof e.object, "%s", node);
-	(void)text_format(e.cause, sizeof e.cause, "[%s] %s", t->object, t->cause);
+	prose_append(e.cause, sizeof e.cause, "[%s] %s", t->object, t->cause);
 	return e;
 }
 

@@ -15,8 +15,11 @@ static void add(struct manager_names *names, const struct ip_addr *addr, uint16_
 	for (uint32_t i = 0; i < names->n; i++)
 		if (strcmp(names->items[i], text) == 0)
 			return;
-	if (names->n < REPLICAS_MAX)
+	if (names->n + names->n_kept_free < REPLICAS_MAX)
 		(void)text_copy(names->items[names->n++], ENDPOINT_TEXT_BYTES, text);
+	else
+		error_set(&names->unknown, ERR_LIMIT, "the names have more than %d addresses, so %s is left out", REPLICAS_MAX,
+		          text);
 }
 
 static void look_up(struct manager_names *names, const char *name, uint16_t port)
@@ -62,9 +65,11 @@ int manager_names_read(const char *list, struct manager_names *ret_names, struct
 {
 	*ret_names = (struct manager_names){ 0 };
 	struct list_reader l = { .rest = list };
+	const size_t n_words = list_count(list);
 	while (list_next(&l)) {
 		if (l.n_items > REPLICAS_MAX)
 			return error_set(err, ERR_INVALID, "at most %d can be given", REPLICAS_MAX);
+		ret_names->n_kept_free = (uint32_t)(n_words - l.n_items);
 		if (read_word(ret_names, l.item, err) != 0)
 			return ERR_INVALID;
 	}

@@ -6,7 +6,8 @@
 struct manager_names {
 	uint32_t n;
 	char items[REPLICAS_MAX][ENDPOINT_TEXT_BYTES]; // ADDRESS:PORT
-	struct error unknown; // the last name that was not found, where others were
+	uint32_t n_kept_free; // while it is read: one place for each word that is still to come
+	struct error unknown; // the last name that was not found, where others were, or the last address without a place
 };
 
 // A name stands for all its addresses. ERR_INVALID; ERR_UNAVAILABLE: no name was found.

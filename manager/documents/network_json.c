@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/io/fields_json.h"
 #include "common/model/qualified_name.h"
+#include "common/packet/guest_routes.h"
 #include "manager/documents/json_values.h"
 
 int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err)
@@ -77,6 +78,22 @@ static void warn_of_resolvers(const struct cluster_settings *settings, const str
 			                 settings->translates_open ? "" : " and the setting networks.snat_to_open"));
 }
 
+// A guest learns its own IPv4 subnet from the netmask, and no default route.
+static void warn_of_guest_routes(const struct network *n, bool is_v4, json_t *list)
+{
+	int n_routes = is_v4 ? -1 : 0;
+	for (uint32_t i = 0; i < n->n_subnets; i++)
+		n_routes += ip_addr_is_v4(&n->subnets[i].addr) == is_v4;
+	for (uint32_t i = 0; i < n->n_routes; i++) {
+		const struct ip_prefix *to = &n->routes[i].destination.prefix;
+		n_routes += to->bits != 0 && ip_addr_is_v4(&to->addr) == is_v4;
+	}
+	if (n_routes > GUEST_ROUTES_MAX)
+		json_array_append_new(
+			list, json_sprintf("routes: a VM's further NIC learns only %d of the %d IPv%d subnets and routes",
+		                       GUEST_ROUTES_MAX, n_routes, is_v4 ? 4 : 6));
+}
+
 json_t *network_json_warnings(const struct cluster_settings *settings, const struct network *n)
 {
 	char subnet[IP_PREFIX_TEXT_BYTES];
@@ -99,6 +116,8 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 	if (n != NULL) {
 		warn_of_routes(settings, n, list);
 		warn_of_resolvers(settings, n, list);
+		warn_of_guest_routes(n, true, list);
+		warn_of_guest_routes(n, false, list);
 	}
 	return list;
 }

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/base/text.h"
 #include "common/packet/mtu.h"
 
@@ -20,7 +21,7 @@ static void say(struct card_report *r, enum card_line_kind kind, const char *for
 	line->kind = kind;
 	va_list args;
 	va_start(args, format);
-	(void)text_vformat(line->text, sizeof line->text, format, args);
+	prose_vformat(line->text, sizeof line->text, format, args);
 	va_end(args);
 }
 

@@ -12,6 +12,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "common/base/prose.h"
 #include "common/base/text.h"
 #include "common/dpdk/card/card_drivers.h"
 #include "common/dpdk/ethtool.h"
@@ -139,18 +140,17 @@ static void read_pci(const char *root, struct card_pci *pci)
 
 // ---- the interface
 
-static bool append_address(char *text, size_t size, const struct ifaddrs *a)
+static void append_address(char *text, size_t size, const struct ifaddrs *a)
 {
 	char address[INET6_ADDRSTRLEN];
 	const bool is_ip6 = a->ifa_addr->sa_family == AF_INET6;
 	const void *bytes = is_ip6 ? (const void *)&((const struct sockaddr_in6 *)(const void *)a->ifa_addr)->sin6_addr
 	                           : (const void *)&((const struct sockaddr_in *)(const void *)a->ifa_addr)->sin_addr;
 	if (is_ip6 && IN6_IS_ADDR_LINKLOCAL((const struct in6_addr *)bytes))
-		return true; // every interface has one
+		return; // every interface has one
 	if (inet_ntop(a->ifa_addr->sa_family, bytes, address, sizeof address) == NULL)
-		return true;
-	const size_t n = strlen(text);
-	return text_format(text + n, size - n, "%s%s", n > 0 ? ", " : "", address);
+		return;
+	prose_append(text, size, "%s%s", text[0] != '\0' ? ", " : "", address);
 }
 
 static void read_addresses(struct card_link *link)
@@ -162,8 +162,7 @@ static void read_addresses(struct card_link *link)
 		if (a->ifa_addr == NULL || strcmp(a->ifa_name, link->name) != 0 ||
 		    (a->ifa_addr->sa_family != AF_INET && a->ifa_addr->sa_family != AF_INET6))
 			continue;
-		if (!append_address(link->addresses, sizeof link->addresses, a))
-			break;
+		append_address(link->addresses, sizeof link->addresses, a);
 	}
 	freeifaddrs(all);
 }

@@ -45,7 +45,9 @@ static void begin_protocol(struct bird_sessions *b, const char *text)
 	(void)take_word(take_word(text, type, sizeof type), type, sizeof type);
 	if (b->is_in_session && ip_addr_is_unspecified(&b->items[b->n - 1].router))
 		b->n--; // one that waits for whoever comes
-	b->is_in_session = strcmp(type, "BGP") == 0 && b->n < BGP_SESSIONS_MAX;
+	const bool is_bgp = strcmp(type, "BGP") == 0;
+	b->has_more |= is_bgp && b->n == BGP_SESSIONS_MAX;
+	b->is_in_session = is_bgp && !b->has_more;
 	if (b->is_in_session)
 		b->items[b->n++] = (struct bgp_session){ 0 };
 }

@@ -14,6 +14,7 @@
 struct bird_sessions {
 	uint32_t n;
 	struct bgp_session items[BGP_SESSIONS_MAX];
+	bool has_more; // than the list holds
 	uint32_t n_answers; // that are whole; BIRD_SESSIONS_QUERY has two
 	uint32_t code; // of the last line that had one
 	bool is_in_session; // the lines that come are about the last item

@@ -208,6 +208,8 @@ static void say_shares(json_t *steps, const struct explain_trace *t)
 			                  ip_addr_format(&a->dips[i].dip, dip), 100.0 * a->dips[i].n_buckets / a->n_buckets);
 		say(steps, "", "%s", line);
 	}
+	if (a->n_dips == EXPLAIN_DIPS_MAX)
+		say(steps, "", "only the %d largest shares are listed", EXPLAIN_DIPS_MAX);
 }
 
 static void say_policy(json_t *steps, const struct explain_trace *t)

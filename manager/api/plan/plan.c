@@ -441,6 +441,8 @@ json_t *plan_add_lost(json_t *warnings, const struct lost_protections *lost)
 {
 	for (uint32_t i = 0; i < lost->n; i++)
 		json_array_insert_new(warnings, i, json_string(lost->items[i]));
+	if (lost->n == LOST_PROTECTIONS_MAX && lost->n_omitted > 0)
+		json_array_insert_new(warnings, lost->n, json_sprintf("and %u more like these", lost->n_omitted));
 	return warnings;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/prose.h"
 #include "common/model/schema.h"
 #include "manager/api/facts/dip_health.h"
 #include "manager/api/plan/network_warnings.h"
@@ -85,7 +86,7 @@ static void warn(json_t *list, const char *format, ...)
 	char text[256];
 	va_list args;
 	va_start(args, format);
-	(void)text_vformat(text, sizeof text, format, args);
+	prose_vformat(text, sizeof text, format, args);
 	va_end(args);
 	json_array_append_new(list, json_string(text));
 }

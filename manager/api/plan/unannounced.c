@@ -104,6 +104,14 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 		                                   mux->name, ip_addr_format(&vip->vip, shared)));
 }
 
+// A mux lists only its first addresses.
+static bool may_hide_overlap(const struct announce_status *a, const struct vip_config *vip, bool is_on_segment)
+{
+	if (a->n_uplink_addrs == ANNOUNCE_ADDRS_MAX && overlap_exists(vip, is_on_segment, true))
+		return true;
+	return a->n_other_addrs == ANNOUNCE_ADDRS_MAX && overlap_exists(vip, is_on_segment, false);
+}
+
 static void warn_of_overlaps(const struct review *r, const struct vip_config *vip, json_t *sentences)
 {
 	for (uint32_t i = 0; i < r->muxes.n; i++) {
@@ -115,6 +123,10 @@ static void warn_of_overlaps(const struct review *r, const struct vip_config *vi
 				sentences, json_sprintf("server %s already has this address: the VIP takes new connections to its "
 			                            "own ports, and the server keeps all others",
 			                            r->muxes.items[i].name));
+		if (!has_address && may_hide_overlap(a, vip, store_is_on_segment(&r->after, vip)))
+			json_array_append_new(sentences,
+			                      json_sprintf("server %s has too many addresses to check whether this is one of them",
+			                                   r->muxes.items[i].name));
 		warn_of_bound_services(&r->muxes.items[i], vip, has_address, sentences);
 	}
 }

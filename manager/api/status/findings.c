@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/prose.h"
 #include "common/base/reason.h"
 #include "common/model/event_object.h"
 #include "manager/api/status/judges.h"
@@ -60,7 +61,7 @@ int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, co
 	(void)text_format(item->command, sizeof item->command, "%s", command);
 	va_list args;
 	va_start(args, format);
-	(void)text_vformat(item->text, sizeof item->text, format, args);
+	prose_vformat(item->text, sizeof item->text, format, args);
 	va_end(args);
 	return 0;
 }

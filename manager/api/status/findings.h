@@ -47,17 +47,19 @@ static inline struct query_totals status_facts_totals(const struct status_facts 
 				 };
 }
 
+#define FINDING_OBJECT_BYTES (16 + 2 * NAME_BYTES) // "network NAME@TENANT" is the longest
+
 struct finding {
 	const struct fault_row *kind;
 	char repair[384]; // that of the kind, unless the facts allow a better one
 	char what[32]; // as kind->word, but for troubles that this program does not know
-	char object[80]; // "mux mux1", "vip 203.0.113.10"
+	char object[FINDING_OBJECT_BYTES]; // "mux mux1", "vip 203.0.113.10"
 	char text[400];
-	char command[96]; // what tells more, without "anantactl"
+	char command[FINDING_OBJECT_BYTES + 16]; // what tells more, without "anantactl"
 	uint64_t since_ms; // 0: not known
 	char server[NAME_BYTES]; // whose loss would explain it; "": none
 	bool is_server_down; // this is the finding that reports that loss
-	char cause[80]; // the object of the finding that explains this one, and has its repair; "": none
+	char cause[FINDING_OBJECT_BYTES]; // the object of the finding that explains this one, and has its repair; "": none
 	// Of a finding about a VIP, after findings_name_vips; otherwise empty:
 	char vip_name[VIP_NAME_BYTES];
 	char tenant[NAME_BYTES];
@@ -75,7 +77,7 @@ const char *finding_name_of(const struct finding *f, const char *kind);
 bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip);
 
 // The object, and the name of a VIP that has one: "vip 203.0.113.10 tcp 80 (web@shop)". Returns buf.
-#define FINDING_SUBJECT_BYTES (84 + VIP_NAME_BYTES + NAME_BYTES)
+#define FINDING_SUBJECT_BYTES (FINDING_OBJECT_BYTES + 4 + VIP_NAME_BYTES + NAME_BYTES)
 const char *finding_format_subject(const char *object, const char *vip_name, const char *tenant, char *buf);
 
 struct findings {

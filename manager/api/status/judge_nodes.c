@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/model/event_object.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
@@ -375,8 +376,12 @@ static int judge_troubles(const struct node_status *node, const struct node_word
 		if (trouble_is(t, TROUBLE_PATH_LOSSY)) // judge_loss compares the muxes
 			continue;
 		code = findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause);
-		if (code == 0) // a newer program's word has no row
-			memcpy(f->items[f->n - 1].what, t->what, sizeof t->what);
+		if (code != 0)
+			break;
+		struct finding *added = &f->items[f->n - 1];
+		memcpy(added->what, t->what, sizeof t->what); // a newer program's word has no row
+		if (node->n_troubles == TROUBLES_MAX)
+			prose_append(added->text, sizeof added->text, " (it reports only its first %d troubles)", TROUBLES_MAX);
 	}
 	return code;
 }

@@ -222,7 +222,7 @@ static void collect_machine(struct bundle *b)
 static void collect_nodes(struct bundle *b, const json_t *findings)
 {
 	json_t *seen = json_object();
-	for (size_t i = 0; i < json_array_size(findings) && json_object_size(seen) < NODES_MAX; i++) {
+	for (size_t i = 0; i < json_array_size(findings); i++) {
 		const json_t *link = json_object_get(json_array_get(findings, i), "link");
 		const char *kind = json_get_text(link, "kind");
 		const char *node = json_get_text(link, "name");
@@ -231,6 +231,10 @@ static void collect_nodes(struct bundle *b, const json_t *findings)
 		if (!text_is_name(node) || (strcmp(kind, "mux") != 0 && strcmp(kind, "host") != 0) ||
 		    json_object_get(seen, name) != NULL)
 			continue;
+		if (json_object_size(seen) == NODES_MAX) {
+			archive_note_missing(&b->archive, "cluster/nodes", "only the nodes with the worst findings are included");
+			break;
+		}
 		json_object_set_new(seen, name, json_true());
 		collect_in(b, "cluster/nodes", (struct part){ name, { SELF, kind, "show", node, "-o", "json" } });
 	}

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/base/prose.h"
 #include "common/io/utc.h"
 #include "common/model/trust/person.h"
 #include "manager/api/audit/audit_walk.h"
@@ -30,18 +31,16 @@ struct records {
 
 static void append_difference(char *buf, const char *key, const json_t *before, const json_t *after)
 {
-	const size_t used = strlen(buf);
 	char *old = before != NULL ? json_dumps(before, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
 	char *new = after != NULL ? json_dumps(after, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
 	const bool is_short = (old != NULL ? strlen(old) : 0) + (new != NULL ? strlen(new) : 0) <= DETAIL_BYTES / 3;
-	const char *comma = used > 0 ? ", " : "";
+	const char *comma = buf[0] != '\0' ? ", " : "";
 	if (!is_short)
-		(void)text_format(buf + used, DETAIL_BYTES - used, "%s%s", comma, key);
+		prose_append(buf, DETAIL_BYTES, "%s%s", comma, key);
 	else if (old == NULL)
-		(void)text_format(buf + used, DETAIL_BYTES - used, "%s%s %s", comma, key, new != NULL ? new : "");
+		prose_append(buf, DETAIL_BYTES, "%s%s %s", comma, key, new != NULL ? new : "");
 	else
-		(void)text_format(buf + used, DETAIL_BYTES - used, "%s%s %s -> %s", comma, key, old,
-		                  new != NULL ? new : "none");
+		prose_append(buf, DETAIL_BYTES, "%s%s %s -> %s", comma, key, old, new != NULL ? new : "none");
 	free(old);
 	free(new);
 }

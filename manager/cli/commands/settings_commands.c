@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/tls/credentials.h"
 #include "manager/cli/views/apply_print.h"
 #include "manager/cli/shell/change_report.h"
@@ -18,8 +19,8 @@ static json_t *join_keys(const json_t *diff)
 {
 	char text[1024] = "";
 	for (size_t i = 0; i < json_array_size(diff); i++)
-		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 0 ? ", " : "",
-		                  json_string_value(json_object_get(json_array_get(diff, i), "field")));
+		prose_append(text, sizeof text, "%s%s", i > 0 ? ", " : "",
+		             json_string_value(json_object_get(json_array_get(diff, i), "field")));
 	return json_string(text);
 }
 

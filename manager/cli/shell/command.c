@@ -8,6 +8,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/check.h"
+#include "common/base/prose.h"
 #include "common/base/reason.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
@@ -36,7 +37,7 @@ void cli_complain(const char *format, ...)
 	char text[2 * ERROR_TEXT_BYTES];
 	va_list args;
 	va_start(args, format);
-	text_vformat(text, sizeof text, format, args);
+	prose_vformat(text, sizeof text, format, args);
 	va_end(args);
 	fprintf(stderr, "anantactl: %s%s\n", complaint_prefix, cli_shown(text));
 }

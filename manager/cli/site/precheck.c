@@ -1,6 +1,7 @@
 #include "manager/cli/site/precheck.h"
 
 #include "common/base/check.h"
+#include "common/base/prose.h"
 #include "common/model/shared_names.h"
 #include "manager/cli/site/choice.h"
 
@@ -16,7 +17,7 @@ __attribute__((format(printf, 2, 3))) static void warn(const struct precheck *c,
 	va_list args;
 	CHECK(c->warnings->n < PRECHECK_WARNINGS_MAX);
 	va_start(args, format);
-	(void)text_vformat(c->warnings->items[c->warnings->n++], ERROR_TEXT_BYTES, format, args);
+	prose_vformat(c->warnings->items[c->warnings->n++], ERROR_TEXT_BYTES, format, args);
 	va_end(args);
 }
 

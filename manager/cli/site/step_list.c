@@ -1,6 +1,7 @@
 #include "manager/cli/site/step_list.h"
 
 #include "common/base/check.h"
+#include "common/base/prose.h"
 
 void site_plan_add(struct site_plan *p, enum step_kind kind, unsigned roles, const char *format, ...)
 {
@@ -9,7 +10,7 @@ void site_plan_add(struct site_plan *p, enum step_kind kind, unsigned roles, con
 	struct site_step *step = &p->steps[p->n_steps++];
 	*step = (struct site_step){ .kind = kind, .roles = roles };
 	va_start(args, format);
-	(void)text_vformat(step->text, sizeof step->text, format, args);
+	prose_vformat(step->text, sizeof step->text, format, args);
 	va_end(args);
 }
 
@@ -18,7 +19,7 @@ void site_plan_warn(struct site_plan *p, const char *format, ...)
 	va_list args;
 	CHECK(p->n_warnings < SITE_WARNINGS_MAX);
 	va_start(args, format);
-	(void)text_vformat(p->warnings[p->n_warnings++], ERROR_TEXT_BYTES, format, args);
+	prose_vformat(p->warnings[p->n_warnings++], ERROR_TEXT_BYTES, format, args);
 	va_end(args);
 }
 

@@ -7,8 +7,10 @@
 __attribute__((format(printf, 2, 3))) static void add(struct lost_protections *lost, const char *format, ...)
 {
 	va_list args;
-	if (lost->n == LOST_PROTECTIONS_MAX)
+	if (lost->n == LOST_PROTECTIONS_MAX) {
+		lost->n_omitted++;
 		return;
+	}
 	va_start(args, format);
 	(void)text_vformat(lost->items[lost->n++], EVENT_CAUSE_BYTES, format, args);
 	va_end(args);
@@ -155,7 +157,7 @@ void protections_compare_settings(const struct store *s, const struct cluster_se
 {
 	const struct cluster_settings from = protections_resolve(s, before);
 	const struct cluster_settings to = protections_resolve(s, after);
-	lost->n = 0;
+	lost->n = lost->n_omitted = 0;
 	compare_walls(&from, &to, lost);
 	compare_trust(&from, &to, lost);
 	compare_safeguards(&from, &to, lost);
@@ -233,7 +235,7 @@ void protections_compare_vips(const struct vip_config *before, const struct vip_
 	struct access_walk from;
 	struct access_walk to;
 	char field[NAME_BYTES + 16];
-	lost->n = 0;
+	lost->n = lost->n_omitted = 0;
 	if (before == NULL || after == NULL)
 		return;
 	if (vip_config_has_vm(before) && vip_config_has_vm(after)) {
@@ -272,7 +274,7 @@ void protections_compare_groups(const struct security_group *before, const struc
 {
 	struct examples e = { 0 };
 	uint32_t at = 0; // rules mostly keep their order, so a search begins after the last match
-	lost->n = 0;
+	lost->n = lost->n_omitted = 0;
 	for (uint32_t i = 0; before != NULL && after != NULL && i < after->n_rules; i++) {
 		const struct traffic *t = &after->rules[i].traffic;
 		bool is_new = admits_any_source(&after->rules[i]);
@@ -290,7 +292,7 @@ void protections_compare_policies(const struct dip_policy *before, const struct 
                                   struct lost_protections *lost)
 {
 	static const struct dip_policy none;
-	lost->n = 0;
+	lost->n = lost->n_omitted = 0;
 	if (before == NULL)
 		return;
 	after = after != NULL ? after : &none;
@@ -303,7 +305,7 @@ void protections_compare_policies(const struct dip_policy *before, const struct 
 // Other grants give rights. A placer's grant restricts them.
 void protections_compare_grants(const struct grant *before, const struct grant *after, struct lost_protections *lost)
 {
-	lost->n = 0;
+	lost->n = lost->n_omitted = 0;
 	if (before == NULL || before->who.role != IDENTITY_PLACER)
 		return;
 	if (before->n_dips > 0 && (after == NULL || after->n_dips == 0))

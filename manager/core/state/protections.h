@@ -7,10 +7,11 @@
 #include "common/model/event.h"
 #include "common/model/objects/store.h"
 
-#define LOST_PROTECTIONS_MAX 24 // room for all settings; further ones of a VIP are left out
+#define LOST_PROTECTIONS_MAX 24 // room for all settings; further ones of a VIP are only counted
 
 struct lost_protections {
 	uint32_t n;
+	uint32_t n_omitted;
 	char items[LOST_PROTECTIONS_MAX][EVENT_CAUSE_BYTES]; // each begins with the field
 };
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <zlib.h>
 
+#include "common/base/prose.h"
 #include "common/base/unicode.h"
 
 enum { GZIP_FROM_BYTES = 4096, GZIP_WINDOW_BITS = 15 + 16, GZIP_MEMORY_LEVEL = 8 };
@@ -43,7 +44,7 @@ bool problem_set(struct problem *p, unsigned status, const char *format, ...)
 	va_list args;
 	*p = (struct problem){ .status = status };
 	va_start(args, format);
-	(void)text_vformat(p->err.text, sizeof p->err.text, format, args);
+	prose_vformat(p->err.text, sizeof p->err.text, format, args);
 	va_end(args);
 	return false;
 }

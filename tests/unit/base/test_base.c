@@ -6,6 +6,7 @@
 #include "common/base/error.h"
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/base/prose.h"
 #include "common/base/sorted.h"
 #include "common/base/mono.h"
 #include "common/base/text.h"
@@ -32,6 +33,7 @@ START_TEST(an_error_that_is_too_long_is_cut_not_overrun)
 	error_prefix(&err, "front: ");
 	ck_assert_uint_eq(strlen(err.text), ERROR_TEXT_BYTES - 1);
 	ck_assert_int_eq(strncmp(err.text, "front: x", 8), 0);
+	ck_assert_str_eq(err.text + ERROR_TEXT_BYTES - 5, "x...");
 }
 END_TEST
 
@@ -267,10 +269,23 @@ START_TEST(a_sorted_array_is_found_out_about_every_key)
 }
 END_TEST
 
+START_TEST(prose_that_does_not_fit_ends_in_dots_between_characters)
+{
+	char text[9] = "";
+	prose_append(text, sizeof text, "one,");
+	prose_append(text, sizeof text, "\xe2\x82\xac%d", 2);
+	ck_assert_str_eq(text, "one,\342\202\2542");
+	for (int i = 0; i < 2; i++) {
+		prose_append(text, sizeof text, "x");
+		ck_assert_str_eq(text, "one,....");
+	}
+}
+END_TEST
+
 SUITE_MAIN("base", an_error_gathers_context_in_front, an_error_that_is_too_long_is_cut_not_overrun,
            only_whole_decimal_numbers_within_bounds_are_read, a_name_is_letters_digits_and_a_few_marks,
            a_path_is_absolute_and_has_one_form, a_typing_error_is_like_the_word_that_was_meant,
            an_arena_gives_zeroed_aligned_memory_of_any_size, the_nth_allocation_can_be_made_to_fail_once,
            an_array_grows_when_it_is_full_and_stays_as_it_was_without_memory, hash_reduce_is_even_and_in_range,
            hashes_of_bytes_never_change, who_takes_all_leaves_the_others_a_tenth, elapsed_time_is_never_negative,
-           a_sorted_array_is_found_out_about_every_key)
+           a_sorted_array_is_found_out_about_every_key, prose_that_does_not_fit_ends_in_dots_between_characters)

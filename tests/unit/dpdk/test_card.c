@@ -354,6 +354,9 @@ START_TEST(facts_of_an_interface_are_read_from_the_kernel)
 	ck_assert_uint_eq(f.link.mtu, 1400);
 	ck_assert_uint_eq(f.link.n_combined_max, 1);
 	ck_assert(f.machine.has_af_xdp);
+	netns_run("seq -f 'address add 10.0.1.%%g/32 dev dv0' 20 | ip -batch -");
+	card_facts_read("", "dv0", &f);
+	ck_assert_ptr_nonnull(strstr(f.link.addresses, "..."));
 	card_facts_read("", "dv1", &f);
 	ck_assert(f.link.exists && !f.link.is_up);
 	ck_assert_str_eq(f.link.master, "br0");

@@ -68,11 +68,13 @@ START_TEST(a_line_is_logfmt_wherever_it_is_cut)
 {
 	char bare[1100] = "";
 	regex_t logfmt;
-	ck_assert_int_eq(
-		regcomp(&logfmt, "^( [abc]=([x7]*|\"([a-z01 ]|\xe2\x82\xac|\\\\[\"\\])*\"))+\n$", REG_EXTENDED | REG_NOSUB), 0);
+	ck_assert_int_eq(regcomp(&logfmt, "^( [abc]=([x7]*|\"([a-z01 ]|\xe2\x82\xac|\\\\[\"\\])*\"))+( cut=true)?\n$",
+	                         REG_EXTENDED | REG_NOSUB),
+	                 0);
 	for (size_t n = 900; n < sizeof bare; n++) {
 		const char *line = log_values(memset(bare, 'x', n), "\"\\\xe2\x82\xac\"\x01");
 		ck_assert_msg(regexec(&logfmt, line, 0, NULL, 0) == 0, "%s", line);
+		ck_assert_msg((strstr(line, " c=7\n") != NULL) != (strstr(line, " cut=true\n") != NULL), "%s", line);
 	}
 	regfree(&logfmt);
 }

@@ -110,6 +110,8 @@ START_TEST(a_bond_says_what_keeps_it_from_failing_over)
 	assert_says(bond_problem(&b), "fewer than two");
 	b.n_members = 2;
 	ck_assert_ptr_null(bond_problem(&b));
+	b.has_more_members = true;
+	assert_says(bond_problem(&b), "too many members");
 }
 END_TEST
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/prose.h"
 #include "common/base/text.h"
 
 void kube_problems_add(struct kube_problems *p, const char *reason, const char *format, ...)
@@ -9,7 +10,7 @@ void kube_problems_add(struct kube_problems *p, const char *reason, const char *
 	struct kube_problem problem = { .reason = reason };
 	va_list args;
 	va_start(args, format);
-	(void)text_vformat(problem.text, sizeof problem.text, format, args);
+	prose_vformat(problem.text, sizeof problem.text, format, args);
 	va_end(args);
 	// A quoted value may have been cut inside a character, which JSON could not carry.
 	for (char *c = problem.text; *c != '\0'; c++)

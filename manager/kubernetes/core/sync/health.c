@@ -1,6 +1,7 @@
 // Turns what the managers know about failing VIPs into an alarm for each Service.
 //
 // An alarm begins and ends only after HOLD_US, so that a rollout or a restart causes no Event.
+#include "common/base/prose.h"
 #include "manager/kubernetes/core/sync/health.h"
 
 #include "common/base/sorted.h"
@@ -38,7 +39,7 @@ __attribute__((format(printf, 4, 5))) static void raise_alarm(struct diagnosis *
 	if (node != NULL)
 		d->alarm.node = *node;
 	va_start(args, format);
-	(void)text_vformat(d->alarm.text, sizeof d->alarm.text, format, args);
+	prose_vformat(d->alarm.text, sizeof d->alarm.text, format, args);
 	va_end(args);
 }
 

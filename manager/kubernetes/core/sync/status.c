@@ -1,5 +1,6 @@
 #include "manager/kubernetes/core/sync/status.h"
 
+#include "common/base/prose.h"
 #include "manager/kubernetes/core/sync/health.h"
 
 #define REASON_READY "Ready"
@@ -73,7 +74,7 @@ static void say(struct kube_write *w, const char *reason, const char *text)
 	const size_t n = strlen(w->message);
 	if (n == 0)
 		(void)text_copy(w->reason, sizeof w->reason, reason);
-	(void)text_format(w->message + n, sizeof w->message - n, "%s%s", n > 0 ? "; " : "", text);
+	prose_append(w->message, sizeof w->message, "%s%s", n > 0 ? "; " : "", text);
 }
 
 static void say_all(struct kube_write *w, const struct kube_problems *problems)

@@ -915,6 +915,20 @@ START_TEST(a_split_names_the_other_side_and_the_command_that_decides)
 }
 END_TEST
 
+START_TEST(a_full_list_of_troubles_says_that_there_may_be_more)
+{
+	struct trouble all[TROUBLES_MAX];
+	struct report r;
+	play_managers(3, 3, 1);
+	for (uint32_t n = 1; n <= TROUBLES_MAX; n++) {
+		all[n - 1] = (struct trouble){ .what = "card-reset", .object = "eth0" };
+		run_doctor(all, n, (struct traffic_findings){ 0 }, &r);
+		ck_assert_int_eq(strstr(page, "only its first") != NULL, n == TROUBLES_MAX);
+		report_end(&r);
+	}
+}
+END_TEST
+
 SUITE_MAIN("findings", a_dead_server_is_one_finding_with_one_repair,
            a_closed_port_never_suggests_replacing_a_server_that_runs,
            a_site_that_is_one_fault_away_from_loss_is_not_called_well,
@@ -931,4 +945,5 @@ SUITE_MAIN("findings", a_dead_server_is_one_finding_with_one_repair,
            certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
            muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say, an_empty_cluster_is_well,
            neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
-           the_screen_stays_short_with_20000_vips, json_has_the_same_keys_with_and_without_a_leader)
+           the_screen_stays_short_with_20000_vips, json_has_the_same_keys_with_and_without_a_leader,
+           a_full_list_of_troubles_says_that_there_may_be_more)

@@ -81,6 +81,7 @@ START_TEST(more_sessions_than_there_is_room_for_are_left_out)
 		bird_sessions_take(&b, "1006-  BGP state:          Established");
 		(void)text_format(line, sizeof line, "     Neighbor address: 10.9.0.%u", i + 1);
 		bird_sessions_take(&b, line);
+		ck_assert_int_eq(b.has_more, i >= BGP_SESSIONS_MAX);
 	}
 	ck_assert_uint_eq(b.n, BGP_SESSIONS_MAX);
 }
