@@ -79,8 +79,9 @@ class Node:
         run(["ip", "netns", "add", self.namespace])
         run(Node.command(self, "sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0", "net.ipv4.ip_forward=0", *sysctls))
 
-    def plug_into(self, other, port_settings="master segment"):
-        other.ip(f"link add name {self.name} type veth peer name eth0 address {self.mac} netns {self.namespace}", f"link set {self.name} {port_settings} up")
+    def plug_into(self, other, port_settings="master segment", veth_settings=""):
+        other.ip(f"link add name {self.name} {veth_settings} type veth peer name eth0 {veth_settings} address {self.mac} netns {self.namespace}",
+                 f"link set {self.name} {port_settings} up")
         self.ip("link set lo up", "link set eth0 up", f"address add {self.address}/24 dev eth0", f"address add {self.address6}/64 dev eth0 nodad",
                 *(f"route add default via {gateway}" for gateway in self.gateways))
 
