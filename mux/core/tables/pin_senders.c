@@ -18,6 +18,12 @@ bool pin_stamps_advance(struct pin_stamps *s, uint32_t slot, struct addr_ref add
 	return true;
 }
 
+void pin_stamps_forget_after(struct pin_stamps *s, uint32_t slot, uint64_t latest_us)
+{
+	if (s->items[slot].stamp_us > latest_us)
+		s->items[slot].stamp_us = 0;
+}
+
 // ---- making ----
 
 // Addresses that were senders before are inserted first, so that no new one takes their slots.

@@ -53,3 +53,6 @@ uint32_t pin_senders_lookup(const struct pin_senders *s, struct addr_ref addr);
 
 // Is the stamp above the last one of this sender? It is the last one from now on.
 bool pin_stamps_advance(struct pin_stamps *s, uint32_t slot, struct addr_ref addr, uint64_t stamp_us);
+
+// Forgets the slot's last stamp if it is later than this.
+void pin_stamps_forget_after(struct pin_stamps *s, uint32_t slot, uint64_t latest_us);

@@ -366,6 +366,19 @@ START_TEST(a_message_counts_once_and_only_when_it_is_of_this_minute)
 }
 END_TEST
 
+START_TEST(pins_count_again_when_the_clock_of_both_programs_has_jumped_and_returned)
+{
+	static const int64_t days[] = { 0, 30, 0, -30, 0 };
+	struct fixture *f = with_history("b", "a, b");
+	for (size_t i = 0; i < sizeof days / sizeof *days; i++) {
+		f->worker.now_real_us = MUX_NOW_REAL_US + i + (uint64_t)(days[i] * 86400000000);
+		ck_assert_int_eq(send_pins(f, HOST, f->worker.now_real_us).reason, DROP_NONE);
+		ck_assert_int_eq(send_pins(f, HOST, f->worker.now_real_us).reason, DROP_PIN_REPLAYED);
+	}
+	fixture_destroy(f);
+}
+END_TEST
+
 START_TEST(a_host_whose_clock_goes_on_is_taken_and_one_that_is_removed_is_not)
 {
 	struct fixture *f = with_history("b", "a, b");
@@ -601,6 +614,7 @@ SUITE_MAIN("mux history", buckets_have_the_owners_of_the_owner_history_and_are_f
            pins_of_a_vip_that_is_deleted_are_in_nobodys_way,
            pins_are_spread_over_the_table_also_when_few_buckets_are_flagged,
            a_message_counts_once_and_only_when_it_is_of_this_minute,
+           pins_count_again_when_the_clock_of_both_programs_has_jumped_and_returned,
            a_host_whose_clock_goes_on_is_taken_and_one_that_is_removed_is_not,
            what_is_not_signed_or_no_message_changes_nothing,
            another_key_or_cluster_is_refused_and_nothing_is_taken_before_a_configuration,
