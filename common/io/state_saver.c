@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/log.h"
 
 #define SAVING_PARTS 10
@@ -14,12 +15,14 @@ struct state_saver {
 	uv_work_t work;
 	bool is_unsaved;
 	bool is_writing; // `snapshot` is the other thread's
+	bool is_failing;
 	bool is_held;
 	void (*postponed)(struct state_saver *s); // until it is no longer held
 	bool is_ending;
 	bool is_timer_closed;
 	uint64_t taken_ms;
-	uint64_t took_ms; // until that was in the file
+	uint64_t took_ms; // until that was in the file, without the wait for the disk
+	uint64_t cpu_us; // of both threads, for that snapshot
 	uint64_t saved_version;
 	struct state_snapshot snapshot;
 	struct state_snapshot last; // taken at the end, while the other thread still wrote
@@ -40,6 +43,8 @@ static int write_snapshot(struct state_saver *s)
 {
 	if (s->config.write != NULL)
 		return s->config.write(&s->snapshot, s->config.user, &s->err);
+	if (s->config.copy.dir != NULL)
+		return store_file_write_copy(&s->config.copy, &s->snapshot, &s->err);
 	return store_file_write(s->config.dir, &s->snapshot, &s->err);
 }
 
@@ -51,10 +56,10 @@ static void end_write(struct state_saver *s, int code)
 		s->saved_version = s->snapshot.version;
 	state_snapshot_fini(&s->snapshot);
 	memset(&s->snapshot, 0, sizeof s->snapshot);
-	if (code == 0)
-		return;
-	log_warn("state-not-saved", "text=\"%s\"", s->err.text);
-	s->is_unsaved = true;
+	if (code != 0 && !s->is_failing)
+		log_warn("state-not-saved", "text=\"%s\"", s->err.text);
+	s->is_failing = code != 0;
+	s->is_unsaved |= s->is_failing;
 }
 
 static void free_when_done(struct state_saver *s)
@@ -85,7 +90,9 @@ static void on_work(uv_work_t *work)
 {
 	struct state_saver *s = work->data;
 	s->err = (struct error){ 0 };
+	const uint64_t began_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
 	(void)write_snapshot(s);
+	s->cpu_us += clock_us(CLOCK_THREAD_CPUTIME_ID) - began_us;
 }
 
 static void save_now(struct state_saver *s)
@@ -135,17 +142,21 @@ static void on_written(uv_work_t *work, int status)
 {
 	struct state_saver *s = work->data;
 	s->took_ms = uv_now(s->loop) - s->taken_ms;
+	if (s->took_ms > s->cpu_us / 1000)
+		s->took_ms = s->cpu_us / 1000;
 	unless_held(s, end_save);
 }
 
 static void begin_save(struct state_saver *s)
 {
+	const uint64_t began_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
 	s->taken_ms = uv_now(s->loop);
 	if (take_snapshot(s, &s->snapshot) != 0) {
 		end_write(s, s->err.code);
 		save_soon(s);
 		return;
 	}
+	s->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID) - began_us;
 	s->is_writing = true;
 	s->work.data = s;
 	if (uv_queue_work(s->loop, &s->work, on_work, on_written) != 0) { // it never refuses
@@ -209,6 +220,11 @@ void state_saver_on_change(struct state_saver *s)
 bool state_saver_is_behind(const struct state_saver *s)
 {
 	return s->is_unsaved || s->is_writing;
+}
+
+bool state_saver_is_failing(const struct state_saver *s)
+{
+	return s->is_failing;
 }
 
 uint64_t state_saver_taken_ms(const struct state_saver *s)

@@ -15,8 +15,9 @@ struct state_saver;
 
 struct state_saver_config {
 	const struct state_dir *dir; // borrowed
+	struct store_copy copy; // if it has a directory, it is written instead of the file in `dir`
 	uint32_t delay_ms; // after the first change: many in a row are one write
-	uint32_t every_ms; // from one write to the next, or longer: a tenth of the time goes into writing at most
+	uint32_t every_ms; // from one write to the next, or longer: writing takes at most a tenth of a CPU
 	// What is to be saved, in memory of its own. ERR_NO_MEMORY.
 	int (*take)(struct state_snapshot *ret_snapshot, void *user);
 	void (*on_saved)(void *user); // what was taken last is in the file. May be NULL
@@ -40,6 +41,9 @@ void state_saver_hold(struct state_saver *s, bool is_held);
 
 // Would a crash lose a change now?
 bool state_saver_is_behind(const struct state_saver *s);
+
+// Has the last write failed?
+bool state_saver_is_failing(const struct state_saver *s);
 
 // By the loop's clock, when something was taken last; 0: never.
 uint64_t state_saver_taken_ms(const struct state_saver *s);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/boot_id.h"
 #include "common/io/log.h"
 #include "common/io/pages.h"
 
@@ -58,14 +59,7 @@ static bool has_addrs6(int fd, uint32_t capacity)
 // Whose table it is: this host's, since this boot (the times in it count from there).
 static uint64_t owner_of(const char *host)
 {
-	char boot_id[64] = "";
-	FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
-	if (file != NULL) {
-		if (fgets(boot_id, sizeof boot_id, file) == NULL)
-			boot_id[0] = '\0';
-		fclose(file);
-	}
-	return hash_bytes(host, strlen(host), hash_bytes(boot_id, strlen(boot_id), 1));
+	return hash_bytes(host, strlen(host), boot_id_hash());
 }
 
 // ---- What is there ----

@@ -2,8 +2,10 @@
 #include "tests/support/suite.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -100,6 +102,87 @@ START_TEST(a_link_in_the_place_of_the_lock_creates_no_file_elsewhere)
 }
 END_TEST
 
+// ---- the copy, on a small disk ----
+
+static char disk[] = "/tmp/test-store-file-XXXXXX";
+static struct store_copy copy = { .dir = disk, .owner = 1 };
+
+static void mount_disk(void)
+{
+	memset(disk + strlen(disk) - 6, 'X', 6);
+	ck_assert_ptr_nonnull(mkdtemp(disk));
+	ck_assert(unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+	ck_assert(mount("tmpfs", disk, "tmpfs", 0, "size=512k") == 0 && chdir(disk) == 0);
+}
+
+static void remove_disk(void)
+{
+	ck_assert(chdir("/") == 0 && umount(disk) == 0 && rmdir(disk) == 0);
+}
+
+static int write_copy(uint32_t n_dips)
+{
+	struct state_snapshot all = { .version = n_dips };
+	struct change put = test_put_dip("10.1.1.11", "host1", "vm1");
+	for (uint32_t i = 0; i < n_dips; i++) {
+		struct change next = put;
+		next.key.addr = next.dip.dip = ip_addr_from_v4(be32_from(0x0a010001 + i));
+		ck_assert_int_eq(change_list_append(&all.objects, &next), 0);
+	}
+	const int code = store_file_write_copy(&copy, &all, &(struct error){ 0 });
+	state_snapshot_fini(&all);
+	return code;
+}
+
+// Returns the number of DIPs, or the error.
+static int load_copy(void)
+{
+	struct store store;
+	struct snat_image leases = { 0 };
+	store_init(&store);
+	const int code = store_file_load_copy(&copy, &store, &leases, &(struct error){ 0 });
+	const int n = (int)store.dips.n;
+	snat_image_fini(&leases);
+	store_fini(&store);
+	return code != 0 ? code : n;
+}
+
+START_TEST(a_torn_empty_or_foreign_copy_is_set_aside)
+{
+	struct stat st;
+	mount_disk();
+	ck_assert(write_copy(3) == 0 && load_copy() == 3);
+	ck_assert_int_eq(stat(STORE_COPY_NAME, &st), 0);
+	for (off_t n = 0; n < st.st_size; n++) {
+		ck_assert(write_copy(3) == 0 && truncate(STORE_COPY_NAME, n) == 0);
+		ck_assert_int_eq(load_copy(), ERR_MALFORMED);
+	}
+	ck_assert_int_eq(write_copy(3), 0);
+	copy.owner++;
+	ck_assert_int_eq(load_copy(), ERR_MALFORMED);
+	ck_assert(!store_file_has_copy(disk) && access(STORE_COPY_NAME ".damaged", F_OK) == 0);
+	remove_disk();
+}
+END_TEST
+
+START_TEST(on_a_full_disk_the_copy_is_either_current_or_gone)
+{
+	static const char block[4096];
+	mount_disk();
+	ck_assert_int_eq(write_copy(1), 0);
+	const int filler = open("filler", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	while (write(filler, block, sizeof block) > 0)
+		continue;
+	close(filler);
+	ck_assert(write_copy(500) == 0 && load_copy() == 500);
+	ck_assert(write_copy(2) == 0 && load_copy() == 2);
+	ck_assert_int_eq(write_copy(10000), ERR_IO);
+	ck_assert_int_eq(load_copy(), ERR_NOT_FOUND);
+	remove_disk();
+}
+END_TEST
+
 SUITE_MAIN("store_file", a_state_that_could_not_be_read_again_does_not_replace_the_last_one,
            the_state_never_goes_into_a_file_that_had_the_temporary_name,
-           a_link_in_the_place_of_the_lock_creates_no_file_elsewhere)
+           a_link_in_the_place_of_the_lock_creates_no_file_elsewhere, a_torn_empty_or_foreign_copy_is_set_aside,
+           on_a_full_disk_the_copy_is_either_current_or_gone)

@@ -1,0 +1,20 @@
+// Tells one boot of the machine from the next.
+#pragma once
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/hash.h"
+
+// Saved files contain this hash, so it must not change between releases.
+static inline uint64_t boot_id_hash(void)
+{
+	char boot_id[64] = "";
+	FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
+	if (file != NULL) {
+		if (fgets(boot_id, sizeof boot_id, file) == NULL)
+			boot_id[0] = '\0';
+		(void)fclose(file);
+	}
+	return hash_bytes(boot_id, strlen(boot_id), 1);
+}
