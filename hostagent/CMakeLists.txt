@@ -157,6 +157,7 @@ ananta_library(agent_io SOURCES
   io/config.c
   io/control.c
   io/control_alarms.c
+  io/control_saved.c
   io/control_status.c
   io/flow_file.c
   io/flow_files.c

@@ -71,6 +71,8 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	strcpy(c->vm_driver, "af_xdp");
 	read_path(r, "local_socket", c->local_socket, sizeof c->local_socket);
 	read_path(r, "state_dir", c->state_dir, sizeof c->state_dir);
+	c->keeps_boot_state = true;
+	json_reader_bool_or(r, "boot_state", &c->keeps_boot_state);
 	json_reader_string_or(r, "vm_driver", c->vm_driver, sizeof c->vm_driver);
 	if (strcmp(c->vm_driver, "af_xdp") != 0 && strcmp(c->vm_driver, "af_packet") != 0)
 		json_reader_fail(r, "vm_driver", "must be \"af_xdp\" or \"af_packet\"");

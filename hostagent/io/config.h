@@ -2,7 +2,7 @@
 //
 //   "local_socket": "/run/ananta/agent.sock", "state_dir": "/run/ananta/agent", "vm_driver": "af_xdp",
 //   "max_flows": 1048576, "max_dip_flows": 524288, "max_dip_loose_flows": 262144, "max_vms": 1024, "workers": 1, "mss": 1540, "proxy_arp": false,
-//   "probe_address": "169.254.1.1", "probe_address6": "fd00:a9fe:101::1", "watchdog_ms": 5000
+//   "probe_address": "169.254.1.1", "probe_address6": "fd00:a9fe:101::1", "watchdog_ms": 5000, "boot_state": true
 //   "bgp", and with it "routes", as of a mux (common/bgp/bgp_config.h)
 //
 // All but local_socket and state_dir have these defaults (one DIP's part of max_flows is a half, and a quarter of evictable ones); `mss` is at most what `mtu` leaves beside outer header, IP and TCP (60
@@ -25,6 +25,7 @@ struct agent_file_config {
 	uint32_t watchdog_ms; // without progress, after which the agent is killed; 0: never
 	uint16_t max_vms;
 	uint16_t mss;
+	bool keeps_boot_state;
 	bool proxy_arp;
 	bool proxies_members; // a shared uplink has neither that nor BGP, so it answers ARP and ND for members alone
 	struct ip_addr probe_address; // IPv4: what probes of VMs come from

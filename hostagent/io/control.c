@@ -19,14 +19,11 @@
 
 #define TEND_MS 1000 // between looks for VM interfaces that came or went
 #define LINKS_MS 10 // from a change of an interface to a look: changes come in groups
-#define SAVE_DELAY_MS 200 // many updates in a row are one write, as fast as they may follow each other
 #define ORDERS_MS 1 // until the worker has room for more orders
 #define ASK_MUXES_MS 500 // after a start from the saved state, unless a leader has answered by then
 #define ASK_MUXES_AGAIN_MS 30000 // at the longest: all hosts may be asking
 #define ASK_MUXES_MEMBERS_MS 4000 // instead of both, on a host with members that has lost its leader
-#define SEEN_SAVES 16 // in snat_gone_s: how closely a restarted agent knows when there was a leader last
-#define SEEN_SAVE_MS_MIN 1000
-#define SEEN_SAVE_MS_MAX 600000
+#define BOOT_WAIT_MS 2500 // for a leader, before the boot state is used. The server's mux waits a little longer
 
 // ---- Configuration ----
 
@@ -119,42 +116,6 @@ static int use_store(struct control *c, const struct config_change *change)
 	return 0;
 }
 
-static int take_snapshot(struct state_snapshot *ret_snapshot, void *user)
-{
-	struct control *c = user;
-	struct state_snapshot s = { .version = c->store.version };
-	if (store_get_all(&c->store, &s.objects) != 0 || snat_control_get(&c->snat, &s.snat) != 0) {
-		change_list_fini(&s.objects);
-		return ERR_NO_MEMORY;
-	}
-	s.snat.clock_ms = clock_ms(CLOCK_REALTIME) - (c->snat.is_up ? 0 : uv_now(c->loop) - c->snat.seen_ms);
-	c->n_returned = c->snat.counters.snat_leases_returned;
-	*ret_snapshot = s;
-	return 0;
-}
-
-// What was given back meanwhile is in the next file.
-static void on_saved(void *user)
-{
-	struct control *c = user;
-	if (c->n_returned == c->snat.counters.snat_leases_returned)
-		snat_control_on_saved(&c->snat);
-}
-
-// The file says when a leader was there last: not to the second, but closely for what hangs on it.
-static void save_seen(struct control *c)
-{
-	uint64_t every_ms = (uint64_t)c->store.settings.snat_gone_s * 1000 / SEEN_SAVES;
-	if (!c->snat.is_up || c->snat.leases.n == 0 || every_ms == 0)
-		return;
-	if (every_ms < SEEN_SAVE_MS_MIN)
-		every_ms = SEEN_SAVE_MS_MIN;
-	if (every_ms > SEEN_SAVE_MS_MAX)
-		every_ms = SEEN_SAVE_MS_MAX;
-	if (uv_now(c->loop) - state_saver_taken_ms(c->saver) >= every_ms)
-		state_saver_on_change(c->saver);
-}
-
 // ---- SNAT: orders to the worker, its reports ----
 
 static void on_orders(uv_timer_t *timer);
@@ -176,7 +137,7 @@ static void on_reports(uv_poll_t *poll, int status, int events)
 	uint64_t n_returned = c->snat.counters.snat_leases_returned;
 	snat_control_on_reports(&c->snat, uv_now(c->loop));
 	if (c->snat.counters.snat_leases_returned != n_returned)
-		state_saver_on_change(c->saver);
+		control_save(c);
 }
 
 static int send_to_leader(const struct message *m, void *user)
@@ -317,7 +278,7 @@ static bool place_dip(const struct dip_info *dip, void *user)
 	if (store_apply(&c->store, &put) != 0 || use_changes(c, &everything) != 0)
 		return false;
 	send_orders(c);
-	state_saver_on_change(c->saver);
+	control_save(c);
 	uv_timer_start(&c->tend, on_tend, 0, 0); // routes and probes
 	return true;
 }
@@ -326,7 +287,9 @@ static bool place_dip(const struct dip_info *dip, void *user)
 static void use_own_changes(struct control *c)
 {
 	if (use_changes(c, &everything) == 0 && move_control_on_store(c->moves) == 0)
-		state_saver_on_change(c->saver);
+		control_save(c);
+	if (c->is_of_earlier_boot && !c->snat.is_gone)
+		control_use_saved_leases(c, uv_now(c->loop) - c->snat.seen_ms);
 	send_orders(c);
 }
 
@@ -382,7 +345,7 @@ static void on_tend(uv_timer_t *timer)
 	struct control *c = timer->data;
 	snat_control_tick(&c->snat, c->store.settings.snat_gone_s, uv_now(c->loop));
 	send_orders(c);
-	save_seen(c);
+	control_save_seen(c);
 	tend_traffic(c);
 	tend_attachments(c);
 	vm_runs_tend(&c->runs);
@@ -473,8 +436,10 @@ static int on_update(struct update *u, void *user)
 	long_work_end();
 	if (code != 0)
 		return code;
+	c->is_of_earlier_boot = false;
+	snat_image_fini(&c->saved_leases);
 	if (is_config || is_leases)
-		state_saver_on_change(c->saver);
+		control_save(c);
 	local_socket_on_version(c->socket);
 	if (!is_config)
 		return 0;
@@ -482,35 +447,6 @@ static int on_update(struct update *u, void *user)
 	         is_snapshot, c->store.vips.n, c->store.dips.n, c->snat.leases.n);
 	uv_timer_start(&c->tend, on_tend, 0, 0); // new VMs at once
 	return 0;
-}
-
-// How long before now a leader was there, by the file.
-static uint64_t unseen_ms(const struct snat_image *leases)
-{
-	uint64_t now = clock_ms(CLOCK_REALTIME);
-	return leases->clock_ms != 0 && now > leases->clock_ms ? now - leases->clock_ms : 0;
-}
-
-static void load_last(struct control *c)
-{
-	struct error err = { 0 };
-	struct snat_image leases;
-	int code = store_file_load(c->dir, &c->store, &leases, &err);
-	if (code == ERR_NOT_FOUND)
-		return;
-	if (code != 0) {
-		log_warn("last-config-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
-		return;
-	}
-	if (vm_runs_correct_store(&c->runs) == 0 && use_store(c, &everything) == 0) {
-		if (snat_control_load(&c->snat, &leases, unseen_ms(&leases), uv_now(c->loop)) != 0)
-			log_warn("last-leases-not-used", "text=\"out of memory\"");
-		log_info("last-config-used", "version=%llu vips=%u dips=%u leases=%u", (unsigned long long)c->store.version,
-		         c->store.vips.n, c->store.dips.n, c->snat.leases.n);
-		snat_control_tick(&c->snat, c->store.settings.snat_gone_s, uv_now(c->loop));
-		send_orders(c);
-	}
-	snat_image_fini(&leases);
 }
 
 // ---- Lockout ----
@@ -530,6 +466,10 @@ static void on_denial(const char *source, uint64_t version, void *user)
 	struct store_cursor cursor = { 0 };
 	struct change borrowed;
 	int code = 0;
+	if (c->store.version == 0 && version > c->early_denial.version) {
+		c->early_denial.version = version;
+		(void)text_copy(c->early_denial.source, sizeof c->early_denial.source, source);
+	}
 	if (c->is_locked_out || c->store.version == 0 || version < c->store.version)
 		return;
 	while (code == 0 && store_walk(&c->store, &cursor, &borrowed)) {
@@ -579,6 +519,56 @@ static void watch_for_removal(struct control *c)
 		log_warn("muxes-not-asked", "text=\"%s\"", err.text);
 }
 
+// ---- The saved state ----
+
+static bool use_saved(struct control *c, const struct saved_file *file)
+{
+	uint64_t unseen_ms;
+	if (!control_load(c, file, &unseen_ms))
+		return false;
+	if (vm_runs_correct_store(&c->runs) != 0 || use_store(c, &everything) != 0)
+		return false;
+	control_use_saved_leases(c, unseen_ms);
+	log_info("last-config-used", "version=%llu vips=%u dips=%u leases=%u earlier_boot=%d",
+	         (unsigned long long)c->store.version, c->store.vips.n, c->store.dips.n, c->snat.leases.n,
+	         c->is_of_earlier_boot);
+	send_orders(c);
+	control_save_for_boot(c); // the last process may have crashed, or belonged to a release without a boot state
+	return true;
+}
+
+// The boot state may be days old, so it serves only if no leader has answered by now.
+static void on_boot_wait(uv_timer_t *timer)
+{
+	struct control *c = timer->data;
+	if (c->has_had_leader || c->store.version != 0)
+		return;
+	long_work_begin();
+	const bool is_used = use_saved(c, &c->for_boot);
+	long_work_end();
+	if (!is_used)
+		return;
+	manager_link_learn(c->link, &c->store);
+	membership_socket_learn(c->membership, &c->store);
+	membership_socket_start_asking(c->membership, 0);
+	on_denial(c->early_denial.source, c->early_denial.version, c);
+	on_deferred(c);
+}
+
+// False: there is no saved state.
+static bool load_last(struct control *c)
+{
+	if (use_saved(c, &c->for_restart) || c->store.version != 0)
+		return true;
+	if (!control_has_boot_state(c))
+		return false;
+	if (control_has_used_boot_state(c)) // its connections cannot wait
+		return use_saved(c, &c->for_boot);
+	uv_update_time(c->loop); // the start of the data plane has taken a while
+	uv_timer_start(&c->boot_wait, on_boot_wait, BOOT_WAIT_MS, 0);
+	return true;
+}
+
 // ---- The link to the leader ----
 
 static void on_link_state(bool is_up, const struct error *err, void *user)
@@ -604,7 +594,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	if (!is_up)
 		capture_node_on_link_down(c->capture);
 	if (!is_up && c->snat.leases.n > 0)
-		state_saver_on_change(c->saver); // when that was
+		control_save(c); // when that was
 }
 
 // ---- Life ----
@@ -615,8 +605,10 @@ static void on_subscribe(struct subscribe *subscribe, void *user)
 	struct control *c = user;
 	if (c->is_locked_out) // the store is not what its version says
 		subscribe->have_version = subscribe->have_lease_version = 0;
-	subscribe->lease_digest =
-		snat_control_tell_digest(&c->snat, move_control_awaits_leases(c->moves) ? NULL : &c->store);
+	if (c->is_of_earlier_boot) // any leader's state replaces it, even that of a new cluster
+		subscribe->cluster_id = 0;
+	const bool needs_leases = c->is_of_earlier_boot || move_control_awaits_leases(c->moves);
+	subscribe->lease_digest = snat_control_tell_digest(&c->snat, needs_leases ? NULL : &c->store);
 }
 
 static const struct manager_link_handler link_handler = { .on_update = on_update,
@@ -664,17 +656,6 @@ static int start_socket(struct control *c, uv_loop_t *loop, struct error *err)
 		.user = c,
 	};
 	return local_socket_create(loop, &config, &c->socket, err);
-}
-
-static int start_saver(struct control *c, struct error *err)
-{
-	const struct state_saver_config config = { .dir = c->dir,
-		                                       .delay_ms = SAVE_DELAY_MS,
-		                                       .every_ms = SAVE_DELAY_MS,
-		                                       .take = take_snapshot,
-		                                       .on_saved = on_saved,
-		                                       .user = c };
-	return state_saver_create(c->loop, &config, &c->saver, err);
 }
 
 static int start_prober(struct control *c, uv_loop_t *loop, struct error *err)
@@ -770,6 +751,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);
 	uv_timer_init(loop, &c->orders);
+	uv_timer_init(loop, &c->boot_wait);
+	c->boot_wait.data = c;
 	c->claims = (struct claim_control){ .dp = dp, .announcer = &c->announcer, .store = &c->store };
 	uv_timer_init(loop, &c->claims.timer);
 	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c->claims.timer.data = c;
@@ -777,7 +760,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	uv_poll_start(&c->reports, UV_READABLE, on_reports);
 	CHECK(uv_poll_init(loop, &c->vm_events, data_plane_vm_events_fd(c->dp)) == 0);
 	uv_poll_start(&c->vm_events, UV_READABLE, on_vm_events);
-	c->n_open_handles = 5;
+	c->n_open_handles = 6;
 	if (link_watch_open(&c->links, loop, on_links, c, err) == 0)
 		c->n_open_handles++;
 	else
@@ -786,15 +769,14 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	if (code == 0)
 		code = watch_kernel(c, err);
 	if (code == 0)
-		code = start_saver(c, err);
+		code = control_start_savers(c, err);
 	if (code == 0)
 		code = start_prober(c, loop, err);
 	if (code == 0)
 		code = take_captures(c, err);
 	if (code == 0) {
-		load_last(c);
-		code = node_config_subscribe(&config->node, ROLE_AGENT, loop, &link_handler, c, c->store.version != 0, &c->link,
-		                             err);
+		const bool has_work = load_last(c);
+		code = node_config_subscribe(&config->node, ROLE_AGENT, loop, &link_handler, c, has_work, &c->link, err);
 	}
 	if (code == 0) {
 		manager_link_learn(c->link, &c->store); // that was kept
@@ -824,6 +806,7 @@ static void on_handle_closed(uv_handle_t *handle)
 	agent_config_destroy(c->spare);
 	vm_runs_fini(&c->runs);
 	store_fini(&c->store);
+	snat_image_fini(&c->saved_leases);
 	snat_control_fini(&c->snat);
 	memory_free(c);
 }
@@ -833,12 +816,13 @@ void control_destroy(struct control *c)
 	if (c == NULL)
 		return;
 	if (c->snat.is_up && c->snat.leases.n > 0)
-		state_saver_on_change(c->saver); // a leader was there until now
-	snat_control_on_link(&c->snat, false,
-	                     uv_now(c->loop)); // what is given back in this moment the next process has again
+		control_save(c); // a leader was there until now
+	if (c->snat.is_up) // what is given back in this moment the next process has again
+		snat_control_on_link(&c->snat, false, uv_now(c->loop));
 	kernel_watch_destroy(c->kernel);
 	announcer_fini(&c->announcer);
-	state_saver_destroy(c->saver);
+	state_saver_destroy(c->for_restart.saver);
+	state_saver_destroy(c->for_boot.saver);
 	membership_socket_destroy(c->membership);
 	manager_link_destroy(c->link);
 	move_control_destroy(c->moves);
@@ -850,6 +834,7 @@ void control_destroy(struct control *c)
 	capture_node_destroy(c->capture);
 	c->capture = NULL;
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);
+	uv_close((uv_handle_t *)&c->boot_wait, on_handle_closed);
 	uv_close((uv_handle_t *)&c->orders, on_handle_closed);
 	uv_close((uv_handle_t *)&c->claims.timer, on_handle_closed);
 	uv_close((uv_handle_t *)&c->reports, on_handle_closed);

@@ -6,7 +6,7 @@
 //   local_socket --command--> host checked and filled in --> manager_link_request --> leader --> reply passed back
 //
 // It serves with the last configuration for as long as no manager is reachable; after a restart with the one from the
-// state directory.
+// state directory, and after a reboot with the boot state (control_saved.c).
 // Threads: everything on the thread of its uv loop.
 #pragma once
 

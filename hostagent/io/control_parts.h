@@ -35,6 +35,13 @@ struct refused_flows {
 	uint64_t at_ms;
 };
 
+struct saved_file {
+	struct control *control;
+	struct state_saver *saver; // NULL: the configuration turns this file off
+	uint64_t n_returns_taken; // leases that had been given back at the last snapshot
+	uint64_t n_returns_saved; // and at the last one that was written
+};
+
 struct control {
 	const struct agent_file_config *config;
 	const struct state_dir *dir;
@@ -49,8 +56,15 @@ struct control {
 	struct prober *prober;
 	struct ejections ejections;
 	struct traffic_control traffic;
-	struct state_saver *saver;
-	uint64_t n_returned; // leases that were given back when something was saved last
+	struct saved_file for_restart;
+	struct saved_file for_boot;
+	struct snat_image saved_leases; // as they were loaded, until the first update
+	bool is_of_earlier_boot; // the store is, until the first update. Meanwhile the files stay as they are
+	uv_timer_t boot_wait;
+	struct {
+		uint64_t version;
+		char source[ENDPOINT_TEXT_BYTES];
+	} early_denial; // the newest refusal of this host that came while the store was empty
 	uv_loop_t *loop;
 	struct manager_link *link;
 	struct local_socket *socket;
@@ -88,6 +102,27 @@ void control_update_prober(struct control *c, bool is_settled);
 
 // Raises and clears the alarms about the certificate, addresses, gateways, interfaces, workers and the flow table.
 void control_update_alarms(struct control *c);
+
+// ---- control_saved.c ----
+
+NODISCARD int control_start_savers(struct control *c, struct error *err);
+
+// Writes both files soon, or only the boot state.
+void control_save(struct control *c);
+void control_save_for_boot(struct control *c);
+
+// Call it every second. It keeps the time of the last contact with a leader in the files recent enough for the leases.
+void control_save_seen(struct control *c);
+
+bool control_has_boot_state(const struct control *c);
+bool control_has_used_boot_state(const struct control *c); // in an earlier process of this boot
+
+// Fills the empty store and saved_leases from one of the two files, and says how long ago the agent had a leader.
+// The VMs of an earlier boot count as stopped. False: the file is missing or unusable.
+bool control_load(struct control *c, const struct saved_file *file, uint64_t *ret_unseen_ms);
+
+// Queues saved_leases for the worker. After a reboot, a VM's leases wait until it starts, so call it again then.
+void control_use_saved_leases(struct control *c, uint64_t unseen_ms);
 
 // ---- control_status.c ----
 

@@ -76,7 +76,7 @@ struct snat_control {
 void snat_control_init(struct snat_control *s, const struct snat_control_config *config, uint64_t now_ms);
 void snat_control_fini(struct snat_control *s);
 
-// What the process before left, which had seen a leader last `unseen_ms` ago. Once, before the first update; without it the
+// What the process before left, which had seen a leader last `unseen_ms` ago. Only before the first update; without it the
 // worker counts the flows that are there when it has the leases of the first whole update. ERR_NO_MEMORY.
 NODISCARD int snat_control_load(struct snat_control *s, const struct snat_image *image, uint64_t unseen_ms,
                                 uint64_t now_ms);

@@ -23,6 +23,8 @@ void vm_runs_load(struct vm_runs *r)
 {
 	struct error err = { 0 };
 	struct state_snapshot saved;
+	if (store_file_read_origin(r->dir, FILE_NAME).is_of_earlier_boot) // its interfaces may belong to other VMs now
+		return;
 	const int code = store_file_read_as(r->dir, FILE_NAME, &saved, &err);
 	if (code != 0 && code != ERR_NOT_FOUND)
 		log_warn("deferred-not-used", "text=\"%s\"", err.text);

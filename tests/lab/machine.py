@@ -158,7 +158,7 @@ class Machine(System):
         self.install_package(build)
         with open(f"{self.lab.directory}/{self.node}/{self.name}.json", encoding="utf-8") as file:
             configuration = {**json.load(file), **fields}
-        shutil.copytree(configuration.pop("tls"), self.path(self.paths.get("tls", "/etc/ananta/tls")))
+        shutil.copytree(configuration.pop("tls"), self.path(self.paths.get("tls", "/etc/ananta/tls")), ignore=shutil.ignore_patterns("boot-state*"))
         configuration.update(self.paths)
         if "bgp" in configuration and "bgp" not in fields:
             configuration["bgp"].update(BIRD)

@@ -141,6 +141,7 @@
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
 	X(hosts_known, GAUGE, "Hosts that the agent knows: its own, its peers in moves, and those outside hosts.prefixes.") \
 	X(state_unsaved, GAUGE, "1 while changes are missing from the saved state that a start without managers would use.") \
+	X(boot_state_unsaved, GAUGE, "1 while changes are missing from the state on disk that a reboot would use.") \
 	X(changes_deferred, GAUGE, "Starts and stops of VMs, and their policies, that wait for a leader to accept them.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
 	X(clock_us, GAUGE, "The program's clock, as Unix time.") \

@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "common/model/objects/machine.h"
+#include "common/model/walls/declared_policy.h"
+
 static bool is_own(const struct dip_info *dip, const struct dip_info *step)
 {
 	return dip != NULL && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0;
@@ -41,11 +44,38 @@ static bool is_step(const struct change *c)
 	return c->key.kind == OBJECT_DIP && !c->is_delete && move_is_start_or_stop(&c->dip.move);
 }
 
-// A bare address does not say whose it is, nor whether its VM runs.
+// Only deferred_stop_all leaves an address of this host without an interface.
+static bool awaits_first_start(const struct dip_info *dip)
+{
+	return dip->is_stopped && dip->interface[0] == '\0';
+}
+
+// A bare address does not say whose it is, nor whether its VM runs. An owner from before a reboot may be outdated.
 static bool is_taken(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_address(store, addr);
-	return dip != NULL && dip->host[0] != '\0';
+	return dip != NULL && dip->host[0] != '\0' && !awaits_first_start(dip);
+}
+
+static const struct dip_policy *find_named_policy(const struct change_list *entry)
+{
+	return entry->n == 1 || entry->items[1].is_delete ? NULL : entry->items[1].policy;
+}
+
+static bool has_policy(const struct store *store, const struct dip_info *dip, struct dip_policy wanted)
+{
+	const struct dip_policy *policy = store_lookup_policy(store, &dip->dip);
+	wanted.dip = dip->dip;
+	return policy != NULL && fields_equal(&dip_policy_record, policy, &wanted);
+}
+
+// Would the managers leave the VM's tenant, groups and limits as they are?
+static bool starts_as_before(const struct store *store, const struct dip_info *dip, const struct dip_info *start,
+                             const struct dip_policy *named)
+{
+	if (named == NULL)
+		return !start->move.clears_omitted || dip->declared <= DECLARED_NOTHING;
+	return dip->declared == declared_policy_hash(named) || has_policy(store, dip, *named);
 }
 
 bool deferred_admits(const struct store *store, const struct change_list *command)
@@ -58,12 +88,12 @@ bool deferred_admits(const struct store *store, const struct change_list *comman
 	const struct dip_info *own = next_own(store, step, &(struct ip_addr){ { 0 } });
 	if (own == NULL)
 		return step->move.may_defer && (change_names_network(command->items) || !is_taken(store, &step->dip));
-	const struct dip_policy *policy = store_lookup_policy(store, &own->dip);
-	if (step->move.may_defer || command->n == 1 || command->items[1].is_delete)
+	if (step->move.may_defer)
 		return true;
-	struct dip_policy wanted = *command->items[1].policy;
-	wanted.dip = own->dip;
-	return policy != NULL && fields_equal(&dip_policy_record, policy, &wanted);
+	const struct dip_policy *named = find_named_policy(command);
+	if (awaits_first_start(own))
+		return starts_as_before(store, own, step, named);
+	return named == NULL || has_policy(store, own, *named);
 }
 
 // In a network, each NIC of a VM has steps of its own.
@@ -133,8 +163,11 @@ static const struct dip_info *find_occupant(const struct store *store, const str
 	return NULL;
 }
 
-static int place(struct change_list *list, struct store *store, struct dip_info start)
+static int place(struct change_list *list, struct store *store, uint32_t i)
 {
+	const struct change_list entry = deferred_entry(list, i);
+	const struct dip_policy *named = find_named_policy(&entry);
+	const struct dip_info start = entry.items[0].dip; // the list may grow and move
 	for (const struct dip_info *stale; (stale = find_occupant(store, &start)) != NULL;) {
 		if (!start.move.takes_interface)
 			return 0;
@@ -145,6 +178,8 @@ static int place(struct change_list *list, struct store *store, struct dip_info 
 	}
 	struct ip_addr after = { { 0 } };
 	for (const struct dip_info *own; (own = next_own(store, &start, &after)) != NULL;) {
+		if (awaits_first_start(own) && !starts_as_before(store, own, &start, named))
+			continue;
 		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &own->dip), .dip = *own };
 		put.dip.is_stopped = false;
 		memcpy(put.dip.interface, start.interface, sizeof start.interface);
@@ -168,6 +203,36 @@ int deferred_apply(struct change_list *list, struct store *store)
 	}
 	for (uint32_t i = 0; code == 0 && i < list->n; i++)
 		if (is_step(&list->items[i]) && list->items[i].dip.move.step == MOVE_START)
-			code = place(list, store, list->items[i].dip);
+			code = place(list, store, i);
 	return code;
+}
+
+// The route to the VM stays as it is.
+static void end_move(struct dip_move *move)
+{
+	struct dip_move rest = { .number = move->number, .first_slot = move->first_slot };
+	memcpy(rest.first_host, move->first_host, sizeof rest.first_host);
+	*move = rest;
+}
+
+int deferred_stop_all(struct store *store, const char *host)
+{
+	for (uint32_t i = store->dips.n; i-- > 0;) {
+		const struct dip_info *dip = store_dip(store, i);
+		if (dip_info_is_machine(dip) || dip_info_interface_on(dip, host)[0] == '\0')
+			continue;
+		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
+		put.dip.is_stopped = strcmp(dip->host, host) == 0;
+		end_move(&put.dip.move);
+		if (store_apply(store, &put) != 0)
+			return ERR_NO_MEMORY;
+	}
+	for (uint32_t i = 0; i < store->stopped.n; i++) {
+		const struct dip_info *dip = store_at(&store->stopped, i);
+		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip), .dip = *dip };
+		memset(put.dip.interface, 0, sizeof put.dip.interface);
+		if (store_apply(store, &put) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
 }

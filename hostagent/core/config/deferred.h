@@ -24,3 +24,7 @@ void deferred_remove(struct change_list *list, uint32_t i);
 
 // Brings the store in line with the entries. Stale attachments that a start displaces get a stop of their own. ERR_NO_MEMORY.
 NODISCARD int deferred_apply(struct change_list *list, struct store *store);
+
+// For a store from before a reboot, whose interfaces may belong to other VMs now. Only the machine's own addresses stay
+// attached. A VM gets its address back by a start with its name that asks for no other policy. ERR_NO_MEMORY.
+NODISCARD int deferred_stop_all(struct store *store, const char *host);

@@ -14,6 +14,7 @@
 #include "common/io/json_reader.h"
 #include "common/io/manager_list.h"
 #include "common/io/pod.h"
+#include "common/io/store_file.h"
 #include "common/model/shared_names.h"
 #include "common/model/typed_addr.h"
 #include "manager/cli/shell/command.h"
@@ -247,6 +248,8 @@ static int enrol(const struct options *o, struct node *n, const char *secret_dir
 	if (code == 0)
 		code = keys_write(n->tls_dir,
 		                  &(struct credentials_pem){ reply.authorities, reply.chains[JOIN_AGENT], request.key }, err);
+	if (code == 0) // it may be another site's
+		store_file_remove_copy(n->tls_dir);
 	for (uint32_t i = 0; i < reply.n_managers; i++)
 		kube_managers_add(&n->managers, reply.managers[i].api);
 	enrol_reply_fini(&reply);

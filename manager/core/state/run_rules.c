@@ -2,17 +2,15 @@
 
 #include <string.h>
 
-#include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/model/fields.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/objects/feature.h"
 #include "common/model/released_texts.h"
+#include "common/model/walls/declared_policy.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
-
-#define DECLARED_NOTHING 1
 
 // The bits of dip_info.declared_options, which is stored.
 enum {
@@ -187,14 +185,6 @@ bool run_rules_replicas_free(const struct store *store)
 
 // ---- the policy of a start ----
 
-static uint64_t hash_policy(const struct dip_policy *p)
-{
-	uint64_t hash = hash_bytes(p->tenant, strlen(p->tenant), 0);
-	for (uint32_t i = 0; i < p->n_groups; i++)
-		hash = hash_bytes(&p->groups[i], sizeof *p->groups, hash);
-	return hash_mix64(hash_mix64(hash ^ p->egress_pps) ^ p->egress_bps) | (DECLARED_NOTHING + 1);
-}
-
 static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
 {
 	p->egress_pps = p->egress_pps != 0 ? p->egress_pps : old->egress_pps;
@@ -211,7 +201,7 @@ static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
 
 bool run_rules_is_declared(const struct dip_info *dip, const struct dip_policy *policy)
 {
-	return dip->declared == hash_policy(policy);
+	return dip->declared == declared_policy_hash(policy);
 }
 
 int run_rules_declare(const struct store *store, const struct dip_info *old, struct dip_info *start,
@@ -219,7 +209,7 @@ int run_rules_declare(const struct store *store, const struct dip_info *old, str
 {
 	const struct dip_policy *present = store_lookup_policy(store, &start->dip);
 	const bool names_any = policy != NULL && !policy->is_delete;
-	start->declared = names_any ? hash_policy(policy->policy) : DECLARED_NOTHING;
+	start->declared = names_any ? declared_policy_hash(policy->policy) : DECLARED_NOTHING;
 	if (policy == NULL || old == NULL)
 		return 0;
 	if (names_any && start->declared != old->declared)

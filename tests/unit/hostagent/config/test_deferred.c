@@ -1,6 +1,8 @@
 // Starts and stops without a leader. VM vmN has 10.1.0.N, and the store has it at vnetN.
 #include <string.h>
 
+#include "common/model/shared_names.h"
+#include "common/model/walls/declared_policy.h"
 #include "hostagent/core/config/deferred.h"
 #include "tests/support/suite.h"
 #include "tests/support/wall_builder.h"
@@ -159,8 +161,55 @@ START_TEST(a_step_that_names_a_network_means_all_addresses_of_the_vm_there)
 }
 END_TEST
 
+START_TEST(after_a_reboot_only_the_machine_and_the_vms_that_start_again_are_attached)
+{
+	struct change machine = step_of(MOVE_NONE, 3, 3);
+	struct change expected = step_of(MOVE_NONE, 4, 4);
+	struct change successor = step_of(MOVE_START, 1, 1);
+	strcpy(machine.dip.interface, SHARED_MACHINE_PORT);
+	strcpy(expected.dip.host, "host2");
+	expected.dip.move = (struct dip_move){ .other_host = "host1", .other_interface = "vnet7", .is_incoming = true };
+	receive_snapshot();
+	ck_assert(store_apply(&store, &machine) == 0 && store_apply(&store, &expected) == 0);
+	ck_assert_int_eq(deferred_stop_all(&store, "host1"), 0);
+	ck_assert_str_eq(dip_info_interface_on(store_lookup_dip(&store, &expected.key.addr), "host1"), "");
+	strcpy(successor.dip.vm, "other");
+	successor.dip.move.takes_interface = successor.dip.move.may_defer = true;
+	ck_assert(add(successor) == 0 && add(step_of(MOVE_START, 2, 5)) == 0);
+	assert_attached("vm2@vnet5 vm3@" SHARED_MACHINE_PORT " vm4@vnet4 ");
+	ck_assert_uint_eq(store_dip(&store, 0)->outside_slot, 2);
+	end();
+}
+END_TEST
+
+START_TEST(after_a_reboot_a_vm_of_the_same_name_must_also_name_the_same_policy)
+{
+	static const char *const tenants[] = { "bank", NULL, "shop" };
+	struct change policy = test_put_policy("10.1.0.1", "shop", "");
+	struct change put = step_of(MOVE_NONE, 1, 1);
+	put.dip.declared = declared_policy_hash(policy.policy);
+	policy.policy->egress_pps = 1000; // as `dip set` does
+	ck_assert(store_apply(&store, &put) == 0 && store_apply(&store, &policy) == 0);
+	ck_assert_int_eq(deferred_stop_all(&store, "host1"), 0);
+	for (size_t i = 0; i < 3; i++) {
+		struct change start = step_of(MOVE_START, 1, 1);
+		start.dip.move.clears_omitted = true;
+		ck_assert_int_eq(add(start), 0);
+		if (tenants[i] != NULL) {
+			policy = test_put_policy("10.1.0.1", tenants[i], "");
+			ck_assert_int_eq(change_list_append(&list, &policy), 0);
+		}
+		ck_assert_int_eq(deferred_admits(&store, &list), i == 2);
+		assert_attached(i == 2 ? "vm1@vnet1 " : "");
+	}
+	end();
+}
+END_TEST
+
 SUITE_MAIN("deferred", only_a_known_vm_starts_without_a_leader,
            vms_that_swapped_their_interfaces_never_get_each_others_packets,
            an_attachment_yields_only_to_a_vm_that_has_its_interface_for_certain,
            a_vm_comes_back_as_it_was_and_its_clone_cannot_stop_it, a_full_list_takes_only_changes_of_its_vms,
-           a_step_that_names_a_network_means_all_addresses_of_the_vm_there)
+           a_step_that_names_a_network_means_all_addresses_of_the_vm_there,
+           after_a_reboot_only_the_machine_and_the_vms_that_start_again_are_attached,
+           after_a_reboot_a_vm_of_the_same_name_must_also_name_the_same_policy)

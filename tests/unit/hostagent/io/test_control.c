@@ -1,6 +1,7 @@
 // The agent's control between a manager that the test plays, a data plane that only keeps what it is told, and a client of
 // the local socket; in one event loop, driven by events.
 #include <arpa/inet.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -8,7 +9,9 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
+#include "common/io/clock.h"
 #include "common/io/log.h"
+#include "common/wire/state_header.h"
 #include "hostagent/io/control.h"
 #include "common/io/store_file.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -286,7 +289,8 @@ static void start_control(void)
 
 static void tear_down(void)
 {
-	static const char *const handles[] = { "lock", "config", "config.damaged", "sock" };
+	static const char *const handles[] = { "lock",     "config",          "config.damaged", "sock",
+		                                   "deferred", "boot-state-used", "tls/boot-state" };
 	char path[STATE_PATH_BYTES];
 	control_destroy(w.control);
 	conn_listener_destroy(w.manager);
@@ -1030,6 +1034,184 @@ START_TEST(a_client_that_leaves_with_a_command_under_way_does_no_harm)
 }
 END_TEST
 
+// ---- Reboots ----
+
+#define DAY_MS 86400000LL
+
+static atomic_uint sync_ms;
+
+// The disk of this test program.
+int fsync(int fd)
+{
+	if (sync_ms > 0)
+		clock_sleep(sync_ms);
+	return 0;
+}
+
+static void run_for(uint64_t ms)
+{
+	const uint64_t end_ms = uv_now(&w.loop) + ms;
+	RUN_UNTIL(uv_now(&w.loop) >= end_ms);
+}
+
+static void start_with_boot_state(void)
+{
+	set_up();
+	w.config.keeps_boot_state = true;
+	grant(1024, 1);
+	start_manager();
+	start_control();
+	RUN_UNTIL(store_file_has_copy(w.config.node.tls_dir));
+}
+
+static void stop_all(void)
+{
+	control_destroy(w.control);
+	conn_listener_destroy(w.manager);
+	w.manager = NULL;
+	w.acked = 0;
+	uv_run(&w.loop, UV_RUN_DEFAULT);
+	fake_data_plane_fini(&w.dp);
+	fake_data_plane_init(&w.dp);
+}
+
+static void reboot_alone(void)
+{
+	char path[STATE_PATH_BYTES];
+	stop_all();
+	unlink(state_dir_path(&w.dir, "config", path));
+	unlink(state_dir_path(&w.dir, "deferred", path));
+	unlink(state_dir_path(&w.dir, "boot-state-used", path));
+	start_control();
+}
+
+static void start_first_vm(void)
+{
+	struct change start = test_put_dip("10.1.1.11", "host1", "vm1");
+	start.dip.move.step = MOVE_START;
+	ask_command(start);
+	RUN_UNTIL(w.reply.type != 0);
+	ck_assert_msg(w.reply.type == MESSAGE_COMMAND_REPLY, "%s", w.refusal.text);
+}
+
+START_TEST(after_each_reboot_a_vm_gets_its_address_and_leases_when_it_starts)
+{
+	start_with_boot_state();
+	for (int i = 0; i < 2; i++) {
+		reboot_alone();
+		RUN_UNTIL(w.dp.config != NULL);
+		ck_assert_uint_eq(w.dp.config->n_dips, 0);
+		ck_assert_str_eq(fake_data_plane_take_orders(&w.dp), "rebuild");
+		start_first_vm();
+		ck_assert_uint_eq(w.dp.config->n_dips, 1);
+		ck_assert_str_eq(fake_data_plane_take_orders(&w.dp), "+1024/8@1");
+	}
+	stop_all();
+	start_control();
+	ck_assert_msg(w.dp.config != NULL && w.dp.config->n_dips == 1, "a restart does not wait for a leader");
+	w.leases.n = 0;
+	start_manager();
+	RUN_UNTIL(w.acked == CONFIG_VERSION);
+	ck_assert_uint_eq(w.dp.config->n_dips, 2);
+	ck_assert_ptr_nonnull(strstr(fake_data_plane_take_orders(&w.dp), "-1024/8"));
+	tear_down();
+}
+END_TEST
+
+START_TEST(the_boot_state_is_not_used_if_a_leader_answers_or_it_is_turned_off)
+{
+	start_with_boot_state();
+	reboot_alone();
+	ck_assert_ptr_null(w.dp.config);
+	start_manager();
+	run_for(4000);
+	ck_assert_uint_eq(w.dp.config->n_dips, 2);
+	w.config.keeps_boot_state = false;
+	reboot_alone();
+	run_for(4000);
+	ck_assert(w.dp.config == NULL && !store_file_has_copy(w.config.node.tls_dir));
+	tear_down();
+}
+END_TEST
+
+START_TEST(a_slow_disk_delays_the_return_of_a_lease_but_not_the_file_for_restarts)
+{
+	char path[STATE_PATH_BYTES];
+	start_with_boot_state();
+	run_for(2000);
+	sync_ms = 1500;
+	unlink(state_dir_path(&w.dir, "config", path));
+	worker_returns(1024, 1);
+	run_for(1000);
+	ck_assert(store_file_exists(&w.dir) && w.asked.n == 0);
+	RUN_UNTIL(w.asked.n == 1);
+	sync_ms = 0;
+	tear_down();
+}
+END_TEST
+
+// Makes the file look as if the wall clock had been so far ahead when it was written.
+static void shift_header(const char *name, int64_t ahead_ms, bool is_of_earlier_boot)
+{
+	char path[STATE_PATH_BYTES];
+	uint8_t bytes[4096];
+	struct state_header header;
+	FILE *f = fopen(state_dir_path(&w.dir, name, path), "r+");
+	ck_assert_ptr_nonnull(f);
+	ck_assert_int_eq(state_header_decode(bytes, fread(bytes, 1, sizeof bytes, f), &header), 0);
+	header.booted_ms += (uint64_t)ahead_ms;
+	header.boot += is_of_earlier_boot;
+	state_header_encode(&header, bytes + STATE_HEADER_BYTES, bytes);
+	ck_assert(fseek(f, 0, SEEK_SET) == 0 && fwrite(bytes, STATE_HEADER_BYTES, 1, f) == 1 && fclose(f) == 0);
+}
+
+START_TEST(leases_age_by_the_uptime_and_after_a_reboot_by_a_plausible_wall_clock)
+{
+	static const struct {
+		int64_t age_ms;
+		int64_t ahead_ms;
+		bool has_rebooted;
+		bool is_usable;
+	} rows[] = {
+		{ 0, 30 * DAY_MS, false, true },   { 0, -30 * DAY_MS, false, true }, { 2 * DAY_MS, 30 * DAY_MS, false, false },
+		{ DAY_MS / 2, 0, true, true },     { 0, 5000, true, true },          { 2 * DAY_MS, 0, true, false },
+		{ 0, 3650 * DAY_MS, true, false },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct store s;
+		set_up();
+		grant(1024, 1);
+		fixture_store(&s);
+		const uint64_t seen_ms = clock_ms(CLOCK_REALTIME) + (uint64_t)(rows[i].ahead_ms - rows[i].age_ms);
+		const struct snat_image leases = { .clock_ms = seen_ms, .held = w.leases };
+		ck_assert_int_eq(test_save_store(&w.dir, &s, &leases, &(struct error){ 0 }), 0);
+		store_fini(&s);
+		shift_header("config", rows[i].ahead_ms, rows[i].has_rebooted);
+		start_control();
+		start_first_vm();
+		const char *orders = fake_data_plane_take_orders(&w.dp);
+		const bool is_usable = strstr(orders, "+1024") != NULL && strstr(orders, "-1024") == NULL;
+		ck_assert_msg(is_usable == rows[i].is_usable, "row %zu: %s", i, orders);
+		tear_down();
+	}
+}
+END_TEST
+
+START_TEST(a_state_dir_on_disk_attaches_no_vm_after_a_reboot)
+{
+	start_with_boot_state();
+	stop_all();
+	start_control();
+	start_first_vm();
+	stop_all();
+	shift_header("config", 0, true);
+	shift_header("deferred", 0, true);
+	start_control();
+	ck_assert_uint_eq(w.dp.config->n_dips, 0);
+	tear_down();
+}
+END_TEST
+
 SUITE_MAIN("agent control", another_machine_with_the_hosts_address_is_a_trouble_that_names_both,
            an_update_becomes_the_data_planes_configuration_and_is_kept, an_update_that_changes_nothing_is_not_saved,
            the_last_configuration_is_used_while_no_manager_answers,
@@ -1050,4 +1232,9 @@ SUITE_MAIN("agent control", another_machine_with_the_hosts_address_is_a_trouble_
            a_missing_interface_is_told_and_told_again_to_the_next_leader,
            a_vm_without_a_mac_is_attached_again_with_the_one_that_was_seen, why_nothing_reaches_a_vm_is_told_in_words,
            a_table_that_refuses_flows_is_a_trouble_that_names_its_limit,
-           a_client_that_leaves_with_a_command_under_way_does_no_harm)
+           a_client_that_leaves_with_a_command_under_way_does_no_harm,
+           after_each_reboot_a_vm_gets_its_address_and_leases_when_it_starts,
+           the_boot_state_is_not_used_if_a_leader_answers_or_it_is_turned_off,
+           a_slow_disk_delays_the_return_of_a_lease_but_not_the_file_for_restarts,
+           leases_age_by_the_uptime_and_after_a_reboot_by_a_plausible_wall_clock,
+           a_state_dir_on_disk_attaches_no_vm_after_a_reboot)
