@@ -44,6 +44,7 @@ struct world {
 	struct health_report health; // the last, which was whole
 	uint32_t n_health; // how many came, all in all
 	bool has_probe; // an endpoint of the VIP
+	bool is_removed; // the host, so the manager refuses it
 	bool lacks_macs; // its DIPs
 	struct conn *client; // of the local socket
 	bool client_is_open;
@@ -148,8 +149,13 @@ static void note_health(struct message *m)
 static void manager_message(struct conn *c, struct message *m, void *user)
 {
 	w.agent = c;
-	if (m->type == MESSAGE_SUBSCRIBE)
+	if (m->type == MESSAGE_SUBSCRIBE && w.is_removed) {
+		struct error err = { 0 };
+		error_because(&err, REASON_NODE_REMOVED, "refused");
+		ck_assert_int_eq(conn_send_error(c, 0, &err), 0);
+	} else if (m->type == MESSAGE_SUBSCRIBE) {
 		send_snapshot();
+	}
 	if (m->type == MESSAGE_ACK) {
 		w.acked = m->ack.version;
 		w.acked_leases = m->ack.lease_version;
@@ -1134,6 +1140,24 @@ START_TEST(the_boot_state_is_not_used_if_a_leader_answers_or_it_is_turned_off)
 }
 END_TEST
 
+START_TEST(a_host_that_was_removed_while_it_was_off_forgets_its_boot_state)
+{
+	start_with_boot_state();
+	reboot_alone();
+	w.is_removed = true;
+	start_manager();
+	run_for(1000);
+	conn_listener_destroy(w.manager);
+	w.manager = NULL;
+	RUN_UNTIL(w.dp.config != NULL);
+	ck_assert_uint_eq(w.dp.config->n_muxes, 0);
+	reboot_alone();
+	RUN_UNTIL(w.dp.config != NULL);
+	ck_assert_uint_eq(w.dp.config->n_muxes, 0);
+	tear_down();
+}
+END_TEST
+
 START_TEST(a_slow_disk_delays_the_return_of_a_lease_but_not_the_file_for_restarts)
 {
 	char path[STATE_PATH_BYTES];
@@ -1235,6 +1259,7 @@ SUITE_MAIN("agent control", another_machine_with_the_hosts_address_is_a_trouble_
            a_client_that_leaves_with_a_command_under_way_does_no_harm,
            after_each_reboot_a_vm_gets_its_address_and_leases_when_it_starts,
            the_boot_state_is_not_used_if_a_leader_answers_or_it_is_turned_off,
+           a_host_that_was_removed_while_it_was_off_forgets_its_boot_state,
            a_slow_disk_delays_the_return_of_a_lease_but_not_the_file_for_restarts,
            leases_age_by_the_uptime_and_after_a_reboot_by_a_plausible_wall_clock,
            a_state_dir_on_disk_attaches_no_vm_after_a_reboot)
