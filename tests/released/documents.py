@@ -6,6 +6,7 @@
 import bisect
 import concurrent.futures
 import copy
+import filecmp
 import glob
 import json
 import os
@@ -84,8 +85,11 @@ def kind_of(path):
     return re.match("[a-z]+", os.path.basename(path)).group()
 
 
-def problems(binaries, release):
-    return refused(binaries, release, sorted(glob.glob(f"{release}/config/**/*.*", recursive=True)))
+def problems(binaries, release, later=()):
+    """A document that one of the `later` releases has unchanged is left to that one."""
+    names = glob.glob("config/**/*.*", root_dir=release, recursive=True)
+    repeated = {name for other in later for name in filecmp.cmpfiles(release, other, names, shallow=False)[0]}
+    return refused(binaries, release, sorted(f"{release}/{name}" for name in names if name not in repeated))
 
 
 def refused(binaries, release, paths):

@@ -19,7 +19,7 @@ CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
-        "behaviour-0.3.0", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
+        "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
         "soak-servers", "soak-cloud", "defects"]
@@ -194,7 +194,10 @@ class Plan:
             name = f"{suite}: {command}"
             if suite in self.suites and bool(targets) == are_built and self.report.needs(name):
                 if not targets or self.schedule.build("release", suite, targets):
-                    self.add(suite, [self.command_job(name, command.split(), lane, LONGEST_S if suite in HOURS_LONG else TIMEOUT_S)])
+                    argv = command.split()
+                    if suite == "reasons" and self.takes_turns:
+                        argv += sorted(turns.releases())
+                    self.add(suite, [self.command_job(name, argv, lane, LONGEST_S if suite in HOURS_LONG else TIMEOUT_S)])
 
     def add_doors(self):
         name = "doors: tests/doors/check"

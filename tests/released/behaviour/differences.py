@@ -25,7 +25,7 @@ UNSTABLE = [
     r"anantactl cluster backup: json\.bytes",
     r"anantactl cluster finalize: (json\.schema|stdout)",
     r"\w+ /v1/session: json\.expires_in",
-    r"POST /v1/(tokens|codes): json\.id",  # of a dry run
+    r"(POST /v1/(tokens.*|codes|join-tokens)|anantactl (access create|access rotate|token create|console)): json\.id",  # of a dry run
     r".*\.sampled_ms",
     r"GET /v1/figures: json\.(age_ms|series|dips|complete)",
     r".*: json(\.status)?\.rollback\.(schema|possible|oldest_release)",

@@ -26,7 +26,7 @@ host attach host2 --name vm3 --dip 10.1.2.21 --interface vnet3 --tenant bank
 pool create default 203.0.113.192/30 --tenants * --rest 7d
 gateway set gw1 --url https://lb.example.org
 apply -f - --take-over""".splitlines()
-# No step removes mux9. Without a mux that is away, a release would free the blocks of deleted networks at a time of its own.
+# No step removes mux9. Without a mux that is away, 0.4.0 would free the blocks of deleted networks at a time of its own.
 OF_NETWORKS = ["mux set mux9 --address 10.0.0.49", "settings set networks.prefixes=198.18.0.0/15,fd00:a::/40",
                "network create prod --tenant shop --subnet 10.0.0.0/24"]
 DOCUMENTS = {  # the standard input of `apply`
@@ -118,10 +118,10 @@ class Episode:
         return was
 
     def has_freed_block(self, step, was):
-        """This version does not wait for mux9, which has never known the block. So it soon counts a version more than the release."""
+        """Since 0.5.0, a manager does not wait for mux9, which has never known the block. So it counts another version at a time of its own."""
         if not self.has_networks or was.code == NO_ANSWER or step.operation.startswith("GET") or "network" not in str(step):
             return False
-        return self.clusters[0].run(command_of("cluster status")).json["replicas"][0]["counters"]["resting_blocks"] > 0
+        return any(self.in_both(lambda cluster: cluster.run(command_of("cluster status")).json["replicas"][0]["counters"]["resting_blocks"]))
 
     def are_alike(self):
         """A step that has changed only one cluster, or both in different ways, shows in their versions or in their documents."""
