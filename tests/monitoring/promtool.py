@@ -25,7 +25,7 @@ def fetch():
     with tempfile.TemporaryDirectory() as directory:
         done = download(directory)
         if done.returncode != 0:  # what apt knows may be old
-            call("apt-get", "update", "-q")
+            subprocess.run([f"{REPOSITORY}/deploy/install-deps", "--update"], check=False)
             done = download(directory)
         packages = [name for name in os.listdir(directory) if name.endswith(".deb")]
         if done.returncode != 0 or not packages:
