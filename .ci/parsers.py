@@ -55,7 +55,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
                          "manager/kubernetes/decode/decode.c", "manager/kubernetes/decode/service.c", "manager/kubernetes/egress/intake.c"),
                         "what the API server or a kubeconfig says"),
         **dict.fromkeys(("manager/cli/shell/terminal.c", "manager/cli/site/services.c", "manager/client/manager_names.c", "manager/http/listener.c",
-                         "manager/kubernetes/egress/table.c"), "the output of another program"),
+                         "manager/kubernetes/egress/table.c", "manager/cli/resolver/unbound.c"), "the output of another program"),
         **dict.fromkeys(("manager/gateway/request/sender.c", "manager/http/syntax.c"), "the syntax of HTTP"),
         **dict.fromkeys(("common/io/json_reader.c", "manager/documents/yaml_tree.c", "manager/gateway/request/arguments.c"),
                         "it recognises plain digits, and leaves the rest to quantity_parse"),

@@ -83,6 +83,7 @@ pkg_check_modules(DPDK REQUIRED libdpdk>=22.11)
 function(ananta_link_alone program)
   if(NOT ANANTA_SANITIZE)
     set_target_properties(${program} PROPERTIES ANANTA_ALONE TRUE) # hardening.cmake links it with -static-pie
+    target_sources(${program} PRIVATE ${PROJECT_SOURCE_DIR}/common/io/static_nss.c)
     target_link_options(${program} PRIVATE -Wl,--gc-sections)
     # Debian 13's mold reuses an existing file and leaves unused relocations unwritten. Their old bytes crash the program at its start.
     add_custom_command(TARGET ${program} PRE_LINK COMMAND ${CMAKE_COMMAND} -E rm -f $<TARGET_FILE:${program}>)

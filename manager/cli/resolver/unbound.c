@@ -4,7 +4,6 @@
 #include <glob.h>
 #include <limits.h>
 #include <poll.h>
-#include <pwd.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/memory.h"
 #include "common/io/state_dir.h"
 #include "common/model/typed_addr.h"
 #include "manager/cli/resolver/view.h"
@@ -25,6 +25,7 @@
 #define CONTROL_TIMEOUT_S 60 // a reload of the largest site takes some seconds
 #define START_POLL_MS 20
 #define QUERIES_PER_S 1000 // of one member
+#define UPSTREAM_TTL_S 5 // how long unbound remembers that an upstream resolver is silent; its default is 15 minutes
 
 static struct state_dir directory;
 
@@ -103,8 +104,9 @@ static int write_config(const char *dir, const char *user, const struct resolver
 	              "server:\n username: \"%s\"\n directory: \"%s\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n"
 	              " verbosity: 0\n module-config: iterator\n ip-freebind: yes\n so-reuseport: no\n"
 	              " do-not-query-localhost: no\n hide-identity: yes\n ip-ratelimit: %d\n"
+	              " infra-keep-probing: yes\n infra-host-ttl: %d\n"
 	              " local-zone: home.arpa. nodefault\n local-zone: test. nodefault\n",
-	              dir, user, dir, QUERIES_PER_S);
+	              dir, user, dir, QUERIES_PER_S, UPSTREAM_TTL_S);
 	for (uint32_t i = 0; i < own->n; i++)
 		(void)fprintf(file, " interface: %s\n", ip_addr_format(&own->items[i], text));
 	if (upstream.n > 0)
@@ -211,25 +213,40 @@ int unbound_check_installed(struct error *err)
 	                 "the resolver needs unbound; install your distribution's package of that name");
 }
 
+// The user may come from an NSS module, which only the system's own programs can load.
+static int give_to_unbounds_group(const char *path, struct error *err)
+{
+	uint64_t gid = 0;
+	char *answer = system_ask(WORDS("id", "-g", "unbound"));
+	struct list_reader words = { .rest = answer };
+	const bool is_known = answer != NULL && list_next(&words) && text_parse_u64(words.item, 0, UINT32_MAX, &gid);
+	memory_free(answer);
+	if (!is_known)
+		return error_set(err, ERR_NOT_FOUND, "unbound must not run as root; create the user \"unbound\"");
+	if (chown(path, 0, (gid_t)gid) != 0)
+		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+	return 0;
+}
+
 // unbound gives up root, and must still read the files when it reloads. No other user may.
 int unbound_start(const char *dir, const struct resolver_addresses *own, const struct resolver_addresses *upstream,
                   struct error *err)
 {
 	char path[PATH_MAX];
-	const struct passwd *user = geteuid() == 0 ? getpwnam("unbound") : NULL;
+	const bool is_root = geteuid() == 0;
 	(void)umask(022);
 	if (unbound_check_installed(err) != 0 || system_make_dir(dir, 0750, err) != 0)
 		return err->code;
-	if (geteuid() == 0 && user == NULL)
-		return error_set(err, ERR_NOT_FOUND, "unbound must not run as root; create the user \"unbound\"");
-	if (realpath(dir, path) == NULL || (user != NULL && chown(path, 0, user->pw_gid) != 0))
+	if (is_root && give_to_unbounds_group(dir, err) != 0)
+		return err->code;
+	if (realpath(dir, path) == NULL)
 		return error_set(err, ERR_IO, "%s: %s", dir, strerror(errno));
 	if (strlen(path) + sizeof "/" CONTROL_SOCKET > sizeof((struct sockaddr_un){ 0 }.sun_path))
 		return error_set(err, ERR_INVALID, "%s: the path is too long for unbound's control socket", dir);
 	if (state_dir_open(&directory, path, err) != 0)
 		return err->code;
 	(void)unlink(PATH_OF(CONTROL_SOCKET));
-	if (write_config(path, user != NULL ? "unbound" : "", own, upstream->n > 0 ? *upstream : read_machines_resolvers(),
+	if (write_config(path, is_root ? "unbound" : "", own, upstream->n > 0 ? *upstream : read_machines_resolvers(),
 	                 err) != 0 ||
 	    spawn_server(err) != 0)
 		return err->code;
