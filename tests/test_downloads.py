@@ -66,6 +66,16 @@ class Release(unittest.TestCase):
             installed = run("dpkg-query", "--show", "--showformat=${source:Package} ${source:Version}\n", *packages)
             self.assertLess({tuple(line.split()) for line in installed.splitlines()}, listed[download], download)
 
+    def test_each_library_has_its_sources_or_is_named_as_missing(self):
+        """Debian no longer has the sources of a library that this machine has not upgraded."""
+        sources = self.downloads / "sources"
+        listed = set(re.findall(r"^  (\S+) +(\S+)$", (self.downloads / "LIBRARIES.txt").read_text(encoding="utf-8"), re.M))
+        absent = {f"{name} {version}" for name, version in listed if not (sources / f"{name}_{version.split(':')[-1]}.dsc").exists()}
+        self.assertEqual(absent, {line for path in sources.glob("MISSING.txt") for line in path.read_text(encoding="utf-8").splitlines()})
+        for name in ("glibc", "libmicrohttpd"):  # the cross-build has their newest versions
+            self.assertTrue(any(sources.glob(f"{name}_*.orig.tar.*")), name)
+        self.assertIn("ananta/deploy/portable\n", run("tar", "--list", "--file", sources / "ananta.tar.gz"))
+
     def test_another_clone_with_uncommitted_changes_gives_the_same_bytes(self):
         clone, output = self.directory / "a second clone", self.directory / "earlier release"
         run("git", "clone", "--quiet", self.clone, clone)
