@@ -160,6 +160,7 @@ static const char help[] =
 	"  --vips N             each has a TCP and a UDP endpoint [DIPs / 20]\n"
 	"  --networks N         all VMs are members of N private networks on one prefix, at most one a VIP [0]\n"
 	"  --out PERCENT        DIPs that start in no VIP, if the plan has dips or roll [20]\n"
+	"  --uptime S           the monotonic clocks at the start [1000]\n"
 	"  --skew S             the longest delay of an update [1]\n"
 	"  --detect S           routers notice a dead mux after 0.5 to 1.5 times this [0.3]\n"
 	"  --drain S            the VIPs' drain_s [3600]\n"
@@ -333,6 +334,7 @@ enum option_id {
 	OPT_LIFETIME,
 	OPT_PATIENCE,
 	OPT_SKEW,
+	OPT_UPTIME,
 	OPT_DETECT,
 	OPT_DRAIN,
 	OPT_DELAY,
@@ -375,6 +377,7 @@ static const struct option table[] = {
 	{ "seconds", required_argument, NULL, OPT_SECONDS },
 	{ "lifetime", required_argument, NULL, OPT_LIFETIME },
 	{ "patience", required_argument, NULL, OPT_PATIENCE },
+	{ "uptime", required_argument, NULL, OPT_UPTIME },
 	{ "skew", required_argument, NULL, OPT_SKEW },
 	{ "detect", required_argument, NULL, OPT_DETECT },
 	{ "drain", required_argument, NULL, OPT_DRAIN },
@@ -429,6 +432,7 @@ static bool take_link(struct sim_options *o, int id, const char *text)
 	case OPT_SECONDS: o->seconds = seconds("seconds", text); return true;
 	case OPT_LIFETIME: parse_lifetime(text, o); return true;
 	case OPT_PATIENCE: o->patience_s = seconds("patience", text); return true;
+	case OPT_UPTIME: o->uptime_s = number("uptime", text, 1000, 400000000); return true;
 	case OPT_SKEW: o->skew_s = seconds("skew", text); return true;
 	case OPT_DETECT: o->detect_s = seconds("detect", text); return true;
 	case OPT_DRAIN: o->drain_s = number("drain", text, 1, 30 * 86400); return true;
@@ -490,6 +494,7 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 		.lifetime_max_s = 25,
 		.patience_s = 60,
 		.skew_s = 1,
+		.uptime_s = 1000,
 		.detect_s = 0.3,
 		.delay_us = 100,
 		.client_delay_us = 5000,

@@ -74,6 +74,7 @@ struct sim_options {
 	double lifetime_min_s;
 	double lifetime_max_s;
 	double patience_s; // without progress for so long: the client gives up
+	uint32_t uptime_s; // of all machines at the start
 	double skew_s; // configuration reaches each node after up to this
 	double detect_s; // until routers stop sending to a mux that died
 	uint32_t delay_us; // of a link in the data centre

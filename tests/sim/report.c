@@ -95,7 +95,7 @@ static double detours_per_moved(const struct sim *s)
 
 static double virtual_seconds(const struct sim *s)
 {
-	return (double)(s->now_us - START_US) / 1e6;
+	return (double)(s->now_us - s->start_us) / 1e6;
 }
 
 static void print_json(const struct sim *s, FILE *out)

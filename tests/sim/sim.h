@@ -30,7 +30,6 @@
 #include "tests/sim/tcp.h"
 
 #define NONE UINT32_MAX
-#define START_US 1000000000ull // of the virtual clock
 #define EPOCH_MS 1800000000000ull // the managers' clock then
 enum event_kind {
 	EVENT_PACKET, // index: of the packet
@@ -257,6 +256,7 @@ struct later {
 
 struct sim {
 	struct sim_options options;
+	uint64_t start_us; // of the virtual clock
 	uint64_t now_us;
 	struct event_queue queue;
 	struct random net;
@@ -395,12 +395,12 @@ static inline struct mono_time sim_now(const struct sim *s)
 
 static inline uint64_t sim_now_ms(const struct sim *s)
 {
-	return EPOCH_MS + (s->now_us - START_US) / 1000;
+	return EPOCH_MS + (s->now_us - s->start_us) / 1000;
 }
 
 static inline uint64_t sim_wall_us(const struct sim *s)
 {
-	return EPOCH_MS * 1000 + (s->now_us - START_US);
+	return EPOCH_MS * 1000 + (s->now_us - s->start_us);
 }
 
 static inline bool sim_has_snat(const struct sim *s)

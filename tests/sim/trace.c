@@ -8,7 +8,7 @@ void trace_write(struct sim *s, uint32_t connection, const char *format, ...)
 	va_list args;
 	if (s->trace == NULL)
 		return;
-	fprintf(s->trace, "connection %u, %11.6f s: ", connection, (double)(s->now_us - START_US) / 1e6);
+	fprintf(s->trace, "connection %u, %11.6f s: ", connection, (double)(s->now_us - s->start_us) / 1e6);
 	va_start(args, format);
 	vfprintf(s->trace, format, args);
 	va_end(args);

@@ -38,7 +38,7 @@ void truth_violated(struct sim *s, enum violation v, const char *format, ...)
 	uint64_t n = s->stats.violations[v]++;
 	if (n >= VIOLATIONS_TRACED || (s->options.n_trace == 0 && s->trace == NULL))
 		return;
-	fprintf(stderr, "%11.6f s: ", (double)(s->now_us - START_US) / 1e6);
+	fprintf(stderr, "%11.6f s: ", (double)(s->now_us - s->start_us) / 1e6);
 	va_start(args, format);
 	vfprintf(stderr, format, args);
 	va_end(args);

@@ -65,7 +65,8 @@ struct sim *sim_create(const struct sim_options *options, const uint32_t *follow
 {
 	struct sim *s = make(1, sizeof *s);
 	s->options = *options;
-	s->now_us = START_US;
+	s->start_us = options->uptime_s * 1000000ull;
+	s->now_us = s->start_us;
 	s->net = random_make(options->seed, 1);
 	s->config_delays = random_make(options->seed, 2);
 	s->trouble = random_make(options->seed, 3);

@@ -15,7 +15,7 @@
 #include "tests/support/virtual_time/process_tree.h"
 #include "tests/support/virtual_time/shared_clock.h"
 
-#define UPTIME_NS (3600 * NS_PER_S) // at the start
+#define UPTIME_NS (42949668 * NS_PER_S) // 497 days: 32-bit counts of milliseconds wrap five seconds after the start
 
 // While the tree is awake, the timekeeper looks again after a pause that grows by a quarter each time.
 enum { PAUSE_MIN_NS = 40000, PAUSE_MAX_NS = 4000000 };

@@ -15,12 +15,12 @@ static struct fastpath_distrust *distrust_of(struct fastpath *f, struct addr_ref
 
 static void distrust(struct agent *a, struct addr_ref addr)
 {
-	uint32_t now_ms = a->fastpath->now_ms;
+	const uint64_t distrust_us = FASTPATH_DISTRUST_MS * 1000ull;
 	struct fastpath_distrust *d = distrust_of(a->fastpath, addr);
-	bool is_in_a_row = addr_ref_equal(d->addr, addr) && (int32_t)(d->until_ms + FASTPATH_DISTRUST_MS - now_ms) > 0;
+	bool is_in_a_row = addr_ref_equal(d->addr, addr) && mono_elapsed_us(d->until, a->now) < distrust_us;
 	d->n_failed = is_in_a_row ? d->n_failed + 1 : 1;
 	d->addr = addr;
-	d->until_ms = now_ms + FASTPATH_DISTRUST_MS;
+	d->until = mono_add_us(a->now, distrust_us);
 }
 
 static void trust(struct fastpath *f, struct addr_ref addr)
@@ -30,10 +30,10 @@ static void trust(struct fastpath *f, struct addr_ref addr)
 		d->n_failed = 0;
 }
 
-static bool is_distrusted(struct fastpath *f, struct addr_ref addr)
+static bool is_distrusted(const struct agent *a, struct addr_ref addr)
 {
-	const struct fastpath_distrust *d = distrust_of(f, addr);
-	return addr_ref_equal(d->addr, addr) && d->n_failed >= FASTPATH_FAILURES && (int32_t)(d->until_ms - f->now_ms) > 0;
+	const struct fastpath_distrust *d = distrust_of(a->fastpath, addr);
+	return addr_ref_equal(d->addr, addr) && d->n_failed >= FASTPATH_FAILURES && mono_is_before(a->now, d->until);
 }
 
 // ---- States ----
@@ -152,7 +152,7 @@ static void find_here(const struct agent *a, struct fastpath_flow *d)
 static bool put_way(struct agent *a, const struct flow_entry *flow, struct fastpath_flow *d, const struct pin_addr *way)
 {
 	struct encap_template t;
-	if (!fastpath_way_parse(a, way, &d->way) || is_distrusted(a->fastpath, d->way))
+	if (!fastpath_way_parse(a, way, &d->way) || is_distrusted(a, d->way))
 		return false;
 	memcpy(a->fastpath->ways6[flow - a->flows.entries], way->bytes, IP6_ADDR_BYTES);
 	encap_template_init(&t, a->settings.address, addr_ref_ip4(d->way));
@@ -168,7 +168,7 @@ static bool may_offer(struct agent *a, const struct flow_entry *flow)
 	struct fastpath *f = a->fastpath;
 	struct token_bucket *vip =
 		&f->vip_limits[hash_mix64(flow->vip.value) % (sizeof f->vip_limits / sizeof *f->vip_limits)];
-	if (!is_allowed(a, flow) || whole_has_flow(a, flow) || is_distrusted(f, flow->remote))
+	if (!is_allowed(a, flow) || whole_has_flow(a, flow) || is_distrusted(a, flow->remote))
 		return false;
 	if (token_bucket_take(vip, a->now) && token_bucket_take(&f->offer_limit, a->now))
 		return true;

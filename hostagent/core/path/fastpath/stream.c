@@ -8,7 +8,7 @@ static bool is_time_to_wait(const struct agent *a, const struct fastpath_flow *d
 	uint32_t now_ms = a->fastpath->now_ms;
 	bool is_stream = d->state == FASTPATH_AGREED && d->n_in_a_row >= FASTPATH_STREAM_PACKETS;
 	return is_stream && now_ms - d->sent_ms <= FASTPATH_GAP_MS && s->is_possible && s->n_held == 0 &&
-	       (int32_t)(now_ms - s->not_before_ms) >= 0;
+	       !mono_is_before(a->now, s->not_before);
 }
 
 bool fastpath_hold(struct agent *a, const struct packet *p, uint32_t len, const struct flow_entry *flow)
@@ -43,7 +43,7 @@ bool agent_release_stream(struct agent *a)
 	if (!is_over && is_full) {
 		d->state = FASTPATH_AGREED;
 		d->n_in_a_row = 0;
-		f->stream.not_before_ms = f->now_ms + FASTPATH_TOO_FAST_MS;
+		f->stream.not_before = mono_add_us(a->now, FASTPATH_TOO_FAST_MS * 1000ull);
 	} else if (!is_over) {
 		fastpath_go_direct(a, flow);
 	}

@@ -94,20 +94,20 @@ struct fastpath_stream {
 	bool is_possible; // the edge keeps them; false: a stream that never pauses stays with the muxes
 	uint32_t n_held; // as FASTPATH_HOLD_PACKETS counts; 0: none does
 	uint32_t flow; // index of its entry
-	uint32_t not_before_ms; // the next one
+	struct mono_time not_before; // the next one
 };
 
 // A remote that did not answer offers, or a way that did not lead anywhere.
 struct fastpath_distrust {
 	struct addr_ref addr;
-	uint32_t until_ms;
 	uint32_t n_failed;
+	struct mono_time until;
 };
 
 struct fastpath {
 	uint32_t n_notes; // sent and to be sent, as the next one
 	uint32_t n_sent;
-	uint32_t now_ms;
+	uint32_t now_ms; // it wraps after 49 days, so it serves only for the ages of a flow
 	uint32_t last_count;
 	uint64_t n_direct; // flows that are, and not over
 	struct fastpath_stream stream;

@@ -412,6 +412,20 @@ START_TEST(a_stream_that_never_pauses_waits_once_and_goes_direct_in_order)
 }
 END_TEST
 
+// In the second half of a 32-bit count of milliseconds, just before both halves end, and after many wraps.
+static const uint64_t uptimes_ms[] = { 30 * 86400000ull, (1ull << 31) - 2000, (1ull << 32) - 2000, 500 * 86400000ull };
+
+START_TEST(a_stream_goes_direct_at_any_uptime)
+{
+	for (size_t i = 0; i < sizeof uptimes_ms / sizeof *uptimes_ms; i++) {
+		struct connection c = begin_without();
+		two_hosts_pass(&w, uptimes_ms[i] * 1000 - w.now_us);
+		ck_assert_uint_lt(stream_ms(&c, 1000, FASTPATH_DIRECT, 20000), 20000);
+		two_hosts_fini(&w);
+	}
+}
+END_TEST
+
 START_TEST(a_stream_with_too_many_packets_to_wait_stays_with_the_muxes_and_loses_none)
 {
 	struct connection c = begin_without();
@@ -541,6 +555,12 @@ START_TEST(who_never_answers_offers_gets_no_more_of_them_for_a_while)
 	}
 	struct connection next = to_port(50000, 80);
 	shake_hands(&next); // no offer, and so no delay
+	ck_assert_uint_eq(COUNT(1, fastpath_offers), FASTPATH_FAILURES);
+	n_to_lose = 0;
+	pass_ms(30 * 86400000u); // more than half the range of 32 bits
+	struct connection much_later = to_port(50001, 80);
+	shake_hands(&much_later);
+	ck_assert_uint_eq(COUNT(1, fastpath_offers), FASTPATH_FAILURES + 1);
 	two_hosts_fini(&w);
 }
 END_TEST
@@ -1041,6 +1061,7 @@ SUITE_MAIN("fastpath", under_keys_of_hosts_connections_go_direct_as_before,
            a_packed_flow_follows_the_other_side_back_to_the_muxes, without_fastpath_every_packet_to_a_vip_passes_a_mux,
            vms_of_one_host_talk_inside_it, the_kill_switch_takes_a_flow_back_and_breaks_nothing,
            a_flow_that_began_without_is_offered_later, a_stream_that_never_pauses_waits_once_and_goes_direct_in_order,
+           a_stream_goes_direct_at_any_uptime,
            a_stream_with_too_many_packets_to_wait_stays_with_the_muxes_and_loses_none,
            where_the_edge_keeps_no_packets_a_stream_goes_direct_when_it_pauses,
            a_flow_counts_until_its_connection_is_over, a_flow_counts_again_when_nobody_believed_its_rst,
