@@ -1,8 +1,11 @@
 #include "common/io/pages.h"
 
+#include <errno.h>
+#include <linux/futex.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #ifndef MADV_COLLAPSE
@@ -57,9 +60,23 @@ static int advise(uint8_t *from, const uint8_t *to, int advice)
 	return from < to ? madvise(from, (size_t)(to - from), advice) : 0;
 }
 
+// MADV_POPULATE_WRITE needs Linux 5.14. An older kernel is asked to add 0 to a word of each page. That is atomic, and
+// returns an error where a write of our own would raise SIGBUS.
+static int populate(uint8_t *from, const uint8_t *to)
+{
+	if (advise(from, to, MADV_POPULATE_WRITE) == 0)
+		return 0;
+	if (errno != EINVAL)
+		return ERR_NO_MEMORY;
+	for (uint8_t *page = from; page < to; page += getpagesize())
+		if (syscall(SYS_futex, page, FUTEX_WAKE_OP_PRIVATE, 0, NULL, page, FUTEX_OP(FUTEX_OP_ADD, 0, 0, 0)) < 0)
+			return ERR_NO_MEMORY;
+	return 0;
+}
+
 int pages_populate(void *at, size_t bytes)
 {
-	if (bytes > 0 && advise(page_of(at), (uint8_t *)at + bytes, MADV_POPULATE_WRITE) != 0)
+	if (bytes > 0 && populate(page_of(at), (uint8_t *)at + bytes) != 0)
 		return ERR_NO_MEMORY;
 	if (bytes >= PAGES_HUGE_BYTES)
 		(void)madvise(at, bytes, MADV_COLLAPSE); // unlike MADV_HUGEPAGE, it needs no mount option

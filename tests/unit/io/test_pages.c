@@ -3,8 +3,12 @@
 
 #include "common/io/pages.h"
 
+#include <errno.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "tests/support/suite.h"
 
@@ -63,5 +67,39 @@ START_TEST(trimming_gives_back_only_whole_pages_of_zeroes)
 }
 END_TEST
 
-SUITE_MAIN("pages", trimming_gives_back_only_whole_pages_of_zeroes, pages_begin_at_a_hugepage_and_are_zero,
-           several_lie_apart, too_much_is_refused_and_nothing_is_freed)
+static bool is_before_linux_5_14;
+
+// Takes the place of the C library's function.
+int madvise(void *addr, size_t len, int advice)
+{
+	if (is_before_linux_5_14 && advice == MADV_POPULATE_WRITE) {
+		errno = EINVAL;
+		return -1;
+	}
+	return (int)syscall(SYS_madvise, addr, len, advice);
+}
+
+START_TEST(populating_keeps_the_contents_and_reports_a_missing_page_on_any_kernel)
+{
+	enum { PAGE = 4096, N = 4 };
+	for (int is_old = 0; is_old < 2; is_old++) {
+		unsigned char is_resident[N];
+		const int fd = memfd_create("pages", 0);
+		is_before_linux_5_14 = is_old;
+		ck_assert_int_eq(ftruncate(fd, N * PAGE), 0);
+		uint8_t *pages = mmap(NULL, (N + 1) * PAGE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+		pages[PAGE] = 7;
+		ck_assert_int_eq(pages_populate(pages + 1, (N - 1) * PAGE), 0);
+		ck_assert_int_eq(mincore(pages, N * PAGE, is_resident), 0);
+		ck_assert_mem_eq(is_resident, ((unsigned char[N]){ 1, 1, 1, 1 }), N);
+		ck_assert_uint_eq(pages[PAGE], 7);
+		ck_assert_int_eq(pages_populate(pages, N * PAGE + 1), ERR_NO_MEMORY); // a write there would raise SIGBUS
+		munmap(pages, (N + 1) * PAGE);
+		close(fd);
+	}
+}
+END_TEST
+
+SUITE_MAIN("pages", populating_keeps_the_contents_and_reports_a_missing_page_on_any_kernel,
+           trimming_gives_back_only_whole_pages_of_zeroes, pages_begin_at_a_hugepage_and_are_zero, several_lie_apart,
+           too_much_is_refused_and_nothing_is_freed)
