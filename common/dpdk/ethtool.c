@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/link_features.h"
 #include "common/io/log.h"
 
 // `command`: one of the kernel's structures for ethtool.
@@ -100,6 +101,7 @@ void ethtool_stop_merging(const char *interface)
 		         "interface=%s text=\"the kernel keeps merging TCP segments, so they must be segmented again: %s\"",
 		         interface, strerror(cause));
 	(void)turn_off(fd, interface, ETH_FLAG_LRO);
+	link_features_disable(fd, interface, (const char *const[]){ "rx-gro-hw", NULL });
 	close(fd);
 }
 

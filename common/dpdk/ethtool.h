@@ -21,7 +21,7 @@ NODISCARD int ethtool_reduce_queues(const char *interface, uint32_t n, struct er
 // `refusal` is the kernel's own reason, or "".
 int ethtool_explain_xdp(const char *interface, uint32_t n, const char *refusal, struct error *err);
 
-// Turns off GRO and LRO. Where that is refused, the log says so.
+// Turns off GRO, the NIC's own GRO and LRO. If the first is refused, the log says so.
 void ethtool_stop_merging(const char *interface);
 
 // Has the card leave the tags of VLANs in the frames. False: that is refused, and the log says so.

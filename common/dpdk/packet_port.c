@@ -182,7 +182,7 @@ static void put_tag(struct rte_mbuf *m, const struct tpacket_auxdata *aux)
 }
 
 // Until a frame that cannot pass whole is cut, it has this flag, and the offset of its innermost TCP or UDP header in hash.usr.
-// A reassembled datagram has it, too, but no segment size.
+// That offset is 0 if the kernel has not given it. A reassembled datagram has the flag, too, but no segment size.
 #define TO_CUT RTE_MBUF_F_TX_UDP_SEG
 
 static bool is_to_cut(const struct rte_mbuf *m)
@@ -196,6 +196,8 @@ static bool read_gso(const struct rte_mbuf *m, struct gso *g)
 		               .segment_bytes = m->tso_segsz,
 		               .l4_off = (uint16_t)m->hash.usr,
 		               .protocol = frame_is_large(m) ? IP_PROTO_TCP : IP_PROTO_UDP };
+	if (g->l4_off == 0)
+		g->l4_off = gso_find_l4(g, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len);
 	return gso_read(g, rte_pktmbuf_mtod(m, const uint8_t *), m->data_len) &&
 	       (uint32_t)g->headers_bytes + g->segment_bytes <= FRAME_ORDINARY_BYTES;
 }
@@ -214,7 +216,7 @@ static bool mark_segmented(struct rte_mbuf *m, const struct virtio_net_hdr *h, b
 			return true;
 	}
 	m->ol_flags |= TO_CUT;
-	m->hash.usr = (h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 ? h->csum_start : ip.l4_off;
+	m->hash.usr = (h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 ? h->csum_start : 0;
 	return read_gso(m, &gso);
 }
 

@@ -58,6 +58,19 @@ static bool find_inner(struct gso *g, const uint8_t *frame)
 	return false;
 }
 
+uint16_t gso_find_l4(const struct gso *g, const uint8_t *frame, uint32_t n)
+{
+	struct gso widest = *g;
+	widest.l4_off = (uint16_t)(n < GSO_HEADERS_MAX ? n : GSO_HEADERS_MAX);
+	for (uint32_t off = ETH_BYTES; off + IP4_BYTES <= widest.l4_off; off += 2) {
+		uint8_t protocol = 0;
+		const uint32_t l4_off = skip_ip(&widest, frame, off, &protocol);
+		if (l4_off != 0 && protocol == g->protocol)
+			return (uint16_t)l4_off;
+	}
+	return 0;
+}
+
 bool gso_read(struct gso *g, const uint8_t *frame, uint32_t n)
 {
 	const bool is_tcp = g->protocol == IP_PROTO_TCP;

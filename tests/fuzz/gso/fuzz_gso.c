@@ -1,6 +1,6 @@
 // Any bytes as a frame to cut into packets or fragments, and as one that the watch of large frames sees.
 // Each packet of a frame can be read like the frame.
-// Input: the segment size (2 bytes), l4_off (2), TCP or UDP (1), the frame.
+// Input: the segment size (2 bytes), l4_off (2; 0: it is searched for), TCP or UDP (1), the frame.
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,6 +45,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	large_watch_on_whole(&watch, frame, g.frame_bytes, 0);
 	large_watch_on_received(&watch, frame, g.frame_bytes);
 	large_watch_on_sent(&watch, frame, g.frame_bytes);
+	if (g.l4_off == 0)
+		g.l4_off = gso_find_l4(&g, frame, g.frame_bytes);
 	if (!gso_read(&g, frame, g.frame_bytes))
 		return 0;
 	if (g.tunnel_off != 0)

@@ -97,6 +97,8 @@ START_TEST(frames_of_each_tunnel_are_cut_into_its_packets)
 		struct gso g = describe(&large, s.protocol);
 		ck_assert_msg(gso_read(&g, test_data(&large), large.len - PAYLOAD), "%s, case %u", s.tunnel->what, i);
 		ck_assert_uint_eq(g.n_packets, 4);
+		if (g.tunnel_off == 0 || g.tunnel_protocol != s.protocol) // a NIC takes UDP in UDP for plain UDP
+			ck_assert_uint_eq(gso_find_l4(&g, test_data(&large), large.len), g.l4_off);
 		for (uint32_t idx = 0; idx < 4; idx++) {
 			const uint32_t n = gso_payload_bytes(&g, idx);
 			struct test_frame want = build(&s, idx, idx < 3 ? SEGMENT : 7, flags[idx]);
