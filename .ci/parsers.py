@@ -30,6 +30,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
                         "the output of BIRD, nft or systemctl"),
         "common/dpdk/eal.c": "PCI addresses",
         "manager/http/syntax.c": "percent-encoding",
+        "common/sharing/steering.c": KERNEL,
     },
     LIST: {
         "common/base/list_reader.c": "the parser of lists",

@@ -207,7 +207,8 @@ static void prepare(const struct flow_cache *c)
 
 static void renew_lease(const struct flow_cache *c)
 {
-	__atomic_store_n(&c->memory.head->until_ns, (c->now.us + CACHE_LEASE_US) * 1000, __ATOMIC_RELAXED);
+	const uint64_t until_ns = (c->now.us + CACHE_LEASE_US) * 1000 - c->memory.board->monotonic_offset_ns;
+	__atomic_store_n(&c->memory.head->until_ns, until_ns, __ATOMIC_RELAXED);
 }
 
 static uint16_t owner_of(const struct flow_cache *c, const struct cache_entry *e)

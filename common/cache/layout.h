@@ -202,6 +202,9 @@ struct cache_board {
 	_Alignas(64) uint64_t n_reported;
 	_Alignas(64) uint64_t n_read;
 	_Alignas(64) struct cache_report reports[CACHE_REPORTS];
+	// In a time namespace, the program's clocks are ahead of the filters' by so much, modulo 2^64.
+	uint64_t monotonic_offset_ns;
+	uint64_t boottime_offset_ns;
 };
 
 // A new agent sends this frame to the filters of its predecessor. They stop reporting, fill in an unread report, and

@@ -21,6 +21,8 @@ from places import GET_GUEST_TOOLS, HERE
 CACHE = "/var/cache/ananta-lab/guests"
 CLOUD_KERNEL = "linux-image-cloud-amd64"  # small, with virtio cards only
 FULL_KERNEL = "linux-image-amd64"  # with drivers for all cards
+SUITES = {"5.10": "bullseye", "6.1": "bookworm", "6.12": "trixie"}  # the release of Debian that has each kernel
+KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 PROGRAM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 
 
@@ -96,17 +98,41 @@ def _run(argv, what, **more):
 # --- the kernel
 
 
-def cloud_kernel(version: str | None) -> str | None:
-    """The package that stands for Debian's cloud kernel of a version such as "6.12", or for its usual one. None if this release has no such kernel."""
+def kernel_of(version: str | None, meta: str = CLOUD_KERNEL) -> str:
+    """Names Debian's kernel of a version in SUITES for a Wish. None stands for this machine's release."""
     os.makedirs(CACHE, exist_ok=True)
-    if version is None or _kernel_package(CLOUD_KERNEL)[0].startswith(f"linux-image-{version}."):
-        return CLOUD_KERNEL
-    other = f"linux-image-{version}-cloud-amd64"
-    return other if _run(["apt-cache", "search", "--names-only", f"^{other}$"], "cannot search for a kernel") else None
+    if version is None or _kernel_package(meta)[0].startswith(f"linux-image-{version}."):
+        return meta
+    return f"{meta}/{SUITES[version]}"
+
+
+def _apt_options(suite: str, work: str) -> list[str]:
+    """Fetches the package list of another release from this machine's source of Debian into `work`. Returns the options with which apt uses it."""
+    sources = _run(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"], "cannot list apt's sources").split()
+    if not sources:
+        raise ImageError("apt has no source of Debian (has 'apt-get update' run?)")
+    os.makedirs(f"{work}/lists/partial")
+    with open(f"{work}/sources.list", "w", encoding="utf-8") as file:
+        file.write(f"deb [arch=amd64 target=Packages signed-by={KEYRING}] {sources[0]} {suite} main\n")
+    options = [f"-oDir::Etc::SourceList={work}/sources.list", "-oDir::Etc::SourceParts=-", f"-oDir::State::Lists={work}/lists", f"-oDir::Cache={work}",
+               "-oDir::State::Status=/dev/null"]
+    _run(["apt-get", *options, "--error-on=any", "update"], f"cannot list the packages of {suite}")
+    return options
+
+
+def _resolve_kernel(meta: str, options: list[str]) -> list[str]:
+    said = _run(["apt-cache", *options, "--no-all-versions", "show", meta], "no kernel for guests (has 'apt-get update' run?)")
+    depends = re.search(r"^Depends: (linux-image-[^ ,]+)", said, re.MULTILINE)
+    version = re.search(r"^Version: (\S+)", said, re.MULTILINE)
+    if depends is None or version is None:
+        raise ImageError(f"{meta} names no kernel")
+    return [depends.group(1), version.group(1)]
 
 
 def _kernel_package(meta):
     """[package, version] of the kernel that a package like linux-image-amd64 stands for. Asking apt takes seconds where it keeps no cache."""
+    if "/" in meta:  # another release stands in the place of the version, and only a download asks for its kernel
+        return meta.split("/")
     lists = os.stat("/var/lib/apt/lists").st_mtime_ns
     answer = f"{CACHE}/{meta}.json"
     try:
@@ -116,12 +142,7 @@ def _kernel_package(meta):
             return known["package"]
     except (FileNotFoundError, ValueError):
         pass
-    said = _run(["apt-cache", "--no-all-versions", "show", meta], "no kernel for guests (has 'apt-get update' run?)")
-    depends = re.search(r"^Depends: (linux-image-[^ ,]+)", said, re.MULTILINE)
-    version = re.search(r"^Version: (\S+)", said, re.MULTILINE)
-    if depends is None or version is None:
-        raise ImageError(f"{meta} names no kernel")
-    package = [depends.group(1), version.group(1)]
+    package = _resolve_kernel(meta, [])
     with tempfile.NamedTemporaryFile("w", dir=CACHE, delete=False, encoding="utf-8") as written:
         json.dump({"lists": lists, "package": package}, written)
     os.rename(written.name, answer)
@@ -135,8 +156,12 @@ def _unpacked_kernel(package):
     if not os.path.isdir(directory):
         with tempfile.TemporaryDirectory(dir=CACHE) as work:
             os.chmod(work, 0o755)
-            _run(["apt-get", "-o", "APT::Sandbox::User=root", "download", name], "cannot download a kernel (has 'apt-get update' run?)", cwd=work)
-            archive = next(entry.path for entry in os.scandir(work) if entry.name.endswith(".deb"))
+            options = []
+            if version in SUITES.values():
+                options = _apt_options(version, work)
+                name = _resolve_kernel(name, options)[0]
+            _run(["apt-get", *options, "-o", "APT::Sandbox::User=root", "download", name], "cannot download a kernel (has 'apt-get update' run?)", cwd=work)
+            archive = glob.glob(f"{glob.escape(work)}/*.deb")[0]
             _run(["dpkg-deb", "-x", archive, f"{work}/files"], "cannot unpack a kernel")
             os.rename(f"{work}/files", directory)
     os.utime(directory)

@@ -314,7 +314,9 @@ class DebiansKernels(GuestTest, CacheTest):
         guest = self.boot(version)
         self.assertRegex(guest.run("uname -r").stdout, rf"^{version}\.")
         self.share(guest, "card", "true")
-        self.assertNotIn("BPF program load failed", guest.run("cat /mux.log /agent.log").stdout)
+        logs = guest.run("cat /mux.log /agent.log").stdout
+        self.assertNotIn("BPF program load failed", logs)
+        self.assertEqual(logs.count("event=filters-for-older-kernel"), 2 if version == "5.10" else 0)
         data = hashlib.shake_128().digest(1 << 15)
         for mux, vip in itertools.product((ONE, TWO), self.vips):
             self.publish(mux=mux)
@@ -338,6 +340,9 @@ class DebiansKernels(GuestTest, CacheTest):
         for program in PROGRAMS:
             self.turn_off(program)
         self.share(guest, "card", "true")  # the filters then lack the cache's maps
+
+    def test_linux_5_10(self):
+        self.check("5.10")
 
     def test_linux_6_1(self):
         self.check("6.1")

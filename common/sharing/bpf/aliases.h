@@ -47,7 +47,7 @@ static __always_inline bool can_have_alias(const struct packet *p, bool is_reply
 	       tuple_of(p, is_reply, t);
 }
 
-__noinline int aliases_on_delivered(struct __sk_buff *skb, const struct packet *p)
+SUBPROGRAM int aliases_on_delivered(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
@@ -89,7 +89,7 @@ static __always_inline bool answers(const struct __sk_buff *skb, const struct pa
 }
 
 // Finds the delivered source of a reply, and learns it from the client's last delivery if necessary.
-__noinline int aliases_resolve(struct __sk_buff *skb, const struct packet *p, struct shared_alias *ret_source)
+SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, struct shared_alias *ret_source)
 {
 	struct shared_tuple t;
 	struct segment s = { 0 };
@@ -135,7 +135,7 @@ static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet 
 }
 
 // For a reply that leaves the cache or the agent. True: it has its alias again.
-__noinline int aliases_put_back(struct __sk_buff *skb, struct packet *p)
+SUBPROGRAM int aliases_put_back(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
@@ -150,7 +150,7 @@ __noinline int aliases_put_back(struct __sk_buff *skb, struct packet *p)
 }
 
 // A reply has come with the delivered source, so any alias belongs to an earlier connection or backend.
-__noinline int aliases_forget(const struct packet *p)
+SUBPROGRAM int aliases_forget(const struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();

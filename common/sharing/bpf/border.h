@@ -15,7 +15,7 @@ struct {
 } impostors SEC(".maps");
 
 // `addr` is the address that the frame speaks for.
-__noinline int border_refuses(struct __sk_buff *skb, const struct shared_addr *addr)
+SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *addr)
 {
 	struct ethernet e;
 	struct shared_addr server = { 0 };

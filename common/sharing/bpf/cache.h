@@ -22,6 +22,10 @@ enum {
 	LIST_DEPTH_MAX = 21,
 };
 
+// For adding and removing a tunnel's header. A NIC that merges segments may vouch for the result, and leave a wrong
+// checksum in it. The kernel must keep that verdict, which still holds, since our tunnels have no L4 checksum.
+#define TUNNEL_ROOM_FLAGS (BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_NO_CSUM_RESET)
+
 #define SHARED_MEMORY(name, type_of_value)         \
 	struct {                                       \
 		__uint(type, BPF_MAP_TYPE_ARRAY);          \
@@ -96,7 +100,7 @@ static __always_inline __u32 way_behind_tag(__u32 way, __u64 difference)
 	return (way + difference) % CACHE_WAYS;
 }
 
-__noinline int find_place(const struct cache_key *key, __u64 hash)
+SUBPROGRAM int find_place(const struct cache_key *key, __u64 hash)
 {
 	const __u32 number = cache_set_of(hash, settings.n_cache_sets);
 	const struct cache_set *set = settings.n_cache_sets != 0 ? bpf_map_lookup_elem(&cache_sets, &number) : NULL;
@@ -112,7 +116,7 @@ __noinline int find_place(const struct cache_key *key, __u64 hash)
 	return NO_PLACE;
 }
 
-__noinline int find_port_place(const struct cache_key *of_flow)
+SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
 {
 	const struct cache_head *head = find_head();
 	if (of_flow == NULL || head == NULL)
@@ -124,7 +128,7 @@ __noinline int find_port_place(const struct cache_key *of_flow)
 static __always_inline bool has_lease(void)
 {
 	const struct cache_head *head = find_head();
-	return head != NULL && head->until_ns >= bpf_ktime_get_coarse_ns();
+	return head != NULL && head->until_ns >= coarse_now_ns();
 }
 
 // ---- Packets ----
@@ -167,7 +171,7 @@ static __always_inline bool is_plain(const union ip_start *ip, const struct pack
 }
 
 // Fills in the rest of the visit. False: the packet is malformed or unusual.
-__noinline int measure(struct __sk_buff *skb, const struct packet *p, __u32 off, struct visit *v)
+SUBPROGRAM int measure(struct __sk_buff *skb, const struct packet *p, __u32 off, struct visit *v)
 {
 	union ip_start ip;
 	struct segment s;
@@ -261,7 +265,7 @@ __noinline int give_ticket(struct __sk_buff *skb, __u64 hash, __u32 mac_off)
 // ---- Clients ----
 
 // Does the program want to see this client, whatever a port entry says? So it does with one that has the VIP's address.
-__noinline int is_kept(const struct packet *p)
+SUBPROGRAM int is_kept(const struct packet *p)
 {
 	const struct cache_board *board = find_board();
 	if (p == NULL || board == NULL || p->l4.src_port == 0 || addr_equal(&p->src, &p->dst))
@@ -278,7 +282,7 @@ __noinline int is_kept(const struct packet *p)
 }
 
 // As access_list_allows4 and access_list_allows6.
-__noinline int list_allows(__u32 at, const struct packet *p)
+SUBPROGRAM int list_allows(__u32 at, const struct packet *p)
 {
 	const union cache_cell *list = find_cell(at);
 	if (p == NULL || list == NULL)
@@ -321,7 +325,7 @@ static __always_inline __u64 fold(__u64 a, __u64 b)
 }
 
 // The hash of a flow, or of its client.
-__noinline __u64 hash_flow(const struct cache_key *k, int is_ip6, int is_of_client)
+SUBPROGRAM __u64 hash_flow(const struct cache_key *k, int is_ip6, int is_of_client)
 {
 	const struct cache_board *board = find_board();
 	if (k == NULL || board == NULL)
@@ -336,7 +340,7 @@ __noinline __u64 hash_flow(const struct cache_key *k, int is_ip6, int is_of_clie
 }
 
 // What the table at this cell says about the bucket of a flow.
-__noinline __u32 owner_of(__u32 at, const struct cache_key *key, int is_ip6)
+SUBPROGRAM __u32 owner_of(__u32 at, const struct cache_key *key, int is_ip6)
 {
 	const union cache_cell *head = find_cell(at);
 	if (head == NULL)
@@ -356,12 +360,12 @@ static __always_inline bool can_report(void)
 }
 
 // After can_report. `p` is the packet as it leaves.
-__noinline int report(struct __sk_buff *skb, const struct packet *p, const struct visit *v, __u32 traits)
+SUBPROGRAM int report(struct __sk_buff *skb, const struct packet *p, const struct visit *v, __u32 traits)
 {
 	struct cache_board *board = find_board();
 	if (p == NULL || v == NULL || board == NULL)
 		return 0;
-	const __u64 before = __sync_fetch_and_add(&board->n_reported, 1);
+	const __u64 before = fetch_and_increment(&board->n_reported);
 	struct cache_report *r = &board->reports[before % CACHE_REPORTS];
 	const struct shared_addr *addr = v->key.action == CACHE_REPLY ? &p->src : &p->dst;
 	const bool may_answer = v->key.action == CACHE_REPLY && (p->protocol == IPPROTO_UDP || (v->flags & SYN) != 0);
@@ -371,12 +375,12 @@ __noinline int report(struct __sk_buff *skb, const struct packet *p, const struc
 	r->ports = p->l4.src_port | (__u32)p->l4.dst_port << 16;
 	r->n_packets = packets_of(skb, v);
 	r->bytes = bytes_of(v, r->n_packets);
-	r->time_ns = is_timed ? bpf_ktime_get_boot_ns() : 0;
+	r->time_ns = is_timed ? bpf_ktime_get_boot_ns() + board->boottime_offset_ns : 0;
 	r->seq = v->seq;
 	r->ack = v->ack;
 	r->payload_bytes = v->total - v->header_bytes;
 	r->l4_bytes = v->header_bytes - ip_bytes(p);
 	r->tcp_flags = v->flags;
 	r->traits = traits;
-	return (int)__sync_lock_test_and_set(&r->number, before + 1); // an exchange is a barrier
+	return store_release(&r->number, before + 1);
 }

@@ -35,7 +35,7 @@ static __always_inline int find_endpoint(const struct shared_service *service, _
 
 // A listening socket would reset the VIP's own connections, so it gets only SYNs if there may be any. Otherwise it also
 // gets the acknowledgements of its SYN cookies.
-__noinline int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int leaves)
+SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int leaves)
 {
 	struct segment s;
 	if (p == NULL || match == NO_SOCKET)
@@ -49,7 +49,7 @@ __noinline int stays_with_machine(struct __sk_buff *skb, const struct packet *p,
 
 // A connection that the machine has open stays with it, even at an endpoint's port. Leases and a whole VIP's VM cover
 // many ports that they do not use, so there the machine's services come first, too.
-__noinline int is_served(struct __sk_buff *skb, const struct packet *p)
+SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 {
 	if (p == NULL || p->protocol == IPPROTO_ICMP || p->protocol == IPPROTO_ICMPV6)
 		return false;

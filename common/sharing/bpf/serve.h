@@ -21,24 +21,24 @@ static __always_inline void cache_on_forwarded(struct __sk_buff *skb)
 	__u8 protocol = 0;
 	const __u32 off = has_type(skb, ETH_P_IP) ? offsetof(struct iphdr, protocol) : offsetof(struct ipv6hdr, nexthdr);
 	if (head != NULL && LOAD(skb, ETH_HLEN + off, &protocol) && protocol == IPPROTO_TCP)
-		head->forwards_until_ns = bpf_ktime_get_coarse_ns() + FORWARDING_NS;
+		head->forwards_until_ns = coarse_now_ns() + FORWARDING_NS;
 }
 
 static __always_inline bool may_be_forwarded(void)
 {
 	const struct cache_head *head = find_head();
-	return head == NULL || head->forwards_until_ns > bpf_ktime_get_coarse_ns();
+	return head == NULL || head->forwards_until_ns > coarse_now_ns();
 }
 
 static __always_inline bool is_agent_away(void)
 {
 	const struct cache_head *head = find_head();
-	return head != NULL && head->until_ns + AWAY_NS < bpf_ktime_get_coarse_ns() + CACHE_LEASE_US * 1000ull;
+	return head != NULL && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_LEASE_US * 1000ull;
 }
 
 // ---- Rewriting ----
 
-__noinline int translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr, __u32 ports,
+SUBPROGRAM int translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr, __u32 ports,
                          int is_src)
 {
 	if (p == NULL || addr == NULL)
@@ -83,7 +83,7 @@ static __always_inline __u32 clamp_mss(struct __sk_buff *skb, const struct packe
 
 static __always_inline bool unwrap(struct __sk_buff *skb, struct packet *p, const struct cache_entry *e, __u32 ports)
 {
-	if (bpf_skb_adjust_room(skb, -(int)ip_bytes(p), BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO) != 0)
+	if (bpf_skb_adjust_room(skb, -(int)ip_bytes(p), BPF_ADJ_ROOM_MAC, TUNNEL_ROOM_FLAGS) != 0)
 		return false;
 	p->l4_off = ETH_HLEN + ip_bytes(p);
 	translate_by(skb, p, e->addr, ports, false);
@@ -109,7 +109,7 @@ static __always_inline bool may_open(const struct cache_entry *e, const struct p
 }
 
 // Returns the grant by which the packet has passed, or 0.
-__noinline __u64 unwrap_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v, __u32 mark)
+SUBPROGRAM __u64 unwrap_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v, __u32 mark)
 {
 	if (p == NULL || v == NULL)
 		return 0;
@@ -145,7 +145,7 @@ static __always_inline bool is_plain_tunnel(const union ip_start *outer, __u32 m
 	return total_of(outer, p) == ip_bytes(p) + v->total;
 }
 
-__noinline int cache_unwrap(struct __sk_buff *skb, struct packet *p, int is_from_mux)
+SUBPROGRAM int cache_unwrap(struct __sk_buff *skb, struct packet *p, int is_from_mux)
 {
 	struct visit v;
 	union ip_start outer;
@@ -206,7 +206,7 @@ static __always_inline bool reply_by_port(struct __sk_buff *skb, struct packet *
 	return true;
 }
 
-__noinline int cache_reply(struct __sk_buff *skb, struct packet *p)
+SUBPROGRAM int cache_reply(struct __sk_buff *skb, struct packet *p)
 {
 	struct visit v;
 	if (p == NULL || !begin_visit(&v, p, CACHE_REPLY))

@@ -39,7 +39,7 @@ static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 }
 
 // Both return an enum socket_match. The verifier would refuse one function for both types of socket.
-__noinline int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
+SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6 = { 0 } };
 	if (p == NULL)
@@ -48,7 +48,7 @@ __noinline int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 	return release_socket(bpf_skc_lookup_tcp(skb, &t, size, BPF_F_CURRENT_NETNS, 0));
 }
 
-__noinline int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
+SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6 = { 0 } };
 	if (p == NULL)

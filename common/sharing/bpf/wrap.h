@@ -42,7 +42,7 @@ static __always_inline __u32 follow_pin(const struct visit *v, __u32 is_ip6, __u
 }
 
 // False: only the worker can tell, since a pin must be looked for, passed or moved.
-__noinline int choose_dip(__u32 at, const struct visit *v, __u32 is_ip6, struct way *way)
+SUBPROGRAM int choose_dip(__u32 at, const struct visit *v, __u32 is_ip6, struct way *way)
 {
 	const union cache_cell *head = find_cell(at);
 	if (v == NULL || way == NULL || head == NULL)
@@ -68,7 +68,7 @@ __noinline int choose_dip(__u32 at, const struct visit *v, __u32 is_ip6, struct 
 
 // Does the connection stay with a server that answers no probes, since its agent may only be restarting? It does until
 // its client repeats a segment. New connections go where the present table says.
-__noinline int stays_with_server(__u32 earlier_table, __u32 awaited, const struct visit *v, __u32 is_ip6)
+SUBPROGRAM int stays_with_server(__u32 earlier_table, __u32 awaited, const struct visit *v, __u32 is_ip6)
 {
 	struct cache_board *board = find_board();
 	__u32 hint;
@@ -80,7 +80,7 @@ __noinline int stays_with_server(__u32 earlier_table, __u32 awaited, const struc
 		return false;
 	struct cache_waiter *w = &board->waiters[(v->hash >> 40) % CACHE_WAITERS];
 	const __u32 position = v->seq + v->ack + v->total - v->header_bytes;
-	const __u32 now_ms = bpf_ktime_get_coarse_ns() / 1000000;
+	const __u32 now_ms = coarse_now_ns() / 1000000;
 	const bool is_known = w->tag == (__u32)v->hash;
 	const bool is_repeated = is_known && w->position == position && now_ms - w->seen_ms >= REPEAT_MIN_MS;
 	const bool had_left = is_known && w->has_left && now_ms - w->seen_ms < WAITER_IDLE_MS;
@@ -117,14 +117,14 @@ static __always_inline bool can_mark(const struct __sk_buff *skb, const struct p
 	return mark == 0 || skb->gso_size == 0 || p->is_ip6 || (settings.n_pin_sets != 0 && (mark & MARK_PASSED_PIN) == 0);
 }
 
-__noinline int put_outer(struct __sk_buff *skb, __u32 is_ip6, const struct visit *v, const struct way *way)
+SUBPROGRAM int put_outer(struct __sk_buff *skb, __u32 is_ip6, const struct visit *v, const struct way *way)
 {
 	if (v == NULL || way == NULL)
 		return false;
 	// The kernel must know of the tunnel in order to cut a frame or to fill in a checksum. It never forgets it, though.
 	const bool leaves = skb->gso_size != 0 || !is_own(&way->to);
 	const __u64 kind = is_ip6 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV6 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV4;
-	const __u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO | (leaves ? kind : 0);
+	const __u64 flags = TUNNEL_ROOM_FLAGS | (leaves ? kind : 0);
 	if (bpf_skb_adjust_room(skb, is_ip6 ? IP6_BYTES : IP4_BYTES, BPF_ADJ_ROOM_MAC, flags) != 0)
 		return false;
 	const struct shared_addr from = choose_source(v, is_ip6);
@@ -169,7 +169,7 @@ static __always_inline void sample(struct __sk_buff *skb, const struct packet *p
 }
 
 // Returns an enum wrap_outcome. p->dst becomes the destination of a packet's tunnel.
-__noinline int cache_wrap(struct __sk_buff *skb, struct packet *p)
+SUBPROGRAM int cache_wrap(struct __sk_buff *skb, struct packet *p)
 {
 	struct visit v;
 	struct way way;

@@ -1,0 +1,81 @@
+// The filters are compiled twice. The build with FOR_LINUX_5_10 avoids the features of later kernels, and the loader
+// falls back on it. Both builds decide alike, and have the same names for their programs and maps.
+#pragma once
+
+#include <linux/bpf.h>
+#include <stdint.h>
+
+#include <bpf/bpf_helpers.h>
+
+// The verifier checks a global function once, and a static one again for each path that leads to it. Global functions
+// can take pointers only from Linux 5.12 on.
+#ifdef FOR_LINUX_5_10
+#define SUBPROGRAM static __noinline
+#else
+#define SUBPROGRAM __noinline
+#endif
+
+// CLOCK_MONOTONIC, exact to a tick. The cheaper helper needs Linux 5.11.
+static __always_inline __u64 coarse_now_ns(void)
+{
+#ifdef FOR_LINUX_5_10
+	return bpf_ktime_get_ns();
+#else
+	return bpf_ktime_get_coarse_ns();
+#endif
+}
+
+// fetch_and_increment is atomic, and store_release makes all earlier stores visible first. The instructions for them
+// need Linux 5.12, or 5.18 on arm64, so a lock takes their place.
+#ifdef FOR_LINUX_5_10
+
+struct atomics_lock {
+	struct bpf_spin_lock lock;
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct atomics_lock);
+} atomics_lock SEC(".maps");
+
+static __always_inline __u64 fetch_and_increment(uint64_t *word)
+{
+	struct atomics_lock *l = bpf_map_lookup_elem(&atomics_lock, &(__u32){ 0 });
+	if (l == NULL)
+		return 0;
+	bpf_spin_lock(&l->lock);
+	const __u64 before = (*word)++;
+	bpf_spin_unlock(&l->lock);
+	return before;
+}
+
+// No store passes an unlock that a lock follows.
+static __always_inline int store_release(uint64_t *word, __u64 value)
+{
+	struct atomics_lock *l = bpf_map_lookup_elem(&atomics_lock, &(__u32){ 0 });
+	if (l == NULL)
+		return 0;
+	bpf_spin_lock(&l->lock);
+	bpf_spin_unlock(&l->lock);
+	bpf_spin_lock(&l->lock);
+	*word = value;
+	bpf_spin_unlock(&l->lock);
+	return 0;
+}
+
+#else
+
+static __always_inline __u64 fetch_and_increment(uint64_t *word)
+{
+	return __sync_fetch_and_add(word, 1);
+}
+
+// An exchange is a barrier. The caller returns the result, so that the compiler cannot make a plain store of it.
+static __always_inline int store_release(uint64_t *word, __u64 value)
+{
+	return (int)__sync_lock_test_and_set(word, value);
+}
+
+#endif
