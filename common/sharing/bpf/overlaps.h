@@ -22,9 +22,13 @@ struct { // the loader sets the size
 
 #define NO_ENDPOINT (-1)
 
-// Returns its enum shared_leaves, or NO_ENDPOINT.
-static __always_inline int find_endpoint(const struct shared_service *service, __u16 protocol, __u16 port)
+// Returns its enum shared_leaves, or NO_ENDPOINT. It takes no pointer, so that Linux 5.10 checks the loop only once.
+__noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u32 port)
 {
+	const __u64 vip[2] = { vip_start, vip_end };
+	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
+	if (service == NULL)
+		return SHARED_LEAVES_NOTHING;
 	for (__u32 i = 0; i < SHARED_ENDPOINTS_MAX && i < service->n_endpoints; i++) {
 		const struct shared_endpoint *e = &service->endpoints[i];
 		if (e->protocol == protocol && e->first_port <= port && port <= e->last_port)
@@ -53,13 +57,14 @@ SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 {
 	if (p == NULL || p->protocol == IPPROTO_ICMP || p->protocol == IPPROTO_ICMPV6)
 		return false;
-	const struct shared_addr vip = p->dst;
-	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, &vip);
+	__u64 vip[2];
+	__builtin_memcpy(vip, &p->dst, sizeof vip);
+	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
 	if (service == NULL) // the machine has lost the address just now
 		return true;
 	const bool has_ports = p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP;
 	const __u16 port = has_ports ? bpf_ntohs(p->l4.dst_port) : 0;
-	const int leaves = find_endpoint(service, has_ports ? p->protocol : SHARED_OTHER_PROTOCOLS, port);
+	const int leaves = find_endpoint(vip[0], vip[1], has_ports ? p->protocol : SHARED_OTHER_PROTOCOLS, port);
 	const bool is_endpoint = leaves != NO_ENDPOINT;
 	if (!is_endpoint && port < service->first_spare_port)
 		return false;
