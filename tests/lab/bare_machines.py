@@ -96,11 +96,12 @@ class Server(System, Node):
         Node.__init__(self, segment.prefix, f"server{number}", 10 + number)
         self.switch, self.directory = segment.switch, f"{segment.directory}/{self.name}"
 
-    def power_on(self):
+    def power_on(self, *options):
+        """Takes further options of tools/boot_machine."""
         self.switch.run("bridge", "fdb", "delete", self.mac, "dev", "segment", "self", check=False)
         self.create("net.ipv4.conf.all.rp_filter=1")
         self.plug_into(self.switch)
-        self.boot("--keep", "--name", self.name, "--root", ROOT or "/", self.directory, self.namespace)
+        self.boot(*options, "--keep", "--name", self.name, "--root", ROOT or "/", self.directory, self.namespace)
         pathlib.Path(self.directory, "pid").write_text(self.pid, encoding="ascii")
 
     def power_off(self):

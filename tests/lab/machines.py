@@ -12,8 +12,10 @@ import re
 from bare_machines import Segment, Server
 from harness import document, eventually
 from imitations import affinities, imitate_cpus, imitate_memory, imitate_numa, set_for_services, used_memory_mb
+from merging_nic import MergingNic, checksum_errors
 
 NODE_SERVICES = ("ananta-mux", "ananta-agent")
+DAY_S = 86400
 
 
 @dataclasses.dataclass
@@ -189,6 +191,45 @@ def names_of_managers(subject):
     subject.checks.append(check)
 
 
+def merging_nic(subject):
+    """It merges segments, and vouches for a checksum that it leaves wrong. test_merging_nic.py tries each path."""
+    def check():
+        assert checksum_errors(server.namespace) == 0, f"{server.name} counts wrong checksums"
+
+    server = subject.server
+    subject.segment.enter_context(MergingNic(server.switch.namespace, server.name, server.mac))
+    subject.checks.append(check)
+
+
+# ---- Uptime. These rows boot the machine again, so they come first
+
+
+def uses_flow_cache(subject):
+    """Only a check. The filters carry nothing if the kernel refuses the cache, or if their clock says that its lease is over."""
+    server = subject.server
+    subject.checks.append(lambda: eventually(lambda: server.ask("host", "show", server.name)["counters"]["cached_packets"], "the filters carry packets"))
+
+
+def give_uptime(subject, seconds):
+    subject.server.power_off()
+    subject.server.power_on("--uptime", str(seconds))
+    subject.server.systemctl("start", "nginx")
+    assert float(subject.server.run("cat", "/proc/uptime").stdout.split()[0]) >= seconds
+    uses_flow_cache(subject)
+
+
+def just_booted(subject):
+    give_uptime(subject, 1)
+
+
+def up_30_days(subject):
+    give_uptime(subject, 30 * DAY_S)
+
+
+def up_500_days(subject):
+    give_uptime(subject, 500 * DAY_S)
+
+
 # CI makes one site of these two.
 IN_CI = ((queues_64, cpus_512_with_gaps, two_nodes, memory_2_tb), (one_cpu, memory_1_gb))
 
@@ -203,4 +244,11 @@ MACHINES = (
     (memory_256_mb,),
     (interfaces_1000,),
     (addresses_1100, names_of_managers),
+    (merging_nic,),
+    (just_booted,),
+    (up_30_days,),
+    (up_500_days,),
 )
+
+# Debian's. A kernel is shared by both servers, so test_kernels.py makes these sites.
+KERNELS = ("5.10", "6.1", "6.12")

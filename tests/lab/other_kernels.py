@@ -4,6 +4,7 @@
     tests/lab/other_kernels.py 5.10 build/release/bin/test-shared-filters
 
 The machine sees this machine's programs and this checkout, but its changes stay in its own memory. It has no way to any network.
+While it works, its clock counts instructions, so the programs meet their timeouts however slow the emulation is.
 """
 
 import argparse
@@ -36,31 +37,33 @@ MOUNTS = """
 
 
 @contextlib.contextmanager
-def boot(version, directories=()):
-    """Yields a Guest, which also sees these directories."""
+def boot(version, root=""):
+    """Yields a Guest, which sees the system in `root`."""
     image = guest_image.make(guest_image.Wish(guest_image.kernel_of(version, guest_image.FULL_KERNEL), MODULES, ("ip",)))
-    shares = {f"share{i}": path for i, path in enumerate(("/usr", "/etc", "/var", str(REPOSITORY), BUILD, *directories))}
-    options = ["-cpu", "Westmere", "-device", "virtio-rng-pci"]
+    sources = {path: root + path for path in ("/usr", "/etc", "/var")} | {path: path for path in (REPOSITORY, BUILD)}
+    shares = {f"share{i}": path for i, path in enumerate(sources)}
+    options = ["-cpu", "Westmere", "-icount", "shift=0", "-device", "virtio-rng-pci"]
     for tag, path in shares.items():
-        options += ["-virtfs", f"local,path={path},mount_tag={tag},security_model=none,readonly=on,multidevs=remap"]
+        options += ["-virtfs", f"local,path={sources[path]},mount_tag={tag},security_model=none,readonly=on,multidevs=remap"]
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="ananta-kernel-"))
-        guest = guests.Guest("kernel", directory, f"{PREFIX}k{os.getpid()}", memory_mib=4096, processors=2, image=image, more=options)
+        guest = guests.Guest("kernel", directory, f"{PREFIX}k{os.getpid()}", memory_mib=4096, image=image, more=options,
+                             kernel_options="tsc_early_khz=1000000 norandmaps")  # at random addresses, QEMU translates a program at each start
         run(["ip", "netns", "add", guest.namespace])
         stack.callback(run, ["ip", "netns", "delete", guest.namespace])
         run(["ip", "-n", guest.namespace, "link", "set", "lo", "up"])
         stack.callback(guest.stop)
         guest.start()
-        guest.wait_until_up(240)
-        guest.run("set -e" + MOUNTS + "\n".join(shlex.join(["share", *share]) for share in shares.items()))
+        guest.wait_until_up(600)
+        guest.run("set -e" + MOUNTS + "\n".join(shlex.join(["share", *share]) for share in shares.items()), timeout_s=600)
         yield guest
 
 
-def inside(*argv, directory=REPOSITORY):
+def inside(*argv):
     """The command for the guest's shell that runs argv among this machine's files. With a mere chroot, namespaces would not work."""
     environment = [f"{name}={value}" for name, value in {**ENVIRONMENT, "ANANTA_BIN": f"{BUILD}/bin", "CK_TIMEOUT_MULTIPLIER": 20}.items()]
     enter = 'cd /host && mount --move . / && exec chroot . "$@"'
-    return shlex.join(["unshare", "-m", "sh", "-c", enter, "sh", "/usr/bin/env", f"--chdir={directory}", *environment, *argv])
+    return shlex.join(["unshare", "-m", "sh", "-c", enter, "sh", "/usr/bin/env", f"--chdir={REPOSITORY}", *environment, *argv])
 
 
 def main():

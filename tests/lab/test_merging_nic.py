@@ -82,7 +82,7 @@ class DedicatedNic(GuestTest):
         guest = self.boot()
         self.assertIn("rx-gro-hw: on", guest.run("ip link set card up; ethtool -k card").stdout)
         config = json.loads(pathlib.Path(self.lab.directory, "server1", "mux.json").read_bytes())
-        config.update(uplink={"interface": "card", "driver": "af_packet"}, workers=2, gateways=["10.0.0.1", "2001:db8:f::1"])
+        config.update(uplink={"interface": "card", "driver": "af_packet"}, workers=2, watchdog_ms=0, gateways=["10.0.0.1", "2001:db8:f::1"])
         config.pop("bgp", None)
         guest.run("cat > /mux.json; ananta-mux --config /mux.json < /dev/null > /mux.log 2>&1 &", stdin=json.dumps(config))
         eventually(lambda: self.assertIn("event=started", guest.run("cat /mux.log").stdout) is None, "the mux starts")

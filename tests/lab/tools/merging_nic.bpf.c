@@ -3,6 +3,14 @@
 
 #include <bpf/bpf_helpers.h>
 
+#ifndef TAP // the linter compiles it without them
+#define TAP 0
+#define PORT 0
+#endif
+
+int divert(struct __sk_buff *skb);
+int receive(struct __sk_buff *skb);
+
 SEC("port")
 int divert(struct __sk_buff *skb)
 {
