@@ -193,17 +193,20 @@ void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
 {
 	char objects[OVERLAPS_REPORTED][NAME_BYTES];
 	const uint32_t n = o->n < OVERLAPS_REPORTED ? o->n : OVERLAPS_REPORTED;
+	const char *more = n < o->n ? " (further such VIPs are not listed)" : "";
 	for (uint32_t i = 0; i < n; i++) {
 		event_object_format_addr(EVENT_OBJECT_VIP, &o->vips[i], objects[i]);
 		const struct takeover *kept = find_kept_port(o, i);
 		if (kept == NULL)
 			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i],
-			                   "this server already has the address, and keeps the ports that the VIP does not serve");
+			                   "this server already has the address, and keeps the ports that the VIP does not serve%s",
+			                   more);
 		else
-			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i], "this server keeps %s port %u until %s",
+			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i], "this server keeps %s port %u until %s%s",
 			                   protocol_name(kept->protocol), kept->port,
 			                   kept->state == TAKEOVER_BOUND ? "its service also listens on the server's own address"
-			                                                 : "a backend is healthy");
+			                                                 : "a backend is healthy",
+			                   more);
 	}
 	node_troubles_end_others(troubles, TROUBLE_VIP_OVERLAP, objects, n);
 }

@@ -16,5 +16,5 @@ json_t *object_json_of_token(const struct token *t); // without its hash
 json_t *object_json_of_pool(const struct pool *pool);
 
 // What people call the object: "203.0.113.10", "shop/db", "agent/host1". Into OBJECT_NAME_BYTES; returns buf.
-#define OBJECT_NAME_BYTES (2 * NAME_BYTES + 8)
+#define OBJECT_NAME_BYTES (VIP_NAME_BYTES + 8) // a VIP's name is the longest, and its kind may stand before it
 const char *object_format_name(const struct change *c, char *buf);

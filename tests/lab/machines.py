@@ -29,8 +29,8 @@ class Subject:
     cpus: set = dataclasses.field(default_factory=set)  # for the control thread and the worker
 
 
-def await_log(server, event):
-    eventually(lambda: f"event={event}" in server.journal(), f"{server.name} logs {event}")
+def await_log(server, words):
+    eventually(lambda: words in server.journal(), f"{server.name} logs `{words}`")
 
 
 def give_cpus(subject, n_possible, **more):
@@ -173,6 +173,7 @@ def addresses_1100(subject):
         assert f"{server.name} has too many addresses" in plan.stdout + plan.stderr, plan
         server.anantactl("apply", "-f", "-", stdin=json.dumps(vips))
         await_log(server, "too-many-overlaps")
+        await_log(server, "does not serve (further such VIPs are not listed)")
 
     server = subject.server
     addresses = [f"10.{server.name[-1]}.{n // 250}.{n % 250 + 1}" for n in range(1100)]

@@ -1,5 +1,6 @@
 #include "manager/kubernetes/controller/outage.h"
 
+#include "common/base/prose.h"
 #include "common/io/log.h"
 #include "common/io/pod.h"
 
@@ -14,10 +15,10 @@ static bool is_unreachable(const struct error *err)
 
 static void tell(struct outage *o, const struct error *err)
 {
-	char text[KUBE_PROBLEM_BYTES];
+	char text[KUBE_PROBLEM_BYTES] = "";
 	if (o->cause.code == 0 || is_unreachable(&o->cause) != is_unreachable(err))
 		o->cause = *err;
-	(void)text_format(text, sizeof text, "the controller cannot use Ananta's managers: %s", o->cause.text);
+	prose_append(text, sizeof text, "the controller cannot use Ananta's managers: %s", o->cause.text);
 	// Muxes outside the cluster go on without managers. Inside it, they may have been lost together.
 	const bool concerns_all = pod_is_of_site() && mono_elapsed_us(o->began, kube_context_now(o->context)) >= LONG_US;
 	kube_sync_on_outage(o->context->sync, is_unreachable(err) ? "ManagersUnreachable" : "NoAccess", text, concerns_all);

@@ -84,23 +84,34 @@ static void on_arrivals(uv_poll_t *poll, int status, int events)
 
 // ---- troubles ----
 
+static uint32_t count_conflicts(const struct claims *claims)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < claims->n_high; i++)
+		n += claims->items[i].is_conflict;
+	return n;
+}
+
 static void review_conflicts(struct segment_speaker *s)
 {
 	char objects[SEGMENT_CONFLICTS_SHOWN][NAME_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
 	struct node_troubles *troubles = s->parts.troubles;
+	const uint32_t n_all = count_conflicts(&s->segments[0].claims) + count_conflicts(&s->segments[1].claims);
+	const char *more = n_all > SEGMENT_CONFLICTS_SHOWN ? " (further such VIPs are not listed)" : "";
 	uint32_t n = 0;
-	for (int i = 0; i < 2; i++) {
+	for (int i = 0; n_all > 0 && i < 2; i++) {
 		const struct claims *claims = &s->segments[i].claims;
 		for (const struct claim *c = claims->items; c < claims->items + claims->n_high && n < SEGMENT_CONFLICTS_SHOWN;
 		     c++) {
 			if (!c->is_conflict)
 				continue;
 			event_object_format_addr(EVENT_OBJECT_VIP, &c->vip, objects[n]);
-			node_trouble_begin(troubles, TROUBLE_VIP_CONFLICT, objects[n++], "the machine at %s %s",
+			node_trouble_begin(troubles, TROUBLE_VIP_CONFLICT, objects[n++], "the machine at %s %s%s",
 			                   mac_format(c->foreign.bytes, text),
 			                   c->is_yielded ? "had this address first, so the mux does not answer for it"
-			                                 : "answers for it, too");
+			                                 : "answers for it, too",
+			                   more);
 		}
 	}
 	node_troubles_end_others(troubles, TROUBLE_VIP_CONFLICT, objects, n);

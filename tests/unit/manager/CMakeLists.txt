@@ -90,7 +90,7 @@ ananta_test(manager-check PURE SOURCES cli/test_check.c DEPENDS test_objects tes
 ananta_test(manager-host-reach PURE SOURCES cli/test_host_reach.c DEPENDS test_objects manager_cli)
 ananta_test(manager-announcing PURE SOURCES cli/test_announcing.c DEPENDS manager_cli test_vips)
 ananta_test(manager-findings PURE SOURCES cli/test_findings.c DEPENDS test_objects manager_cli)
-ananta_test(manager-long-lists PURE SOURCES cli/test_long_lists.c DEPENDS test_objects manager_cli)
+ananta_test(manager-long-lists PURE SOURCES cli/test_long_lists.c DEPENDS test_objects manager_audit manager_cli)
 ananta_test(manager-config-files PURE SOURCES cli/test_config_files.c DEPENDS manager_cli test_vips)
 ananta_test(manager-file-kind PURE SOURCES cli/test_file_kind.c DEPENDS manager_cli)
 ananta_test(manager-metrics PURE SOURCES metrics/test_metrics.c DEPENDS manager_cli)

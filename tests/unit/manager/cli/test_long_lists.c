@@ -2,6 +2,7 @@
 #include "common/packet/guest_routes.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/status/findings.h"
+#include "manager/audit/object_json.h"
 #include "manager/documents/network_json.h"
 #include "tests/support/suite.h"
 #include "tests/unit/manager/objects.h"
@@ -61,5 +62,16 @@ START_TEST(a_plan_warns_of_routes_that_a_guest_cannot_learn)
 }
 END_TEST
 
+START_TEST(the_audit_record_holds_the_longest_name_of_a_vip)
+{
+	char name[OBJECT_NAME_BYTES];
+	struct vip_config vip = { .pool = "default" };
+	memset(vip.name, 'x', sizeof vip.name - 1);
+	const struct change put = { .key.kind = OBJECT_VIP, .vip = &vip };
+	ck_assert_str_eq(object_format_name(&put, name), vip.name);
+}
+END_TEST
+
 SUITE_MAIN("long lists", a_finding_holds_the_longest_name_of_a_network,
-           a_plan_counts_the_lost_protections_that_it_does_not_name, a_plan_warns_of_routes_that_a_guest_cannot_learn)
+           a_plan_counts_the_lost_protections_that_it_does_not_name, a_plan_warns_of_routes_that_a_guest_cannot_learn,
+           the_audit_record_holds_the_longest_name_of_a_vip)
