@@ -1,12 +1,10 @@
 #include "common/dpdk/cpus.h"
 
-#include <rte_config.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/text.h"
 
-enum { KERNEL_CPUS_MAX = 8192, PATH_BYTES = 80 };
+enum { KERNEL_CPUS_MAX = 8192 };
 
 int cpus_read_allowed(cpu_set_t *ret_cpus)
 {
@@ -28,47 +26,4 @@ const char *cpus_format(const cpu_set_t *cpus, char buf[CPUS_TEXT_BYTES])
 		n += strlen(buf + n);
 	}
 	return buf;
-}
-
-// This function and the next one look at the same files as DPDK.
-static int node_of_cpu(int cpu)
-{
-	char path[PATH_BYTES];
-	for (int node = 0; node < RTE_MAX_NUMA_NODES; node++) {
-		(void)text_format(path, sizeof path, "/sys/devices/system/node/node%d/cpu%d", node, cpu);
-		if (access(path, F_OK) == 0)
-			return node;
-	}
-	return 0;
-}
-
-static bool is_cpu_online(int cpu)
-{
-	char path[PATH_BYTES];
-	(void)text_format(path, sizeof path, "/sys/devices/system/cpu/cpu%d/topology/core_id", cpu);
-	return access(path, F_OK) == 0;
-}
-
-static bool is_on_known_node(int cpu)
-{
-	const int node = node_of_cpu(cpu);
-	for (int known = 0; known < RTE_MAX_LCORE; known++)
-		if (node_of_cpu(known) == node)
-			return true;
-	return false;
-}
-
-void cpus_add_known_node(cpu_set_t *cpus)
-{
-	int first = 0;
-	while (first < CPU_SETSIZE && !CPU_ISSET(first, cpus))
-		first++;
-	if (is_on_known_node(first))
-		return;
-	for (int cpu = 0; cpu < RTE_MAX_LCORE; cpu++) {
-		if (is_cpu_online(cpu)) {
-			CPU_SET(cpu, cpus);
-			return;
-		}
-	}
 }

@@ -13,7 +13,3 @@ int cpus_read_allowed(cpu_set_t *ret_cpus);
 
 // "0,1,5". It has no ranges, because DPDK takes one that begins at RTE_MAX_LCORE for its last CPU alone.
 const char *cpus_format(const cpu_set_t *cpus, char buf[CPUS_TEXT_BYTES]);
-
-// DPDK knows only the NUMA nodes of the first RTE_MAX_LCORE CPUs, and allocates no memory for a thread whose CPUs all
-// belong to another node. Such a set gets one CPU of a known node, and any other set stays as it is.
-void cpus_add_known_node(cpu_set_t *cpus);

@@ -88,15 +88,7 @@ static uint32_t memory_mb(const struct dpdk_eal_config *config)
 static void add_lcores(struct args *a, uint32_t n_workers, const cpu_set_t *allowed)
 {
 	char text[CPUS_TEXT_BYTES];
-	cpu_set_t cpus = *allowed;
-	cpus_add_known_node(&cpus);
-	args_add(a, "--lcores=(0-%u)@(%s)", n_workers, cpus_format(&cpus, text));
-}
-
-// Takes back the CPU that add_lcores may have added. DPDK must not hear of that.
-static int restore_affinity(void *allowed)
-{
-	return sched_setaffinity(0, sizeof(cpu_set_t), allowed);
+	args_add(a, "--lcores=(0-%u)@(%s)", n_workers, cpus_format(allowed, text));
 }
 
 static int read_allowed_cpus(cpu_set_t *ret_cpus, struct error *err)
@@ -328,9 +320,8 @@ void dpdk_take_tap_signals(void)
 static int init_eal(const struct dpdk_eal_config *config, struct error *err)
 {
 	static struct args args; // EAL keeps pointers into it
-	const bool chooses_cpus = !node_config_names_lcores(config->node);
 	cpu_set_t allowed = { 0 };
-	if (chooses_cpus && read_allowed_cpus(&allowed, err) != 0)
+	if (!node_config_names_lcores(config->node) && read_allowed_cpus(&allowed, err) != 0)
 		return ERR_LIMIT;
 	args = (struct args){ 0 };
 	build_args(&args, config, &allowed);
@@ -338,10 +329,6 @@ static int init_eal(const struct dpdk_eal_config *config, struct error *err)
 	mask_tap_signals(SIG_BLOCK);
 	if (rte_eal_init(args.n, args.argv) < 0)
 		return error_set(err, ERR_IO, "DPDK did not start: %s (its own messages are above)", rte_strerror(rte_errno));
-	if (chooses_cpus) {
-		(void)rte_eal_mp_remote_launch(restore_affinity, &allowed, CALL_MAIN);
-		rte_eal_mp_wait_lcore();
-	}
 	return 0;
 }
 

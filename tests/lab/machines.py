@@ -26,7 +26,7 @@ class Subject:
     refusal: str = ""  # words that `init` must say as it refuses
     checks: list = dataclasses.field(default_factory=list)
     n_cpus: int = 0
-    cpus: set = dataclasses.field(default_factory=set)  # for the control thread and the worker
+    cpus: set = dataclasses.field(default_factory=set)  # for each thread of the mux and the agent
 
 
 def await_log(server, words):
@@ -37,7 +37,7 @@ def give_cpus(subject, n_possible, **more):
     def check():
         for service in NODE_SERVICES:
             found = affinities(subject.server, service)
-            assert found.count(subject.cpus) >= 2, f"the threads of {service} run on {found}, and not on {subject.cpus}"
+            assert found.count(subject.cpus) == len(found) >= 2, f"the threads of {service} run on {found}, and not on {subject.cpus}"
 
     subject.n_cpus, subject.cpus = n_possible, imitate_cpus(subject.server, n_possible, **more)
     subject.checks.append(check)
