@@ -15,7 +15,7 @@ CPUS, NODES = "/sys/devices/system/cpu", "/sys/devices/system/node"
 @functools.cache
 def compiled(name, *options):
     path = f"{package_directory()}/{name}"
-    run(["gcc", *options, "-o", path, f"{TOOLS}/{name}.c"])
+    run(["gcc", "-D_GNU_SOURCE", *options, "-o", path, f"{TOOLS}/{name}.c"])
     return path
 
 

@@ -2,7 +2,6 @@
 //
 // IMITATED_CPUS has one letter for each possible CPU: 'a' is in the first affinity, 'i' is isolated and may be asked
 // for, and '-' is offline or outside the cpuset. Each new affinity goes to stderr, with a 0 or a 1 for each CPU.
-#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
@@ -43,31 +42,31 @@ static char *mask_of(pthread_t id)
 	abort();
 }
 
-int pthread_getaffinity_np(pthread_t id, size_t n_bytes, cpu_set_t *set)
+int pthread_getaffinity_np(pthread_t th, size_t size, cpu_set_t *set)
 {
-	if (n_bytes * 8 < strlen(machine()))
+	if (size * 8 < strlen(machine()))
 		return EINVAL;
-	CPU_ZERO_S(n_bytes, set);
+	CPU_ZERO_S(size, set);
 	pthread_mutex_lock(&lock);
-	const char *mask = mask_of(id);
+	const char *mask = mask_of(th);
 	for (size_t cpu = 0; mask[cpu] != '\0'; cpu++)
 		if (mask[cpu] == '1')
-			CPU_SET_S(cpu, n_bytes, set);
+			CPU_SET_S(cpu, size, set);
 	pthread_mutex_unlock(&lock);
 	return 0;
 }
 
-int pthread_setaffinity_np(pthread_t id, size_t n_bytes, const cpu_set_t *set)
+int pthread_setaffinity_np(pthread_t th, size_t size, const cpu_set_t *set)
 {
 	const char *cpus = machine();
 	char mask[CPUS_MAX + 1] = "";
 	for (size_t cpu = 0; cpus[cpu] != '\0'; cpu++)
-		mask[cpu] = cpus[cpu] != '-' && CPU_ISSET_S(cpu, n_bytes, set) ? '1' : '0';
+		mask[cpu] = cpus[cpu] != '-' && CPU_ISSET_S(cpu, size, set) ? '1' : '0';
 	if (strchr(mask, '1') == NULL)
 		return EINVAL;
 	pthread_mutex_lock(&lock);
-	memcpy(mask_of(id), mask, sizeof mask);
-	fprintf(stderr, "affinity of %lx: %s\n", id, mask);
+	memcpy(mask_of(th), mask, sizeof mask);
+	fprintf(stderr, "affinity of %lx: %s\n", th, mask);
 	pthread_mutex_unlock(&lock);
 	return 0;
 }
@@ -80,24 +79,24 @@ static int as_system_call(int cause)
 	return -1;
 }
 
-int sched_getaffinity(pid_t pid, size_t n_bytes, cpu_set_t *set)
+int sched_getaffinity(pid_t pid, size_t size, cpu_set_t *set)
 {
-	return as_system_call(pthread_getaffinity_np(pthread_self(), n_bytes, set));
+	return as_system_call(pthread_getaffinity_np(pthread_self(), size, set));
 }
 
-int sched_setaffinity(pid_t pid, size_t n_bytes, const cpu_set_t *set)
+int sched_setaffinity(pid_t pid, size_t size, const cpu_set_t *set)
 {
-	return as_system_call(pthread_setaffinity_np(pthread_self(), n_bytes, set));
+	return as_system_call(pthread_setaffinity_np(pthread_self(), size, set));
 }
 
 // A thread inherits the affinity of its creator.
-int pthread_create(pthread_t *id, const pthread_attr_t *attributes, void *(*start)(void *), void *argument)
+int pthread_create(pthread_t *thread, const pthread_attr_t *attr, void *(*routine)(void *), void *arg)
 {
 	typeof(pthread_create) *create = dlsym(RTLD_NEXT, "pthread_create");
 	pthread_mutex_lock(&lock);
-	const int cause = create(id, attributes, start, argument);
+	const int cause = create(thread, attr, routine, arg);
 	if (cause == 0)
-		memcpy(mask_of(*id), mask_of(pthread_self()), CPUS_MAX);
+		memcpy(mask_of(*thread), mask_of(pthread_self()), CPUS_MAX);
 	pthread_mutex_unlock(&lock);
 	return cause;
 }

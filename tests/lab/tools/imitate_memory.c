@@ -2,7 +2,6 @@
 //
 // Runs a command to which sysinfo(2) reports so much memory. anantactl is linked statically, so a preloaded library
 // would not reach it. This program answers the system call itself (seccomp_unotify(2)).
-#define _GNU_SOURCE
 #include <err.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
