@@ -1,5 +1,6 @@
 """`init`, `join` and a VIP on each kernel of the table of machines. Both servers, their network and their clients are inside one emulated machine."""
 
+import contextlib
 import os
 import platform
 import sys
@@ -30,8 +31,8 @@ def try_site(version):
     """Runs in the emulated machine."""
     assert platform.release().startswith(f"{version}."), platform.release()
     test = Machines()
-    with mock.patch("bare_machines.Server.install"):
-        test.setUp()
+    test.setUp()
+    with contextlib.closing(test.segment), mock.patch("bare_machines.Server.install"):
         test.try_machines([uses_flow_cache], [uses_flow_cache])
 
 
