@@ -127,6 +127,18 @@ class Chart(ChartTest):
         self.wait_until_well()
         self.assertEqual(self.site_id(), site)
 
+    def test_the_second_of_two_nodes_serves_after_a_power_cut_before_it_has_a_leader(self):
+        address = self.install(2, "lostAfterSeconds=3600")
+        voter = self.wait_for_managers(self.nodes)
+        self.wait_until_well()
+        [survivor] = [node for node in self.nodes if node is not voter]
+        for node in (voter, survivor):
+            node.power_off()
+        survivor.power_on()
+        self.wait_for_service()
+        self.wait_answers(address, [survivor])
+        self.wait(lambda: survivor.kubelet.shell("ls /run/ananta/agent/boot-state-used"), "the agent has used its boot state")
+
     def test_one_node_keeps_its_data_and_starts_afresh_once_that_is_lost(self):
         address = self.install(1, "pools.extra.addresses=192.0.2.200")
         [node], site = self.nodes, self.site_id()
