@@ -56,14 +56,17 @@ endmacro()
 function(ananta_service program configuration)
   set(unit ${program}.service)
   install(CODE "set(bindir \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
-                set(libdir \"\${CMAKE_INSTALL_PREFIX}/lib/ananta\")
+                set(libexecdir \"\${CMAKE_INSTALL_PREFIX}/libexec/ananta\")
                 set(program ${program})
                 configure_file(\"${CMAKE_CURRENT_SOURCE_DIR}/systemd/generator.in\" \"${CMAKE_CURRENT_BINARY_DIR}/${program}-generator\" @ONLY)
                 configure_file(\"${CMAKE_CURRENT_SOURCE_DIR}/systemd/${unit}.in\" \"${CMAKE_CURRENT_BINARY_DIR}/${unit}\" @ONLY)"
           COMPONENT ${program})
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${unit} DESTINATION lib/systemd/system COMPONENT ${program})
   install(PROGRAMS ${CMAKE_CURRENT_BINARY_DIR}/${program}-generator DESTINATION lib/systemd/system-generators COMPONENT ${program})
-  install(PROGRAMS systemd/setup DESTINATION lib/ananta RENAME ${program}-setup COMPONENT ${program})
+  # With SELinux, a script in lib stays in systemd's own domain, which may not hand over the keys. The link keeps the released path.
+  install(PROGRAMS systemd/setup DESTINATION libexec/ananta RENAME ${program}-setup COMPONENT ${program})
+  file(CREATE_LINK ../../libexec/ananta/${program}-setup ${CMAKE_CURRENT_BINARY_DIR}/${program}-setup SYMBOLIC)
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${program}-setup DESTINATION lib/ananta COMPONENT ${program})
   install(FILES config/${configuration} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${program}/examples COMPONENT ${program})
   string(TOUPPER ${program} upper)
   set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA "${scripts}/preinst;${scripts}/postinst;${scripts}/prerm;${scripts}/postrm" PARENT_SCOPE)
@@ -116,6 +119,7 @@ ananta_contains(anantactl ${archives} ${ANANTA_microhttpd_ARCHIVE} /usr/lib/${CM
 ananta_contains(ananta-manager ${ANANTA_raft_ARCHIVE})
 foreach(package ananta-mux ananta-agent)
   ananta_contains(${package} /usr/include/dpdk/rte_mbuf.h /usr/include/bpf/bpf_helpers.h)
+  install(FILES systemd/sandbox.cil DESTINATION share/ananta/selinux RENAME ${package}.cil COMPONENT ${package})
 endforeach()
 
 # lab/places.py relies on these paths.

@@ -70,7 +70,7 @@ class Formats(Site):
         done = in_packages(server, REMOVE[self.formats[server]])
         self.assertRegex(done.stdout, "your data stays.* /var/lib/ananta/manager .*/etc/ananta")
         self.assertEqual(kernel_state(server.namespace), self.before[server])
-        self.assertEqual(server.run("find", "/etc/systemd", "/usr/bin", "/usr/lib", "/usr/share", "-name", "*ananta*").stdout, "")
+        self.assertEqual(server.run("find", "/etc/systemd", "/usr/bin", "/usr/lib", "/usr/libexec", "/usr/share", "-name", "*ananta*").stdout, "")
 
     def test_a_site_of_all_formats_serves_is_upgraded_fails_over_and_is_removed(self):
         servers = self.make_site(3)
