@@ -326,7 +326,7 @@ class DebiansKernels(GuestTest, CacheTest):
                     self.assertTrue(stream.read(len(data)) == data)
 
                 client.connect((vip, 80))
-                before = self.cached_packets()
+                before = eventually(self.cached_packets, "both programs report their counters")
                 eventually(lambda: echo() or self.cached_packets()[1] > before[1] + 100, "the agent's filters carry the connection")
                 if mux == ONE:
                     eventually(lambda: echo() or self.cached_packets()[0] > before[0] + 100, "the mux's filters carry it")
