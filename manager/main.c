@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -16,9 +15,12 @@
 #include "common/io/reload.h"
 #include "common/model/schema.h"
 #include "common/tls/pki.h"
+#include "common/tls/trusted_time.h"
 #include "manager/config/config.h"
+#include "manager/io/clock/clock_watch.h"
 #include "manager/io/formation.h"
 #include "manager/io/lineage/departure.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/server/server.h"
 #include "manager/io/services/members_service.h"
 
@@ -36,6 +38,7 @@ struct program {
 	uv_loop_t loop;
 	struct program_signals signals;
 	struct reload reload;
+	struct clock_watch clock;
 	uv_timer_t overdue; // runs while the server stops
 	struct server *server; // NULL: not yet
 	bool is_stopping;
@@ -58,6 +61,7 @@ static void stop(struct program *p)
 	uv_timer_start(&p->overdue, on_overdue, STOP_MS, 0);
 	uv_unref((uv_handle_t *)&p->overdue);
 	server_stop(p->server);
+	clock_watch_stop(&p->clock);
 }
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -99,6 +103,7 @@ static uint32_t raise_descriptor_limit(void)
 static void close_loop(struct program *p)
 {
 	program_close_signals(&p->signals);
+	clock_watch_stop(&p->clock);
 	uv_run(&p->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&p->loop);
 }
@@ -116,8 +121,7 @@ static void renew_certificate(const struct manager_config *config, struct creden
 {
 	struct error err = { 0 };
 	bool is_renewed;
-	credentials_allow_grace(credentials, config->issuer.grace_s);
-	if (issuer_renew_own(&config->issuer, credentials, (uint64_t)time(NULL), &is_renewed, &err) != 0)
+	if (issuer_renew_own(&config->issuer, credentials, trusted_time_s(), &is_renewed, &err) != 0)
 		log_error("certificate-not-renewed", "text=\"%s\"", err.text);
 }
 
@@ -127,9 +131,20 @@ static int load_credentials(const struct manager_config *config, struct credenti
 	char name[NAME_BYTES];
 	(void)text_format(name, sizeof name, "%llu", (unsigned long long)config->id);
 	const int code = credentials_load_for(config->tls_dir, IDENTITY_MANAGER, name, ret_credentials, err);
-	if (code == 0)
-		renew_certificate(config, *ret_credentials);
-	return code;
+	if (code != 0)
+		return code;
+	credentials_allow_grace(*ret_credentials, config->issuer.grace_s);
+	credentials_follow_ca_renewal(*ret_credentials);
+	return 0;
+}
+
+static int find_site_time(struct program *p, const struct manager_config *config, struct credentials *credentials,
+                          struct error *err)
+{
+	const struct lineage members = lineage_service_load(config);
+	if (clock_watch_start(&p->clock, &p->loop, credentials, config->id, &members, err) != 0)
+		return err->code;
+	return p->is_stopping ? error_set(err, ERR_UNAVAILABLE, "stopped") : 0;
 }
 
 // Without data it must be found out first how to begin.
@@ -139,10 +154,15 @@ static int start_server(struct program *p, const struct manager_config *config, 
 		.formation = formation_noted(config),
 		.max_conns = raise_descriptor_limit(),
 		.is_alone = is_alone,
+		.clock = &p->clock,
 		.on_removed = on_removed,
 		.user = p,
 	};
 	int code = load_credentials(config, &start.credentials, err);
+	if (code == 0)
+		code = find_site_time(p, config, start.credentials, err);
+	if (code == 0)
+		renew_certificate(config, start.credentials);
 	if (code == 0 && !is_alone)
 		code = formation_settle(&p->loop, config, start.credentials, &p->is_stopping, &start.formation, err);
 	if (code == 0)
@@ -188,8 +208,10 @@ static int depart(const struct manager_config *config)
 	struct error err = { 0 };
 	program_init_loop(&p.loop);
 	int code = load_credentials(config, &credentials, &err);
-	if (code == 0)
+	if (code == 0) {
+		renew_certificate(config, credentials);
 		departure_save(config, credentials);
+	}
 	program_watch_signals(&p.signals, &p.loop, on_signal, &p);
 	if (code == 0 && departure_must_guide(config))
 		code = departure_guide(&p.loop, config, credentials, &p.is_stopping, &err);
@@ -213,7 +235,7 @@ static int check_issuer(const struct manager_config *config, struct error *err)
 	int code = pki_make_request(&request, err);
 	if (code == 0)
 		code = issuer_sign(&config->issuer, &(struct identity){ IDENTITY_VIEWER, "check" }, request.certificate,
-		                   (uint64_t)time(NULL), 0, &chain, err);
+		                   trusted_time_s(), 0, &chain, err);
 	memory_free(chain);
 	pki_pair_fini(&request);
 	return code;

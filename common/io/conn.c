@@ -470,6 +470,8 @@ int conn_connect(uv_loop_t *loop, const struct conn_config *config, struct conn 
 		                                               .is_newcomer = credentials_are_pinned(config->credentials) });
 	if (c->tls != NULL && config->is_to_agent)
 		tls_session_expect_agent(c->tls);
+	if (c->tls != NULL && config->ignores_dates)
+		tls_session_ignore_dates(c->tls);
 	(void)text_format(c->peer, sizeof c->peer, "%s", config->address);
 	c->state = CONN_CONNECTING;
 	c->deadline_ms = uv_now(loop) + CONN_CONNECT_MS;

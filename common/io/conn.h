@@ -68,6 +68,7 @@ struct conn_config {
 	bool is_patient; // lets others go first, and waits for as long as the manager says that its turn will come
 	bool is_urgent; // it goes before others that are as patient
 	bool is_to_agent; // the peer must be an agent, and no manager
+	bool ignores_dates; // of the peer's certificates
 };
 
 // Begins to connect; on_open or on_close follows. ERR_INVALID for an address that cannot be parsed, ERR_NO_MEMORY.

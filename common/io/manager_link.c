@@ -943,6 +943,8 @@ int manager_link_create(uv_loop_t *loop, const struct manager_link_config *confi
 		memory_free(l);
 		return code;
 	}
+	if (config->subscribes)
+		credentials_follow_ca_renewal(config->credentials);
 	if (config->managers_dir != NULL)
 		manager_list_load(&l->managers, config->managers_dir);
 	uv_timer_init(loop, &l->retry);

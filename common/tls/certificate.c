@@ -19,6 +19,11 @@ uint64_t certificate_warn_s(const struct certificate *c)
 	return c->until_s - (third_s < warn_s ? third_s : warn_s);
 }
 
+bool certificate_is_valid(const struct certificate *c, uint64_t now_s)
+{
+	return c->from_s <= now_s && now_s < c->until_s;
+}
+
 const char *certificate_state_name(const struct certificate *c, uint64_t now_s)
 {
 	if (c->until_s <= now_s)

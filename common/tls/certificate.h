@@ -23,6 +23,8 @@ struct certificate {
 // Warned of from then on: when two weeks are left (of an authority: 90 days), or a third of its life where that is less.
 uint64_t certificate_warn_s(const struct certificate *c);
 
+bool certificate_is_valid(const struct certificate *c, uint64_t now_s); // by its dates
+
 // "good", "expires soon", "expired" or "not yet valid".
 const char *certificate_state_name(const struct certificate *c, uint64_t now_s);
 

@@ -4,13 +4,14 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/memory.h"
 #include "common/tls/algorithms.h"
+#include "common/tls/ca_renewal.h"
 #include "common/tls/credentials_files.h"
 #include "common/tls/session_bio.h"
 #include "common/tls/token_text.h"
+#include "common/tls/trusted_time.h"
 
 // What is read from the files, beside OpenSSL's context.
 struct contents {
@@ -30,6 +31,7 @@ struct credentials {
 	uint32_t generation;
 	uint32_t warned_generation;
 	uint32_t grace_s;
+	bool follows_ca_renewal;
 	char pin[TOKEN_PIN_BYTES]; // of a newcomer; otherwise ""
 	uint32_t n_authorities;
 	struct certificate *authorities;
@@ -40,17 +42,22 @@ struct credentials {
 static bool has_grace(const SSL *ssl, const struct certificate *peer)
 {
 	const struct credentials *c = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
-	const bool is_node = peer->identity.role == IDENTITY_MUX || peer->identity.role == IDENTITY_AGENT ||
-	                     peer->identity.role == IDENTITY_GATEWAY;
-	return SSL_is_server(ssl) && is_node && (uint64_t)time(NULL) < peer->until_s + c->grace_s;
+	const enum identity_role role = peer->identity.role;
+	const bool is_program =
+		role == IDENTITY_MUX || role == IDENTITY_AGENT || role == IDENTITY_GATEWAY || role == IDENTITY_MANAGER;
+	const uint64_t now_s = trusted_time_s();
+	if (!SSL_is_server(ssl) || !is_program)
+		return false;
+	return peer->from_s <= now_s + c->grace_s && now_s < peer->until_s + c->grace_s;
 }
 
 // Called for each certificate of the peer's chain, its own (depth 0) last. An authority may sign for others than Ananta's nodes:
 // what is no identity of ours is refused, and a server must have the role that its client expects.
 static int verify(int is_good, X509_STORE_CTX *chain)
 {
-	if (X509_STORE_CTX_get_error_depth(chain) != 0 ||
-	    (!is_good && X509_STORE_CTX_get_error(chain) != X509_V_ERR_CERT_HAS_EXPIRED))
+	const int fault = X509_STORE_CTX_get_error(chain);
+	const bool is_out_of_date = fault == X509_V_ERR_CERT_HAS_EXPIRED || fault == X509_V_ERR_CERT_NOT_YET_VALID;
+	if (X509_STORE_CTX_get_error_depth(chain) != 0 || (!is_good && !is_out_of_date))
 		return is_good;
 	const SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 	struct certificate peer;
@@ -366,6 +373,11 @@ const struct certificate *credentials_certificate(const struct credentials *c)
 	return &c->contents.certificate;
 }
 
+const char *credentials_dir(const struct credentials *c)
+{
+	return c->dir;
+}
+
 int credentials_load_for(const char *dir, enum identity_role role, const char *name,
                          struct credentials **ret_credentials, struct error *err)
 {
@@ -477,16 +489,27 @@ int credentials_format_authorities(const struct credentials *c, const struct iss
 	return *ret_text != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
-bool credentials_find_root(const struct credentials *c, char *buf)
+static bool find_root(SSL_CTX *context, char *buf)
 {
-	STACK_OF(X509) *chain = NULL;
-	SSL *ssl = SSL_new(c->context);
-	if (ssl != NULL && SSL_build_cert_chain(ssl, SSL_BUILD_CHAIN_FLAG_UNTRUSTED) == 1 &&
-	    SSL_get0_chain_certs(ssl, &chain) == 1 && sk_X509_num(chain) > 0)
+	STACK_OF(X509) *sent = NULL;
+	X509_STORE_CTX *check = X509_STORE_CTX_new();
+	const bool is_ready =
+		check != NULL && SSL_CTX_get0_chain_certs(context, &sent) == 1 &&
+		X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), SSL_CTX_get0_certificate(context), sent) == 1;
+	if (is_ready)
+		X509_STORE_CTX_set_time(check, 0, (time_t)trusted_time_s());
+	if (is_ready && X509_verify_cert(check) == 1) {
+		const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
 		certificate_fingerprint(sk_X509_value(chain, sk_X509_num(chain) - 1), buf);
-	SSL_free(ssl);
+	}
+	X509_STORE_CTX_free(check);
 	ERR_clear_error();
 	return buf[0] != '\0';
+}
+
+bool credentials_find_root(const struct credentials *c, char *buf)
+{
+	return c->context != NULL && find_root(c->context, buf);
 }
 
 uint32_t credentials_generation(const struct credentials *c)
@@ -501,6 +524,29 @@ void credentials_allow_grace(struct credentials *c, uint32_t grace_s)
 
 // ---- renewing ----
 
+void credentials_follow_ca_renewal(struct credentials *c)
+{
+	c->follows_ca_renewal = c->dir[0] != '\0';
+}
+
+// A certificate never outlasts its issuer, so a valid one shows cheaply that no renewal is needed.
+void credentials_on_server_chain(struct credentials *c, const SSL *ssl)
+{
+	if (!c->follows_ca_renewal || certificate_is_valid(&c->contents.certificate, trusted_time_s()))
+		return;
+	const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(ssl);
+	struct error err = { 0 };
+	char *offered = NULL;
+	BIO *out = BIO_new(BIO_s_mem());
+	for (int i = 0; out != NULL && i < sk_X509_num(sent); i++)
+		(void)PEM_write_bio_X509(out, sk_X509_value(sent, i));
+	if (out != NULL && BIO_write(out, "", 1) == 1)
+		(void)BIO_get_mem_data(out, &offered);
+	if (offered != NULL && ca_renewal_update_files(c->dir, offered, &err) != 0)
+		(void)text_copy(c->problem, sizeof c->problem, err.text);
+	BIO_free(out);
+}
+
 // A certificate that peers would refuse must not take the place of one that works.
 static int check_renewed(const struct credentials *c, const struct credentials_pem *pem, struct error *err)
 {
@@ -509,7 +555,7 @@ static int check_renewed(const struct credentials *c, const struct credentials_p
 	int code = create_context(pem, &context, &contents, err);
 	if (code == 0)
 		code = check_identity("the new", &contents.certificate.identity, &c->contents.certificate.identity, err);
-	if (code == 0 && SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_UNTRUSTED) != 1)
+	if (code == 0 && !find_root(context, (char[FINGERPRINT_BYTES]){ 0 }))
 		code = error_set(
 			err, ERR_INVALID,
 			"the new certificate is not valid by %s/ca.crt and this machine's clock; check the managers' issuer",
@@ -533,6 +579,7 @@ int credentials_install(struct credentials *c, const struct credentials_pem *pem
 	struct issuer_list offered;
 	if (issuer_list_parse(pem->authorities, &offered, err) != 0)
 		return ERR_INVALID;
+	(void)!ca_renewal_update_files(c->dir, pem->certificate, &(struct error){ 0 }); // check_renewed notices a failure
 	const bool is_newer = issuer_list_generation(&offered) > issuer_list_generation(&c->contents.issuers);
 	int code = credentials_read_text(c->dir, credentials_file_names[CREDENTIALS_FILE_AUTHORITIES], &present, err);
 	const struct credentials_pem next = { is_newer ? pem->authorities : present, pem->certificate, pem->key };

@@ -40,6 +40,7 @@ void credentials_unref(struct credentials *c); // the last one frees it; NULL is
 NODISCARD int credentials_reload(struct credentials *c, bool *ret_is_new, struct error *err);
 
 const struct certificate *credentials_certificate(const struct credentials *c);
+const char *credentials_dir(const struct credentials *c); // "": they are not from files
 
 // Loads those of a program of this role and name. ERR_INVALID also says whose the certificate is instead.
 NODISCARD int credentials_load_for(const char *dir, enum identity_role role, const char *name,
@@ -78,9 +79,13 @@ bool credentials_find_root(const struct credentials *c, char *buf);
 // Counts how often the files were read again.
 uint32_t credentials_generation(const struct credentials *c);
 
-// As a server, lets muxes, agents and gateways through the handshake whose certificates have ended up to so long ago. The caller must do nothing
-// for them but renew it. Before the first connection.
+// As a server, lets Ananta's daemons through the handshake if their certificates are out of date by at most this time,
+// in either direction. The caller may only renew them, or report the time. Before the first connection.
 void credentials_allow_grace(struct credentials *c, uint32_t grace_s);
+
+// As a client, takes a renewed CA (ca_renewal.h) from a server's chain into its files. Only the one thread that renews
+// these files may ask for this.
+void credentials_follow_ca_renewal(struct credentials *c);
 
 // Replaces the certificate and the key, also in the files. ERR_INVALID: they are of somebody else, or of no authority of ca.crt; ERR_IO.
 // pem->authorities may be NULL. They replace ca.crt only if their list of issuers is newer, so the file of a cluster
@@ -99,4 +104,5 @@ NODISCARD int credentials_write_text(const char *dir, const char *name, const ch
 struct ssl_st;
 struct bio_method_st;
 struct ssl_st *credentials_new_ssl(const struct credentials *c);
+void credentials_on_server_chain(struct credentials *c, const struct ssl_st *ssl);
 const struct bio_method_st *credentials_bio_method(const struct credentials *c);

@@ -1,6 +1,7 @@
 #include "common/tls/issuer.h"
 
 #include "common/base/memory.h"
+#include "common/tls/ca_renewal.h"
 #include "common/tls/pki.h"
 
 int issuer_read_certificate(const struct issuer *issuer, struct certificate *ret_certificate, struct error *err)
@@ -16,8 +17,10 @@ int issuer_read_certificate(const struct issuer *issuer, struct certificate *ret
 
 bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s)
 {
-	return issuer->dir[0] != '\0' &&
-	       (c->until_s < now_s + issuer->life_s / 2 || c->until_s > now_s + issuer->life_s + PKI_SKEW_S);
+	if (issuer->dir[0] == '\0')
+		return false;
+	return now_s < c->from_s || c->until_s < now_s + issuer->life_s / 2 ||
+	       c->until_s > now_s + issuer->life_s + PKI_SKEW_S;
 }
 
 bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s)
@@ -59,13 +62,36 @@ int issuer_reissue(const struct issuer *issuer, struct credentials *own, const c
 	return code;
 }
 
+// The manager's own chain has the issuer's renewed certificate first, since it came with a handshake.
+static int follow_ca_renewal(const struct issuer *issuer, const struct credentials *own, uint64_t now_s,
+                             struct error *err)
+{
+	struct error unread = { 0 }; // signing reports that
+	char *present = NULL;
+	char *authorities = NULL;
+	char *offered = NULL;
+	char *renewed = NULL;
+	if (credentials_read_text(issuer->dir, "ca.crt", &present, &unread) == 0 &&
+	    credentials_read_text(credentials_dir(own), "ca.crt", &authorities, &unread) == 0 &&
+	    credentials_read_text(credentials_dir(own), "tls.crt", &offered, &unread) == 0)
+		renewed = ca_renewal_update_chain(present, authorities, offered, now_s);
+	const int code = renewed != NULL ? credentials_write_text(issuer->dir, "ca.crt", renewed, false, err) : 0;
+	memory_free(renewed);
+	memory_free(offered);
+	memory_free(authorities);
+	memory_free(present);
+	return code;
+}
+
 int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s, bool *ret_is_renewed,
                      struct error *err)
 {
 	*ret_is_renewed = false;
 	if (!issuer_finds_due(issuer, credentials_certificate(own), now_s))
 		return 0;
-	const int code = issuer_reissue(issuer, own, NULL, now_s, err);
+	int code = follow_ca_renewal(issuer, own, now_s, err);
+	if (code == 0)
+		code = issuer_reissue(issuer, own, NULL, now_s, err);
 	*ret_is_renewed = code == 0;
 	return code;
 }

@@ -16,7 +16,7 @@ struct issuer {
 NODISCARD int issuer_read_certificate(const struct issuer *issuer, struct certificate *ret_certificate,
                                       struct error *err);
 
-// A certificate is renewed in the second half of a life, and when it would outlast a new one.
+// A certificate is renewed in the second half of a life, when it would outlast a new one, and before it is valid.
 bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s);
 
 // A tenant's is renewed after a third of its own life, because it has no grace.

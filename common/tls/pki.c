@@ -92,6 +92,12 @@ static bool set_serial(X509 *x)
 	return ok;
 }
 
+static bool set_dates(X509 *x, const struct pki_validity *validity)
+{
+	return ASN1_TIME_set(X509_getm_notBefore(x), (time_t)validity->from_s) != NULL &&
+	       ASN1_TIME_set(X509_getm_notAfter(x), (time_t)validity->until_s) != NULL;
+}
+
 // All but the extensions and the signature.
 static X509 *create_certificate(const char *name, const struct pki_validity *validity, EVP_PKEY *key, X509 *issuer)
 {
@@ -102,8 +108,7 @@ static X509 *create_certificate(const char *name, const struct pki_validity *val
 	bool ok = X509_set_version(x, X509_VERSION_3) == 1 && set_serial(x) &&
 	          X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const unsigned char *)name, -1, -1, 0) == 1 &&
 	          X509_set_issuer_name(x, X509_get_subject_name(issuer != NULL ? issuer : x)) == 1 &&
-	          ASN1_TIME_set(X509_getm_notBefore(x), (time_t)validity->from_s) != NULL &&
-	          ASN1_TIME_set(X509_getm_notAfter(x), (time_t)validity->until_s) != NULL && X509_set_pubkey(x, key) == 1;
+	          set_dates(x, validity) && X509_set_pubkey(x, key) == 1;
 	if (ok)
 		return x;
 	X509_free(x);
@@ -200,6 +205,9 @@ static int sign_as(const struct signer *signer, const struct subject *s, char **
 	if (s->server_names != NULL && s->server_names[0] != '\0' && server_names_spell(s->server_names, spelled, err) != 0)
 		return ERR_INVALID;
 	certificate_read(signer->certificate, &own);
+	if (own.until_s < held.from_s)
+		return error_set(err, ERR_INVALID, "the CA or issuer expired on %s, so it cannot sign",
+		                 certificate_format_day(own.until_s, (char[CERTIFICATE_TIME_BYTES]){ 0 }));
 	held.until_s = own.until_s < held.until_s ? own.until_s : held.until_s;
 	if (s->identity == NULL && X509_get_pathlen(signer->certificate) == 0)
 		return error_set(err, ERR_INVALID,
@@ -258,6 +266,37 @@ int pki_create_intermediate(const struct pki_pair *authority, const char *name, 
                             struct pki_pair *ret_pair, struct error *err)
 {
 	return sign_new_key(authority, (struct subject){ .name = name, .validity = *validity }, ret_pair, err);
+}
+
+static int sign_copy(const struct signer *signer, const X509 *old, struct pki_validity validity, char **ret_chain,
+                     struct error *err)
+{
+	struct certificate own;
+	const bool is_own = X509_cmp(old, signer->certificate) == 0;
+	certificate_read(signer->certificate, &own);
+	if (!is_own && own.until_s < validity.until_s)
+		validity.until_s = own.until_s;
+	char *own_text = write_certificate(signer->certificate, "");
+	X509 *x = own_text != NULL ? X509_dup(old) : NULL;
+	const bool ok =
+		x != NULL && set_serial(x) && set_dates(x, &validity) && X509_sign(x, signer->key, EVP_sha256()) > 0;
+	const char *rest = is_own ? "" : own_text;
+	*ret_chain = ok ? write_certificate(x, rest) : NULL;
+	X509_free(x);
+	memory_free(own_text);
+	return *ret_chain != NULL ? 0 : fail("cannot renew the certificate", err);
+}
+
+int pki_sign_again(const struct pki_pair *authority, const X509 *old, const struct pki_validity *validity,
+                   char **ret_chain, struct error *err)
+{
+	struct signer signer;
+	int code = read_signer(authority, &signer, err);
+	if (code == 0)
+		code = sign_copy(&signer, old, *validity, ret_chain, err);
+	X509_free(signer.certificate);
+	EVP_PKEY_free(signer.key);
+	return code;
 }
 
 int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)

@@ -45,6 +45,12 @@ NODISCARD int pki_create_intermediate(const struct pki_pair *authority, const ch
                                       const struct pki_validity *validity, struct pki_pair *ret_pair,
                                       struct error *err);
 
+// Copies a certificate with other dates. Unless it is the authority's own, the copy ends no later than the authority's
+// certificate, which follows it. For memory_free.
+struct x509_st;
+NODISCARD int pki_sign_again(const struct pki_pair *authority, const struct x509_st *old,
+                             const struct pki_validity *validity, char **ret_chain, struct error *err);
+
 // ca.crt and ca.key of a directory. ERR_IO. The pair is for pki_pair_fini also on failure.
 NODISCARD int pki_read_authority(const char *dir, struct pki_pair *ret_authority, struct error *err);
 NODISCARD int pki_write_authority(const char *dir, const struct pki_pair *authority, struct error *err);

@@ -4,11 +4,11 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/memory.h"
 #include "common/tls/server_names.h"
 #include "common/tls/session_bio.h"
+#include "common/tls/trusted_time.h"
 
 #define RECORD_BYTES 16384
 #define RECORD_OVERHEAD_BYTES 32
@@ -25,6 +25,7 @@ struct tls_session {
 	bool is_ready;
 	bool turns_seekers_away;
 	bool welcomes_newcomer;
+	bool ignores_dates;
 	enum identity_role server_role;
 	struct certificate peer;
 	struct chain_summary chain; // the peer's
@@ -143,6 +144,12 @@ void tls_session_expect_agent(struct tls_session *s)
 	(void)SSL_set_purpose(s->ssl, X509_PURPOSE_SSL_CLIENT);
 }
 
+void tls_session_ignore_dates(struct tls_session *s)
+{
+	s->ignores_dates = true;
+	(void)X509_VERIFY_PARAM_set_flags(SSL_get0_param(s->ssl), X509_V_FLAG_NO_CHECK_TIME);
+}
+
 enum identity_role session_server_role(const SSL *ssl)
 {
 	return ((const struct tls_session *)SSL_get_app_data(ssl))->server_role;
@@ -153,10 +160,11 @@ void tls_session_turn_seekers_away(struct tls_session *s)
 	s->turns_seekers_away = true;
 }
 
-// It runs inside the handshake, so a worker does the arithmetic.
+// It runs inside the handshake, so a worker does the arithmetic. OpenSSL judges the dates by the wall clock here, so
+// its verdict does not count. The client verifies the chain.
 static int complete_chain(SSL *ssl, void *unused)
 {
-	(void)SSL_build_cert_chain(ssl, SSL_BUILD_CHAIN_FLAG_UNTRUSTED);
+	(void)SSL_build_cert_chain(ssl, SSL_BUILD_CHAIN_FLAG_UNTRUSTED | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
 	ERR_clear_error();
 	return 1;
 }
@@ -183,12 +191,12 @@ int session_on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned ch
 
 // ---- what goes wrong ----
 
-// The certificate that has expired, or is not valid yet: it may be that of an authority.
+// The certificate that has expired, or is not valid yet. A CA comes first, because all below it end with it.
 static bool find_out_of_date(const STACK_OF(X509) * chain, uint64_t now_s, struct certificate *ret_certificate)
 {
-	for (int i = 0; i < sk_X509_num(chain); i++) {
+	for (int i = sk_X509_num(chain) - 1; i >= 0; i--) {
 		certificate_read(sk_X509_value(chain, i), ret_certificate);
-		if (now_s < ret_certificate->from_s || now_s >= ret_certificate->until_s)
+		if (!certificate_is_valid(ret_certificate, now_s))
 			return true;
 	}
 	return false;
@@ -209,6 +217,17 @@ static bool describe_dates(const struct certificate *c, uint64_t now_s, char *bu
 	return true;
 }
 
+// A person reads a client's error, and the cause is more often that machine's clock than the manager's certificate.
+static void append_advice(const struct tls_session *s, const struct certificate *c, char *buf, size_t size)
+{
+	char day[CERTIFICATE_TIME_BYTES];
+	const size_t n = strlen(buf);
+	if (!SSL_is_server(s->ssl))
+		(void)text_format(buf + n, size - n, "; this machine's clock says %s%s",
+		                  certificate_format_day(trusted_time_s(), day),
+		                  c->is_authority ? ". If that is right, see docs/guides/clocks.md" : "");
+}
+
 static void describe_refusal(const struct tls_session *s, long verdict, char *buf, size_t size)
 {
 	const STACK_OF(X509) *chain = SSL_get0_verified_chain(s->ssl);
@@ -216,8 +235,10 @@ static void describe_refusal(const struct tls_session *s, long verdict, char *bu
 	char owner[CERTIFICATE_OWNER_BYTES] = "nobody";
 	char issuer[CERTIFICATE_NAME_BYTES] = "";
 	if ((verdict == X509_V_ERR_CERT_HAS_EXPIRED || verdict == X509_V_ERR_CERT_NOT_YET_VALID) &&
-	    find_out_of_date(chain, (uint64_t)time(NULL), &c) && describe_dates(&c, (uint64_t)time(NULL), buf, size))
+	    find_out_of_date(chain, trusted_time_s(), &c) && describe_dates(&c, trusted_time_s(), buf, size)) {
+		append_advice(s, &c, buf, size);
 		return;
+	}
 	if (sk_X509_num(chain) > 0) {
 		certificate_read(sk_X509_value(chain, 0), &c);
 		certificate_format_owner(&c, owner);
@@ -246,7 +267,7 @@ static void describe_alert(const struct tls_session *s, int alert, char *buf, si
 	char owner[CERTIFICATE_OWNER_BYTES];
 	char text[CERTIFICATE_NAME_BYTES];
 	certificate_read(SSL_get_certificate(s->ssl), &own);
-	if (describe_dates(&own, (uint64_t)time(NULL), buf, size))
+	if (describe_dates(&own, trusted_time_s(), buf, size))
 		return;
 	certificate_format_owner(&own, owner);
 	if (alert == SSL_AD_CERTIFICATE_EXPIRED)
@@ -351,9 +372,16 @@ int tls_session_receive(struct tls_session *s, const uint8_t *bytes, size_t n, s
 	if (s->is_ready)
 		return 0;
 	ERR_clear_error();
+	if (!s->ignores_dates)
+		X509_VERIFY_PARAM_set_time(SSL_get0_param(s->ssl), (time_t)trusted_time_s());
 	int result = SSL_do_handshake(s->ssl);
-	if (result != 1)
-		return wants_more(s, result) ? 0 : explain(s, result, err);
+	if (result != 1 && wants_more(s, result))
+		return 0;
+	const int failure = result != 1 ? explain(s, result, err) : 0;
+	if (!SSL_is_server(s->ssl))
+		credentials_on_server_chain(s->credentials, s->ssl);
+	if (failure != 0)
+		return failure;
 	if (is_unwelcome(s))
 		return refuse_unwelcome(err);
 	if (SSL_get0_peer_certificate(s->ssl) != NULL) {

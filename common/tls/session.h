@@ -29,6 +29,9 @@ void tls_session_introduce(struct tls_session *s, const struct hello *hello);
 // The server must be an agent, and no manager. Of a client, before the first receive.
 void tls_session_expect_agent(struct tls_session *s);
 
+// The server's certificates may be out of date. Of a client that only asks for the time, before the first receive.
+void tls_session_ignore_dates(struct tls_session *s);
+
 // A server that does not lead turns a client away at once that has use for a leader only: both sides get ERR_NOT_LEADER, before any
 // certificate is shown or looked at, which is most of a handshake's cost. Before the first receive.
 void tls_session_turn_seekers_away(struct tls_session *s);

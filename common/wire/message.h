@@ -477,7 +477,7 @@ struct message {
 		};
 		struct { // CLUSTER_REQUEST
 			bool wants_digest;
-			struct cluster_reply sender; // a manager describes itself, without counters; id 0 from anybody else
+			struct cluster_reply sender; // a manager describes itself. With id 0 it has at most the sender's clocks
 		};
 		struct repair_request repair;
 		struct dip_sample sample; // SAMPLE_REQUEST, SAMPLE_REPORT

@@ -5,10 +5,10 @@
 #include <sys/stat.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/io/utc.h"
 #include "common/io/workers.h"
+#include "common/tls/trusted_time.h"
 #include "manager/audit/audit_export.h"
 #include "manager/audit/audit_files.h"
 #include "manager/audit/object_json.h"
@@ -55,11 +55,6 @@ struct job {
 };
 
 // ---- the thread ----
-
-static uint64_t now_s(void)
-{
-	return clock_ms(CLOCK_REALTIME) / 1000;
-}
 
 // Peers choose some of these texts. What is not UTF-8 must not cost the record.
 static json_t *make_text(const char *text)
@@ -128,7 +123,7 @@ static void write_item(struct job *j, struct audit_series *series, uint32_t item
 	const size_t n = strlen(line) + 1;
 	line[n - 1] = '\n';
 	const bool syncs = j->entry == 0 && j->series == AUDIT_RECORD; // the log does not have it
-	if (audit_series_append(series, line, n, syncs, now_s(), &j->err) == 0) {
+	if (audit_series_append(series, line, n, syncs, trusted_time_s(), &j->err) == 0) {
 		j->counts.n_written++;
 		audit_files_on_append(&a->files, j->series, n);
 	} else {
@@ -143,9 +138,10 @@ static void run_writing(struct work *work)
 {
 	struct job *j = (struct job *)work;
 	struct audit_files *files = &j->audit->files;
-	if (j->time_ms / 1000 + files->max_age_s < now_s()) // an old entry of the log
+	if (j->time_ms / 1000 + files->max_age_s < trusted_time_s()) // an old entry of the log
 		return;
-	struct audit_share *share = audit_files_open(files, now_s()) == 0 ? audit_files_share(files, j->share) : NULL;
+	struct audit_share *share =
+		audit_files_open(files, trusted_time_s()) == 0 ? audit_files_share(files, j->share) : NULL;
 	if (share == NULL) {
 		j->counts.n_lost = j->after.n + j->n_notes;
 		return;
@@ -160,14 +156,14 @@ static void run_writing(struct work *work)
 static void run_pruning(struct work *work)
 {
 	struct audit_files *files = &((struct job *)work)->audit->files;
-	if (audit_files_open(files, now_s()) == 0)
-		audit_files_prune(files, now_s());
+	if (audit_files_open(files, trusted_time_s()) == 0)
+		audit_files_prune(files, trusted_time_s());
 }
 
 static void run_reading(struct work *work)
 {
 	struct job *j = (struct job *)work;
-	if (audit_files_open(&j->audit->files, now_s()) == 0)
+	if (audit_files_open(&j->audit->files, trusted_time_s()) == 0)
 		audit_files_read(&j->audit->files, &j->page);
 }
 

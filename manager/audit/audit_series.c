@@ -132,6 +132,8 @@ int audit_series_append(struct audit_series *s, const char *lines, size_t n, boo
 	else if (ftruncate(fd, (off_t)s->last_bytes) != 0)
 		s->last_day = 0; // the next line begins a file
 	s->n_bytes += reason == 0 ? n : 0;
+	// The file's age decides when it is deleted, and the kernel would date it by the wall clock.
+	(void)futimens(fd, (struct timespec[]){ { .tv_nsec = UTIME_OMIT }, { .tv_sec = (time_t)now_s } });
 	close(fd);
 	return reason == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
 }

@@ -40,15 +40,14 @@ void lineage_service_describe(const struct server *s, struct cluster_reply *ret_
 
 // ---- the file ----
 
-static void load(struct server *s)
+static void read_file(const struct manager_config *config, struct lineage_service *l)
 {
-	struct lineage_service *l = s->lineage;
 	char path[PATH_MAX];
 	struct error err = { 0 };
 	struct message m;
 	char *bytes = NULL;
 	size_t n;
-	(void)text_format(path, sizeof path, "%s/" LINEAGE_FILE, s->config.data_dir);
+	(void)text_format(path, sizeof path, "%s/" LINEAGE_FILE, config->data_dir);
 	if (input_file_read(path, MESSAGE_MAX_BYTES, &bytes, &n, &err) == 0 &&
 	    message_decode((const uint8_t *)bytes, n, &m, &err) == 0) {
 		if (m.type == MESSAGE_CLUSTER_REPLY) {
@@ -161,15 +160,27 @@ void lineage_service_note_joining(struct server *s)
 		tick(s);
 }
 
-static int init(struct server *s)
+static void load(const struct manager_config *config, struct lineage_service *l)
 {
-	if (data_dir_has_note(s->config.data_dir, LINEAGE_FILE)) {
-		load(s);
-		return 0;
+	if (data_dir_has_note(config->data_dir, LINEAGE_FILE)) {
+		read_file(config, l);
+		return;
 	}
 	// They may be all that is left of the managers that an earlier release has removed.
-	for (uint32_t i = 0; i < s->config.n_replicas; i++)
-		lineage_remember(&s->lineage->lineage, s->config.replicas[i].id, s->config.replicas[i].api);
+	for (uint32_t i = 0; i < config->n_replicas; i++)
+		lineage_remember(&l->lineage, config->replicas[i].id, config->replicas[i].api);
+}
+
+struct lineage lineage_service_load(const struct manager_config *config)
+{
+	struct lineage_service l = { 0 };
+	load(config, &l);
+	return l.lineage;
+}
+
+static int init(struct server *s)
+{
+	load(&s->config, s->lineage);
 	return 0;
 }
 

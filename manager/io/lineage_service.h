@@ -5,6 +5,9 @@
 
 const struct lineage *lineage_service_get(const struct server *s);
 
+// The saved one, before there is a server.
+struct lineage lineage_service_load(const struct manager_config *config);
+
 // What this manager tells other managers about itself, apart from the members. A manager that has restarted without a
 // leader has applied nothing, so the cluster's identity and its last number then come from the file.
 void lineage_service_describe(const struct server *s, struct cluster_reply *ret_reply);

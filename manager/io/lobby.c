@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/program.h"
+#include "common/tls/trusted_time.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/io/manager_poll.h"
 
@@ -120,6 +121,12 @@ static void on_asker_close(struct conn *c, const struct error *reason, void *use
 static void on_accept(struct conn *c, void *user)
 {
 	struct lobby_run *run = user;
+	const struct certificate *shown = conn_certificate(c);
+	if (shown->identity.role == IDENTITY_MANAGER && !certificate_is_valid(shown, trusted_time_s())) {
+		conn_set_user(c, NULL); // its grace lets it ask for the time, which only a member reports
+		conn_close(c);
+		return;
+	}
 	uint32_t i = 0;
 	while (i < ASKERS_MAX && run->askers[i].conn != NULL)
 		i++;

@@ -1,6 +1,7 @@
 #include "manager/io/manager_poll.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/memory.h"
 
@@ -12,6 +13,7 @@ struct polled {
 	struct conn *conn; // NULL: none
 	bool is_open;
 	bool has_refused; // on the present connection
+	bool has_answered; // likewise
 	uint32_t n_failures; // in a row
 	uint64_t added_round;
 	uint64_t connect_round; // not before
@@ -24,14 +26,22 @@ struct manager_poll {
 	const struct manager_poll_handler *handler;
 	void *user;
 	uint64_t round;
+	uint32_t n_denied_rounds;
+	uint64_t round_trip_ms; // of the last reply
 	struct polled items[MANAGER_POLL_MAX];
 	void (*on_closed)(void *user);
 	void *on_closed_user;
 };
 
+// A request's ID is the time at which it was sent, and never 0.
+static uint64_t stamp_ms(void)
+{
+	return uv_hrtime() / 1000000 + 1;
+}
+
 static void ask(struct polled *m)
 {
-	struct message request = { .type = MESSAGE_CLUSTER_REQUEST, .request_id = 1 };
+	struct message request = { .type = MESSAGE_CLUSTER_REQUEST, .request_id = stamp_ms() };
 	if (m->poll->handler->describe != NULL)
 		m->poll->handler->describe(&request.sender, m->poll->user);
 	(void)conn_send(m->conn, &request);
@@ -59,6 +69,8 @@ static void on_message(struct conn *c, struct message *reply, void *user)
 	if (m == NULL)
 		return;
 	m->n_failures = 0;
+	m->has_answered = true;
+	m->poll->round_trip_ms = stamp_ms() - reply->request_id;
 	if (reply->type == MESSAGE_CLUSTER_REPLY)
 		m->poll->handler->on_reply(c, &reply->cluster, m->poll->user);
 	else if (reply->type == MESSAGE_REDIRECT && m->poll->handler->on_redirect != NULL)
@@ -75,19 +87,23 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	const struct certificate *peer = conn_certificate(c);
 	if (reason->code == ERR_DENIED && !m->has_refused)
 		report_refusal(m, peer != NULL && peer->identity.role == IDENTITY_MANAGER ? c : NULL, reason);
-	m->connect_round = m->poll->round + (m->has_refused ? MANAGER_POLL_DENIED_ROUNDS : m->n_failures);
+	m->connect_round = m->poll->round + (m->has_refused ? m->poll->n_denied_rounds : m->n_failures);
 	m->n_failures += m->n_failures < PAUSE_ROUNDS_MAX;
 	m->conn = NULL;
 	m->is_open = false;
 	m->has_refused = false;
+	m->has_answered = false;
 }
 
 static void connect_to(struct polled *m)
 {
 	static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
-	const struct conn_config config = {
-		.address = m->address, .credentials = m->poll->credentials, .handler = &handler, .user = m, .is_urgent = true
-	};
+	const struct conn_config config = { .address = m->address,
+		                                .credentials = m->poll->credentials,
+		                                .handler = &handler,
+		                                .user = m,
+		                                .is_urgent = true,
+		                                .ignores_dates = m->poll->handler->ignores_dates };
 	if (conn_connect(m->poll->loop, &config, &m->conn, &(struct error){ 0 }) != 0)
 		m->conn = NULL;
 }
@@ -126,6 +142,7 @@ int manager_poll_create(uv_loop_t *loop, struct credentials *credentials, uint32
 		return ERR_NO_MEMORY;
 	p->loop = loop;
 	p->credentials = credentials_ref(credentials);
+	p->n_denied_rounds = MIN(MANAGER_POLL_DENIED_ROUNDS, MANAGER_POLL_DENIED_MAX_MS / each_ms);
 	p->handler = handler;
 	p->user = user;
 	uv_timer_init(loop, &p->timer);
@@ -160,6 +177,26 @@ void manager_poll_ask_now(struct manager_poll *p)
 	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)
 		if (m->is_open)
 			ask(m);
+}
+
+void manager_poll_reconnect(struct manager_poll *p, const struct conn *c)
+{
+	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)
+		if (c == NULL || m->conn == c)
+			release(m);
+}
+
+bool manager_poll_awaits_answer(const struct manager_poll *p)
+{
+	for (const struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)
+		if (m->conn != NULL && !m->has_answered)
+			return true;
+	return false;
+}
+
+uint64_t manager_poll_round_trip_ms(const struct manager_poll *p)
+{
+	return p->round_trip_ms;
 }
 
 static void on_timer_closed(uv_handle_t *handle)

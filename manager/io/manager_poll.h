@@ -1,5 +1,5 @@
 // Asks managers how they are, again and again, each over a connection that is kept. So a manager without data finds out
-// whether there is a cluster, and any other one whether its site has another leader.
+// whether there is a cluster, and any other one whether its site has another leader, and what time it is.
 // Threads: the loop's. Who does not answer is asked again, after a pause that grows to a few rounds.
 #pragma once
 
@@ -9,6 +9,7 @@
 
 #define MANAGER_POLL_MAX (2 * LINEAGE_MANAGERS_MAX)
 #define MANAGER_POLL_DENIED_ROUNDS 20 // the pause after one side has refused the other's certificate
+#define MANAGER_POLL_DENIED_MAX_MS 10000
 
 struct manager_poll;
 
@@ -20,6 +21,7 @@ struct manager_poll_handler {
 	void (*on_redirect)(const char *leader, void *user); // from a manager without a state. May be NULL
 	// One of the two has refused the other. `c` is NULL unless the other's certificate is from our CA. May be NULL.
 	void (*on_refusal)(const char *address, const struct conn *c, const struct error *why, void *user);
+	bool ignores_dates; // of the others' certificates
 };
 
 // Of the credentials a reference is taken.
@@ -32,6 +34,15 @@ void manager_poll_add(struct manager_poll *p, const char *address);
 
 // Asks those that are connected, between two rounds.
 void manager_poll_ask_now(struct manager_poll *p);
+
+// Closes this connection, or all if it is NULL. The next round makes new ones.
+void manager_poll_reconnect(struct manager_poll *p, const struct conn *c);
+
+// Is a connection under way that has neither brought an answer nor failed?
+bool manager_poll_awaits_answer(const struct manager_poll *p);
+
+// In on_reply: the time since that reply's request was sent.
+uint64_t manager_poll_round_trip_ms(const struct manager_poll *p);
 
 // Ends it; on_closed (may be NULL) is called when its handles are closed. NULL is fine, and then on_closed is not called.
 void manager_poll_destroy(struct manager_poll *p, void (*on_closed)(void *user), void *user);

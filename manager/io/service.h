@@ -8,6 +8,7 @@
 #include "manager/io/machine.h"
 #include "manager/raft/replica.h"
 
+struct clock_watch;
 struct node;
 struct peer;
 
@@ -29,6 +30,7 @@ struct server_start {
 	uint32_t max_conns; // 0: SERVER_CONNS_MAX
 	bool is_alone; // the others are lost: this one goes on as the only manager
 	struct credentials *credentials; // its own; a reference is taken
+	struct clock_watch *clock; // it runs until the server is stopped
 	void (*on_removed)(void *user); // the others have removed it from the cluster: it is to be stopped
 	void *user;
 };
@@ -85,6 +87,7 @@ struct server {
 	uint64_t n_unauthenticated;
 	// The state of each service, which the service defines.
 	struct roster *roster;
+	struct clock_service *clocks;
 	struct read_barriers *read_barriers;
 	struct certificate_watch *certificates;
 	struct nodes_queries *queries;

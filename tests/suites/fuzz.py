@@ -17,7 +17,7 @@ from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import Job
 
 N_INPUTS = {"fuzz": 5000, "fuzz-long": 200000}
-SLOWNESS = {"gateway": 5}  # its inputs go through a socket and a real manager, so it gets fewer
+SLOWNESS = {"gateway": 5, "ca-renewal": 10}  # their inputs go through a real manager or are verified by signature, so they get fewer
 
 
 def jobs(report, directory, suite):

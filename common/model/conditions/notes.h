@@ -17,6 +17,9 @@
 	X(ONE_MANAGER, "one-manager", \
 	  "the site has only one manager, so the loss of its server needs a restore from a backup: add a second one with " \
 	  "`anantactl token create --roles manager`") \
+	X(STATE_AHEAD, "state-ahead", \
+	  "the managers once believed a clock that was ahead, so events and tokens get late dates until the real time " \
+	  "catches up: see docs/guides/clocks.md") \
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

@@ -121,6 +121,10 @@
 	X(schema_known_by_nodes, GAUGE, "Newest schema that all connected muxes and agents support.") \
 	X(certificate_days, GAUGE, "Time until the program's certificate expires.") \
 	X(clock_us, GAUGE, "The program's clock, as Unix time.") \
+	X(steady_clock_us, GAUGE, "The machine's clock without the jumps that the manager ignores, as Unix time.") \
+	X(site_time_us, GAUGE, "The time by which the manager signs and expires things, as Unix time.") \
+	X(state_ahead_us, GAUGE, "How far the date of the last change lies in the future, because a wrong clock was once believed.") \
+	X(clock_jumps, COUNTER, "Jumps of the machine's clock by two seconds or more.") \
 	X(certificate_due, GAUGE, "1 when the program's certificate expires within two weeks, or within a third of its validity if that is shorter.") \
 	X(foreign_nodes, GAUGE, "Muxes and agents that the leader refuses because they hold the state of another cluster.") \
 	X(restore_needed, GAUGE, "1 when most nodes hold the state of another cluster, because the managers have lost their data.") \

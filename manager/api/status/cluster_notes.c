@@ -6,6 +6,8 @@
 #include "common/model/schema.h"
 #include "manager/api/status/servers.h"
 
+enum { STATE_AHEAD_NOTED_US = 60 * 1000000 };
+
 static const struct {
 	const char *counter;
 	enum note_type note;
@@ -41,6 +43,8 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 	for (size_t i = 0; i < sizeof walls / sizeof *walls; i++)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			add_note(notes, walls[i].note);
+	if (cluster_reply_counter(best, "state_ahead_us", 0) >= STATE_AHEAD_NOTED_US)
+		add_note(notes, CLUSTER_NOTE_STATE_AHEAD);
 	return notes;
 }
 

@@ -152,7 +152,7 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		code = judge_vips(facts, &f);
 	if (code == 0 && facts->networks != NULL)
 		code = evaluate_networks(facts, &f);
-	if (code == 0 && facts->state != NULL)
+	if (code == 0)
 		code = judge_clocks(facts, &f);
 	if (code != 0) {
 		findings_fini(&f);

@@ -115,7 +115,10 @@ static int judge_manager(const struct status_facts *facts, const struct replica_
 	if (code == 0)
 		code = evaluate_issuers(facts->managers, r, object, f);
 	const uint64_t authority_days = cluster_reply_counter(&r->reply, "authority_days", 0);
-	if (code == 0 && cluster_reply_counter(&r->reply, "authority_due", 0) != 0)
+	const bool is_authority_due = cluster_reply_counter(&r->reply, "authority_due", 0) != 0;
+	if (code == 0 && is_authority_due && authority_days == 0)
+		code = findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs has expired");
+	else if (code == 0 && is_authority_due)
 		code = findings_add(f, FAULT_AUTHORITY_ENDS, 0, object, "pki list", "one of its CAs expires in %llu day%s",
 		                    (unsigned long long)authority_days, authority_days == 1 ? "" : "s");
 	return code != 0 ? code : evaluate_disk(&r->reply, object, f);

@@ -141,6 +141,7 @@ int upkeep_create(uv_loop_t *loop, const struct upkeep_config *config, struct up
 		memory_free(u);
 		return err->code;
 	}
+	credentials_follow_ca_renewal(u->credentials);
 	u->config = *config;
 	manager_list_load(&u->list, config->tls_dir);
 	uv_timer_init(loop, &u->timer);

@@ -126,7 +126,8 @@ static int take_proofs(const struct store *store, struct application *a, const s
 		if (requests[role] != NULL && pki_fingerprint_request(requests[role], a->join.keys[role], err) != 0)
 			return error_prefix(err, "%s: ", join_role_name(role));
 	a->join.is_member =
-		join_rules_is_member(store, &a->join.machine, &shown->identity) && shown->until_s > server_clock_ms() / 1000 &&
+		join_rules_is_member(store, &a->join.machine, &shown->identity) &&
+		certificate_is_valid(shown, server_clock_ms() / 1000) &&
 		standing_check(store_lookup_standing(store, &shown->identity), shown->from_s, shown->fingerprint, NULL) == 0;
 	return 0;
 }

@@ -2,13 +2,13 @@
 #include "manager/io/peers/commands.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/feature.h"
+#include "common/tls/trusted_time.h"
 #include "common/wire/changes.h"
 #include "manager/audit/object_json.h"
 #include "manager/core/state/manager_addresses.h"
@@ -101,9 +101,7 @@ static void on_result(const struct error *err, uint64_t result, void *user)
 
 uint64_t server_clock_ms(void)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	return trusted_time_us() / 1000;
 }
 
 // The state's time never goes back. When a wall clock was ahead of the others it would stand still until they have come there, and with it

@@ -19,7 +19,7 @@ void commands_refuse(struct peer *p, uint64_t request_id, const struct change_li
 // Proposes a command, stamped with the time, for the server itself. As replica_propose.
 NODISCARD int server_propose(struct server *s, const struct state_command *command, replica_result_fn on_done,
                              void *user, struct error *err);
-uint64_t server_clock_ms(void); // milliseconds since 1970
+uint64_t server_clock_ms(void); // the site's time, in milliseconds since 1970
 uint64_t server_state_ms(struct server *s); // likewise, as commands are stamped with: never before the state's time
 
 extern const struct service commands_hooks;

@@ -48,10 +48,10 @@ struct peer {
 	const struct peer_guard *guard;
 	char author[AUTHOR_BYTES]; // `who` as text, for the versions of what it changes
 	struct certificate certificate; // that it has shown, or has got since
-	bool has_expired; // when it was shown: it is let in to be renewed only
+	bool has_expired; // or was not yet valid, when it was shown: it may only be renewed, or ask for the time
 	bool is_sighted; // it counts in `sightings`
 	enum renewal_state renewal;
-	uint64_t renew_after_ms; // it is not asked again before
+	uint64_t renew_after_ms; // of uptime: it is not asked again before
 	struct certificate renewed; // of RENEWAL_SIGNED
 	uint64_t renewed_generation; // likewise
 	uint64_t issuer_generation; // of its list of issuers; 0: it takes none

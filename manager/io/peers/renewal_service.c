@@ -4,10 +4,12 @@
 #include "manager/io/peers/renewal_service.h"
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 #include "common/tls/server_names.h"
+#include "manager/io/clock/clock_watch.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
@@ -22,18 +24,25 @@
 #define REPLACING_RETRY_MS 5000 // of a node that lacks the newest list of issuers, since an operator waits for it
 
 struct renewal_service {
-	uint64_t own_after_ms; // its own certificate is not renewed before
+	uint64_t own_after_ms; // of uptime: its own certificate is not renewed before
 	uint64_t gateway_event_after_ms;
-	uint64_t generation; // of the list of issuers, at the last tick
+	uint32_t n_loads; // of the credentials, at the last tick
+	uint64_t n_steps; // of the site's time, likewise
 	uint64_t n_issued; // counters
 	uint64_t n_failed;
 };
+
+// Pauses go on while the machine is suspended, because certificates age then, too.
+static uint64_t uptime_ms(void)
+{
+	return clock_ms(CLOCK_BOOTTIME);
+}
 
 // After a failure. Several tries fit into the half of a life that is left.
 static uint64_t retry_ms(const struct server *s)
 {
 	const uint64_t ms = s->config.issuer.life_s * 1000ull / 16;
-	return server_clock_ms() + (ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS);
+	return uptime_ms() + (ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS);
 }
 
 static void note_failure(struct server *s, const char *whose, const char *why)
@@ -60,7 +69,7 @@ static void renew_own(struct server *s)
 	struct error err = { 0 };
 	char who[IDENTITY_TEXT_BYTES];
 	bool is_renewed;
-	if (server_clock_ms() < s->renewal->own_after_ms)
+	if (uptime_ms() < s->renewal->own_after_ms)
 		return;
 	const int code = issuer_renew_own(&s->config.issuer, s->credentials, server_clock_ms() / 1000, &is_renewed, &err);
 	identity_format(&credentials_certificate(s->credentials)->identity, who);
@@ -70,6 +79,7 @@ static void renew_own(struct server *s)
 		renewal_service_note_issued(s, who, "", credentials_certificate(s->credentials));
 	if (code != 0 || is_renewed)
 		s->renewal->own_after_ms = retry_ms(s);
+	s->renewal->n_loads = credentials_generation(s->credentials);
 }
 
 // A certificate that is valid from this second on is not covered by an earlier revocation.
@@ -104,35 +114,41 @@ static bool is_due(const struct peer *p, uint64_t now_s)
 	return now_s >= first_good_s(p);
 }
 
-// A new list need not wait for the pause that follows a renewal. A node whose renewal is under way is not asked at
-// once, because it would make a second key, which the certificate on its way does not fit.
-static void notice_new_list(struct server *s)
+// New files, such as a list of issuers or a renewed CA, need not wait for the pause that follows a renewal. Nor does a
+// step of the site's time. A node whose renewal is under way is not asked at once, because it would make a second key,
+// which the certificate on its way does not fit.
+static void end_pauses(struct server *s)
 {
-	if (s->renewal->generation == own_generation(s))
+	struct renewal_service *r = s->renewal;
+	if (r->n_loads == credentials_generation(s->credentials) && r->n_steps == s->start.clock->clock.n_steps)
 		return;
-	s->renewal->generation = own_generation(s);
+	r->n_loads = credentials_generation(s->credentials);
+	r->n_steps = s->start.clock->clock.n_steps;
+	if (!certificate_is_valid(credentials_certificate(s->credentials), server_clock_ms() / 1000))
+		r->own_after_ms = 0;
 	for (uint32_t i = 0; i < s->roster->n; i++) {
 		struct peer *p = s->roster->items[i]->peer;
-		p->renew_after_ms = p->renewal != RENEWAL_NONE ? server_clock_ms() + REPLACING_RETRY_MS : 0;
+		p->renew_after_ms = p->renewal != RENEWAL_NONE ? uptime_ms() + REPLACING_RETRY_MS : 0;
 	}
 }
 
 static void ask(struct peer *p)
 {
 	p->renewal = RENEWAL_ASKED;
-	p->renew_after_ms = renewal_service_is_behind(p) ? server_clock_ms() + REPLACING_RETRY_MS : retry_ms(p->server);
+	p->renew_after_ms = renewal_service_is_behind(p) ? uptime_ms() + REPLACING_RETRY_MS : retry_ms(p->server);
 	(void)server_send(p, &(struct message){ .type = MESSAGE_RENEW_ASK });
 }
 
 static void tick(struct server *s)
 {
-	const uint64_t now_ms = server_clock_ms();
+	const uint64_t now_s = server_clock_ms() / 1000;
+	const uint64_t now_ms = uptime_ms();
 	uint32_t n_asked = 0;
+	end_pauses(s);
 	renew_own(s);
-	notice_new_list(s);
 	for (uint32_t i = 0; s->config.issuer.dir[0] != '\0' && n_asked < ASKS_PER_TICK && i < s->roster->n; i++) {
 		struct peer *p = s->roster->items[i]->peer;
-		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms && is_due(p, now_ms / 1000)) {
+		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms && is_due(p, now_s)) {
 			ask(p);
 			n_asked++;
 		}
@@ -147,8 +163,12 @@ void renewal_service_on_expired(struct peer *p)
 		ask(p);
 		return;
 	}
-	error_set(&err, ERR_DENIED, "certificate refused: expired on %s (%s)",
-	          certificate_format_day(p->certificate.until_s, day), p->author);
+	if (server_clock_ms() / 1000 < p->certificate.from_s)
+		error_set(&err, ERR_DENIED, "certificate refused: not valid before %s (%s)",
+		          certificate_format_time(p->certificate.from_s, day), p->author);
+	else
+		error_set(&err, ERR_DENIED, "certificate refused: expired on %s (%s)",
+		          certificate_format_day(p->certificate.until_s, day), p->author);
 	refusals_on_identity(p, &err);
 	server_close_peer(p, &err);
 }
@@ -196,7 +216,7 @@ int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret
 	    issuer_sign_server(&s->config.issuer, &p->certificate.identity, names, request, now_s, first_good_s(p),
 	                       ret_chain, err) != 0 ||
 	    certificate_parse(*ret_chain, &p->renewed, err) != 0) {
-		if (server_clock_ms() >= s->renewal->gateway_event_after_ms) {
+		if (uptime_ms() >= s->renewal->gateway_event_after_ms) {
 			s->renewal->gateway_event_after_ms = retry_ms(s);
 			note_failure(s, p->author, err->text);
 		}

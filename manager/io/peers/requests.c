@@ -62,10 +62,17 @@ void server_take_message(struct peer *p, struct message *m)
 		rules->take_of_node(p->node, m);
 }
 
+static bool is_for_expired(const struct peer *p, const struct message *m)
+{
+	if (p->certificate.identity.role == IDENTITY_MANAGER)
+		return m->type == MESSAGE_CLUSTER_REQUEST || m->type == MESSAGE_PING;
+	return message_rules_of(m->type)->is_for_expired;
+}
+
 void server_route_message(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
-	if (p->has_expired && !message_rules_of(m->type)->is_for_expired)
+	if (p->has_expired && !is_for_expired(p, m))
 		error_set(&err, ERR_DENIED, "the certificate of %s has expired",
 		          identity_format(&p->certificate.identity, (char[IDENTITY_TEXT_BYTES]){ 0 }));
 	if (err.code != 0 || permissions_check(&p->who, m, &p->server->machine.state.store, &err) != 0)

@@ -28,7 +28,6 @@ static void put_refusals(const struct server *s, struct cluster_reply *c)
 	const struct certificate *own = credentials_certificate(s->credentials);
 	uint64_t now_s = server_clock_ms() / 1000;
 	snat_stats_put(c->counters, &c->n_counters, LINK_CERTIFICATE_COUNTER, certificate_days_left(own, now_s));
-	snat_stats_put(c->counters, &c->n_counters, LINK_CLOCK_COUNTER, server_clock_ms() * 1000);
 	snat_stats_put(c->counters, &c->n_counters, LINK_CERTIFICATE_DUE_COUNTER, now_s >= certificate_warn_s(own));
 	snat_stats_put(c->counters, &c->n_counters, "certificate_unusable", credentials_problem(s->credentials) != NULL);
 	snat_stats_put(c->counters, &c->n_counters, "refused_full", r.n_full);

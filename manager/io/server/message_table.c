@@ -20,6 +20,7 @@
 #include "manager/io/server/image_streams.h"
 #include "manager/io/services/backup_service.h"
 #include "manager/io/services/capture_service.h"
+#include "manager/io/services/clock_service.h"
 #include "manager/io/services/explain_service.h"
 #include "manager/io/services/health_service.h"
 #include "manager/io/services/leases_query.h"
@@ -150,6 +151,11 @@ static void on_transfer_request(struct peer *p, struct message *m)
 
 static void on_cluster_request(struct peer *p, struct message *m)
 {
+	clock_service_on_sender(p, &m->sender);
+	if (p->has_expired) {
+		clock_service_send_time(p, m->request_id);
+		return;
+	}
 	if (m->sender.id != 0)
 		rival_service_on_sender(p, &m->sender);
 	replies_send_cluster(p, m->request_id, m->wants_digest);

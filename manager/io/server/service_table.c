@@ -24,6 +24,7 @@
 #include "manager/io/services/backup_service.h"
 #include "manager/io/services/block_rest_service.h"
 #include "manager/io/services/capture_service.h"
+#include "manager/io/services/clock_service.h"
 #include "manager/io/services/explain_service.h"
 #include "manager/io/services/health_service.h"
 #include "manager/io/services/history_bounds.h"
@@ -86,6 +87,7 @@ const struct service *const services[] = {
 	&unreadable_hooks,
 	&admission_hooks,
 	&renewal_service_hooks,
+	&clock_service_hooks,
 	&join_service_hooks,
 	&access_service_hooks,
 	&callers_hooks,

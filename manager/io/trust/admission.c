@@ -157,7 +157,7 @@ static void on_accept(struct peer *p)
 		refuse(p, &err);
 		return;
 	}
-	p->has_expired = p->certificate.until_s <= server_clock_ms() / 1000;
+	p->has_expired = !certificate_is_valid(&p->certificate, server_clock_ms() / 1000);
 	sightings_on_accept(p);
 	refusals_on_admitted(p);
 }
@@ -218,6 +218,9 @@ bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, v
 	char who[IDENTITY_TEXT_BYTES];
 	if (id == 0)
 		error_set(&err, ERR_DENIED, "the Raft port is for managers");
+	else if (!is_open && !certificate_is_valid(conn_certificate(c), server_clock_ms() / 1000))
+		error_set(&err, ERR_DENIED, "its certificate is %s",
+		          certificate_state_name(conn_certificate(c), server_clock_ms() / 1000));
 	else if (check_open(s, c, &err) == 0 && check_replica(s, id, is_open, &err) == 0)
 		return true;
 	identity_format(&conn_certificate(c)->identity, who);

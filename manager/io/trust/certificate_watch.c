@@ -19,14 +19,14 @@
 #define POLL_FOR_MS 5000u
 #define DAY_S (24 * 3600u)
 
-// The certificates of managers and authorities that end soon.
+// The certificates of managers and authorities that end soon. All times are of the loop's clock.
 struct certificate_watch {
 	uint64_t own_due_ms; // not looked at before
 	uint64_t authorities_due_ms;
 	uint32_t n_authorities; // in ca.crt, when they were looked at
 	uint64_t managers_due_ms;
 	struct manager_poll *poll; // of other managers, for what they show now
-	uint64_t told_ms[REPLICAS_MAX]; // of the managers in the order of the state
+	uint64_t quiet_until_ms[REPLICAS_MAX]; // of the managers in the order of the state
 };
 
 void certificate_watch_tell(struct server *s, const char *whose, uint64_t days)
@@ -44,11 +44,11 @@ static void check_own(struct server *s, uint64_t now_ms)
 	if (now_ms < s->certificates->own_due_ms)
 		return;
 	conn_refresh(s->credentials);
-	if (now_ms / 1000 < certificate_warn_s(c))
+	if (server_clock_ms() / 1000 < certificate_warn_s(c))
 		return;
 	s->certificates->own_due_ms = now_ms + AGAIN_MS;
 	(void)text_format(name, sizeof name, "manager %llu", (unsigned long long)s->config.id);
-	certificate_watch_tell(s, name, certificate_days_left(c, now_ms / 1000));
+	certificate_watch_tell(s, name, certificate_days_left(c, server_clock_ms() / 1000));
 }
 
 // The one of ca.crt and the issuer that is warned of first.
@@ -78,11 +78,11 @@ static void check_authorities(struct server *s, uint64_t now_ms)
 		return;
 	w->n_authorities = n_authorities;
 	const struct certificate first = first_authority(s);
-	const bool is_due = now_ms / 1000 >= certificate_warn_s(&first);
+	const bool is_due = server_clock_ms() / 1000 >= certificate_warn_s(&first);
 	w->authorities_due_ms = now_ms + (is_due ? AGAIN_MS : AGAIN_MS / 24);
 	if (is_due)
 		certificate_watch_tell(s, certificate_format_name(first.subject, name),
-		                       certificate_days_left(&first, now_ms / 1000));
+		                       certificate_days_left(&first, server_clock_ms() / 1000));
 }
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
@@ -101,11 +101,10 @@ static void on_manager(const struct conn *c, const struct cluster_reply *reply, 
 	const struct store *store = &s->machine.state.store;
 	char name[NAME_BYTES];
 	for (uint32_t i = 0; i < store->managers.n && i < REPLICAS_MAX; i++) {
-		if (store_manager(store, i)->id != reply->id ||
-		    server_clock_ms() < s->certificates->told_ms[i] + POLL_FOR_MS * 2 ||
+		if (store_manager(store, i)->id != reply->id || uv_now(s->loop) < s->certificates->quiet_until_ms[i] ||
 		    counter_value(reply->counters, reply->n_counters, LINK_CERTIFICATE_DUE_COUNTER, 0) == 0)
 			continue;
-		s->certificates->told_ms[i] = server_clock_ms();
+		s->certificates->quiet_until_ms[i] = uv_now(s->loop) + POLL_FOR_MS * 2;
 		(void)text_format(name, sizeof name, "manager %llu", (unsigned long long)reply->id);
 		certificate_watch_tell(s, name, counter_value(reply->counters, reply->n_counters, LINK_CERTIFICATE_COUNTER, 0));
 	}
@@ -161,7 +160,7 @@ static void check_managers(struct server *s, uint64_t now_ms)
 
 static void check_node(struct node *node, uint64_t now_ms)
 {
-	if (now_ms < node->certificate_due_ms || now_ms / 1000 < certificate_warn_s(node_certificate(node)))
+	if (now_ms < node->certificate_due_ms || server_clock_ms() / 1000 < certificate_warn_s(node_certificate(node)))
 		return;
 	node->certificate_due_ms = now_ms + AGAIN_MS;
 	node_ask_status(node);
@@ -169,7 +168,7 @@ static void check_node(struct node *node, uint64_t now_ms)
 
 static void run(struct server *s)
 {
-	uint64_t now_ms = server_clock_ms();
+	const uint64_t now_ms = uv_now(s->loop);
 	check_own(s, now_ms);
 	check_authorities(s, now_ms);
 	check_managers(s, now_ms);

@@ -14,7 +14,7 @@
 
 struct reader_sighting {
 	struct sighting sighting;
-	uint64_t warned_ms; // that it ends
+	uint64_t quiet_until_ms; // by the loop's clock: no second warning that it ends comes before
 };
 
 struct sightings {
@@ -77,13 +77,14 @@ void sightings_on_accept(struct peer *p)
 	const struct reader_sighting old = r != NULL ? *r : (struct reader_sighting){ 0 };
 	if (r == NULL && (r = make_room(s->sightings)) == NULL)
 		return;
-	*r = (struct reader_sighting){ .sighting = sighting_of(c, conn_peer(p->conn)), .warned_ms = old.warned_ms };
+	*r = (struct reader_sighting){ .sighting = sighting_of(c, conn_peer(p->conn)),
+		                           .quiet_until_ms = old.quiet_until_ms };
 	r->sighting.n_connections = old.sighting.n_connections + 1;
 	r->sighting.issuer_generation = old.sighting.issuer_generation;
 	p->is_sighted = true;
 	const uint64_t now_ms = r->sighting.seen_ms;
-	if (now_ms / 1000 >= certificate_warn_s(c) && now_ms >= r->warned_ms + AGAIN_MS && server_is_serving(s)) {
-		r->warned_ms = now_ms;
+	if (now_ms / 1000 >= certificate_warn_s(c) && uv_now(s->loop) >= r->quiet_until_ms && server_is_serving(s)) {
+		r->quiet_until_ms = uv_now(s->loop) + AGAIN_MS;
 		certificate_watch_tell(s, p->author, certificate_days_left(c, now_ms / 1000));
 	}
 }
@@ -138,6 +139,35 @@ static void add(struct page *page, struct sighting sighting)
 		m->sightings.more = true;
 }
 
+// Raft's connection may be older than the manager's certificate, but after a renewal the manager connects again to ask
+// for the time. The newest peer comes first.
+static const struct certificate *find_newest_certificate(const struct server *s, const struct conn *raft)
+{
+	for (const struct peer *p = s->peers; p != NULL; p = p->next)
+		if (p->state != PEER_CLOSING && identity_equal(&p->certificate.identity, &conn_certificate(raft)->identity))
+			return &p->certificate;
+	return conn_certificate(raft);
+}
+
+// A gateway leaves a certificate behind with each renewal. Its end is no reason for alarm, so the list drops it then.
+static bool is_superseded(const struct sightings *all, const struct sighting *old)
+{
+	const struct certificate dates = { .from_s = old->from_s, .until_s = old->until_s };
+	const uint64_t now_s = server_clock_ms() / 1000;
+	const bool renews_itself = old->who.role == IDENTITY_GATEWAY;
+	if (certificate_is_valid(&dates, now_s) && (!renews_itself || now_s < certificate_warn_s(&dates)))
+		return false;
+	if (old->n_connections > 0 && !renews_itself)
+		return false;
+	for (const struct reader_sighting *r = all->items; r < all->items + all->n; r++) {
+		const struct sighting *other = &r->sighting;
+		const bool is_better = other->until_s > old->until_s || now_s < old->from_s;
+		if (identity_equal(&other->who, &old->who) && other->from_s <= now_s && is_better)
+			return true;
+	}
+	return false;
+}
+
 static void add_managers(const struct server *s, struct page *page)
 {
 	const struct store *store = &s->machine.state.store;
@@ -153,7 +183,7 @@ static void add_managers(const struct server *s, struct page *page)
 	for (uint32_t i = 0; i < store->managers.n; i++) {
 		const struct conn *c = replica_conn_of(s->replica, store_manager(store, i)->id);
 		if (c != NULL)
-			add(page, sighting_of(conn_certificate(c), conn_peer(c)));
+			add(page, sighting_of(find_newest_certificate(s, c), conn_peer(c)));
 	}
 }
 
@@ -178,7 +208,8 @@ void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip)
 		add(&page, node);
 	}
 	for (uint32_t i = 0; i < s->sightings->n; i++)
-		add(&page, s->sightings->items[i].sighting);
+		if (!is_superseded(s->sightings, &s->sightings->items[i].sighting))
+			add(&page, s->sightings->items[i].sighting);
 	(void)server_send(p, &m);
 	message_fini(&m);
 }

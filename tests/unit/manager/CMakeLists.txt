@@ -39,6 +39,7 @@ ananta_test(manager-reuse PURE SOURCES networks/test_reuse.c DEPENDS test_object
 ananta_test(manager-staging PURE SOURCES state/test_staging.c DEPENDS test_objects)
 ananta_test(manager-object-types PURE SOURCES state/test_object_types.c DEPENDS manager_core proto wire)
 ananta_test(manager-queries PURE SOURCES query/test_queries.c DEPENDS test_objects test_vips wire)
+ananta_test(manager-site-clock PURE SOURCES clock/test_site_clock.c DEPENDS manager_core)
 ananta_test(manager-lineage PURE SOURCES lineage/test_lineage.c DEPENDS manager_core)
 ananta_test(manager-change-log PURE SOURCES state/test_change_log.c DEPENDS manager_core)
 ananta_test(manager-groups PURE SOURCES state/test_groups.c DEPENDS test_objects test_vips wire)

@@ -10,6 +10,7 @@
 #include "common/io/log.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
+#include "manager/io/clock/clock_watch.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "tests/support/test_pki.h"
@@ -268,6 +269,8 @@ void inner_manager_commit(struct inner_manager *m, const char *text)
 	state_command_fini(&command);
 }
 
+static struct clock_watch clock_watch;
+
 void inner_manager_begin(struct inner_manager *m)
 {
 	uint16_t port;
@@ -285,6 +288,8 @@ void inner_manager_begin(struct inner_manager *m)
 	(void)text_copy(config.data_dir, sizeof config.data_dir, "/nowhere");
 	config.schema_known = SCHEMA_KNOWN;
 	struct server_start start = { .formation.birth = REPLICA_FORMS, .credentials = test_credentials("manager/1") };
+	start.clock = &clock_watch;
+	CHECK(clock_watch_start(start.clock, &m->loop, start.credentials, config.id, &(struct lineage){ 0 }, &err) == 0);
 	CHECK(server_create(&m->loop, &config, &start, &m->server, &err) == 0);
 	credentials_unref(start.credentials);
 	raft.leads = true;
@@ -301,6 +306,7 @@ void inner_manager_end(struct inner_manager *m)
 {
 	manager_link_destroy(m->operator_link);
 	server_stop(m->server);
+	clock_watch_stop(&clock_watch);
 	uv_run(&m->loop, UV_RUN_DEFAULT);
 	CHECK(uv_loop_close(&m->loop) == 0);
 	credentials_unref(m->cluster.operator_credentials);

@@ -165,7 +165,7 @@ static uint64_t time_of_last_event(void)
 	return time_ms;
 }
 
-START_TEST(the_time_of_the_state_goes_on_after_a_clock_was_a_day_ahead_for_a_moment)
+START_TEST(the_time_of_the_state_goes_on_after_a_manager_has_started_a_day_ahead)
 {
 	enum { DAY_MS = 86400000, N_COMMANDS = 100 };
 	char command[64];
@@ -173,8 +173,15 @@ START_TEST(the_time_of_the_state_goes_on_after_a_clock_was_a_day_ahead_for_a_mom
 	(void)cluster_must(&cluster, "mux mux1 10.0.0.31");
 	uint64_t before_ms = time_of_last_event();
 	cluster_disturb(&cluster, 0, "clock=86400000");
+	clock_sleep(1000);
+	(void)cluster_must(&cluster, "mux mux4 10.0.0.34");
+	ck_assert_uint_lt(time_of_last_event(), before_ms + 2000); // a manager that runs ignores the jump
+	cluster_kill(&cluster, 0, SIGTERM);
+	cluster_start(&cluster, 0);
+	(void)cluster_leader(&cluster);
 	(void)cluster_must(&cluster, "mux mux2 10.0.0.32");
 	cluster_disturb(&cluster, 0, "");
+	clock_sleep(1000);
 	uint64_t ahead_ms = time_of_last_event();
 	ck_assert_uint_ge(ahead_ms, before_ms + DAY_MS);
 	for (unsigned i = 0; i < N_COMMANDS; i++) {
@@ -291,7 +298,7 @@ END_TEST
 
 SUITE_MAIN("cluster_disks", a_manager_that_shall_end_does_not_wait_for_a_disk_that_hangs,
            a_manager_whose_log_is_damaged_has_no_say_any_more, the_last_manager_goes_on_alone_whatever_its_clock_says,
-           the_time_of_the_state_goes_on_after_a_clock_was_a_day_ahead_for_a_moment,
+           the_time_of_the_state_goes_on_after_a_manager_has_started_a_day_ahead,
            a_leader_whose_disk_is_full_leaves_the_lead_to_one_with_room,
            a_leader_that_ends_while_all_disks_are_full_has_a_successor_that_answers,
            full_disks_refuse_changes_and_answer_questions_until_there_is_room_again,

@@ -342,6 +342,33 @@ START_TEST(a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_so
 }
 END_TEST
 
+START_TEST(a_manager_whose_certificate_is_out_of_date_learns_only_the_time)
+{
+	const uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
+	const struct pki_validity rows[] = { { now_s - 7200, now_s - 3600 }, { now_s + 3600, now_s + 7200 } };
+	begin(2, "true");
+	for (uint64_t i = 0; i < 2; i++) {
+		struct credentials *stale = test_credentials_of(test_authority(), "manager/2", &rows[i]);
+		struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+		struct message reply;
+		struct error err = { 0 };
+		int state;
+		ck_assert_int_eq(client_ask(stale, cluster.managers[0].api, CLUSTER_WAIT_MS, &request, &reply, &err), 0);
+		ck_assert(reply.cluster.cluster_id == 0 && reply.cluster.n_replicas == 0 && reply.cluster.n_counters == 3);
+		ck_assert_uint_ge(counter_value(reply.cluster.counters, 3, "site_time_us", 0) / 1000000, now_s);
+		message_fini(&reply);
+		request.type = MESSAGE_STATE_REQUEST;
+		ck_assert_int_eq(client_ask(stale, cluster.managers[0].api, CLUSTER_WAIT_MS, &request, &reply, &err),
+		                 ERR_DENIED);
+		visit_raft_port(stale, &state);
+		RUN_UNTIL(&loop, state == -1);
+		ck_assert_uint_eq(count_refused_replicas(), i + 1);
+		credentials_unref(stale);
+	}
+	end();
+}
+END_TEST
+
 // As a controller of Kubernetes asks. Returns whether it has got a certificate.
 static bool renew_tenant(struct credentials *own)
 {
@@ -436,5 +463,6 @@ SUITE_MAIN("cluster issuers", a_node_that_has_waited_through_an_election_is_rene
            a_removed_manager_exits_and_a_later_expulsion_retires_its_issuer,
            an_interrupted_replacement_is_reported_and_a_new_ca_finishes_it,
            a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator,
+           a_manager_whose_certificate_is_out_of_date_learns_only_the_time,
            a_node_that_is_away_is_locked_out_only_on_demand,
            an_outgoing_issuer_serves_only_those_that_await_their_renewal)

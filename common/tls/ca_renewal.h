@@ -1,0 +1,26 @@
+// Renews a CA and its issuer after they have expired. Both keep their names and keys, and get new dates. So a program
+// that has only the expired certificates can verify the renewed ones, whoever offers them: only the CA's key can have
+// signed them. The renewed CA follows the issuer in each chain, and thus reaches every program with its next handshake.
+//
+// All certificates are texts in PEM, and each result is for memory_free.
+// Threads: any. Fuzz target: tests/fuzz/ca_renewal.
+#pragma once
+
+#include "common/tls/pki.h"
+
+// Makes the issuer's certificate valid for `wanted`, and the CA's too unless it is valid at `now_s`. *ret_chain is the
+// issuer's certificate followed by the CA's. ERR_INVALID: this CA has not signed the issuer. ERR_IO.
+NODISCARD int ca_renewal_sign(const struct pki_pair *ca, const char *issuer, uint64_t now_s,
+                              const struct pki_validity *wanted, char **ret_chain, struct error *err);
+
+// Looks in `offered` for the renewal of the issuer in `chain` (a tls.crt, or an issuer's ca.crt). Returns `chain` with
+// the renewed issuer and its CA in place of the old issuer. NULL: the issuer is valid, or there is no such renewal by
+// one of the `authorities`.
+char *ca_renewal_update_chain(const char *chain, const char *authorities, const char *offered, uint64_t now_s);
+
+// Returns a ca.crt in which an out-of-date CA is replaced by its renewal in `chain`. The rest of the text stays.
+// NULL: nothing changes.
+char *ca_renewal_update_authorities(const char *authorities, const char *chain, uint64_t now_s);
+
+// Does both for the files of a program's credentials, or does nothing. ERR_IO.
+NODISCARD int ca_renewal_update_files(const char *dir, const char *offered, struct error *err);

@@ -1,0 +1,1 @@
+ananta_fuzz_target(ca-renewal SOURCES fuzz_ca_renewal.c DEPENDS tls)
