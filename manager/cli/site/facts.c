@@ -93,10 +93,24 @@ static void gather_role(enum join_role role, struct role_facts *f)
 	else
 		gather_unit(info, f);
 	f->has_certificate = keys_read_certificate(info->tls_dir, "tls.crt", &certificate);
-	f->is_expired = f->has_certificate && certificate.until_s <= (uint64_t)time(NULL);
+	f->is_expired = f->has_certificate && !certificate_is_valid(&certificate, (uint64_t)time(NULL));
 	f->has_config = system_is_used(info->config);
 	f->used_path = find_used(WORDS(info->config, info->tls_dir, info->state_dir));
 	f->taken_port = f->has_config ? 0 : find_taken_port(role);
+}
+
+static bool is_out_of_date(const char *dir, const char *name)
+{
+	struct certificate c;
+	return keys_read_certificate(dir, name, &c) && !certificate_is_valid(&c, (uint64_t)time(NULL));
+}
+
+static void gather_expiry(const struct site_request *r, struct site_facts *f)
+{
+	f->is_operator_expired = is_out_of_date(SITE_OPERATOR_DIR, "tls.crt");
+	f->is_issuer_expired = is_out_of_date(SITE_ISSUER_DIR, "ca.crt");
+	if (f->is_issuer_expired)
+		(void)!keys_check_renewal(r->authority, &f->renewal_refusal);
 }
 
 static const char *find_firewall(void)
@@ -312,6 +326,7 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	SITE_EACH_ROLE (role, r->verb == SITE_UPGRADE ? f->site.roles : 0)
 		f->roles[role].is_outdated = is_outdated(site_roles[role].program);
 	f->origin = origin_read();
+	gather_expiry(r, f);
 	if (needs_cluster(r, f))
 		gather_cluster(r, f);
 	if (r->verb == SITE_RESET && needs_cluster(r, f) && !f->cluster.is_member)

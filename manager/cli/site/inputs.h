@@ -38,7 +38,7 @@ struct site_request {
 struct role_facts {
 	bool is_installed;
 	bool has_certificate;
-	bool is_expired;
+	bool is_expired; // or not yet valid
 	bool has_config;
 	bool is_started; // its unit is enabled and active
 	bool is_restarting; // its unit is on its way up or down
@@ -86,9 +86,12 @@ struct site_facts {
 	const char *kept_authority; // the directory of a CA that `init` takes over; NULL: none
 	bool lacks_kept_certificate; // that directory has only the key
 	bool has_issuer;
+	bool is_issuer_expired; // or not yet valid. It never outlasts the CA
+	struct error renewal_refusal; // why this machine cannot renew that issuer; code 0: it can
 	bool has_rotation;
 	bool has_context;
 	bool has_operator;
+	bool is_operator_expired;
 	bool is_other_cluster; // the token pins an authority that this machine's certificates do not have
 	struct role_facts roles[JOIN_ROLES];
 	struct cluster_facts cluster;

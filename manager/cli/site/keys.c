@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/tls/ca_renewal.h"
 #include "manager/cli/site/site.h"
 
 static struct pki_validity valid_for(uint64_t days)
@@ -120,6 +121,87 @@ static int read_authorities(char **ret_text, struct error *err)
 	if (credentials_read_text(site_roles[JOIN_MANAGER].tls_dir, "ca.crt", ret_text, &ignored) == 0)
 		return 0;
 	return credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", ret_text, err);
+}
+
+// The machines of a site that has replaced its issuer refuse any issuer with an earlier date.
+static int check_not_backdated(const char *issuer_text, struct error *err)
+{
+	char day[CERTIFICATE_TIME_BYTES];
+	struct certificate issuer;
+	struct issuer_list list = { 0 };
+	char *authorities = NULL;
+	int code = certificate_parse(issuer_text, &issuer, err);
+	if (code == 0)
+		code = read_authorities(&authorities, err);
+	if (code == 0)
+		code = issuer_list_parse(authorities, &list, err);
+	memory_free(authorities);
+	if (code != 0 || list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(NULL))
+		return code;
+	return error_set(err, ERR_CONFLICT, "`pki rotate` made it on %s, so this machine's clock is probably behind",
+	                 certificate_format_day(issuer.from_s, day));
+}
+
+static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *err)
+{
+	const char *dir = kept_dir != NULL ? kept_dir : SITE_AUTHORITY_DIR;
+	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
+	struct pki_pair authority = { 0 };
+	char *issuer = NULL;
+	if (!keys_has_file(dir, "ca.key"))
+		return error_set(err, ERR_NOT_FOUND,
+		                 "its renewal needs the CA's key, which is not in %s. Run this on the server that has the key, "
+		                 "or name a copy with --authority DIR. The other machines then follow by themselves",
+		                 dir);
+	int code = credentials_read_text(SITE_ISSUER_DIR, "ca.crt", &issuer, err);
+	if (code == 0)
+		code = check_not_backdated(issuer, err);
+	if (code == 0)
+		code = pki_read_authority(dir, &authority, err);
+	if (code == 0 && ca_renewal_sign(&authority, issuer, (uint64_t)time(NULL), &validity, ret_chain, err) != 0)
+		code = error_prefix(err, "%s: ", dir);
+	pki_pair_fini(&authority);
+	memory_free(issuer);
+	return code;
+}
+
+int keys_check_renewal(const char *kept_dir, struct error *err)
+{
+	char *chain = NULL;
+	const int code = sign_renewal(kept_dir, &chain, err);
+	memory_free(chain);
+	return code;
+}
+
+static int update_authorities(const char *dir, const char *chain, struct error *err)
+{
+	char *present;
+	if (dir == NULL || !keys_has_file(dir, "ca.crt"))
+		return 0;
+	if (credentials_read_text(dir, "ca.crt", &present, err) != 0)
+		return err->code;
+	char *renewed = ca_renewal_update_authorities(present, chain, (uint64_t)time(NULL));
+	const int code = renewed != NULL ? credentials_write_text(dir, "ca.crt", renewed, false, err) : 0;
+	memory_free(renewed);
+	memory_free(present);
+	return code;
+}
+
+// The CA's own directory comes first and the issuer last, so a repetition goes on with the same certificate of the CA.
+int keys_renew_authority(const char *kept_dir, struct error *warning, struct error *err)
+{
+	char *chain = NULL;
+	int code = sign_renewal(kept_dir, &chain, err);
+	if (code == 0 && update_authorities(kept_dir, chain, warning) != 0)
+		error_prefix(warning, "copy the renewed %s/ca.crt beside the CA's key: ", site_roles[JOIN_MANAGER].tls_dir);
+	if (code == 0)
+		code = update_authorities(SITE_AUTHORITY_DIR, chain, err);
+	if (code == 0)
+		code = update_authorities(site_roles[JOIN_MANAGER].tls_dir, chain, err);
+	if (code == 0)
+		code = credentials_write_text(SITE_ISSUER_DIR, "ca.crt", chain, false, err);
+	memory_free(chain);
+	return code;
 }
 
 int keys_issue(const struct identity *who, const char *names, uint64_t days, struct issued_keys *ret_keys,

@@ -6,7 +6,7 @@
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
 
-// Nothing renews the authority, the issuer or root's certificate, which lies beside the issuer's key anyway.
+// Only an operator renews the authority, the issuer or root's certificate, which lies beside the issuer's key anyway.
 enum { KEYS_LASTING_DAYS = 3650, KEYS_PROGRAM_DAYS = 7 };
 
 // `kept_dir` has the ca.key of an authority that exists, and should have its ca.crt. The key is used where it is, and
@@ -17,6 +17,11 @@ NODISCARD int keys_create_issuer(const char *kept_dir, struct error *err);
 // Can the authority in this directory sign an issuer? Writes nothing.
 NODISCARD int keys_check_authority(const char *dir, struct error *err);
 bool keys_has_file(const char *dir, const char *name);
+
+// Renews the issuer, which is out of date, and the CA if that is too (common/tls/ca_renewal.h). `kept_dir` has the CA's
+// key, or is NULL for the site's own directory. The check writes nothing.
+NODISCARD int keys_check_renewal(const char *kept_dir, struct error *err);
+NODISCARD int keys_renew_authority(const char *kept_dir, struct error *warning, struct error *err);
 
 struct issued_keys {
 	char *authorities;

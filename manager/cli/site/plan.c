@@ -203,7 +203,8 @@ static void plan_founder_files(const struct site_request *r, const struct site_f
 {
 	if (!f->has_issuer && !f->has_authority)
 		plan_authority(r, f, p);
-	if (f->has_issuer && r->authority != NULL && f->site.stage == SITE_MEMBER && r->restore == NULL)
+	if (f->has_issuer && !f->is_issuer_expired && r->authority != NULL && f->site.stage == SITE_MEMBER &&
+	    r->restore == NULL)
 		site_plan_warn(p, "--authority is ignored, because this site has its CA already");
 	if (!f->has_issuer)
 		site_plan_add(p, STEP_ISSUER, 0, "create the issuer that renews certificates in " SITE_ISSUER_DIR);
@@ -262,6 +263,7 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
                              struct site_plan *p)
 {
 	const bool discards_manager = f->cluster.is_removed && (p->site.pending & MANAGER) != 0;
+	const bool renews_root = f->is_operator_expired && r->verb == SITE_INIT;
 	if (f->site.stage != SITE_MEMBER || (roles & ~site_certified_roles(f)) != 0)
 		site_plan_add(p, STEP_CLAIM, 0, "record this machine's roles in " SITE_DIR "/" SITE_RECORD);
 	if (discards_manager && f->is_pod)
@@ -274,7 +276,7 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		plan_joiner_files(f, roles, p);
 	if ((roles & MANAGER) != 0 && !f->has_rotation)
 		site_plan_add(p, STEP_ROTATION, MANAGER, "have the audit file rotated, in " SITE_ROTATION_FILE);
-	if ((roles & MANAGER) != 0 && (!f->has_context || !f->has_operator))
+	if ((roles & MANAGER) != 0 && (!f->has_context || !f->has_operator || renews_root))
 		site_plan_add(p, STEP_CONTEXT, MANAGER,
 		              "make root an operator, in " SITE_OPERATOR_DIR " and " SITE_DIR "/context.json");
 	plan_services(f, roles & MANAGER, p);
@@ -404,6 +406,8 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 	if (check_port(r, f, roles, err) != 0 || check_machine(f, roles, err) != 0 ||
 	    check_pool(r, &f->network, p, err) != 0 || check_network(f, roles, p, err) != 0)
 		return err->code;
+	if (r->verb == SITE_INIT && site_plan_authority_renewal(f, p, err) != 0)
+		return err->code;
 	warn_of_other_origin(f, p);
 	warn_of_two_servers(r, p);
 	plan_setup_steps(r, f, roles, p);
@@ -520,6 +524,12 @@ static int check_member(const struct site_facts *f, const char *guide, struct er
 int site_plan_check_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err)
 {
 	return check_member(f, "cluster-members.md", err) != 0 ? (int)err->code : site_plan_rejoin(f, ret_reason, err);
+}
+
+int site_plan_renewal(const struct site_facts *f, struct site_plan *p, struct error *err)
+{
+	*p = (struct site_plan){ .site = f->site };
+	return check_member(f, "cluster-members.md", err) != 0 ? (int)err->code : site_plan_certificates(f, p, err);
 }
 
 static int plan_maintenance(const struct site_request *r, const struct site_facts *f, struct site_plan *p,

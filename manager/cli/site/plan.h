@@ -20,3 +20,6 @@ unsigned site_certified_roles(const struct site_facts *f);
 
 // May `rejoin` run on this machine? *ret_reason is NULL, or says why it has nothing to do.
 NODISCARD int site_plan_check_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err);
+
+// The steps that `rejoin` takes first, because the managers cannot be asked with certificates that are out of date.
+NODISCARD int site_plan_renewal(const struct site_facts *f, struct site_plan *p, struct error *err);

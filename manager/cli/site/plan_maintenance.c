@@ -49,6 +49,39 @@ int site_plan_recovery(const struct site_facts *f, struct site_plan *p, struct e
 	return 0;
 }
 
+int site_plan_authority_renewal(const struct site_facts *f, struct site_plan *p, struct error *err)
+{
+	if (!f->is_issuer_expired)
+		return 0;
+	if (f->renewal_refusal.code != 0)
+		return error_set(err, ERR_CONFLICT, "the site's issuer is out of date by this machine's clock: %s",
+		                 f->renewal_refusal.text);
+	site_plan_add(p, STEP_RENEW_AUTHORITY, 0, "renew the issuer and, if it is out of date too, the CA");
+	site_plan_warn(p, "go on only if this machine's clock is right. Afterwards, give browsers and curl the renewed "
+	                  "ca.crt, and make new contexts with `anantactl context create`");
+	return 0;
+}
+
+// A manager that does not run may have been removed, and the second half of `rejoin` replaces it as a whole.
+int site_plan_certificates(const struct site_facts *f, struct site_plan *p, struct error *err)
+{
+	unsigned expired = 0;
+	if (!f->has_issuer || f->cluster.is_removed)
+		return 0;
+	if (site_plan_authority_renewal(f, p, err) != 0)
+		return err->code;
+	SITE_EACH_ROLE (role, f->site.roles)
+		expired |= (unsigned)(f->roles[role].is_expired && f->roles[role].is_started) << role;
+	SITE_EACH_ROLE (role, expired)
+		site_plan_add(p, STEP_CERTIFICATE, 1u << role, "create a key and a certificate in %s",
+		              site_roles[role].tls_dir);
+	if (f->is_operator_expired)
+		site_plan_add(p, STEP_CONTEXT, MANAGER, "renew root's certificate in " SITE_OPERATOR_DIR);
+	SITE_EACH_ROLE (role, expired)
+		site_plan_add(p, STEP_WAIT, 1u << role, "wait until the %s serves", site_roles[role].name);
+	return 0;
+}
+
 int site_plan_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err)
 {
 	const struct cluster_facts *c = &f->cluster;

@@ -85,6 +85,7 @@ enum status rotation_ask_managers(struct cli *cli, uint64_t except, struct rotat
 			continue;
 		struct manager_issuers *m = &r->managers[r->n_managers++];
 		m->info = v->info;
+		m->time_s = cluster_reply_counter(&v->reply, "site_time_us", 0) / 1000000;
 		if (check_member(v, &err) != 0 ||
 		    ask_manager(cli, m, &(struct issuer_change){ .step = ISSUER_SHOW }, &err) != 0)
 			return cli_report(&err);
@@ -173,6 +174,10 @@ static int check_rotation(const struct cli *cli, struct rotation *r, struct erro
 		if (!m->has_issuer)
 			return error_set(err, ERR_CONFLICT, "manager %llu has no issuer; see `anantactl pki delegate`",
 			                 (unsigned long long)m->info.id);
+	if (r->managers[0].time_s != 0 && (uint64_t)time(NULL) > r->managers[0].time_s + PKI_SKEW_S)
+		return error_set(err, ERR_CONFLICT,
+		                 "this machine's clock is over an hour ahead of the site's time, so the managers would refuse "
+		                 "the new issuer; see `anantactl status`");
 	if (choose_ca(cli->options, r, err) != 0)
 		return err->code;
 	if (needs_own_certificate(cli, r) && access(cli_credentials_dir(cli), W_OK) != 0)
@@ -297,6 +302,16 @@ static enum status revoke_tokens(struct cli *cli, struct rotation *r)
 
 // ---- running ----
 
+// Such a certificate was meant to last longer, so its successor must not inherit its short life.
+static bool ends_with_ca(const struct manager_issuers *m, const struct certificate *c)
+{
+	struct certificate ca;
+	for (const char *rest = m->authorities; certificate_next(&rest, &ca);)
+		if (ca.until_s == c->until_s)
+			return true;
+	return false;
+}
+
 // The new issuer must begin later than every earlier one, whatever the clocks said then.
 static int create_issuer(struct rotation *r, struct error *err)
 {
@@ -309,7 +324,9 @@ static int create_issuer(struct rotation *r, struct error *err)
 	(void)text_format(name, sizeof name, "Ananta authority of %s", today);
 	if (r->ca.key == NULL && pki_create_authority(name, &validity, &r->ca, err) != 0)
 		return err->code;
-	validity.until_s = now_s + (old->until_s - old->from_s);
+	const uint64_t inherited_s = now_s + (old->until_s - old->from_s);
+	if (inherited_s > validity.until_s || !ends_with_ca(&r->managers[0], old))
+		validity.until_s = inherited_s;
 	for (const struct manager_issuers *m = r->managers; m < r->managers + r->n_managers; m++) {
 		if (validity.from_s <= m->issuer.from_s)
 			validity.from_s = m->issuer.from_s + 1;
@@ -341,7 +358,10 @@ static int run_step(struct cli *cli, struct rotation *r, enum issuer_step step, 
 static int renew_own_certificate(struct cli *cli, const struct rotation *r, struct error *err)
 {
 	const struct certificate *own = credentials_certificate(cli->credentials);
-	const struct pki_validity validity = { (uint64_t)time(NULL) - PKI_SKEW_S, own->until_s };
+	const uint64_t now_s = (uint64_t)time(NULL);
+	const bool is_root = strcmp(cli_credentials_dir(cli), SITE_OPERATOR_DIR) == 0; // it lasts as long as the issuer
+	const struct pki_validity validity = { now_s - PKI_SKEW_S,
+		                                   is_root ? now_s + KEYS_LASTING_DAYS * 86400ull : own->until_s };
 	struct pki_pair request = { 0 };
 	char *chain = NULL;
 	int code = pki_make_request(&request, err);

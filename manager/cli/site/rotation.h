@@ -12,6 +12,7 @@ struct manager_issuers {
 	bool has_issuer;
 	struct certificate issuer; // with which it signs
 	char *authorities; // its ca.crt
+	uint64_t time_s; // the site's time; 0: it does not say
 };
 
 struct rotation {

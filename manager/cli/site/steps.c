@@ -70,7 +70,12 @@ static int issue(const struct site_run *run, enum join_role role, struct error *
 	if (keys_issue_into(site_roles[role].tls_dir, &who,
 	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : NULL, KEYS_PROGRAM_DAYS, err) != 0)
 		return err->code;
-	return run->facts->roles[role].is_started ? services_reload(role, err) : 0;
+	if (!run->facts->roles[role].is_started)
+		return 0;
+	// A manager that has let its certificate expire may be ignoring a jump of the clock, which a restart ends.
+	if (role == JOIN_MANAGER && run->facts->roles[role].is_expired)
+		return services_restart(role, err);
+	return services_reload(role, err);
 }
 
 // The machine's context, or else one that names its own manager.
@@ -332,6 +337,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_DISCARD: return discard_manager(run, err);
 	case STEP_AUTHORITY: return keys_create_authority(run->facts->kept_authority, err);
 	case STEP_ISSUER: return keys_create_issuer(run->facts->kept_authority, err);
+	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
 	case STEP_CERTIFICATE: return issue(run, role, err);
 	case STEP_ENROL: return enrol(run, step->roles, err);
 	case STEP_CONFIG: return write_config(run, role, err);
