@@ -49,6 +49,12 @@ def empty(directory):
         shutil.rmtree(path) if path.is_dir() else path.unlink()
 
 
+def shared_numbers(path, n):
+    path.write_bytes(bytes(8 * n))
+    with open(path, "r+b") as file:
+        return mmap.mmap(file.fileno(), 0)
+
+
 @dataclasses.dataclass
 class Done:
     code: int
@@ -69,6 +75,8 @@ class Machine:
         self.root = world.root / self.name
         self.is_on = False
         self.side = 0  # machines of one side reach each other
+        self.clock = shared_numbers(world.root / f"clock{number}", 2)  # struct machine_clock
+        self.environment = {**world.environment, "ANANTA_MACHINE_CLOCK": str(world.root / f"clock{number}")}
         for folder in ("etc/ananta", "etc/wants", "var/lib", "var/log", "var/backups", "var/safe", "run/units", "run/systemd/system"):
             (self.root / folder).mkdir(parents=True)
         for name in ("ld.so.cache", "passwd", "group"):
@@ -89,7 +97,7 @@ class Machine:
     # ---- programs ----
 
     def start(self, *argv):
-        return subprocess.Popen(["nsenter", "--target", str(self.holder.pid), "--mount", "--net", "--uts", *map(str, argv)], env=self.world.environment,
+        return subprocess.Popen(["nsenter", "--target", str(self.holder.pid), "--mount", "--net", "--uts", *map(str, argv)], env=self.environment,
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True)
 
     def finish(self, process, stdin=""):
@@ -136,6 +144,10 @@ class Machine:
 
     def pid(self, unit):
         return int((self.root / f"run/units/{unit}.pid").read_text() or 0)
+
+    def set_clock_error(self, seconds):
+        self.world.tell(f"the clock of {self.name} is {seconds} s ahead")
+        memoryview(self.clock).cast("q")[1] = seconds
 
     # ---- its disk ----
 
@@ -208,9 +220,8 @@ class World:
         self.install("ananta-manager", BIN / "ananta-manager")
         for name in ("cat", "cp", "find", "flock", "ip", "jq", "nsenter", "rm", "setsid", "sh", "sleep", "sync", "true"):
             (self.programs / name).symlink_to(os.path.realpath(shutil.which(name)))
-        (self.root / "interrupt").write_bytes(bytes(24))
-        with open(self.root / "interrupt", "r+b") as file:
-            self.interrupt = mmap.mmap(file.fileno(), 0)
+        self.interrupt = shared_numbers(self.root / "interrupt", 3)
+        self.skipped = 0
         preloaded = f"{BIN.parent}/lib/libananta-interrupt.so:{os.environ['LD_PRELOAD']}"
         self.environment = {**{name: value for name, value in os.environ.items() if "CLOCK" in name or "SAN_" in name}, "PATH": str(self.programs),
                             "OPENSSL_CONF": "/dev/null", "LD_PRELOAD": preloaded, "ANANTA_INTERRUPT": str(self.root / "interrupt")}
@@ -227,6 +238,19 @@ class World:
         self.story.append(f"{time.monotonic() - self.began:6.1f} s  {text}")
         if self.is_verbose:
             print(self.story[-1], flush=True)
+
+    def skip(self, seconds, is_noticed=True):
+        """Time passes at no cost. Timeouts do not notice it, so connections grow old as they do in a real site.
+
+        Unless the machines notice it, their uptime stands still too, and only their wall clocks jump.
+        """
+        sleep(0.001)
+        self.skipped += seconds
+        for machine in self.machines:
+            memoryview(machine.clock).cast("q")[0 if is_noticed else 1] += seconds
+
+    def now(self):
+        return time.time() + self.skipped
 
     def running(self):
         return [machine for machine in self.machines if machine.is_on and not machine.is_blank()]
@@ -268,9 +292,11 @@ class World:
         template = self.root / f"site-of-{n_servers}"
         self.switch_off()
         empty(self.safe)
+        self.skipped = 0
         for machine in self.machines:
             machine.wipe()
             machine.side = 0
+            machine.clock[:] = bytes(16)
             (machine.root / "var/journal").unlink(missing_ok=True)
         if not template.exists():
             self.build_site(n_servers)

@@ -2,6 +2,7 @@
 
   tests/histories/run model [--count N] [--seed N]             random histories (model.py)
   tests/histories/run repeats [--sample] [--seed N] [NAME...]     interrupted repairs (repeats.py)
+  tests/histories/run clocks [--sample] [--seed N] [NAME...]      wrong clocks, expired CAs, and eleven years (clocks.py)
 
 A seed decides the steps of a history. Managers choose their own timeouts for elections, so a repetition can take another course.
 """
@@ -14,6 +15,7 @@ import signal
 import sys
 import traceback
 
+import clocks
 import model
 import repeats
 from machines import World, Wrong
@@ -46,23 +48,25 @@ def run_case(world, name, case):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/histories/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("kind", choices=("model", "repeats"))
-    parser.add_argument("names", nargs="*", help=f"of repairs: {', '.join(repeats.REPAIRS)}")
+    parser.add_argument("kind", choices=("model", "repeats", "clocks"))
+    parser.add_argument("names", nargs="*", help=f"of repairs: {', '.join(repeats.REPAIRS)}. Of clocks: {', '.join(clocks.STORIES)}")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("ANANTA_TEST_SEED", "1")))
     parser.add_argument("--count", type=int, default=10, help="of histories, with the seeds from --seed on")
-    parser.add_argument("--sample", action="store_true", help="interrupt each repair only once, at a step that the seed chooses")
+    parser.add_argument("--sample", action="store_true", help="run only one case of each repair or story, which the seed chooses")
     parser.add_argument("--victim", choices=repeats.VICTIMS, help="kill only this one")
     parser.add_argument("--steps", type=int, nargs=2, default=(1, 1), metavar=("FIRST", "STRIDE"), help="interrupt only at these")
     parser.add_argument("--verbose", action="store_true", help="print each step")
     args = parser.parse_intermixed_args()
-    if unknown := set(args.names) - set(repeats.REPAIRS):
-        parser.error(f"there is no repair {min(unknown)}")
+    if unknown := set(args.names) - set(clocks.STORIES if args.kind == "clocks" else repeats.REPAIRS):
+        parser.error(f"{args.kind} has no {min(unknown)}")
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Python's own handler waits on the real clock
     counts = collections.Counter()
     world = World(N_MACHINES)
     world.is_verbose = args.verbose
     if args.kind == "model":
         cases = model.cases(world, range(args.seed, args.seed + args.count), counts)
+    elif args.kind == "clocks":
+        cases = clocks.cases(world, args.names, args.sample, args.seed)
     elif args.sample:
         cases = repeats.sample(world, args.names, args.seed, counts)
     else:

@@ -130,6 +130,15 @@ def rejoin(world):
     return first, ("rejoin", "--yes"), lambda _: wait_until_well(first, 3)
 
 
+def renew_ca(world):
+    first, *_ = world.begin(3)
+    wait_until_well(first, 3)
+    for _ in range(12):  # within the grace of the muxes' certificates
+        world.skip(305 * 86400)
+        sleep(3)
+    return first, ("init", "--yes"), lambda _: wait_until_well(first, 3)
+
+
 def restore(world):
     first, second = world.begin(2)
     second.power_off()  # its manager has run for only a moment since it joined
@@ -185,12 +194,13 @@ REPAIRS = {
     "recover": recover,
     "recover-of-five": recover_of_five,
     "rejoin": rejoin,
+    "renew-ca": renew_ca,
     "restore": restore,
     "upgrade": upgrade,
     "apply": apply,
 }
 VICTIMS = ("command", "leader")
-LEADERLESS = ("replace-of-two", "recover", "recover-of-five", "restore")  # these begin without a leader that could be killed
+LEADERLESS = ("replace-of-two", "recover", "recover-of-five", "renew-ca", "restore")  # these begin without a leader that could be killed
 
 
 def interrupt(world, repair, victim, write, counts, ended):

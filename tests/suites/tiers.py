@@ -15,12 +15,12 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "re
 STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
 CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "growth", "growth-ip6", "growth-networks", "lab-lengthy", "lab-ci",
-          "released", "behaviour", "reasons", "doors", "histories", "repeats", "kubernetes", "console-lint", "console-lab", "manual"]
+          "released", "behaviour", "reasons", "doors", "histories", "repeats", "clocks", "kubernetes", "console-lint", "console-lab", "manual"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
-        "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
+        "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
         "soak-servers", "soak-cloud", "defects"]
 GROUPS = {
@@ -81,6 +81,8 @@ COMMANDS = {
     "histories-long": ("tests/histories/run model --count 1000", LAB, ["histories"]),
     "repeats": ("tests/histories/run repeats --sample", LAB, ["histories"]),
     "repeats-long": ("tests/histories/run repeats", LAB, ["histories"]),
+    "clocks": ("tests/histories/run clocks --sample", LAB, ["histories"]),
+    "clocks-long": ("tests/histories/run clocks", LAB, ["histories"]),
     "ownership": ("tests/property/ownership/run", ALONE, ["test-property-ownership"]),
     "networks": ("tests/property/ownership/run networks", ALONE, ["test-property-networks"]),
     "cards": ("tests/cards/check", ALONE, PROGRAMS),
@@ -130,7 +132,7 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"histories-long", "repeats-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud"}
+HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": "asan", "fuzz-long": "asan"}  # and their presets
 

@@ -30,6 +30,7 @@
 static const struct timespec orphan_check = { .tv_sec = 2 };
 
 static struct shared_clock *shared; // NULL: real time
+static const struct machine_clock *machine; // NULL: none
 static THREAD_LOCAL volatile sig_atomic_t is_signalled;
 
 static void on_signal(int number)
@@ -37,17 +38,25 @@ static void on_signal(int number)
 	is_signalled = true;
 }
 
+static void *map_file(const char *path, size_t size)
+{
+	const int fd = open(path, O_RDWR | O_CLOEXEC);
+	void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	CHECK(memory != MAP_FAILED);
+	close(fd);
+	return memory;
+}
+
 __attribute__((constructor)) void shared_clock_attach(void)
 {
 	const char *path = getenv(SHARED_CLOCK_VARIABLE);
 	if (path == NULL)
 		return;
-	const int fd = open(path, O_RDWR | O_CLOEXEC);
-	void *memory = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	CHECK(memory != MAP_FAILED);
-	close(fd);
+	const char *machine_path = getenv(MACHINE_CLOCK_VARIABLE);
+	if (machine_path != NULL)
+		machine = map_file(machine_path, sizeof *machine);
 	CHECK(sigaction(SHARED_CLOCK_SIGNAL, &(struct sigaction){ .sa_handler = on_signal }, NULL) == 0);
-	shared = memory;
+	shared = map_file(path, sizeof *shared);
 }
 
 // ---- waiting ----
@@ -207,6 +216,10 @@ int clock_gettime(clockid_t id, struct timespec *t)
 	if (shared == NULL || !(is_wall || is_monotonic))
 		return (int)syscall(SYS_clock_gettime, id, t);
 	*t = timespec_of(shared->now_ns + (is_wall ? shared->boot_ns : 0));
+	if (machine != NULL && (is_wall || id == CLOCK_BOOTTIME))
+		t->tv_sec += machine->skipped_s;
+	if (machine != NULL && is_wall)
+		t->tv_sec += machine->error_s;
 	return 0;
 }
 

@@ -30,5 +30,12 @@ struct shared_clock {
 	struct sleeper sleepers[SLEEPERS_MAX];
 };
 
+// A test may give each of its machines a file with this content, and change it at any time.
+#define MACHINE_CLOCK_VARIABLE "ANANTA_MACHINE_CLOCK" // in the environment: the path to map
+struct machine_clock {
+	_Atomic int64_t skipped_s; // has passed without any timer noticing, as if the machine had been suspended
+	_Atomic int64_t error_s; // of its wall clock
+};
+
 // Puts this process on the clock that the environment names. Without one it stays on real time.
 void shared_clock_attach(void);
