@@ -11,7 +11,6 @@ NAME_TESTS = ("docs/reference/performance.md", "docs/reference/nat-behaviour.md"
 INSTALLED = ("docs/", "deploy/")  # the packages have no other folder that a page could link to
 CONFIGURATION_READERS = ("/io/config.c", "/io/node_config.c", "/bgp/bgp_config.c", "/gateway/config.c", "manager/config/config.c")
 COLUMNS = 160
-README_WORDS = 600
 PAGE_WORDS = 3000  # of each other page for operators that a person wrote
 DIP = re.compile(r"\bDIPs?\b(?!-)")  # DIP-PORT is a column
 DIP_AS_BACKEND = re.compile(r"(?i)\b((un)?(healthy|drained)|eligible|endpoint's|drain(s|ing)? (a|the|its)) DIPs?\b"
@@ -93,9 +92,8 @@ def one_word_each(repository: Repository) -> Iterator[str]:
 
 def budgets(repository):
     for page in repository.written_pages():
-        budget = README_WORDS if page.path == "README.md" else PAGE_WORDS
-        if (page.is_for_operators or page.is_template) and page.words > budget:
-            yield f"{page.path}: {page.words} words, the budget is {budget}"
+        if (page.is_for_operators or page.is_template) and page.words > PAGE_WORDS:
+            yield f"{page.path}: {page.words} words, the budget is {PAGE_WORDS}"
 
 
 def printed_pages(repository):

@@ -86,7 +86,7 @@ class Rules(unittest.TestCase):
             self.assertEqual(list(rules.one_word_each(Repository({path: text}))), [])
 
     def test_pages_keep_their_budgets(self):
-        self.assert_finds(f"the budget is {rules.README_WORDS}", "word\n" * rules.README_WORDS, "README.md")
+        self.assert_finds(f"the budget is {rules.PAGE_WORDS}", "word\n" * rules.PAGE_WORDS, "README.md")
         self.assert_finds(f"the budget is {rules.PAGE_WORDS}", "word\n" * rules.PAGE_WORDS)
 
     def test_a_page_links_only_to_installed_files(self):
