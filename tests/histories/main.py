@@ -52,7 +52,7 @@ def main():
     parser.add_argument("names", nargs="*", help=f"of repairs: {', '.join(repeats.REPAIRS)}. Of clocks: {', '.join(clocks.STORIES)}")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("ANANTA_TEST_SEED", "1")))
     parser.add_argument("--count", type=int, default=10, help="of histories, with the seeds from --seed on")
-    parser.add_argument("--sample", action="store_true", help="run only one case of each repair or story, which the seed chooses")
+    parser.add_argument("--sample", action="store_true", help="run only one case of each repair, or of three stories. The seed chooses them")
     parser.add_argument("--victim", choices=repeats.VICTIMS, help="kill only this one")
     parser.add_argument("--steps", type=int, nargs=2, default=(1, 1), metavar=("FIRST", "STRIDE"), help="interrupt only at these")
     parser.add_argument("--verbose", action="store_true", help="print each step")
