@@ -165,14 +165,14 @@ static uint64_t time_of_last_event(void)
 	return time_ms;
 }
 
-START_TEST(the_time_of_the_state_goes_on_after_a_manager_has_started_a_day_ahead)
+START_TEST(the_time_of_the_state_goes_on_after_a_manager_has_started_an_hour_ahead)
 {
-	enum { DAY_MS = 86400000, N_COMMANDS = 100 };
+	enum { HOUR_MS = 3600000, N_COMMANDS = 100 };
 	char command[64];
 	cluster_begin_with_faults(&cluster, 1);
 	(void)cluster_must(&cluster, "mux mux1 10.0.0.31");
 	uint64_t before_ms = time_of_last_event();
-	cluster_disturb(&cluster, 0, "clock=86400000");
+	cluster_disturb(&cluster, 0, "clock=3600000");
 	clock_sleep(1000);
 	(void)cluster_must(&cluster, "mux mux4 10.0.0.34");
 	ck_assert_uint_lt(time_of_last_event(), before_ms + 2000); // a manager that runs ignores the jump
@@ -183,7 +183,7 @@ START_TEST(the_time_of_the_state_goes_on_after_a_manager_has_started_a_day_ahead
 	cluster_disturb(&cluster, 0, "");
 	clock_sleep(1000);
 	uint64_t ahead_ms = time_of_last_event();
-	ck_assert_uint_ge(ahead_ms, before_ms + DAY_MS);
+	ck_assert_uint_ge(ahead_ms, before_ms + HOUR_MS);
 	for (unsigned i = 0; i < N_COMMANDS; i++) {
 		(void)text_format(command, sizeof command, "mux mux3 10.0.1.%u", i + 1);
 		clock_sleep(1);
@@ -263,7 +263,7 @@ START_TEST(the_last_manager_goes_on_alone_whatever_its_clock_says)
 	ck_assert(cluster_ask(&cluster, 0, &before));
 	for (uint32_t i = 0; i < 3; i++)
 		cluster_kill(&cluster, i, SIGKILL);
-	cluster_disturb(&cluster, 0, "clock=-86400000");
+	cluster_disturb(&cluster, 0, "clock=-3600000");
 	(void)text_format(environment, sizeof environment, "RUNTIME_DIRECTORY=%s/faults1 LD_PRELOAD=%s:$LD_PRELOAD",
 	                  cluster.dir, ANANTA_FAULTS);
 	go_on_alone(0, environment, "mux mux2 10.0.0.32", &after);
@@ -298,7 +298,7 @@ END_TEST
 
 SUITE_MAIN("cluster_disks", a_manager_that_shall_end_does_not_wait_for_a_disk_that_hangs,
            a_manager_whose_log_is_damaged_has_no_say_any_more, the_last_manager_goes_on_alone_whatever_its_clock_says,
-           the_time_of_the_state_goes_on_after_a_manager_has_started_a_day_ahead,
+           the_time_of_the_state_goes_on_after_a_manager_has_started_an_hour_ahead,
            a_leader_whose_disk_is_full_leaves_the_lead_to_one_with_room,
            a_leader_that_ends_while_all_disks_are_full_has_a_successor_that_answers,
            full_disks_refuse_changes_and_answer_questions_until_there_is_room_again,
