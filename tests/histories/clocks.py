@@ -293,7 +293,8 @@ def cases(world, names, is_sample, seed):
     """In strides of three days no certificate ever expires. The sample takes longer ones, and relies on the grace."""
     chance = random.Random(seed)
     if is_sample and not names:
-        names = ["jump", *chance.sample([name for name in STORIES if name != "jump"], 2)]
+        yield "the leader's clock jumps", functools.partial(run_story, world, jump, 3, "leader", 30 * DAY)
+        names = chance.sample(list(STORIES), 2)
     for name in names or STORIES:
         story, rows = STORIES[name]
         rows = rows or [(3, (360 if is_sample else 3) * DAY, seed)]
