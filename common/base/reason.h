@@ -74,7 +74,14 @@ enum reason reason_parse(const char *word);
 	X(SELECTOR, "--selector", "the selector") \
 	X(DIP, "--dip", "`dip`")                  \
 	X(VIP, "--vip", "`vip`")                  \
-	X(OUTSIDE, "--outside", "`outside`")
+	X(OUTSIDE, "--outside", "`outside`")      \
+	X(ADDRESS, "--address", "`address`")      \
+	X(POOL, "--pool", "`pool`")               \
+	X(PORT, "--port", "`port`")               \
+	X(PRIVATE, "--private", "`private`")      \
+	X(PROBE, "--probe", "`probe`")            \
+	X(REPLACE, "--replace", "`replace`")      \
+	X(ENDPOINT, "--endpoint", "`endpoint`")
 
 enum error_option {
 	ERROR_OPTION_NONE,
