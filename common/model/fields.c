@@ -375,11 +375,10 @@ static const struct field_word hashes6[] = {
 static const struct field_word ownerships[] = {
 	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
 };
-static const struct field_word compatibilities[] = { { "default", COMPATIBILITY_DEFAULT },
-	                                                 { "0.2.0", COMPATIBILITY_0_2_0 },
-	                                                 { "0.3.0", COMPATIBILITY_0_3_0 },
-	                                                 { "current", COMPATIBILITY_CURRENT },
-	                                                 { NULL, 0 } };
+static const struct field_word compatibilities[] = {
+	{ "default", COMPATIBILITY_DEFAULT }, { "0.2.0", COMPATIBILITY_0_2_0 },     { "0.3.0", COMPATIBILITY_0_3_0 },
+	{ "0.4.0", COMPATIBILITY_0_4_0 },     { "current", COMPATIBILITY_CURRENT }, { NULL, 0 }
+};
 static const struct field_word default_announce_words[] = { { "bgp", false }, { "segment", true }, { NULL, 0 } };
 static const char wall_default[] = "`default`: closed, but open in a cluster that began with 0.1.0";
 
@@ -488,8 +487,8 @@ static const struct field settings_fields[] = {
 	  .group = "compatibility", .example = "\"current\"", .since = "0.4.0", .feature = FEATURE_COMPATIBILITY,
 	  .if_null = maybe_off,
 	  .otherwise = "`default`: current, but the earlier release after an upgrade from it, and with `defaults`",
-	  .text = "scripts written for [`0.2.0`](../guides/upgrading.md#from-020) or "
-	          "[`0.3.0`](../guides/upgrading.md#from-030) keep working" },
+	  .text = "scripts written for [`0.2.0`](../guides/upgrading.md#from-020), "
+	          "[`0.3.0`](../guides/upgrading.md#from-030) or [`0.4.0`](../guides/upgrading.md#from-040) keep working" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

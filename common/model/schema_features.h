@@ -18,6 +18,8 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
+	  "compatibility.release: all managers must support this value") \
 	X(HOLDER, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "the value `holder` of `serve`", \
 	  "serve: all programs must support this value") \
 	X(WIDE_ROUTES, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "routes that contain a subnet of their network", \
@@ -88,6 +90,7 @@ enum feature_gate {
 	  "read-only tokens, rotation, and join tokens over HTTP: all managers must support them") \
 	X(FREED_POLICIES, SCHEMA_SEAMS, 0, WAITS, "the tenant and groups of a libvirt domain that is defined again", NULL) \
 	X(FORMER_OWNERS, SCHEMA_SEAMS, 0, WAITS, "the records of deleted VMs and freed blocks", NULL) \
+	X(VM_IDENTITY, SCHEMA_NAMES, 0, WAITS, "the addresses of a VM that is rebuilt with new MACs", NULL) \
 	X(CERTIFICATE_CUTOFF, SCHEMA_SEAMS, 0, WAITS, "ending the certificates of a Kubernetes node that has left", NULL) \
 	X(SIGN_ON, SCHEMA_STAYS, 0, WAITS, "sign-on", "all managers must support sign-on") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \

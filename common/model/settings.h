@@ -23,7 +23,13 @@ enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_clo
 enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
 enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
 // The numbers are stored. common/model/objects/compatibility.h explains the values.
-enum compatibility_setting { COMPATIBILITY_DEFAULT, COMPATIBILITY_0_2_0, COMPATIBILITY_CURRENT, COMPATIBILITY_0_3_0 };
+enum compatibility_setting {
+	COMPATIBILITY_DEFAULT,
+	COMPATIBILITY_0_2_0,
+	COMPATIBILITY_CURRENT,
+	COMPATIBILITY_0_3_0,
+	COMPATIBILITY_0_4_0,
+};
 
 struct open_service {
 	struct traffic traffic;

@@ -981,6 +981,8 @@ ROWS(command_reply) = {
 	{ .type = FIELD_ADDR, AS("member_address", message, members[0].address) },
 	{ .type = FIELD_ADDR, AS("member_dip6", message, members[1].dip) },
 	{ .type = FIELD_ADDR, AS("member_address6", message, members[1].address) },
+	{ .type = FIELD_TEXT, AS("member_warning", message, members[0].warning) },
+	{ .type = FIELD_TEXT, AS("member_warning6", message, members[1].warning) },
 };
 RECORD_OF(command_reply, "a command reply");
 ROWS(error) = { { OWN(error, "code", message, error), .is_required = true } };

@@ -32,6 +32,7 @@ struct manager_config {
 	bool has_first_defaults; // a new cluster begins as one of 0.1.0 did
 	bool has_second_defaults; // a new cluster behaves as 0.2.0 did (common/model/objects/compatibility.h)
 	bool has_third_defaults; // as 0.3.0 did
+	bool has_fourth_defaults; // as 0.4.0 did. The earlier releases include this
 	uint32_t schema_known; // by the program (common/model/schema.h); not from the file
 	char tls_dir[CREDENTIALS_DIR_BYTES];
 	struct issuer issuer;

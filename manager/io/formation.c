@@ -14,9 +14,11 @@
 #define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
 #define COMPATIBLE_NOTE "begins-compatible" // likewise
 #define THIRD_NOTE "begins-as-0.3.0" // likewise
+#define FOURTH_NOTE "begins-as-0.4.0" // likewise
 #define DEFAULTS_COUNTER "first_defaults" // in answers before there is a cluster; managers of 0.2.0 do not send it
 #define SECOND_DEFAULTS_COUNTER "second_defaults" // likewise, and nor do those of 0.3.0
 #define THIRD_DEFAULTS_COUNTER "third_defaults" // nor those of 0.4.0
+#define FOURTH_DEFAULTS_COUNTER "fourth_defaults" // nor those of 0.5.0
 
 enum { ASK_MS = 50, SITE_ASK_MS = 500, NOTED_SCHEMA_MAX = 64 };
 
@@ -26,6 +28,7 @@ struct other {
 	bool has_other_defaults; // than this one
 	bool lacks_second_defaults;
 	bool lacks_third_defaults;
+	bool lacks_fourth_defaults;
 	uint32_t schema; // that it knows
 };
 
@@ -55,6 +58,7 @@ static void describe(struct cluster_reply *reply, void *user)
 		{ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults },
 		{ .name = SECOND_DEFAULTS_COUNTER, .value = f->config->has_second_defaults },
 		{ .name = THIRD_DEFAULTS_COUNTER, .value = f->config->has_third_defaults },
+		{ .name = FOURTH_DEFAULTS_COUNTER, .value = f->config->has_fourth_defaults },
 		{ .name = "data_lost", .value = f->has_lost_data },
 	};
 	reply->stage = f->stage;
@@ -67,9 +71,11 @@ static void describe(struct cluster_reply *reply, void *user)
 static struct formation_outcome wanted_outcome(const struct manager_config *c, enum replica_birth birth)
 {
 	const uint32_t schema = c->has_first_defaults ? SCHEMA_FIRST : c->schema_known;
-	return (struct formation_outcome){
-		.birth = birth, .schema = schema, .is_compatible = c->has_second_defaults, .keeps_0_3_0 = c->has_third_defaults
-	};
+	return (struct formation_outcome){ .birth = birth,
+		                               .schema = schema,
+		                               .is_compatible = c->has_second_defaults,
+		                               .keeps_0_3_0 = c->has_third_defaults,
+		                               .keeps_0_4_0 = c->has_fourth_defaults };
 }
 
 static void settle(struct formation *f, enum replica_birth birth)
@@ -83,6 +89,8 @@ static void settle(struct formation *f, enum replica_birth birth)
 			f->outcome.is_compatible = false;
 		if (f->others[i].lacks_third_defaults)
 			f->outcome.keeps_0_3_0 = false;
+		if (f->others[i].lacks_fourth_defaults)
+			f->outcome.keeps_0_4_0 = false;
 	}
 }
 
@@ -193,6 +201,7 @@ static void compare_defaults(const struct formation *f, const struct cluster_rep
 		return;
 	o->lacks_second_defaults = counter_value(reply->counters, reply->n_counters, SECOND_DEFAULTS_COUNTER, 0) == 0;
 	o->lacks_third_defaults = counter_value(reply->counters, reply->n_counters, THIRD_DEFAULTS_COUNTER, 0) == 0;
+	o->lacks_fourth_defaults = counter_value(reply->counters, reply->n_counters, FOURTH_DEFAULTS_COUNTER, 0) == 0;
 }
 
 static void on_reply(const struct cluster_reply *reply, void *user)
@@ -268,6 +277,8 @@ static int note_outcome(const struct manager_config *config, const struct format
 	int code = (o->is_compatible ? data_dir_note : data_dir_forget)(config->data_dir, COMPATIBLE_NOTE, err);
 	if (code == 0)
 		code = (o->keeps_0_3_0 ? data_dir_note : data_dir_forget)(config->data_dir, THIRD_NOTE, err);
+	if (code == 0)
+		code = (o->keeps_0_4_0 ? data_dir_note : data_dir_forget)(config->data_dir, FOURTH_NOTE, err);
 	for (uint32_t i = SCHEMA_FIRST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
 		(void)text_format(name, sizeof name, SCHEMA_NOTE, i);
 		code = (i == o->schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
@@ -281,6 +292,7 @@ struct formation_outcome formation_noted(const struct manager_config *config)
 	struct formation_outcome o = { .birth = REPLICA_JOINS };
 	o.is_compatible = data_dir_has_note(config->data_dir, COMPATIBLE_NOTE);
 	o.keeps_0_3_0 = data_dir_has_note(config->data_dir, THIRD_NOTE);
+	o.keeps_0_4_0 = data_dir_has_note(config->data_dir, FOURTH_NOTE);
 	for (uint32_t i = SCHEMA_FIRST; o.schema == 0 && i <= NOTED_SCHEMA_MAX; i++)
 		if (text_format(name, sizeof name, SCHEMA_NOTE, i) && data_dir_has_note(config->data_dir, name))
 			o.schema = i < config->schema_known ? i : config->schema_known;

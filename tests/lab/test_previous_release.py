@@ -449,6 +449,7 @@ class UpgradeWithGateway(Upgrade):
         self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
         advice = self.lab.exec("mgr1", f"{self.today}/anantactl", "doctor", check=False).stdout
         self.assertEqual("behaves as 0.3.0 did" in advice, self.version == "0.3.0")
+        self.assertEqual("behaves as 0.4.0 did" in advice, self.version == "0.4.0")
 
 
 class UpgradeFromTheThirdRelease(UpgradeWithGateway, unittest.TestCase):

@@ -54,10 +54,13 @@ static inline bool block_rest_is_idle(const struct block_rest *rest)
 	return rest->block.bits != 0 && rest->tenant[0] == '\0';
 }
 
+#define MEMBER_WARNING_BYTES 320
+
 // Both names of a member. All 0: there is none.
 struct member_address {
 	struct ip_addr dip;
 	struct ip_addr address;
+	char warning[MEMBER_WARNING_BYTES]; // why a new member did not get the address that one would expect, or ""
 };
 
 extern const struct record block_rest_record;

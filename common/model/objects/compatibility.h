@@ -1,4 +1,4 @@
-// Whether a cluster behaves as 0.2.0 or 0.3.0 did, where the next release changed something that scripts rely on
+// Whether a cluster behaves as an earlier release did, where the next one changed something that scripts rely on
 // (docs/adr/025-compatibility-with-0.2.0.md).
 //
 // The setting `compatibility.release` decides. Its default follows the cluster's history:
@@ -8,6 +8,9 @@
 //   from SCHEMA_STAYS on         0.2.0 with cluster_info.is_compatible. The founders set it, or the command that skips
 //                                the schemas of 0.3.0
 //   from SCHEMA_SEAMS on         also 0.3.0 with cluster_info.keeps_0_3_0, which is set in the same way
+//   at SCHEMA_STAYS              otherwise 0.4.0
+//   from SCHEMA_NAMES on         also 0.4.0 with cluster_info.keeps_0_4_0. The founders set it, or the command that
+//                                skips SCHEMA_SEAMS
 //
 // These files ask for 0.2.0:
 //
@@ -28,6 +31,10 @@
 //   manager/io/joining/application.c           `join` starts no console
 //   manager/core/state/run_rules.c             a domain that is undefined keeps its address
 //   manager/core/distribution/sight.c          tenants learn the answer, so the Kubernetes controller ignores kube-vip
+//
+// This one asks for 0.4.0, whose behaviour the earlier releases share:
+//
+//   manager/core/health/outliers.c             the leader ejects no outliers
 #pragma once
 
 #include "common/model/objects/store.h"
@@ -52,6 +59,17 @@ static inline enum compatibility_setting compatibility_of_schema(uint32_t schema
 	return schema < SCHEMA_STAYS ? COMPATIBILITY_0_3_0 : COMPATIBILITY_DEFAULT;
 }
 
+// Would the cluster have the defaults from before 0.5.0 with this setting? One that 0.5.0 has finalized has worked with
+// the new ones since. Its history does not bring the old ones back, even if it keeps an earlier release otherwise.
+static inline bool compatibility_is_before_0_5_0(const struct store *s, uint8_t setting)
+{
+	if (!s->has_cluster || s->schema == SCHEMA_SEAMS)
+		return false;
+	if (setting != COMPATIBILITY_DEFAULT && s->schema >= SCHEMA_STAYS)
+		return setting != COMPATIBILITY_CURRENT;
+	return s->schema < SCHEMA_SEAMS || s->cluster.keeps_0_4_0;
+}
+
 // For managers and their clients: the release whose behaviour the cluster would have with this setting. An older leader
 // may have kept a value without knowing it, which has no effect then.
 static inline enum compatibility_setting compatibility_release(const struct store *s, uint8_t setting)
@@ -61,7 +79,9 @@ static inline enum compatibility_setting compatibility_release(const struct stor
 	if (compatibility_resolve(&s->cluster, setting))
 		return COMPATIBILITY_0_2_0;
 	const bool is_third = setting == COMPATIBILITY_DEFAULT ? s->cluster.keeps_0_3_0 : setting == COMPATIBILITY_0_3_0;
-	return is_third && s->schema >= SCHEMA_SEAMS ? COMPATIBILITY_0_3_0 : COMPATIBILITY_CURRENT;
+	if (is_third && s->schema >= SCHEMA_SEAMS)
+		return COMPATIBILITY_0_3_0;
+	return compatibility_is_before_0_5_0(s, setting) ? COMPATIBILITY_0_4_0 : COMPATIBILITY_CURRENT;
 }
 
 // Does the cluster behave as 0.2.0 did?
@@ -73,4 +93,9 @@ static inline bool compatibility_is_on(const struct store *s)
 static inline bool compatibility_keeps_0_3_0(const struct store *s)
 {
 	return compatibility_release(s, s->settings.compatibility) == COMPATIBILITY_0_3_0;
+}
+
+static inline bool compatibility_ejects_outliers(const struct store *s)
+{
+	return !compatibility_is_before_0_5_0(s, s->settings.compatibility);
 }

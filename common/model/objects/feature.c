@@ -49,6 +49,7 @@ static bool settings_use(enum feature f, const struct cluster_settings *s)
 	case FEATURE_RESOLVERS: return s->n_resolvers > 0;
 	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_RELEASE_0_3_0: return s->compatibility == COMPATIBILITY_0_3_0;
+	case FEATURE_RELEASE_0_4_0: return s->compatibility == COMPATIBILITY_0_4_0;
 	case FEATURE_HOST_PREFIXES: return s->n_host_prefixes > 0;
 	case FEATURE_SEGMENT: return s->announces_on_segment;
 	case FEATURE_LINK_LOCAL: return s->link_local == WALL_CLOSED;

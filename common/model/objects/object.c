@@ -68,6 +68,7 @@ static const struct field former_fields[] = {
 	{ .type = FIELD_TEXT, AT(former_dip, tenant), FORMER },
 	{ .type = FIELD_TEXT, AT(former_dip, network), FORMER },
 	{ .type = FIELD_ADDR, AT(former_dip, address), FORMER },
+	{ .type = FIELD_TEXT, AT(former_dip, interface), .feature = FEATURE_VM_IDENTITY },
 	{ UNKNOWN(former_dip) },
 };
 static const struct record former_dip_record = { "a former DIP", RECORD(former_fields) };
@@ -205,6 +206,7 @@ static const struct field cluster_fields[] = {
 	{ .type = FIELD_FLAG, AT(cluster_info, began_owned) },
 	{ .type = FIELD_FLAG, AT(cluster_info, is_compatible), .feature = FEATURE_COMPATIBILITY },
 	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_3_0), .feature = FEATURE_RELEASE_0_3_0 },
+	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_4_0), .feature = FEATURE_RELEASE_0_4_0 },
 };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 

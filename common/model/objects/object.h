@@ -71,6 +71,7 @@ struct cluster_info {
 	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
 	bool is_compatible; // likewise for settings.compatibility (common/model/objects/compatibility.h)
 	bool keeps_0_3_0; // the same for the behaviour of 0.3.0
+	bool keeps_0_4_0; // and of 0.4.0
 };
 
 // From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.

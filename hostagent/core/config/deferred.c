@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/networks/vm_identity.h"
 #include "common/model/objects/machine.h"
 #include "common/model/walls/declared_policy.h"
 
@@ -152,11 +153,24 @@ static int set_aside(struct store *store, const struct dip_info *dip)
 	return store_apply(store, &put);
 }
 
+// The VM of an address, or of a step, which may name its network instead.
+static struct vm_identity identify_vm(const struct store *store, const struct dip_info *dip)
+{
+	for (uint32_t i = 0; ip_addr_is_unspecified(&dip->move.network) && i < store->networks.n; i++) {
+		const struct network *network = store_at(&store->networks, i);
+		if (network_find_block(network, &dip->dip) >= 0)
+			return vm_identity_of(network, dip->vm);
+	}
+	return (struct vm_identity){ dip->move.network, dip->vm };
+}
+
 static const struct dip_info *find_occupant(const struct store *store, const struct dip_info *start)
 {
 	for (uint32_t i = 0; i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
-		if (strcmp(dip->host, start->host) == 0 && strcmp(dip->interface, start->interface) == 0 &&
+		if (strcmp(dip->host, start->host) != 0 || strcmp(dip->interface, start->interface) != 0)
+			continue;
+		if (!vm_identity_equal(identify_vm(store, dip), identify_vm(store, start)) ||
 		    !dip_info_is_same_card(dip, start))
 			return dip;
 	}

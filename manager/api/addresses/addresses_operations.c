@@ -65,7 +65,7 @@ static const struct shape shapes[] = {
 	  "A live move with the verdict of its new host." },
 	{ "MemberChange",
 	  "{vm: string, host: string, network: string, tenant: string, addresses: [address] (private ones, IPv4 first; a "
-	  "dry run allocates none), ...Change}",
+	  "dry run allocates none), ...Change, warnings?: [string]}",
 	  "The outcome of a member's start, move or stop." },
 	{ "ColdMove", "{vm: string, from: string, host: string, dips: [address], ...Change, warnings?: [string]}",
 	  "The result of moving a powered-off VM." },

@@ -137,12 +137,20 @@ static int read_membership(const json_t *args, struct dip_info *dip, struct erro
 json_t *attachment_make_member(const json_t *args, const struct member_address members[2])
 {
 	json_t *addresses = json_array();
-	for (int i = 0; i < 2; i++)
+	json_t *warnings = json_array();
+	for (int i = 0; i < 2; i++) {
 		if (!ip_addr_is_unspecified(&members[i].address))
 			json_array_append_new(addresses, json_from_addr(&members[i].address));
-	return json_pack("{s:s, s:s, s:s, s:s, s:o}", "vm", json_get_text(args, "vm"), "host", json_get_text(args, "host"),
-	                 "network", json_get_text(args, "network"), "tenant", json_get_text(args, "tenant"), "addresses",
-	                 addresses);
+		if (members[i].warning[0] != '\0')
+			json_array_append_new(warnings, json_string(members[i].warning));
+	}
+	json_t *result = json_pack("{s:s, s:s, s:s, s:s, s:o}", "vm", json_get_text(args, "vm"), "host",
+	                           json_get_text(args, "host"), "network", json_get_text(args, "network"), "tenant",
+	                           json_get_text(args, "tenant"), "addresses", addresses);
+	if (json_array_size(warnings) > 0)
+		json_object_set(result, "warnings", warnings);
+	json_decref(warnings);
+	return result;
 }
 
 int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment, struct error *err)

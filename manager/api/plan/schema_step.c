@@ -65,10 +65,11 @@ int schema_step_up_to(const struct client_config *managers, uint32_t most, struc
 // A cluster would lose its release's behaviour at the schemas of the next one, so it skips them if its managers can.
 static uint32_t choose_schema(uint32_t from, uint32_t needed, uint32_t known)
 {
-	if (compatibility_of_schema(from) == compatibility_of_schema(needed))
-		return needed;
 	const uint32_t keeping = compatibility_is_implied(from) ? SCHEMA_STAYS : SCHEMA_SEAMS;
-	return needed < keeping && known >= keeping ? keeping : needed;
+	uint32_t to = needed;
+	if (compatibility_of_schema(from) != compatibility_of_schema(needed) && needed < keeping && known >= keeping)
+		to = keeping;
+	return to == SCHEMA_SEAMS && known >= SCHEMA_NAMES ? SCHEMA_NAMES : to;
 }
 
 static int judge(const struct cluster_view *view, const struct change_list *changes, struct schema_step *step,

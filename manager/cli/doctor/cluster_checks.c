@@ -61,6 +61,10 @@ static void advise_on_link_local(const struct cluster_settings *s, struct report
 // No fault either, or the upgrade would make `doctor` fail in the very scripts that the setting is for.
 static void advise_on_compatibility(const struct store *state, struct report *r)
 {
+	if (compatibility_release(state, state->settings.compatibility) == COMPATIBILITY_0_4_0)
+		report_add(r, "compatibility", CHECK_OK, NULL,
+		           "the cluster behaves as 0.4.0 did, for the sake of its scripts. With `anantactl settings set "
+		           "compatibility.release=current`, a backend that fails all its clients would be ejected");
 	if (compatibility_keeps_0_3_0(state))
 		report_add(r, "compatibility", CHECK_OK, NULL,
 		           "the cluster behaves as 0.3.0 did, for the sake of its scripts. With `anantactl settings set "

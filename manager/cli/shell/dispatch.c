@@ -299,7 +299,7 @@ static enum effect effect_of(const struct command *c, const struct options *o)
 static bool keeps_earlier_release(struct cli *cli)
 {
 	return cli_query(cli, query_all(OBJECT_CLUSTER, 0)) == STATUS_DONE &&
-	       compatibility_release(&cli->state, cli->state.settings.compatibility) != COMPATIBILITY_CURRENT;
+	       (compatibility_is_on(&cli->state) || compatibility_keeps_0_3_0(&cli->state));
 }
 
 static enum status run_command(const struct command *c, int n_words, const struct options *o)

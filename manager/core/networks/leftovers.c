@@ -108,3 +108,72 @@ bool leftovers_exist(const struct network_facts *f, const struct network *networ
 	return last != NULL &&
 	       (is_named_by_network(network, &last->address) || is_named_by_rule(f, network->tenant, &last->address));
 }
+
+// ---- a VM's own former addresses ----
+
+struct vm_identity leftovers_vm_of(const struct former_dip *record)
+{
+	return (struct vm_identity){ network_id(record->tenant, record->network), record->vm };
+}
+
+// The record's DIP must lie in the network.
+static struct former_address assess_record(const struct network_facts *f, const struct network *network,
+                                           const struct former_dip *record)
+{
+	struct former_address a = { .record = record };
+	if (store_lookup_address(f->store, &record->dip) != NULL || store_lookup_vip(f->store, &record->dip) != NULL)
+		return a;
+	const struct former_dip *last = find_last_vm(f, network, &record->dip);
+	a.is_vacant = last != NULL && vm_identity_equal(leftovers_vm_of(last), leftovers_vm_of(record));
+	a.is_awaited = a.is_vacant && leftovers_exist(f, network, NULL, &record->dip);
+	return a;
+}
+
+// The same MAC counts most, then the same interface, then a document that names the address.
+static uint32_t rate_former(const struct former_address *a, const struct dip_info *request)
+{
+	const char *interface = a->record->interface;
+	const bool is_same_mac = a->record->mac != 0 && a->record->mac == leftovers_last_mac(request);
+	const bool may_be_same_interface = interface[0] == '\0' || strcmp(interface, request->interface) == 0;
+	return 4u * is_same_mac + 2u * (a->is_vacant && may_be_same_interface) + a->is_awaited;
+}
+
+// NICs that start in their old order get their old addresses if the lowest one goes first.
+static bool is_better_match(const struct former_address *a, const struct former_address *than,
+                            const struct dip_info *request)
+{
+	if (than->record == NULL)
+		return true;
+	if (rate_former(a, request) != rate_former(than, request))
+		return rate_former(a, request) > rate_former(than, request);
+	return a->is_awaited && ip_addr_compare(&a->record->dip, &than->record->dip) < 0;
+}
+
+struct former_address leftovers_find_own(const struct network_facts *f, const struct network *network,
+                                         const struct dip_info *request, bool is_v4)
+{
+	const struct vm_identity vm = vm_identity_of(network, request->vm);
+	const uint64_t key = vm_identity_hash(vm);
+	const uint32_t n = addr_index_count(f->former_vms, key);
+	struct former_address best = { 0 };
+	for (uint32_t i = 0; i < n && i < LEFTOVERS_OWN_RECORDS; i++) {
+		const struct object_key id =
+			object_key_of_addr(OBJECT_FORMER_DIP, addr_index_at(f->former_vms, key, n - 1 - i));
+		const struct former_dip *record = store_lookup(f->store, &id);
+		const int block = network_find_block(network, &record->dip);
+		if (ip_addr_is_v4(&record->dip) != is_v4 || !vm_identity_equal(leftovers_vm_of(record), vm))
+			continue;
+		if (block < 0 || record->version < network->grants[block].version)
+			continue;
+		const struct former_address a = assess_record(f, network, record);
+		if (is_better_match(&a, &best, request))
+			best = a;
+	}
+	return best;
+}
+
+bool leftovers_were_own(const struct network_facts *f, const struct network *network, const struct dip_info *member)
+{
+	const struct former_dip *last = find_last_vm(f, network, &member->dip);
+	return last != NULL && vm_identity_equal(leftovers_vm_of(last), vm_identity_of(network, member->vm));
+}

@@ -1,5 +1,6 @@
 #include "manager/core/networks/member_rules.h"
 
+#include "common/model/objects/feature.h"
 #include "common/model/pools/addr_range.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/leftovers.h"
@@ -89,6 +90,8 @@ int member_rules_complete_policy(const struct network_facts *f, struct change *c
 
 // ---- free addresses ----
 
+enum { FIRST_OFFSET = 2 }; // behind the subnet's own address and its gateway
+
 // How many DIPs and VIPs lie below the address.
 static uint64_t count_below(const struct store *store, const struct ip_addr *addr)
 {
@@ -145,7 +148,6 @@ static int allocate(const struct network_facts *f, const struct network *network
                     const struct vip_config *vip, const struct dip_info *request, struct ip_addr *ret_dip,
                     struct error *err)
 {
-	enum { FIRST_OFFSET = 2 }; // behind the subnet's own address and its gateway
 	const char *field = vip != NULL ? "private" : "network";
 	bool has_family = false;
 	uint32_t n_skipped = 0;
@@ -180,6 +182,13 @@ static int allocate(const struct network_facts *f, const struct network *network
 int member_rules_allocate(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                           bool is_v4, struct ip_addr *ret_dip, struct error *err)
 {
+	if (feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema)) {
+		const struct former_address own = leftovers_find_own(f, network, request, is_v4);
+		if (own.is_awaited) {
+			*ret_dip = own.record->dip;
+			return 0;
+		}
+	}
 	return allocate(f, network, is_v4, NULL, request, ret_dip, err);
 }
 
@@ -287,4 +296,89 @@ const struct dip_info *member_rules_find(const struct network_facts *f, const st
 		if (ip_addr_is_v4(&addr) == is_v4 && (best == NULL || rate_match(member, request) > rate_match(best, request)))
 			best = member;
 	return best;
+}
+
+struct dip_info member_rules_any_nic(const struct dip_info *request)
+{
+	struct dip_info any = *request;
+	memset(any.mac, 0, sizeof any.mac);
+	return any;
+}
+
+bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_info *a, const struct dip_info *b)
+{
+	if (!feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema))
+		return strcmp(a->vm, b->vm) == 0;
+	return vm_identity_equal(vm_identity_of(block_index_lookup(f->blocks, &a->dip), a->vm),
+	                         vm_identity_of(block_index_lookup(f->blocks, &b->dip), b->vm));
+}
+
+// ---- unexpected addresses ----
+
+static const char needs_finalize[] = "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
+
+// Each of these returns why the member has not got *ret_dip. NULL: there is no such address.
+
+static const char *explain_other_nic(const struct network_facts *f, const struct network *network,
+                                     const struct dip_info *member, struct ip_addr *ret_dip)
+{
+	const struct dip_info any = member_rules_any_nic(member);
+	struct ip_addr dip = { { 0 } };
+	for (const struct dip_info *other; (other = member_rules_next_of_vm(f, network, &any, &dip)) != NULL;) {
+		if (other == member || !ip_addr_is_same_family(&dip, &member->dip))
+			continue;
+		*ret_dip = dip;
+		if (other->is_stopped && !feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema))
+			return needs_finalize;
+		return "it is still attached there with another MAC, so this is a further NIC. Stop a VM before you rebuild it";
+	}
+	return NULL;
+}
+
+static const char *explain_former(const struct network_facts *f, const struct network *network,
+                                  const struct dip_info *member, struct ip_addr *ret_dip)
+{
+	const struct former_address own = leftovers_find_own(f, network, member, ip_addr_is_v4(&member->dip));
+	if (own.record == NULL || ip_addr_equal(&own.record->dip, &member->dip))
+		return NULL;
+	*ret_dip = own.record->dip;
+	if (!own.is_vacant)
+		return "that address has gone to another VM or VIP since this VM was deleted";
+	if (!own.is_awaited)
+		return "no VIP, route or rule names that former address of the VM, so it got the lowest free one";
+	return feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema) ? NULL : needs_finalize;
+}
+
+static const char *explain_skipped(const struct network_facts *f, const struct network *network,
+                                   const struct dip_info *member, struct ip_addr *ret_dip)
+{
+	const int last = network_find_block(network, &member->dip);
+	for (int i = 0; i <= last; i++) {
+		const struct ip_prefix *block = &network->blocks[i];
+		uint64_t offset = FIRST_OFFSET;
+		if (!ip_addr_is_same_family(&block->addr, &member->dip) || !seek_free(f->store, block, &offset, ret_dip))
+			continue;
+		const bool is_lower = i < last || ip_addr_compare(ret_dip, &member->dip) < 0;
+		if (is_lower && leftovers_exist(f, network, member, ret_dip))
+			return "a VIP, route or rule still names that address of a deleted VM. Ask for it to take that VM's place";
+	}
+	return NULL;
+}
+
+void member_rules_explain(const struct network_facts *f, const struct network *network, const struct dip_info *member,
+                          char warning[MEMBER_WARNING_BYTES])
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct ip_addr dip;
+	struct ip_addr address;
+	if (leftovers_were_own(f, network, member))
+		return;
+	const char *reason = explain_other_nic(f, network, member, &dip);
+	if (reason == NULL)
+		reason = explain_former(f, network, member, &dip);
+	if (reason == NULL)
+		reason = explain_skipped(f, network, member, &dip);
+	if (reason != NULL && network_to_address(network, &dip, &address))
+		(void)text_format(warning, MEMBER_WARNING_BYTES, "VM \"%s\" did not get %s, because %s", member->vm,
+		                  ip_addr_format(&address, text), reason);
 }

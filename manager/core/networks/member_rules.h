@@ -39,8 +39,20 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 const struct dip_info *member_rules_find(const struct network_facts *f, const struct network *network,
                                          const struct dip_info *request, bool is_v4);
 
-// The lowest free address without leftovers (leftovers.h), in the first subnet of this family that has one.
+// The VM's former address if a document still names it. Otherwise the lowest free one without leftovers (leftovers.h),
+// in the first subnet of this family that has one.
 // ERR_NOT_FOUND: the network has no subnet of this family. ERR_LIMIT.
 NODISCARD int member_rules_allocate(const struct network_facts *f, const struct network *network,
                                     const struct dip_info *request, bool is_v4, struct ip_addr *ret_dip,
                                     struct error *err);
+
+// The same request for any NIC of its VM.
+struct dip_info member_rules_any_nic(const struct dip_info *request);
+
+// Do both addresses belong to one VM (common/model/networks/vm_identity.h)? Before SCHEMA_NAMES, the names decide.
+bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_info *a, const struct dip_info *b);
+
+// Says why a member that has just been given its address has neither its VM's earlier one nor the lowest free one.
+// Otherwise it leaves `warning` alone.
+void member_rules_explain(const struct network_facts *f, const struct network *network, const struct dip_info *member,
+                          char warning[MEMBER_WARNING_BYTES]);

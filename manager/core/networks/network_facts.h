@@ -16,6 +16,7 @@ struct network_facts {
 	const struct addr_index *idle_blocks;
 	const struct addr_index *former_dips;
 	const struct addr_index *groups;
+	const struct addr_index *former_vms;
 };
 
 // It sorts idle blocks by age from both ends: the oldest one of IPv4 comes first, and the oldest one of IPv6 last.

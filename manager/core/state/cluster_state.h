@@ -119,6 +119,11 @@ void cluster_state_keep_outside(const struct cluster_state *s, struct node_info 
 void cluster_state_get_members(const struct cluster_state *s, const struct identity *reader,
                                const struct dip_info *request, struct member_address ret_members[2]);
 
+// Would the managers choose new addresses for this request? If so, cluster_state_explain_members adds the warnings to
+// its answer once it has been applied.
+bool cluster_state_is_new_nic(const struct cluster_state *s, const struct dip_info *request);
+void cluster_state_explain_members(const struct cluster_state *s, struct member_address members[2]);
+
 // Rewrites the DIPs in a refusal as ADDRESS%NETWORK, for the networks that the reader may know. `err` may be NULL.
 void cluster_state_name_members(const struct cluster_state *s, const struct identity *reader, struct error *err);
 

@@ -31,13 +31,14 @@ static size_t card_length(const char *interface)
 	return is_vlan ? (size_t)(dot - interface) : strlen(interface);
 }
 
-// A stopped VM has no interface, but at its start it would share one with a DIP of its name.
-static bool shares_card(const struct dip_info *other, const struct dip_info *dip)
+// A stopped VM has no interface, but at its start it would share one with its other DIPs.
+static bool shares_card(const struct cluster_state *s, const struct dip_info *other, const struct dip_info *dip)
 {
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const char *interface = dip_info_interface_on(other, dip->host);
 	const size_t n = card_length(interface);
 	if (other->is_stopped)
-		return strcmp(other->vm, dip->vm) == 0;
+		return member_rules_is_same_vm(&facts, other, dip);
 	return n > 0 && n == card_length(dip->interface) && memcmp(interface, dip->interface, n) == 0;
 }
 
@@ -54,7 +55,7 @@ static int check_placer(const struct cluster_state *s, const struct change *c, c
 		return 0;
 	for (const struct dip_info *other; (other = cluster_state_next_address(s, c->dip.host, &i)) != NULL;) {
 		const struct change detach = { .key = object_key_of_addr(OBJECT_DIP, &other->dip), .is_delete = true };
-		if (shares_card(other, &c->dip) && cluster_state_check_rights(s, &detach, p, err) != 0)
+		if (shares_card(s, other, &c->dip) && cluster_state_check_rights(s, &detach, p, err) != 0)
 			return error_set(err, ERR_DENIED, "%s: \"%s\" of host \"%s\" is not granted to placer/%s",
 			                 other->is_stopped ? "name" : "interface", other->is_stopped ? c->dip.vm : interface,
 			                 c->dip.host, p->author.name);

@@ -69,6 +69,8 @@ static int record_former_dip(struct cluster_state *s, const struct progress *p, 
 		                    .version = s->store.version + 1,
 		                    .mac = leftovers_last_mac(old) };
 	memcpy(f.host, old->host, sizeof f.host);
+	if (feature_is_enabled(FEATURE_VM_IDENTITY, s->store.schema))
+		memcpy(f.interface, old->interface, sizeof f.interface);
 	if (!dip_info_is_shared(old))
 		memcpy(f.vm, old->vm, sizeof f.vm);
 	(void)text_copy(f.tenant, sizeof f.tenant, network != NULL ? network->tenant : find_former_tenant(s, &p->undo, i));

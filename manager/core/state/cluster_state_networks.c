@@ -4,6 +4,7 @@
 #include "common/model/networks/network_map.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/plain_step.h"
+#include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -88,12 +89,67 @@ int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_add
 
 // ---- requests that name a network ----
 
+static bool is_at_interface(const struct dip_info *member, const struct dip_info *request)
+{
+	return strcmp(member->host, request->host) == 0 && strcmp(member->interface, request->interface) == 0;
+}
+
+// Does the request attach a NIC that has no address in the network, and leave the choice to the managers?
+static bool is_unknown_nic(const struct network_facts *f, const struct network *network, const struct dip_info *request)
+{
+	const bool is_attachment = request->move.step == MOVE_NONE || request->move.step == MOVE_START;
+	if (!is_attachment || !ip_addr_is_unspecified(&request->dip))
+		return false;
+	return member_rules_next_of_vm(f, network, request, &(struct ip_addr){ { 0 } }) == NULL;
+}
+
+// On the request's own host, a port without a VM may belong to a NIC that was started a moment ago.
+static bool has_ended(const struct store *store, const struct dip_info *member, const struct dip_info *request)
+{
+	if (member->is_stopped)
+		return true;
+	if (request->move.step != MOVE_START || member->move.other_interface[0] != '\0')
+		return false;
+	return strcmp(member->host, request->host) != 0 && run_rules_is_stale(store, member);
+}
+
+// A rebuilt VM has new MACs. Each replaces the VM's NIC at the same interface, or else the oldest one that has ended.
+// Returns a member of that NIC. NULL: the request replaces none.
+static const struct dip_info *find_replaced_nic(const struct network_facts *f, const struct network *network,
+                                                const struct dip_info *request)
+{
+	if (!feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema) || !is_unknown_nic(f, network, request))
+		return NULL;
+	const struct dip_info any = member_rules_any_nic(request);
+	const struct dip_info *oldest = NULL;
+	struct ip_addr dip = { { 0 } };
+	for (const struct dip_info *member; (member = member_rules_next_of_vm(f, network, &any, &dip)) != NULL;) {
+		if (is_at_interface(member, request))
+			return member;
+		if (has_ended(f->store, member, request) && (oldest == NULL || member->rank < oldest->rank))
+			oldest = member;
+	}
+	return oldest;
+}
+
+// The request with the MAC by which the state knows its NIC.
+static struct dip_info with_known_mac(const struct network_facts *f, const struct network *network,
+                                      const struct dip_info *request)
+{
+	const struct dip_info *replaced = find_replaced_nic(f, network, request);
+	struct dip_info known = *request;
+	for (size_t i = 0; replaced != NULL && i < sizeof known.mac; i++)
+		known.mac[i] = (uint8_t)(leftovers_last_mac(replaced) >> 8 * (sizeof known.mac - 1 - i));
+	return known;
+}
+
 // The DIPs that a request without an address means. A VM that starts gets one of each family.
 static int list_vm_members(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                            struct addr_list *dips, struct error *err)
 {
 	const enum move_step step = request->move.step;
 	const bool is_attachment = step == MOVE_NONE || step == MOVE_START;
+	const struct dip_info known = with_known_mac(f, network, request);
 	const struct dip_info *member;
 	struct ip_addr dip = { { 0 } };
 	while (!is_attachment && (member = member_rules_next_of_vm(f, network, request, &dip)) != NULL)
@@ -101,7 +157,7 @@ static int list_vm_members(const struct network_facts *f, const struct network *
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (int family = 0; is_attachment && family < 2; family++) {
 		struct error why = { 0 };
-		member = member_rules_find(f, network, request, family == 0);
+		member = member_rules_find(f, network, &known, family == 0);
 		if (member != NULL)
 			dip = member->dip;
 		else if (member_rules_allocate(f, network, request, family == 0, &dip, &why) == ERR_LIMIT)
@@ -143,8 +199,7 @@ static int take_for_member(struct cluster_state *s, const struct change *request
 		copies[1].policy->dip = *dip;
 	member->move.network = (struct ip_addr){ { 0 } };
 	// A VM that is attached once more keeps the MAC that its host has seen. For plain DIPs, the clients do this.
-	if (old != NULL && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 &&
-	    strcmp(old->host, member->host) == 0 && strcmp(old->interface, member->interface) == 0)
+	if (old != NULL && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 && is_at_interface(old, member))
 		memcpy(member->mac, old->mac, sizeof old->mac);
 	if (!run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, &copies[0]))
 		change_make_plain(&copies[0]);
@@ -173,10 +228,14 @@ int cluster_state_take_members(struct cluster_state *s, const struct change *req
 		return error_set(err, ERR_NOT_FOUND, "network: the tenant has no such network; see `anantactl network list`");
 	if (network == NULL || (!is_granted && !is_own_stop))
 		return rights_deny_network(author, err);
+	const struct dip_info *replaced = find_replaced_nic(&facts, network, &request->dip);
+	struct change step = *request;
+	if (replaced != NULL && is_at_interface(replaced, &request->dip))
+		step.dip.move.takes_interface = true; // from the NIC's other addresses, which still have the old MAC
 	struct addr_list dips = { 0 };
 	int code = list_members(&facts, network, &request->dip, &dips, err);
 	for (uint32_t i = 0; code == 0 && i < dips.n; i++)
-		code = take_for_member(s, request, policy, &dips.items[i], p, err);
+		code = take_for_member(s, &step, policy, &dips.items[i], p, err);
 	addr_list_fini(&dips);
 	return code;
 }
@@ -194,6 +253,25 @@ void cluster_state_get_members(const struct cluster_state *s, const struct ident
 			continue;
 		if (network_to_address(network, &member->dip, &ret_members[family].address))
 			ret_members[family].dip = member->dip;
+	}
+}
+
+bool cluster_state_is_new_nic(const struct cluster_state *s, const struct dip_info *request)
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	const struct network *network = store_lookup_network(&s->store, &request->move.network);
+	if (network == NULL || !is_unknown_nic(&facts, network, request))
+		return false;
+	return find_replaced_nic(&facts, network, request) == NULL;
+}
+
+void cluster_state_explain_members(const struct cluster_state *s, struct member_address members[2])
+{
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
+	for (struct member_address *m = members; m < members + 2; m++) {
+		const struct dip_info *member = store_lookup_dip(&s->store, &m->dip);
+		if (member != NULL)
+			member_rules_explain(&facts, block_index_lookup(facts.blocks, &m->dip), member, m->warning);
 	}
 }
 

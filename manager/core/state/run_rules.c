@@ -9,6 +9,7 @@
 #include "common/model/released_texts.h"
 #include "common/model/walls/declared_policy.h"
 #include "manager/core/networks/leftovers.h"
+#include "manager/core/networks/member_rules.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/rules.h"
 
@@ -126,11 +127,14 @@ int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, s
 
 bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop)
 {
+	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_involved(s, start->host, &i)) != NULL;) {
 		const char *interface = dip_info_interface_on(other, start->host);
 		if (interface[0] == '\0' || !is_same(interface, start->interface) || ip_addr_equal(&other->dip, &start->dip) ||
-		    dip_info_is_same_card(other, start) || dip_info_is_shared(other))
+		    dip_info_is_shared(other))
+			continue;
+		if (member_rules_is_same_vm(&facts, other, start) && dip_info_is_same_card(other, start))
 			continue;
 		if (start->move.takes_interface || (is_same(other->host, start->host) && has_no_vm(&s->store, other))) {
 			*ret_stop = change_of_step(other, start->host, MOVE_STOP);

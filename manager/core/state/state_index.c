@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "manager/core/networks/dependencies.h"
+#include "manager/core/networks/leftovers.h"
 #include "manager/core/state/generations.h"
 #include "manager/core/trust/share.h"
 
@@ -150,6 +151,13 @@ static void list_dip_of_former(const void *object, struct keys *keys)
 	add_addr(keys, &((const struct former_dip *)object)->dip);
 }
 
+static void list_vm_of_former(const void *object, struct keys *keys)
+{
+	const struct former_dip *record = object;
+	if (record->network[0] != '\0')
+		add_key(keys, vm_identity_hash(leftovers_vm_of(record)));
+}
+
 static void list_name_of_network(const void *object, struct keys *keys)
 {
 	const struct ip_addr id = network_id("", ((const struct network *)object)->name);
@@ -195,6 +203,7 @@ static const struct set_kind {
 	{ OBJECT_BLOCK_REST, offsetof(struct state_index, block_rests), list_tenant_of_block },
 	{ OBJECT_BLOCK_REST, offsetof(struct state_index, idle_blocks), list_age_of_block },
 	{ OBJECT_FORMER_DIP, offsetof(struct state_index, former_dips), list_dip_of_former },
+	{ OBJECT_FORMER_DIP, offsetof(struct state_index, former_vms), list_vm_of_former },
 	{ OBJECT_VIP, offsetof(struct state_index, network_vips), list_network_of_vip },
 };
 enum { N_SET_KINDS = sizeof set_kinds / sizeof *set_kinds };

@@ -41,6 +41,7 @@ struct state_index {
 	struct addr_index block_rests;
 	struct addr_index idle_blocks; // of an idle_block_key
 	struct addr_index former_dips; // of a DIP: the records of its former VMs, oldest first
+	struct addr_index former_vms; // of a vm_identity_hash: the records of that member, likewise
 	struct addr_index named_networks; // of a network_id("", name): the networks of that name
 	struct addr_index network_vips; // of a network's id: the VIPs that name it
 	struct addr_index dependent_networks; // under the key 0: those that depend on a VM (networks/dependencies.h)
@@ -64,9 +65,9 @@ static inline struct pool_facts state_index_pool_facts(const struct state_index 
 
 static inline struct network_facts state_index_network_facts(const struct state_index *x, const struct store *store)
 {
-	return (struct network_facts){ store,       &x->blocks,   &x->networks, &x->block_rests, &x->network_vips,
-		                           &x->holders, &x->attached, &x->vms,      &x->idle_blocks, &x->former_dips,
-		                           &x->groups };
+	return (struct network_facts){ store,       &x->blocks,    &x->networks, &x->block_rests, &x->network_vips,
+		                           &x->holders, &x->attached,  &x->vms,      &x->idle_blocks, &x->former_dips,
+		                           &x->groups,  &x->former_vms };
 }
 
 void state_index_fini(struct state_index *x);

@@ -31,6 +31,7 @@ struct command {
 	command_fn on_done;
 	char object[OBJECT_NAME_BYTES]; // what it is about, should it be refused
 	struct change request; // its first change if that names a network, else all 0
+	bool is_new_nic; // the request's NIC had no address when it was proposed
 };
 
 static const char *describe(const struct change_list *changes, char *buf)
@@ -62,16 +63,18 @@ static void unlink_command(struct command *c)
 	c->peer->n_commands--;
 }
 
-// `request`: the command's first change, or NULL.
+// `c` may be NULL.
 static void answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result,
-                   const struct change *request)
+                   const struct command *c)
 {
 	struct message reply = { .type = MESSAGE_COMMAND_REPLY,
 		                     .request_id = request_id,
 		                     .version = machine_result_version(result),
 		                     .is_unchanged = !machine_result_is_changed(result) };
-	if (err->code == 0 && request != NULL && change_names_network(request))
-		cluster_state_get_members(&p->server->machine.state, &p->who, &request->dip, reply.members);
+	if (err->code == 0 && c != NULL && change_names_network(&c->request))
+		cluster_state_get_members(&p->server->machine.state, &p->who, &c->request.dip, reply.members);
+	if (err->code == 0 && c != NULL && c->is_new_nic)
+		cluster_state_explain_members(&p->server->machine.state, reply.members);
 	if (err->code == 0 && p->state == PEER_SUBSCRIBED)
 		agent_queue_ask_version(p->node, reply.version);
 	if (err->code == ERR_NOT_LEADER) // nothing was done: the new leader may be asked
@@ -92,7 +95,7 @@ static void on_result(const struct error *err, uint64_t result, void *user)
 		if (c->request_id != 0) // else it is a subscription's
 			audit_refusal(c->peer, c->object, err);
 		if (c->on_done == commands_answer)
-			answer(c->peer, c->request_id, err, result, &c->request);
+			answer(c->peer, c->request_id, err, result, c);
 		else
 			c->on_done(c->peer, c->request_id, err, result);
 	}
@@ -155,8 +158,10 @@ static int propose(struct peer *p, uint64_t request_id, struct state_command com
 	(void)text_copy(command.from, sizeof command.from, conn_peer(p->conn));
 	command.caller = p->caller;
 	describe(&command.changes, c->object);
-	if (command.changes.n > 0 && change_names_network(&command.changes.items[0]))
+	if (command.changes.n > 0 && change_names_network(&command.changes.items[0])) {
 		c->request = command.changes.items[0];
+		c->is_new_nic = cluster_state_is_new_nic(&p->server->machine.state, &c->request.dip);
+	}
 	int code = server_propose(p->server, &command, on_result, c, err);
 	if (code != 0) {
 		p->server->refused.commands += code == ERR_LIMIT;

@@ -29,7 +29,7 @@ bool site_apply(struct site *s, const char *author, struct change *changes, uint
 	struct state_command command = { .time_ms = wall_ms(s) };
 	struct apply_result result;
 	if (!s->state.store.has_cluster)
-		command.terms.schema = s->has_networks ? SCHEMA_SEAMS : SCHEMA_OWNERS;
+		command.terms.schema = s->has_networks ? SCHEMA_NAMES : SCHEMA_OWNERS;
 	CHECK(text_copy(command.author, sizeof command.author, author));
 	for (uint32_t i = 0; i < n; i++)
 		CHECK(change_list_append(&command.changes, &changes[i]) == 0);

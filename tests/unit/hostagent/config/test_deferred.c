@@ -157,6 +157,10 @@ START_TEST(a_step_that_names_a_network_means_all_addresses_of_the_vm_there)
 	assert_attached("vm2@vnet2 ");
 	ck_assert(add(start) == 0 && add(other) == 0 && list.n == 2);
 	assert_attached("vm1@vnet5 vm2@vnet2 vm1@vnet5 ");
+	struct change namesake = member_step_of(MOVE_START, "test", 5);
+	namesake.dip.move.takes_interface = true;
+	ck_assert_int_eq(add(namesake), 0);
+	assert_attached("vm2@vnet2 ");
 	end();
 }
 END_TEST

@@ -29,6 +29,7 @@ static const char *const commands[N_FEATURES] = {
 		"subnets: [10.5.0.0/24], routes: [{prefix: 10.0.0.0/8, via: 10.5.0.2}]}' | ctl network apply -f -",
 	[FEATURE_RESOLVERS] = "ctl settings set 'networks.resolvers+={\"address\":\"10.0.0.21\"}'",
 	[FEATURE_RELEASE_0_3_0] = "ctl settings set compatibility.release=0.3.0",
+	[FEATURE_RELEASE_0_4_0] = "ctl settings set compatibility.release=0.4.0",
 	[FEATURE_NETWORKS] = "ctl settings set networks.prefixes=198.18.0.0/15",
 	[FEATURE_NETWORK_QUOTAS] = "ctl tenant set shop --max-networks 4",
 	[FEATURE_COMPATIBILITY] = "ctl settings set compatibility.release=0.2.0",
@@ -257,6 +258,20 @@ static bool remembers_deleted_vm(void)
 	return has_record;
 }
 
+static bool gets_address_back(void)
+{
+	struct change host = { .key = object_key_of_name(OBJECT_HOST, "host2"),
+		                   .node = { .name = "host2", .addr = addr_of("10.0.0.22"), .routes_follow = true } };
+	struct error err = { 0 };
+	ck_assert_int_eq(client_command(cluster.client, &(struct change_list){ 1, 1, &host }, &(uint64_t){ 0 }, &err), 0);
+	CHECK_RUN("ctl settings set networks.prefixes=198.18.0.0/15 && "
+	          "echo '--- {network: prod, tenant: shop, subnets: [10.5.0.0/24]}' | ctl network apply -f - && "
+	          "for n in 1 2; do ctl vm start db$$ host2 --network prod --interface db --mac 02:00:00:00:01:0$n && "
+	          "ctl vm stop db$$ host2 --network prod; done",
+	          0, "attached");
+	return strstr(ctl_output, "did not get") == NULL;
+}
+
 // Returns whether the cluster accepts it. Some features have no command that ends by itself.
 static bool use(enum feature f)
 {
@@ -269,6 +284,8 @@ static bool use(enum feature f)
 		return gets_tenant_back();
 	if (f == FEATURE_FORMER_OWNERS)
 		return remembers_deleted_vm();
+	if (f == FEATURE_VM_IDENTITY)
+		return gets_address_back();
 	if (f == FEATURE_READ_SETS) {
 		const struct command_terms terms = { .since_version = 1, .reads.extent = READ_LISTED };
 		struct error err = { 0 };
@@ -324,9 +341,11 @@ static void expect_raise(enum feature f, const struct promise *p)
 		EXPECT(schema_now() == p->schema - 1);
 		disconnect_mux();
 	}
-	const uint32_t to = p->schema == SCHEMA_OWNERS  ? SCHEMA_STAYS
-	                    : p->schema == SCHEMA_STAYS ? SCHEMA_SEAMS
-	                                                : p->schema;
+	uint32_t to = p->schema;
+	if (to == SCHEMA_OWNERS)
+		to = SCHEMA_STAYS;
+	else if (to == SCHEMA_STAYS || to == SCHEMA_SEAMS)
+		to = SCHEMA_NAMES;
 	EXPECT(use(f));
 	EXPECT(schema_now() == to);
 	(void)text_format(notice, sizeof notice, "warning: this raises the cluster's schema from %u to %u,", p->schema - 1,

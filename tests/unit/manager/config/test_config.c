@@ -92,7 +92,7 @@ START_TEST(what_is_wrong_is_named)
 		{ "{" HEAD "," THREE ",\"heartbeat_ms\":1}", "heartbeat_ms: must be 5 to 10000, got 1" },
 		{ "{" HEAD "," THREE ",\"tls\":{}}", "tls: must be a string" },
 		{ "{" HEAD "," THREE ",\"defaults\":\"0.1\"}",
-		  "defaults: must be \"0.1.0\", \"0.2.0\" or \"0.3.0\", got \"0.1\"" },
+		  "defaults: must be \"0.1.0\", \"0.2.0\", \"0.3.0\" or \"0.4.0\", got \"0.1\"" },
 		{ "{" HEAD "," THREE ",\"defaults\":\"\"}", "defaults: " },
 		{ "{" HEAD "," THREE ",\"defaults\":0.1}", "defaults: must be a string" },
 		{ "{" HEAD "," THREE ",\"plaintext\":true}", "plaintext: unknown field" },

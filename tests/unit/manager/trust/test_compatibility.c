@@ -44,6 +44,51 @@ START_TEST(the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_re
 }
 END_TEST
 
+static void expect_history(enum compatibility_setting release, bool ejects, size_t row)
+{
+	ck_assert_msg(compatibility_release(&state.store, COMPATIBILITY_DEFAULT) == release, "row %zu", row);
+	ck_assert_msg(compatibility_ejects_outliers(&state.store) == ejects, "row %zu", row);
+}
+
+START_TEST(a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it)
+{
+	static const struct {
+		const char *commands[3];
+		enum compatibility_setting release;
+		bool ejects;
+	} rows[] = {
+		{ { "schema 13 ; cluster 7" }, COMPATIBILITY_0_4_0, false },
+		{ { "schema 13 ; cluster 7", "schema 15" }, COMPATIBILITY_0_4_0, false },
+		{ { "schema 12 ; cluster 7", "schema 15" }, COMPATIBILITY_0_3_0, false },
+		{ { "schema 4 ; cluster 7", "schema 13", "schema 15" }, COMPATIBILITY_0_2_0, false },
+		{ { "schema 12 ; cluster 7", "schema 14", "schema 15" }, COMPATIBILITY_0_3_0, true },
+		{ { "schema 13 ; cluster 7", "schema 14", "schema 15" }, COMPATIBILITY_CURRENT, true },
+		{ { "schema 14 ; cluster 7" }, COMPATIBILITY_CURRENT, true },
+		{ { "schema 15 ; cluster 7" }, COMPATIBILITY_CURRENT, true },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct state_snapshot backup;
+		ck_assert_int_eq(cluster_state_init(&state), 0);
+		for (size_t k = 0; k < 3 && rows[i].commands[k] != NULL; k++)
+			must_apply(&state, rows[i].commands[k]);
+		replace_by_snapshot(&state);
+		expect_history(rows[i].release, rows[i].ejects, i);
+		ck_assert_int_eq(cluster_state_get_snapshot(&state, &backup), 0);
+		cluster_state_fini(&state);
+		ck_assert_int_eq(cluster_state_init(&state), 0);
+		must_apply(&state, "schema 15 ; cluster 8");
+		ck_assert_msg(cluster_state_adopt(&state, &backup, TEST_TIME_MS, &err) == 0, "%s", err.text);
+		expect_history(rows[i].release, rows[i].ejects, i);
+		for (uint8_t setting = COMPATIBILITY_0_2_0; setting <= COMPATIBILITY_0_4_0; setting++) {
+			ck_assert_int_eq(compatibility_release(&state.store, setting), setting);
+			ck_assert(compatibility_is_before_0_5_0(&state.store, setting) == (setting != COMPATIBILITY_CURRENT));
+		}
+		state_snapshot_fini(&backup);
+		cluster_state_fini(&state);
+	}
+}
+END_TEST
+
 START_TEST(a_cluster_of_0_3_0_keeps_its_behaviour_unless_0_4_0_has_finalized_it)
 {
 	static const struct {
@@ -178,6 +223,7 @@ START_TEST(a_stop_frees_only_the_address_of_that_vm_on_that_host)
 END_TEST
 
 SUITE_MAIN("compatibility", the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_result,
+           a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it,
            a_cluster_of_0_3_0_keeps_its_behaviour_unless_0_4_0_has_finalized_it,
            a_backup_brings_the_behaviour_of_its_own_cluster,
            the_setting_overrides_the_history_and_enabling_it_is_a_lost_protection,
