@@ -21,3 +21,10 @@ def sweep(lab, host):
 def domain(address, mac, interface, attributes=""):
     return f"""<domain><metadata><a:vm xmlns:a="urn:ananta:libvirt:1"><a:dip address="{address}" {attributes}/></a:vm></metadata>
 <devices><interface type="ethernet"><mac address="{mac}"/><target dev="{interface}"/></interface></devices></domain>"""
+
+
+def member(vm, network, *nics):
+    """A domain whose addresses the managers choose. Each NIC is a number of two digits, for its MAC and its tap."""
+    dips = "".join(f'<a:dip network="{network}" mac="02:00:00:00:00:{n}"/>' for n in nics)
+    devices = "".join(f'<interface type="ethernet"><mac address="02:00:00:00:00:{n}"/><target dev="vnet{n}"/></interface>' for n in nics)
+    return f'<domain><metadata><a:vm xmlns:a="urn:ananta:libvirt:1" name="{vm}">{dips}</a:vm></metadata><devices>{devices}</devices></domain>'

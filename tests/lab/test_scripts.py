@@ -309,6 +309,8 @@ class ScriptOfTheFourthRelease(Script):
     def test_a_script_written_for_0_4_0_works_with_private_networks_and_undefined_domains(self):
         self.begin("--networks", "proxy_arp", muxes=1)
         self.publish_a_database_in_a_private_network()
+        self.rebuild_the_database()
+        self.define_a_member_anew()
         self.reserve_an_address()
         self.give_the_address_of_an_undefined_domain_to_another()
 
@@ -322,6 +324,34 @@ class ScriptOfTheFourthRelease(Script):
         self.assertEqual((shown["private"], shown["in"]), ("172.20.0.3", "prod"))
         self.ctl("vip", "plan", "-f", "-", stdin=json.dumps(shown))
         self.ctl("network", "delete", "prod", code=1)
+
+    def rebuild_the_database(self):
+        for mac in ("52:54:00:00:00:01", "52:54:00:00:00:02"):
+            self.ctl("host", "detach", "host1", "--dip", "172.20.0.2%prod")
+            started = self.lab.ask("vm", "start", "db1", "host1", "--network", "prod", "--interface", "vnet50", "--mac", mac)
+            self.assertEqual(started["addresses"], ["172.20.0.2"])
+
+    def define_a_member_anew(self):
+        """It gets a new MAC, then a further NIC before the first, and is undefined while another tenant has a VM of its name."""
+        def run(*nics):
+            xml = domains.member("app", "prod@shop", *nics)
+            (definitions / "app.xml").write_text(xml, encoding="utf-8")
+            started = domains.hook(self.lab, "host2", "app", "prepare", xml)
+            self.assertEqual(started.returncode, 0, started.stderr)
+            addresses = {dip["interface"]: dip["address"] for dip in self.lab.ask("dip", "list") if dip["vm"] == "app"}
+            domains.hook(self.lab, "host2", "app", "release", xml).check_returncode()
+            return addresses, "did not get" in started.stderr
+
+        definitions = pathlib.Path(self.lab.directory, "host2/definitions")
+        definitions.mkdir()
+        self.ctl("host", "set", "host2", "--tenants", "shop")
+        self.assertEqual(run(51), ({"vnet51": "172.20.0.4"}, False))
+        self.assertEqual(run(52), ({"vnet52": "172.20.0.4"}, False))
+        self.assertEqual(run(53, 52), ({"vnet52": "172.20.0.4", "vnet53": "172.20.0.5"}, True))
+        (definitions / "namesake.xml").write_text(domains.member("app", "prod@blog", 54), encoding="utf-8")
+        (definitions / "app.xml").unlink()
+        domains.sweep(self.lab, "host2")
+        self.assertNotIn("app", [dip["vm"] for dip in self.lab.ask("dip", "list")])
 
     def reserve_an_address(self):
         self.ctl("vip", "apply", "-f", "-", stdin=json.dumps({"vip": VIP, "tenant": "shop", "reserved": True}))
