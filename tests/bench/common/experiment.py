@@ -1,16 +1,14 @@
-"""What experiments in a lab share: a lab of their own, a table, JSON, and a picture by gnuplot.
+"""What experiments in a lab share: a lab of their own, a table, and JSON.
 
-  parser = experiment.parser(__doc__, "isolab", hosts=5, vms=10)        --name, --hosts, --vms, --json, --png FILE; without a lab: parser(__doc__)
-  args = experiment.parse(parser)
+  parser = experiment.parser(__doc__, "isolab", hosts=5, vms=10)        --name, --hosts, --vms, --json; without a lab: parser(__doc__)
+  args = parser.parse_args()
   with experiment.lab(args) as lab: ...                                 tests/lab/harness.Lab, up; taken away at the end
   experiment.print_table(rows)                                          rows: dictionaries with the same keys, which are the head
-  experiment.draw(args.png, script, {"name": rows of numbers, ...})     the script plots $name
 """
 
 import argparse
 import contextlib
 import os
-import shutil
 import subprocess
 import sys
 
@@ -25,18 +23,10 @@ def parser(description, name=None, **sizes):
     if name is not None:
         made.add_argument("--name", default=name, help="of the lab")
     made.add_argument("--json", action="store_true", help="one object instead of the table")
-    made.add_argument("--png", metavar="FILE", help="draw it, by gnuplot")
     for size, n in sizes.items():
         made.add_argument(f"--{size}", type=int, default=n)
     made.set_defaults(sizes=list(sizes))
     return made
-
-
-def parse(made):
-    args = made.parse_args()
-    if args.png and not shutil.which("gnuplot"):
-        made.error("--png needs gnuplot (apt-get install gnuplot-nox)")
-    return args
 
 
 @contextlib.contextmanager
@@ -63,10 +53,3 @@ def print_table(rows):
     are_words = [isinstance(rows[0][key], str) for key in head]
     for line in lines:
         print("  ".join(cell.ljust(width) if is_word else cell.rjust(width) for cell, width, is_word in zip(line, widths, are_words)).rstrip())
-
-
-def draw(png, script, data, size="1000,600"):
-    """Runs gnuplot with the data as $name blocks; the script need not say where the picture goes."""
-    blocks = "".join(f"${name} << END\n" + "".join(" ".join(map(str, row)) + "\n" for row in rows) + "END\n" for name, rows in data.items())
-    setup = f'set terminal pngcairo size {size} font "sans,10"\nset output "{png}"\n'
-    subprocess.run(["gnuplot"], input=setup + blocks + script, text=True, check=True)
