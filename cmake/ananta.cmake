@@ -140,9 +140,11 @@ endif()
 target_include_directories(dpdk SYSTEM INTERFACE ${DPDK_INCLUDE_DIRS})
 target_link_libraries(dpdk INTERFACE ${DPDK_LDFLAGS})
 
-# The asan preset compiles at -O0, in half the time. Code in which tests spend their time is still worth optimising.
+# The asan preset compiles at -O0, in half the time. Code in which tests spend their time is still worth optimising,
+# unless only short tests run, as in CI.
+option(ANANTA_OPTIMISE_UNDER_ASAN "Optimise the pure libraries in a build with ASan" ON)
 function(ananta_optimise_under_asan target)
-  if(ANANTA_SANITIZE STREQUAL "asan")
+  if(ANANTA_SANITIZE STREQUAL "asan" AND ANANTA_OPTIMISE_UNDER_ASAN)
     target_compile_options(${target} PRIVATE -O1)
   endif()
 endfunction()

@@ -11,59 +11,82 @@ import threading
 
 sys.dont_write_bytecode = True
 
-from suites import ledger, long_tier, tiers  # noqa: E402
+from suites import catalog, ledger, long_tier, tiers  # noqa: E402
 from suites.processes import REPOSITORY, RUNNING  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Schedule  # noqa: E402
 
 INSTALL = f"{REPOSITORY}/deploy/install-deps"
+SEED = 1  # the same for every commit, so that only a change of the code changes a result
 HELP = f"""
-A SUITE is one of these, or a group of them. Without one, all runs.
+--list shows each SUITE with its purpose and its time. These groups stand for several:
 
-  all            deterministic and steady
-  deterministic  {" ".join(tiers.DETERMINISTIC)}
+  all            the default: the shorter tests, of which none bounds real time
+  ci             what every change must pass: all, and a fixed part of the slower suites
+  long           the rest, with a new seed. It takes many hours, and continues where it was interrupted
+  deterministic  the suites of all that have no real clock
   steady         {" ".join(tiers.STEADY)}
   sharp          {" ".join(tiers.SHARP)}
-  ci             all, sharp, and {" ".join(tiers.CHECKS)}
-  long           one after the other, with a new seed: {" ".join(tiers.LONG)}
   unit           {" ".join(tiers.GROUPS["unit"])}
   lab            {" ".join(tiers.GROUPS["lab"])}
   api            {" ".join(tiers.GROUPS["api"])}
   console        {" ".join(tiers.GROUPS["console"])}
-  proxies        {" ".join(tiers.PROXIED)}
+  proxies        api-lab and console-lab behind nginx and HAProxy, and sign-on
 
-In ci, the tests of lab-lengthy, lab-ci and asan take turns by the seed. Name such a suite to run all its tests.
-
-long remembers what has passed for the present sources, and continues there after an interruption or a failure. --again starts over.
-
-kubernetes and kubernetes-long take Kubernetes and etcd from PATH, or install them with micromamba. Without either, they are skipped.
-The same holds for sign-on and oauth2-proxy. opentofu always installs OpenTofu and its REST provider that way.
+kubernetes, sign-on and workflow take their tools from PATH, or install them with micromamba. Without either, they are skipped.
+opentofu always needs micromamba.
 
 FILTER is a regular expression that the line of a test must match. docs/internals/testing.md says more.
 """
 
 
+def choose_suites(parser, args, named):
+    """With --long or --with, a group stands for those of its suites that have such a variant."""
+    option = "--long" if args.long else None
+    if args.variant is not None:
+        option = f"--with {args.variant}"
+    if option and not named:
+        parser.error(f"{option} needs a suite; --list shows which ones take it")
+    chosen = []
+    for word in named or ["all"]:
+        suites = catalog.suites_of(word)
+        if option:
+            suites = [variants[option] for variants in map(catalog.variants_of, suites) if option in variants]
+        if not suites:
+            parser.error(f"{word} does not take {option}; --list shows the options of each suite")
+        if args.ci and not set(suites) <= set(tiers.GROUPS["ci"]):
+            parser.error(f"{word} is not in ci, so it does not take --ci")
+        chosen += suites
+    return list(dict.fromkeys(chosen))
+
+
 def parse(argv):
     parser = argparse.ArgumentParser(prog="tests/run", description=__doc__, epilog=HELP, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("words", nargs="*", metavar="SUITE|FILTER")
+    parser.add_argument("--list", action="store_true", help="show the suites, and run nothing")
+    variant = parser.add_mutually_exclusive_group()
+    variant.add_argument("--long", action="store_true", help="run the suite's longer form")
+    variant.add_argument("--with", dest="variant", metavar="VARIANT", help="run a variant of the suite, as in: api --with nginx")
+    variant.add_argument("--ci", action="store_true", help="run only the part of the suite that ci has")
     parser.add_argument("--keep", action="store_true", help="leave the lab of the lab tests standing")
     parser.add_argument("--again", action="store_true", help="with long: also run what has passed before")
     parser.add_argument("--strict", action="store_true", help="a skipped test fails, unless tests/skips.txt lists it with its reason")
     parser.add_argument("--preset", choices=("debug", "release", "asan", "tsan"), default="release", help="the build of unit and lab tests")
-    parser.add_argument("--seed", type=int, default=os.environ.get("ANANTA_TEST_SEED"), metavar="N", help="of random tests (default: from the commit)")
+    parser.add_argument("--seed", type=int, default=os.environ.get("ANANTA_TEST_SEED"), metavar="N", help=f"of random tests (default: {SEED})")
     args = parser.parse_intermixed_args(argv)
-    named = [word for word in args.words if word in tiers.GROUPS or word in tiers.SUITES]
+    named = [word for word in args.words if catalog.suites_of(word)]
     filters = [word for word in args.words if word not in named]
     if len(filters) > 1:
-        parser.error(f"one FILTER at most, not {' and '.join(filters)}; --help lists the suites")
+        parser.error(f"one FILTER at most, not {' and '.join(filters)}; --list shows the suites")
     args.filter = filters[0] if filters else ""
     try:
         re.compile(args.filter)
     except re.error as error:
         parser.error(f"the FILTER '{args.filter}' is no regular expression: {error}")
-    args.suites = list(dict.fromkeys(suite for word in named or ["all"] for suite in tiers.GROUPS.get(word, [word])))
+    args.suites = choose_suites(parser, args, named)
+    args.named = named or ["all"]
     args.is_long = "long" in named
-    args.takes_turns = named == ["ci"] and not args.filter
+    args.is_gate = args.ci or (named == ["ci"] and args.suites == tiers.GROUPS["ci"])
     if args.seed is not None and not 0 < args.seed < 2**32:
         parser.error(f"the seed must be 1 to {2**32 - 1}, not {args.seed}")
     if args.is_long and args.preset != "release":
@@ -81,12 +104,6 @@ def open_ledger(args):
     return book
 
 
-def seed_of_commit():
-    """From the commit's files, so that a new message or parent does not change it. Sources without git have a fixed one."""
-    tree = subprocess.run(["git", "-C", REPOSITORY, "rev-parse", "HEAD^{tree}"], capture_output=True, text=True, check=False)
-    return int(tree.stdout[:8], 16) or 1 if tree.returncode == 0 else 1
-
-
 def interrupted(*_):
     raise KeyboardInterrupt
 
@@ -102,14 +119,15 @@ class Runner:
         return self.schedule.describe() if self.schedule else "starting"
 
     def run(self, suites):
-        needs = ["--guests" if suites & tiers.NEED_GUESTS else "--tests", *(["--kubelet"] if "kubernetes-long" in suites else [])]
+        has_guests = suites & tiers.NEED_GUESTS and not self.args.is_gate
+        needs = ["--guests" if has_guests else "--tests", *(["--kubelet"] if "kubernetes-long" in suites else [])]
         if suites & tiers.NEED_BROWSER:
             needs.append("--browser")
         is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0
         if not is_installed and subprocess.run([INSTALL], check=False).returncode != 0:
             raise SystemExit("the packages for the build are missing")
         self.schedule = Schedule(self.report)
-        plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep, self.args.takes_turns)
+        plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep, self.args.is_gate)
         if not is_installed:
             plan.install([INSTALL, *needs])
         plan.carry_out()
@@ -117,9 +135,13 @@ class Runner:
 
 def main():
     args = parse(sys.argv[1:])
+    if args.list:
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # as in: tests/run --list | head
+        print(catalog.table())
+        return 0
     report = Report(args.filter, args.strict)
     book = open_ledger(args) if args.is_long else None
-    args.seed = book.seed if book else args.seed or seed_of_commit()
+    args.seed = book.seed if book else args.seed or SEED
     os.environ.update(ANANTA_TEST_SEED=str(args.seed), OPENSSL_CONF="/dev/null")  # the machine's own may choose other algorithms
     signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     for number in signals:  # SIGINT, too: who is started in the background ignores it
@@ -143,7 +165,7 @@ def main():
     is_over.set()
     progress.join()
     if code == 0 and report.passed + report.failed + report.skipped == 0 and not (book and book.tests):
-        report.add("FAIL", f"no test of {' '.join(sorted(args.suites))} matches '{args.filter}'")
+        report.add("FAIL", f"no test of {' '.join(args.named)} matches '{args.filter}'; --list shows the suites")
     report.close(f"; the same random tests again: --seed {args.seed}")
     return code or (1 if report.failed else 0)
 

@@ -10,7 +10,7 @@ def _declaring(test_class):
 
 sharp = _declaring("sharp")  # tests a failure detector or a bound on time: runs alone, with the timers of production
 lengthy = _declaring("lengthy")  # steady, but too long for every tests/run
-in_ci = _declaring("ci")  # the same, and left out of the group `lab` and of the noisy suites
+in_ci = _declaring("ci")  # the same, and left out of the group `lab` and of the noisy suites. tests/suites/gate.py says which of both CI runs
 long_tier = _declaring("long")  # runs on demand
 every_pair = _declaring("pairs")  # a pair of surroundings, in the long tier
 closing = _declaring("closing")  # judges all tests of its folder: runs after them, and only without a filter

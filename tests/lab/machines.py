@@ -231,7 +231,7 @@ def up_500_days(subject):
     give_uptime(subject, 500 * DAY_S)
 
 
-# CI makes one site of these two.
+# The suite lab-ci makes one site of these two.
 IN_CI = ((queues_64, cpus_512_with_gaps, two_nodes, memory_2_tb), (one_cpu, memory_1_gb))
 
 MACHINES = (

@@ -8,7 +8,6 @@ import contextlib
 import itertools
 import json
 import os
-import random
 import re
 import signal
 import unittest
@@ -19,7 +18,7 @@ from promises import SHORT, TRAFFIC, Clients
 from surroundings import PORTS, ROWS, SERVERS, STATUS, Site
 
 PAIRS = list(itertools.combinations(ROWS, 2))
-N_PAIRS_IN_CI = 3
+PAIRS_IN_CI = [("bridge", "as_is"), ("real_wire", "members")]
 SURVEY_S = int(os.environ.get("ANANTA_TEST_SURVEY", 0))
 PATIENCE_S = SURVEY_S or STEADY_DEADLINE_S
 NODE_PROGRAMS = ("ananta-mux", "ananta-agent")
@@ -206,5 +205,5 @@ class AllPairs(Surroundings):
     pass
 
 
-add_tests(SomePairs, random.Random(os.environ.get("ANANTA_TEST_SEED")).sample(PAIRS, N_PAIRS_IN_CI))
+add_tests(SomePairs, [rows for rows in PAIRS if (rows[0].__name__, rows[1].__name__) in PAIRS_IN_CI])
 add_tests(AllPairs, PAIRS)

@@ -14,17 +14,21 @@ import re
 import tempfile
 
 from suites.processes import CALMLY, REPOSITORY, run
-from suites.schedule import Job
+from suites.schedule import Job, sources_by_target
 
 N_INPUTS = {"fuzz": 5000, "fuzz-long": 200000}
 SLOWNESS = {"gateway": 5, "ca-renewal": 10}  # their inputs go through a real manager or are verified by signature, so they get fewer
 
 
-def jobs(report, directory, suite):
-    for program in sorted(os.listdir(directory)):
+def choose(report, preset, suite):
+    """The programs to run, of a preset that is configured."""
+    return [program for program in sorted(sources_by_target(preset)) if program.startswith("fuzz-") and report.needs(f"{suite}: {program}")]
+
+
+def jobs(report, directory, suite, programs):
+    for program in programs:
         name = f"{suite}: {program}"
-        if program.startswith("fuzz-") and report.needs(name):
-            yield Job(name, lambda name=name, program=program: run_target(report, name, os.path.join(directory, program), suite))
+        yield Job(name, lambda name=name, program=program: run_target(report, name, os.path.join(directory, program), suite))
 
 
 def arguments(target, suite, scratch):

@@ -9,6 +9,7 @@ import collections
 import dataclasses
 import heapq
 import itertools
+import json
 import os
 import re
 import threading
@@ -19,7 +20,8 @@ from suites.processes import CALMLY, REPOSITORY, run
 CALCULATES, WAITS, LAB, ALONE, FILLS = "calculates", "waits", "lab", "alone", "fills"
 N_PROCESSORS = os.cpu_count() or 1
 STEP = re.compile(r"\[(\d+/\d+)\]")  # of ninja
-WIDTHS = {CALCULATES: N_PROCESSORS, WAITS: N_PROCESSORS, LAB: min(3 * N_PROCESSORS, 10), ALONE: 0, FILLS: 0}
+# A lab also uses processor time while its test waits for a processor, so more labs at once would make the run longer.
+WIDTHS = {CALCULATES: N_PROCESSORS, WAITS: N_PROCESSORS, LAB: min(2 * N_PROCESSORS, 10), ALONE: 0, FILLS: 0}
 FILLS_NICENESS = 5  # on top of CALMLY
 
 
@@ -159,3 +161,12 @@ class Schedule:
 def programs_of(preset):
     """The directory of a preset's programs."""
     return os.path.join(REPOSITORY, "build", preset, "bin")
+
+
+def sources_by_target(preset):
+    """The C files of each program and library of a preset that is configured."""
+    sources = collections.defaultdict(list)
+    with open(os.path.join(REPOSITORY, "build", preset, "compile_commands.json"), encoding="utf-8") as file:
+        for entry in json.load(file):
+            sources[re.search(r"CMakeFiles/([^/]+)\.dir/", entry["command"])[1]].append(entry["file"])
+    return sources

@@ -8,12 +8,13 @@ sim-long    the lines in which nothing may break, each with a new seed
 import json
 import os
 
-from suites import turns
+from suites import gate
 from suites.processes import CALMLY, REPOSITORY, run
 from suites.schedule import Job
 
 SEEDS = os.path.join(REPOSITORY, "tests", "sim", "seeds.txt")
 QUICK_EVERY = 8
+SAME_BYTES, OTHER_BYTES = "sim: the same seed gives the same bytes", "sim: other options give other bytes"
 TWICE = ["--connections", "1500", "--snat", "30", "--seed", "9", "--churn", "storm", "--loss", "0.01", "--duplicate", "0.01", "--follow", "17"]
 
 
@@ -40,12 +41,12 @@ def expected_seconds(options):
     return 2 + (int(options[options.index("--connections") + 1]) / 10000 if "--connections" in options else 0)
 
 
-def jobs(report, directory, suite):
-    for number, expected, options in lines_of(suite, turns.seed()):
+def jobs(report, directory, suite, is_gate):
+    for number, expected, options in lines_of(suite, int(os.environ.get("ANANTA_TEST_SEED", 0))):
         name = f"sim: {expected} {' '.join(options)}"
-        if report.needs(name):
+        if report.needs(name) and (not is_gate or gate.has_simulation(suite, options)):
             yield Job(name, lambda line=(name, number, expected, options): run_line(report, directory, *line), expected_s=expected_seconds(options))
-    if suite == "sim":
+    if suite == "sim" and (report.wants(SAME_BYTES) or report.wants(OTHER_BYTES)):
         yield Job("sim: the same seed", lambda: run_twice(report, directory), expected_s=5)
 
 
@@ -79,5 +80,5 @@ def run_twice(report, directory):
     program = os.path.join(directory, "ananta-sim")
     first, again, other = (run([*CALMLY, program, *more, *TWICE]) for more in ([], [], ["--skew", "2"]))
     is_same = (first.code, first.said) == (again.code, again.said) and first.code in (0, 1) and "connection 17" in first.said
-    report.add("ok" if is_same else "FAIL", "sim: the same seed gives the same bytes", first.seconds + again.seconds)
-    report.add("ok" if other.said != first.said else "FAIL", "sim: other options give other bytes", other.seconds)
+    report.add("ok" if is_same else "FAIL", SAME_BYTES, first.seconds + again.seconds)
+    report.add("ok" if other.said != first.said else "FAIL", OTHER_BYTES, other.seconds)

@@ -21,10 +21,11 @@ sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"
 
 import classes  # noqa: E402  (found through the line above)
 import harness  # noqa: E402
+import runner  # noqa: E402
 import sentences  # noqa: E402
 import command_rows  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from suites import conda_programs, fuzz, ledger, long_tier, sim, tiers, turns, unit  # noqa: E402
+from suites import catalog, conda_programs, fuzz, gate, ledger, long_tier, sim, tiers, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
 from suites.lab import flatten  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
@@ -355,7 +356,7 @@ class LongTier(unittest.TestCase):
         names = [name_after(line) for line in (f"git init; {commit}", "echo 1 > new", "echo 2 > new", commit, "echo 3 > new", "git checkout new")]
         self.assertEqual((len(set(names)), names[3]), (5, names[5]))
 
-    def test_the_simulator_runs_each_line_once_in_ci_and_with_other_seeds_in_the_long_tier(self):
+    def test_the_simulator_runs_each_line_once_and_again_with_other_seeds(self):
         self.assertEqual(sorted([*sim.lines_of("sim", 1), *sim.lines_of("sim-rest", 1)]), list(sim.lines()))
         first, second = ({tuple(options) for *_, options in sim.lines_of("sim-long", seed)} for seed in (10**6, 2 * 10**6))
         self.assertTrue(first and not first & second)
@@ -367,7 +368,7 @@ class Readme(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(HERE).parents[1]
         self.readme = (self.root / "README.md").read_text(encoding="utf-8").partition("## Documentation")[0]
-        self.promises = turns.read_promises()
+        self.promises = gate.read_promises()
 
     def test_each_line_of_prose_has_a_promise_and_each_promise_is_in_the_readme(self):
         prose = re.sub(r"(?s)```.*?```|<!--.*?\| --- \| --- \|", "", self.readme)
@@ -383,7 +384,7 @@ class Readme(unittest.TestCase):
         loader = unittest.TestLoader()
         for folder, top in (("lab", "lab"), ("kubernetes", "")):
             for test in flatten(loader.discover(str(self.root / "tests" / folder), top_level_dir=str(self.root / "tests" / top))):
-                if classes.class_of(test) not in ("long", "pairs") and not tiers.version_of(test):
+                if classes.class_of(test) not in ("long", "pairs") and not gate.version_of(test):
                     run_by_ci.add(f"{folder} {type(test).__module__.rpartition('.')[2]}.{test.id().rpartition('.')[2]}")
         named = [test for tests in self.promises.values() for test in tests if not test.startswith("none: ")]
         self.assertEqual([test for test in named if not any(other.startswith(test) for other in run_by_ci)], [])
@@ -392,11 +393,11 @@ class Readme(unittest.TestCase):
 class Tiers(unittest.TestCase):
     def test_each_suite_runs_something_and_belongs_to_a_tier(self):
         self.assertEqual(set(tiers.SUITES), {*tiers.COMMANDS, *tiers.LABS, *tiers.KUBERNETES, *tiers.GATEWAY_LABS, *tiers.UNITS, *tiers.FUZZERS,
-                                             *tiers.SIMULATIONS, "doors", "defects", "everything"})
+                                             *tiers.SIMULATIONS, "doors", "defects", "compile", "workflow"})
 
     def test_ci_runs_each_class_of_program_once_in_each_of_its_builds(self):
         units = [tiers.UNITS[suite] for suite in tiers.GROUPS["ci"] if suite in tiers.UNITS]
-        for build in (None, "asan"):
+        for build in (None, gate.ASAN_PRESET):
             self.assertEqual(sorted(label for preset, labels in units if preset == build for label in labels), sorted(unit.LANES))
 
     def test_ci_runs_all_of_tests_run_and_only_ci_bounds_real_time(self):
@@ -407,40 +408,91 @@ class Tiers(unittest.TestCase):
         steady = [name for suite in tiers.GROUPS["lab"] if suite not in tiers.SHARP for name in tiers.LABS[suite][0]]
         self.assertEqual([tiers.LABS[suite][0] for suite in ("noisy", "slow-disks")], [steady, steady])
 
-    def test_ci_leaves_out_of_asan_only_costly_programs_that_have_not_changed_and_the_long_tier_none(self):
-        programs = dict.fromkeys(["test-cheap", "test-manager-pools", "test-manager-share"], "PURE")
-        with unittest.mock.patch.multiple(unit, choose=lambda *_: programs, changed_programs=lambda _: {"test-manager-share"}):
-            in_ci, in_long = (tiers.Plan(unittest.mock.Mock(report=Report()), set(tiers.GROUPS[group]), "release", False).build_units("asan")
-                              for group in ("ci", "long"))
-        self.assertEqual((list(in_ci), in_long), (["test-cheap", "test-manager-share"], programs))
 
-    def test_asan_runs_a_bounded_number_of_costly_programs_however_many_have_changed(self):
-        programs = dict.fromkeys(["test-cheap", *unit.COSTLY_UNDER_ASAN], "PURE")
-        kept = unit.without_costly(programs, set(programs))
-        self.assertEqual((len(kept), "test-cheap" in kept), (1 + unit.N_COSTLY_RUN, True))
+class Plans(unittest.TestCase):
+    """The plans of command lines, with a schedule that runs nothing and a build that is made up."""
 
-    def test_each_lab_test_gets_its_turn_and_those_of_the_readme_always_run(self):
-        lab = os.path.join(os.path.dirname(HERE), "lab")
-        tests, runs = list(flatten(unittest.TestLoader().discover(lab, top_level_dir=lab))), []
-        for seed in range(6):
-            with unittest.mock.patch.dict(os.environ, ANANTA_TEST_SEED=str(seed)):
-                runs.append({test.id() for test in tests if turns.runs_lab_test(test)})
-        self.assertEqual(set.union(*runs), {test.id() for test in tests})
-        self.assertLess(max(map(len, runs)), 0.7 * len(tests))
-        self.assertLessEqual({test.id() for test in tests if type(test).__module__ in ("test_keepalived", "test_surroundings")}, set.intersection(*runs))
-        self.assertLessEqual(tiers.TAKING_TURNS, set(tiers.LONG))
+    PROGRAMS = ["test-quick", *unit.LENGTHY, *gate.SANITIZED_PROGRAMS]
 
-    def test_ci_compiles_each_source_at_most_twice(self):
-        self.assertEqual(self.presets_built_by("ci"), {"release", "asan"})
-        self.assertEqual(self.presets_built_by("all"), {"release"})
+    def setUp(self):
+        source = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "test.c")
+        source.write_text("START_TEST(a_rare_sentence)\n", encoding="ascii")
+        sources = {**dict.fromkeys(self.PROGRAMS, []), "test-quick": [source], "fuzz-parse": []}
+        self.enterContext(unittest.mock.patch.dict(os.environ))
+        self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        for name, stand_in in {
+            "suites.unit.declared": lambda _: dict.fromkeys(self.PROGRAMS, ["PURE"]),
+            "suites.unit.sources_by_target": lambda _: sources,
+            "suites.fuzz.sources_by_target": lambda _: sources,
+            "suites.lab.lock_labs": lambda: None,
+            "suites.lab.LabSuite._job": lambda _, name, tests, *more: Job("\n".join(map(gate.name_of, tests)), None),
+            "harness.Labs.remove_leftovers": lambda: None,
+            "os.geteuid": lambda: 0,
+        }.items():
+            self.enterContext(unittest.mock.patch(name, stand_in))
 
-    @staticmethod
-    def presets_built_by(group):
-        """Carries out the group's plan with a schedule that runs nothing."""
-        schedule = unittest.mock.Mock(report=Report())
-        with unittest.mock.patch.multiple(tiers, **dict.fromkeys(["LabSuite", "unit", "fuzz"], unittest.mock.DEFAULT)):
-            tiers.Plan(schedule, set(tiers.GROUPS[group]), "release", False).carry_out()
-        return {call.args[0] for call in schedule.build.call_args_list}
+    def plan(self, line, is_gate=None):
+        """Returns the names of its tests. self.schedule has the builds."""
+        args = runner.parse(line.split())
+        os.environ["ANANTA_TEST_SEED"] = str(args.seed or runner.SEED)
+        self.schedule = unittest.mock.Mock(report=Report(args.filter))
+        tiers.Plan(self.schedule, set(args.suites), "release", False, args.is_gate if is_gate is None else is_gate).carry_out()
+        return {name for call in self.schedule.add.call_args_list for job in call.args[1] for name in job.name.splitlines()}
+
+    def test_the_gate_is_the_same_for_each_seed_and_has_all_of_a_plain_run(self):
+        first = self.plan("ci --seed 1")
+        self.assertEqual(self.plan("ci --seed 2"), first)
+        self.assertLess(self.plan(""), first)
+
+    def test_the_long_tier_has_all_that_the_gate_leaves_out(self):
+        left_out = self.plan("ci", is_gate=False) - self.plan("ci")
+        self.assertTrue(left_out)
+        with unittest.mock.patch.object(conda_programs, "provide"):
+            in_long = self.plan("long")
+        self.assertEqual(left_out - in_long, set())
+        self.assertLessEqual({f"unit asan {program}" for program in self.PROGRAMS}, in_long)
+        self.assertLessEqual(gate.IN_PART, set(tiers.LONG))
+
+    def test_the_gate_has_each_promised_test(self):
+        left_out = {re.sub("^unit release", "program", name).replace("sim: whole", "sim") for name in self.plan("ci", is_gate=False) - self.plan("ci")}
+        self.assertEqual([name for name in left_out if name.startswith(gate.promised_tests())], [])
+
+    def test_each_name_in_the_gate_has_a_test(self):
+        for suite, starts in (gate.ONLY | gate.ALL_BUT).items():
+            names = self.plan(suite)
+            self.assertEqual([start for start in starts if not any(name.startswith(start) for name in names)], [])
+        self.assertLessEqual(gate.LENGTHY_PROGRAMS, unit.LENGTHY)
+
+    def test_the_gate_compiles_each_source_at_most_twice_and_no_earlier_release(self):
+        for line, presets in (("ci", {"release", gate.ASAN_PRESET}), ("all", {"release"})):
+            self.plan(line)
+            self.assertEqual({call.args[0] for call in self.schedule.build.call_args_list}, presets)
+            self.schedule.make.assert_not_called()
+
+    def test_a_filter_that_matches_nothing_builds_nothing(self):
+        self.assertEqual(self.plan(f"{' '.join(tiers.SUITES)} no-such-test"), set())
+        self.schedule.build.assert_not_called()
+
+    def test_the_name_of_a_unit_test_builds_only_its_program(self):
+        self.assertEqual(self.plan("a_rare_sentence"), {"unit release test-quick"})
+        self.schedule.build.assert_called_once_with("release", "unit tests", {"test-quick": "PURE"})
+
+
+class Catalog(unittest.TestCase):
+    def test_each_suite_is_one_row_or_one_option_of_a_row(self):
+        lines = [f"{suite} {option}" for suite in catalog.ROWS for option in ("", *catalog.variants_of(suite))]
+        self.assertCountEqual([suite for line in lines for suite in runner.parse(line.split()).suites], tiers.SUITES)
+
+    def test_former_names_and_groups_name_the_same_suites(self):
+        for former, present in (("history everything", "chaos-checker compile"), ("api-nginx", "api --with nginx"), ("asan-all", "asan --long")):
+            self.assertEqual(runner.parse(former.split()).suites, runner.parse(present.split()).suites)
+
+    def test_an_option_that_a_suite_lacks_is_refused(self):
+        for line, cause in (("docs --long", "docs does not take --long"), ("api --with apache", "api does not take --with apache"),
+                            ("--long", "needs a suite"), ("tsan --ci", "tsan is not in ci")):
+            with self.subTest(line), contextlib.redirect_stderr(io.StringIO()) as said:
+                self.assertRaises(SystemExit, runner.parse, line.split())
+                self.assertIn(cause, said.getvalue())
 
 
 if __name__ == "__main__":

@@ -5,20 +5,22 @@ import functools
 import os
 import pathlib
 
-from suites import conda_programs, fuzz, sim, turns, unit
+from suites import conda_programs, fuzz, gate, sim, unit
 from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite, name_of
 from suites.processes import CALMLY, REPOSITORY, TIMEOUT_S, run
 from suites.schedule import ALONE, CALCULATES, FILLS, LAB, WAITS, Job, programs_of
 
-DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "report", "mutate", "monitoring", "history", "pure", "virtual",
+DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "report", "mutate", "monitoring", "chaos-checker", "pure", "virtual",
                  "sim", "corpus", "tenant-memory", "openapi"]
 STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
-CHECKS = ["format", "lint", "bench", "everything", "asan", "fuzz", "sim-rest", "growth", "growth-ip6", "growth-networks", "lab-lengthy", "lab-ci",
-          "released", "behaviour", "reasons", "doors", "histories", "repeats", "clocks", "kubernetes", "console-lint", "console-lab", "manual"]
+CHECKS = ["format", "lint", "workflow", "bench", "asan", "fuzz", "sim-rest", "growth", "lab-lengthy", "lab-ci", "released", "doors",
+          "kubernetes", "console-lint", "console-lab", "manual"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
-LONG = ["pure", "virtual", "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
+LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth-networks", "histories", "repeats", "clocks", "behaviour", "doors",
+        "lab-sharp", "kubernetes", "console-lab",
+        "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
@@ -37,11 +39,10 @@ GROUPS = {
     "proxies": PROXIED,
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
-NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}
+NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}  # but not for their part in the gate
 NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on", "manual-browser"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
-TAKING_TURNS = {"lab-lengthy", "lab-ci"}  # in CI (turns.py)
-FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # together about as long as the sharp tests, whose idle processors they use
+FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # they use the processors that the sharp tests leave idle
 
 # Suites that are one command, which passes or fails as a whole: the command, its lane, and the targets of the release build that it runs.
 COMMANDS = {
@@ -56,7 +57,7 @@ COMMANDS = {
     "report": ("tests/bench/reporting/test_report.py", CALCULATES, []),
     "mutate": ("tests/mutate/run --check", CALCULATES, []),
     "monitoring": ("tests/monitoring/check", CALCULATES, []),
-    "history": ("tests/chaos/test-history", CALCULATES, []),
+    "chaos-checker": ("tests/chaos/test-history", CALCULATES, []),
     "format": (".ci/check-format", CALCULATES, []),
     "lint": (".ci/check-lint", CALCULATES, []),
     "lint-all": (".ci/check-lint --all", CALCULATES, []),
@@ -126,7 +127,7 @@ UNITS = {
     "virtual": (None, ["VIRTUAL"]),
     "real": (None, ["REAL"]),
     "timed": (None, ["TIMED"]),
-    "asan": ("asan", list(unit.LANES)),
+    "asan": (gate.ASAN_PRESET, list(unit.LANES)),
     "asan-all": ("asan", list(unit.LANES)),
     "tsan": ("tsan", ["THREADED"]),
 }
@@ -134,53 +135,55 @@ DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
 HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
-FUZZERS = {"corpus": "release", "fuzz": "asan", "fuzz-long": "asan"}  # and their presets
-
-
-def version_of(test):
-    """The release whose programs a lab test needs, or ""."""
-    return getattr(test, "version", "")
+FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
 
 class Plan:
-    """Builds what the chosen suites need, and hands their jobs to the schedule. The labs come first, since they wait longest."""
+    """Builds what the chosen suites need, and hands their jobs to the schedule. The labs come first, since they wait longest.
 
-    def __init__(self, schedule, suites, preset, keep, takes_turns=False):
+    It chooses the tests of a suite before it builds for them, so a filter that matches nothing compiles nothing."""
+
+    def __init__(self, schedule, suites, preset, keep, is_gate=False):
         self.schedule = schedule
         self.report = schedule.report
         self.suites = suites
         self.preset = preset
         self.keep = keep
-        self.takes_turns = takes_turns
+        self.is_gate = is_gate
+        if "asan" in suites and self.report.is_filtered and not is_gate:  # a filter may name any program
+            self.suites = suites - {"asan"} | {"asan-all"}
         self.is_quick = suites == set(GROUPS["all"]) and not self.report.is_filtered
 
     def install(self, argv):
         """Installs the packages that only tests need. The compilers are there already, so the builds begin meanwhile."""
         def build():
+            if self.preset != "release" or self.report.is_filtered:
+                return
             if self.suites & LABS.keys():
                 self.schedule.build(self.preset, "programs", PROGRAMS)
             self.build_units(None)
 
-        if not self.schedule.make_beside("dependencies", argv, build if self.preset == "release" else lambda: None):
+        if not self.schedule.make_beside("dependencies", argv, build):
             raise SystemExit("the packages for the tests are missing")
 
     def carry_out(self):
         if self.suites & NEED_NPM and not self.report.is_filtered:  # early, since the download is slow
             self.schedule.add("build npm packages", [Job("npm packages", self.install_npm, WAITS)])
         self.add_commands(are_built=False)
+        self.add_workflow()
         self.add_labs()
         self.add_doors()
         self.add_units(None)
         self.add_commands(are_built=True)
-        for suite in SIMULATIONS:
-            if suite in self.suites and self.schedule.build("release", "simulator", ["ananta-sim"]):
-                self.add(suite, sim.jobs(self.report, programs_of("release"), suite))
+        self.add_simulations()
+        self.add_units(gate.ASAN_PRESET)
         self.add_units("asan")
         self.add_fuzzers()
         self.add_units("tsan")
         self.add_defects()
-        if "everything" in self.suites:  # that the benchmarks compile
-            self.schedule.build("release", "the rest", ["all"])
+        name = "compile: every target"
+        if "compile" in self.suites and self.report.needs(name) and self.schedule.build("release", "the rest", ["all"]):
+            self.report.add("ok", name)
         self.schedule.finish()
 
     def add(self, suite, jobs):
@@ -197,14 +200,28 @@ class Plan:
             if suite in self.suites and bool(targets) == are_built and self.report.needs(name):
                 if not targets or self.schedule.build("release", suite, targets):
                     argv = command.split()
-                    if suite == "reasons" and self.takes_turns:
-                        argv += sorted(turns.releases())
+                    if self.is_gate:
+                        argv += gate.ARGUMENTS.get(suite, [])
                     self.add(suite, [self.command_job(name, argv, lane, LONGEST_S if suite in HOURS_LONG else TIMEOUT_S)])
 
     def add_doors(self):
         name = "doors: tests/doors/check"
-        if "doors" in self.suites and self.report.needs(name) and self.schedule.build("asan", "programs", DOOR_PROGRAMS):
-            self.add("doors", [self.command_job(name, ["tests/doors/check"], LAB, preset="asan")])
+        preset = "release" if self.is_gate else "asan"
+        if "doors" in self.suites and self.report.needs(name) and self.schedule.build(preset, "programs", DOOR_PROGRAMS):
+            self.add("doors", [self.command_job(name, ["tests/doors/check"], LAB, preset=preset)])
+
+    def add_workflow(self):
+        name = "workflow: actionlint"
+        job = self.command_job(name, ["/usr/bin/env", "actionlint", ".github/workflows/ci.yml"], WAITS)
+        provide = functools.partial(conda_programs.provide, self.schedule, "workflow", conda_programs.ACTIONLINT)
+        if "workflow" in self.suites and self.report.needs(name):
+            self.add("workflow", [dataclasses.replace(job, run=lambda: provide() and job.run())])
+
+    def add_simulations(self):
+        for suite in (suite for suite in SIMULATIONS if suite in self.suites):
+            jobs = list(sim.jobs(self.report, programs_of("release"), suite, self.is_gate))
+            if jobs and self.schedule.build("release", "simulator", ["ananta-sim"]):
+                self.add(suite, jobs)
 
     def add_defects(self):
         """One job for each list. Each builds in copies of the tree, and uses all processors."""
@@ -230,30 +247,34 @@ class Plan:
             self.report.add("skip", "lab", text="network namespaces need root")
             return
         labs = LabSuite(self.report, programs_of(self.preset), self.keep)
-        chosen = {suite: [test for test in labs.choose(test_classes, profile) if self.report.needs(name_of(test, profile))]
+        chosen = {suite: [test for test in self.part_of(suite, labs.choose(test_classes, profile)) if self.report.needs(name_of(test, profile))]
                   for suite, (test_classes, profile) in wanted.items()}
-        for suite in TAKING_TURNS & chosen.keys() if self.takes_turns else ():
-            chosen[suite] = list(filter(turns.runs_lab_test, chosen[suite]))
+        shared = [*self.gateway_jobs(labs), *self.kubernetes_jobs(labs)]
+        if not shared and not any(chosen.values()):
+            return
         if not self.schedule.build(self.preset, "programs", [*PROGRAMS, "ananta-faults", *(["card-bench"] if "machines" in self.suites else [])]):
             return
-        self.add_gateway_labs(labs)
-        self.add_kubernetes(labs)
-        for version in sorted({version_of(test) for tests in chosen.values() for test in tests}):
+        for suite, jobs in shared:
+            self.schedule.add(suite, jobs)
+        for version in sorted({gate.version_of(test) for tests in chosen.values() for test in tests}):
             if version:
                 self.schedule.make(f"version {version}", [f"{REPOSITORY}/tests/released/build", version])
             for suite, (_, profile) in wanted.items():
-                tests = [test for test in chosen[suite] if version_of(test) == version]
+                tests = [test for test in chosen[suite] if gate.version_of(test) == version]
                 where = f"{suite} {version}".strip()
                 self.schedule.add(suite, labs.alone(tests, profile) if profile == "sharp" else labs.side_by_side(tests, profile, where))
 
-    def add_gateway_labs(self, labs):
+    def part_of(self, suite, tests):
+        return [test for test in tests if not self.is_gate or gate.has_lab_test(suite, test)]
+
+    def gateway_jobs(self, labs):
         for suite, (folder, test_class, lane, proxy) in GATEWAY_LABS.items():
             directory = f"{REPOSITORY}/tests/{folder}"
-            tests = labs.choose([test_class], "steady", directory) if suite in self.suites else []
+            tests = self.part_of(suite, labs.choose([test_class], "steady", directory)) if suite in self.suites else []
             if tests and test_class == "steady" and not self.report.is_filtered:
                 tests += labs.choose(["closing"], "steady", directory)
             if tests:
-                self.schedule.add(suite, labs.together(suite, tests, lane, functools.partial(self.provide_tools, suite), proxy))
+                yield suite, labs.together(suite, tests, lane, functools.partial(self.provide_tools, suite), proxy)
 
     def provide_tools(self, suite):
         bundle = {"sign-on": conda_programs.OAUTH2_PROXY, "opentofu": conda_programs.OPENTOFU}.get(suite)
@@ -261,30 +282,35 @@ class Plan:
             return False
         return suite not in NEED_NPM or self.install_npm()
 
-    def add_kubernetes(self, labs):
+    def kubernetes_jobs(self, labs):
         for suite, (test_class, lane) in KUBERNETES.items():
-            tests = labs.choose([test_class], "steady", KUBERNETES_TESTS) if suite in self.suites else []
+            tests = self.part_of(suite, labs.choose([test_class], "steady", KUBERNETES_TESTS)) if suite in self.suites else []
             if tests:
                 provide = functools.partial(conda_programs.provide, self.schedule, suite, conda_programs.KUBERNETES)
-                self.schedule.add(suite, labs.together(suite, tests, lane, provide))
+                yield suite, labs.together(suite, tests, lane, provide)
 
     def add_fuzzers(self):
         for suite, preset in FUZZERS.items():
-            if suite in self.suites and self.schedule.build(preset, "fuzz targets", ["fuzz-targets"]):
-                self.add(suite, fuzz.jobs(self.report, programs_of(preset), suite))
+            programs = fuzz.choose(self.report, preset, suite) if suite in self.suites and self.schedule.configure(preset) else []
+            if programs and self.schedule.build(preset, "fuzz targets", programs):
+                self.add(suite, fuzz.jobs(self.report, programs_of(preset), suite, programs))
+
+    def runs_program(self, program, of_preset):
+        if of_preset == gate.ASAN_PRESET:
+            return program in gate.SANITIZED_PROGRAMS
+        if self.is_gate:
+            return gate.has_program(program)
+        return not self.is_quick or program not in unit.LENGTHY
 
     def build_units(self, of_preset):
         """Returns the programs, as unit.choose() does; none if the build fails."""
         labels = [label for suite, (preset, labels) in UNITS.items() if suite in self.suites and preset == of_preset for label in labels]
         preset = of_preset or self.preset
         if labels and self.schedule.configure(preset):
-            programs = unit.choose(self.report, preset, labels)
-            if of_preset == "asan" and "asan-all" not in self.suites and not self.report.is_filtered:
-                changed = unit.changed_programs(preset)
-                programs = {program: label for program, label in unit.without_costly(programs, changed).items()
-                            if not self.takes_turns or program in changed or turns.has_turn(program, turns.N_ASAN_TURNS)}
-            if of_preset is None and self.is_quick:
-                programs = {program: label for program, label in programs.items() if program not in unit.LENGTHY}
+            programs = {program: label for program, label in unit.choose(self.report, preset, labels).items() if self.runs_program(program, of_preset)}
+            if of_preset == gate.ASAN_PRESET and not self.report.is_filtered:
+                for program in sorted(gate.SANITIZED_PROGRAMS - programs.keys()):
+                    self.report.add("FAIL", f"asan: gate.py names {program}, which does not exist")
             if programs and self.schedule.build(preset, "unit tests", programs):
                 return programs
         return {}

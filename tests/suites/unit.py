@@ -2,14 +2,12 @@
 
 import json
 import os
-import random
+import pathlib
 import re
-import subprocess
-import sys
 import tempfile
 
 from suites.processes import CALMLY, REPOSITORY, run
-from suites.schedule import ALONE, CALCULATES, WAITS, Job, programs_of
+from suites.schedule import ALONE, CALCULATES, WAITS, Job, programs_of, sources_by_target
 
 SKIPPED_EXIT = 77  # tests/support/skip.h
 LANES = {"PURE": CALCULATES, "VIRTUAL": CALCULATES, "REAL": WAITS, "TIMED": ALONE}
@@ -17,24 +15,7 @@ DETERMINISTIC = ("PURE", "VIRTUAL")
 # A deterministic test may wait for a processor longer than it runs. Its limit is one of processor time; that of the clock only ends one that hangs.
 TEST_CPU_S = 120
 CALM_TIMEOUT_FACTOR = 10
-# These take more than six seconds each under ASan. The suite asan runs a few of them, and asan-all runs all.
-COSTLY_UNDER_ASAN = {
-    "test-agent-chain-model", "test-agent-flow-table", "test-agent-many-ports", "test-agent-snat-model", "test-api-callers", "test-api-changes",
-    "test-api-cluster-access", "test-api-dry-runs", "test-api-node-pages", "test-api-vips", "test-cache-agent-filters", "test-conn-turns",
-    "test-dpdk", "test-gateway-upkeep", "test-idling", "test-kernel-watch", "test-kubernetes-clusters", "test-kubernetes-sync-orders",
-    "test-kubernetes-sync-size", "test-link", "test-manager-audit", "test-manager-cli", "test-manager-cli-groups", "test-manager-cli-input",
-    "test-manager-cli-options", "test-manager-cli-round-trips", "test-manager-cli-scale", "test-manager-cli-transactions", "test-manager-cluster",
-    "test-manager-cluster-backup", "test-manager-cluster-disks", "test-manager-cluster-health", "test-manager-cluster-issuers",
-    "test-manager-cluster-join", "test-manager-cluster-members", "test-manager-cluster-pools", "test-manager-cluster-snat",
-    "test-manager-cluster-tenants", "test-manager-cluster-trust", "test-manager-config-files", "test-manager-distribution",
-    "test-manager-generations-property", "test-manager-host-watch", "test-manager-liveness", "test-manager-machine-faults", "test-manager-pools",
-    "test-manager-replica", "test-manager-replica-snapshots", "test-manager-share", "test-manager-shares", "test-manager-silent-leader",
-    "test-manager-streams", "test-manager-too-early", "test-manager-upgrade", "test-manager-vip-context", "test-manager-vip-versions-property",
-    "test-mux-history", "test-mux-path-probes", "test-mux-segment", "test-mux-snat-map", "test-mux-tables", "test-packet-port", "test-property-pools",
-    "test-property-snat-leases", "test-shared-filters", "test-vhost-setup", "test-wire-read-back",
-}
-N_COSTLY_RUN = 2
-# These take longest in the release build. CI and `tests/run unit` run them, but a plain `tests/run` does not.
+# These take longest in the release build. `tests/run unit` and the long tier run them, but a plain `tests/run` does not, and CI only a few.
 LENGTHY = {
     "test-api-callers", "test-api-changes", "test-api-cluster-access", "test-api-private-addresses", "test-api-vips", "test-gateway-upkeep",
     "test-kubernetes-clusters", "test-manager-cli-scale", "test-manager-cluster-backup", "test-manager-cluster-disks", "test-manager-cluster-health",
@@ -55,23 +36,19 @@ def declared(preset):
 def choose(report, preset, labels):
     """{program: class}, of those with one of the labels. A filter that matches the name of a program leaves out the other programs."""
     programs = declared(preset)
-    named = [program for program in programs if report.wants(f"unit {preset} {program}")] or programs
+    named = [program for program in programs if report.wants(f"unit {preset} {program}")] or with_wanted_tests(report, preset, programs)
     return {program: next(label for label in programs[program] if label in LANES) for program in named if set(programs[program]) & set(labels)}
 
 
-def changed_programs(preset):
-    """The programs of a configured preset of which a source has changed since the last release."""
-    listed = subprocess.run([sys.executable, ".ci/sources.py"], cwd=REPOSITORY, check=True, stdout=subprocess.PIPE, text=True)
-    changed = {os.path.join(REPOSITORY, path) for path in listed.stdout.splitlines()}
-    with open(os.path.join(REPOSITORY, "build", preset, "compile_commands.json"), encoding="utf-8") as file:
-        return {re.search(r"CMakeFiles/([^/]+)\.dir/", entry["command"])[1] for entry in json.load(file) if entry["file"] in changed}
+def with_wanted_tests(report, preset, programs):
+    """The programs that have a test whose line the filter matches. The names come from the sources, so nothing has to be built."""
+    sources = sources_by_target(preset)
 
+    def tests_of(program):
+        for path in sources[program]:
+            yield from re.findall(r"START_TEST\((\w+)\)", pathlib.Path(path).read_text(encoding="utf-8"))
 
-def without_costly(programs, changed):
-    """Keeps N_COSTLY_RUN of the costly programs whose own sources have changed. The seed chooses them, so that CI's time has a bound."""
-    costly = sorted(COSTLY_UNDER_ASAN & changed & programs.keys())
-    kept = random.Random(os.environ.get("ANANTA_TEST_SEED")).sample(costly, min(len(costly), N_COSTLY_RUN))
-    return {program: label for program, label in programs.items() if program in kept or program not in COSTLY_UNDER_ASAN}
+    return [program for program in programs if any(report.wants(f"unit {preset} {program}: {test}") for test in tests_of(program))]
 
 
 def jobs(report, preset, programs):

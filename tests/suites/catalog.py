@@ -1,0 +1,113 @@
+"""The suites as a contributor sees them: one row each, with its purpose, its time and its variants. tiers.py says how they run."""
+
+import dataclasses
+
+from suites import gate, tiers
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    time: str  # its order of magnitude on two cores, without the build
+    purpose: str
+    long: str = ""  # the suite that --long runs instead
+    variants: dict[str, str] = dataclasses.field(default_factory=dict)  # the same for each word of --with
+
+
+ROWS = {
+    "pure": Row("1 min", "unit, golden and property tests without a clock"),
+    "virtual": Row("3 min", "real managers and anantactl on the virtual clock"),
+    "real": Row("2 min", "unit tests with threads, disks, BPF or DPDK"),
+    "timed": Row("10 s", "unit tests that bound real time"),
+    "asan": Row("1 min", "the cores and parsers under ASan and UBSan; --long has all unit tests", "asan-all"),
+    "tsan": Row("minutes", "the unit tests with threads, under ThreadSanitizer"),
+    "corpus": Row("10 s", "the stored inputs of each fuzz target"),
+    "fuzz": Row("1 min", "new inputs from libFuzzer, with sanitizers", "fuzz-long"),
+    "sim": Row("15 s", "every eighth case of the simulator; --long has new seeds", "sim-long", {"rest": "sim-rest"}),
+    "ownership": Row("minutes", "random lives of VMs, hosts and VIPs against a model", variants={"networks": "networks"}),
+    "histories": Row("30 s", "random faults and repairs leave a site with one history", "histories-long"),
+    "repeats": Row("30 s", "an interrupted repair can be repeated", "repeats-long"),
+    "clocks": Row("1 min", "wrong clocks and expired CAs", "clocks-long"),
+    "doors": Row("3 min", "each kind of object through each command and operation, under ASan"),
+    "lab-steady": Row("4 min", "the real programs in network namespaces", variants={"noise": "noisy", "slow-disks": "slow-disks"}),
+    "lab-lengthy": Row("8 min", "lab tests of ten seconds or more"),
+    "lab-sharp": Row("5 min", "lab tests of failure detectors and bounds on time"),
+    "lab-ci": Row("15 min", "lab tests of servers, packages, guests and earlier releases"),
+    "surroundings": Row("30 min", "each pair of firewalls, bridges, plugins and features"),
+    "machines": Row("hours", "systemd, libvirt, reboots, other kernels and unusual hardware"),
+    "cards": Row("minutes", "the mux and the agent on emulated NICs"),
+    "chaos": Row("minutes", "random faults of managers under concurrent changes", variants={"broken-disks": "broken-disks"}),
+    "soak-servers": Row("1 h", "random faults of three servers that hold connections"),
+    "soak-cloud": Row("1 h", "an upgrade and random faults of a cloud, under ASan"),
+    "kubernetes": Row("4 min", "the controller and the chart with a real API server; --long has kubelets", "kubernetes-long"),
+    "openapi": Row("5 s", "the OpenAPI description is valid"),
+    "api-lab": Row("2 min", "the HTTP API in a lab", "api-long", {"nginx": "api-nginx", "haproxy": "api-haproxy", "debian13": "api-debian13"}),
+    "console-lab": Row("4 min", "the console in Chromium", "console-long", {"nginx": "console-nginx", "haproxy": "console-haproxy"}),
+    "sign-on": Row("minutes", "single sign-on through oauth2-proxy"),
+    "opentofu": Row("minutes", "the example for OpenTofu"),
+    "released": Row("1 min", "the stored data, commands and outputs of each release still work"),
+    "behaviour": Row("1 min", "random steps give the same results as in the last release", "behaviour-long", {"0.3.0": "behaviour-0.3.0"}),
+    "reasons": Row("10 s", "the refusals of each release's manager are understood"),
+    "bench": Row("2 min", "the instructions that a packet costs"),
+    "growth": Row("20 s", "a change costs no more in a larger cloud", variants={"ip6": "growth-ip6", "networks": "growth-networks"}),
+    "pod-change": Row("minutes", "the instructions that a pod's change costs the controller"),
+    "tenant-cost": Row("minutes", "a tenant's most expensive changes"),
+    "tenant-memory": Row("15 s", "the cores free the memory of a tenant's deleted objects"),
+    "manager-memory": Row("minutes", "a manager's memory reaches a plateau"),
+    "gateway-memory": Row("minutes", "tenants cannot exhaust a gateway's memory"),
+    "packages": Row("minutes", "the packages on a fresh Debian", variants={"portable": "portable"}),
+    "readme": Row("hours", "the README's commands on a fresh Debian 12 and 13"),
+    "distributions": Row("hours", "the unit tests and the packages on Debian 13"),
+    "architectures": Row("hours", "arm64 and x86-64-v2 under QEMU"),
+    "downloads": Row("hours", "two clones build the same bytes for a release"),
+    "compile": Row("0 s", "every target compiles, also the benchmarks"),
+    "format": Row("20 s", "clang-format, shellcheck and the layout of Python"),
+    "lint": Row("2 min", "clang-tidy, flake8 and mypy on new code; --long has all code", "lint-all"),
+    "console-lint": Row("30 s", "ESLint and tsc"),
+    "workflow": Row("1 s", "actionlint on the workflow that calls .ci/run"),
+    "layers": Row("5 s", "folders include only what they may"),
+    "loops": Row("1 s", "packet loops reach no slow call"),
+    "house": Row("5 s", "no figure of tests/house.json rises"),
+    "docs": Row("10 s", "the manual's links, examples and generated pages"),
+    "manual": Row("10 s", "the manual as a static site", variants={"browser": "manual-browser"}),
+    "monitoring": Row("30 s", "each fault raises its alert"),
+    "defects": Row("hours", "the tests catch each planted defect"),
+    "mutate": Row("5 s", "the planted defects still fit the sources"),
+    "runner": Row("5 s", "tests of tests/run itself"),
+    "docs-rules": Row("1 s", "tests of the manual's checker"),
+    "chaos-checker": Row("1 s", "tests of the checker that judges a run of chaos"),
+    "report": Row("1 s", "tests of the benchmarks' report"),
+}
+FORMER_NAMES = {"history": "chaos-checker", "everything": "compile"}
+
+
+def suites_of(word: str) -> list[str]:
+    """The suites that a word of the command line names. A filter names none."""
+    word = FORMER_NAMES.get(word, word)
+    return tiers.GROUPS.get(word, [word] if word in tiers.SUITES else [])
+
+
+def variants_of(suite: str) -> dict[str, str]:
+    """The suite that each option runs instead of this one."""
+    row = ROWS.get(suite)
+    if row is None:
+        return {}
+    variants = {"--long": row.long} if row.long else {}
+    return variants | {f"--with {word}": variant for word, variant in row.variants.items()}
+
+
+def tier_of(suite: str) -> str:
+    """The first command that runs the suite."""
+    tier = next((group for group in ("all", "ci") if suite in tiers.GROUPS[group]), "long")
+    return f"{tier}*" if suite in gate.IN_PART else tier
+
+
+def table() -> str:
+    lines = [f"{'SUITE':16}{'TIME':9}{'IN':6}PURPOSE"]
+    for suite, row in ROWS.items():
+        options = ["--long"] if row.long else []
+        if row.variants:
+            options.append(f"--with {'|'.join(row.variants)}")
+        lines.append(f"{suite:16}{row.time:9}{tier_of(suite):6}{row.purpose}" + "".join(f" [{option}]" for option in options))
+    lines += ["", "TIME is a rough guide for two cores, without the build. IN is the first of all, ci and long that runs the suite.",
+              "A star means that it runs only a part, and long runs the rest."]
+    return "\n".join(lines)
