@@ -39,8 +39,9 @@ def arguments(target, suite, scratch):
         return inputs or None
     for folder in (grown, findings):
         os.makedirs(os.path.join(REPOSITORY, folder), exist_ok=True)
+    # In a short run, the bookkeeping of the entropic schedule takes longer than the inputs themselves.
     return [f"-seed={os.environ['ANANTA_TEST_SEED']}", f"-runs={N_INPUTS[suite] // SLOWNESS.get(target, 1)}", "-reload=0", f"-artifact_prefix={findings}/",
-            *([grown, findings] if suite == "fuzz-long" else [scratch]), corpus]
+            *([grown, findings] if suite == "fuzz-long" else ["-entropic=0", scratch]), corpus]
 
 
 def run_target(report, name, program, suite):
