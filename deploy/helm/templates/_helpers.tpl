@@ -35,7 +35,7 @@ securityContext: { privileged: true, readOnlyRootFilesystem: true }
 
 {{/* The labels beyond kubernetes.io/os that a node needs to get pods, as in a label selector. */}}
 {{- define "ananta.nodeLabels" -}}
-{{- $labels := deepCopy (.Values.nodeSelector | default dict) }}
+{{- $labels := deepCopy .Values.nodeSelector }}
 {{- with .Values.architecture }}{{ $_ := set $labels "kubernetes.io/arch" . }}{{ end }}
 {{- $pairs := list }}
 {{- range $name, $value := omit $labels "kubernetes.io/os" }}{{ $pairs = append $pairs (printf "%s=%v" $name $value) }}{{ end }}
@@ -56,7 +56,7 @@ securityContext: { privileged: true, readOnlyRootFilesystem: true }
 
 {{- define "ananta.pod" -}}
 nodeSelector: { kubernetes.io/os: linux
-  {{- range include "ananta.nodeLabels" . | splitList "," | compact }}, {{ (split "=" .)._0 }}: {{ quote (split "=" .)._1 }}{{ end }} }
+  {{- range include "ananta.nodeLabels" . | splitList "," | compact }}, {{ quote (split "=" .)._0 }}: {{ quote (split "=" .)._1 }}{{ end }} }
 dnsPolicy: Default
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
@@ -78,7 +78,7 @@ securityContext:
 {{- $config := dict "join" "/etc/ananta/join" "listen" ":7480" "namespace" (include "ananta.namespace" .) "default_class" .Values.defaultClass }}
 {{- with .Values.class }}{{ $_ := set $config "class" . }}{{ end }}
 {{- if not .Values.outsideSite }}{{ $_ := set $config "rebuilt" true }}{{ end }}
-{{- if and .Values.nodeSelector .Values.agent.enabled }}{{ $_ := set $config "node_selector" (include "ananta.nodeLabels" .) }}{{ end }}
+{{- if and .Values.nodeSelector .Values.agent.enabled }}{{ with include "ananta.nodeLabels" . }}{{ $_ := set $config "node_selector" . }}{{ end }}{{ end }}
 {{- with .Values.egress.namespaces }}{{ $_ := set $config "egress_namespaces" (join "," .) }}{{ end }}
 {{- if not (include "ananta.isOn" .Values.egress) }}{{ $_ := set $config "egress_namespaces" "" }}{{ end }}
 {{- $limits := dict }}
@@ -158,8 +158,9 @@ updateStrategy:
 
 {{/* The keys of `bgp` that a mux does not know, with commas between them. */}}
 {{- define "ananta.unknownBgpKeys" -}}
-{{- $rest := omit .Values.bgp "as" "router_id" "peers" "passwordSecret" "bfd" "hold_s" "keepalive_s" "divert_community" }}
-{{- omit $rest "file" "operator_file" "control" "bird" | keys | sortAlpha | join ", " }}
+{{- $rest := deepCopy .Values.bgp }}
+{{- range keys (include "ananta.keys" . | fromYaml).bgp }}{{ $_ := unset $rest (trimSuffix "!" .) }}{{ end }}
+{{- keys $rest | sortAlpha | join ", " }}
 {{- end }}
 
 {{/* Takes `root`, a `name` and perhaps `annotations`. It binds the account to the ClusterRole and the Role of that name. */}}

@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if .Values.agent.enabled }}
 {{- $files := ternary "/var/lib/ananta-node" "/etc/ananta" .Values.outsideSite }}
 # The host agent, on the node's own interface. Its filters and its flow table outlive the pod, so connections survive a rollout.

@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if include "ananta.isOn" .Values.egress }}
 apiVersion: v1
 kind: ServiceAccount

@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if include "ananta.isOn" .Values.egress }}
 # Translates the connections of pods whose Service has the annotation ananta.io/egress.
 # It also refuses UDP for Services with the policy Local that have no pod on the node, so that their clients move on.

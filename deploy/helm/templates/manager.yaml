@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if not .Values.outsideSite }}
 # Makes each node a server of the site. Three nodes run a manager and a console, and on the others those containers stand by.
 apiVersion: apps/v1

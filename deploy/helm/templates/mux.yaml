@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if not .Values.outsideSite }}
 {{- $fields := deepCopy .Values.mux.config }}
 {{- $hasBgp := not (empty .Values.bgp.peers) }}

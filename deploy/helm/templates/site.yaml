@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if .Values.outsideSite }}
 {{- range $name := list "pool" "defaultPool" "serverSelector" }}
 {{- if get $.Values $name }}{{ fail (printf "%s has no effect with outsideSite=true: configure the site itself" $name) }}{{ end }}
@@ -19,8 +20,7 @@
 {{- end }}
 {{- if not $pools }}{{ fail "Services need addresses: add --set pool=192.0.2.240/28 with unused ones of the nodes' subnet, or --set outsideSite=true" }}{{ end }}
 {{- with .Values.defaultPool }}{{ if not (hasKey $pools .) }}{{ fail (printf "defaultPool: there is no pool %s" .) }}{{ end }}{{ end }}
-{{- $labels := dict }}
-{{- range $name, $value := .Values.serverSelector }}{{ $_ := set $labels $name (toString $value) }}{{ end }}
+{{- $labels := .Values.serverSelector | default dict }}
 {{- $apply := dict "pools" $pools "announce" (empty .Values.bgp.peers | ternary "segment" "bgp") }}
 {{- $site := dict "apply" $apply "pool" (include "ananta.defaultPool" .) "servers" $labels "lost_after_s" (int .Values.lostAfterSeconds) }}
 {{- with .Values.consolePort }}{{ $_ := set $site "console_port" (int . | toString) }}{{ end }}

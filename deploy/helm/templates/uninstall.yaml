@@ -1,3 +1,4 @@
+{{- include "ananta.prepare" . -}}
 {{- if include "ananta.hasHooks" . }}
 # A pod that ends leaves its filters and files, so that connections survive an upgrade. These hooks remove them for good:
 # a Job stops the pods, a DaemonSet cleans each node, and a second Job waits for that.

@@ -273,6 +273,8 @@ int kube_egress_main(int argc, char **argv)
 	int status;
 	if (!egress_options_parse(argc, argv, &o, &status))
 		return status;
+	if (o.checks_only)
+		return EXIT_SUCCESS;
 	struct egress e = { .timer.data = &e,
 		                .monitor = { .add_samples = add_samples, .find_unreadiness = find_unreadiness, .user = &e },
 		                .facts.config = o.config };

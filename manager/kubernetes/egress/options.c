@@ -25,15 +25,23 @@ static const char help[] =
 	"  --namespace NAME       reads and translates only the pods of this namespace; repeat it for up to 16\n"
 	"  --listen ADDRESS:PORT  serve /metrics, /healthz and /readyz\n"
 	"  --clean-up             remove the rules, and exit\n"
+	"  --check-config         check these options, and exit\n"
 	"  --help                 print this text\n";
 
 static const struct option table[] = {
-	{ "node", required_argument, NULL, 'n' },    { "kubeconfig", required_argument, NULL, 'k' },
-	{ "context", required_argument, NULL, 'x' }, { "class", required_argument, NULL, 'c' },
-	{ "default-class", no_argument, NULL, 'd' }, { "never", required_argument, NULL, 'N' },
-	{ "exempt", required_argument, NULL, 'e' },  { "namespace", required_argument, NULL, 's' },
-	{ "listen", required_argument, NULL, 'l' },  { "clean-up", no_argument, NULL, 'u' },
-	{ "help", no_argument, NULL, 'h' },          { 0 },
+	{ "node", required_argument, NULL, 'n' },
+	{ "kubeconfig", required_argument, NULL, 'k' },
+	{ "context", required_argument, NULL, 'x' },
+	{ "class", required_argument, NULL, 'c' },
+	{ "default-class", no_argument, NULL, 'd' },
+	{ "never", required_argument, NULL, 'N' },
+	{ "exempt", required_argument, NULL, 'e' },
+	{ "namespace", required_argument, NULL, 's' },
+	{ "listen", required_argument, NULL, 'l' },
+	{ "clean-up", no_argument, NULL, 'u' },
+	{ "help", no_argument, NULL, 'h' },
+	{ "check-config", no_argument, NULL, 'K' },
+	{ 0 },
 };
 
 static int add_prefix(struct egress_options *o, const struct ip_prefix *prefix, struct error *err)
@@ -98,6 +106,7 @@ static int take(struct egress_options *o, int option, const char *value, struct 
 	case 'd': o->config.is_default_class = true; return 0;
 	case 'l': return http_listen_parse(value, 0, &o->listen, err);
 	case 'u': o->cleans_up = true; return 0;
+	case 'K': o->checks_only = true; return 0;
 	case 'N':
 		o->has_never = true;
 		if (list_count(value) == 0 && !list_is_none(value))

@@ -16,6 +16,7 @@ struct egress_options { // must not move: `config` points into it
 	struct http_listen listen;
 	uint32_t n_namespaces; // 0: all
 	const char *namespaces[KUBE_EGRESS_NAMESPACES_MAX];
+	bool checks_only;
 	bool cleans_up;
 };
 

@@ -127,6 +127,8 @@ NODISCARD int site_end_departed_keys(struct site_round *r, struct error *err);
 
 // ---- values.c ----
 
+// Checks a file with the ConfigMap's site.json, as far as that is possible without managers.
+NODISCARD int site_check_values(const char *path, struct error *err);
 NODISCARD int site_apply_values(struct site_round *r, struct error *err);
 
 // Keeps a copy of the applied values beside a manager's data. If it differs from the record later, one of the two has

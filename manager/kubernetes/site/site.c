@@ -26,9 +26,10 @@ enum {
 	ADDRESSES_BYTES = 2 * IP_ADDR_TEXT_BYTES
 };
 
-static const char usage[] = "usage: " NAME " NODE | --ready\n"
+static const char usage[] = "usage: " NAME " NODE | --ready | --check-config FILE\n"
 							"In the Helm chart's pod: makes the Node a server of a site that runs in the cluster.\n"
-							"--ready fails, with the cause, unless the node is a working member.\n";
+							"--ready fails, with the cause, unless the node is a working member.\n"
+							"--check-config checks the site.json of the chart's ConfigMap.\n";
 
 // ---- the steps ----
 
@@ -280,6 +281,15 @@ static int check_ready(void)
 	return is_ready ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
+static int check_config(const char *path)
+{
+	struct error err = { 0 };
+	if (site_check_values(path, &err) == 0)
+		return EXIT_SUCCESS;
+	fprintf(stderr, NAME ": %s\n", err.text);
+	return EXIT_FAILURE;
+}
+
 // A container's first process has no default action for signals.
 static void on_signal(int number)
 {
@@ -293,6 +303,8 @@ int kube_site_main(int argc, char **argv)
 	struct error err = { 0 };
 	if (argc == 2 && strcmp(argv[1], "--ready") == 0)
 		return check_ready();
+	if (argc == 3 && strcmp(argv[1], "--check-config") == 0)
+		return check_config(argv[2]);
 	if (argc != 2 || argv[1][0] == '-')
 		return kube_print_usage(argc, argv, usage);
 	if (!pod_is_of_site())

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
+#include "common/io/json_reader.h"
 #include "common/io/log.h"
 #include "manager/kubernetes/api/answer.h"
 #include "manager/kubernetes/core/site/pool_ranges.h"
@@ -154,6 +155,60 @@ static int apply_pools(struct site_round *r, const json_t *wanted, struct pool_d
 	for (struct pool_draft *p = d->items; p < d->items + d->n; p++)
 		keep_used_addresses(r, d, p);
 	return submit_pools(r, d, err);
+}
+
+// ---- checking ----
+
+static int check_pool(const struct pool_drafts *d, struct pool_draft *p, const json_t *texts, struct error *err)
+{
+	if (read_ranges(p, texts, err) != 0)
+		return err->code;
+	if (p->next.has_overflowed)
+		return error_set(err, ERR_LIMIT, "the pool %s has more than %d ranges", p->name, LIMIT_POOL_RANGES);
+	struct pool pool = { .n_ranges = p->next.n, .ranges = p->next.items };
+	(void)text_copy(pool.name, sizeof pool.name, p->name);
+	if (pool_validate(&pool, err) != 0)
+		return error_prefix(err, "the pool %s: ", p->name);
+	if (gives_addresses_away(d, &pool))
+		return error_set(err, ERR_INVALID, "the pool %s overlaps another one", p->name);
+	return 0;
+}
+
+static int check_pools(json_t *pools, struct error *err)
+{
+	if (json_object_size(pools) == 0 || json_object_size(pools) > LIMIT_POOLS)
+		return error_set(err, ERR_INVALID, "apply.pools: must have 1 to %d pools", LIMIT_POOLS);
+	struct pool_drafts *d = memory_array(1, sizeof *d);
+	if (d == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	add_drafts(d, pools);
+	int code = 0;
+	for (struct pool_draft *p = d->items; code == 0 && p < d->items + d->n; p++)
+		code = check_pool(d, p, json_object_get(pools, p->name), err);
+	memory_free(d);
+	return code;
+}
+
+int site_check_values(const char *path, struct error *err)
+{
+	char text[NAME_BYTES];
+	struct json_reader r;
+	json_t *values;
+	if (json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &values, err) != 0)
+		return err->code;
+	json_reader_init(&r, values, "", err);
+	json_reader_u64(&r, "lost_after_s", 1, INT64_MAX, &(uint64_t){ 0 });
+	json_reader_string(&r, "pool", text, sizeof text);
+	json_reader_string_or(&r, "console_port", text, sizeof text);
+	json_reader_bool_or(&r, "console", &(bool){ false });
+	(void)json_reader_object(&r, "servers", false);
+	(void)json_reader_value(&r, "nodes", false);
+	json_t *pools = json_object_get(json_reader_object(&r, "apply", true), "pools");
+	int code = json_reader_finish(&r);
+	if (code == 0)
+		code = check_pools(pools, err);
+	json_decref(values);
+	return code == 0 ? 0 : error_prefix(err, "%s: ", path);
 }
 
 // ---- all values ----
