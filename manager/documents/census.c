@@ -49,10 +49,20 @@ static bool is(const struct word *w, const char *key)
 	return w->n == strlen(key) && memcmp(w->text, key, strlen(key)) == 0;
 }
 
+// A label may have any key, but its value is no list.
+static bool is_at_list(const char *text, size_t n, size_t i)
+{
+	while (i < n && isspace((unsigned char)text[i]))
+		i++;
+	return i + 1 < n && (text[i] == '[' || (text[i] == '-' && text[i + 1] == ' '));
+}
+
 void census_add(struct census *c, const char *text, size_t n, bool may_be_foreign)
 {
 	struct census sum = *c;
 	struct word key = { "", 0, true }; // the last one
+	size_t n_addressed = 0;
+	size_t n_with_endpoints = 0; // a VIP of a pool has no key "vip"
 	bool has_tenant = false;
 	size_t end = n < GAP_BYTES ? n : GAP_BYTES;
 	for (size_t i = 0; i < end && sum.n_vips <= LIMIT_VIPS && sum.n_groups <= LIMIT_GROUPS;) {
@@ -72,9 +82,12 @@ void census_add(struct census *c, const char *text, size_t n, bool may_be_foreig
 		if (may_be_foreign && is(&key, "hosts"))
 			return;
 		has_tenant = has_tenant || is(&key, "tenant");
-		sum.n_vips += is(&key, "vip");
+		const bool has_endpoints = is(&key, "endpoints") && is_at_list(text, end, i);
+		n_addressed += is(&key, "vip");
+		n_with_endpoints += has_endpoints;
+		sum.n_vips = c->n_vips + (n_addressed > n_with_endpoints ? n_addressed : n_with_endpoints);
 		sum.n_groups += is(&key, "rules");
-		if (is(&key, "vip") || is(&key, "rules"))
+		if (is(&key, "vip") || is(&key, "rules") || has_endpoints)
 			end = n < i + GAP_BYTES ? n : i + GAP_BYTES;
 	}
 	if (has_tenant || !may_be_foreign)

@@ -26,6 +26,9 @@
 #define EXPANSION_FACTOR 24
 #define EXPANSION_FREE_MB 128 // as large as a transaction
 
+// Further prefixes of snat.dips are expanded only when all documents are counted. Their errors then name no line.
+#define EAGER_PREFIX_BYTES (1u << 20)
+
 // A set while it is read.
 struct intake {
 	struct config_set *set;
@@ -37,6 +40,8 @@ struct intake {
 	uint64_t n_document_bytes;
 	uint64_t n_prefix_bytes; // of the addresses that prefixes stand for, which the figure above leaves out
 	uint32_t n_parts; // of the current file
+	uint32_t deferred_capacity;
+	struct snat_prefixes *deferred; // for each VIP of the set
 };
 
 static int no_memory(struct error *err)
@@ -127,16 +132,24 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 	struct config_set *set = in->set;
 	struct vip_config *config;
 	const bool lacks_address = vip_json_lacks_address(root);
-	int code = lacks_address ? vip_json_read_stand_in(root, path, set->n_vips, &config, err)
-	                         : vip_json_read(root, path, &config, err);
+	struct snat_prefixes *deferred = memory_grow(in->deferred, set->n_vips, &in->deferred_capacity, sizeof *deferred);
+	if (deferred == NULL)
+		return no_memory(err);
+	in->deferred = deferred;
+	struct snat_prefixes prefixes = { 0 };
+	struct snat_prefixes *aside = in->n_prefix_bytes > EAGER_PREFIX_BYTES ? &prefixes : NULL;
+	int code = lacks_address ? vip_json_read_stand_in(root, path, set->n_vips, aside, &config, err)
+	                         : vip_json_read_deferring(root, path, aside, &config, err);
 	if (code != 0)
 		return code;
 	struct config_vip *vips = memory_grow(set->vips, set->n_vips, &set->capacity, sizeof *vips);
 	if (vips == NULL) {
 		vip_config_destroy(config);
+		snat_prefixes_fini(&prefixes);
 		return no_memory(err);
 	}
 	set->vips = vips;
+	in->deferred[set->n_vips] = prefixes;
 	set->vips[set->n_vips++] = (struct config_vip){
 		.config = config, .file = set->n_files - 1, .lacks_address = lacks_address, .asks_pool = vip_is_unplaced(config)
 	};
@@ -144,7 +157,7 @@ static int add_vip(struct intake *in, json_t *root, const char *path, struct err
 	in->census.n_vips++;
 	const size_t n_listed = json_array_size(json_object_get(json_object_get(root, "snat"), "dips"));
 	const size_t n_expanded = config->n_snat_dips > n_listed ? config->n_snat_dips - n_listed : 0;
-	in->n_prefix_bytes += SHARE_ENTRY_BYTES * n_expanded;
+	in->n_prefix_bytes += SHARE_ENTRY_BYTES * (n_expanded + prefixes.n_addrs);
 	in->n_document_bytes += share_document_bytes(config, NULL) - SHARE_ENTRY_BYTES * n_expanded;
 	in->census.n_access += share_access_entries(config);
 	return check_room(in, &in->census, err);
@@ -415,6 +428,20 @@ int config_set_sort(struct config_set *set, struct error *err)
 	return 0;
 }
 
+// Completes the set unless the reading has failed with `code`, and frees the intake.
+static int finish_intake(struct intake *in, int code, struct error *err)
+{
+	struct config_set *set = in->set;
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		if (code == 0 && snat_prefixes_expand(&in->deferred[i], set->vips[i].config, err) != 0)
+			code = config_set_blame(set, i, err);
+		snat_prefixes_fini(&in->deferred[i]);
+	}
+	memory_free(in->deferred);
+	json_decref(in->groups_by_tenant);
+	return code != 0 ? code : config_set_sort(set, err);
+}
+
 int config_set_parse(const char *text, size_t n, const char *name, struct config_set *ret_set, struct error *err)
 {
 	struct config_set set = { 0 };
@@ -422,9 +449,7 @@ int config_set_parse(const char *text, size_t n, const char *name, struct config
 	int code = begin_file(&set, name, err);
 	if (code == 0)
 		code = add_text(&in, text, n, name, err);
-	json_decref(in.groups_by_tenant);
-	if (code == 0)
-		code = config_set_sort(&set, err);
+	code = finish_intake(&in, code, err);
 	if (code == 0)
 		*ret_set = set;
 	else
@@ -444,6 +469,8 @@ int config_set_read(json_t *body, struct config_set *set, struct error *err)
 	struct intake in = { .set = set, .groups_by_tenant = json_object() };
 	*set = (struct config_set){ .is_of_request = true, .has_groups = groups != NULL, .has_networks = networks != NULL };
 	int code = err->code != 0 ? (int)err->code : begin_file(set, "", err);
+	if (code == 0)
+		code = census_check(&(struct census){ .n_vips = json_array_size(vips) }, false, err);
 	if (code == 0 && settings != NULL)
 		code = add_settings(set, settings, "settings.", err);
 	for (size_t i = 0; code == 0 && i < json_array_size(groups); i++)
@@ -456,8 +483,7 @@ int config_set_read(json_t *body, struct config_set *set, struct error *err)
 		if (code == 0)
 			code = add_vip(&in, json_array_get(vips, i), json_reader_path(&r, "vips", (int)i, path), err);
 	}
-	json_decref(in.groups_by_tenant);
-	return code != 0 ? code : config_set_sort(set, err);
+	return finish_intake(&in, code, err);
 }
 
 // ---- reading files ----
@@ -559,8 +585,7 @@ static int read_all(struct reading r)
 	int code = count_all(&r);
 	for (uint32_t i = 0; code == 0 && i < r.n_paths; i++)
 		code = is_directory(r.paths[i]) ? go_on(&r, read_dir(&r, r.paths[i])) : read_file(&r, r.paths[i]);
-	json_decref(in.groups_by_tenant);
-	return code != 0 ? code : config_set_sort(r.set, r.err);
+	return finish_intake(&in, code, r.err);
 }
 
 int config_files_read(const char *const *paths, uint32_t n_paths, struct config_set *ret_set, struct error *err)

@@ -69,15 +69,17 @@ static int move_private_address(json_t *document, struct error *err)
 	return 0;
 }
 
-// The first address takes the prefix's place, so that errors still name the right index.
-static int expand_prefix(json_t *list, size_t i, struct error *err)
+static bool is_prefix(const json_t *item)
+{
+	return json_is_string(item) && strchr(json_string_value(item), '/') != NULL;
+}
+
+// Puts the prefix's first address in its place, so that errors still name the right index.
+static int set_prefix_aside(json_t *list, size_t i, struct snat_prefixes *aside, struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	struct ip_prefix prefix;
-	const char *given = json_string_value(json_array_get(list, i));
-	if (given == NULL || strchr(given, '/') == NULL)
-		return 0;
-	if (typed_prefix_parse(given, &prefix, err) != 0)
+	if (typed_prefix_parse(json_string_value(json_array_get(list, i)), &prefix, err) != 0)
 		return ERR_INVALID;
 	const struct addr_range range = addr_range_of_prefix(&prefix);
 	const uint64_t n = addr_range_size(&range);
@@ -85,19 +87,45 @@ static int expand_prefix(json_t *list, size_t i, struct error *err)
 		return error_set(err, ERR_INVALID, "%s has bits beyond its length", ip_prefix_format(&prefix, text));
 	if (n > 1 && !ip_addr_is_v4(&prefix.addr))
 		return error_set(err, ERR_INVALID, "an IPv6 subnet cannot be listed; list the addresses of its VMs");
-	if (json_array_size(list) + n - 1 > LIMIT_SNAT_DIPS_PER_VIP)
+	if (json_array_size(list) + aside->n_addrs + n - 1 > LIMIT_SNAT_DIPS_PER_VIP)
 		return error_set(err, ERR_LIMIT, "with %s the list passes %d addresses, which is the size of a /20",
 		                 ip_prefix_format(&prefix, text), LIMIT_SNAT_DIPS_PER_VIP);
+	struct ip_prefix *items = memory_grow(aside->items, aside->n, &aside->capacity, sizeof *items);
+	if (items == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	aside->items = items;
+	aside->items[aside->n++] = prefix;
+	aside->n_addrs += (uint32_t)n - 1;
 	json_array_set_new(list, i, json_string(ip_addr_format(&range.first, text)));
-	for (uint64_t k = 1; k < n; k++) {
-		const struct ip_addr addr = addr_range_at(&range, k);
-		json_array_append_new(list, json_string(ip_addr_format(&addr, text)));
-	}
 	return 0;
 }
 
+void snat_prefixes_fini(struct snat_prefixes *p)
+{
+	memory_free(p->items);
+	*p = (struct snat_prefixes){ 0 };
+}
+
+int snat_prefixes_expand(struct snat_prefixes *p, struct vip_config *vip, struct error *err)
+{
+	if (p->n == 0)
+		return 0;
+	struct ip_addr *dips = memory_resize(vip->snat_dips, vip->n_snat_dips + p->n_addrs, sizeof *dips);
+	if (dips == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	vip->snat_dips = dips;
+	for (uint32_t i = 0; i < p->n; i++) {
+		const struct addr_range range = addr_range_of_prefix(&p->items[i]);
+		const uint64_t n = addr_range_size(&range);
+		for (uint64_t k = 1; k < n; k++)
+			dips[vip->n_snat_dips++] = addr_range_at(&range, k);
+	}
+	snat_prefixes_fini(p);
+	return vip_config_validate(vip, err);
+}
+
 // Rewrites a shallow copy of a document into the form that the rows describe.
-static int rewrite_for_network(json_t *document, struct error *err)
+static int rewrite_for_network(json_t *document, struct snat_prefixes *aside, struct error *err)
 {
 	const json_t *given = json_object_get(json_object_get(document, "snat"), "dips");
 	if (json_object_get(document, "network") != NULL)
@@ -105,8 +133,9 @@ static int rewrite_for_network(json_t *document, struct error *err)
 	if (json_given(document, "in") != NULL && json_is_array(given)) {
 		const size_t n_given = json_array_size(given);
 		json_object_set_new(document, "snat", json_deep_copy(json_object_get(document, "snat")));
+		json_t *list = json_object_get(json_object_get(document, "snat"), "dips");
 		for (size_t i = 0; i < n_given; i++)
-			if (expand_prefix(json_object_get(json_object_get(document, "snat"), "dips"), i, err) != 0)
+			if (is_prefix(json_array_get(list, i)) && set_prefix_aside(list, i, aside, err) != 0)
 				return error_prefix(err, "snat.dips[%zu]: ", i);
 	}
 	return move_private_address(document, err);
@@ -149,7 +178,8 @@ static int settle_family(struct vip_config *vip, bool is_unplaced, struct error 
 	return 0;
 }
 
-static int read_document(json_t *root, const char *path, struct vip_config *vip, struct error *err)
+static int read_document(json_t *root, const char *path, struct vip_config *vip, struct snat_prefixes *aside,
+                         struct error *err)
 {
 	struct json_reader r;
 	const bool is_unplaced = asks_pool(root);
@@ -162,7 +192,7 @@ static int read_document(json_t *root, const char *path, struct vip_config *vip,
 		                 "%sprivate: is blank, so the VIP would get a public address; write \"auto\", or omit it",
 		                 path);
 	root = is_unplaced ? json_copy(root) : split_prefix(root);
-	if (rewrite_for_network(root, err) != 0) {
+	if (rewrite_for_network(root, aside, err) != 0) {
 		json_decref(root);
 		return error_prefix(err, "%s", path);
 	}
@@ -187,21 +217,33 @@ static void blame_private(const char *path, struct error *err)
 		error_rename_field(err, field);
 }
 
-int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, struct error *err)
+int vip_json_read_deferring(json_t *root, const char *path, struct snat_prefixes *ret_deferred,
+                            struct vip_config **ret_vip, struct error *err)
 {
+	struct snat_prefixes aside = { 0 };
 	memset(err, 0, sizeof *err);
 	struct vip_config *vip = memory_array(1, sizeof *vip);
 	if (vip == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	int code = read_document(root, path, vip, err);
+	int code = read_document(root, path, vip, &aside, err);
+	if (code == 0 && ret_deferred == NULL && snat_prefixes_expand(&aside, vip, err) != 0)
+		code = error_prefix(err, "%s", path);
 	if (code != 0) {
+		snat_prefixes_fini(&aside);
 		if (json_given(root, "private") != NULL)
 			blame_private(path, err);
 		vip_config_destroy(vip);
 		return code;
 	}
+	if (ret_deferred != NULL)
+		*ret_deferred = aside;
 	*ret_vip = vip;
 	return 0;
+}
+
+int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, struct error *err)
+{
+	return vip_json_read_deferring(root, path, NULL, ret_vip, err);
 }
 
 bool vip_json_lacks_address(const json_t *root)
@@ -212,7 +254,8 @@ bool vip_json_lacks_address(const json_t *root)
 }
 
 // Stand-ins count down from the end of the ranges for benchmarks, 198.18.0.0/15 and 2001:2::/48.
-int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct vip_config **ret_vip, struct error *err)
+int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct snat_prefixes *ret_deferred,
+                           struct vip_config **ret_vip, struct error *err)
 {
 	struct json_reader r;
 	struct vip_config *draft = memory_array(1, sizeof *draft);
@@ -227,7 +270,7 @@ int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct vi
 	if (err->code == 0 && (draft->family != 0 ? draft->family : family_of_dips(draft)) == 6)
 		json_object_set_new(copy, "vip", json_sprintf("2001:2:0:ffff::%x", number));
 	vip_config_destroy(draft);
-	const int code = vip_json_read(copy, path, ret_vip, err);
+	const int code = vip_json_read_deferring(copy, path, ret_deferred, ret_vip, err);
 	json_decref(copy);
 	return code;
 }

@@ -17,12 +17,29 @@ NODISCARD int vip_json_parse(const char *text, size_t n, struct vip_config **ret
 // The same from a value that is read already; `path` is put before fields: "" or "vips[3].".
 NODISCARD int vip_json_read(json_t *root, const char *path, struct vip_config **ret_vip, struct error *err);
 
+// The prefixes of a document's snat.dips, of which its configuration has only the first addresses so far.
+struct snat_prefixes {
+	uint32_t n;
+	uint32_t capacity;
+	struct ip_prefix *items;
+	uint32_t n_addrs; // that the configuration lacks
+};
+
+// As vip_json_read, but it leaves the prefixes to the caller unless `ret_deferred` is NULL. A reader of many documents
+// can then count all their addresses before it allocates any.
+NODISCARD int vip_json_read_deferring(json_t *root, const char *path, struct snat_prefixes *ret_deferred,
+                                      struct vip_config **ret_vip, struct error *err);
+
+// Moves the addresses into the configuration, and checks it again.
+NODISCARD int snat_prefixes_expand(struct snat_prefixes *p, struct vip_config *vip, struct error *err);
+void snat_prefixes_fini(struct snat_prefixes *p);
+
 // Does the document leave its address to be chosen from a grant, and not from a pool? One with a prefix cannot.
 bool vip_json_lacks_address(const json_t *root);
 
 // Reads such a document. Until its address is chosen it has the n-th stand-in of its DIPs' family, so that all checks can run.
-NODISCARD int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct vip_config **ret_vip,
-                                     struct error *err);
+NODISCARD int vip_json_read_stand_in(json_t *root, const char *path, uint32_t n, struct snat_prefixes *ret_deferred,
+                                     struct vip_config **ret_vip, struct error *err);
 
 // The document, for json_decref; NULL when memory is short.
 json_t *vip_json_make(const struct vip_config *vip);

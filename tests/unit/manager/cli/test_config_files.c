@@ -420,8 +420,52 @@ START_TEST(the_files_of_a_directory_are_counted_together)
 }
 END_TEST
 
-SUITE_MAIN("config_files", the_output_of_tools_is_read, ambiguous_input_is_refused_with_its_value_and_place,
-           input_past_a_limit_is_refused_before_it_is_read, the_limits_of_a_document_do_not_add_up_over_a_file,
+// Each VIP has a /20, except that the 50th has these DIPs.
+static int parse_prefixes(unsigned n_vips, const char *dips, struct config_set *set, struct error *err)
+{
+	char *text;
+	size_t n;
+	FILE *file = open_memstream(&text, &n);
+	for (unsigned i = 1; i <= n_vips; i++)
+		fprintf(file, "- {name: v%u, tenant: shop, in: prod, snat: {dips: [%s]}}\n", i, i == 50 ? dips : "10.0.0.0/20");
+	ck_assert_int_eq(fclose(file), 0);
+	const int code = config_set_parse(text, n, "vips.yaml", set, err);
+	free(text);
+	return code;
+}
+
+// Only the expansion finds an overlap, so the error shows which came first.
+START_TEST(the_prefixes_of_all_documents_are_counted_before_they_are_expanded)
+{
+	struct config_set set;
+	struct error err;
+	ck_assert_int_eq(parse_prefixes(6000, "10.0.0.0/24, 10.0.0.7", &set, &err), ERR_LIMIT);
+	ck_assert_int_eq(parse_prefixes(60, "10.0.0.0/24, 10.0.0.7", &set, &err), ERR_INVALID);
+	ck_assert_ptr_nonnull(strstr(err.text, "10.0.0.7"));
+	ck_assert_int_eq(parse_prefixes(60, "10.0.8.0/21, 10.0.0.0/21", &set, &err), 0);
+	ck_assert_uint_eq(set.n_vips, 60);
+	for (uint32_t i = 0; i < set.n_vips; i++) {
+		ck_assert_uint_eq(set.vips[i].config->n_snat_dips, 4096);
+		ck_assert_mem_eq(set.vips[i].config->snat_dips, set.vips[0].config->snat_dips, 4096 * sizeof(struct ip_addr));
+	}
+	config_set_fini(&set);
+}
+END_TEST
+
+START_TEST(vips_without_an_address_are_counted_by_their_endpoints)
+{
+	static const char text[] =
+		"- {vip: 192.0.2.1, endpoints: [], labels: {endpoints: a}}\n- endpoints:\n  - port: 80\n";
+	struct census counts = { 0 };
+	census_add(&counts, text, strlen(text), false);
+	ck_assert_uint_eq(counts.n_vips, 2);
+}
+END_TEST
+
+SUITE_MAIN("config_files", the_prefixes_of_all_documents_are_counted_before_they_are_expanded,
+           vips_without_an_address_are_counted_by_their_endpoints, the_output_of_tools_is_read,
+           ambiguous_input_is_refused_with_its_value_and_place, input_past_a_limit_is_refused_before_it_is_read,
+           the_limits_of_a_document_do_not_add_up_over_a_file,
            thousands_of_vips_may_share_an_anchor_up_to_the_size_of_a_transaction,
            the_census_counts_only_keys_of_documents, the_files_of_a_directory_are_counted_together,
            only_pruning_deletes_and_only_in_its_scope, what_is_exported_reads_back_to_the_same,
