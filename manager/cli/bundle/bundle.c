@@ -15,6 +15,7 @@
 #include "common/model/limits.h"
 #include "manager/cli/bundle/archive.h"
 #include "manager/cli/bundle/secrets.h"
+#include "manager/cli/shell/connection_use.h"
 #include "manager/documents/json_values.h"
 
 #define SELF "/proc/self/exe"
@@ -314,6 +315,8 @@ enum status bundle_write(struct cli *cli, const char *path)
 	}
 	(void)text_copy(unfinished, sizeof unfinished, path);
 	handle_interrupts(on_interrupt);
+	connection_use_note(CONNECTION_MANAGERS);
+	connection_use_note(CONNECTION_TLS);
 	if (b.options->managers != NULL)
 		setenv("ANANTA_MANAGERS", b.options->managers, 1);
 	if (b.options->tls_dir != NULL)

@@ -128,6 +128,15 @@ static enum status check_kinds(const struct config_set *set, enum accepted accep
 	return STATUS_USAGE;
 }
 
+static void warn_of_scope(const struct options *o, const struct config_set *set)
+{
+	if (set->has_settings && options_has_any(o, "--tenant", "--owner", "--selector"))
+		cli_complain("warning: --tenant, --owner and --selector do not confine the settings, which are applied too");
+	if ((set->has_groups || set->has_networks) && options_has_any(o, "--owner", "--selector"))
+		cli_complain("warning: --owner and --selector concern only VIPs; all groups and networks in the documents are "
+		             "applied, and none is pruned");
+}
+
 static enum status run_set(struct cli *cli, const struct config_set *taken, enum accepted accepted)
 {
 	struct config_set set = *taken;
@@ -138,6 +147,7 @@ static enum status run_set(struct cli *cli, const struct config_set *taken, enum
 	if (status == STATUS_DONE && options_has(cli->options, "--if-version") &&
 	    options_get_number(cli->options, "--if-version", 0, UINT64_MAX - 1, &r.if_version, &err) != 0)
 		status = complain(&err);
+	warn_of_scope(cli->options, &set);
 	if (set.n_vips == 1 && accepted == ALL_KINDS_AS_VIP) {
 		expect = (struct vip_expect){ set.vips[0].config->vip, r.if_version };
 		r.expects = (struct vip_expect_list){ options_has(cli->options, "--if-version"), 1, &expect };

@@ -68,6 +68,9 @@ static int read_validity(const struct cli *cli, uint64_t days, struct pki_validi
 static void say_made(const struct cli *cli, const char *what, const char *dir, uint64_t until_s)
 {
 	char time[UTC_TEXT_BYTES];
+	struct pki_validity asked;
+	if (read_validity(cli, 0, &asked, &(struct error){ 0 }) == 0 && asked.until_s >= until_s + DAY_S)
+		cli_complain("warning: --days is cut short, since a certificate ends with its CA");
 	if (cli->options->is_json)
 		cli_print_json(
 			json_pack("{s:s, s:s, s:o}", "made", what, "dir", cli_shown(dir), "until", json_from_time(until_s * 1000)));

@@ -1,14 +1,10 @@
 // anantactl kubernetes plan: reports what each existing Service would get.
 #include <string.h>
-#include <unistd.h>
 
-#include "common/io/json_reader.h"
 #include "manager/cli/kubernetes/cluster.h"
+#include "manager/cli/kubernetes/listing.h"
 #include "manager/cli/kubernetes/preview.h"
 #include "manager/core/joining/token_rules.h"
-
-#define INPUT_BYTES (256u << 20)
-#define LISTING "`kubectl get services --all-namespaces -o json`"
 
 // ---- one Service ----
 
@@ -24,14 +20,25 @@ static bool is_record(const char *name)
 	return false;
 }
 
+static bool is_for_load_balancer(const char *key)
+{
+	static const char *const prefixes[] = { "metallb.",          "kube-vip.io/", "lbipam.cilium.io/",
+		                                    "io.cilium/lb-ipam", "purelb.io/",   "loxilb.io/" };
+	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+		if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
+			return true;
+	return false;
+}
+
 static void note_annotations(const struct preview_service *v, json_t *notes)
 {
 	json_t *annotations = json_object_get(json_object_get(v->object, "metadata"), "annotations");
 	for (void *at = json_object_iter(annotations); at != NULL; at = json_object_iter_next(annotations, at)) {
 		const char *key = json_object_iter_key(at);
 		const char *slash = strchr(key, '/');
-		const bool is_theirs = strstr(key, "metallb.") == key || strstr(key, "kube-vip.io/") == key;
-		if (is_theirs && slash != NULL && !is_record(slash + 1) && !kube_annotation_is_read(key))
+		if (kube_annotation_is_overruled(annotations, v->before, key))
+			json_array_append_new(notes, json_sprintf("Ananta ignores the annotation %s in favour of another", key));
+		if (is_for_load_balancer(key) && slash != NULL && !is_record(slash + 1) && !kube_annotation_is_read(key))
 			json_array_append_new(notes, json_sprintf("Ananta does not read the annotation %s", cli_shown(key)));
 	}
 }
@@ -149,21 +156,6 @@ static enum status report(const struct cli *cli, const struct preview *p)
 	return is_harmed ? STATUS_WRONG : STATUS_DONE;
 }
 
-static enum status read_input(const struct cli *cli, json_t **ret_root)
-{
-	struct error err = { 0 };
-	const char *path = options_has(cli->options, "--file") ? options_get(cli->options, "--file") : "-";
-	if (strcmp(path, "-") == 0 && isatty(STDIN_FILENO))
-		cli_complain("pipe the output of " LISTING " into this command, or name a file with -f");
-	else if (json_read_file(path, INPUT_BYTES, ret_root, &err) != 0)
-		cli_complain("%s; the input must be the output of " LISTING, err.text);
-	else if (!json_is_array(json_object_get(*ret_root, "items")))
-		cli_complain("the input has no list \"items\"; it must be the output of " LISTING);
-	else
-		return STATUS_DONE;
-	return STATUS_USAGE;
-}
-
 // All that can keep a VIP from an address.
 static enum status query_site(struct cli *cli, const char *name)
 {
@@ -203,12 +195,12 @@ static enum status report_preview(struct cli *cli, const char *name, const json_
 
 enum status kube_cluster_plan(struct cli *cli, const char *name)
 {
-	json_t *root = NULL;
-	enum status status = read_input(cli, &root);
+	json_t *services = json_array();
+	enum status status = kube_listing_read(cli->options, services);
 	if (status == STATUS_DONE)
 		status = query_site(cli, name);
 	if (status == STATUS_DONE)
-		status = report_preview(cli, name, json_object_get(root, "items"));
-	json_decref(root);
+		status = report_preview(cli, name, services);
+	json_decref(services);
 	return status;
 }

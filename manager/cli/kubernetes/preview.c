@@ -9,7 +9,6 @@
 #include "manager/cli/kubernetes/cluster.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/query/query_answer.h"
-#include "manager/documents/json_values.h"
 
 static const struct mono_time now; // no time passes, so nothing is tried again
 
@@ -36,8 +35,6 @@ static int read_services(struct preview *p, const json_t *items, struct error *e
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		struct preview_service *v = &p->services[p->n_services];
 		v->object = json_array_get(items, i);
-		if (strcmp(json_get_text(json_object_get(v->object, "spec"), "type"), "LoadBalancer") != 0)
-			continue;
 		if (kube_service_decode(v->object, &v->before, err) != 0)
 			return err->code;
 		const char *class = v->before->class;

@@ -23,7 +23,7 @@ struct preview {
 	struct preview_service *services; // of type LoadBalancer, by namespace and name
 };
 
-// `items` is a list of API objects of any kinds. The preview is the caller's to finish, also after a failure.
+// `items` lists distinct Services of type LoadBalancer. The preview is the caller's to finish, also after a failure.
 // ERR_INVALID, ERR_MALFORMED, ERR_NO_MEMORY.
 NODISCARD int preview_run(struct preview *p, const struct store *site, const json_t *items, struct error *err);
 void preview_fini(struct preview *p);

@@ -15,6 +15,7 @@
 #include "common/model/typed_addr.h"
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials.h"
+#include "manager/cli/shell/connection_use.h"
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/root_certificate.h"
 #include "manager/cli/shell/table.h"
@@ -90,6 +91,7 @@ enum status cli_read_managers(struct cli *cli)
 	if (cli->n_managers > 0) // some commands ask for the list twice
 		return load_credentials(cli);
 	struct error err = { 0 };
+	connection_use_note(CONNECTION_MANAGERS);
 	const char *list = given(cli->options->managers, "ANANTA_MANAGERS");
 	if (list == NULL && find_context(cli) != STATUS_DONE)
 		return STATUS_USAGE;
@@ -108,6 +110,7 @@ const char *cli_credentials_dir(const struct cli *cli)
 {
 	static struct context context;
 	struct error err = { 0 };
+	connection_use_note(CONNECTION_TLS);
 	const char *dir = given(cli->options->tls_dir, "ANANTA_TLS");
 	if (dir != NULL)
 		return dir;

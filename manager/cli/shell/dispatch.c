@@ -14,6 +14,7 @@
 #include "manager/cli/shell/named_addresses.h"
 #include "manager/cli/shell/option_values.h"
 #include "manager/cli/shell/terminal.h"
+#include "manager/cli/shell/unused_input.h"
 
 static enum status show_version(struct cli *cli, const char *operand)
 {
@@ -308,6 +309,7 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	const char **operands = resolved.operands + n_words;
 	if (check_options(c, o) != STATUS_DONE || check_operands(c, operands) != STATUS_DONE)
 		return STATUS_USAGE;
+	unused_input_warn(c, o, operands);
 	struct cli cli = { .options = &resolved,
 		               .command = c,
 		               .args = json_object(),
@@ -334,6 +336,8 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		status = c->run != NULL ? c->run(&cli, operands[0]) : binding_run(&cli);
 	member_names_end();
 	cli_fini(&cli);
+	if (status == STATUS_DONE)
+		unused_input_warn_of_connection(o);
 	json_decref(cli.args);
 	json_decref(addresses);
 	memory_free(lists);
@@ -366,6 +370,10 @@ enum status dispatch_run(const struct options *options)
 	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
 	if (options->wants_version && c != NULL && refuse_bare_version(c))
 		return STATUS_USAGE;
+	if (options->wants_version && noun != NULL)
+		cli_complain("warning: --version prints the version of anantactl, so the command is not run");
+	if (noun != NULL && options->n_operands > 3 && strcmp(noun, "help") == 0)
+		cli_complain("warning: help ignores the words from \"%.60s\" on", options->operands[3]);
 	if (options->wants_version)
 		return finish(show_version(NULL, NULL), true);
 	if (noun != NULL && strcmp(noun, "help") == 0)

@@ -224,6 +224,17 @@ const char *kube_annotation_in_force(const json_t *annotations, const struct kub
 	return json_object_get(annotations, key) != NULL ? key : NULL;
 }
 
+bool kube_annotation_is_overruled(const json_t *annotations, const struct kube_service *s, const char *key)
+{
+	for (enum kube_option o = 0; o < KUBE_OPTIONS; o++) {
+		const json_t *in_force = json_object_get(annotations, choose_key(annotations, &s->options, o));
+		for (size_t i = 0; i < ALIASES_MAX && forms[o].aliases[i] != NULL; i++)
+			if (strcmp(key, forms[o].aliases[i]) == 0)
+				return in_force != NULL && !json_equal(in_force, json_object_get(annotations, key));
+	}
+	return false;
+}
+
 // kube-vip prefers its annotation. But the field counts if the Service has that address, so that it does not move.
 static bool is_superseded(const struct kube_service *s, const char *key, const char *load_balancer_ip)
 {

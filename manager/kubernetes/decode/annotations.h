@@ -15,3 +15,6 @@ bool kube_annotation_is_read(const char *key);
 
 // The key from which the Service has this option, or NULL.
 const char *kube_annotation_in_force(const json_t *annotations, const struct kube_service *s, enum kube_option option);
+
+// Is this another load balancer's key, whose option a key with precedence sets to another value?
+bool kube_annotation_is_overruled(const json_t *annotations, const struct kube_service *s, const char *key);

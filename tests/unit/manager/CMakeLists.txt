@@ -150,6 +150,7 @@ ananta_test(manager-cli-scale VIRTUAL SOURCES cli/test_cli_scale.c DEPENDS test_
 ananta_test(manager-cli-input VIRTUAL SOURCES cli/test_cli_input.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-rows VIRTUAL SOURCES cli/test_cli_rows.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-options VIRTUAL SOURCES cli/test_cli_options.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cli-unused VIRTUAL SOURCES cli/test_cli_unused.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-round-trips VIRTUAL SOURCES cli/test_cli_round_trips.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-values VIRTUAL SOURCES cli/test_cli_values.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-settings VIRTUAL SOURCES cli/test_cli_settings.c DEPENDS test_cluster test_ctl)

@@ -265,7 +265,27 @@ START_TEST(a_plan_says_what_each_service_would_get_and_changes_nothing)
 }
 END_TEST
 
-SUITE_MAIN("clusters", a_plan_says_what_each_service_would_get_and_changes_nothing,
+START_TEST(a_plan_reads_all_its_files_and_documents)
+{
+	begin(1);
+	add_service("one", "'ananta.io/pool': 'public', 'metallb.io/address-pool': 'old', 'lbipam.cilium.io/ips': '::1'",
+	            "", AT(1));
+	CHECK_RUN("ctl kubernetes add prod && cd $DIR && mv services.json a && sed 's/one/two/; s/113.1/113.2/' a >b", 0,
+	          "");
+	CHECK_RUN("ctl kubernetes plan prod -f $DIR/a -f $DIR/b", 0, "203.0.113.1", "203.0.113.2",
+	          "ignores the annotation metallb.io/address-pool", "does not read the annotation lbipam.cilium.io/ips");
+	CHECK_RUN("cat $DIR/a $DIR/b | ctl kubernetes plan prod", 0, "203.0.113.1", "203.0.113.2");
+	CHECK_RUN("sed s/two/one/ $DIR/b | ctl kubernetes plan prod -f $DIR/a -f -", 0, "shop/one is given more than once",
+	          "203.0.113.2");
+	CHECK_RUN("printf '{\"items\": [{\"kind\": \"Pod\"}, %s]}' \"$(cat $DIR/a)\" | ctl kubernetes plan prod", 0,
+	          "not Services are ignored: 1", "203.0.113.1");
+	CHECK_RUN("ctl kubernetes plan prod -f $DIR/none -f $DIR/b", 0, "lacks Services of this file", "203.0.113.2");
+	end();
+}
+END_TEST
+
+SUITE_MAIN("clusters", a_plan_reads_all_its_files_and_documents,
+           a_plan_says_what_each_service_would_get_and_changes_nothing,
            a_certificate_comes_by_the_token_and_is_renewed_when_due_and_granted,
            clusters_are_added_listed_pruned_and_removed_apart,
            a_refused_addition_changes_nothing_and_a_bad_secret_names_its_key)
