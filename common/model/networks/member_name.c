@@ -19,13 +19,22 @@ static bool copy_part(char *buf, size_t size, const char *text, size_t n)
 	return true;
 }
 
+// As strspn, but it stops where no address can go on. Otherwise a text like 1:1:1:... would take quadratic time.
+static size_t span_addr(const char *text, const char *characters)
+{
+	size_t n = 0;
+	while (n < 2 * (size_t)IP_ADDR_TEXT_BYTES && is_one_of(text[n], characters))
+		n++;
+	return n;
+}
+
 // Returns the length of the address with which the text begins, or 0. A full stop or a colon may follow it.
 static size_t read_addr(const char *text, struct ip_addr *ret_addr)
 {
 	char copy[IP_ADDR_TEXT_BYTES];
-	size_t n = strspn(text, DIGITS ".");
+	size_t n = span_addr(text, DIGITS ".");
 	if (memchr(text, '.', n) == NULL)
-		n = strspn(text, HEX_DIGITS ":");
+		n = span_addr(text, HEX_DIGITS ":");
 	if (n < 2)
 		return 0;
 	while (n > 1 && text[n - 1] == '.')

@@ -8,6 +8,8 @@
 #include "manager/api/base/acks.h"
 #include "manager/api/base/private_addresses.h"
 
+enum { ITEM_BYTES_MAX = 128 << 10 }; // as for a word of a command line
+
 const struct argument *operation_argument(const struct operation *op, const char *name)
 {
 	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++)
@@ -59,6 +61,16 @@ static void check_text(struct json_reader *r, const struct argument *a, const js
 		replace_value(r, a, json_stringn(find_word(a->shape, text), strlen(text)));
 }
 
+// Operations search these texts for addresses, and some parse them as JSON. No valid value comes near the limit.
+static void check_long_texts(struct json_reader *r, const struct argument *a, const json_t *value)
+{
+	bool is_too_long = json_string_length(value) > ITEM_BYTES_MAX;
+	for (size_t i = 0; i < json_array_size(value); i++)
+		is_too_long |= json_string_length(json_array_get(value, i)) > ITEM_BYTES_MAX;
+	if (is_too_long)
+		json_reader_fail(r, a->name, "a text must have at most %d bytes", ITEM_BYTES_MAX);
+}
+
 static void check_value(struct json_reader *r, const struct argument *a, bool allows_members)
 {
 	const json_t *value = json_object_get(r->object, a->name);
@@ -72,6 +84,8 @@ static void check_value(struct json_reader *r, const struct argument *a, bool al
 		json_reader_bool_or(r, a->name, &flag);
 	} else if (json_reader_value(r, a->name, true) != NULL && a->type != ARG_JSON) {
 		check_text(r, a, value, allows_members);
+	} else {
+		check_long_texts(r, a, value);
 	}
 }
 

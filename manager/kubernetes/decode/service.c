@@ -6,6 +6,7 @@
 #include "manager/kubernetes/decode/decode.h"
 #include "manager/kubernetes/decode/reader.h"
 
+#define UNINDEXED_PORTS_MAX 32
 #define RANGES_ANNOTATION "service.beta.kubernetes.io/load-balancer-source-ranges"
 
 static void read_lifecycle(struct kube_reader *r, const json_t *metadata, struct kube_service *s)
@@ -97,6 +98,19 @@ static void read_ranges(struct kube_reader *r, const json_t *spec, const json_t 
 	s->n_ranges = n_distinct;
 }
 
+// The controller compares the ports of two Services pairwise, and Kubernetes does not limit their number.
+static void index_ports(struct kube_reader *r, struct kube_service *s)
+{
+	if (s->n_ports <= UNINDEXED_PORTS_MAX)
+		return;
+	s->sorted_ports = kube_read_allocate(r, s->n_ports, sizeof(void *));
+	if (s->sorted_ports == NULL)
+		return;
+	for (uint32_t i = 0; i < s->n_ports; i++)
+		s->sorted_ports[i] = &s->ports[i];
+	qsort(s->sorted_ports, s->n_ports, sizeof(void *), kube_port_compare_pointed);
+}
+
 static void read_spec(struct kube_reader *r, const json_t *spec, json_t *annotations, struct kube_service *s,
                       struct kube_problems *problems)
 {
@@ -117,6 +131,7 @@ static void read_spec(struct kube_reader *r, const json_t *spec, json_t *annotat
 	for (uint32_t i = 0; i < s->n_ports; i++)
 		if (s->ports[i].port == 0)
 			kube_read_fail(r, "port");
+	index_ports(r, s);
 	kube_annotations_decode(annotations, kube_read_text(r, spec, "loadBalancerIP"), s, problems);
 	read_ranges(r, spec, annotations, s, problems);
 }

@@ -47,8 +47,7 @@ static const struct kube_member *find_holder(const struct kube_draft *d, uint32_
 		if (c->port->protocol == port->protocol && c->port->port == port->port)
 			return c->member;
 	for (uint32_t i = idx + 1; i < d->n_members; i++)
-		if (came_first(d, d->members[i], d->members[idx]) &&
-		    kube_service_lookup_port(d->members[i]->service, port) != NULL)
+		if (came_first(d, d->members[i], d->members[idx]) && kube_service_has_port(d->members[i]->service, port))
 			return d->members[i];
 	return NULL;
 }

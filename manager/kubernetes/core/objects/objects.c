@@ -2,6 +2,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
+#include "common/base/sorted.h"
 
 const char *kube_option_name(enum kube_option option)
 {
@@ -32,6 +33,7 @@ void kube_service_destroy(struct kube_service *s)
 		return;
 	memory_free(s->class);
 	memory_free(s->ports);
+	memory_free(s->sorted_ports);
 	memory_free(s->ranges);
 	memory_free(s->problems);
 	memory_free(s->ingress);
@@ -77,12 +79,21 @@ bool kube_service_has_family(const struct kube_service *s, enum kube_family fami
 	return s->n_families == KUBE_FAMILIES || (s->n_families == 1 && s->families[0] == family);
 }
 
-const struct kube_port *kube_service_lookup_port(const struct kube_service *s, const struct kube_port *like)
+int kube_port_compare_pointed(const void *a, const void *b)
 {
+	const struct kube_port *x = *(const struct kube_port *const *)a;
+	const struct kube_port *y = *(const struct kube_port *const *)b;
+	return x->port != y->port ? x->port - y->port : x->protocol - y->protocol;
+}
+
+bool kube_service_has_port(const struct kube_service *s, const struct kube_port *like)
+{
+	if (s->sorted_ports != NULL)
+		return sorted_lookup(&like, s->sorted_ports, s->n_ports, sizeof(void *), kube_port_compare_pointed) != NULL;
 	for (uint32_t i = 0; i < s->n_ports; i++)
 		if (s->ports[i].protocol == like->protocol && s->ports[i].port == like->port)
-			return &s->ports[i];
-	return NULL;
+			return true;
+	return false;
 }
 
 bool kube_pattern_is_valid(const char *pattern)

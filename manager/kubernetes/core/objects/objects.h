@@ -112,6 +112,7 @@ struct kube_service {
 	bool is_local; // externalTrafficPolicy
 	bool has_affinity;
 	uint16_t health_port; // healthCheckNodePort
+	const struct kube_port **sorted_ports; // an index of `ports`, or NULL if there are few
 	uint32_t n_ports;
 	struct kube_port *ports;
 	bool is_restricted; // only `ranges` may connect, even if there are none
@@ -175,8 +176,9 @@ bool kube_node_equal(const struct kube_node *a, const struct kube_node *b);
 
 bool kube_service_has_family(const struct kube_service *s, enum kube_family family);
 
-// By protocol and number. NULL: the Service has no such port.
-const struct kube_port *kube_service_lookup_port(const struct kube_service *s, const struct kube_port *like);
+// These compare the protocol and the number. The first takes pointers to pointers to ports.
+int kube_port_compare_pointed(const void *a, const void *b);
+bool kube_service_has_port(const struct kube_service *s, const struct kube_port *like);
 
 // A pattern is the name of a namespace, or the beginning of such names with a * after it.
 bool kube_pattern_is_valid(const char *pattern);

@@ -165,7 +165,7 @@ static void link_claims(struct kube_sync *s, const struct sync_entry *e, int sig
 static bool adds_port(const struct kube_service *old, const struct kube_service *service)
 {
 	for (uint32_t i = 0; old != NULL && service != NULL && i < service->n_ports; i++)
-		if (kube_service_lookup_port(old, &service->ports[i]) == NULL)
+		if (!kube_service_has_port(old, &service->ports[i]))
 			return true;
 	return false;
 }

@@ -40,7 +40,7 @@ static const char *needed_pool(const struct kube_sync *s, const struct kube_serv
 static bool have_common_port(const struct kube_service *a, const struct kube_service *b)
 {
 	for (uint32_t i = 0; i < a->n_ports; i++)
-		if (kube_service_lookup_port(b, &a->ports[i]) != NULL)
+		if (kube_service_has_port(b, &a->ports[i]))
 			return true;
 	return false;
 }

@@ -275,7 +275,25 @@ START_TEST(a_service_is_decoded_whole_or_not_at_all)
 }
 END_TEST
 
-SUITE_MAIN("kubernetes-decode", annotations_take_units_up_to_their_limits, a_wrong_key_gets_advice,
+START_TEST(the_index_of_many_ports_finds_exactly_those_of_the_service)
+{
+	struct kube_service *s;
+	json_t *json = scene_json("{'metadata':{'namespace':'a','name':'b'},'spec':{'type':'LoadBalancer','ports':[]}}");
+	json_t *ports = json_object_get(json_object_get(json, "spec"), "ports");
+	for (int port = 300; port > 0; port -= 3)
+		json_array_append_new(ports, json_pack("{s:i, s:s}", "port", port, "protocol", port % 2 == 0 ? "TCP" : "UDP"));
+	ck_assert_int_eq(kube_service_decode(json, &s, NULL), 0);
+	ck_assert_ptr_nonnull(s->sorted_ports);
+	struct kube_port tcp = s->ports[0];
+	for (tcp.port = 1; tcp.port <= 305; tcp.port++)
+		ck_assert_int_eq(kube_service_has_port(s, &tcp), tcp.port % 6 == 0);
+	kube_service_destroy(s);
+	json_decref(json);
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-decode", the_index_of_many_ports_finds_exactly_those_of_the_service,
+           annotations_take_units_up_to_their_limits, a_wrong_key_gets_advice,
            the_annotations_of_metallb_and_kube_vip_count_unless_ours_are_set,
            stale_annotations_of_kube_vip_do_not_move_a_service_that_was_served_without_them,
            a_site_that_keeps_0_3_0_ignores_the_annotations_of_kube_vip_on_a_new_service,
