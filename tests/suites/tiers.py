@@ -24,7 +24,7 @@ LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
-        "soak-servers", "soak-cloud", "defects"]
+        "oversized", "soak-servers", "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -93,6 +93,7 @@ COMMANDS = {
     "growth-ip6": ("tests/bench/check-growth --ip6 --no-prefixes", CALCULATES, ["config-bench"]),
     "growth-networks": ("tests/bench/check-growth --networks --ip6 --hosts 150 450", CALCULATES, ["config-bench"]),
     "tenant-cost": ("tests/bench/check-tenant-cost", CALCULATES, ["tenant-bench"]),
+    "oversized": ("tests/doors/oversized", LAB, PROGRAMS),
     "tenant-memory": ("tests/bench/check-tenant-memory", CALCULATES, ["tenant-memory"]),
     "manager-memory": ("tests/bench/check-manager-memory", CALCULATES, ["manager-memory"]),
     "openapi": ("tests/api/check-description", CALCULATES, ["anantactl"]),
