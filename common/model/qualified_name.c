@@ -23,3 +23,18 @@ bool qualified_name_parse(const char *text, struct qualified_name *ret_name)
 	*ret_name = q;
 	return true;
 }
+
+bool vm_name_parse(const char *text, struct vm_name *ret_name)
+{
+	struct vm_name vm = { 0 };
+	struct qualified_name last;
+	const char *percent = strchr(text, '%');
+	if (!qualified_name_parse(percent != NULL ? percent + 1 : text, &last) || !text_is_name(last.name))
+		return false;
+	memcpy(vm.tenant, last.tenant, sizeof vm.tenant);
+	(void)text_copy(percent != NULL ? vm.network : vm.name, NAME_BYTES, last.name);
+	if (percent != NULL && !text_format(vm.name, sizeof vm.name, "%.*s", (int)(percent - text), text))
+		return false;
+	*ret_name = vm;
+	return text_is_name(vm.name);
+}

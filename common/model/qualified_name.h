@@ -12,3 +12,13 @@ struct qualified_name {
 // The text is split at its "@", or else at its first slash. So "a/b@shop" and "shop/a/b" both name "a/b" of the tenant
 // "shop". False: the tenant is not a valid name, or the name is too long. Each kind of object checks its own name.
 NODISCARD bool qualified_name_parse(const char *text, struct qualified_name *ret_name);
+
+// A VM's name may also say which private network is meant. Parts that are not given are empty.
+struct vm_name {
+	char tenant[NAME_BYTES];
+	char network[NAME_BYTES];
+	char name[NAME_BYTES];
+};
+
+// The forms above, or NAME%NETWORK with any of these forms for the network.
+NODISCARD bool vm_name_parse(const char *text, struct vm_name *ret_name);

@@ -755,6 +755,7 @@ ROWS(query_page) = {
 	{ BLOCK(query_totals, query_page, totals) },
 	{ NUMBER(query_page, found_version) },
 	{ NUMBER(query_page, silent_resolvers) },
+	{ ADDR_OR_NONE(query_page, former_vip) },
 };
 RECORD_OF(query_page, "a page");
 

@@ -40,6 +40,7 @@ enum {
 	WITH_GROUPS = 8,
 	WITH_HOST = 16,
 	WITH_NETWORK = 32, // of a DIP or VIP; leaders that know no networks ignore it
+	WITH_STOPPED = 64, // QUERY_VM also finds stopped VMs; leaders up to 0.5.0 ignore it
 };
 
 // The key at which a page begins. All 0: at the first one.
@@ -95,6 +96,8 @@ struct query_page {
 	struct query_totals totals; // of the cluster; only for QUERY_TROUBLE
 	uint64_t found_version; // of the page's last VIP or group, as a command expects it (struct vip_expect)
 	uint32_t silent_resolvers; // a bit for each of networks.resolvers that has stopped asking; only for networks
+	// For the rests of one name in any tenant: a VIP that had this name recently (former_vip_find).
+	struct ip_addr former_vip;
 };
 
 static inline struct query query_all(enum object_kind kind, uint32_t with)

@@ -2,7 +2,7 @@
 #include "manager/api/addresses/addresses.h"
 #include "manager/api/addresses/drain_plan.h"
 #include "manager/api/facts/dip_health.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 
 struct target {
 	struct ip_addr dip;

@@ -4,7 +4,7 @@
 #include "manager/api/changes/vip_history.h"
 #include "manager/api/changes/vip_marks.h"
 #include "manager/api/changes/vip_writes.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/plan/dry_run.h"
 #include "manager/api/plan/versions.h"
 

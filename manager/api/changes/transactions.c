@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/api/changes/apply.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/submit.h"
 #include "manager/client/network_cache.h"

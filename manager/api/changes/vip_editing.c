@@ -8,7 +8,7 @@
 #include "common/model/schema.h"
 #include "common/model/typed_addr.h"
 #include "manager/api/changes/vip_change.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/plan/edit.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/versions.h"

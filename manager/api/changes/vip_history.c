@@ -1,6 +1,6 @@
 #include "manager/api/changes/vip_history.h"
 
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/plan/versions.h"
 
 int vip_history_list(struct api_call *call, json_t *args, json_t **ret_result)

@@ -1,6 +1,6 @@
 #include "manager/api/changes/vip_marks.h"
 
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/plan/submit.h"
 
 #define MARKS_MAX 4 // two kinds, each by an operator and by the managers

@@ -5,7 +5,7 @@
 #include "common/io/fields_json.h"
 #include "manager/api/changes/transactions.h"
 #include "manager/api/changes/vip_change.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/versions.h"
 #include "manager/documents/config_fetch.h"

@@ -6,7 +6,7 @@
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
 #include "common/packet/headers.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/client/network_cache.h"
 
 #define EXAMPLE_PORT 49152 // the first one that clients choose from (RFC 6335 section 6)

@@ -4,7 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/figures/figure_history.h"
 #include "manager/client/access_client.h"
 

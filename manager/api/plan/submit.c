@@ -1,6 +1,6 @@
 #include "manager/api/plan/submit.h"
 
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/client/transaction.h"
 
 static bool may_raise(const struct client_config *managers, const struct submission *s)

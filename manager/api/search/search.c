@@ -6,7 +6,7 @@
 
 #include "common/base/memory.h"
 #include "manager/api/base/private_addresses.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/tenants/tenants.h"
 #include "manager/core/query/query_filter.h"
 

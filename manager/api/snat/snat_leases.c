@@ -6,7 +6,7 @@
 #include "common/io/utc.h"
 #include "common/model/objects/feature.h"
 #include "manager/api/base/page.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/facts/vm_address.h"
 #include "manager/api/plan/submit.h"
 #include "manager/core/state/addr_list.h"

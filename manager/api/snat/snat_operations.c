@@ -1,5 +1,5 @@
 #include "common/model/limits.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/snat/snat_leases.h"
 #include "manager/api/snat/snat_usage.h"
 

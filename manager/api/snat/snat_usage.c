@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 
 enum { WARN_PERCENT = 80, DIPS_DEFAULT = 256 };
 enum { PROTOCOL_ICMP = 1, PROTOCOL_ICMPV6 = 58 };

@@ -4,7 +4,7 @@
 
 #include "manager/api/base/page.h"
 #include "manager/api/facts/vip_arrivals.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/client/traffic_fetch.h"
 #include "manager/core/query/query_filter.h"
 #include "manager/core/state/vip_health.h"

@@ -7,7 +7,7 @@
 #include "common/model/limits.h"
 #include "manager/api/facts/segment_view.h"
 #include "manager/api/facts/vip_arrivals.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/facts/vip_status.h"
 #include "manager/api/facts/vip_traffic.h"
 #include "manager/api/facts/vm_address.h"

@@ -1,5 +1,5 @@
 #include "common/model/limits.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/vips/vip_list.h"
 #include "manager/api/vips/vip_report.h"
 

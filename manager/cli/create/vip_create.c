@@ -6,6 +6,7 @@
 #include "common/model/trust/token.h"
 #include "common/packet/headers.h"
 #include "common/tls/credentials.h"
+#include "manager/api/names/vm_lookup.h"
 #include "manager/api/plan/body.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/shell/change_report.h"
@@ -49,8 +50,7 @@ static int fetch(struct cli *cli, const char *name, const struct vip_line *line,
 		if (s->name[0] == '\0')
 			addrs[by_addr.n_addrs++] = s->addr;
 		else
-			code = client_query_more(cli->client, query_name(OBJECT_DIP, QUERY_VM, s->name, WITH_POLICY | WITH_NETWORK),
-			                         &cli->state, err);
+			code = vm_lookup_fetch(cli->client, s->name, &cli->state, err);
 	}
 	if (code == 0 && by_addr.n_addrs > 0)
 		code = client_query_more(cli->client, by_addr, &cli->state, err);
@@ -58,17 +58,18 @@ static int fetch(struct cli *cli, const char *name, const struct vip_line *line,
 }
 
 // Any address on the command line decides. Otherwise IPv4 is preferred.
-static bool wants_v4(struct backend_scope in, const struct vip_line *line, const struct pool *pool)
+static bool wants_v4(struct vm_scope in, const struct vip_line *line, const struct pool *pool)
 {
 	struct ip_addr addr;
 	bool has_ip6_only = false;
+	struct vm_scope ip4 = in;
+	ip4.family = VM_IP4;
 	if (!ip_addr_is_unspecified(&line->vip))
 		return ip_addr_is_v4(&line->vip);
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		if (s->name[0] == '\0')
 			return ip_addr_is_v4(&s->addr);
-		has_ip6_only |=
-			lookup_count_named(in, s->name, true, &addr) == 0 && lookup_count_named(in, s->name, false, &addr) > 0;
+		has_ip6_only |= vm_lookup_count(ip4, s->name, &addr) == 0 && vm_lookup_count(in, s->name, &addr) > 0;
 	}
 	if (pool == NULL)
 		return !has_ip6_only;
@@ -99,23 +100,15 @@ static int choose_tenant(struct cli *cli, const struct vip_line *line, const cha
 	return cli_default_tenant(cli, ret_tenant, err);
 }
 
-static const struct network *find_network_of(const struct store *state, const struct ip_addr *dip)
-{
-	for (uint32_t i = 0; i < state->networks.n; i++)
-		if (network_find_block(store_at(&state->networks, i), dip) >= 0)
-			return store_at(&state->networks, i);
-	return NULL;
-}
-
 // If the servers are members, the document names their network, and lists their private addresses.
 static int name_network(const struct cli *cli, struct vip_line *line, struct error *err)
 {
-	const struct network *n = find_network_of(&cli->state, &line->servers[0].addr);
+	const struct network *n = vm_lookup_network(&cli->state, &line->servers[0].addr);
 	if (n == NULL && options_has(cli->options, "--private"))
 		return error_set(err, ERR_INVALID, "--private: the backends are in no private network");
 	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		const struct ip_addr dip = s->addr;
-		if (find_network_of(&cli->state, &dip) != n || (n != NULL && !network_to_address(n, &dip, &s->addr)))
+		if (vm_lookup_network(&cli->state, &dip) != n || (n != NULL && !network_to_address(n, &dip, &s->addr)))
 			return error_set(err, ERR_INVALID, "--to: all backends must be in the same private network, or in none");
 	}
 	if (n == NULL)
@@ -130,7 +123,7 @@ static int name_network(const struct cli *cli, struct vip_line *line, struct err
 
 static int complete(struct cli *cli, const struct network *network, struct vip_line *line, struct error *err)
 {
-	const struct backend_scope in = { &cli->state, .network = network };
+	struct vm_scope in = { &cli->state, .network = network, .prefers_running = true };
 	const struct pool *pool = NULL;
 	const char *tenant = options_get(cli->options, "--tenant");
 	if (!options_has_any(cli->options, "--address", "--private") &&
@@ -138,10 +131,13 @@ static int complete(struct cli *cli, const struct network *network, struct vip_l
 		return err->code;
 	if (pool != NULL)
 		json_object_set_new(line->document, "pool", json_string(pool->name));
-	const bool is_v4 = wants_v4(in, line, pool);
-	for (uint32_t i = 0; i < line->n_servers; i++)
-		if (lookup_backend(in, line->servers[i].name, &line->servers[i].addr, is_v4, err) != 0)
+	in.family = wants_v4(in, line, pool) ? VM_IP4 : VM_IP6;
+	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		const int code = s->name[0] != '\0' ? vm_lookup(in, s->name, &s->addr, err)
+		                                    : vm_lookup_check_address(in.state, &s->addr, err);
+		if (code != 0)
 			return error_prefix(err, "--to: ");
+	}
 	if (tenant == NULL && choose_tenant(cli, line, &tenant, err) != 0)
 		return err->code;
 	json_object_set_new(line->document, "tenant", json_string(tenant));

@@ -8,7 +8,7 @@
 #include "common/model/qualified_name.h"
 #include "common/model/typed_port.h"
 #include "manager/api/base/private_addresses.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/cli/shell/call.h"
 
 static const char *keep_text(json_t *room, json_t *string)

@@ -7,6 +7,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/model/objects/compatibility.h"
+#include "common/model/qualified_name.h"
 #include "common/model/released_texts.h"
 #include "manager/core/trust/rights.h"
 
@@ -84,6 +85,25 @@ bool sight_has_version(const struct sight *s, const struct ip_addr *id, uint64_t
 bool sight_has_vip_at(const struct sight *s, const struct ip_addr *vip, uint64_t time_ms)
 {
 	return is_in_tenure(s, vip, UINT64_MAX, time_ms);
+}
+
+static bool is_renamed_to_second_meaning(const struct store *store, const struct vip_config *then)
+{
+	struct qualified_name second;
+	const struct vip_config *now = store_lookup_vip(store, &then->vip);
+	if (now == NULL || !qualified_name_parse(then->name, &second))
+		return false;
+	return strcmp(now->tenant, second.tenant) == 0 && strcmp(now->name, second.name) == 0;
+}
+
+struct ip_addr former_vip_find(const struct sight *s, const struct ip_addr *name_id, uint64_t now_ms)
+{
+	const struct vip_version *v;
+	for (uint32_t cursor = 0; (v = vip_versions_next_named(&s->state->versions, name_id, now_ms, &cursor)) != NULL;) {
+		if (has_tenant(s, v->config->tenant) && !is_renamed_to_second_meaning(&s->state->store, v->config))
+			return v->vip;
+	}
+	return (struct ip_addr){ 0 };
 }
 
 // Was the DIP in the VIP, and the VIP the reader's, both before that time and ever since? The events of a command that

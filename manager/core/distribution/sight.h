@@ -44,3 +44,7 @@ void event_redact_for(const struct sight *s, struct cluster_event *e); // of one
 
 // Removes the objects that the reader may not see, and blanks the secrets of the others.
 void sight_filter_objects(const struct sight *s, bool wants_trust, struct change_list *objects);
+
+// A VIP of the reader that recently had a name like "shop/api" (vip_versions_next_named), or the unspecified address.
+// One that is now "api" of the tenant shop does not count, because both readings of the name lead to it.
+struct ip_addr former_vip_find(const struct sight *s, const struct ip_addr *name_id, uint64_t now_ms);

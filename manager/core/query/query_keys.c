@@ -448,7 +448,10 @@ static bool is_meant(const struct query_keys *k, const struct object_key *key, c
 	case QUERY_DIP:
 		return key->kind == OBJECT_VIP ? is_holder(k, vip) : is_among(q, ((const struct former_dip *)object)->dip);
 	case QUERY_HOST: return dip_info_involves(dip, q->name);
-	case QUERY_VM: return !dip->is_stopped && !dip_info_is_shared(dip) && strcmp(dip->vm, q->name) == 0;
+	case QUERY_VM:
+		if (dip->is_stopped && (q->with & WITH_STOPPED) == 0)
+			return false;
+		return !dip_info_is_shared(dip) && strcmp(dip->vm, q->name) == 0;
 	case QUERY_GROUP: return is_meant_by_policy(k, &key->addr);
 	case QUERY_OUTSIDE: return object == object_index_lookup(&k->sight->state->index.hosts, q->addrs);
 	case QUERY_TROUBLE:

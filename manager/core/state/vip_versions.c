@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/pools/vip_name.h"
 #include "manager/core/trust/share.h"
 
 void vip_versions_init(struct vip_versions *v)
@@ -33,6 +34,7 @@ void vip_versions_fini(struct vip_versions *v)
 	}
 	paged_array_fini(&v->trails);
 	addr_index_fini(&v->deletions);
+	addr_index_fini(&v->past_names);
 	name_table_fini(&v->shares);
 	vip_versions_init(v);
 }
@@ -81,6 +83,52 @@ static void remove_trail(struct vip_versions *v, uint32_t i)
 	paged_array_remove(&v->trails, i);
 	node_destroy(t->nodes[0]);
 	memory_free(t);
+}
+
+// ---- past names ----
+
+// Only a name with a slash has a second meaning, TENANT/NAME, so nobody asks for the others. 0: it is not indexed.
+static uint64_t name_key_of(const struct version_node *node)
+{
+	if (node->v.config == NULL || strchr(node->v.config->name, '/') == NULL)
+		return 0;
+	const struct ip_addr id = vip_name_id("", node->v.config->name);
+	return addr_index_key_of_addr(&id);
+}
+
+// The place of the last past version with this name, or -1.
+static int find_last_named(const struct vip_trail *t, uint64_t key)
+{
+	int i = (int)t->n - 1;
+	while (i >= 0 && name_key_of(t->nodes[i]) != key)
+		i--;
+	return i;
+}
+
+static int index_name(struct vip_versions *v, const struct version_node *node)
+{
+	const uint64_t key = name_key_of(node);
+	return key != 0 ? addr_index_insert(&v->past_names, key, &node->v.vip) : 0;
+}
+
+static void unindex_first_name(struct vip_versions *v, const struct vip_trail *t)
+{
+	const uint64_t key = name_key_of(t->nodes[0]);
+	if (key != 0 && find_last_named(t, key) == 0)
+		addr_index_remove(&v->past_names, key, &t->vip);
+}
+
+const struct vip_version *vip_versions_next_named(const struct vip_versions *v, const struct ip_addr *name_id,
+                                                  uint64_t now_ms, uint32_t *cursor)
+{
+	const uint64_t key = addr_index_key_of_addr(name_id);
+	for (const struct ip_addr *vip; (vip = addr_index_at(&v->past_names, key, (*cursor)++)) != NULL;) {
+		const struct vip_trail *t = vip_versions_lookup(v, vip);
+		const int i = find_last_named(t, key);
+		if (i >= 0 && i + 1 < (int)t->n && now_ms < t->nodes[i + 1]->v.time_ms + VERSIONS_DELETED_MS)
+			return &t->nodes[i]->v;
+	}
+	return NULL;
 }
 
 // ---- what is past ----
@@ -181,6 +229,7 @@ static const struct version_node *next_to_go(const struct vip_versions *v)
 // The oldest of a trail is always one that became past before the others of it.
 static void drop_first(struct vip_versions *v, struct vip_trail *t)
 {
+	unindex_first_name(v, t);
 	unlink_past(v, t->nodes[0]);
 	node_destroy(t->nodes[0]);
 	t->n--;
@@ -227,6 +276,8 @@ static int retire(struct vip_versions *v, struct vip_trail *t, struct vip_versio
 	present->v.settings = before->settings;
 	addr_index_remove(&v->deletions, present->v.time_ms, &t->vip);
 	link_past(v, present);
+	if (index_name(v, present) != 0)
+		return ERR_NO_MEMORY;
 	return v->has_shares && is_counted(present) ? join_share(v, present) : 0;
 }
 
@@ -401,8 +452,11 @@ static int link_all(struct vip_versions *v, uint32_t n_nodes)
 		qsort(all, n, sizeof *all, compare_retired);
 	for (uint32_t i = 0; i < n; i++)
 		link_past(v, all[i].node);
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < n; i++)
+		code = index_name(v, all[i].node);
 	memory_free(all);
-	return 0;
+	return code;
 }
 
 // Of a trail that is not linked yet.

@@ -68,6 +68,8 @@ struct vip_versions {
 	uint64_t limit_bytes; // VERSIONS_BYTES; less in tests
 	uint64_t config_version; // at which a VIP or the settings were changed last
 	struct addr_index deletions; // of a time_ms: the VIPs whose present version is a deletion made then
+	// Of a vip_name_id without a tenant: the VIPs that have a past version of that name, if it has a slash.
+	struct addr_index past_names;
 };
 
 // Networks have versions too, but their earlier documents are not kept.
@@ -97,6 +99,11 @@ void vip_versions_expire(struct vip_versions *v, uint64_t now_ms);
 
 // NULL: nothing is known of this VIP.
 const struct vip_trail *vip_versions_lookup(const struct vip_versions *v, const struct ip_addr *vip);
+
+// Lists the versions in which a VIP had a name with a slash until less than VERSIONS_DELETED_MS ago. `name_id` is a
+// vip_name_id without a tenant, and *cursor begins at 0. Each VIP gives its last such version. NULL ends the list.
+const struct vip_version *vip_versions_next_named(const struct vip_versions *v, const struct ip_addr *name_id,
+                                                  uint64_t now_ms, uint32_t *cursor);
 
 // NULL: there is none, or it is not kept any more. Its configuration is NULL for the present one and for a deletion.
 const struct vip_version *vip_versions_find(const struct vip_versions *v, const struct ip_addr *vip, uint64_t version);

@@ -1,7 +1,7 @@
 // Finds the operation of a method and a path. Pure.
 #pragma once
 
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/http/syntax.h"
 
 #define ROUTE_ALLOW_BYTES 64

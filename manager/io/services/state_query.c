@@ -8,6 +8,7 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/replies.h"
+#include "manager/io/peers/reply_filters.h"
 #include "manager/io/snat_stats.h"
 
 #define RESOLVER_SILENCE_MS 15000 // longer than a resolver waits for a leader that has died
@@ -74,6 +75,14 @@ static void expect_resolvers(struct server *s)
 	(void)check_resolvers(s, &(struct query){ 0 });
 }
 
+static struct ip_addr find_former_vip(struct peer *p, const struct query *q)
+{
+	if (q->kind != OBJECT_REST || q->by != QUERY_NAMED || q->n_addrs != 1)
+		return (struct ip_addr){ 0 };
+	const struct sight sight = peer_sight(p);
+	return former_vip_find(&sight, q->addrs, server_state_ms(p->server));
+}
+
 void state_query_answer(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
@@ -92,6 +101,7 @@ void state_query_answer(struct peer *p, struct message *request)
 	a.page.totals.judges_traffic = true;
 	if (request->state_request.query.kind == OBJECT_NETWORK)
 		a.page.silent_resolvers = check_resolvers(s, &request->state_request.query);
+	a.page.former_vip = find_former_vip(p, &request->state_request.query);
 	add_pool_usage(s, &a.objects);
 	if (a.is_private) {
 		resume_later(p, request, &a.page.next);

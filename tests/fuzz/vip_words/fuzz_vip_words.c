@@ -3,7 +3,7 @@
 
 #include "common/base/check.h"
 #include "common/model/qualified_name.h"
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/pools/pools.h"
 #include "manager/api/search/search.h"
 #include "manager/audit/object_json.h"

@@ -1,7 +1,7 @@
 // From the parts of a request to an operation's arguments, from its failure to a problem, and the gateway's configuration.
 #include "tests/support/suite.h"
 
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 #include "manager/api/table/operations.h"
 #include "manager/gateway/config.h"
 #include "manager/gateway/request/arguments.h"

@@ -104,7 +104,7 @@ START_TEST(vip_create_checks_its_backends_against_the_network)
 	    "--interface b && ctl vm start plain host1 --dip 10.1.1.11 --interface c",
 	    0, "with 10.0.0.2 and fd12::2");
 	RUN("ctl vip create db --network prod --private --port 80 --to db1", 1, "prod@bank or prod@shop");
-	RUN("ctl vip create db --network prod@shop --private --port 80 --to plain", 1, "no running VM of network prod");
+	RUN("ctl vip create db --network prod@shop --private --port 80 --to plain", 1, "which is not in network prod");
 	RUN("ctl vip create db --network prod@shop --private --port 80 --to 10.1.1.11", 2, "--to: 10.1.1.11 lies in none");
 	RUN("ctl vip create db --private --port 80 --to plain", 1, "--private: the backends are in no private network");
 	RUN("ctl vip create db --address 203.0.113.9 --port 80 --to plain,10.0.0.2%prod@shop", 1,

@@ -1,4 +1,4 @@
-#include "manager/api/facts/vip_find.h"
+#include "manager/api/names/vip_find.h"
 
 #include <string.h>
 
