@@ -112,9 +112,9 @@ struct kube_service {
 	bool is_local; // externalTrafficPolicy
 	bool has_affinity;
 	uint16_t health_port; // healthCheckNodePort
-	const struct kube_port **sorted_ports; // an index of `ports`, or NULL if there are few
 	uint32_t n_ports;
 	struct kube_port *ports;
+	const struct kube_port **sorted_ports; // an index of `ports`, or NULL if there are few
 	bool is_restricted; // only `ranges` may connect, even if there are none
 	uint32_t n_ranges;
 	struct ip_prefix *ranges; // sorted, distinct, and without host bits
