@@ -524,6 +524,11 @@ class UpgradeFromTheFifthRelease(UpgradeWithNetworks, unittest.TestCase):
     def more_steps(self):
         lines = ('settings set networks.prefixes=198.18.0.0/15 networks.resolvers=[{"address":"10.0.0.11"}]',
                  "network create brief --tenant test --subnet 172.21.0.0/24",
+                 "vm start db host1 --network brief --interface vnet53 --mac 52:54:00:00:00:01",
+                 "vm stop db host1 --network brief",
+                 "vm start db host1 --network brief --interface vnet53 --mac 52:54:00:00:00:02",  # 0.5.0 takes it for a further NIC
+                 "host detach host1 --dip 172.21.0.2%brief",
+                 "host detach host1 --dip 172.21.0.3%brief",
                  "network delete brief --tenant test")
         return {**super().more_steps(), **{line: lambda line=line: self.run_line(line) for line in lines}}
 
