@@ -131,7 +131,7 @@ static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, 
 		error_rename_field(&call->err, "max_dips");
 	if (code == 0)
 		code = submit_grant(call, args, &t, &c, ret_result);
-	call->is_created = t.grant == NULL && !json_get_flag(args, "dry_run");
+	call->is_created = t.grant == NULL;
 	change_fini(&c);
 	return code;
 }

@@ -155,6 +155,8 @@ int operation_run(const struct operation *op, struct api_call *call, json_t *arg
 	api_call_clear(call);
 	if (code == 0 && result == NULL)
 		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (json_get_flag(args, "dry_run") || strcmp(json_get_text(result, "result"), "unchanged") == 0)
+		call->is_created = false; // even if the object was absent when the operation read it
 	if (code == 0 && json_get_number(args, "wait") != 0 && !json_get_flag(args, "dry_run"))
 		code = acks_wait(call->client, json_get_number(result, "version"),
 		                 (uint32_t)json_get_number(args, "wait") * 1000, result, &call->err);

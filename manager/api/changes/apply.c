@@ -13,6 +13,7 @@
 #include "manager/api/plan/network_warnings.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
+#include "manager/api/plan/versions.h"
 #include "manager/client/network_cache.h"
 #include "manager/client/transaction.h"
 #include "manager/documents/config_fetch.h"
@@ -22,6 +23,7 @@
 #include "manager/documents/settings_edit.h"
 
 #define APPLY_ATTEMPTS_MAX 5 // when others change the configuration at the same time
+#define HISTORIES_MAX 256 // a larger transaction does not spend a request on the history of each document
 
 struct apply {
 	struct api_call *call; // its state has as much as the documents concern
@@ -39,11 +41,27 @@ struct apply {
 
 // ---- the result ----
 
-static const char *kind_of(const struct store *before, const struct change *c)
+// NULL: somebody else has made this change since the comparison.
+static const char *find_outcome(const struct apply *a, const struct store *before, const struct change *c)
 {
-	if (c->is_delete)
+	static const char *const words[] = { [PUT_CREATED] = "created", [PUT_CHANGED] = "changed" };
+	const struct submission *s = before == &a->step.before ? &a->step.submission : &a->submission;
+	const struct ip_addr *id = c->key.kind == OBJECT_SETTINGS ? &vip_version_settings_id : &c->key.addr;
+	const bool existed = store_lookup(before, &c->key) != NULL;
+	uint64_t read_version = before->version;
+	if (c->is_delete) // the leader refuses to delete a document that is gone
 		return "deleted";
-	return store_lookup(before, &c->key) == NULL ? "created" : "changed";
+	if (s->changes.n > HISTORIES_MAX)
+		read_version = s->version;
+	else if (!existed && change_is_unplaced(c)) // its name was looked up before the state was read
+		read_version = 0;
+	return words[versions_find_effect(a->call->client, id, s, read_version, existed)];
+}
+
+static void count_unchanged(json_t *result, int n)
+{
+	json_t *count = json_object_get(result, "unchanged");
+	json_integer_set(count, json_integer_value(count) + n);
 }
 
 static const char *name_object(const struct store *before, const struct change *c, char buf[NETWORK_TEXT_BYTES])
@@ -71,17 +89,22 @@ static void add_names(const struct config_set *set, json_t *result)
 static void add_change(const struct apply *a, const struct store *before, const struct change *c, json_t *result)
 {
 	char name[NETWORK_TEXT_BYTES];
+	const char *outcome = find_outcome(a, before, c);
+	if (outcome == NULL) {
+		count_unchanged(result, c->key.kind != OBJECT_SETTINGS);
+		return;
+	}
 	if (c->key.kind == OBJECT_SETTINGS) {
 		const struct store *first = a->step.is_committed ? &a->step.before : before;
 		json_object_set_new(result, "settings", json_true());
 		json_object_set_new(result, "settings_changes", settings_edit_diff(&first->settings, &c->settings));
 	} else if (c->key.kind == OBJECT_VIP) {
 		const bool lacks_address = a->request->is_dry_run && change_is_unplaced(c);
-		json_array_append_new(json_object_get(result, kind_of(before, c)),
+		json_array_append_new(json_object_get(result, outcome),
 		                      lacks_address ? json_null() : json_from_addr(&c->key.addr));
 	} else {
 		json_object_set_new(json_object_get(result, c->key.kind == OBJECT_GROUP ? "groups" : "networks"),
-		                    name_object(before, c, name), json_string(kind_of(before, c)));
+		                    name_object(before, c, name), json_string(outcome));
 	}
 	if (c->key.kind != OBJECT_NETWORK || a->request->is_dry_run)
 		return;
@@ -100,11 +123,11 @@ static void add_change(const struct apply *a, const struct store *before, const 
 // The comparison came after the step, so it has counted the step's networks as unchanged.
 static void add_step(const struct apply *a, json_t *result)
 {
-	json_t *n_unchanged = json_object_get(result, "unchanged");
 	for (uint32_t i = 0; a->step.is_committed && i < a->step.diff.changes.n; i++) {
 		const struct change *c = &a->step.diff.changes.items[i];
 		add_change(a, &a->step.before, c, result);
-		json_integer_set(n_unchanged, json_integer_value(n_unchanged) - (c->key.kind == OBJECT_NETWORK));
+		if (c->key.kind == OBJECT_NETWORK)
+			count_unchanged(result, -1);
 	}
 }
 
@@ -112,8 +135,12 @@ static void add_step(const struct apply *a, json_t *result)
 static json_t *make_result(struct apply *a, json_t *plan)
 {
 	const struct apply_request *r = a->request;
-	a->submission.is_unchanged = a->diff.changes.n == 0 && !a->step.is_committed;
-	json_t *result = submission_result(&a->submission, "applied", json_object());
+	struct submission whole = a->submission;
+	if (a->diff.changes.n == 0)
+		whole.is_unchanged = true;
+	if (a->step.is_committed)
+		whole.is_unchanged = false;
+	json_t *result = submission_result(&whole, "applied", json_object());
 	json_object_update_new(result, json_pack("{s:[], s:[], s:[], s:i, s:b}", "created", "changed", "deleted",
 	                                         "unchanged", (int)a->diff.n_unchanged, "settings", 0));
 	if (!r->omits_names)
@@ -302,6 +329,11 @@ static int submit_documents(struct apply *a)
 	a->submission.terms.since_version = all.changes.n > 0 ? 0 : UINT64_MAX; // an empty command needs a term
 	if (code == 0 && api_submit(a->call, NULL, &a->submission) != 0)
 		code = refuse(a, &all.changes);
+	if (code == 0 && !a->submission.is_unchanged && a->diff.changes.n == 0) { // the comparison is outdated
+		config_diff_fini(&a->diff);
+		a->diff = all;
+		return 0;
+	}
 	a->submission.changes = a->diff.changes;
 	config_diff_fini(&all);
 	return code;
@@ -383,6 +415,15 @@ static int submit_all(struct apply *a)
 	return submit(a);
 }
 
+static int plan_changes(const struct apply *a, json_t **ret_plan)
+{
+	struct submission planned = a->submission;
+	uint32_t n_unchanged = a->diff.n_unchanged;
+	while (planned.is_unchanged && planned.changes.n > 0) // somebody else has made them since the comparison
+		n_unchanged += planned.changes.items[--planned.changes.n].key.kind != OBJECT_SETTINGS;
+	return dry_run_plan(a->call, &planned, n_unchanged, !a->predicts, ret_plan);
+}
+
 static int run(struct apply *a, json_t **ret_result)
 {
 	struct api_call *call = a->call;
@@ -398,7 +439,7 @@ static int run(struct apply *a, json_t **ret_result)
 		unannounced_warn(call->client, &call->state, &a->diff.changes, a->warnings);
 		if (named_vips_resolve(call->client, r->set, &a->diff.changes, &call->err) != 0)
 			return vip_change_fail_lookup(call);
-	} else if (dry_run_plan(call, &a->submission, a->diff.n_unchanged, !a->predicts, &plan) != 0) {
+	} else if (plan_changes(a, &plan) != 0) {
 		return refuse(a, &a->diff.changes);
 	}
 	*ret_result = make_result(a, plan);

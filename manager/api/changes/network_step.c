@@ -55,8 +55,8 @@ static int submit(struct network_step *step, struct api_call *call)
 		s->terms.expects = r->expects;
 	if (!r->is_preview && api_submit(call, NULL, s) != 0)
 		return call->err.code;
-	step->is_committed = !r->is_dry_run;
-	if (step->is_committed)
+	step->is_committed = !r->is_dry_run && !s->is_unchanged; // another caller's networks must not be undone
+	if (!r->is_dry_run)
 		return config_fetch_documents(call->client, r->set, &(struct config_scope){ 0 }, &step->after, &call->err);
 	if (config_fetch_networks(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err) != 0)
 		return call->err.code;

@@ -38,10 +38,14 @@ static int put(struct api_call *call, json_t *args, struct vip_change *c, const 
 	c->pool_warnings = json_get_flag(args, "take_over") ? NULL : json_array();
 	if (vip_change_review(call, c) != 0 || vip_change_submit(call, args, c) != 0)
 		return call->err.code;
-	const int code = vip_change_finish(call, c, what, ret_result);
-	if (code == 0)
-		body_warn(&vip_record, document, *ret_result);
-	return code;
+	// A name was looked up before the state was read.
+	const uint64_t read_version = c->is_new && change_is_unplaced(&c->change) ? 0 : call->state.version;
+	if (vip_change_finish(call, c, what, ret_result) != 0)
+		return call->err.code;
+	call->is_created = versions_find_effect(call->client, &c->change.key.addr, &c->submission, read_version,
+	                                        !c->is_new) == PUT_CREATED;
+	body_warn(&vip_record, document, *ret_result);
+	return 0;
 }
 
 // ---- create ----

@@ -82,9 +82,12 @@ static int submit(struct api_call *call, const json_t *args, struct security_gro
 	if ((group != NULL && review(call, &s.changes, *ret_result) != 0) || api_submit(call, args, &s) != 0)
 		return call->err.code;
 	submission_result(&s, what, *ret_result);
-	call->is_created = call->is_created && !s.is_unchanged && !s.terms.is_dry_run;
-	if (group != NULL)
+	if (group != NULL) {
+		const bool existed = !call->is_created;
+		call->is_created =
+			versions_find_effect(call->client, &path.id, &s, call->state.version, existed) == PUT_CREATED;
 		versions_set_etag(call, &path.id, &s);
+	}
 	if (s.terms.is_dry_run)
 		return dry_run_add_plan(call, &s, *ret_result);
 	blocked_endpoints_add(call->client, change.key, *ret_result);

@@ -193,12 +193,21 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &expect.vip),
 		                     .is_delete = n == NULL,
 		                     .network = n };
-	struct submission s = { .changes = { 1, 1, &change },
-		                    .terms.expects = { json_given(args, "if_version") != NULL, 1, &expect } };
-	if (api_submit(call, args, &s) != 0)
-		return call->err.code;
+	const bool is_conditional = json_given(args, "if_version") != NULL;
+	bool is_new = old == NULL; // the leader confirms it, since the command then expects version 0
+	struct submission s = { .changes = { 1, 1, &change }, .terms.expects = { is_conditional || is_new, 1, &expect } };
+	int code = api_submit(call, args, &s);
+	if (!is_conditional && error_row(&call->err)->retry == RETRY_AFRESH) {
+		is_new = false;
+		s.terms.expects.n = 0;
+		code = api_submit(call, args, &s);
+	}
+	if (code == 0 && s.is_unchanged && s.version != call->state.version) // the ETag may be outdated
+		code = fetch_network(call, args, &expect.vip, &old);
+	if (code != 0)
+		return code;
 	const bool is_changed = !s.is_unchanged && !s.terms.is_dry_run;
-	call->is_created = old == NULL && is_changed;
+	call->is_created = is_new;
 	call->etag = is_changed ? s.version : call->etag;
 	call->has_etag = n != NULL && call->etag != 0;
 	*ret_result = submission_result(&s, n != NULL ? "applied" : "deleted",

@@ -73,3 +73,26 @@ void versions_set_etag(struct api_call *call, const struct ip_addr *id, const st
 		return;
 	call->has_etag = call->etag != 0;
 }
+
+enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
+                                     uint64_t read_version, bool existed)
+{
+	struct vip_version_list list = { 0 };
+	enum put_effect effect = existed ? PUT_CHANGED : PUT_CREATED;
+	if (s->is_unchanged)
+		return PUT_UNCHANGED;
+	if (s->terms.is_dry_run || s->version <= read_version + 1)
+		return effect;
+	if (client_get_versions(c, id, 0, &list, &(struct error){ 0 }) != 0)
+		return effect;
+	uint32_t n_earlier = 0;
+	while (n_earlier < list.n && list.items[n_earlier].version < s->version)
+		n_earlier++;
+	if (n_earlier > 0 && list.items[n_earlier - 1].version > read_version) {
+		effect = list.items[n_earlier - 1].is_delete ? PUT_CREATED : PUT_CHANGED;
+		if (n_earlier == list.n || list.items[n_earlier].version != s->version)
+			effect = PUT_UNCHANGED;
+	}
+	vip_version_list_fini(&list);
+	return effect;
+}

@@ -24,3 +24,11 @@ NODISCARD int versions_get(struct client *c, const struct ip_addr *id, uint64_t 
 
 // After a put. A dry run gets the present ETag, with which the caller can apply exactly that plan.
 void versions_set_etag(struct api_call *call, const struct ip_addr *id, const struct submission *s);
+
+enum put_effect { PUT_UNCHANGED, PUT_CREATED, PUT_CHANGED };
+
+// What an accepted submission has done to a document, which `existed` or not at `read_version` (0: at some earlier time).
+// The leader answers only for the whole command, so the document's history decides if other commands came in between.
+// If that cannot be read, the earlier reading stands.
+enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
+                                     uint64_t read_version, bool existed);

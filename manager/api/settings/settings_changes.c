@@ -5,6 +5,7 @@
 #include "manager/api/plan/network_warnings.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/unannounced.h"
+#include "manager/api/plan/versions.h"
 #include "manager/api/settings/settings.h"
 #include "manager/documents/settings_edit.h"
 #include "manager/documents/settings_json.h"
@@ -15,7 +16,8 @@ struct request {
 	const char *what; // "applied"
 	struct change change;
 	// Changes the present settings. Without it, `change` replaces them.
-	int (*edit)(struct api_call *call, json_t *args, struct cluster_settings *settings);
+	int (*edit)(struct api_call *call, struct request *r);
+	json_t *warnings; // of the edit; may be NULL
 	struct settings_omissions omitted; // by the document that replaces them
 	json_t *args;
 	struct vip_expect expect;
@@ -34,7 +36,7 @@ static int prepare(struct api_call *call, json_t *args, struct request *r)
 		return call->err.code;
 	if (r->edit != NULL)
 		r->change.settings = call->state.settings;
-	const int code = r->edit != NULL ? r->edit(call, args, &r->change.settings)
+	const int code = r->edit != NULL ? r->edit(call, r)
 	                                 : unannounced_complete_settings(call->client, &call->state.settings, r->omitted,
 	                                                                 &r->change.settings, &call->err);
 	if (code != 0 || json_given(args, "if_version") == NULL || expected == call->etag || !differs(call, r))
@@ -87,7 +89,11 @@ static json_t *make_result(struct api_call *call, struct request *r)
 {
 	struct lost_protections lost;
 	struct submission *s = &r->submission;
-	s->is_unchanged = !differs(call, r);
+	if (s->is_unchanged && differs(call, r)) { // somebody else has made the same change since the reading
+		call->state.settings = r->change.settings;
+		versions_set_etag(call, &vip_version_settings_id, s);
+	}
+	s->is_unchanged = !differs(call, r); // the leader counts it as a change when it first stores the defaults
 	if (!s->is_unchanged && !s->terms.is_dry_run)
 		call->etag = s->version;
 	protections_compare_settings(&call->state, &call->state.settings, &r->change.settings, &lost);
@@ -130,9 +136,9 @@ int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
 	return call->err.code;
 }
 
-static int merge(struct api_call *call, json_t *args, struct cluster_settings *settings)
+static int merge(struct api_call *call, struct request *r)
 {
-	return settings_edit_merge(settings, json_object_get(args, "document"), &call->err);
+	return settings_edit_merge(&r->change.settings, json_object_get(r->args, "document"), &call->err);
 }
 
 int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
@@ -143,25 +149,29 @@ int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
 	return code;
 }
 
-static int assign(struct api_call *call, json_t *args, struct cluster_settings *settings)
+static int assign(struct api_call *call, struct request *request)
 {
 	struct error *err = &call->err;
 	struct json_reader r;
-	json_t *warnings = json_array();
-	json_reader_init(&r, args, "", err);
+	json_array_clear(request->warnings);
+	json_reader_init(&r, request->args, "", err);
 	const json_t *list = json_reader_array(&r, "assignments", true);
 	for (size_t i = 0; err->code == 0 && i < json_array_size(list); i++) {
 		const char *text = json_reader_element(&r, "assignments", list, i);
-		if (text != NULL && settings_edit_apply(settings, text, warnings, err) != 0)
+		if (text != NULL && settings_edit_apply(&request->change.settings, text, request->warnings, err) != 0)
 			break;
 	}
-	json_decref(warnings);
 	return err->code != 0 ? api_bad_request(call) : 0;
 }
 
 int settings_assign(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return change(call, args, &(struct request){ .what = "changed", .edit = assign }, ret_result);
+	struct request r = { .what = "changed", .edit = assign, .warnings = json_array() };
+	const int code = change(call, args, &r, ret_result);
+	if (code == 0)
+		body_add_warnings(*ret_result, r.warnings);
+	json_decref(r.warnings);
+	return code;
 }
 
 int settings_reset(struct api_call *call, json_t *args, json_t **ret_result)

@@ -62,7 +62,7 @@ static void answer_command(struct conn *c, const struct message *m)
 	if (!is_part && is_slow)
 		clock_sleep(CONN_DEAD_MS + 1000);
 	if (!is_part && based_on == 0)
-		reply.version = OVERWRITTEN;
+		reply.version = version = OVERWRITTEN;
 	else if (!is_part && based_on != version)
 		error_set(&err, ERR_CONFLICT, "it was changed at version %llu, after version %llu", (unsigned long long)version,
 		          (unsigned long long)based_on);
