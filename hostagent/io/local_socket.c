@@ -18,6 +18,7 @@ struct request {
 	struct conn *conn; // NULL: the asker has gone
 	uint64_t id;
 	struct change_list changes;
+	bool is_unchanged; // as the leader has answered
 	bool is_decided; // the leader has answered
 	uint64_t version;
 	struct member_address members[2]; // of the leader's answer
@@ -106,7 +107,9 @@ static void request_fini(struct request *r)
 
 static void reply_version(struct request *r)
 {
-	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = r->id, .version = r->version };
+	struct message reply = {
+		.type = MESSAGE_COMMAND_REPLY, .request_id = r->id, .version = r->version, .is_unchanged = r->is_unchanged
+	};
 	memcpy(reply.members, r->members, sizeof reply.members);
 	if (r->conn != NULL)
 		(void)conn_send(r->conn, &reply);
@@ -209,6 +212,7 @@ static void on_leader_reply(struct message *reply, const struct error *err, void
 	}
 	r->is_decided = true;
 	r->version = reply->type == MESSAGE_COMMAND_REPLY ? reply->version : 0;
+	r->is_unchanged = reply->type == MESSAGE_COMMAND_REPLY && reply->is_unchanged;
 	if (reply->type == MESSAGE_COMMAND_REPLY)
 		memcpy(r->members, reply->members, sizeof r->members);
 	r->deadline_ms = uv_now(s->loop) + LOCAL_APPLY_MS;

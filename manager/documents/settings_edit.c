@@ -1,9 +1,11 @@
 #include "manager/documents/settings_edit.h"
 
 #include <stdlib.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"
+#include "common/base/prose.h"
 #include "common/io/fields_json.h"
 #include "manager/documents/settings_json.h"
 
@@ -46,19 +48,31 @@ static const struct field *find_field(const char *key, struct error *err)
 	return NULL;
 }
 
-// The value as a document would have it. NULL: it is malformed.
-static json_t *parse_value(const struct field *f, const char *text)
+static json_t *parse_json(const char *text)
 {
-	json_t *value = json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
-	if (value != NULL && !json_is_null(value))
-		return f->type != FIELD_ARRAY || json_is_array(value) ? value : json_pack("[o]", value);
-	if (f->type != FIELD_ARRAY)
-		return json_string(text);
-	if (list_is_none(text))
+	return json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
+}
+
+// If the objects of a list have only one field, its value may stand for an object.
+static bool has_short_elements(const struct field *f)
+{
+	return field_lists_objects(f) && f->record->n_fields == 1;
+}
+
+static json_t *parse_list(const struct field *f, const char *text)
+{
+	if (list_is_none(text) || strcmp(text, "-") == 0)
 		return json_array();
-	if (field_lists_objects(f) && text[0] != '\0')
-		return NULL;
-	json_t *list = json_array();
+	json_t *list = parse_json(text);
+	if (list != NULL && !json_is_null(list))
+		return json_is_array(list) ? list : json_pack("[o]", list);
+	if (field_lists_objects(f) && (!has_short_elements(f) || strchr(text, '{') != NULL)) {
+		json_t *bracketed = json_sprintf("[%s]", text);
+		list = parse_json(json_string_value(bracketed));
+		json_decref(bracketed);
+		return list;
+	}
+	list = json_array();
 	for (struct list_reader l = { .rest = text }; list_next(&l);)
 		if (json_array_append_new(list, json_string(l.item)) != 0) {
 			json_decref(list);
@@ -67,15 +81,66 @@ static json_t *parse_value(const struct field *f, const char *text)
 	return list;
 }
 
+// The value as a document would have it. NULL: it is malformed.
+static json_t *parse_value(const struct field *f, const char *text)
+{
+	const size_t n_word = strcspn(text, " ");
+	if (f->type == FIELD_WORD && strcmp(text + n_word, SETTINGS_DEFAULT_REMARK) == 0)
+		return json_stringn(text, n_word); // the line may come from a cluster with another default
+	if (f->type != FIELD_ARRAY) {
+		json_t *value = parse_json(text);
+		return value != NULL && !json_is_null(value) ? value : json_string(text);
+	}
+	json_t *list = parse_list(f, text);
+	for (size_t i = 0; has_short_elements(f) && i < json_array_size(list); i++)
+		if (json_is_string(json_array_get(list, i)))
+			json_array_set_new(list, i, json_pack("{s:O}", f->record->fields[0].name, json_array_get(list, i)));
+	return list;
+}
+
+static bool means_default(const struct field *f, const char *text)
+{
+	return strcmp(text, "default") == 0 || (f->type != FIELD_ARRAY && strcmp(text, "-") == 0);
+}
+
+static json_t *make_example(const struct field *f)
+{
+	if (!field_lists_objects(f))
+		return parse_json(f->example);
+	json_t *object = json_object();
+	for (const struct field *part = f->record->fields; part < f->record->fields + f->record->n_fields; part++)
+		if (part->name != NULL && !part->is_alternative)
+			json_object_set_new(object, part->name, parse_json(part->example));
+	return object;
+}
+
+// For free().
+static char *format_element(const json_t *value)
+{
+	return json_is_string(value) ? strdup(json_string_value(value)) : json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+}
+
+// The example keeps the assignment's operator, since a `=` in place of `+=` would drop the rest of a list.
+static int append_example(const struct field *f, const char *assignment, struct error *err)
+{
+	json_t *example = make_example(f);
+	char *text = format_element(json_is_array(example) ? json_array_get(example, 0) : example);
+	const char *quote = json_is_object(example) ? "'" : "";
+	if (text != NULL)
+		prose_append(err->text, sizeof err->text, "; for example, %s%.*s=%s%s", quote, (int)strcspn(assignment, "="),
+		             assignment, text, quote);
+	free(text);
+	json_decref(example);
+	return err->code;
+}
+
 // The default settings with this one value, which is freed.
 static int read_value(const struct field *f, json_t *value, json_t *warnings, struct cluster_settings *ret_settings,
                       struct error *err)
 {
 	if (value == NULL)
 		return error_set(err, ERR_INVALID, "%s.%s: must be %s", f->group, f->name,
-		                 field_lists_objects(f)
-		                     ? "JSON in quotes, like '{\"prefix\":\"10.0.0.53/32\",\"protocol\":\"udp\",\"ports\":53}'"
-		                     : "valid UTF-8");
+		                 field_lists_objects(f) ? "JSON in quotes" : "valid UTF-8");
 	json_t *document = json_pack("{s:{s:o}}", f->group, f->name, value);
 	const int code = settings_json_read(document, "", ret_settings, err);
 	if (code == 0)
@@ -92,9 +157,17 @@ static bool has_element(const json_t *list, const json_t *element)
 	return false;
 }
 
+static void warn_of_absent(const struct field *f, const json_t *element, json_t *warnings)
+{
+	char *text = format_element(has_short_elements(f) ? json_object_get(element, f->record->fields[0].name) : element);
+	if (text != NULL)
+		json_array_append_new(warnings, json_sprintf("%s.%s: %s is not in the list", f->group, f->name, text));
+	free(text);
+}
+
 // Compares the elements as they are printed, so their spelling does not matter.
 static json_t *merge_lists(const struct field *f, const struct cluster_settings *s,
-                           const struct cluster_settings *given, bool adds)
+                           const struct cluster_settings *given, bool adds, json_t *warnings)
 {
 	json_t *old = field_json_make(f, s);
 	json_t *named = field_json_make(f, given);
@@ -105,6 +178,9 @@ static json_t *merge_lists(const struct field *f, const struct cluster_settings 
 	for (size_t i = 0; adds && i < json_array_size(named); i++)
 		if (!has_element(list, json_array_get(named, i)))
 			json_array_append(list, json_array_get(named, i));
+	for (size_t i = 0; !adds && i < json_array_size(named); i++)
+		if (!has_element(old, json_array_get(named, i)))
+			warn_of_absent(f, json_array_get(named, i), warnings);
 	json_decref(old);
 	json_decref(named);
 	return list;
@@ -134,13 +210,12 @@ int settings_edit_apply(struct cluster_settings *s, const char *assignment, json
 		return error_set(err, ERR_INVALID, "%s: is not a list; use %s=VALUE", key, key);
 	if (equals[1] == '\0' && f->type != FIELD_ARRAY)
 		return error_set(err, ERR_INVALID, "%s: the value is missing; %s=default resets it", key, key);
-	int code =
-		strcmp(equals + 1, "default") == 0 ? 0 : read_value(f, parse_value(f, equals + 1), warnings, &given, err);
-	if (code == 0 && merges)
-		code = read_value(f, merge_lists(f, s, &given, equals[-1] == '+'), warnings, &given, err);
-	if (code == 0)
-		copy_field(f, &given, s);
-	return code;
+	if (!means_default(f, equals + 1) && read_value(f, parse_value(f, equals + 1), warnings, &given, err) != 0)
+		return append_example(f, assignment, err);
+	if (merges && read_value(f, merge_lists(f, s, &given, equals[-1] == '+', warnings), warnings, &given, err) != 0)
+		return err->code;
+	copy_field(f, &given, s);
+	return 0;
 }
 
 json_t *settings_edit_diff(const struct cluster_settings *from, const struct cluster_settings *to)

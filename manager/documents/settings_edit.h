@@ -4,6 +4,7 @@
 //   KEY=default
 //   KEY+=VALUE   adds to a list; KEY-=VALUE removes from it. Both are idempotent
 //
+// A VALUE may also be written as `settings show` prints it.
 // Fields that only later versions know are kept. Fuzz target: tests/fuzz/vip_json.
 #pragma once
 
@@ -11,7 +12,10 @@
 
 #include "common/model/objects/store.h"
 
-// ERR_INVALID or ERR_LIMIT, with a sentence that begins with the key: *s is as it was. Appends to `warnings` (fields_json_warn).
+#define SETTINGS_DEFAULT_REMARK " (this cluster's default)"
+
+// ERR_INVALID or ERR_LIMIT, with a sentence that begins with the key: *s is as it was. Appends to `warnings` those of
+// fields_json_warn, and one for each element that `-=` does not find.
 NODISCARD int settings_edit_apply(struct cluster_settings *s, const char *assignment, json_t *warnings,
                                   struct error *err);
 

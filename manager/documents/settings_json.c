@@ -115,6 +115,7 @@ static int take_settings(json_t *root, void *user, struct error *err)
 	r->document = settings_json_make(&settings);
 	copy_named(object, "vips", "announce", r->document);
 	copy_named(object, "walls", "link_local", r->document);
+	copy_named(object, "networks", "snat_to_open", r->document);
 	return 0;
 }
 

@@ -1,5 +1,6 @@
 // anantactl fastpath ...: the switch of the cluster and of each VIP, and what comes of it.
 #include "manager/cli/shell/ack_wait.h"
+#include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/views/fastpath_show.h"
 #include "manager/cli/shell/shared_rows.h"
@@ -24,23 +25,23 @@ static int make_change(const struct store *state, const struct ip_addr *vip, boo
 
 // Nothing else is changed: the command holds only for the document that was looked at.
 static int submit(struct cli *cli, const struct store *state, const struct ip_addr *vip, bool is_on,
-                  uint64_t *ret_version, struct error *err)
+                  uint64_t *ret_version, bool *ret_is_unchanged, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	struct change put;
-	bool is_unchanged;
 	if (vip != NULL && store_lookup_vip(state, vip) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured", ip_addr_format(vip, text));
 	if (make_change(state, vip, is_on, &put) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct change_list changes = { .n = 1, .capacity = 1, .items = &put };
 	struct command_terms terms = { .since_version = state->version, .reads.extent = READ_LISTED };
-	int code = client_submit(cli->client, &changes, &terms, ret_version, &is_unchanged, err);
+	int code = client_submit(cli->client, &changes, &terms, ret_version, ret_is_unchanged, err);
 	change_fini(&put);
 	return code;
 }
 
-static enum status turn(struct cli *cli, const struct ip_addr *vip, bool is_on, uint64_t *ret_version)
+static enum status turn(struct cli *cli, const struct ip_addr *vip, bool is_on, uint64_t *ret_version,
+                        bool *ret_is_unchanged)
 {
 	struct error err = { .code = ERR_CONFLICT };
 	for (uint32_t i = 0; err.code == ERR_CONFLICT && i < TRIES; i++) {
@@ -50,7 +51,7 @@ static enum status turn(struct cli *cli, const struct ip_addr *vip, bool is_on, 
 		if (status != STATUS_DONE)
 			return status;
 		err = (struct error){ 0 };
-		(void)submit(cli, state, vip, is_on, ret_version, &err);
+		(void)submit(cli, state, vip, is_on, ret_version, ret_is_unchanged, &err);
 	}
 	return err.code == 0 ? STATUS_DONE : cli_report(&err);
 }
@@ -61,9 +62,10 @@ static enum status turn_and_tell(struct cli *cli, bool is_on)
 	const char *what = is_on ? "on" : "off";
 	struct ip_addr vip;
 	uint64_t version;
+	bool is_unchanged = false;
 	enum status status = operand == NULL ? STATUS_DONE : cli_parse_addr("vip", operand, &vip);
 	if (status == STATUS_DONE)
-		status = turn(cli, operand == NULL ? NULL : &vip, is_on, &version);
+		status = turn(cli, operand == NULL ? NULL : &vip, is_on, &version, &is_unchanged);
 	if (status != STATUS_DONE)
 		return status;
 	json_t *document = NULL;
@@ -73,6 +75,8 @@ static enum status turn_and_tell(struct cli *cli, bool is_on)
 	else
 		printf("fastpath of %s is %s (version %llu)\n", operand == NULL ? "the cluster" : member_name_of(operand), what,
 		       (unsigned long long)version);
+	if (is_unchanged)
+		change_report_unchanged(cli, document);
 	status = ack_wait(cli, version, document);
 	if (document != NULL)
 		cli_print_json(document);

@@ -55,7 +55,7 @@ static void print_field(const json_t *field)
 	if (value != NULL && !json_is_array(value))
 		print_value(value);
 	else if (json_given(field, "default") != NULL)
-		printf("%s (this cluster's default)", json_get_text(field, "default"));
+		printf("%s" SETTINGS_DEFAULT_REMARK, json_get_text(field, "default"));
 	else if (json_array_size(value) == 0)
 		putchar('-');
 	putchar('\n');
@@ -153,7 +153,7 @@ static enum status change_settings(struct cli *cli, const char *operand)
 	if (result == NULL)
 		return status;
 	if (cli->command->outcome != NULL)
-		json_object_set_new(result, "result", json_string(cli->command->outcome));
+		change_report_name_state(cli, cli->command->outcome, result);
 	print_result(cli, result);
 	return change_report_end(cli, result);
 }
@@ -171,7 +171,8 @@ static enum status set_settings(struct cli *cli, const char *operand)
 	json_t *warnings = json_array();
 	for (int i = 2; code == 0 && i < o->n_operands; i++) // typing errors need no manager
 		code = settings_edit_apply(&trial, o->operands[i], warnings, &err);
-	if (report_input(code, &err, warnings) != STATUS_DONE)
+	json_decref(warnings); // the operation returns those that hold for the cluster's settings
+	if (report_input(code, &err, NULL) != STATUS_DONE)
 		return STATUS_USAGE;
 	json_t *assignments = json_array();
 	for (int i = 2; i < o->n_operands; i++)

@@ -66,6 +66,8 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 	if (is_done)
 		json_object_update_new(*ret_result, json_pack("{s:s, s:I}", "host", host[0] != '\0' ? host : ".", "version",
 		                                              (json_int_t)reply.version));
+	if (is_done && reply.is_unchanged)
+		json_object_set_new(*ret_result, "result", json_string("unchanged"));
 	message_fini(&reply);
 	return is_done ? STATUS_DONE : STATUS_UNREACHABLE;
 }

@@ -10,12 +10,11 @@
 enum { FIRST_PAUSE_MS = 50, MUX_PAUSE_MS = 500, VMS_PAUSE_MS = 1000, DIP_PAUSE_MS = 2000 };
 enum { LINE_BYTES = 2 * MEMBER_TEXT_BYTES + sizeof " of " };
 
-// These commands say the same when nothing has changed.
 static void print_change(const struct cli *cli, const char *noun, const char *what, json_t *result)
 {
 	const bool is_dip = json_given(result, "dip") != NULL;
 	const char *name = is_dip ? member_name_of_field(result, "dip") : json_get_text(result, noun);
-	json_object_set_new(result, "result", json_string(what));
+	change_report_name_state(cli, what, result);
 	if (!cli->options->is_json)
 		printf("%s %s %s%s%s (version %" PRIu64 ")\n", noun, name, what,
 		       json_given(result, "vip") != NULL ? " of " : "", member_name_of_field(result, "vip"),
@@ -290,7 +289,7 @@ enum status drain_host(struct cli *cli, const char *host)
 	node_complain_of_warnings(result);
 	if (options_has(cli->options, "--wait"))
 		status = wait_for_host(cli, host, result);
-	node_keep_fields(result, "host result version serving end");
+	node_keep_fields(result, "host result unchanged version serving end");
 	finish(cli, true, result);
 	return status;
 }
@@ -333,7 +332,8 @@ enum status evacuate_host(struct cli *cli, const char *host)
 	if (left == NULL)
 		return status;
 	node_complain_of_warnings(left);
-	node_keep_fields(left, "host vms forwards_for");
+	change_report_name_state(cli, "evacuated", left);
+	node_keep_fields(left, "host unchanged vms forwards_for");
 	print_names(cli, "VMs left", json_object_get(left, "vms"));
 	if (options_has(cli->options, "--wait"))
 		status = wait_for_vms(cli, host, left);

@@ -142,10 +142,10 @@ static void print_result(const char *what, const json_t *result)
 static enum status report(struct cli *cli, const char *what, json_t *result)
 {
 	print_warnings(json_object_get(result, "warnings"));
-	json_object_set_new(result, "result", json_string(what));
+	change_report_name_state(cli, what, result);
 	if (!cli->options->is_json)
 		print_result(what, result);
-	node_keep_fields(result, "dip vm address addresses network tenant host result version vips schema");
+	node_keep_fields(result, "dip vm address addresses network tenant host result unchanged version vips schema");
 	if (!options_has(cli->options, "--agent-socket"))
 		return change_report_end(cli, result);
 	if (cli->options->is_json)
@@ -313,6 +313,7 @@ static enum status move_vm(struct cli *cli, const char *vm)
 	status = cli_conclude(cli, &call.err, &result);
 	if (result == NULL)
 		return status;
+	change_report_name_state(cli, "moved", result);
 	if (!cli->options->is_json)
 		printf("vm %s is on host %s (version %" PRIu64 ")\n", vm, json_get_text(cli->args, "host"),
 		       json_get_number(result, "version"));

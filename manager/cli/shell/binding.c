@@ -209,7 +209,7 @@ static enum status perform_change(struct cli *cli)
 	if (result == NULL)
 		return status;
 	if (cli->command->outcome != NULL)
-		json_object_set_new(result, "result", json_string(cli->command->outcome));
+		change_report_name_state(cli, cli->command->outcome, result);
 	return change_report(cli, cli->command->noun, result);
 }
 

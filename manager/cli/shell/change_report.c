@@ -72,6 +72,21 @@ enum status change_report(struct cli *cli, const char *noun, json_t *result)
 	return change_report_end(cli, result);
 }
 
+void change_report_unchanged(const struct cli *cli, json_t *result)
+{
+	if (cli->options->is_json)
+		json_object_set_new(result, "unchanged", json_true());
+	else
+		fputs("unchanged: this was already so\n", stderr);
+}
+
+void change_report_name_state(const struct cli *cli, const char *state, json_t *result)
+{
+	if (strcmp(json_get_text(result, "result"), "unchanged") == 0)
+		change_report_unchanged(cli, result);
+	json_object_set_new(result, "result", json_string(state));
+}
+
 enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
                           json_t *warnings)
 {

@@ -6,7 +6,12 @@
 // "group shop/db deleted (version 7)", where the result's field `noun` has the name; then change_report_end.
 enum status change_report(struct cli *cli, const char *noun, json_t *result);
 
-// The same for a command that has no operation. Takes the warnings, which may be NULL.
+// Some commands name the resulting state, such as "drained", whether or not they have changed it, and scripts expect
+// that word. This puts it into "result", and keeps the leader's "unchanged" as a flag, or as a note on stderr.
+void change_report_name_state(const struct cli *cli, const char *state, json_t *result);
+void change_report_unchanged(const struct cli *cli, json_t *result); // only the flag or the note
+
+// change_report for a command that has no operation. Takes the warnings, which may be NULL.
 enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
                           json_t *warnings);
 
