@@ -117,7 +117,8 @@ async function sendMembers(tenant, group, { text, base }, dry_run) {
     const options = { body: JSON.stringify({ tenant: address.tenant ?? tenant, groups }), headers: { "If-Match": etag } };
     changes.push({ ...(await request("patch", "/v1/addresses/{dip}", { dip, dry_run }, options)).data, joins });
   }
-  return { changes, result: changes.length ? "applied" : "unchanged", version: changes.at(-1)?.version };
+  const isChanged = changes.some(({ result }) => result !== "unchanged");
+  return { changes, result: isChanged ? "applied" : "unchanged", version: changes.at(-1)?.version };
 }
 
 /** @param {string} tenant @param {string} name */

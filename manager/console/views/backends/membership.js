@@ -95,7 +95,8 @@ export function removeButton(vip, endpoint, { dip, vm }) {
     isDangerous: true,
     preview: async () =>
       planPreview(await send(true), "It gets no new connections. Open ones continue until they close, or the drain time ends."),
-    apply: () => send(false).then(() => `Removed ${vm ?? dip}.`),
+    apply: async () =>
+      ((await send(false)).result === "unchanged" ? `${vm ?? dip} was already removed.` : `Removed ${vm ?? dip}.`),
   });
   return h("button", { "aria-label": `Remove ${vm ?? dip}`, onclick }, "Remove");
 }

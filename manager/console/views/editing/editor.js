@@ -118,7 +118,8 @@ class Editor {
     return this.attempt(draft, async () => {
       const { send, next } = this.subject;
       const result = (this.applied = await send(draft, false));
-      if (result.version) toast(`Applied as version ${result.version}.`);
+      if (result.result === "unchanged") toast("Nothing has changed, because this was already so.");
+      else if (result.version) toast(`Applied as version ${result.version}.`);
       if ((draftOf(this.key) ?? draft).text !== draft.text) return; // The user has typed on.
       this.edit(undefined);
       if (next && location.hash === here) location.hash = next(result);

@@ -34,7 +34,8 @@ const confirmRestore = (vip) =>
     title: `Restore ${vip}?`,
     verb: "Restore",
     preview: () => request("post", "/v1/vips/{vip}/restore", { vip, dry_run: true }).then(() => "The muxes announce it again as usual."),
-    apply: () => request("post", "/v1/vips/{vip}/restore", { vip }).then(() => `Restored ${vip}.`),
+    apply: () => request("post", "/v1/vips/{vip}/restore", { vip })
+      .then(({ data }) => (data.result === "unchanged" ? `${vip} was already restored.` : `Restored ${vip}.`)),
   });
 
 /**
@@ -115,7 +116,8 @@ function confirmTaking({ vip, name, version }, holder) {
     verb: "Take away",
     isDangerous: true,
     preview: async () => planPreview((await send(true)).data, "The address stays reserved, so you can give it to another VM."),
-    apply: () => send(false).then(() => `Took ${name ?? vip} from ${holder}.`),
+    apply: () => send(false).then(({ data }) =>
+      (data.result === "unchanged" ? `${holder} no longer had ${name ?? vip}.` : `Took ${name ?? vip} from ${holder}.`)),
   });
 }
 
