@@ -84,6 +84,17 @@ class SecondDay(ChartTest):
     def record(self):
         return json.loads(self.secret("ananta-site")["site.json"])
 
+    def test_a_node_that_cannot_read_its_mark_keeps_its_data(self):
+        self.begin(n_nodes=1)
+        [mark] = [record.with_name("cluster-site") for record in (self.nodes[0].disk / "ananta-site").rglob("site.json")]
+        shutil.copy(mark, mark.with_name("saved"))
+        mark.with_name("loop").symlink_to(mark.name)
+        mark.with_name("loop").replace(mark)
+        self.wait(lambda: any("cluster-site: Too many" in line for line in self.nodes[0].kubelet.pod_logs()), "the node names the error")
+        mark.with_name("saved").replace(mark)
+        self.wait_until_well()
+        self.assertEqual(self.site_id(), self.site)
+
     def test_etcd_is_restored_onto_reinstalled_nodes(self):
         self.begin()
         self.back_up_etcd()

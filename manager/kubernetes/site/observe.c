@@ -1,4 +1,5 @@
 // The facts of a round: from the API server, from this node's files, and from the managers.
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -148,6 +149,15 @@ static bool has_expired(const char *tls_dir)
 	return is_over;
 }
 
+// A node without the site's mark is reset, so a mark that cannot be read must not count as missing.
+int site_read_mark(char **ret_id, struct error *err)
+{
+	*ret_id = NULL;
+	if (access(SITE_FILES "/" POD_SITE_MARK, F_OK) != 0 && errno == ENOENT)
+		return 0;
+	return credentials_read_text(SITE_FILES, POD_SITE_MARK, ret_id, err);
+}
+
 static int read_files(struct site_round *r, struct error *err)
 {
 	struct site_member_facts *f = &r->facts;
@@ -165,12 +175,12 @@ static int read_files(struct site_round *r, struct error *err)
 	f->is_member = strcmp(kube_answer_text(site, "stage"), "member") == 0;
 	f->was_founder = json_is_true(json_object_get(site, "founder"));
 	f->has_manager = access(SITE_FILES "/manager.json", F_OK) == 0;
-	f->is_of_site = credentials_read_text(SITE_FILES, POD_SITE_MARK, &mark, &(struct error){ 0 }) == 0 &&
-	                strcmp(mark, kube_answer_text(r->record, "id")) == 0;
+	const int code = site_read_mark(&mark, err);
+	f->is_of_site = mark != NULL && strcmp(mark, kube_answer_text(r->record, "id")) == 0;
 	r->has_expired = has_expired(SITE_FILES "/agent-tls") || has_expired(SITE_FILES "/mux-tls");
 	memory_free(mark);
 	json_decref(site);
-	return 0;
+	return code;
 }
 
 static int import_context(struct site_round *r, struct error *err)

@@ -78,6 +78,7 @@ struct site_round {
 
 // *r is zeroed but for `process`, and is for site_round_fini also on failure.
 NODISCARD int site_observe(struct site_round *r, struct error *err);
+NODISCARD int site_read_mark(char **ret_id, struct error *err); // for memory_free. NULL: the node has none
 void site_round_fini(struct site_round *r);
 
 // The Node's first address of a family, or NULL.

@@ -67,7 +67,9 @@ static int found(struct site_round *r, struct error *err)
 static int register_site(struct site_round *r, struct error *err)
 {
 	char *id;
-	if (credentials_read_text(SITE_FILES, POD_SITE_MARK, &id, &(struct error){ 0 }) != 0)
+	if (site_read_mark(&id, err) != 0)
+		return err->code;
+	if (id == NULL)
 		return found(r, err); // its `init` or `join` has never ended
 	const int code = claim(r, id, "", err);
 	memory_free(id);
