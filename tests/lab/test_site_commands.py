@@ -136,6 +136,18 @@ class SiteCommands(unittest.TestCase):
         first.anantactl("init", "--roles", "gateway", "--port", "443")
         self.sign_in(first, "https://192.0.2.11")
 
+    def test_init_changes_only_the_addresses_of_its_pool_and_upgrade_needs_an_answer_from_systemd(self):
+        server = self.first
+        server.anantactl("init", "--pool", POOL)
+        server.anantactl("pool", "set", "default", "--rest", "7")
+        server.anantactl("init", "--pool", "192.0.2.200-192.0.2.210")
+        pool = server.ask("pool", "show", "default")
+        self.assertEqual((pool["addresses"], pool["rest_s"]), (["192.0.2.200-192.0.2.210"], 7))
+
+        done = server.run("sh", "-c", "mkdir /run/broken && ln -s /bin/false /run/broken/systemctl && PATH=/run/broken:$PATH anantactl upgrade", check=False)
+        self.assertEqual(done.returncode, 1, done.stdout)
+        self.assertIn("running version is unknown", done.stderr)
+
     def test_the_usual_mistakes_with_a_vip_get_their_cause(self):
         server = self.first
         server.anantactl("init", "--pool", POOL)

@@ -10,6 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/base/reason.h"
 #include "common/base/text.h"
 #include "common/io/input_file.h"
 #include "common/io/new_file.h"
@@ -139,18 +140,16 @@ static bool write_backup(int fd, const struct backup_file *f)
 }
 
 // As a whole or not at all: under another name first.
-static enum status write_file(const char *path, const struct backup_file *f, struct kept_backup *kept)
+static int write_file(const char *path, const struct backup_file *f, struct kept_backup *kept, struct error *err)
 {
 	char new_path[PATH_MAX - 16]; // leaves room for the longer name of a file that is kept
-	if (!text_format(new_path, sizeof new_path, "%s.new", path)) {
-		cli_complain("FILE: the path is too long");
-		return STATUS_USAGE;
-	}
+	if (!text_format(new_path, sizeof new_path, "%s.new", path))
+		return error_because(err, REASON_BAD_REQUEST, "FILE: the path is too long");
 	if (strcmp(path, "-") == 0) {
 		if (write_backup(STDOUT_FILENO, f))
-			return STATUS_DONE;
-		cli_complain("the backup cannot be written to standard output: %s", strerror(errno));
-		return STATUS_USAGE;
+			return 0;
+		return error_because(err, REASON_BAD_REQUEST, "the backup cannot be written to standard output: %s",
+		                     strerror(errno));
 	}
 	compare_with_file(path, f, kept);
 	const int fd = new_file_create(new_path, 0600);
@@ -165,25 +164,24 @@ static enum status write_file(const char *path, const struct backup_file *f, str
 	if (fd >= 0)
 		close(fd);
 	if (ok)
-		return STATUS_DONE;
+		return 0;
 	(void)unlink(new_path);
-	cli_complain("%s: %s", fd < 0 && reason == EEXIST ? new_path : path, strerror(reason));
-	return STATUS_USAGE;
+	return error_because(err, REASON_BAD_REQUEST, "%s: %s", fd < 0 && reason == EEXIST ? new_path : path,
+	                     strerror(reason));
 }
 
 // ---- the commands ----
 
 // After a query, which has found the leader: a follower would answer too, and does not know.
-static bool needs_restore(struct cli *cli)
+static int ask_needs_restore(struct cli *cli, bool *ret_is_needed, struct error *err)
 {
 	struct message reply;
-	struct error err = { 0 };
 	if (client_request(cli->client, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply,
-	                   &err) != 0)
-		return false;
-	const bool is_needed = cluster_reply_counter(&reply.cluster, "restore_needed", 0) != 0;
+	                   err) != 0)
+		return err->code;
+	*ret_is_needed = cluster_reply_counter(&reply.cluster, "restore_needed", 0) != 0;
 	message_fini(&reply);
-	return is_needed;
+	return 0;
 }
 
 static int adopt_object(struct change *c, void *adoption)
@@ -235,38 +233,42 @@ static int check_discarding(const struct cli *cli, const uint8_t *bytes, size_t 
 }
 
 // Automation may have applied them before the first node reconnected. Managers restore only into a cluster without VIPs.
-static enum status delete_early_vips(struct cli *cli)
+static int delete_early_vips(struct cli *cli, struct error *err)
 {
 	struct config_diff diff = { 0 };
-	struct error err = { 0 };
 	uint64_t version;
 	bool is_unchanged;
 	int code =
-		config_diff_make(&cli->state, &(struct config_set){ 0 }, &(struct config_scope){ .prunes = true }, &diff, &err);
+		config_diff_make(&cli->state, &(struct config_set){ 0 }, &(struct config_scope){ .prunes = true }, &diff, err);
 	if (code == 0)
 		code =
-			transaction_submit(cli->client, &diff.changes, &(struct command_terms){ 0 }, &version, &is_unchanged, &err);
+			transaction_submit(cli->client, &diff.changes, &(struct command_terms){ 0 }, &version, &is_unchanged, err);
 	for (uint32_t i = 0; code == 0 && i < diff.changes.n; i++)
 		cli_complain("warning: vip %s is deleted; if the restore fails, `anantactl vip rollback` brings it back",
 		             member_name_of_addr(&diff.changes.items[i].key.addr, 0));
 	config_diff_fini(&diff);
-	return code == 0 ? STATUS_DONE : cli_report(&err);
+	return code;
 }
 
 // A new cluster may be at an earlier schema than the backup, and takes nothing of a later one. One that is in service refuses the backup as it is.
-static enum status prepare_cluster(struct cli *cli, uint32_t needed, const uint8_t *bytes, size_t n)
+static int prepare_cluster(struct cli *cli, const struct backup_file *f, struct error *err)
 {
-	struct error err = { 0 };
-	uint32_t schema = needed;
+	uint32_t schema = f->summary.schema;
+	bool needs_restore = true;
 	bool is_raised;
-	enum status status = cli_query(cli, query_all(OBJECT_VIP, 0));
-	if (status != STATUS_DONE || (cli->state.vips.n > 0 && !needs_restore(cli)))
-		return status;
-	if (cli->state.vips.n > 0 && check_discarding(cli, bytes, n, &err) != 0)
-		return cli_report(&err);
-	if (needed > SCHEMA_FIRST)
-		status = schema_raise(cli, &schema, &is_raised);
-	return status == STATUS_DONE && cli->state.vips.n > 0 && schema >= needed ? delete_early_vips(cli) : status;
+	store_fini(&cli->state);
+	if (client_query(cli->client, query_all(OBJECT_VIP, 0), &cli->state, err) != 0)
+		return err->code;
+	const bool has_vips = cli->state.vips.n > 0;
+	if (has_vips && ask_needs_restore(cli, &needs_restore, err) != 0)
+		return err->code;
+	if (!needs_restore)
+		return 0;
+	if (has_vips && check_discarding(cli, f->snapshot, f->n_snapshot, err) != 0)
+		return err->code;
+	if (schema > SCHEMA_FIRST && schema_raise(cli, &schema, &is_raised, err) != 0)
+		return err->code;
+	return has_vips && schema >= f->summary.schema ? delete_early_vips(cli, err) : 0;
 }
 
 static void warn_of_walls(const struct store *before, const struct summary *backup)
@@ -294,43 +296,63 @@ static void print_done(const struct cli *cli, const char *what, const char *path
 	cli_print_json(result);
 }
 
+static int fetch_backup(struct cli *cli, const char *path, struct backup_file *f, struct error *err)
+{
+	bool needs_restore = false;
+	uint8_t *bytes = NULL;
+	store_fini(&cli->state);
+	if (client_query(cli->client, query_all(OBJECT_CLUSTER, 0), &cli->state, err) != 0)
+		return err->code;
+	if (!options_has(cli->options, "--yes") && ask_needs_restore(cli, &needs_restore, err) != 0)
+		return err->code;
+	if (needs_restore)
+		return error_set(
+			err, ERR_CONFLICT,
+			"cluster backup: the managers have lost their state, so this could replace the backup that you "
+			"need; see `anantactl status`, or add --yes");
+	if (client_get_backup(cli->client, &bytes, &f->n_snapshot, err) != 0)
+		return err->code;
+	f->bytes = (char *)bytes;
+	f->snapshot = bytes;
+	if (decode(bytes, f->n_snapshot, &f->summary, err) == 0)
+		return 0;
+	err->code = ERR_INVALID; // the managers have answered, so the exit code is that of a refusal
+	return error_prefix(err, "%s: ", path);
+}
+
+int backup_save(struct cli *cli, const char *path, struct error *err)
+{
+	struct backup_file f = { 0 };
+	int code = fetch_backup(cli, path, &f, err);
+	if (code == 0)
+		code = write_file(path, &f, &(struct kept_backup){ 0 }, err);
+	memory_free(f.bytes);
+	return code;
+}
+
 enum status backup_write(struct cli *cli, const char *operand)
 {
 	struct error err = { 0 };
 	struct kept_backup kept = { 0 };
-	uint8_t *bytes = NULL;
-	size_t n = 0;
+	struct backup_file f = { 0 };
 	const bool is_stdout = strcmp(operand, "-") == 0;
 	if (is_stdout && isatty(STDOUT_FILENO)) {
 		cli_complain("cannot write a backup to a terminal; name a FILE, or redirect standard output");
 		return STATUS_USAGE;
 	}
-	enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
-	if (status == STATUS_DONE && !options_has(cli->options, "--yes") && needs_restore(cli)) {
-		cli_complain("cluster backup: the managers have lost their state, so this could replace the backup that you "
-		             "need; see `anantactl status`, or add --yes");
-		return STATUS_REFUSED;
-	}
-	if (status == STATUS_DONE && client_get_backup(cli->client, &bytes, &n, &err) != 0)
-		status = cli_report(&err);
+	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
-	struct backup_file f = { .snapshot = bytes, .n_snapshot = n };
-	if (decode(bytes, n, &f.summary, &err) == 0) {
-		status = write_file(operand, &f, &kept);
-		if (status == STATUS_DONE && !is_stdout)
-			print_done(cli, "written", operand, f.summary.version, &f, kept.why != NULL ? kept.path : NULL);
-	} else {
-		cli_complain("%s: %s", operand, err.text);
-		status = STATUS_REFUSED;
-	}
-	memory_free(bytes);
+	if (fetch_backup(cli, operand, &f, &err) != 0 || write_file(operand, &f, &kept, &err) != 0)
+		status = cli_report(&err);
+	else if (!is_stdout)
+		print_done(cli, "written", operand, f.summary.version, &f, kept.why != NULL ? kept.path : NULL);
+	memory_free(f.bytes);
 	return status;
 }
 
-static enum status send_parts(struct cli *cli, const uint8_t *bytes, size_t n, uint64_t *ret_version)
+static int send_parts(struct cli *cli, const uint8_t *bytes, size_t n, uint64_t *ret_version, struct error *err)
 {
-	struct error err = { 0 };
 	struct state_part part = { 0 };
 	CHECK(uv_random(NULL, NULL, &part.id, sizeof part.id, 0, NULL) == 0);
 	part.id |= 1; // never 0
@@ -339,10 +361,28 @@ static enum status send_parts(struct cli *cli, const uint8_t *bytes, size_t n, u
 		part.n_bytes = n - at < PART_BYTES ? n - at : PART_BYTES;
 		part.is_last = at + part.n_bytes == n;
 		part.bytes = (uint8_t *)bytes + at;
-		if (client_restore(cli->client, &part, ret_version, &err) != 0)
-			return cli_report(&err);
+		if (client_restore(cli->client, &part, ret_version, err) != 0)
+			return err->code;
 	}
-	return STATUS_DONE;
+	return 0;
+}
+
+static int restore_file(struct cli *cli, const struct backup_file *f, uint64_t *ret_version, struct error *err)
+{
+	if (repair_found_cluster(cli, err) != 0 || prepare_cluster(cli, f, err) != 0)
+		return err->code;
+	return send_parts(cli, f->snapshot, f->n_snapshot, ret_version, err);
+}
+
+int backup_load(struct cli *cli, const char *path, struct error *err)
+{
+	struct backup_file f = { 0 };
+	uint64_t version;
+	int code = read_backup(path, &f, err);
+	if (code == 0)
+		code = restore_file(cli, &f, &version, err);
+	memory_free(f.bytes);
+	return code;
 }
 
 enum status backup_restore(struct cli *cli, const char *operand)
@@ -354,11 +394,9 @@ enum status backup_restore(struct cli *cli, const char *operand)
 	if (read_backup(operand, &f, &err) != 0)
 		cli_complain("%s", err.text);
 	else
-		status = repair_found_cluster(cli);
-	if (status == STATUS_DONE)
-		status = prepare_cluster(cli, f.summary.schema, f.snapshot, f.n_snapshot);
-	if (status == STATUS_DONE)
-		status = send_parts(cli, f.snapshot, f.n_snapshot, &version);
+		status = cli_connect(cli);
+	if (status == STATUS_DONE && restore_file(cli, &f, &version, &err) != 0)
+		status = cli_report(&err);
 	if (status == STATUS_DONE) {
 		print_done(cli, "restored", operand, version, &f, NULL);
 		warn_of_walls(&cli->state, &f.summary);

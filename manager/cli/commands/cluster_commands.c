@@ -240,7 +240,10 @@ static enum status finalize(struct cli *cli, const char *operand)
 	uint32_t schema = UINT32_MAX;
 	bool is_raised;
 	cli->means_to_raise = true;
-	enum status status = schema_raise(cli, &schema, &is_raised);
+	struct error err = { 0 };
+	enum status status = cli_connect(cli);
+	if (status == STATUS_DONE && schema_raise(cli, &schema, &is_raised, &err) != 0)
+		return cli_report(&err);
 	if (status != STATUS_DONE)
 		return status;
 	if (cli->options->is_json)
@@ -260,7 +263,10 @@ static enum status reset_nodes(struct cli *cli, const char *operand)
 		             "have; add --yes to confirm");
 		return STATUS_USAGE;
 	}
-	enum status status = repair_found_cluster(cli);
+	struct error err = { 0 };
+	enum status status = cli_read_managers(cli);
+	if (status == STATUS_DONE && repair_found_cluster(cli, &err) != 0)
+		return cli_report(&err);
 	if (status == STATUS_DONE)
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE && credentials_certificate(cli->credentials)->identity.role != IDENTITY_OPERATOR)

@@ -6,13 +6,17 @@
 // The commands that change who is a member.
 enum status member_add(struct cli *cli, const char *operand);
 enum status member_remove(struct cli *cli, const char *operand);
-enum status member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader); // the same, without output
 enum status member_transfer(struct cli *cli, const char *operand);
 
 // Those that move the whole state.
 enum status backup_write(struct cli *cli, const char *operand);
 enum status backup_restore(struct cli *cli, const char *operand);
 enum status backup_print(struct cli *cli, const char *operand);
+
+// The work of `cluster remove`, `backup` and `restore`, for other commands. They follow cli_connect.
+NODISCARD int member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader, struct error *err);
+NODISCARD int backup_save(struct cli *cli, const char *path, struct error *err);
+NODISCARD int backup_load(struct cli *cli, const char *path, struct error *err);
 
 struct backup_facts {
 	uint64_t cluster_id;

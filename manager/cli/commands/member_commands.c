@@ -104,26 +104,30 @@ enum status member_add(struct cli *cli, const char *operand)
 	return STATUS_UNREACHABLE;
 }
 
-enum status member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader)
+int member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader, struct error *err)
 {
 	uint64_t version;
 	struct change delete = { .key = object_key_of_manager(id), .is_delete = true };
-	const enum status status = cli_send_change(cli, &delete, &version);
-	if (status != STATUS_DONE || wait_until(cli, is_out, id, ret_leader))
-		return status;
-	cli_complain("manager %" PRIu64
-	             " cannot leave yet: a majority of the others must answer. See `anantactl cluster status`",
-	             id);
-	return STATUS_UNREACHABLE;
+	if (client_command(cli->client, &(struct change_list){ 1, 1, &delete }, &version, err) != 0)
+		return err->code;
+	if (wait_until(cli, is_out, id, ret_leader))
+		return 0;
+	return error_set(err, ERR_TIMEOUT,
+	                 "manager %" PRIu64
+	                 " cannot leave yet: a majority of the others must answer. See `anantactl cluster status`",
+	                 id);
 }
 
 enum status member_remove(struct cli *cli, const char *operand)
 {
+	struct error err = { 0 };
 	uint64_t leader = 0;
 	uint64_t id = 0;
 	enum status status = parse_id(operand, &id);
 	if (status == STATUS_DONE)
-		status = member_take_out(cli, id, &leader);
+		status = cli_connect(cli);
+	if (status == STATUS_DONE && member_take_out(cli, id, &leader, &err) != 0)
+		status = cli_report(&err);
 	return status == STATUS_DONE ? print_done(cli, id, "removed", leader) : status;
 }
 

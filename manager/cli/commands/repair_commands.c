@@ -31,24 +31,24 @@ json_t *repair_make_rivals_json(const struct cluster_reply *reply)
 	return list;
 }
 
-enum status repair_found_cluster(struct cli *cli)
+int repair_found_cluster(const struct cli *cli, struct error *err)
 {
 	static struct cluster_view view;
-	enum status status = cli_read_managers(cli);
-	if (status == STATUS_DONE)
-		status = cli_ask_managers(cli, &view);
+	const struct client_config managers = cli_managers(cli);
+	if (cluster_view_ask(&managers, false, &view, err) != 0)
+		return err->code;
 	const struct replica_view *end = view.items + view.n;
-	for (const struct replica_view *r = view.items; status == STATUS_DONE && r < end; r++)
+	for (const struct replica_view *r = view.items; r < end; r++)
 		if (r->is_member)
-			return STATUS_DONE;
-	for (const struct replica_view *r = view.items; status == STATUS_DONE && r < end; r++) {
+			return 0;
+	for (const struct replica_view *r = view.items; r < end; r++) {
 		const bool is_empty = r->has_lost_data || (r->has_answered && r->reply.stage == STAGE_NEW);
 		if (is_empty && repair_send(cli, r->info.api, REPAIR_FOUND, "", &(struct error){ 0 }) == 0) {
 			fprintf(stderr, "No manager has the site's data, so the one at %s founds a new cluster.\n", r->info.api);
 			break;
 		}
 	}
-	return status;
+	return 0;
 }
 
 // ---- cluster keep ----

@@ -7,7 +7,7 @@
 enum status repair_keep_history(struct cli *cli, const char *operand);
 
 // Before a restore: if all managers that answer have lost their data, one of them founds a new cluster.
-NODISCARD enum status repair_found_cluster(struct cli *cli);
+NODISCARD int repair_found_cluster(const struct cli *cli, struct error *err);
 
 // `about` is the address that the step needs, or "".
 NODISCARD int repair_send(const struct cli *cli, const char *manager, enum repair_step step, const char *about,

@@ -3,35 +3,38 @@
 #include "manager/api/plan/submit.h"
 #include "manager/cli/shell/change_report.h"
 
-static enum status submit(struct cli *cli, struct submission *s)
+static int submit(struct cli *cli, struct submission *s, struct error *err)
 {
-	const enum status status = cli_connect(cli);
 	const struct client_config managers = cli_managers(cli);
 	struct api_call call = { .client = cli->client, .managers = &managers };
-	return status != STATUS_DONE || api_submit(&call, NULL, s) == 0 ? status : cli_report(&call.err);
+	return api_submit(&call, NULL, s) == 0 ? 0 : error_copy(err, &call.err);
 }
 
-enum status schema_raise(struct cli *cli, uint32_t *schema, bool *ret_is_raised)
+int schema_raise(struct cli *cli, uint32_t *schema, bool *ret_is_raised, struct error *err)
 {
 	struct submission s = { 0 };
-	struct error err = { 0 };
-	const enum status status = cli_read_managers(cli);
-	if (status != STATUS_DONE)
-		return status;
 	const struct client_config managers = cli_managers(cli);
-	if (schema_step_up_to(&managers, *schema, &s.schema, &err) != 0)
-		return cli_report(&err);
+	if (schema_step_up_to(&managers, *schema, &s.schema, err) != 0)
+		return err->code;
 	*ret_is_raised = s.schema.to != 0;
 	if (s.schema.from < *schema)
 		*schema = *ret_is_raised ? s.schema.to : s.schema.from;
-	return *ret_is_raised ? submit(cli, &s) : STATUS_DONE;
+	return *ret_is_raised ? submit(cli, &s, err) : 0;
+}
+
+int schema_send_change(struct cli *cli, struct change *change, struct error *err)
+{
+	return submit(cli, &(struct submission){ .changes = { 1, 1, change } }, err);
 }
 
 enum status schema_submit(struct cli *cli, const struct change_list *changes, uint64_t *ret_version,
                           bool *ret_is_unchanged)
 {
 	struct submission s = { .changes = *changes };
-	const enum status status = submit(cli, &s);
+	struct error err = { 0 };
+	enum status status = cli_connect(cli);
+	if (status == STATUS_DONE && submit(cli, &s, &err) != 0)
+		status = cli_report(&err);
 	*ret_version = s.version;
 	*ret_is_unchanged = s.is_unchanged;
 	if (status == STATUS_DONE)

@@ -33,10 +33,14 @@ static enum status submit(struct cli *cli, struct change *items, uint32_t n, con
 	uint64_t version;
 	bool is_unchanged;
 	const enum status status = schema_submit(cli, &(struct change_list){ n, n, items }, &version, &is_unchanged);
-	if (status == STATUS_DONE)
-		return report_change(cli, "identity", who, what, version, warnings);
-	json_decref(warnings);
-	return status;
+	if (status != STATUS_DONE) {
+		json_decref(warnings);
+		return status;
+	}
+	json_t *result = json_pack("{s:s, s:s, s:I, s:o*}", "identity", who, "result", is_unchanged ? "unchanged" : what,
+	                           "version", (json_int_t)version, "warnings", warnings);
+	change_report_name_state(cli, what, result);
+	return change_report(cli, "identity", result);
 }
 
 // A mistyped name would be revoked without a word, and the stolen key would go on working.
@@ -79,7 +83,7 @@ static int read_certificate(const char *path, struct certificate *ret_certificat
 }
 
 // An authority dates a certificate back by an hour at most. One that is older than that may be the stolen one.
-static int take_certificate(const char *path, const struct standing *old, struct standing *next, struct error *err)
+int certificates_admit(const char *path, const struct standing *old, struct standing *next, struct error *err)
 {
 	char owner[CERTIFICATE_OWNER_BYTES];
 	struct certificate c = { 0 };
@@ -109,7 +113,7 @@ static enum status admit(struct cli *cli, const char *operand)
 		cli_complain("pki admit: %s is revoked; name its new certificate with -f FILE", operand);
 		return STATUS_USAGE;
 	}
-	if (path != NULL && take_certificate(path, old, &change.standing, &err) != 0) {
+	if (path != NULL && certificates_admit(path, old, &change.standing, &err) != 0) {
 		cli_complain("-f: %s", err.text);
 		return STATUS_USAGE;
 	}

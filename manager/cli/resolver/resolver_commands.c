@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/list_reader.h"
-#include "common/base/memory.h"
 #include "common/io/program.h"
 #include "common/model/objects/covered.h"
 #include "manager/cli/shell/change_report.h"
@@ -40,20 +39,6 @@ static enum status read_options(const struct cli *cli, struct resolver_addresses
 	return status != STATUS_DONE ? status : read_addresses(cli, "--dns", upstream);
 }
 
-// A machine sends to one of its addresses from that address, unless it is a secondary one.
-static bool is_local(const struct ip_addr *addr)
-{
-	struct machine_network n = { 0 };
-	struct error err = { 0 };
-	struct ip_addr source;
-	bool is_found = network_find_source(addr, &source) && ip_addr_equal(addr, &source);
-	if (network_read(&n, &err) == 0)
-		for (uint32_t i = 0; i < n.n_addresses; i++)
-			is_found |= ip_addr_equal(addr, &n.addresses[i].prefix.addr);
-	memory_free(n.addresses);
-	return is_found;
-}
-
 static void warn_of_routes(const struct cluster_settings *settings, const struct ip_addr *own)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
@@ -75,10 +60,11 @@ static enum status complete_addresses(struct cli *cli, struct resolver_addresses
 	if (status != STATUS_DONE)
 		return status;
 	for (uint32_t i = 0; own->n == 0 && (node = store_node(&cli->state, i)) != NULL; i++)
-		if (is_local(&node->addr))
-			*own = (struct resolver_addresses){ 1 + is_local(&node->addr6), { node->addr, node->addr6 } };
+		if (resolver_address_is_local(&node->addr))
+			*own =
+				(struct resolver_addresses){ 1 + resolver_address_is_local(&node->addr6), { node->addr, node->addr6 } };
 	for (uint32_t i = 0; i < own->n; i++) {
-		if (!is_local(&own->items[i])) {
+		if (!resolver_address_is_local(&own->items[i])) {
 			cli_complain("--address: this machine does not have %s; run the command where the resolver is to run",
 			             ip_addr_format(&own->items[i], text));
 			return STATUS_USAGE;
@@ -92,25 +78,30 @@ static enum status complete_addresses(struct cli *cli, struct resolver_addresses
 
 // ---- enable and disable ----
 
-// The arguments of settings.set that add (sign '+') or remove ('-') these resolvers.
-static json_t *make_assignments(const struct resolver_addresses *list, char sign, bool is_dry_run)
+// The first of the addresses that the setting had before the change. NULL: nothing was removed.
+static const struct ip_addr *find_removed(const struct resolver_addresses *list, const json_t *result)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	json_t *items = json_array();
+	const json_t *before = json_object_get(json_array_get(json_object_get(result, "changes"), 0), "from");
 	for (uint32_t i = 0; i < list->n; i++)
-		json_array_append_new(items, json_sprintf("networks.resolvers%c={\"address\":\"%s\"}", sign,
-		                                          ip_addr_format(&list->items[i], text)));
-	return json_pack("{s:o, s:b}", "assignments", items, "dry_run", (int)is_dry_run);
+		for (size_t k = 0; k < json_array_size(before); k++) {
+			const struct ip_addr listed = json_get_addr(json_array_get(before, k), "address");
+			if (ip_addr_equal(&listed, &list->items[i]))
+				return &list->items[i];
+		}
+	return NULL;
 }
 
 static enum status change_resolvers(struct cli *cli, const struct resolver_addresses *list, char sign)
 {
 	json_t *result;
-	const enum status status = cli_call(cli, "settings.set", make_assignments(list, sign, false), &result);
+	const enum status status = cli_call(cli, "settings.set", resolver_setting_make_args(list, sign, false), &result);
 	if (status != STATUS_DONE)
 		return status;
-	json_object_update_new(result, json_pack("{s:o, s:s}", "resolver", json_from_addr(list->items), "result",
-	                                         sign == '+' ? "enabled" : "disabled"));
+	// `enable` has started the unit, even if the setting had its address.
+	const struct ip_addr *changed = sign == '+' ? list->items : find_removed(list, result);
+	json_object_set_new(result, "resolver", json_from_addr(changed != NULL ? changed : list->items));
+	if (changed != NULL)
+		json_object_set_new(result, "result", json_string(sign == '+' ? "enabled" : "disabled"));
 	return change_report(cli, "resolver", result);
 }
 
@@ -151,7 +142,7 @@ static enum status enable_resolver(struct cli *cli, const char *operand)
 	if (status == STATUS_DONE)
 		status = complete_addresses(cli, &own);
 	if (status == STATUS_DONE)
-		status = cli_call(cli, "settings.set", make_assignments(&own, '+', true), &plan);
+		status = cli_call(cli, "settings.set", resolver_setting_make_args(&own, '+', true), &plan);
 	json_decref(plan);
 	if (status != STATUS_DONE)
 		return status;
@@ -173,9 +164,8 @@ static enum status disable_resolver(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	const bool is_own = list.n == 0;
-	for (uint32_t i = 0; is_own && i < cli->state.settings.n_resolvers; i++)
-		if (is_local(&cli->state.settings.resolvers[i].address))
-			list.items[list.n++] = cli->state.settings.resolvers[i].address;
+	if (is_own)
+		list = resolver_setting_find_own(&cli->state.settings);
 	if (list.n > 0)
 		status = change_resolvers(cli, &list, '-');
 	else

@@ -5,11 +5,7 @@
 #include <jansson.h>
 
 #include "common/model/settings.h"
-
-struct resolver_addresses {
-	uint32_t n;
-	struct ip_addr items[LIMIT_RESOLVERS];
-};
+#include "manager/cli/site/resolver_setting.h"
 
 NODISCARD int unbound_check_installed(struct error *err);
 

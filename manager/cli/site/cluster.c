@@ -1,10 +1,12 @@
 #include "manager/cli/site/cluster.h"
 
+#include "manager/cli/commands/cluster_commands.h"
+#include "manager/cli/commands/schema_raise.h"
+#include "manager/cli/shell/call.h"
 #include "manager/cli/shell/root_certificate.h"
-#include "manager/cli/site/system.h"
 #include "manager/config/config.h"
 
-enum { ANSWER_MS = 2000, REQUEST_MS = 10000 };
+enum { ANSWER_MS = 2000, REQUEST_MS = 10000, CHANGE_MS = 30000 };
 
 static int prepare(const char *tls_dir, struct cli *cli, struct error *err)
 {
@@ -43,16 +45,51 @@ int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view,
 	return code;
 }
 
-int site_cluster_run(const char *const *words, struct error *err)
+int site_cluster_connect_operator(struct cli *cli, struct error *err)
 {
-	enum { FIRST = 7, MOST = 8 };
-	static const char tls_dir[] = SITE_OPERATOR_DIR;
-	struct context c;
-	const char *argv[FIRST + MOST + 1] = { "/proc/self/exe", "--managers", c.managers, "--tls",
-		                                   tls_dir,          "--timeout",  "30" };
-	for (int i = 0; i < MOST && words[i] != NULL; i++)
-		argv[FIRST + i] = words[i];
-	return context_read(SITE_DIR, &c, err) != 0 ? err->code : system_run(argv, err);
+	static struct options options;
+	if (prepare(SITE_OPERATOR_DIR, cli, err) != 0)
+		return err->code;
+	options.timeout_ms = CHANGE_MS;
+	cli->options = &options;
+	cli->means_to_raise = true; // the operator has confirmed the whole plan
+	const struct client_config config = cli_managers(cli);
+	return client_create(&config, &cli->client, err);
+}
+
+int site_cluster_call(const char *operation, json_t *args, struct error *err)
+{
+	struct cli cli = { 0 };
+	struct api_call call = { 0 };
+	json_t *result = NULL;
+	if (site_cluster_connect_operator(&cli, &call.err) == 0)
+		(void)!cli_try(&cli, operation, json_incref(args), &call, &result); // with a client, call.err has any failure
+	json_decref(args);
+	json_decref(result);
+	cli_fini(&cli);
+	*err = call.err;
+	return err->code;
+}
+
+int site_cluster_send(struct change *change, struct error *err)
+{
+	struct cli cli = { 0 };
+	int code = site_cluster_connect_operator(&cli, err);
+	if (code == 0)
+		code = schema_send_change(&cli, change, err);
+	cli_fini(&cli);
+	return code;
+}
+
+int site_cluster_remove_manager(uint64_t id, struct error *err)
+{
+	struct cli cli = { 0 };
+	uint64_t leader;
+	int code = site_cluster_connect_operator(&cli, err);
+	if (code == 0)
+		code = member_take_out(&cli, id, &leader, err);
+	cli_fini(&cli);
+	return code;
 }
 
 bool site_cluster_read_own(struct replica_info *ret_own)

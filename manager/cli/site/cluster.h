@@ -11,8 +11,13 @@ NODISCARD int site_cluster_connect(const char *tls_dir, struct cli *cli, struct 
 // The view holds until the next call.
 NODISCARD int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view, struct error *err);
 
-// Runs anantactl with up to 8 words, as this machine's operator.
-NODISCARD int site_cluster_run(const char *const *words, struct error *err);
+// As site_cluster_connect, for the changes of this machine's operator. Its requests may wait for a manager to start.
+NODISCARD int site_cluster_connect_operator(struct cli *cli, struct error *err);
+
+// Each makes one change as that operator. A failure has the managers' own code and reason.
+NODISCARD int site_cluster_call(const char *operation, json_t *args, struct error *err); // takes the arguments
+NODISCARD int site_cluster_send(struct change *change, struct error *err); // borrows a change that has no operation
+NODISCARD int site_cluster_remove_manager(uint64_t id, struct error *err);
 
 // 0: this machine has no manager.
 uint64_t site_cluster_own_id(void);

@@ -135,6 +135,7 @@ static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 {
 	struct removal *r = &e->removal;
 	struct lost_server nodes = r->lost;
+	struct error err = { 0 };
 	uint64_t leader;
 	nodes.manager_id = 0;
 	nodes.has_host &= !e->has_vms;
@@ -142,9 +143,10 @@ static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 		cli_complain("out of memory");
 		return STATUS_REFUSED;
 	}
-	enum status status = STATUS_DONE;
-	if (r->lost.manager_id != 0)
-		status = member_take_out(cli, r->lost.manager_id, &leader);
+	enum status status = cli_connect(cli);
+	if (status == STATUS_DONE && r->lost.manager_id != 0 &&
+	    member_take_out(cli, r->lost.manager_id, &leader, &err) != 0)
+		status = cli_report(&err);
 	if (status == STATUS_DONE)
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE)

@@ -61,16 +61,17 @@ static uint16_t find_taken_port(enum join_role role)
 }
 
 // A package replaces a program's file, so the file that the old process runs is left without a name.
-static bool is_outdated(const char *unit)
+static int check_outdated(const char *unit, bool *ret_is_outdated, struct error *err)
 {
 	char link[64];
 	char target[PATH_MAX] = "";
 	char *pid = system_ask(WORDS("systemctl", "show", "--value", "--property=MainPID", unit));
 	if (pid == NULL)
-		return false;
+		return error_set(err, ERR_IO, "`systemctl show %s` fails, so its running version is unknown", unit);
 	(void)text_format(link, sizeof link, "/proc/%.*s/exe", (int)strcspn(pid, "\n"), pid);
 	memory_free(pid);
-	return readlink(link, target, sizeof target - 1) > 0 && access(target, F_OK) != 0;
+	*ret_is_outdated = readlink(link, target, sizeof target - 1) > 0 && access(target, F_OK) != 0;
+	return 0;
 }
 
 static void gather_unit(const struct site_role_info *info, struct role_facts *f)
@@ -324,7 +325,8 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
 		gather_role(role, &f->roles[role]);
 	SITE_EACH_ROLE (role, r->verb == SITE_UPGRADE ? f->site.roles : 0)
-		f->roles[role].is_outdated = is_outdated(site_roles[role].program);
+		if (!f->is_pod && check_outdated(site_roles[role].program, &f->roles[role].is_outdated, err) != 0)
+			return err->code;
 	f->origin = origin_read();
 	gather_expiry(r, f);
 	if (needs_cluster(r, f))

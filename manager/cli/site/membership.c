@@ -8,7 +8,6 @@
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/configs.h"
 #include "manager/cli/site/keys.h"
-#include "manager/cli/site/system.h"
 
 #define REQUEST_FILE "join.csr"
 #define KEY_FILE "join.key"
@@ -213,12 +212,10 @@ int membership_refresh_context(struct error *err)
 
 int membership_leave(enum join_role role, struct error *err)
 {
-	char id[24];
 	if (role != JOIN_MANAGER)
 		return ask_as(role, enrol_leave, err);
-	(void)text_format(id, sizeof id, "%llu", (unsigned long long)site_cluster_own_id());
 	// A context that names only this manager would lead nowhere once it has left.
-	return membership_refresh_context(err) != 0 ? err->code : site_cluster_run(WORDS("cluster", "remove", id), err);
+	return membership_refresh_context(err) != 0 ? err->code : site_cluster_remove_manager(site_cluster_own_id(), err);
 }
 
 int membership_unlist_gateway(const char *name, struct error *err)

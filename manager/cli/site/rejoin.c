@@ -9,16 +9,8 @@
 #include "manager/cli/site/facts.h"
 #include "manager/cli/site/plan.h"
 #include "manager/cli/site/steps.h"
-#include "manager/cli/site/system.h"
 
-enum { TOKEN_TTL_S = 300, SERVE_MS = 60000 };
-
-static int remove_old_manager(uint64_t id, struct error *err)
-{
-	char text[24];
-	(void)text_format(text, sizeof text, "%llu", (unsigned long long)id);
-	return id != 0 ? site_cluster_run(WORDS("cluster", "remove", text), err) : 0;
-}
+enum { TOKEN_TTL_S = 300 };
 
 // `join` does the rest, and shows its own plan. It runs in this process, so the token appears in no command line.
 static enum status run_join(const struct options *o, const json_t *invitation)
@@ -42,7 +34,8 @@ static enum status replace_manager(const struct options *o, uint64_t listed_id)
 	struct error err = { 0 };
 	json_t *invitation = NULL;
 	enum status status;
-	if (remove_old_manager(listed_id, &err) != 0 || site_cluster_connect(SITE_OPERATOR_DIR, &site, &err) != 0)
+	if ((listed_id != 0 && site_cluster_remove_manager(listed_id, &err) != 0) ||
+	    site_cluster_connect(SITE_OPERATOR_DIR, &site, &err) != 0)
 		status = cli_report(&err);
 	else
 		status = cli_call(&site, "token.create", json_pack("{s:[s], s:i}", "roles", "manager", "ttl", TOKEN_TTL_S),
@@ -66,7 +59,7 @@ static enum status renew_certificates(const struct options *o, const struct site
 {
 	struct error err = { 0 };
 	struct site_run run = {
-		.site = plan->site, .request = request, .facts = facts, .wait_ms = o->wait_ms != 0 ? o->wait_ms : SERVE_MS
+		.site = plan->site, .request = request, .facts = facts, .wait_ms = o->wait_ms != 0 ? o->wait_ms : STEPS_SERVE_MS
 	};
 	fprintf(stderr, "%s gets new certificates, because its own are out of date.\n", plan->site.name);
 	for (uint32_t i = 0; i < plan->n_warnings; i++)

@@ -1,10 +1,15 @@
 #include "manager/cli/site/removal.h"
 
+#include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/shell/consent.h"
+#include "manager/cli/site/facts.h"
+#include "manager/cli/site/plan.h"
 #include "manager/cli/site/site.h"
+#include "manager/cli/site/steps.h"
 #include "manager/cli/site/system.h"
 #include "manager/client/access_client.h"
 
@@ -22,6 +27,26 @@ static enum status find_leader(struct cli *cli, struct cluster_view *view)
 			break;
 	}
 	return status;
+}
+
+// The steps of `cluster recover`. They make no keys, so the restricted OpenSSL of a connected command suffices.
+static int recover_site(struct error *err)
+{
+	static struct site_facts facts;
+	static struct site_plan plan;
+	const struct site_request request = { .verb = SITE_RECOVER };
+	int code = system_lock(err);
+	if (code == 0)
+		code = facts_gather(&request, &facts, err);
+	if (code == 0)
+		code = site_plan_make(&request, &facts, &plan, err);
+	struct site_run run = { .site = plan.site, .request = &request, .facts = &facts, .wait_ms = STEPS_SERVE_MS };
+	umask(022);
+	signal(SIGHUP, SIG_IGN);
+	for (uint32_t i = 0; code == 0 && i < plan.n_steps; i++)
+		code = steps_run(&run, &plan.steps[i], err);
+	facts_fini(&facts);
+	return code;
 }
 
 // If the lost server had the only vote, nothing can be removed until this machine's manager goes on alone.
@@ -46,8 +71,10 @@ enum status removal_ensure_leader(struct cli *cli, struct cluster_view *view)
 	const enum status consent = consent_ask(cli->options, "server", true);
 	if (consent != STATUS_DONE)
 		return consent;
-	if (system_run(WORDS("/proc/self/exe", "cluster", "recover", "--yes"), &err) != 0)
-		return cli_report(&err);
+	if (recover_site(&err) != 0) {
+		cli_complain("cluster recover: %s", err.text);
+		return STATUS_UNREACHABLE;
+	}
 	return find_leader(cli, view);
 }
 

@@ -2,9 +2,10 @@
 
 #include <limits.h>
 
+#include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/commands/repair_commands.h"
+#include "manager/cli/commands/standing_commands.h"
 #include "manager/cli/site/cluster.h"
-#include "manager/cli/site/system.h"
 #include "manager/client/transaction.h"
 #include "manager/core/machines/lost_server.h"
 
@@ -15,7 +16,12 @@ static int load_backup(const struct site_request *r, struct error *err)
 		return err->code;
 	if (cluster_view_best(view)->cluster_id == r->backup.cluster_id)
 		return 0;
-	return site_cluster_run(WORDS("cluster", "restore", r->restore), err);
+	struct cli cli = { 0 };
+	int code = site_cluster_connect_operator(&cli, err);
+	if (code == 0)
+		code = backup_load(&cli, r->restore, err);
+	cli_fini(&cli);
+	return code;
 }
 
 // The site's old managers yield to this one when they come back. If one of them leads at this very moment, the site was
@@ -82,14 +88,18 @@ static int succeed_server(struct cli *cli, const struct join_machine *own, const
 // The backup may say that an earlier machine of this name was removed or replaced.
 static int admit_role(const struct store *state, const struct site *s, enum join_role role, struct error *err)
 {
-	char text[IDENTITY_TEXT_BYTES];
 	char certificate[PATH_MAX];
 	struct identity who = { .role = site_roles[role].identity };
 	memcpy(who.name, s->name, sizeof who.name);
-	if (store_lookup_standing(state, &who) == NULL)
+	const struct standing *old = store_lookup_standing(state, &who);
+	if (old == NULL)
 		return 0;
 	(void)text_format(certificate, sizeof certificate, "%s/tls.crt", site_roles[role].tls_dir);
-	return site_cluster_run(WORDS("pki", "admit", identity_format(&who, text), "-f", certificate), err);
+	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who),
+		                  .standing = { .id = identity_id(&who), .who = who, .state = STANDING_ADMITTED } };
+	if (certificates_admit(certificate, old, &put.standing, err) != 0)
+		return error_prefix(err, "the certificate of the %s: ", site_roles[role].name);
+	return site_cluster_send(&put, err);
 }
 
 int restore_site(const struct site *s, const struct site_request *r, struct error *warning, struct error *err)

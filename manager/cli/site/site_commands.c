@@ -1,9 +1,6 @@
 // anantactl init, join, reset, upgrade and cluster recover: gather the facts, plan, show the plan, and carry it out.
-#include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,24 +12,11 @@
 #include "manager/cli/site/request.h"
 #include "manager/cli/site/steps.h"
 #include "manager/cli/shell/shared_rows.h"
+#include "manager/cli/site/system.h"
 
-#define LOCK_PATH "/run/ananta-site.lock"
-
-enum { SERVE_MS = 60000, DRAIN_MS = 30000 };
+enum { DRAIN_MS = 30000 };
 
 static const char *const verbs[] = { "init", "join", "reset", "cluster recover", "upgrade" };
-
-// The lock lasts as long as the process.
-static int lock(struct error *err)
-{
-	const int fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return error_set(err, ERR_IO, LOCK_PATH ": %s", strerror(errno));
-	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-		return 0;
-	close(fd);
-	return error_set(err, ERR_CONFLICT, "another `anantactl` is changing this machine; wait until it has finished");
-}
 
 static enum status status_of(const struct error *err)
 {
@@ -260,7 +244,7 @@ static int make_plan(const struct options *o, struct site_request *r, const stru
 {
 	struct site site;
 	const bool locks = geteuid() == 0 && !options_has(o, "--dry-run");
-	if ((locks && lock(err) != 0) || facts_gather(r, facts, err) != 0)
+	if ((locks && system_lock(err) != 0) || facts_gather(r, facts, err) != 0)
 		return err->code;
 	if (r->verb == SITE_JOIN) {
 		facts->is_other_cluster = membership_is_elsewhere(facts, i);
@@ -282,7 +266,7 @@ static enum status run_verb(const struct options *o, enum site_verb verb, const 
 		                    .invitation = verb == SITE_JOIN ? &invitation : NULL,
 		                    .wait_ms = o->wait_ms != 0      ? o->wait_ms
 		                               : verb == SITE_RESET ? DRAIN_MS
-		                                                    : SERVE_MS };
+		                                                    : STEPS_SERVE_MS };
 	enum status status;
 	if (request_read(o, &request, &err) != 0 ||
 	    (verb == SITE_JOIN && request_read_invitation(o, manager, &request, &invitation, &err) != 0) ||

@@ -8,11 +8,13 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/configs.h"
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/origin.h"
+#include "manager/cli/site/resolver_setting.h"
 #include "manager/cli/site/resolver_unit.h"
 #include "manager/cli/site/restore.h"
 #include "manager/cli/site/services.h"
@@ -135,9 +137,9 @@ static int start(struct site_run *run, enum join_role role, struct error *err)
 // All other protections are on in any new cluster.
 static int make_settings(struct site_run *run, struct error *err)
 {
-	const int code = site_cluster_run(
-		WORDS("settings", "set", "walls.link_local=closed", "vips.announce=segment", "networks.snat_to_open=true"),
-		err);
+	json_t *args = json_pack("{s:[s, s, s]}", "assignments", "walls.link_local=closed", "vips.announce=segment",
+	                         "networks.snat_to_open=true");
+	const int code = site_cluster_call("settings.set", args, err);
 	return code != 0 ? code : save(run, SITE_MEMBER, err);
 }
 
@@ -149,10 +151,15 @@ static int restore(struct site_run *run, struct error *err)
 
 static int make_pool(struct site_run *run, struct error *err)
 {
-	struct error missing = { 0 };
-	const char *verb = site_cluster_run(WORDS("pool", "show", POOL_DEFAULT), &missing) == 0 ? "set" : "create";
-	if (site_cluster_run(WORDS("pool", verb, POOL_DEFAULT, run->request->pool), err) != 0)
-		return err->code;
+	json_t *args = json_pack("{s:s, s:{s:[s]}}", "name", POOL_DEFAULT, "document", "addresses", run->request->pool);
+	int code = site_cluster_call("pool.set", json_copy(args), err); // an existing pool keeps its other fields
+	if (code == ERR_NOT_FOUND) {
+		json_object_set_new(args, "if_version", json_integer(0));
+		code = site_cluster_call("pool.put", json_copy(args), err);
+	}
+	json_decref(args);
+	if (code != 0)
+		return code;
 	(void)text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
 	return save(run, run->site.stage, err);
 }
@@ -160,7 +167,11 @@ static int make_pool(struct site_run *run, struct error *err)
 static int list_gateway(struct site_run *run, struct error *err)
 {
 	char url[JOIN_GATEWAY_TEXT_BYTES];
-	if (site_cluster_run(WORDS("gateway", "set", run->site.name, "--url", site_gateway_url(&run->site, url)), err) != 0)
+	struct http_gateway g = { 0 };
+	(void)text_copy(g.name, sizeof g.name, run->site.name);
+	if (gateway_url_parse(site_gateway_url(&run->site, url), g.url, err) != 0)
+		return err->code;
+	if (site_cluster_send(&(struct change){ .key = object_key_of(OBJECT_GATEWAY, &g), .gateway = &g }, err) != 0)
 		return err->code;
 	run->site.is_gateway_listed = true;
 	return save(run, run->site.stage, err);
@@ -188,11 +199,13 @@ static int make_backup_dir(struct site_run *run, struct error *err)
 static int back_up(struct site_run *run, struct error *err)
 {
 	char file[PATH_MAX];
+	struct cli cli = { 0 };
 	if (make_backup_dir(run, err) != 0)
 		return err->code;
 	(void)text_format(file, sizeof file, "%s/cluster.ananta", run->backup_dir);
-	if (site_cluster_run(WORDS("cluster", "backup", file), &run->warning) != 0)
+	if (site_cluster_connect_operator(&cli, &run->warning) != 0 || backup_save(&cli, file, &run->warning) != 0)
 		error_prefix(&run->warning, "the backup will hold only the manager's files: ");
+	cli_fini(&cli);
 	return 0;
 }
 
@@ -285,10 +298,8 @@ static int enrol(struct site_run *run, unsigned roles, struct error *err)
 	return code;
 }
 
-static int leave(struct site_run *run, enum join_role role, struct error *err)
+static int leave_role(struct site_run *run, enum join_role role, struct error *err)
 {
-	if (system_is_used(RESOLVER_UNIT_FILE)) // if this fails, `status` reports the resolver, and says how to unlist it
-		(void)!site_cluster_run(WORDS("resolver", "disable"), &(struct error){ 0 });
 	if (role == JOIN_MANAGER)
 		return membership_leave(role, err);
 	const int code = role == JOIN_GATEWAY ? membership_unlist_gateway(run->site.name, &run->warning)
@@ -298,6 +309,33 @@ static int leave(struct site_run *run, enum join_role role, struct error *err)
 		             "run `anantactl %s remove %s` on a manager: ", role == JOIN_AGENT ? "host" : site_roles[role].name,
 		             run->site.name);
 	return 0;
+}
+
+static int unlist_resolver(struct error *err)
+{
+	struct cli cli = { 0 };
+	struct resolver_addresses own = { 0 };
+	int code = site_cluster_connect_operator(&cli, err);
+	if (code == 0)
+		code = client_query(cli.client, query_all(OBJECT_CLUSTER, 0), &cli.state, err);
+	if (code == 0)
+		own = resolver_setting_find_own(&cli.state.settings);
+	cli_fini(&cli);
+	return own.n > 0 ? site_cluster_call("settings.set", resolver_setting_make_args(&own, '-', false), err) : code;
+}
+
+// The resolver goes before the first role, while the managers still accept this machine.
+static int leave(struct site_run *run, enum join_role role, struct error *err)
+{
+	struct error refusal = { 0 };
+	if (system_is_used(RESOLVER_UNIT_FILE) && unlist_resolver(&refusal) != 0)
+		error_prefix(&refusal, "run `anantactl resolver disable --address ADDRESS` on a manager: ");
+	if (resolver_unit_remove(err) != 0)
+		return err->code;
+	const int code = leave_role(run, role, err);
+	if (run->warning.code == 0)
+		run->warning = refusal;
+	return code;
 }
 
 // ---- cluster recover ----

@@ -3,6 +3,8 @@
 
 #include "manager/cli/site/membership.h"
 
+#define STEPS_SERVE_MS 60000 // how long a step waits for a program by default
+
 struct site_run {
 	struct site site; // what the record says, from the first step on
 	const struct site_request *request;

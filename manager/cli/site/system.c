@@ -2,21 +2,25 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/child.h"
 #include "common/io/pod.h"
 
+#define LOCK_PATH "/run/ananta-site.lock"
+
 enum { OUTPUT_BYTES = 1 << 20, ASK_MS = 20000, RUN_MS = 620000 }; // a mux may drain for 10 minutes when it stops
 
 int system_run(const char *const *argv, struct error *err)
 {
-	static const char own_name[] = "anantactl: ";
 	struct child_output out;
 	const int code = child_run(argv, OUTPUT_BYTES, RUN_MS, &out, err);
 	memory_free(out.text);
@@ -26,8 +30,7 @@ int system_run(const char *const *argv, struct error *err)
 		return error_set(err, ERR_IO, "%s has failed with exit code %d", argv[0], out.status);
 	for (char *end; (end = strchr(out.complaint, '\n')) != NULL;)
 		*end = end[1] != '\0' ? ' ' : '\0';
-	const size_t skipped = strncmp(out.complaint, own_name, strlen(own_name)) == 0 ? strlen(own_name) : 0;
-	return error_set(err, ERR_IO, "%s", out.complaint + skipped);
+	return error_set(err, ERR_IO, "%s", out.complaint);
 }
 
 char *system_ask(const char *const *argv)
@@ -92,4 +95,15 @@ int system_remove_all(const char *const *paths, struct error *err)
 		if (system_remove(*paths, err) != 0)
 			return err->code;
 	return 0;
+}
+
+int system_lock(struct error *err)
+{
+	const int fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return error_set(err, ERR_IO, LOCK_PATH ": %s", strerror(errno));
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+		return 0;
+	close(fd);
+	return error_set(err, ERR_CONFLICT, "another `anantactl` is changing this machine; wait until it has finished");
 }

@@ -24,3 +24,6 @@ bool system_is_used(const char *path);
 // Removes a file or a tree, and follows no link. A mount point is only emptied, and a missing path is fine.
 NODISCARD int system_remove(const char *path, struct error *err);
 NODISCARD int system_remove_all(const char *const *paths, struct error *err); // NULL ends the list
+
+// Keeps other commands from changing this machine, until the process ends.
+NODISCARD int system_lock(struct error *err);
