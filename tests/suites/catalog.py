@@ -28,6 +28,7 @@ ROWS = {
     "repeats": Row("30 s", "an interrupted repair can be repeated", "repeats-long"),
     "clocks": Row("1 min", "wrong clocks and expired CAs", "clocks-long"),
     "doors": Row("3 min", "each kind of object through each command and operation, under ASan"),
+    "oversized": Row("minutes", "oversized input is refused with its cause"),
     "lab-steady": Row("4 min", "the real programs in network namespaces", variants={"noise": "noisy", "slow-disks": "slow-disks"}),
     "lab-lengthy": Row("8 min", "lab tests of ten seconds or more"),
     "lab-sharp": Row("5 min", "lab tests of failure detectors and bounds on time"),
