@@ -85,7 +85,10 @@ class SecondDay(ChartTest):
         return json.loads(self.secret("ananta-site")["site.json"])
 
     def test_a_node_that_cannot_read_its_mark_keeps_its_data(self):
-        self.begin(n_nodes=1)
+        self.add_nodes(1)
+        self.shell(INSTALL)
+        self.wait_until_well()
+        site = self.record()["id"]
         [mark] = [record.with_name("cluster-site") for record in (self.nodes[0].disk / "ananta-site").rglob("site.json")]
         shutil.copy(mark, mark.with_name("saved"))
         mark.with_name("loop").symlink_to(mark.name)
@@ -93,7 +96,7 @@ class SecondDay(ChartTest):
         self.wait(lambda: any("cluster-site: Too many" in line for line in self.nodes[0].kubelet.pod_logs()), "the node names the error")
         mark.with_name("saved").replace(mark)
         self.wait_until_well()
-        self.assertEqual(self.site_id(), self.site)
+        self.assertEqual(self.record()["id"], site)
 
     def test_etcd_is_restored_onto_reinstalled_nodes(self):
         self.begin()
