@@ -1,7 +1,6 @@
 #include "manager/documents/settings_edit.h"
 
 #include <stdlib.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"

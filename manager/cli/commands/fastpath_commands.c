@@ -61,7 +61,7 @@ static enum status turn_and_tell(struct cli *cli, bool is_on)
 	const char *operand = options_get(cli->options, "--vip");
 	const char *what = is_on ? "on" : "off";
 	struct ip_addr vip;
-	uint64_t version;
+	uint64_t version = 0;
 	bool is_unchanged = false;
 	enum status status = operand == NULL ? STATUS_DONE : cli_parse_addr("vip", operand, &vip);
 	if (status == STATUS_DONE)
