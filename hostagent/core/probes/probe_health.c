@@ -66,3 +66,8 @@ bool probe_health_on_missing(struct probe_health *h, const char *cause, struct m
 	h->streak = 0;
 	return h->verdict != PROBE_UNHEALTHY && become(h, PROBE_UNHEALTHY, now);
 }
+
+void probe_health_discount_failures(struct probe_health *h, struct mono_time now)
+{
+	h->streak = h->verdict == PROBE_UNHEALTHY ? probe_health_successes_needed(h, now) - 1 : 0;
+}

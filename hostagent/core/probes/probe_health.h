@@ -47,3 +47,6 @@ static inline bool probe_health_is_doubted(const struct probe_health *h)
 
 // How many successes in a row it takes to be healthy again.
 uint32_t probe_health_successes_needed(const struct probe_health *h, struct mono_time now);
+
+// The failures so far were not the service's. The verdict stays, but the next success is enough to change it.
+void probe_health_discount_failures(struct probe_health *h, struct mono_time now);

@@ -1,5 +1,6 @@
 // From the configuration to what is probed: endpoints, and the targets that they share.
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
@@ -164,6 +165,17 @@ static void keep_target(const struct probes *p, struct probe_target *t, struct m
 		t->due = probe_first_due(p, t, now); // the interval is shorter than it was
 }
 
+static void follow_mac(const struct probes *p, const struct store *store, struct probe_target *t, struct mono_time now)
+{
+	const struct dip_info *dip = store_lookup_dip(store, &t->what.dip);
+	if (dip == NULL || memcmp(t->mac, dip->mac, sizeof t->mac) == 0)
+		return;
+	memcpy(t->mac, dip->mac, sizeof t->mac);
+	t->attempt = 0; // a probe that is under way went to the old MAC
+	t->due = probe_first_due(p, t, now);
+	probe_health_discount_failures(&t->health, now);
+}
+
 // ---- Endpoints ----
 
 static int compare_endpoints(const void *a, const void *b)
@@ -252,8 +264,10 @@ int probes_configure(struct probes *p, const struct store *store, const char *ho
 	make_targets(&plan);
 	limit_handshakes(&plan);
 	qsort(plan.endpoints, plan.n, sizeof *plan.endpoints, compare_endpoints);
-	for (uint32_t i = 0; i < plan.n_targets; i++)
+	for (uint32_t i = 0; i < plan.n_targets; i++) {
 		keep_target(p, &plan.targets[i], now);
+		follow_mac(p, store, &plan.targets[i], now);
+	}
 	for (uint32_t i = 0; i < plan.n; i++)
 		keep_endpoint(p, &plan.endpoints[i]);
 	memory_free(plan.wishes);

@@ -11,6 +11,8 @@
 // Times. A target is probed first within PROBE_SPREAD_MS after its interface is known to be there, by the hash of what it is, then every
 // interval, 10 % more or less: probes of one moment drift apart. One probe of a target at a time. A VM whose interface is missing
 // is unhealthy at once, and not probed; as long as nobody said whether it is there, nothing is known.
+// A probe cannot reach a VM before the agent has its MAC. So a target whose MAC changes is probed anew, and that
+// probe decides at once, as a first one does.
 // Reports. After probes_on_link(true) one whole report as soon as every target of that moment has a first result, cut into
 // parts, of which the last is_whole; before it nothing, after it what changes. While there is no link everything goes on.
 // Words. The data plane of this host hears at once what a probe says of an endpoint without connections (core/path/conntrack/unanswered.h), from its first
@@ -37,6 +39,7 @@ struct probe_target {
 	uint32_t timeout_ms;
 	struct probe_health health;
 	enum probe_port port;
+	uint8_t mac[6]; // the VM's, as configured; all 0 until it is learnt
 	bool is_awaited; // the whole report waits for its first result
 	uint64_t attempt; // that is under way; 0: none
 	struct mono_time due; // the next one

@@ -255,6 +255,36 @@ START_TEST(a_missing_interface_is_ill_at_once_and_what_was_under_way_says_nothin
 }
 END_TEST
 
+static void set_mac_of_dip1(uint8_t first_byte)
+{
+	struct change put = test_put_dip(DIP1, "host1", "vm1");
+	memset(put.dip.mac, 0, sizeof put.dip.mac);
+	put.dip.mac[0] = first_byte;
+	probe_store_apply(&store, put);
+	configure();
+}
+
+START_TEST(probes_before_the_mac_is_learnt_do_not_count_against_a_vm)
+{
+	for (int has_failed = 0; has_failed < 2; has_failed++) {
+		set_up();
+		set_mac_of_dip1(0);
+		put_two(&every_second);
+		open_port(DIP1);
+		if (has_failed)
+			ck_assert(probe_dip1(PROBE_FAILED));
+		const struct probe_target lost = *begin();
+		set_mac_of_dip1(2);
+		const struct mono_time learnt = now;
+		ck_assert(!result(&lost, PROBE_FAILED));
+		ck_assert(probe_dip1(PROBE_SUCCEEDED));
+		ck_assert_uint_lt(mono_elapsed_us(learnt, now) / 1000, PROBE_SPREAD_MS);
+		ck_assert_uint_eq(probes_n_unhealthy_dips(&probes), 0);
+		tear_down();
+	}
+}
+END_TEST
+
 START_TEST(a_target_that_stays_keeps_its_state)
 {
 	set_up();
@@ -592,7 +622,8 @@ SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_
            endpoints_that_ask_the_same_of_a_dip_share_one_probe,
            nothing_is_probed_until_its_interface_is_known_to_be_there, the_first_result_decides_and_later_ones_in_a_row,
            what_comes_and_goes_needs_more_and_more_successes, a_vm_that_is_ill_from_the_start_is_no_flapping_one,
-           a_missing_interface_is_ill_at_once_and_what_was_under_way_says_nothing, a_target_that_stays_keeps_its_state,
+           a_missing_interface_is_ill_at_once_and_what_was_under_way_says_nothing,
+           probes_before_the_mac_is_learnt_do_not_count_against_a_vm, a_target_that_stays_keeps_its_state,
            the_whole_report_waits_for_the_first_result_of_every_probe, without_probes_the_whole_report_comes_at_once,
            what_comes_later_does_not_delay_the_whole_report,
            a_probe_that_could_not_be_made_is_not_waited_for_and_says_nothing,
