@@ -7,6 +7,7 @@
 #include "common/model/qualified_name.h"
 #include "common/packet/guest_routes.h"
 #include "manager/documents/json_values.h"
+#include "manager/documents/member_dns.h"
 
 int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err)
 {
@@ -114,6 +115,7 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 				                                         i, subnet, ip_addr_format(&n->dns[k], hidden)));
 	}
 	if (n != NULL) {
+		json_array_append_new(list, member_dns_warn_of_network(n->name));
 		warn_of_routes(settings, n, list);
 		warn_of_resolvers(settings, n, list);
 		warn_of_guest_routes(n, true, list);

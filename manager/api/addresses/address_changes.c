@@ -8,6 +8,7 @@
 #include "manager/api/plan/blocked_endpoints.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/plan.h"
+#include "manager/client/network_cache.h"
 #include "manager/core/state/run_rules.h"
 
 #define VIPS_NAMED 5 // in a warning
@@ -107,6 +108,9 @@ static int attach(struct api_call *call, const json_t *args, enum move_step step
 		call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == NULL;
 		*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);
 		warn_of_lost(&call->state, &a, *ret_result);
+		const struct network *network = network_cache_match(call->client, &dip->dip);
+		if (network != NULL)
+			attachment_warn_of_name(&a, network->name, *ret_result);
 		if (step == MOVE_NONE)
 			warn_of_omissions(&call->state, &a, args, *ret_result);
 		if (step != MOVE_PREPARE)

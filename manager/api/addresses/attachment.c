@@ -4,7 +4,9 @@
 
 #include "common/base/memory.h"
 #include "common/model/typed_addr.h"
+#include "manager/api/plan/body.h"
 #include "manager/api/plan/edit.h"
+#include "manager/documents/member_dns.h"
 
 // ---- policies ----
 
@@ -151,6 +153,16 @@ json_t *attachment_make_member(const json_t *args, const struct member_address m
 		json_object_set(result, "warnings", warnings);
 	json_decref(warnings);
 	return result;
+}
+
+void attachment_warn_of_name(const struct attachment *a, const char *network, json_t *result)
+{
+	const struct dip_info *dip = &a->changes[0].dip;
+	if (dip->move.step != MOVE_NONE && dip->move.step != MOVE_START)
+		return;
+	json_t *warnings = json_pack("[o*]", member_dns_warn("vm", dip->vm, network));
+	body_add_warnings(result, warnings);
+	json_decref(warnings);
 }
 
 int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment, struct error *err)

@@ -21,6 +21,9 @@ void attachment_fini(struct attachment *a);
 // The fields of the shape MemberChange that the arguments and the managers' answer give.
 json_t *attachment_make_member(const json_t *args, const struct member_address members[2]);
 
+// Adds a warning to the result if the VM joins this network under a name that DNS cannot hold.
+void attachment_warn_of_name(const struct attachment *a, const char *network, json_t *result);
+
 NODISCARD int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES], struct error *err);
 
 bool attachment_has_policy(const json_t *args);

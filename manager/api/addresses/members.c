@@ -46,8 +46,10 @@ static int submit_step(struct api_call *call, const json_t *args, enum move_step
 		restore_address(call->client, &a);
 		code = api_submit(call, args, &s);
 	}
-	if (code == 0)
+	if (code == 0) {
 		*ret_result = submission_result(&s, what, attachment_make_member(args, s.members));
+		attachment_warn_of_name(&a, json_get_text(args, "network"), *ret_result);
+	}
 	const bool is_unknown = code == ERR_NOT_FOUND && strcmp(call->err.field, "network") == 0;
 	if (is_unknown && step != MOVE_PREPARE) // a move gets the same error for a VM that does not run
 		network_json_refuse_unknown(args, &call->err);

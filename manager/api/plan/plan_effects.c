@@ -11,6 +11,7 @@
 #include "manager/api/plan/owner_warning.h"
 #include "manager/api/plan/plan_parts.h"
 #include "manager/core/state/generations.h"
+#include "manager/documents/member_dns.h"
 #include "manager/documents/vip_network.h"
 
 // ---- flows ----
@@ -278,6 +279,14 @@ static void warn_of_history(const struct plan_sides *s, json_t *list)
 		warn(list, "%s", bound);
 }
 
+static void warn_of_dns_name(const struct plan_sides *s, json_t *list)
+{
+	if (s->new == NULL || !s->new->is_private || s->new->name[0] == '\0')
+		return;
+	if (s->old == NULL || strcmp(s->old->name, s->new->name) != 0)
+		json_array_append_new(list, member_dns_warn("name", s->new->name, s->new->network));
+}
+
 json_t *plan_make_warnings(const struct plan_sides *sides)
 {
 	json_t *list = json_array();
@@ -286,6 +295,7 @@ json_t *plan_make_warnings(const struct plan_sides *sides)
 	warn_of_history(sides, list);
 	warn_of_snat(sides, list);
 	warn_of_vm(sides, list);
+	warn_of_dns_name(sides, list);
 	if (sides->new != NULL)
 		network_warn_of_bypass(vip_network_lookup(sides->after, sides->new), sides->new, list);
 	if (sides->new != NULL && !vip_name_is_safe_in_urls(sides->new->name))

@@ -63,6 +63,8 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 		*ret_result = attachment_make_member(args, reply.members);
 	else
 		*ret_result = json_pack("{s:o}", "dip", json_from_addr(&c->key.addr));
+	if (is_done && change_names_network(c))
+		attachment_warn_of_name(a, json_get_text(args, "network"), *ret_result);
 	if (is_done)
 		json_object_update_new(*ret_result, json_pack("{s:s, s:I}", "host", host[0] != '\0' ? host : ".", "version",
 		                                              (json_int_t)reply.version));

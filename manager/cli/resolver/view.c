@@ -1,34 +1,13 @@
 #include "manager/cli/resolver/view.h"
 
-#include <ctype.h>
-#include <string.h>
-
 #include "manager/documents/json_values.h"
-
-#define DNS_NAME_BYTES 255
-#define DNS_LABEL_CHARS 63
+#include "manager/documents/member_dns.h"
 
 const char *view_format_name(const struct network *n, char buf[VIEW_NAME_BYTES])
 {
 	for (size_t i = 0; i < sizeof n->id.bytes; i++)
 		(void)text_format(buf + 2 * i, 3, "%02x", n->id.bytes[i]);
 	return buf;
-}
-
-// Tenants choose the names, so nothing but these characters may reach unbound's configuration.
-static bool format_name(const char *name, const char *domain, char buf[DNS_NAME_BYTES])
-{
-	if (!text_format(buf, DNS_NAME_BYTES, "%s.%s.", name, domain))
-		return false;
-	for (char *at = buf; *at != '\0'; at++)
-		*at = (char)tolower((unsigned char)*at);
-	for (const char *label = buf; *label != '\0';) {
-		const size_t n = strspn(label, "abcdefghijklmnopqrstuvwxyz0123456789-_");
-		if (n == 0 || n > DNS_LABEL_CHARS || label[n] != '.')
-			return false;
-		label += n + 1;
-	}
-	return true;
 }
 
 static const char *format_reverse(const struct ip_addr *address, char buf[DNS_NAME_BYTES])
@@ -49,13 +28,12 @@ static void add_record(json_t *names, const char *name, const char *type, const 
 	json_array_append_new(json_object_get(names, name), json_sprintf("%s %d IN %s %s", name, VIEW_TTL_S, type, data));
 }
 
-static void add_address(json_t *names, const struct network *n, const char *domain, const char *name,
-                        const struct ip_addr *dip)
+static void add_address(json_t *names, const struct network *n, const char *name, const struct ip_addr *dip)
 {
 	char forward[DNS_NAME_BYTES];
 	char text[DNS_NAME_BYTES];
 	struct ip_addr address;
-	if (!network_to_address(n, dip, &address) || !format_name(name, domain, forward))
+	if (!network_to_address(n, dip, &address) || !member_dns_format(name, n->name, forward))
 		return;
 	add_record(names, forward, ip_addr_is_v4(dip) ? "A" : "AAAA", ip_addr_format(&address, text));
 	add_record(names, format_reverse(&address, text), "PTR", forward);
@@ -73,10 +51,10 @@ json_t *view_make(const struct store *store, const struct network *n)
 	for (uint32_t i = 0; i < store_n_addresses(store); i++) {
 		const struct dip_info *dip = store_address(store, i);
 		if (!dip_info_is_shared(dip))
-			add_address(names, n, domain, dip->vm, &dip->dip);
+			add_address(names, n, dip->vm, &dip->dip);
 	}
 	for (uint32_t i = 0; i < store->vips.n; i++)
-		add_address(names, n, domain, store_vip(store, i)->name, &store_vip(store, i)->vip);
+		add_address(names, n, store_vip(store, i)->name, &store_vip(store, i)->vip);
 	return json_pack("{s:o, s:s*, s:o}", "blocks", blocks, "domain", has_domain ? domain : NULL, "names", names);
 }
 

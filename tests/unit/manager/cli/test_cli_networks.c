@@ -65,6 +65,38 @@ static void begin(void)
 	CHECK_RUN("ctl settings set networks.prefixes=" PREFIXES, 0, "networks.prefixes");
 }
 
+#define NO_NAME(name) "the resolver will not know " name
+#define NAMED(name, address) JSON(VIP("`name`:`" name "`,`private`:`" address "`", "10.0.0.2"))
+
+START_TEST(every_way_to_make_a_name_that_dns_cannot_hold_gives_a_warning)
+{
+	static const char *const ways[][2] = {
+		{ "ctl vm start db. host1 --network prod --interface a", NO_NAME("db..prod.internal") },
+		{ "ctl host attach host1 --name a..b --network prod --interface b", NO_NAME("a..b.prod.internal") },
+		{ "ctl host attach host1 --name c. --dip 10.0.0.3%prod --interface b", NO_NAME("c..prod.internal") },
+		{ NAMED("a/b", "auto") "ctl vip apply -f -", NO_NAME("a/b.prod.internal") },
+		{ NAMED("a/c", "auto") "ctl apply -f -", NO_NAME("a/c.prod.internal") },
+		{ NAMED("a/d", "10.0.0.99") "ctl vip apply -f -", NO_NAME("a/d.prod.internal") },
+		{ NAMED("a/e", "10.0.0.99") "ctl vip apply -f - --take-over", NO_NAME("a/e.prod.internal") },
+		{ "ctl network create test. --tenant shop --subnet 10.0.0.0/24", NO_NAME("test..internal") },
+		{ JSON(NETWORK("a..b", "`10.0.0.0/24`]")) "ctl network apply -f -", NO_NAME("a..b.internal") },
+		{ "ctl vm start good host1 --network test. --interface c", NO_NAME("good.test..internal") },
+	};
+	char line[512];
+	begin();
+	RUN(CREATE, 0, "created");
+	for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
+		(void)text_format(line, sizeof line, "%s --dry-run", ways[i][0]);
+		RUN(line, 4, ways[i][1]);
+		RUN(ways[i][0], 0, ways[i][1]);
+	}
+	RUN("ctl vip create $(printf a%063d 0) --private --port 80 --to db. --dry-run", 4, NO_NAME("a000"));
+	RUN("ctl vm start Db_1.eu host1 --network prod --interface d && " NAMED("a.b", "auto") "ctl apply -f -", 0, "");
+	ck_assert_ptr_null(strstr(ctl_output, "resolver"));
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(three_commands_put_a_vm_behind_a_private_vip)
 {
 	begin_without_prefixes();
@@ -323,9 +355,9 @@ START_TEST(a_subnet_inside_the_prefixes_is_not_taken_for_a_block)
 }
 END_TEST
 
-SUITE_MAIN("cli networks", three_commands_put_a_vm_behind_a_private_vip,
-           vip_create_checks_its_backends_against_the_network, a_member_starts_stops_and_moves_by_its_name,
-           a_wrong_document_is_refused_with_its_field,
+SUITE_MAIN("cli networks", every_way_to_make_a_name_that_dns_cannot_hold_gives_a_warning,
+           three_commands_put_a_vm_behind_a_private_vip, vip_create_checks_its_backends_against_the_network,
+           a_member_starts_stops_and_moves_by_its_name, a_wrong_document_is_refused_with_its_field,
            a_new_network_and_its_vips_are_planned_applied_exported_and_pruned_together,
            a_refused_vip_takes_its_new_network_back, the_version_of_the_caller_covers_both_steps,
            two_networks_have_vips_at_the_same_private_address, a_plan_warns_of_what_a_subnet_hides,
