@@ -49,6 +49,7 @@ static int parse_transport(const char *text, uint8_t *ret_protocol, struct error
 
 int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct error *err)
 {
+	static const struct field_word all_ports[] = { { "all", 0 }, { 0 } };
 	char copy[PORTS_TEXT_BYTES];
 	char *first = copy;
 	struct typed_ports p = { 0 };
@@ -65,7 +66,11 @@ int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct er
 	const char *last = cut_at(first, "-");
 	if (field_word_parse(traffic_protocols, first) != NULL || (protocol != NULL && strchr(protocol, ':') != NULL))
 		return error_set(err, ERR_INVALID, "the protocol comes last, as in 53:5353/udp");
-	if (typed_port_parse(first, &p.first, err) != 0 || (last != NULL && typed_port_parse(last, &p.last, err) != 0) ||
+	const bool is_all = last == NULL && field_word_parse(all_ports, first) != NULL;
+	if (is_all)
+		last = "65535";
+	if (typed_port_parse(is_all ? "1" : first, &p.first, err) != 0 ||
+	    (last != NULL && typed_port_parse(last, &p.last, err) != 0) ||
 	    (protocol != NULL && parse_transport(protocol, &p.protocol, err) != 0))
 		return ERR_INVALID;
 	if (last != NULL && p.last <= p.first)

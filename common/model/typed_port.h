@@ -18,7 +18,8 @@ struct typed_ports {
 	uint8_t protocol; // TCP or UDP
 };
 
-// PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL]. Also PORT->TARGET and PROTOCOL/PORT. ERR_INVALID.
+// PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL]. Also PORT->TARGET, PROTOCOL/PORT, and "all" for 1-65535.
+// ERR_INVALID.
 NODISCARD int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct error *err);
 
 // Parts that are not given are empty or 0.

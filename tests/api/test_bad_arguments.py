@@ -13,6 +13,8 @@ ANSWERED = (200, 201, *REFUSED)
 NOT_UTF8 = "a\udcff"  # is sent as the byte 0xff
 ODD_TEXTS = ["", "a" * 3000, "€" * 200, "%s%n/@:=\n", "::"]  # a message that quotes the third must not cut it within a character
 EXAMPLES = {"string": "odd", "integer": 1, "boolean": True, "array": [], "object": {}}
+FULL_BODIES = {"vip.publish": {"name": "odd", "address": "203.0.113.254", "port": ["80"], "to": ["vm1-1"]},
+               "vip.set": {"probe": "tcp"}}  # the required fields alone would not pass the first checks
 COMMON = ("dry_run", "wait", "limit")  # many operations share the code for these, so one of them is tried
 
 
@@ -69,6 +71,7 @@ class Requests:
                 for each in parameters if each["required"] or each["name"] == "dry_run"}
         schema = "requestBody" in operation and operation["requestBody"]["content"]["application/json"]["schema"]
         body = self.example("", schema) if schema else None
+        body = FULL_BODIES.get(operation["operationId"], body)
         yield {**good, "colour": 1}, body, REFUSED
         for each in parameters:
             if each["name"] not in COMMON or self.is_new(each["name"]):

@@ -20,6 +20,8 @@ MAY_BE_NULL = {
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",
     "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb max_networks max_addresses",  # a merge patch, in which null removes a quota
+    "vip.publish": "snat probe as_is tenant address pool network labels announce serve when_all_down replace",
+    "vip.set": "serve",
     "vip.add_backend": "port weight",
     "grant.put": "who max_dips",
     "grant.set": "who max_dips",
@@ -57,6 +59,8 @@ class EmptyValues(ApiTest):
             body = requests.example("", schema) if schema else None
             if operation["operationId"] == "transaction.apply":
                 body = {"vips": [], "prune": True}
+            if operation["operationId"] == "vip.publish":
+                body = {"name": "odd", "port": ["80"], "to": ["vm1-1"], "pool": "odd"}
             yield method, template, operation, arguments, schema, body
 
     def is_refused_for(self, name, method, target, body):

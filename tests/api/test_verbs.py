@@ -7,7 +7,7 @@ from harness import dip, document, endpoint, topology
 # They concern the token itself, its grant or the gateways, or only repeat the address in their path.
 NEED_NO_VERB = ("access.", "code.", "session.", "gateway.list", "grant.list", "grant.show", "vip.address", "openapi", "health")
 CHANGES = {
-    "apply": {"vip.put", "vip.give", "vip.rollback", "vip.add_backend", "vip.remove_backend", "transaction.apply"},
+    "apply": {"vip.put", "vip.publish", "vip.set", "vip.give", "vip.rollback", "vip.add_backend", "vip.remove_backend", "transaction.apply"},
     "delete": {"vip.delete"},
     "drain": {"address.drain", "address.undrain"},
     "groups": {"group.put", "group.delete", "group.rollback", "address.set"},
@@ -33,7 +33,7 @@ class Verbs(ApiTest):
 
     def grant(self, verbs):
         self.lab.anantactl("grant", "set", "tenant/verbs", "--tenants", "test", "--verbs", verbs, "--vip-prefixes", topology.VIP_PREFIX,
-                           "--prefixes", "10.1.0.0/16")
+                           "--vip-prefixes", topology.VIP6_PREFIX, "--prefixes", f"10.1.0.0/16,{topology.VMS6}::/48")
 
     def succeeds(self, caller, method, template, name):
         """Changes are dry runs, and count only if they would change something."""
@@ -42,6 +42,7 @@ class Verbs(ApiTest):
                                dip=dip("vm1-2" if name == "address.undrain" else "vm1-1"))
         bodies = {"vip.put": self.first, "vip.give": {"dip": dip("vm1-1")}, "vip.rollback": {"to": version}, "group.rollback": {"to": version},
                   "transaction.apply": {"vips": [self.first]}, "group.put": self.group, "address.set": {"groups": ["verbs"]},
+                  "vip.publish": {"name": "verbs", "address": self.vip6, "port": ["80"], "to": ["vm1-1"]}, "vip.set": {"probe": "tls"},
                   "vip.add_backend": {"weight": 2}, "grant.put": {"tenants": ["*"]}, "grant.set": {"tenants": ["*"]}, "token.create": {"tenant": "test"}}
         queries = {"explain.show": {"source": "192.0.2.1:1024", "destination": f"{self.vip}:80"}, "search": {"q": self.vip},
                    "name.list": {"q": self.vip}, "snat.lookup": {"vip": self.vip, "port": 1024}}

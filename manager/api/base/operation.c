@@ -133,7 +133,8 @@ static int prepare_arguments(const struct operation *op, struct api_call *call, 
 		return api_bad_request(call);
 	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++) {
 		json_t *value = json_object_get(args, a->name);
-		if (value == NULL || strcmp(a->name, "q") == 0) // a search text may be any part of a name
+		// A search text may be any part of a name, and a probe's path has escapes such as %20.
+		if (value == NULL || strcmp(a->name, "q") == 0 || strcmp(a->name, "probe") == 0)
 			continue;
 		json_t *resolved = resolve_members(call, value, json_get_text(args, "tenant"));
 		if (json_object_set_new(args, a->name, resolved) != 0 && call->err.code == 0)

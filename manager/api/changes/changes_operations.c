@@ -1,8 +1,11 @@
+#include "common/base/list_reader.h"
 #include "common/model/limits.h"
 #include "manager/api/changes/transactions.h"
 #include "manager/api/changes/vip_editing.h"
 #include "manager/api/changes/vip_history.h"
 #include "manager/api/changes/vip_marks.h"
+#include "manager/api/changes/vip_patch.h"
+#include "manager/api/changes/vip_publish.h"
 #include "manager/api/changes/vip_writes.h"
 #include "manager/api/names/vip_find.h"
 #include "manager/api/plan/dry_run.h"
@@ -11,7 +14,10 @@
 #define ARG_DOCUMENT \
 	ARG("document", ARG_JSON, AS_BODY, "The VIP's document.", .is_required = true, .shape = "VipDocument")
 #define ARG_BACKEND ARG("dip", ARG_ADDRESS, IN_PATH, "The backend's address.")
+#define PROBE_TEXT_MAX ((uint64_t)LIMIT_ENDPOINTS_PER_VIP * LIST_ITEM_BYTES)
 #define ENDPOINT_TEXT "The endpoint's name. The default is all endpoints."
+#define PROBE_TEXT \
+	"The health check, as TYPE[:PORT][/PATH], a URL or `none`, or one for each port, with commas between them."
 #define TAKE_OVER_TEXT "Allow another owner or name. It also lets an operator take a resting address of a pool."
 
 static const struct operation operations[] = {
@@ -20,11 +26,44 @@ static const struct operation operations[] = {
 	  "configuration, the answer is 409.",
 	  ARGUMENTS(ARG_DOCUMENT, ARG_DRY_RUN, ARG_WAIT), "VipChange", .may_create = true, .has_etag = true,
 	  .run = vip_writes_create },
+	{ "vip.publish", "POST", "/v1/publish", "Create a VIP from its ports and backends",
+	  "This is `anantactl vip create`. It needs `port` and `to`, or `snat`, or all three. If the name exists with "
+	  "another configuration, the answer is 409.",
+	  ARGUMENTS(
+		  ARG("name", ARG_TEXT, IN_BODY, "NAME or NAME@TENANT. A slash is a part of the name.", .is_required = true),
+		  ARG("port", ARG_JSON, IN_BODY,
+	          "One endpoint for each item, such as `80`, `443:8443`, `53/udp`, `5000-5999` or `all`.",
+	          .shape = "[string]"),
+		  ARG("to", ARG_JSON, IN_BODY, "The backends' names or addresses, each with an optional `:PORT`.",
+	          .shape = "[string]"),
+		  ARG("snat", ARG_JSON, IN_BODY,
+	          "The names or addresses of the VMs whose outbound connections leave with the VIP.", .shape = "[string]"),
+		  ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT " A list needs a PORT:TARGET in `port`.", .most = PROBE_TEXT_MAX),
+		  ARG("as_is", ARG_FLAG, IN_BODY, "The backends accept packets for the VIP itself."),
+		  ARG("tenant", ARG_TEXT, IN_BODY, "The default is the backends' tenant, or else the caller's."),
+		  ARG("address", ARG_ADDRESS, IN_BODY, "The default is the next free one."),
+		  ARG("pool", ARG_TEXT, IN_BODY, "The default is the only pool, or the one called `default`."),
+		  ARG("network", ARG_TEXT, IN_BODY, "The backends' private network, as NAME or NAME@TENANT."),
+		  ARG("private", ARG_FLAG, IN_BODY, "Give the VIP an address of the backends' network."),
+		  ARG("labels", ARG_JSON, IN_BODY, "As in the VIP's document.", .shape = "{*: string}"),
+		  ARG("announce", ARG_TEXT, IN_BODY, "`bgp` or `segment`, as in the VIP's document."),
+		  ARG("serve", ARG_TEXT, IN_BODY, "`all` or `holder`, as in the VIP's document."),
+		  ARG("when_all_down", ARG_TEXT, IN_BODY, "`send`, `refuse` or `withdraw`, as in the VIP's document."),
+		  ARG("replace", ARG_FLAG, IN_BODY, "Replace the whole configuration of a VIP that has this name."),
+		  ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
+	  "Publication", .may_create = true, .run = vip_publish_run },
 	{ "vip.put", "PUT", "/v1/vips/{vip}", "Create or replace a VIP",
 	  "The document may omit what the path says, but must not contradict it. A new name gets an address from a pool, "
 	  "and keeps it. Without `take_over`, a VIP stays in its pool even if the document omits that.",
 	  ARGUMENTS(ARG_VIP, ARG_DOCUMENT, ARG("take_over", ARG_FLAG, IN_QUERY, TAKE_OVER_TEXT), ARGS_CHANGE), "VipChange",
 	  .may_create = true, .has_etag = true, .run = vip_writes_put },
+	{ "vip.set", "PATCH", "/v1/vips/{vip}", "Change a VIP's probes, or which servers serve it",
+	  "A changed probe keeps its timing. A list of probes follows the order of the endpoints in the VIP's document.",
+	  ARGUMENTS(ARG_VIP, ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT, .most = PROBE_TEXT_MAX),
+	            ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
+	            ARG("serve", ARG_WORD, IN_BODY, "The field `serve` of the VIP's document.", .shape = "'all'|'holder'"),
+	            ARGS_CHANGE),
+	  "VipChange", .has_etag = true, .run = vip_patch_run },
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", NULL, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
 	  .run = vip_writes_delete },
 	{ "vip.add_backend", "PUT", "/v1/vips/{vip}/backends/{dip}", "Add a backend to a VIP",
@@ -126,6 +165,8 @@ static const struct shape shapes[] = {
 	  "{vip: address|null (null in a dry run that leaves the choice to a pool), ...Change, ...Advice, plan?: Plan (of "
 	  "a dry run)}",
 	  "The outcome of a VIP's change." },
+	{ "Publication", "{...VipChange, name: string, document: VipDocument (that the arguments stand for)}",
+	  "The outcome of a VIP's creation from its ports and backends." },
 	{ "Transaction",
 	  "{...Change, created: [address|null] (null in a dry run that leaves the choice to a pool), changed: [address], "
 	  "deleted: [address], unchanged: integer, settings: boolean (they changed), settings_changes?: [FieldChange], "

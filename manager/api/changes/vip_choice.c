@@ -8,8 +8,7 @@
 #include "common/base/sorted.h"
 #include "common/base/unicode.h"
 #include "common/model/limits.h"
-#include "common/tls/credentials.h"
-#include "manager/client/access_client.h"
+#include "manager/api/facts/defaults.h"
 #include "manager/client/transaction.h"
 #include "manager/core/index/object_index.h"
 
@@ -83,19 +82,6 @@ static int compare_vips(const void *a, const void *b)
 	return ip_addr_compare(&((const struct config_vip *)a)->config->vip, &((const struct config_vip *)b)->config->vip);
 }
 
-static int find_caller(struct api_call *call, struct identity *ret_who)
-{
-	struct access_reply reply;
-	*ret_who = credentials_certificate(call->managers->credentials)->identity;
-	if (ret_who->role != IDENTITY_GATEWAY)
-		return 0;
-	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
-		return call->err.code;
-	*ret_who = reply.tokens[0].who;
-	access_reply_fini(&reply);
-	return 0;
-}
-
 static int refuse_lack_of_address(struct api_call *call, const struct config_set *set, uint32_t i, bool has_grant)
 {
 	if (has_grant)
@@ -117,7 +103,7 @@ int vip_choice_begin(struct vip_choice *c, struct api_call *call, struct config_
 		first++;
 	if (first == set->n_vips)
 		return 0;
-	if (find_caller(call, &who) != 0)
+	if (defaults_find_caller(call, &who) != 0)
 		return call->err.code;
 	if (who.role != IDENTITY_TENANT || prunes)
 		return refuse_lack_of_address(call, set, first, who.role == IDENTITY_TENANT);

@@ -66,7 +66,7 @@ enum status read_documents(const struct cli *cli, struct config_set *ret_set)
 	return STATUS_USAGE;
 }
 
-static enum status report_plan(const struct cli *cli, json_t *result)
+enum status report_plan(const struct cli *cli, json_t *result)
 {
 	json_t *plan = json_object_get(result, "plan");
 	const enum status status = plan_has_change(plan) ? STATUS_CHANGES : STATUS_DONE;

@@ -1,9 +1,8 @@
 #include "manager/cli/shell/network_names.h"
 
 #include "common/tls/credentials.h"
+#include "manager/api/facts/defaults.h"
 #include "manager/client/network_cache.h"
-
-#define TENANT_DEFAULT "default"
 
 enum status cli_parse_network(const struct cli *cli, const char *text, struct network_name *ret_name)
 {
@@ -38,12 +37,5 @@ enum status cli_find_network(struct cli *cli, const char *text, struct network_n
 int cli_default_tenant(struct cli *cli, const char **ret_tenant, struct error *err)
 {
 	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
-	*ret_tenant = TENANT_DEFAULT;
-	if (who->role != IDENTITY_TENANT)
-		return 0;
-	const struct ip_addr id = identity_id(who);
-	const int code = client_query_more(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &cli->state, err);
-	const struct grant *g = store_lookup_grant(&cli->state, who);
-	*ret_tenant = g != NULL && g->n_tenants == 1 && !grant_has_tenant(g, who->name) ? g->tenants[0].name : who->name;
-	return code;
+	return defaults_find_tenant(cli->client, who, &cli->state, ret_tenant, err);
 }

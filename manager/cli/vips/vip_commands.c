@@ -3,12 +3,12 @@
 
 #include "common/model/typed_port.h"
 #include "manager/api/changes/vip_editing.h"
+#include "manager/api/facts/defaults.h"
 #include "manager/api/table/operations.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/member_names.h"
-#include "manager/cli/vips/vip_commands.h"
 #include "manager/cli/vips/lookup.h"
 #include "manager/cli/shell/network_names.h"
 #include "manager/cli/vips/vip_reading.h"
@@ -24,12 +24,12 @@ static json_t *make_path(const struct vip_config *vip)
 	return json_string(vip_title(vip, text));
 }
 
-enum status vip_submit(struct cli *cli, struct vip_config *vip, bool must_be_new, json_t **ret_result)
+// Takes the VIP.
+static enum status vip_submit(struct cli *cli, struct vip_config *vip, json_t **ret_result)
 {
 	struct api_call call;
-	json_t *args =
-		json_pack("{s:o, s:o, s:b, s:o*}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",
-	              (int)options_has(cli->options, "--take-over"), "if_version", must_be_new ? json_integer(0) : NULL);
+	json_t *args = json_pack("{s:o, s:o, s:b}", "vip", make_path(vip), "document", vip_json_make(vip), "take_over",
+	                         (int)options_has(cli->options, "--take-over"));
 	vip_config_destroy(vip);
 	if (cli_put_number(cli, "--if-version", "if_version", args) != STATUS_DONE) {
 		json_decref(args);
@@ -59,7 +59,7 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 		cli_complain("vip apply: --if-version is the version of one VIP; `anantactl apply` takes that of the cluster");
 		return STATUS_USAGE;
 	}
-	status = vip_submit(cli, vip, false, &result);
+	status = vip_submit(cli, vip, &result);
 	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
 }
 
@@ -123,7 +123,6 @@ static enum status reserve_vip(struct cli *cli, const char *name)
 	const char *address = options_get(o, "--address");
 	const char *tenant = options_get(o, "--tenant");
 	const char *pool = options_get(o, "--pool");
-	const struct pool *only;
 	struct error err = { 0 };
 	const bool needs_pool = address == NULL && pool == NULL;
 	const enum status status = cli_connect(cli);
@@ -131,9 +130,10 @@ static enum status reserve_vip(struct cli *cli, const char *name)
 		return status;
 	if (tenant == NULL && cli_default_tenant(cli, &tenant, &err) != 0)
 		return cli_report(&err);
-	if (needs_pool && lookup_fetch_pools(cli, &err) != 0)
+	if (needs_pool && defaults_fetch_pools(cli->client, &cli->state, &err) != 0)
 		return cli_report(&err);
-	if (needs_pool && lookup_pool(&cli->state, NULL, &only, NULL) == 0)
+	const struct pool *only = defaults_lookup_pool(&cli->state);
+	if (needs_pool && only != NULL)
 		pool = only->name;
 	json_t *document = json_pack("{s:o, s:o, s:b, s:o*}", "name", cli_word(name), "tenant", cli_word(tenant),
 	                             "reserved", true, "pool", pool != NULL ? cli_word(pool) : NULL);
@@ -214,13 +214,16 @@ const struct command vip_commands[] = {
 	  "vip apply -f shop.json --wait", .run = apply_vip,
 	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_VERSION, OPTION_DRY_RUN, OPTION_TAKE_OVER) },
 	{ "vip", "set", CHANGES, TOPIC_PUBLISH,
-	  "keep a VIP's connections at the server that holds its address, or spread them again",
-	  "vip set web --serve holder", .operation = "vip.serve", OPERANDS(OPERAND_VIP),
+	  "change a VIP's health probes, or whether its connections stay at the server that holds its address",
+	  "vip set web --probe http/healthz", .operation = "vip.set", OPERANDS(OPERAND_VIP),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION,
 	          OPTION("--serve", "all|holder", VALUE_TEXT,
 	                 "all servers get connections (the default), or only the one that holds the address",
-	                 .presence = REQUIRED),
-	          OPTION_DRY_RUN) },
+	                 .presence = ONE_OF),
+	          OPTION("--probe", "TYPE[:PORT][/PATH]", VALUE_TEXT,
+	                 "the health check, as for `vip create`; none removes it. A list gives each endpoint its own, "
+	                 "in the order of `vip show`", .presence = ONE_OF),
+	          OPTION_ENDPOINT, OPTION_DRY_RUN) },
 	{ "vip", "add-backend", CHANGES, TOPIC_PUBLISH,
 	  "add one backend, by its address or name, to a VIP's endpoints, or set its port and weight",
 	  "vip add-backend shop 10.1.1.13:8080", .operation = "vip.add_backend", .run = change_backend,

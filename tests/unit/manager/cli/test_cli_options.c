@@ -79,6 +79,7 @@ static void check_repetition(struct row *r)
 		                                     "join --address",
 		                                     "vip create --to",
 		                                     "vip create --port",
+		                                     "vip create --snat",
 		                                     "mux set --address",
 		                                     "host set --address",
 		                                     "pki issue --address",

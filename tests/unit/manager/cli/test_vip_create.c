@@ -116,5 +116,76 @@ START_TEST(a_vip_is_created_once_and_replaced_only_on_request)
 }
 END_TEST
 
-SUITE_MAIN("vip create", wrong_options_are_named, the_cluster_supplies_pool_family_servers_and_tenant,
-           several_ports_are_mapped_and_each_has_its_probe, a_vip_is_created_once_and_replaced_only_on_request)
+START_TEST(all_ports_and_snat_need_no_document)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 192.0.2.1-192.0.2.9", 0, "created");
+	PLAN("--port all,all/udp --to vm1", 4, "endpoint tcp-all", "endpoint udp-all");
+	PLAN("--port all:80 --to vm1", 2, "omit :80");
+	PLAN("--port all --to vm1 --snat vm1", 2, "snat");
+	PLAN("--snat vm1:80", 2, "--snat: takes names or addresses without a port");
+	PLAN("--snat vm9", 1, "--snat: ", "vm9");
+	PLAN("--snat vm1 --port 80", 2, "--to SERVER[:PORT],... is missing");
+	PLAN("--snat vm1 --probe tcp", 2, "--probe: applies only");
+	PLAN("--snat $(seq -s, -f vm%g 4097)", 2, "--snat: at most 4096 VMs");
+	PLAN("--port $(seq -s, 256) --to $(seq -s, -f vm%g 33)", 2, "--to: a VIP has at most 8192 DIPs");
+	CREATE("web --snat vm1,10.1.1.12", 3, "created");
+	CHECK_RUN("ctl vip show web -o json | jq -c .snat.dips", 0, "[\"10.1.1.11\",\"10.1.1.12\"]");
+	PLAN("--replace --port 80 --to vm1:8080 --snat vm1", 4, "10.1.1.11 port 8080", "snat: 1 DIPs are removed");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(the_name_may_have_a_tenant_which_chooses_among_namesakes)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 192.0.2.1 && ctl dip set 10.1.1.13 --tenant shop && ctl dip set 10.1.1.14 "
+	          "--tenant bank",
+	          0, "");
+	CREATE("web@bank --dry-run --port 80 --to twin", 4, "tenant bank", "10.1.1.14");
+	PLAN("--port 80 --to twin@shop:81 --snat shop/twin", 4, "tenant shop", "10.1.1.13 port 81");
+	CREATE("web@bank --tenant shop --port 80 --to vm1", 2, "--tenant: differs");
+	CREATE("web@ --port 80 --to vm1", 2, "NAME: ");
+	CREATE("shop/web --dry-run --port 80 --to vm1", 4, "tenant default", "write web@shop");
+	cluster_end(&cluster);
+}
+END_TEST
+
+#define PROBES(fields) " && ctl vip show web -o json | jq -c '[.endpoints[].probe | [" fields "]]'"
+
+START_TEST(vip_set_reads_a_probe_as_vip_create_does)
+{
+	static const char *const probes[] = {
+		"tcp",         "http:81/a%20b", "https://example.org/b", "http://vm1:82/", "http://localhost/c", "http/,tls",
+		"dns:53,none", "none"
+	};
+	begin();
+	CHECK_RUN("ctl pool create default 192.0.2.1", 0, "created");
+	CREATE("web --port 80:80,443:443 --to vm1 --as-is", 3, "created");
+	CHECK_RUN("ctl vip set web --probe tls", 0, "the probe replaces its eject_after");
+	for (size_t i = 0; i < sizeof probes / sizeof *probes; i++) {
+		setenv("PROBE", probes[i], 1);
+		CHECK_RUN("ctl vip set web --probe $PROBE", 0, "applied");
+		PLAN("--port 80:80,443:443 --to vm1 --as-is --probe $PROBE", 0, "1 unchanged");
+	}
+	CHECK_RUN("ctl vip show web -o json | jq '.endpoints[0].probe = {type: \"http\", down: 7, expect: \"401-403\"}' | "
+	          "ctl vip apply -f -",
+	          0, "applied");
+	CHECK_RUN("ctl vip set web --probe http/a --endpoint tcp-80" PROBES(".path, .down, .expect"), 0,
+	          "[[\"/a\",7,\"401-403\"],[null,null,null]]");
+	CHECK_RUN("ctl vip set web --probe tcp" PROBES(".down"), 0, "[[7],[2]]", "loses its omitted path, expect");
+	CHECK_RUN("ctl vip set web --probe tcp", 0, "unchanged");
+	CHECK_RUN("ctl vip set web --probe tls --serve holder --dry-run", 4, "tls", "holder");
+	CHECK_RUN("ctl vip set web --probe tls --if-version 1", 1, "version");
+	CHECK_RUN("ctl vip set web --probe ping", 2, "--probe: must be");
+	CHECK_RUN("ctl vip set web --probe tcp/a", 2, "probe.path: belongs to");
+	CHECK_RUN("ctl vip set web --probe tcp --endpoint ssh", 1, "no endpoint \"ssh\"");
+	CHECK_RUN("ctl vip set web --serve all --endpoint tcp-80", 2, "no probe is given");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("vip create", all_ports_and_snat_need_no_document, the_name_may_have_a_tenant_which_chooses_among_namesakes,
+           vip_set_reads_a_probe_as_vip_create_does, wrong_options_are_named,
+           the_cluster_supplies_pool_family_servers_and_tenant, several_ports_are_mapped_and_each_has_its_probe,
+           a_vip_is_created_once_and_replaced_only_on_request)
