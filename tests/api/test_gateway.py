@@ -62,7 +62,7 @@ class Http(GatewayTest):
     def test_methods_preconditions_and_bodies_follow_http(self):
         path = f"/v1/vips/{self.vip}"
         self.assertIn("Bearer", self.anonymous.get(path, expect=401).headers["WWW-Authenticate"])
-        self.assertEqual(self.operator.post(path, expect=405).headers["Allow"], "GET, HEAD, PUT, DELETE")
+        self.assertEqual(self.operator.post(path, expect=405).headers["Allow"], "GET, HEAD, PUT, PATCH, DELETE")
         self.put(if_match="*", expect=412)
         made = self.operator.post("/v1/vips", document(self.vip, endpoint(["vm1-1"])), expect=201)
         self.assertEqual(made.headers["Location"], path)

@@ -22,7 +22,7 @@ START_TEST(each_row_is_found_by_its_path_and_has_its_placeholders_as_arguments)
 			json_decref(args);
 		}
 	}
-	ck_assert_str_eq(route_allow(api_areas, span_of("/v1/vips/a"), allow), "GET, HEAD, PUT, DELETE");
+	ck_assert_str_eq(route_allow(api_areas, span_of("/v1/vips/a"), allow), "GET, HEAD, PUT, PATCH, DELETE");
 	ck_assert_str_eq(route_allow(api_areas, span_of("/v1/vips/"), allow), "");
 	ck_assert_str_eq(route_allow(api_areas, span_of("/v1/vips//status"), allow), "");
 }
