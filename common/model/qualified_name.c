@@ -24,6 +24,15 @@ bool qualified_name_parse(const char *text, struct qualified_name *ret_name)
 	return true;
 }
 
+const char *qualified_name_within(const char *text, const char *tenant, char buf[VIP_NAME_BYTES])
+{
+	struct qualified_name q;
+	if (!qualified_name_parse(text, &q) || q.name[0] == '\0' || strcmp(q.tenant, tenant) != 0)
+		return text;
+	memcpy(buf, q.name, sizeof q.name);
+	return buf;
+}
+
 bool vm_name_parse(const char *text, struct vm_name *ret_name)
 {
 	struct vm_name vm = { 0 };

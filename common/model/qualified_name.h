@@ -13,6 +13,9 @@ struct qualified_name {
 // "shop". False: the tenant is not a valid name, or the name is too long. Each kind of object checks its own name.
 NODISCARD bool qualified_name_parse(const char *text, struct qualified_name *ret_name);
 
+// Returns the name alone, in buf, if the text names this tenant. Otherwise it returns the text.
+const char *qualified_name_within(const char *text, const char *tenant, char buf[VIP_NAME_BYTES]);
+
 // A VM's name may also say which private network is meant. Parts that are not given are empty.
 struct vm_name {
 	char tenant[NAME_BYTES];

@@ -22,6 +22,15 @@ static void check_peers(struct json_reader *r)
 	}
 }
 
+// A rule may name a group as the commands print it, with the document's own tenant.
+static void shorten_peers(struct security_group *g)
+{
+	char name[VIP_NAME_BYTES];
+	for (uint32_t i = 0; i < g->n_rules; i++)
+		if (qualified_name_within(g->rules[i].group, g->tenant, name) == name)
+			(void)text_copy(g->rules[i].group, sizeof g->rules[i].group, name);
+}
+
 int group_json_read(json_t *root, const char *path, struct security_group **ret_group, struct error *err)
 {
 	struct json_reader r;
@@ -33,6 +42,7 @@ int group_json_read(json_t *root, const char *path, struct security_group **ret_
 	(void)json_reader_object(&r, "status", false);
 	fields_json_read(&r, &security_group_record, g);
 	check_peers(&r);
+	shorten_peers(g);
 	int code = json_reader_finish(&r);
 	if (code == 0 && security_group_validate(g, err) != 0)
 		code = error_prefix(err, "%s", path);

@@ -6,7 +6,9 @@
 #include "common/io/fields_json.h"
 #include "common/model/limits.h"
 #include "common/model/pools/pool.h"
+#include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
+#include "manager/documents/json_values.h"
 
 // { "vip": "2001:db8:f:50::/64", "vm": {...} } stands for the address, and vm.prefix_length. Returns a copy.
 static json_t *split_prefix(json_t *root)
@@ -130,6 +132,9 @@ static int rewrite_for_network(json_t *document, struct snat_prefixes *aside, st
 	const json_t *given = json_object_get(json_object_get(document, "snat"), "dips");
 	if (json_object_get(document, "network") != NULL)
 		return error_set(err, ERR_INVALID, "network: a VIP's document names its network with \"in\"");
+	char network[VIP_NAME_BYTES];
+	if (qualified_name_within(json_get_text(document, "in"), json_get_text(document, "tenant"), network) == network)
+		json_object_set_new(document, "in", json_string(network));
 	if (json_given(document, "in") != NULL && json_is_array(given)) {
 		const size_t n_given = json_array_size(given);
 		json_object_set_new(document, "snat", json_deep_copy(json_object_get(document, "snat")));

@@ -1,6 +1,7 @@
 // Attaches, stops and deletes addresses, and sets their policies.
 #include <string.h>
 
+#include "common/model/qualified_name.h"
 #include "common/model/schema.h"
 #include "common/tls/credentials.h"
 #include "manager/api/addresses/addresses.h"
@@ -301,7 +302,8 @@ static void name_missing_group(struct api_call *call, const json_t *names, const
 	    (p->n_groups > 1 && call->state.groups.n == 0 && !call->state.has_keys))
 		return;
 	for (size_t i = 0; i < json_array_size(names); i++) {
-		const char *name = json_string_value(json_array_get(names, i));
+		char buf[VIP_NAME_BYTES];
+		const char *name = qualified_name_within(json_string_value(json_array_get(names, i)), p->tenant, buf);
 		const struct ip_addr id = security_group_id(p->tenant, name);
 		if (store_lookup_group(&call->state, &id) == NULL) {
 			error_set(&call->err, ERR_NOT_FOUND, "groups[%zu]: there is no group %s/%s", i, p->tenant, name);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/qualified_name.h"
 #include "common/model/typed_addr.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/edit.h"
@@ -25,10 +26,13 @@ static int read_groups(const json_t *names, struct dip_policy *p, struct error *
 	if (p->groups == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (size_t i = 0; i < json_array_size(names); i++) {
-		const char *name = json_string_value(json_array_get(names, i));
-		if (!text_is_name(name))
+		struct qualified_name group;
+		if (!qualified_name_parse(json_string_value(json_array_get(names, i)), &group) || !text_is_name(group.name))
 			return error_set(err, ERR_INVALID, "groups[%zu]: must be the name of one of the tenant's groups", i);
-		p->groups[p->n_groups++] = security_group_id(p->tenant, name);
+		if (group.tenant[0] != '\0' && p->tenant[0] != '\0' && strcmp(group.tenant, p->tenant) != 0)
+			return error_set(err, ERR_INVALID, "groups: %s/%s is not a group of the DIP's tenant, which is %s",
+			                 group.tenant, group.name, p->tenant);
+		p->groups[p->n_groups++] = security_group_id(p->tenant, group.name);
 	}
 	return 0;
 }

@@ -3,6 +3,7 @@
 #include "manager/api/addresses/drain_plan.h"
 #include "manager/api/facts/dip_health.h"
 #include "manager/api/names/vip_find.h"
+#include "manager/api/names/vm_lookup.h"
 
 struct target {
 	struct ip_addr dip;
@@ -16,9 +17,16 @@ static int read_target(struct api_call *call, const json_t *args, struct target 
 	t->key = object_key_of_addr(OBJECT_DRAIN, &t->dip);
 	if (json_given(args, "vip") == NULL)
 		return 0;
-	const int code = vip_find_addr(call, json_get_text(args, "vip"), &t->vip);
+	if (vip_find_addr(call, json_get_text(args, "vip"), &t->vip) != 0)
+		return call->err.code;
 	ip_addr_format(&t->vip, t->key.name);
-	return code;
+	const int code = api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &t->vip, WITH_NETWORK));
+	if (code != 0 && code != ERR_DENIED) // the right to drain does not need the right to read
+		return code;
+	call->err = (struct error){ 0 };
+	vm_lookup_in_network_of(&call->state, &t->vip, &t->dip);
+	t->key.addr = t->dip;
+	return 0;
 }
 
 static json_t *make_result(const struct submission *s, const char *what, const struct target *t)

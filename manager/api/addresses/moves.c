@@ -1,11 +1,13 @@
 // Shows and cancels live moves (common/model/objects/dip_move.h), and makes cold ones.
 #include <string.h>
 
+#include "common/model/typed_addr.h"
 #include "manager/api/addresses/address_json.h"
 #include "manager/api/addresses/addresses.h"
 #include "manager/api/addresses/attachment.h"
 #include "manager/api/base/page.h"
 #include "manager/api/facts/host_nodes.h"
+#include "manager/api/names/vm_lookup.h"
 #include "manager/documents/network_json.h"
 
 // ---- live moves ----
@@ -118,12 +120,18 @@ static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 		api_bad_request(call);
 		return NULL;
 	}
-	if (api_query_more(call, has_dip ? query_addr(OBJECT_DIP, QUERY_KEY, &addr, WITH_POLICY | WITH_NETWORK)
-	                                 : query_name(OBJECT_DIP, QUERY_VM, vm, WITH_POLICY | WITH_NETWORK)) != 0)
+	if (vm_name_parse(vm, &(struct vm_name){ 0 }) && vm_lookup_fetch(call->client, vm, &call->state, &call->err) != 0)
+		return NULL;
+	// A VM's name may look like an address, and that reading comes first.
+	struct ip_addr own;
+	const struct vm_scope in = { .state = &call->state };
+	const bool is_address = vm_lookup_count(in, vm, &own) == 0 && typed_addr_parse(vm, &own, NULL) == 0;
+	if (is_address && api_query_more(call, query_addr(OBJECT_DIP, QUERY_KEY, &own, WITH_POLICY | WITH_NETWORK)) != 0)
 		return NULL;
 	for (uint32_t i = 0; i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
-		if (strcmp(dip->vm, vm) != 0 || (has_dip && !ip_addr_equal(&dip->dip, &addr)))
+		const bool is_meant = is_address ? ip_addr_equal(&dip->dip, &own) : vm_lookup_matches(in, vm, dip);
+		if (!is_meant || (has_dip && !ip_addr_equal(&dip->dip, &addr)))
 			continue;
 		if (has_network && !is_in_network(&call->state, &network, &dip->dip))
 			continue;

@@ -3,38 +3,19 @@
 
 #include "common/model/typed_addr.h"
 #include "manager/api/addresses/addresses.h"
+#include "manager/api/names/vm_lookup.h"
 #include "manager/client/network_cache.h"
 
-static bool may_share(struct api_call *call, const struct dip_info *dip, const struct ip_addr *address)
-{
-	return !dip_info_is_shared(dip) && ip_addr_is_same_family(&dip->dip, address) &&
-	       network_cache_match(call->client, &dip->dip) == network_cache_match(call->client, address);
-}
-
-// Names of VMs need not be unique, and a VM may have several addresses.
 static int find_vm(struct api_call *call, const char *name, const struct ip_addr *address, struct ip_addr *ret_dip)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	uint32_t n = 0;
-	if (!text_is_name(name))
+	if (!vm_name_parse(name, &(struct vm_name){ 0 }))
 		return api_refuse(call, "between: \"%.80s\" is neither an address nor the name of a VM", name);
-	if (api_query_more(call, query_name(OBJECT_DIP, QUERY_VM, name, WITH_POLICY)) != 0)
+	if (vm_lookup_fetch(call->client, name, &call->state, &call->err) != 0)
 		return call->err.code;
-	for (uint32_t i = 0; i < call->state.dips.n; i++) {
-		const struct dip_info *dip = store_dip(&call->state, i);
-		if (strcmp(dip->vm, name) == 0 && may_share(call, dip, address) && n++ == 0)
-			*ret_dip = dip->dip;
-	}
-	if (n == 0)
-		return error_set(&call->err, ERR_NOT_FOUND,
-		                 "between: no running VM \"%s\" has an address of the same family and network as %s; name a "
-		                 "stopped VM by its address",
-		                 name, ip_addr_format(address, text));
-	if (n > 1)
-		return error_set(&call->err, ERR_CONFLICT,
-		                 "between: %u addresses belong to a VM \"%s\"; give the address instead, such as %s", n, name,
-		                 ip_addr_format(ret_dip, text));
-	return 0;
+	const struct network *network = network_cache_match(call->client, address);
+	const struct vm_scope in = { &call->state, vm_family_of(address), .network = network,
+		                         .is_outside_networks = network == NULL, .prefers_running = true };
+	return vm_lookup(in, name, ret_dip, &call->err) == 0 ? 0 : error_prefix(&call->err, "between: ");
 }
 
 static int read_sharers(struct api_call *call, const json_t *between, struct dip_info *dip)

@@ -9,6 +9,7 @@
 #include "common/model/typed_addr.h"
 #include "manager/api/changes/vip_change.h"
 #include "manager/api/names/vip_find.h"
+#include "manager/api/names/vm_lookup.h"
 #include "manager/api/plan/edit.h"
 #include "manager/api/plan/plan.h"
 #include "manager/api/plan/versions.h"
@@ -61,16 +62,6 @@ static int refuse(struct api_call *call, struct vip_edit edit)
 	return call->err.code;
 }
 
-// The backend of a VIP with "in" may be named by its private address alone, as in the document.
-static void map_backend(const struct store *state, struct vip_edit *edit)
-{
-	const struct vip_config *vip = store_lookup_vip(state, &edit->vip);
-	const struct network *n = vip != NULL ? vip_network_lookup(state, vip) : NULL;
-	struct ip_addr dip;
-	if (n != NULL && network_find_block(n, &edit->dip) < 0 && network_to_dip(n, &edit->dip, &dip))
-		edit->dip = dip;
-}
-
 static int submit(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
@@ -78,7 +69,7 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 		return call->err.code;
 	const bool is_of_backend = vip_edit_is_of_backend(&edit);
 	if (is_of_backend)
-		map_backend(&call->state, &edit);
+		vm_lookup_in_network_of(&call->state, &edit.vip, &edit.dip);
 	const bool knows_edit = leader_knows(call, &edit);
 	if (!edit.has_expect && !(is_of_backend && knows_edit)) {
 		if (versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0)

@@ -15,6 +15,7 @@ NODISCARD int vip_lookup(struct api_call *call, const char *text, struct ip_addr
 // read is appended to `notes`. This is only advice, so a query that fails gives no note. It leaves `call` alone.
 void vip_lookup_note_literal(const struct api_call *call, const char *name, const char *tenant, json_t *notes);
 
-// Can a new VIP's name be read as TENANT/NAME? The tenant must exist, and no VIP may have or recently have had the
-// literal name. If not, *ret_name gets the whole text and no tenant. It replaces call->state.
+// Can a new VIP's name be read as TENANT/NAME? The tenant must exist, no VIP may have or recently have had the literal
+// name, and the cluster must not keep an earlier release. If not, *ret_name gets the whole text and no tenant.
+// It replaces call->state.
 NODISCARD int vip_lookup_split_new(struct api_call *call, const char *text, struct qualified_name *ret_name);

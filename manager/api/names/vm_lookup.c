@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "manager/documents/vip_network.h"
+
 #define ADDRESSES_SHOWN 3
 #define HOW_TO_ADD                                                                                                \
 	"see `anantactl dip list`, and add a server with `anantactl join`. If it cannot run the agent, relay to it: " \
@@ -13,7 +15,6 @@ enum rank {
 	RANK_NAMESAKE, // the text names another tenant or network
 	RANK_OTHER_TENANT,
 	RANK_OTHER_NETWORK,
-	RANK_OTHER_HOST,
 	RANK_OTHER_FAMILY,
 	RANK_LISTED, // from here on it is a match
 	RANK_STOPPED,
@@ -71,8 +72,6 @@ static enum rank rank_dip(const struct vm_scope *in, const struct vm_name *vm, c
 		return RANK_OTHER_NETWORK;
 	if (in->is_outside_networks && vm_lookup_network(in->state, &dip->dip) != NULL)
 		return RANK_OTHER_NETWORK;
-	if (in->host != NULL && strcmp(dip->host, in->host) != 0 && !dip_info_involves(dip, in->host))
-		return RANK_OTHER_HOST;
 	if (in->family != VM_ANY_FAMILY && in->family != vm_family_of(&dip->dip))
 		return RANK_OTHER_FAMILY;
 	return dip->is_stopped && in->prefers_running ? RANK_STOPPED : RANK_BEST;
@@ -152,9 +151,6 @@ int vm_lookup(struct vm_scope in, const char *text, struct ip_addr *ret_dip, str
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" is %s, which is not in network %s", text, list, in.network->name);
 	if (c.rank == RANK_OTHER_NETWORK)
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" is %s, which is in a private network", text, list);
-	if (c.rank == RANK_OTHER_HOST)
-		return error_set(err, ERR_NOT_FOUND, "\"%s\" is on host \"%s\", not on \"%.63s\"", text, c.first[0]->host,
-		                 in.host);
 	if (c.rank == RANK_OTHER_FAMILY)
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" has no IPv%d address, and both sides need the same family", text,
 		                 in.family == VM_IP4 ? 4 : 6);
@@ -171,4 +167,13 @@ int vm_lookup_check_address(const struct store *state, const struct ip_addr *dip
 	if (store_lookup_address(state, dip) != NULL)
 		return 0;
 	return error_set(err, ERR_NOT_FOUND, "no backend has the address %s; " HOW_TO_ADD, ip_addr_format(dip, text));
+}
+
+void vm_lookup_in_network_of(const struct store *state, const struct ip_addr *vip, struct ip_addr *backend)
+{
+	const struct vip_config *config = store_lookup_vip(state, vip);
+	const struct network *n = config != NULL ? vip_network_lookup(state, config) : NULL;
+	struct ip_addr dip;
+	if (n != NULL && network_find_block(n, backend) < 0 && network_to_dip(n, backend, &dip))
+		*backend = dip;
 }

@@ -16,7 +16,6 @@ struct vm_scope {
 	const char *tenant; // VMs without a tenant count, too
 	const struct network *network;
 	bool is_outside_networks;
-	const char *host;
 	const struct vip_config *vip; // its backends count as a last resort, even if they have changed their tenant
 	// A running VM hides a stopped one of the same name. A command that stops or deletes VMs must not set this, because
 	// its second run would then hit the other VM.
@@ -45,3 +44,6 @@ NODISCARD int vm_lookup_check_address(const struct store *state, const struct ip
 
 // NULL: the DIP is in none of the networks of `state`.
 const struct network *vm_lookup_network(const struct store *state, const struct ip_addr *dip);
+
+// The backend of a VIP with "in" may be named by its private address alone, as in the document. This makes it a DIP.
+void vm_lookup_in_network_of(const struct store *state, const struct ip_addr *vip, struct ip_addr *backend);

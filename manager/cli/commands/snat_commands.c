@@ -219,7 +219,7 @@ static enum status revoke(struct cli *cli, const char *operand)
 
 // clang-format off
 #define OPTION_AT OPTION("--at", "TIME", VALUE_TEXT, "the holder at this time. By default, all holders in the log")
-#define OPTION_DIP_OF_SNAT OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "the leases of this DIP", .completion = OFFER_DIP)
+#define OPTION_DIP_OF_SNAT OPTION("--dip", "ADDRESS", VALUE_DIP, "the leases of this DIP", .completion = OFFER_DIP)
 
 const struct command snat_commands[] = {
 	{ "snat", "show", READS, TOPIC_VMS,

@@ -62,7 +62,8 @@ static enum status show_dip(struct cli *cli, const char *operand)
 }
 
 // clang-format off
-#define OPERAND_DIP OPERAND("DIP", VALUE_ADDRESS, .argument = "dip", .completion = OFFER_DIP)
+#define OPERAND_SHARED OPERAND("DIP", VALUE_ADDRESS, .argument = "dip", .completion = OFFER_DIP)
+#define OPERAND_DIP OPERAND("DIP", VALUE_DIP, .argument = "dip", .completion = OFFER_DIP)
 
 const struct command dip_commands[] = {
 	{ "dip", "list", READS, TOPIC_SERVERS, "list the DIPs with their hosts, connections, VIPs and health", "dip list",
@@ -83,14 +84,14 @@ const struct command dip_commands[] = {
 	          OPTION_DRY_RUN) },
 	{ "dip", "share", CHANGES, TOPIC_SERVERS,
 	  "let up to four VMs claim one address, as keepalived does, or replace that list",
-	  "dip share 10.1.1.100 --between db1,db2", .operation = "address.share", OPERANDS(OPERAND_DIP),
+	  "dip share 10.1.1.100 --between db1,db2", .operation = "address.share", OPERANDS(OPERAND_SHARED),
 	  OPTIONS(OPTION_WAIT,
 	          OPTION("--between", "VM,...", VALUE_TEXT,
 	                 "the VMs that may claim the address, by their names or their own addresses", .presence = REQUIRED,
 	                 .is_list = true),
 	          OPTION_DRY_RUN) },
 	{ "dip", "unshare", CHANGES, TOPIC_SERVERS, "delete a shared address", "dip unshare 10.1.1.100",
-	  .operation = "address.unshare", OPERANDS(OPERAND_DIP), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
+	  .operation = "address.unshare", OPERANDS(OPERAND_SHARED), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
 	{ "dip", "drain", CHANGES, TOPIC_SERVERS, "stop sending new connections to a DIP", "dip drain 10.1.1.11 --wait",
 	  .operation = "address.drain", .run = drain_dip, OPERANDS(OPERAND_DIP),
 	  OPTIONS(OPTION_VIP,

@@ -88,7 +88,7 @@ static enum status put_network(struct cli *cli, json_t *args)
 		return STATUS_USAGE;
 	if (address != NULL)
 		json_object_set_new(args, "address", json_from_addr(&addr));
-	const enum status status = cli_find_network(cli, options_get(cli->options, "--network"), &n);
+	const enum status status = cli_parse_network(cli, options_get(cli->options, "--network"), &n);
 	if (status == STATUS_DONE)
 		json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
 	return status;
@@ -288,22 +288,11 @@ enum status detach_vm(struct cli *cli, const char *host)
 	return report(cli, "detached from", result);
 }
 
-static enum status put_moved_network(struct cli *cli, json_t *args)
-{
-	struct network_name n;
-	const enum status status = cli_find_network(cli, options_get(cli->options, "--network"), &n);
-	if (status == STATUS_DONE)
-		json_object_set_new(args, "network", json_sprintf("%s@%s", n.name, n.tenant));
-	return status;
-}
-
 static enum status move_vm(struct cli *cli, const char *vm)
 {
 	struct api_call call;
 	json_t *result = NULL;
 	enum status status = put_interface(cli->options, "vm move", cli->args);
-	if (status == STATUS_DONE && options_has(cli->options, "--network"))
-		status = put_moved_network(cli, cli->args);
 	if (status == STATUS_DONE)
 		status = cli_try(cli, "move.cold", json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
@@ -315,8 +304,8 @@ static enum status move_vm(struct cli *cli, const char *vm)
 		return status;
 	change_report_name_state(cli, "moved", result);
 	if (!cli->options->is_json)
-		printf("vm %s is on host %s (version %" PRIu64 ")\n", vm, json_get_text(cli->args, "host"),
-		       json_get_number(result, "version"));
+		printf("vm %s is on host %s (version %" PRIu64 ")\n", json_get_text(result, "vm"),
+		       json_get_text(cli->args, "host"), json_get_number(result, "version"));
 	json_object_del(result, "result");
 	return change_report_end(cli, result);
 }
@@ -326,7 +315,7 @@ const struct command vm_commands[] = {
 	{ "vm", "start", CHANGES, TOPIC_VMS,
 	  "attach a starting VM on any host, by --dip or --network. Omitted options keep their values",
 	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", .operation = "attachment.put", .run = start_vm,
-	  OPERANDS(OPERAND("VM", VALUE_TEXT), OPERAND_VM_HOST),
+	  OPERANDS(OPERAND("VM", VALUE_NEW_VM), OPERAND_VM_HOST),
 	  OPTIONS(OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
 	          OPTION_DIP_TENANT, OPTION_VIA, OPTION_VHOST_USER, OPTION_GROUPS, OPTION_EGRESS_PPS, OPTION_EGRESS_BPS,
 	          OPTION_MEMBER_ADDRESS, OPTION_DHCP_DNS, OPTION_DHCP_GATEWAY,
@@ -338,7 +327,7 @@ const struct command vm_commands[] = {
 	          OPTION_NETWORK, OPTION_DRY_RUN) },
 	{ "vm", "stop", CHANGES, TOPIC_VMS, "detach a stopped VM. It keeps its address, tenant, groups and leases",
 	  "vm stop vm1-1 host1 --dip 10.1.1.11", .operation = "attachment.delete", .run = stop_vm,
-	  OPERANDS(OPERAND("VM", VALUE_TEXT), OPERAND_VM_HOST),
+	  OPERANDS(OPERAND("VM", VALUE_RUNNING_VM), OPERAND_VM_HOST),
 	  OPTIONS(OPTION_DIP, OPTION_AGENT_SOCKET, OPTION_WAIT,
 	          OPTION("--tenant", "NAME", VALUE_TEXT, "the tenant of --network"),
 	          OPTION_MEMBER_ADDRESS,
@@ -347,12 +336,12 @@ const struct command vm_commands[] = {
 	{ "vm", "move", CHANGES, TOPIC_VMS,
 	  "move the attached DIPs of a powered-off VM to another host, with their leases, groups and endpoints",
 	  "vm move vm1-1 host2 --interface vnet3", .operation = "move.cold", .run = move_vm,
-	  OPERANDS(OPERAND("VM", VALUE_TEXT, .argument = "vm"),
+	  OPERANDS(OPERAND("VM", VALUE_PLACE, .argument = "vm"),
 	           OPERAND("HOST", VALUE_TEXT, .argument = "host", .completion = OFFER_HOST)),
-	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "identify the VM's interface by this DIP",
+	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_DIP, "identify the VM's interface by this DIP",
 	                 .completion = OFFER_DIP),
 	          OPTION_INTERFACE, OPTION_WAIT, OPTION_VHOST_USER,
-	          OPTION("--network", "NAME", VALUE_TEXT,
+	          OPTION("--network", "NAME", VALUE_NETWORK,
 	                 "identify the VM's interface by its private network, as NAME or NAME@TENANT"),
 	          OPTION_DRY_RUN) },
 	{ 0 },

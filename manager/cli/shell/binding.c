@@ -4,6 +4,7 @@
 
 #include "common/base/list_reader.h"
 #include "common/base/text.h"
+#include "common/model/typed_port.h"
 #include "manager/api/changes/vip_editing.h"
 #include "manager/api/table/operations.h"
 #include "manager/cli/shell/change_report.h"
@@ -65,6 +66,27 @@ static enum status put_address(struct cli *cli, const struct parameter *p, const
 	return status;
 }
 
+// It also gives the argument `port`.
+static enum status put_backend(struct cli *cli, const char *argument, const char *text)
+{
+	struct typed_host backend;
+	struct error err = { 0 };
+	if (typed_host_parse(text, &backend, &err) != 0) {
+		error_prefix(&err, "DIP: ");
+		return refuse_value(&err);
+	}
+	if (backend.protocol != 0 || backend.path[strspn(backend.path, "/")] != '\0') {
+		cli_complain("DIP: must be an address or a name, with or without :PORT, got \"%.80s\"", cli_shown(text));
+		return STATUS_USAGE;
+	}
+	if (!backend.has_addr && cli_parse_addr("DIP", backend.name, &backend.addr) != STATUS_DONE)
+		return STATUS_USAGE;
+	json_object_set_new(cli->args, argument, json_from_addr(&backend.addr));
+	if (typed_host_port(&backend) != 0)
+		json_object_set_new(cli->args, "port", json_integer(typed_host_port(&backend)));
+	return STATUS_DONE;
+}
+
 static enum status put_group(struct cli *cli, const char *text)
 {
 	struct error err = { 0 };
@@ -78,7 +100,11 @@ static enum status put_group(struct cli *cli, const char *text)
 static enum status put_network(struct cli *cli, const char *text)
 {
 	struct network_name network;
-	const enum status status = cli_find_network(cli, text, &network);
+	if (operation_argument(operation_lookup(cli->command->operation), "tenant") == NULL) {
+		json_object_set_new(cli->args, "network", json_string(text));
+		return STATUS_DONE;
+	}
+	const enum status status = cli_parse_network(cli, text, &network);
 	if (status == STATUS_DONE)
 		json_object_update_new(cli->args, json_pack("{s:s, s:s}", "tenant", network.tenant, "network", network.name));
 	return status;
@@ -103,8 +129,10 @@ static enum status put_value(struct cli *cli, const struct parameter *p, const c
 	case VALUE_LIMIT: return put_limit(cli, p->name, argument, text);
 	case VALUE_GROUP: return put_group(cli, text);
 	case VALUE_NETWORK: return put_network(cli, text);
+	case VALUE_BACKEND: return put_backend(cli, argument, text);
 	case VALUE_IDENTITY: return put_identity(cli, text);
 	case VALUE_ADDRESS:
+	case VALUE_DIP:
 	case VALUE_VIP:
 	case VALUE_FLOATING_IP: return put_address(cli, p, argument, text);
 	case VALUE_NAME:
@@ -115,7 +143,11 @@ static enum status put_value(struct cli *cli, const struct parameter *p, const c
 	case VALUE_TEXT:
 	case VALUE_TENANT:
 	case VALUE_OWN_GROUP:
+	case VALUE_NEW_VM:
+	case VALUE_RUNNING_VM:
 	case VALUE_PLACE:
+	case VALUE_CLIENT:
+	case VALUE_DESTINATION:
 	case VALUE_VIP_PLACE: break;
 	}
 	json_object_set_new(cli->args, argument, cli_word(text));
@@ -138,7 +170,6 @@ static enum status bind_parameter(struct cli *cli, const struct parameter *p, co
 enum status binding_read(struct cli *cli, const char *const *operands)
 {
 	enum status status = STATUS_DONE;
-	// Options come first, because a network's name may need the managers.
 	EACH_PARAMETER (p, cli->command->options)
 		if (status == STATUS_DONE && options_has(cli->options, p->name))
 			status = bind_parameter(cli, p, options_get(cli->options, p->name));

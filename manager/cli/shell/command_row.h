@@ -27,15 +27,22 @@ enum value_type {
 	VALUE_NAME, // of a mux, host, pool or tenant
 	VALUE_TENANT, // a tenant's name, which may be "none"
 	VALUE_OWN_GROUP, // the name of one of a DIP's groups, which may be "none"
-	VALUE_GROUP, // TENANT/NAME or NAME@TENANT. It gives the arguments `tenant` and `name`
-	VALUE_NETWORK, // likewise, or NAME alone. It gives `tenant` and `network`
-	VALUE_IDENTITY, // ROLE/NAME. It gives `role` and `name`
+	VALUE_IDENTITY, // ROLE/NAME. It gives the arguments `role` and `name`
+	// typed_names.h looks up the names in the rest.
+	VALUE_GROUP, // it gives `tenant` and `name`
+	VALUE_NETWORK, // it gives `tenant` and `network`
+	VALUE_NEW_VM, // a VM's name, which may say what --tenant and --network do
 	// In the rest, ADDRESS%NETWORK is replaced by the member's DIP.
-	VALUE_ADDRESS,
-	VALUE_PLACE, // a text that may hold addresses, such as DIP:PORT
+	VALUE_ADDRESS, // of something that may have no name yet
+	VALUE_PLACE, // a text that may hold addresses
+	VALUE_RUNNING_VM, // a VM by its name or address. It becomes the name, and --dip or --network
+	VALUE_DIP, // one address of a VM or server, which the command's VIP can use
+	VALUE_BACKEND, // the same with an optional port
+	VALUE_CLIENT, // any address or VM, with an optional port
 	// In the rest, a VIP's name is replaced by its address, too.
 	VALUE_VIP,
 	VALUE_VIP_PLACE, // VIP:PORT
+	VALUE_DESTINATION, // likewise, or a VM
 	VALUE_FLOATING_IP, // a VIP or a prefix
 };
 

@@ -11,9 +11,9 @@
 #include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/help.h"
 #include "manager/cli/shell/member_names.h"
-#include "manager/cli/shell/named_addresses.h"
 #include "manager/cli/shell/option_values.h"
 #include "manager/cli/shell/terminal.h"
+#include "manager/cli/shell/typed_names.h"
 #include "manager/cli/shell/unused_input.h"
 
 static enum status show_version(struct cli *cli, const char *operand)
@@ -329,7 +329,7 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	if (status == STATUS_DONE)
 		status = option_values_clear_lists(&cli, c, operands[0], &resolved);
 	if (status == STATUS_DONE)
-		status = named_addresses_resolve(&cli, operands, addresses);
+		status = typed_names_resolve(&cli, &resolved, operands, addresses);
 	if (status == STATUS_DONE && c->operation != NULL)
 		status = binding_read(&cli, operands);
 	if (status == STATUS_DONE)

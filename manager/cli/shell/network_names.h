@@ -4,11 +4,7 @@
 #include "manager/cli/shell/command.h"
 #include "manager/documents/network_json.h"
 
-// NAME or NAME@TENANT, together with --tenant. If neither gives the tenant, the managers are asked for the only network
-// of that name. It complains about a failure.
-NODISCARD enum status cli_find_network(struct cli *cli, const char *text, struct network_name *ret_name);
-
-// The same without asking: the tenant may stay empty.
+// NAME, NAME@TENANT or TENANT/NAME, together with --tenant. The tenant may stay empty. It complains about a failure.
 NODISCARD enum status cli_parse_network(const struct cli *cli, const char *text, struct network_name *ret_name);
 
 // The tenant of a new object that names none: that of a tenant's certificate, or else "default". It needs cli_connect,

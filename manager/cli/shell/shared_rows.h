@@ -12,7 +12,7 @@
 	       "the VM's address in --network. By default it has one of each family")
 #define OPTION_AGENT_SOCKET \
 	OPTION("--agent-socket", "PATH", VALUE_TEXT, "go through the local agent, which needs no certificate")
-#define OPTION_DIP OPTION("--dip", "ADDRESS", VALUE_ADDRESS, "the VM's IP address", .completion = OFFER_DIP)
+#define OPTION_DIP OPTION("--dip", "ADDRESS", VALUE_DIP, "the VM's IP address", .completion = OFFER_DIP)
 #define OPTION_DHCP_DNS \
 	OPTION("--dns", "ADDRESS[,ADDRESS]", VALUE_TEXT, "the DNS servers that DHCP offers", .is_list = true, \
 	       .on_empty = EMPTY_NEEDS_WORD)
@@ -45,7 +45,7 @@
 #define OPTION_MAC \
 	OPTION("--mac", "MAC", VALUE_TEXT, "the VM's MAC address. By default the agent learns it from the first frame")
 #define OPTION_NETWORK \
-	OPTION("--network", "NAME", VALUE_TEXT, "the VM's private network, as NAME or NAME@TENANT, instead of --dip")
+	OPTION("--network", "NAME", VALUE_NETWORK, "the VM's private network, as NAME or NAME@TENANT, instead of --dip")
 #define OPTION_NEW_CA FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one")
 #define OPTION_SELECTOR \
 	OPTION("--selector", "LABEL,...", VALUE_TEXT, \

@@ -110,7 +110,6 @@ static const struct operand_rule {
 	bool (*applies)(const struct options *o, const char *const *operand);
 	const char *text;
 } operand_rules[] = {
-	{ "vip remove-backend", 1, has_port, "the port is ignored, and the backend leaves at any port; see --endpoint" },
 	{ "check", 0, has_path, NO_PATH ", since the command sends no HTTP request" },
 	{ "explain", EACH_OPERAND, has_path, NO_PATH },
 	{ "explain", EACH_OPERAND, has_port_in_vain, "the port is ignored, since only TCP and UDP are traced by ports" },

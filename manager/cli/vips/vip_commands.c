@@ -1,15 +1,12 @@
 // anantactl vip ...
 #include <string.h>
 
-#include "common/model/typed_port.h"
-#include "manager/api/changes/vip_editing.h"
 #include "manager/api/facts/defaults.h"
-#include "manager/api/table/operations.h"
+#include "manager/api/names/vip_lookup.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/commands/apply_commands.h"
 #include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/member_names.h"
-#include "manager/cli/vips/lookup.h"
 #include "manager/cli/shell/network_names.h"
 #include "manager/cli/vips/vip_reading.h"
 #include "manager/cli/shell/shared_rows.h"
@@ -63,23 +60,6 @@ static enum status apply_vip(struct cli *cli, const char *operand)
 	return status != STATUS_DONE ? status : change_report(cli, "vip", result);
 }
 
-// A name that finds no backend is STATUS_USAGE, as any word that is not an address has always been.
-static enum status read_backend(struct cli *cli, const char *vip, const char *word, struct ip_addr *ret_dip)
-{
-	struct ip_prefix prefix;
-	struct error err = { 0 };
-	if (!text_is_name(word) || word[strspn(word, "0123456789.")] == '\0')
-		return cli_parse_addr("DIP", word, ret_dip);
-	if (!vip_editing_parse_prefix(vip, &prefix))
-		prefix.addr = json_get_addr(cli->args, "vip");
-	const enum status status = cli_connect(cli);
-	if (status != STATUS_DONE || lookup_backend_of_vip(cli, &prefix.addr, word, ret_dip, &err) == 0)
-		return status;
-	error_prefix(&err, "DIP: ");
-	const enum status failure = cli_report(&err);
-	return failure == STATUS_REFUSED ? STATUS_USAGE : failure;
-}
-
 // A new VIP belongs to the tenant of its VM, or else to the caller's.
 static enum status give_new_vip(struct cli *cli, const struct ip_addr *dip)
 {
@@ -101,14 +81,10 @@ static enum status give_new_vip(struct cli *cli, const struct ip_addr *dip)
 
 static enum status give_vip(struct cli *cli, const char *operand)
 {
-	struct ip_addr dip;
+	const struct ip_addr dip = json_get_addr(cli->args, "dip");
 	struct api_call call;
 	json_t *result = NULL;
-	enum status status = read_backend(cli, operand, cli->options->operands[3], &dip);
-	if (status != STATUS_DONE)
-		return status;
-	json_object_set_new(cli->args, "dip", json_from_addr(&dip));
-	status = cli_try(cli, "vip.give", json_copy(cli->args), &call, &result);
+	enum status status = cli_try(cli, "vip.give", json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
 		return status;
 	if (call.err.code == ERR_INVALID && strcmp(call.err.field, "tenant") == 0 && !options_has(cli->options, "--tenant"))
@@ -117,29 +93,79 @@ static enum status give_vip(struct cli *cli, const char *operand)
 	return result != NULL ? change_report(cli, "vip", result) : status;
 }
 
+// Earlier releases read the slash of "shop/vpn" as a part of the name, and scripts may rely on that. So it sets the
+// tenant apart only where the address would otherwise go to the tenant "default", for want of any other.
+static int find_tenant_of_reservation(struct cli *cli, struct api_call *call, struct qualified_name *name)
+{
+	const char *tenant;
+	struct qualified_name second;
+	if (cli_default_tenant(cli, &tenant, &call->err) != 0)
+		return call->err.code;
+	(void)text_copy(name->tenant, sizeof name->tenant, tenant);
+	if (strcmp(tenant, "default") != 0)
+		return 0;
+	if (vip_lookup_split_new(call, name->name, &second) != 0)
+		return call->err.code;
+	if (second.tenant[0] == '\0' || strcmp(second.tenant, tenant) == 0)
+		return 0;
+	cli_complain("reading \"%s\" as the VIP \"%s\" of tenant %s; with --tenant, the slash is a part of the name",
+	             name->name, second.name, second.tenant);
+	*name = second;
+	return 0;
+}
+
+// Sets "name" and "tenant". The operation checks them.
+static int name_reservation(struct cli *cli, struct api_call *call, const char *text, json_t *document)
+{
+	struct qualified_name name = { .tenant = "default" };
+	const char *tenant = options_get(cli->options, "--tenant");
+	if (strchr(text, '@') != NULL && qualified_name_parse(text, &name)) {
+		if (tenant != NULL && strcmp(tenant, name.tenant) != 0)
+			return api_refuse(call, "--tenant: differs from the tenant in \"%s\"", text);
+		text = name.name;
+	} else if (tenant == NULL && text_copy(name.name, sizeof name.name, text)) {
+		if (find_tenant_of_reservation(cli, call, &name) != 0)
+			return call->err.code;
+		text = name.name;
+	}
+	json_object_set_new(document, "name", cli_word(text));
+	json_object_set_new(document, "tenant", cli_word(tenant != NULL ? tenant : name.tenant));
+	return 0;
+}
+
+static enum status put_reserved_name(struct cli *cli, const char *text, json_t *document)
+{
+	struct api_call call = { .client = cli->client };
+	json_t *notes = json_array();
+	const int code = name_reservation(cli, &call, text, document);
+	if (code == 0 && strcmp(text, json_get_text(document, "name")) == 0)
+		vip_lookup_note_literal(&call, text, json_get_text(document, "tenant"), notes);
+	print_warnings(notes);
+	json_decref(notes);
+	api_call_clear(&call);
+	return code == 0 ? STATUS_DONE : cli_report(&call.err);
+}
+
 static enum status reserve_vip(struct cli *cli, const char *name)
 {
 	const struct options *o = cli->options;
 	const char *address = options_get(o, "--address");
-	const char *tenant = options_get(o, "--tenant");
 	const char *pool = options_get(o, "--pool");
 	struct error err = { 0 };
 	const bool needs_pool = address == NULL && pool == NULL;
-	const enum status status = cli_connect(cli);
+	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
-	if (tenant == NULL && cli_default_tenant(cli, &tenant, &err) != 0)
-		return cli_report(&err);
 	if (needs_pool && defaults_fetch_pools(cli->client, &cli->state, &err) != 0)
 		return cli_report(&err);
 	const struct pool *only = defaults_lookup_pool(&cli->state);
 	if (needs_pool && only != NULL)
 		pool = only->name;
-	json_t *document = json_pack("{s:o, s:o, s:b, s:o*}", "name", cli_word(name), "tenant", cli_word(tenant),
-	                             "reserved", true, "pool", pool != NULL ? cli_word(pool) : NULL);
+	json_t *document = json_pack("{s:b, s:o*}", "reserved", true, "pool", pool != NULL ? cli_word(pool) : NULL);
 	json_object_set_new(document, address != NULL ? "vip" : "family", cli_word(address != NULL ? address : "ipv4"));
 	json_object_set_new(cli->args, "document", document);
-	return binding_run(cli);
+	status = put_reserved_name(cli, name, document);
+	return status != STATUS_DONE ? status : binding_run(cli);
 }
 
 static enum status take_vip(struct cli *cli, const char *operand)
@@ -158,26 +184,8 @@ static enum status take_vip(struct cli *cli, const char *operand)
 static enum status change_backend(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
-	struct typed_host backend;
-	struct error err = { 0 };
-	if (typed_host_parse(o->operands[3], &backend, &err) != 0) {
-		cli_complain("DIP: %s", err.text);
-		return STATUS_USAGE;
-	}
-	if (backend.scheme[0] != '\0' || backend.protocol != 0) {
-		cli_complain("DIP: must be an address or a name, with or without :PORT, got \"%.80s\"",
-		             cli_shown(o->operands[3]));
-		return STATUS_USAGE;
-	}
-	enum status status = backend.has_addr ? STATUS_DONE : read_backend(cli, operand, backend.name, &backend.addr);
-	if (status != STATUS_DONE)
-		return status;
-	const char *operation = cli->command->operation;
-	json_object_set_new(cli->args, "dip", json_from_addr(&backend.addr));
-	if (backend.port != 0 && operation_argument(operation_lookup(operation), "port") != NULL)
-		json_object_set_new(cli->args, "port", json_integer(backend.port));
 	json_t *result = NULL;
-	status = cli_perform(cli, operation, &result);
+	const enum status status = cli_perform(cli, cli->command->operation, &result);
 	if (result == NULL)
 		return status;
 	if (!o->is_json && strcmp(json_get_text(result, "result"), "removed") == 0) // people took that for the VIP
@@ -227,19 +235,19 @@ const struct command vip_commands[] = {
 	{ "vip", "add-backend", CHANGES, TOPIC_PUBLISH,
 	  "add one backend, by its address or name, to a VIP's endpoints, or set its port and weight",
 	  "vip add-backend shop 10.1.1.13:8080", .operation = "vip.add_backend", .run = change_backend,
-	  OPERANDS(OPERAND_VIP, OPERAND("DIP[:PORT]", VALUE_PLACE, .completion = OFFER_DIP)),
+	  OPERANDS(OPERAND_VIP, OPERAND("DIP[:PORT]", VALUE_BACKEND, .argument = "dip", .completion = OFFER_DIP)),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION, OPTION_ENDPOINT,
 	          OPTION("--weight", "N", VALUE_NUMBER,
 	                 "the backend's share of new connections (default: it stays, or is 1)"),
 	          OPTION_DRY_RUN) },
 	{ "vip", "remove-backend", CHANGES, TOPIC_PUBLISH, "remove one backend from a VIP's endpoints",
 	  "vip remove-backend shop 10.1.1.13", .operation = "vip.remove_backend", .run = change_backend,
-	  OPERANDS(OPERAND_VIP, OPERAND("DIP", VALUE_PLACE, .completion = OFFER_DIP)),
+	  OPERANDS(OPERAND_VIP, OPERAND("DIP", VALUE_DIP, .argument = "dip", .completion = OFFER_DIP)),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION, OPTION_ENDPOINT, OPTION_DRY_RUN) },
 	{ "vip", "give", CHANGES, TOPIC_PUBLISH,
 	  "assign a whole VIP to one VM (a floating IP), replacing its endpoints and SNAT",
 	  "vip give 203.0.113.50 10.1.1.11 --tenant shop", .operation = "vip.give", .run = give_vip,
-	  OPERANDS(OPERAND_FLOATING_IP, OPERAND("DIP", VALUE_PLACE, .completion = OFFER_DIP)),
+	  OPERANDS(OPERAND_FLOATING_IP, OPERAND("DIP", VALUE_DIP, .argument = "dip", .completion = OFFER_DIP)),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION,
 	          OPTION("--tenant", "NAME", VALUE_TEXT,
 	                 "the VIP's tenant (default for a new VIP: that of the VM or the certificate, else \"default\")"),

@@ -39,6 +39,18 @@ static void try_qualified_name(const char *text)
 	CHECK(strcmp(first.tenant, second.tenant) == 0 && strcmp(first.name, second.name) == 0);
 }
 
+// A VM's name means the same when it is written out in one form.
+static void try_vm_name(const char *text)
+{
+	char in_full[3 * NAME_BYTES];
+	struct vm_name first, second;
+	if (!vm_name_parse(text, &first))
+		return;
+	CHECK(text_format(in_full, sizeof in_full, "%s%s%s%s%s", first.name, first.network[0] != '\0' ? "%" : "",
+	                  first.network, first.tenant[0] != '\0' ? "@" : "", first.tenant));
+	CHECK(vm_name_parse(in_full, &second) && memcmp(&first, &second, sizeof first) == 0);
+}
+
 static void try_search(const char *text)
 {
 	struct ip_addr addr;
@@ -73,6 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(text != NULL);
 	try_reference(text);
 	try_qualified_name(text);
+	try_vm_name(text);
 	try_search(text);
 	try_pool(text);
 	free(text);

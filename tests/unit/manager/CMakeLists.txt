@@ -155,6 +155,7 @@ ananta_test(manager-cli-round-trips VIRTUAL SOURCES cli/test_cli_round_trips.c D
 ananta_test(manager-cli-values VIRTUAL SOURCES cli/test_cli_values.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-settings VIRTUAL SOURCES cli/test_cli_settings.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-groups VIRTUAL SOURCES cli/test_cli_groups.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cli-names VIRTUAL SOURCES cli/test_cli_names.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-networks VIRTUAL SOURCES cli/test_cli_networks.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-metrics VIRTUAL SOURCES cli/test_cli_metrics.c DEPENDS test_cluster test_ctl test_played)
 ananta_test(manager-cli-snat VIRTUAL SOURCES cli/test_cli_snat.c DEPENDS test_ctl test_objects test_played manager_cli)

@@ -33,7 +33,7 @@ START_TEST(an_address_is_shared_by_names_and_shown_and_ended)
 	begin();
 	CHECK_RUN("ctl dip share 10.1.1.100", 2, "--between");
 	CHECK_RUN("ctl dip share 10.1.1.100 --between a,b,c,d,e", 2, "--between: must name 1 to 4 VMs");
-	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,db3", 1, "no running VM \"db3\"");
+	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,db3", 1, "no VM or server is called \"db3\"");
 	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,10.1.1.12", 0, "dip 10.1.1.100 shared");
 	CHECK_RUN("ctl dip share 10.1.1.100 --between db1,db2", 0, "unchanged");
 	CHECK_RUN("ctl dip list", 0, "db1 (unclaimed)");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/model/pools/vip_name.h"
 #include "tests/unit/manager/objects.h"
 
 #define VIP "203.0.113.10"
@@ -194,7 +195,46 @@ START_TEST(of_more_versions_than_are_kept_the_latest_are_restored)
 }
 END_TEST
 
-SUITE_MAIN("vip_versions", of_more_versions_than_are_kept_the_latest_are_restored,
+// The VIP's next version, before which it had this name.
+static void leave_name(struct vip_versions *v, const char *name, uint64_t version)
+{
+	struct vip_config *before = vip_of(strchr(A, ' ') + 1);
+	const struct vip_version next = { .vip = addr_of(VIP), .version = version, .time_ms = TEST_TIME_MS + version };
+	ck_assert(text_copy(before->name, sizeof before->name, name));
+	ck_assert_int_eq(vip_versions_append(v, &next, before), 0);
+}
+
+static bool had_name(const struct vip_versions *v, const char *name, uint64_t later_ms)
+{
+	const struct ip_addr id = vip_name_id("", name);
+	return vip_versions_next_named(v, &id, TEST_TIME_MS + later_ms, &(uint32_t){ 0 }) != NULL;
+}
+
+START_TEST(a_past_name_is_known_for_a_week_and_as_long_as_its_version)
+{
+	struct vip_versions v, restored;
+	struct vip_version_list list;
+	vip_versions_init(&v);
+	vip_versions_init(&restored);
+	leave_name(&v, "shop/api", 2);
+	leave_name(&v, "shop/api", 3);
+	ck_assert(had_name(&v, "shop/api", 3 + VERSIONS_DELETED_MS - 1));
+	ck_assert(!had_name(&v, "shop/api", 3 + VERSIONS_DELETED_MS) && !had_name(&v, "shop/web", 3));
+	ck_assert(vip_versions_get_all(&v, &list) == 0 && vip_versions_restore(&restored, &list, 3) == 0);
+	for (uint64_t i = 0; i < VERSIONS_KEPT; i++) {
+		ck_assert(had_name(&restored, "shop/api", 99));
+		leave_name(&restored, "other", 4 + i);
+	}
+	ck_assert(!had_name(&restored, "shop/api", 99));
+	ck_assert_uint_eq(addr_index_size(&restored.past_names), 0);
+	vip_version_list_fini(&list);
+	vip_versions_fini(&restored);
+	vip_versions_fini(&v);
+}
+END_TEST
+
+SUITE_MAIN("vip_versions", a_past_name_is_known_for_a_week_and_as_long_as_its_version,
+           of_more_versions_than_are_kept_the_latest_are_restored,
            each_change_of_a_vip_is_a_version_with_time_author_and_what_it_was,
            what_a_command_makes_and_unmakes_is_no_version, sixteen_versions_beside_the_present_one_are_kept,
            beyond_the_bytes_the_one_that_is_past_the_longest_goes_and_never_a_present_one,

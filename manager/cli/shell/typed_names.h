@@ -1,0 +1,10 @@
+// Lets every command take every spelling of a VIP, VM, group or network. A row's type says which of them a value may
+// be, and manager/api/names finds the object. docs/reference/input.md lists the spellings.
+#pragma once
+
+#include "manager/cli/shell/command.h"
+
+// Rewrites the command's operands and options, so that the command sees one spelling of each: the address of a VIP or
+// VM, and NAME@TENANT of a group or network. A VM's name may add the options that it stands for, such as --network.
+// Without a name it asks nobody. The new texts are strings in `room`, which is an array.
+NODISCARD enum status typed_names_resolve(struct cli *cli, struct options *o, const char **operands, json_t *room);
