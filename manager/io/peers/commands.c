@@ -63,17 +63,17 @@ static void unlink_command(struct command *c)
 	c->peer->n_commands--;
 }
 
-// `c` may be NULL.
+// `request` may be NULL.
 static void answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result,
-                   const struct command *c)
+                   const struct change *request, bool is_new_nic)
 {
 	struct message reply = { .type = MESSAGE_COMMAND_REPLY,
 		                     .request_id = request_id,
 		                     .version = machine_result_version(result),
 		                     .is_unchanged = !machine_result_is_changed(result) };
-	if (err->code == 0 && c != NULL && change_names_network(&c->request))
-		cluster_state_get_members(&p->server->machine.state, &p->who, &c->request.dip, reply.members);
-	if (err->code == 0 && c != NULL && c->is_new_nic)
+	if (err->code == 0 && request != NULL && change_names_network(request))
+		cluster_state_get_members(&p->server->machine.state, &p->who, &request->dip, reply.members);
+	if (err->code == 0 && is_new_nic)
 		cluster_state_explain_members(&p->server->machine.state, reply.members);
 	if (err->code == 0 && p->state == PEER_SUBSCRIBED)
 		agent_queue_ask_version(p->node, reply.version);
@@ -95,7 +95,7 @@ static void on_result(const struct error *err, uint64_t result, void *user)
 		if (c->request_id != 0) // else it is a subscription's
 			audit_refusal(c->peer, c->object, err);
 		if (c->on_done == commands_answer)
-			answer(c->peer, c->request_id, err, result, c);
+			answer(c->peer, c->request_id, err, result, &c->request, c->is_new_nic);
 		else
 			c->on_done(c->peer, c->request_id, err, result);
 	}
@@ -198,7 +198,7 @@ static void forget_peer(struct peer *p)
 
 void commands_answer(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
 {
-	answer(p, request_id, err, result, NULL);
+	answer(p, request_id, err, result, NULL, false);
 }
 
 void commands_refuse(struct peer *p, uint64_t request_id, const struct change_list *changes, const struct error *err)
@@ -370,7 +370,7 @@ static int run_dry(struct peer *p, uint64_t request_id, struct state_command com
 	state_command_fini(&copy);
 	if (code == 0)
 		answer(p, request_id, err, machine_result(state->store.version, is_changed),
-		       command.changes.n > 0 ? command.changes.items : NULL);
+		       command.changes.n > 0 ? command.changes.items : NULL, false);
 	return code;
 }
 
