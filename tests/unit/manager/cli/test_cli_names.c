@@ -303,7 +303,7 @@ START_TEST(a_deployment_uses_one_word_for_a_backend_in_all_steps)
 	CHECK_RUN("ctl vm stop web2 host1 && ctl vip remove-backend web web2:8080", 0, "backend removed");
 	CHECK_RUN("ctl dip drain 172.20.0.2 --vip db", 1, "172.20.0.2%prod is the last DIP");
 	CHECK_RUN("ctl vm stop db1 host1 --dry-run -o json", 4, "172.20.0.2");
-	CHECK_RUN("ctl explain web2 web1:22", 0, "10.1.1.12");
+	CHECK_RUN("ctl explain web2 web1:22", 1, "10.1.1.11:22 is not a VIP", "10.1.1.12 sends");
 	end();
 }
 END_TEST

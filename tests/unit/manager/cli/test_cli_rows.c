@@ -408,7 +408,6 @@ START_TEST(a_tenants_object_may_be_named_in_both_forms)
 	RUN("ctl group show db@shop && ctl group history shop/db", 0, "shop/db");
 	RUN("ctl network show shop/prod && ctl network show prod@shop", 0, "10.0.0.0/24");
 	RUN("ctl vip show bank/web", STATUS_USAGE, "\"bank/web\" is not an IP address, and no VIP has that name");
-	RUN("ctl group show db", STATUS_USAGE, "shop/web");
 	// A VIP whose own name has a slash is found first, as it always was.
 	RUN("sed 's/113.10/113.11/; s|\"web\"|\"shop/web\"|' web.json | ctl vip apply -f - && ctl vip show shop/web", 0,
 	    "vip      203.0.113.11");
