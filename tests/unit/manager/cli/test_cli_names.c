@@ -86,7 +86,7 @@ static const struct {
 	const char *command;
 	const char *words[2];
 } extras[] = {
-	{ "vip create", { "--port 80 --address 203.0.113.99" } },
+	{ "vip create", { "--port 80 --address 203.0.113.99 --to web1", "--port 80 --address 203.0.113.99 --to db1" } },
 	{ "vip set", { "--serve all" } },
 	{ "vip policy", { "--on-overload police" } },
 	{ "vip rollback", { "--to 1" } },
@@ -134,7 +134,7 @@ static void make_line(const struct command *c, const struct parameter *tried, in
 	EACH_PARAMETER (p, c->operands)
 		if (p == tried || p->presence == REQUIRED)
 			append(line, p == tried ? "$X" : usual_value(p, world), strstr(p->name, ":PORT") != NULL ? ":80" : "");
-	append(line, find_extras(name, world), c->effect == CHANGES ? " --dry-run" : "");
+	append(line, find_extras(name, world), command_option(c, "--dry-run") != NULL ? " --dry-run" : "");
 	EACH_PARAMETER (p, c->options) {
 		char *earlier = p == tried ? strstr(line, p->name) : NULL;
 		if (earlier != NULL) // the extras give it, with a value
@@ -155,6 +155,8 @@ static bool try_spellings(const struct command *c, const struct parameter *p, in
 		return false;
 	make_line(c, p, world, line);
 	setenv("X", spellings[0], 1);
+	if (c->effect == CHANGES && command_option(c, "--dry-run") == NULL)
+		(void)ctl_run(line); // from now on it changes nothing
 	const int code = ctl_run(line);
 	if (code == STATUS_USAGE)
 		return false;
@@ -168,12 +170,12 @@ static bool try_spellings(const struct command *c, const struct parameter *p, in
 	return true;
 }
 
-static uint32_t try_parameters(const struct command *c, const struct parameter *list)
+static uint32_t try_parameters(const struct command *c, const struct parameter *list, enum kind kind)
 {
 	char name[COMMAND_NAME_BYTES];
 	uint32_t n = 0;
 	EACH_PARAMETER (p, list) {
-		if (kind_of(p) == NO_KIND || is_shared_address(p))
+		if (kind_of(p) != kind || is_shared_address(p))
 			continue;
 		const bool is_tried_in_network = try_spellings(c, p, 1);
 		const bool is_tried_in_fabric = try_spellings(c, p, 0);
@@ -184,14 +186,37 @@ static uint32_t try_parameters(const struct command *c, const struct parameter *
 	return n;
 }
 
-START_TEST(every_spelling_gives_the_same_answer_in_every_command)
+// Returns the number of operands and options that it has tried.
+static uint32_t try_kind(enum kind kind)
 {
 	uint32_t n = 0;
-	begin();
 	EACH_COMMAND (c, dispatch_table)
 		if (strcmp(c->noun, "check") != 0) // it would open a connection to the VIP
-			n += try_parameters(c, c->operands) + try_parameters(c, c->options);
-	ck_assert_uint_ge(n, 60);
+			n += try_parameters(c, c->operands, kind) + try_parameters(c, c->options, kind);
+	return n;
+}
+
+START_TEST(every_command_takes_every_spelling_of_a_vip)
+{
+	begin();
+	ck_assert_uint_ge(try_kind(VIP), 20);
+	end();
+}
+END_TEST
+
+START_TEST(every_command_takes_every_spelling_of_a_backend)
+{
+	begin();
+	ck_assert_uint_ge(try_kind(DIP), 15);
+	end();
+}
+END_TEST
+
+START_TEST(every_command_takes_every_spelling_of_a_vm_group_or_network)
+{
+	begin();
+	for (enum kind kind = VM; kind < N_KINDS; kind++)
+		ck_assert_uint_ge(try_kind(kind), 2);
 	end();
 }
 END_TEST
@@ -324,7 +349,8 @@ START_TEST(a_document_may_repeat_its_own_tenant_in_a_name)
 }
 END_TEST
 
-SUITE_MAIN("names", every_spelling_gives_the_same_answer_in_every_command, a_clean_up_that_runs_twice_deletes_one_vip,
+SUITE_MAIN("names", every_command_takes_every_spelling_of_a_vip, every_command_takes_every_spelling_of_a_backend,
+           every_command_takes_every_spelling_of_a_vm_group_or_network, a_clean_up_that_runs_twice_deletes_one_vip,
            a_name_that_another_tenant_had_does_not_concern_a_tenant,
            a_vip_that_is_renamed_to_the_second_meaning_is_still_found,
            a_reservation_reads_a_tenant_only_where_it_would_otherwise_have_none,
