@@ -215,7 +215,7 @@ END_TEST
 START_TEST(every_command_takes_every_spelling_of_a_vm_group_or_network)
 {
 	begin();
-	for (enum kind kind = VM; kind < N_KINDS; kind++)
+	for (uint32_t kind = VM; kind < N_KINDS; kind++)
 		ck_assert_uint_ge(try_kind(kind), 2);
 	end();
 }

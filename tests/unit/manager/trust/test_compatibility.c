@@ -79,7 +79,7 @@ START_TEST(a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it
 		must_apply(&state, "schema 15 ; cluster 8");
 		ck_assert_msg(cluster_state_adopt(&state, &backup, TEST_TIME_MS, &err) == 0, "%s", err.text);
 		expect_history(rows[i].release, rows[i].ejects, i);
-		for (enum compatibility_setting setting = COMPATIBILITY_0_2_0; setting <= COMPATIBILITY_0_4_0; setting++) {
+		for (uint32_t setting = COMPATIBILITY_0_2_0; setting <= COMPATIBILITY_0_4_0; setting++) {
 			ck_assert_int_eq(compatibility_release(&state.store, setting), setting);
 			ck_assert(compatibility_is_before_0_5_0(&state.store, setting) == (setting != COMPATIBILITY_CURRENT));
 		}
