@@ -145,7 +145,8 @@ static enum status report(struct cli *cli, const char *what, json_t *result)
 	change_report_name_state(cli, what, result);
 	if (!cli->options->is_json)
 		print_result(what, result);
-	node_keep_fields(result, "dip vm address addresses network tenant host result unchanged version vips schema warnings");
+	node_keep_fields(result,
+	                 "dip vm address addresses network tenant host result unchanged version vips schema warnings");
 	if (!options_has(cli->options, "--agent-socket"))
 		return change_report_end(cli, result);
 	if (cli->options->is_json)

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/model/released_texts.h"
+#include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/marks.h"
 
@@ -60,11 +62,13 @@ static int check_vip_name(const struct cluster_state *s, const struct object_key
 	return 0;
 }
 
-// Does the endpoint have a DIP, other than this one, that gets new connections? Each DIP searches in an order of its
+typedef bool dip_test_fn(const struct store *store, const struct ip_addr *dip);
+
+// Does the endpoint have another DIP that is not drained and passes the test? Each DIP searches in an order of its
 // own, or a command that drains the whole list would pass all its earlier drains for each further one. An odd stride
 // visits every index below a power of two.
 static bool has_other(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
-                      const struct ip_addr *dip)
+                      const struct ip_addr *dip, dip_test_fn *passes)
 {
 	const uint64_t hash = addr_index_key_of_addr(dip);
 	uint32_t n_slots = 1;
@@ -75,8 +79,8 @@ static bool has_other(const struct store *store, const struct ip_addr *vip, cons
 		if (i >= e->n_dips)
 			continue;
 		const struct ip_addr *other = &e->dips[i].dip;
-		if (!ip_addr_equal(other, dip) && store_lookup_drain(store, other, vip) == NULL &&
-		    marks_dip_can_answer(store, other) && !store_is_disowned(store, vip, other))
+		if (!ip_addr_equal(other, dip) && store_lookup_drain(store, other, vip) == NULL && passes(store, other) &&
+		    !store_is_disowned(store, vip, other))
 			return true;
 	}
 	return false;
@@ -85,18 +89,35 @@ static bool has_other(const struct store *store, const struct ip_addr *vip, cons
 bool drains_is_last(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
                     const struct ip_addr *dip)
 {
-	return endpoint_lookup_dip(e, dip) != NULL && !has_other(store, vip, e, dip) && !store_is_disowned(store, vip, dip);
+	return endpoint_lookup_dip(e, dip) != NULL && !has_other(store, vip, e, dip, marks_dip_can_answer) &&
+	       !store_is_disowned(store, vip, dip);
 }
 
-static int check_others_are_left(const struct cluster_state *s, const struct object_key *key, struct error *err)
+static bool awaits_agent(const struct store *store, const struct ip_addr *dip)
 {
+	return store_lookup_dip(store, dip) != NULL && store_mark_is_awaited(store_lookup_gone_host(store, dip));
+}
+
+// A DIP whose agent has never connected gets no connections, so an operator may hold it back while another one waits
+// for its agent, too. The drain of a whole host leaves such DIPs alone.
+static bool may_hold_back(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
+                          const struct change *c)
+{
+	if (store->schema < SCHEMA_NAMES || released_read_mark(c->mark.cause) == MARK_CAUSE_EVACUATION)
+		return false;
+	return awaits_agent(store, &c->key.addr) && has_other(store, vip, e, &c->key.addr, awaits_agent);
+}
+
+static int check_others_are_left(const struct cluster_state *s, const struct change *c, struct error *err)
+{
+	const struct object_key *key = &c->key;
 	char dip[IP_ADDR_TEXT_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t k = 0;
 	for (const struct vip_config *vip; (vip = next_vip(s, key, &k)) != NULL;)
 		for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 			const struct endpoint *e = &vip->endpoints[i];
-			if (!drains_is_last(&s->store, &vip->vip, e, &key->addr))
+			if (!drains_is_last(&s->store, &vip->vip, e, &key->addr) || may_hold_back(&s->store, &vip->vip, e, c))
 				continue;
 			if (s->hides_names && key->name[0] == '\0' && strcmp(vip->tenant, store_owner(&s->store, &key->addr)) != 0)
 				return error_set(
@@ -127,5 +148,5 @@ int drains_check_change(const struct cluster_state *s, const struct change *c, s
 	if (!drains_has_endpoint(s, &c->key))
 		return error_set(err, ERR_NOT_FOUND, "drain: %s is in no endpoint of %s%s", text,
 		                 *vip != '\0' ? "VIP " : "any VIP", vip);
-	return check_others_are_left(s, &c->key, err);
+	return check_others_are_left(s, c, err);
 }

@@ -333,6 +333,19 @@ START_TEST(a_deployment_uses_one_word_for_a_backend_in_all_steps)
 }
 END_TEST
 
+START_TEST(a_backend_can_be_drained_before_any_agent_has_connected)
+{
+	begin();
+	CHECK_RUN("ctl host set new --address 10.0.0.22 && for i in 2 3; do "
+	          "ctl vm start shop/web$i new --dip 10.1.2.$i --interface vm$i && ctl vip add-backend web web$i; done && "
+	          "ctl vip remove-backend web web1 && ctl vip show web",
+	          0, "never connected");
+	CHECK_RUN("ctl dip drain web2", 0, "10.1.2.2 drained");
+	CHECK_RUN("ctl dip drain web3", 1, "is the last DIP");
+	end();
+}
+END_TEST
+
 START_TEST(a_document_may_repeat_its_own_tenant_in_a_name)
 {
 	begin();
@@ -356,4 +369,5 @@ SUITE_MAIN("names", every_command_takes_every_spelling_of_a_vip, every_command_t
            a_reservation_reads_a_tenant_only_where_it_would_otherwise_have_none,
            a_floating_prefix_is_found_as_it_was_given,
            a_name_of_several_addresses_needs_something_that_tells_them_apart, a_refusal_says_why_a_name_does_not_count,
-           a_deployment_uses_one_word_for_a_backend_in_all_steps, a_document_may_repeat_its_own_tenant_in_a_name)
+           a_deployment_uses_one_word_for_a_backend_in_all_steps,
+           a_backend_can_be_drained_before_any_agent_has_connected, a_document_may_repeat_its_own_tenant_in_a_name)
