@@ -39,13 +39,14 @@ int vip_lookup(struct api_call *call, const char *text, struct ip_addr *ret_addr
 	const int code = vip_find_addr(call, text, ret_addr);
 	if ((code != 0 && code != ERR_NOT_FOUND) || !vip_name_is_valid(text) || !read_second_meaning(text, &second))
 		return code;
-	const struct ip_addr *holder = code == 0 ? ret_addr : find_former_vip(call);
-	if (holder != NULL)
-		ip_addr_format(holder, literal);
+	if (code == 0)
+		ip_addr_format(ret_addr, literal);
+	else if (find_former_vip(call) != NULL)
+		ip_addr_format(find_former_vip(call), literal);
 	const int second_code = find_second_meaning(call, &second, &other, &err);
 	if (second_code == ERR_NOT_FOUND)
 		return code;
-	if (holder == NULL) {
+	if (literal[0] == '\0') {
 		call->err = err;
 		if (second_code == 0)
 			*ret_addr = other;

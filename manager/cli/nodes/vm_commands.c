@@ -143,8 +143,10 @@ static enum status report(struct cli *cli, const char *what, json_t *result)
 {
 	print_warnings(json_object_get(result, "warnings"));
 	change_report_name_state(cli, what, result);
-	if (!cli->options->is_json)
+	if (!cli->options->is_json) {
 		print_result(what, result);
+		json_object_del(result, "warnings");
+	}
 	node_keep_fields(result,
 	                 "dip vm address addresses network tenant host result unchanged version vips schema warnings");
 	if (!options_has(cli->options, "--agent-socket"))
