@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "manager/cli/shell/member_names.h"
-#include "manager/cli/shell/network_names.h"
+#include "manager/cli/shell/typed_names.h"
 #include "manager/cli/nodes/agent_socket.h"
 #include "manager/cli/nodes/node_call.h"
 #include "manager/cli/shell/polling.h"
@@ -88,7 +88,7 @@ static enum status put_network(struct cli *cli, json_t *args)
 		return STATUS_USAGE;
 	if (address != NULL)
 		json_object_set_new(args, "address", json_from_addr(&addr));
-	const enum status status = cli_parse_network(cli, options_get(cli->options, "--network"), &n);
+	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
 	if (status == STATUS_DONE)
 		json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
 	return status;
@@ -291,11 +291,22 @@ enum status detach_vm(struct cli *cli, const char *host)
 	return report(cli, "detached from", result);
 }
 
+static enum status put_moved_network(struct cli *cli, json_t *args)
+{
+	struct network_name n;
+	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
+	if (status == STATUS_DONE)
+		json_object_set_new(args, "network", json_sprintf("%s@%s", n.name, n.tenant));
+	return status;
+}
+
 static enum status move_vm(struct cli *cli, const char *vm)
 {
 	struct api_call call;
 	json_t *result = NULL;
 	enum status status = put_interface(cli->options, "vm move", cli->args);
+	if (status == STATUS_DONE && options_has(cli->options, "--network"))
+		status = put_moved_network(cli, cli->args);
 	if (status == STATUS_DONE)
 		status = cli_try(cli, "move.cold", json_copy(cli->args), &call, &result);
 	if (status != STATUS_DONE)
@@ -344,7 +355,7 @@ const struct command vm_commands[] = {
 	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_DIP, "identify the VM's interface by this DIP",
 	                 .completion = OFFER_DIP),
 	          OPTION_INTERFACE, OPTION_WAIT, OPTION_VHOST_USER,
-	          OPTION("--network", "NAME", VALUE_NETWORK,
+	          OPTION("--network", "NAME", VALUE_TEXT,
 	                 "identify the VM's interface by its private network, as NAME or NAME@TENANT"),
 	          OPTION_DRY_RUN) },
 	{ 0 },

@@ -100,10 +100,6 @@ static enum status put_group(struct cli *cli, const char *text)
 static enum status put_network(struct cli *cli, const char *text)
 {
 	struct network_name network;
-	if (operation_argument(operation_lookup(cli->command->operation), "tenant") == NULL) {
-		json_object_set_new(cli->args, "network", json_string(text));
-		return STATUS_DONE;
-	}
 	const enum status status = cli_parse_network(cli, text, &network);
 	if (status == STATUS_DONE)
 		json_object_update_new(cli->args, json_pack("{s:s, s:s}", "tenant", network.tenant, "network", network.name));

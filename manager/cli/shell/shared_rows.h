@@ -45,7 +45,7 @@
 #define OPTION_MAC \
 	OPTION("--mac", "MAC", VALUE_TEXT, "the VM's MAC address. By default the agent learns it from the first frame")
 #define OPTION_NETWORK \
-	OPTION("--network", "NAME", VALUE_NETWORK, "the VM's private network, as NAME or NAME@TENANT, instead of --dip")
+	OPTION("--network", "NAME", VALUE_TEXT, "the VM's private network, as NAME or NAME@TENANT, instead of --dip")
 #define OPTION_NEW_CA FLAG("--new-ca", "replace the CA too, by the one of --authority or else by a new one")
 #define OPTION_SELECTOR \
 	OPTION("--selector", "LABEL,...", VALUE_TEXT, \

@@ -11,7 +11,6 @@
 #include "manager/api/names/name_lookup.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/member_names.h"
-#include "manager/cli/shell/network_names.h"
 
 struct resolution {
 	struct cli *cli;
@@ -151,29 +150,33 @@ static enum status resolve_group(struct resolution *r)
 }
 
 // An unknown network was released as a refusal, so it does not go through look_up.
-static enum status resolve_network(struct resolution *r)
+enum status typed_names_find_network(struct cli *cli, const char *text, struct network_name *ret_name)
 {
-	struct network_name n;
 	struct named_object found;
-	enum status status = cli_parse_network(r->cli, *r->text, &n);
-	if (status != STATUS_DONE)
+	enum status status = cli_parse_network(cli, text, ret_name);
+	if (status != STATUS_DONE || ret_name->tenant[0] != '\0')
 		return status;
-	if (n.tenant[0] != '\0') {
-		*r->text = keep_text(r, json_sprintf("%s@%s", n.name, n.tenant));
-		return STATUS_DONE;
-	}
-	if (options_has(r->options, "--agent-socket")) {
+	if (options_has(cli->options, "--agent-socket")) {
 		cli_complain("--network: an agent cannot look up a network's tenant; add --tenant");
 		return STATUS_USAGE;
 	}
-	status = cli_connect(r->cli);
+	status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
-	struct api_call call = { .client = r->cli->client };
-	if (name_lookup(&call, NAME_NETWORK, n.name, &r->context, &found) != 0)
+	struct api_call call = { .client = cli->client };
+	if (name_lookup(&call, NAME_NETWORK, ret_name->name, &(struct name_context){ 0 }, &found) != 0)
 		return cli_report(&call.err);
-	*r->text = keep_text(r, json_sprintf("%s@%s", n.name, found.name.tenant));
+	memcpy(ret_name->tenant, found.name.tenant, sizeof ret_name->tenant);
 	return STATUS_DONE;
+}
+
+static enum status resolve_network(struct resolution *r)
+{
+	struct network_name n;
+	const enum status status = typed_names_find_network(r->cli, *r->text, &n);
+	if (status == STATUS_DONE)
+		*r->text = keep_text(r, json_sprintf("%s@%s", n.name, n.tenant));
+	return status;
 }
 
 // ---- the VM of `vm start` and `vm stop` ----
