@@ -85,7 +85,7 @@ static struct answer perform_after(const struct step *faster, const struct step 
 
 static void must(const char *operation, const char *args)
 {
-	const struct answer a = perform(clients[0], &(struct step){ operation, args });
+	const struct answer a = perform(clients[0], &(struct step){ operation, .args = args });
 	ck_assert_msg(a.result != NULL, "%s: %s", operation, a.err.text);
 	json_decref(a.result);
 }
@@ -146,72 +146,74 @@ static bool claims_change(const struct answer *a)
 
 // Each step changes what the earlier ones have left.
 static const struct step story[] = {
-	{ "settings.put", "{'document':{'snat':{'quarantine_s':7}}}", true },
-	{ "settings.patch", "{'document':{'snat':{'quarantine_s':8}},'if_version':@}" },
-	{ "settings.rollback", "{'to':@}" },
-	{ "transaction.apply", "{'settings':{'snat':{'quarantine_s':9}}}" },
-	{ "settings.reset", "{}" },
-	{ "settings.set", SET_PREFIXES },
-	{ "tenant.set", "{'tenant':'shop','max_vips':99}" },
-	{ "grant.put", "{'role':'tenant','name':'bank','verbs':['read']}" },
-	{ "grant.set", "{'role':'tenant','name':'blog','verbs':['read']}" },
-	{ "grant.delete", "{'role':'tenant','name':'bank'}" },
-	{ "pool.put", "{'name':'spare','document':{'addresses':['198.51.100.0/28']},'if_version':0}" },
-	{ "pool.set", "{'name':'spare','document':{'rest_s':5}}" },
-	{ "pool.delete", "{'name':'spare'}" },
-	{ "pool.put", PUT_POOL },
-	{ "mux.set", "{'name':'mux1','addresses':['10.0.0.31']}" },
-	{ "mux.set", "{'name':'mux2','addresses':['10.0.0.32']}" },
-	{ "mux.drain", "{'name':'mux1'}" },
-	{ "mux.undrain", "{'name':'mux1'}" },
-	{ "mux.remove", "{'name':'mux1'}" },
-	{ "host.set", "{'name':'host3','addresses':['10.0.0.23']}" },
-	{ "host.drain", "{'name':'host3'}" },
-	{ "host.undrain", "{'name':'host3'}" },
-	{ "host.remove", "{'name':'host3'}" },
-	{ "attachment.put", "{'dip':'10.1.1.11','host':'host1','vm':'vm1','interface':'vm1','tenant':'shop'}" },
-	{ "attachment.put", "{'dip':'10.1.1.12','host':'host1','vm':'vm2','interface':'vm2','tenant':'shop'}" },
-	{ "address.set", "{'dip':'10.1.1.12','egress_pps':5000}" },
-	{ "address.share", "{'dip':'10.1.1.100','between':['vm1','vm2']}" },
-	{ "address.unshare", "{'dip':'10.1.1.100'}" },
-	{ "vip.create", "{'document':" NAMED("mail", 1) "}" },
-	{ "vip.put", "{'vip':'203.0.113.10','document':" WEB(1) "}", true },
-	{ "vip.put", "{'vip':'203.0.113.10','if_version':@,'document':" WEB(2) "}", true },
-	{ "transaction.apply", "{'vips':[" WEB(3) "],'if_versions':{'vips':{'203.0.113.10':@}}}", true },
-	{ "transaction.apply", "{'vips':[" WEB(4) "," NAMED("ftp", 1) "],'groups':[" GROUP("ssh", 22) "],'if_version':@}" },
-	{ "vip.rollback", "{'vip':'203.0.113.10','to':@}" },
-	{ "vip.add_backend", "{'vip':'203.0.113.10','dip':'10.1.1.12'}" },
-	{ "address.drain", "{'dip':'10.1.1.12'}" },
-	{ "address.undrain", "{'dip':'10.1.1.12'}" },
-	{ "vip.remove_backend", "{'vip':'203.0.113.10','dip':'10.1.1.12'}" },
-	{ "vip.policy", "{'vip':'203.0.113.10','on_overload':'divert'}" },
-	{ "vip.serve", "{'vip':'203.0.113.10','serve':'holder'}" },
-	{ "vip.publish", "{'name':'api','port':['80'],'to':['vm1']}" },
-	{ "vip.publish", "{'name':'api','port':['81'],'to':['vm1'],'replace':true}" },
-	{ "vip.set", "{'vip':'api','probe':'tls'}" },
-	{ "vip.delete", "{'vip':'api'}" },
-	{ "vip.blackhole", "{'vip':'203.0.113.10'}" },
-	{ "vip.divert", "{'vip':'203.0.113.10'}" },
-	{ "vip.restore", "{'vip':'203.0.113.10'}" },
-	{ "vip.delete", "{'vip':'203.0.113.10'}" },
-	{ "vip.give", "{'vip':'203.0.113.50','dip':'10.1.1.12','tenant':'shop'}" },
-	{ "vip.take", "{'vip':'203.0.113.50'}" },
-	{ "move.prepare", "{'dip':'10.1.1.12','host':'host2','vm':'vm2','interface':'vm2'}" },
-	{ "move.cancel", "{'dip':'10.1.1.12'}" },
-	{ "move.cold", "{'vm':'vm2','host':'host2','interface':'vm2'}" },
-	{ "attachment.delete", "{'dip':'10.1.1.11'}" },
-	{ "address.delete", "{'dip':'10.1.1.11'}" },
-	{ "group.put", PUT_GROUP(1), true },
-	{ "group.put", PUT_GROUP(2) },
-	{ "group.rollback", "{'tenant':'shop','name':'db','to':@}" },
-	{ "group.delete", "{'tenant':'shop','name':'db'}" },
-	{ "transaction.apply", "{'delete':{'groups':['shop/ssh']}}" },
-	{ "network.put", PUT_NETWORK("") },
-	{ "network.delete", "{'tenant':'shop','network':'prod'}" },
-	{ "transaction.apply", "{'networks':[" NETWORK("prod", "") "],'vips':[" INSIDE("prod") "]}" },
-	{ "member.put", MEMBER "'host':'host1','interface':'app'}" },
-	{ "member.prepare", MEMBER "'host':'host2','interface':'app'}" },
-	{ "member.stop", MEMBER "'host':'host2'}" },
+	{ "settings.put", .args = "{'document':{'snat':{'quarantine_s':7}}}", .is_noted = true },
+	{ "settings.patch", .args = "{'document':{'snat':{'quarantine_s':8}},'if_version':@}" },
+	{ "settings.rollback", .args = "{'to':@}" },
+	{ "transaction.apply", .args = "{'settings':{'snat':{'quarantine_s':9}}}" },
+	{ "settings.reset", .args = "{}" },
+	{ "settings.set", .args = SET_PREFIXES },
+	{ "tenant.set", .args = "{'tenant':'shop','max_vips':99}" },
+	{ "grant.put", .args = "{'role':'tenant','name':'bank','verbs':['read']}" },
+	{ "grant.set", .args = "{'role':'tenant','name':'blog','verbs':['read']}" },
+	{ "grant.delete", .args = "{'role':'tenant','name':'bank'}" },
+	{ "pool.put", .args = "{'name':'spare','document':{'addresses':['198.51.100.0/28']},'if_version':0}" },
+	{ "pool.set", .args = "{'name':'spare','document':{'rest_s':5}}" },
+	{ "pool.delete", .args = "{'name':'spare'}" },
+	{ "pool.put", .args = PUT_POOL },
+	{ "mux.set", .args = "{'name':'mux1','addresses':['10.0.0.31']}" },
+	{ "mux.set", .args = "{'name':'mux2','addresses':['10.0.0.32']}" },
+	{ "mux.drain", .args = "{'name':'mux1'}" },
+	{ "mux.undrain", .args = "{'name':'mux1'}" },
+	{ "mux.remove", .args = "{'name':'mux1'}" },
+	{ "host.set", .args = "{'name':'host3','addresses':['10.0.0.23']}" },
+	{ "host.drain", .args = "{'name':'host3'}" },
+	{ "host.undrain", .args = "{'name':'host3'}" },
+	{ "host.remove", .args = "{'name':'host3'}" },
+	{ "attachment.put", .args = "{'dip':'10.1.1.11','host':'host1','vm':'vm1','interface':'vm1','tenant':'shop'}" },
+	{ "attachment.put", .args = "{'dip':'10.1.1.12','host':'host1','vm':'vm2','interface':'vm2','tenant':'shop'}" },
+	{ "address.set", .args = "{'dip':'10.1.1.12','egress_pps':5000}" },
+	{ "address.share", .args = "{'dip':'10.1.1.100','between':['vm1','vm2']}" },
+	{ "address.unshare", .args = "{'dip':'10.1.1.100'}" },
+	{ "vip.create", .args = "{'document':" NAMED("mail", 1) "}" },
+	{ "vip.put", .args = "{'vip':'203.0.113.10','document':" WEB(1) "}", .is_noted = true },
+	{ "vip.put", .args = "{'vip':'203.0.113.10','if_version':@,'document':" WEB(2) "}", .is_noted = true },
+	{ "transaction.apply", .args = "{'vips':[" WEB(3) "],'if_versions':{'vips':{'203.0.113.10':@}}}",
+	  .is_noted = true },
+	{ "transaction.apply",
+	  .args = "{'vips':[" WEB(4) "," NAMED("ftp", 1) "],'groups':[" GROUP("ssh", 22) "],'if_version':@}" },
+	{ "vip.rollback", .args = "{'vip':'203.0.113.10','to':@}" },
+	{ "vip.add_backend", .args = "{'vip':'203.0.113.10','dip':'10.1.1.12'}" },
+	{ "address.drain", .args = "{'dip':'10.1.1.12'}" },
+	{ "address.undrain", .args = "{'dip':'10.1.1.12'}" },
+	{ "vip.remove_backend", .args = "{'vip':'203.0.113.10','dip':'10.1.1.12'}" },
+	{ "vip.policy", .args = "{'vip':'203.0.113.10','on_overload':'divert'}" },
+	{ "vip.serve", .args = "{'vip':'203.0.113.10','serve':'holder'}" },
+	{ "vip.publish", .args = "{'name':'api','port':['80'],'to':['vm1']}" },
+	{ "vip.publish", .args = "{'name':'api','port':['81'],'to':['vm1'],'replace':true}" },
+	{ "vip.set", .args = "{'vip':'api','probe':'tls'}" },
+	{ "vip.delete", .args = "{'vip':'api'}" },
+	{ "vip.blackhole", .args = "{'vip':'203.0.113.10'}" },
+	{ "vip.divert", .args = "{'vip':'203.0.113.10'}" },
+	{ "vip.restore", .args = "{'vip':'203.0.113.10'}" },
+	{ "vip.delete", .args = "{'vip':'203.0.113.10'}" },
+	{ "vip.give", .args = "{'vip':'203.0.113.50','dip':'10.1.1.12','tenant':'shop'}" },
+	{ "vip.take", .args = "{'vip':'203.0.113.50'}" },
+	{ "move.prepare", .args = "{'dip':'10.1.1.12','host':'host2','vm':'vm2','interface':'vm2'}" },
+	{ "move.cancel", .args = "{'dip':'10.1.1.12'}" },
+	{ "move.cold", .args = "{'vm':'vm2','host':'host2','interface':'vm2'}" },
+	{ "attachment.delete", .args = "{'dip':'10.1.1.11'}" },
+	{ "address.delete", .args = "{'dip':'10.1.1.11'}" },
+	{ "group.put", .args = PUT_GROUP(1), .is_noted = true },
+	{ "group.put", .args = PUT_GROUP(2) },
+	{ "group.rollback", .args = "{'tenant':'shop','name':'db','to':@}" },
+	{ "group.delete", .args = "{'tenant':'shop','name':'db'}" },
+	{ "transaction.apply", .args = "{'delete':{'groups':['shop/ssh']}}" },
+	{ "network.put", .args = PUT_NETWORK("") },
+	{ "network.delete", .args = "{'tenant':'shop','network':'prod'}" },
+	{ "transaction.apply", .args = "{'networks':[" NETWORK("prod", "") "],'vips':[" INSIDE("prod") "]}" },
+	{ "member.put", .args = MEMBER "'host':'host1','interface':'app'}" },
+	{ "member.prepare", .args = MEMBER "'host':'host2','interface':'app'}" },
+	{ "member.stop", .args = MEMBER "'host':'host2'}" },
 };
 #define N_STEPS (sizeof story / sizeof *story)
 
@@ -291,13 +293,13 @@ START_TEST(only_the_first_of_two_different_documents_is_created)
 	must("settings.set", SET_PREFIXES);
 	must("pool.put", PUT_POOL);
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-		const struct answer a =
-			perform_after(&(struct step){ cases[i][0], cases[i][1] }, &(struct step){ cases[i][0], cases[i][2] });
+		const struct answer a = perform_after(&(struct step){ cases[i][0], .args = cases[i][1] },
+		                                      &(struct step){ cases[i][0], .args = cases[i][2] });
 		ck_assert_msg(rival_answer.is_created && claims_change(&a) && !a.is_created, "%s", cases[i][2]);
 		json_decref(a.result);
 	}
-	const struct answer a = perform_after(&(struct step){ "group.delete", "{'tenant':'shop','name':'db'}" },
-	                                      &(struct step){ "group.put", PUT_GROUP(3) });
+	const struct answer a = perform_after(&(struct step){ "group.delete", .args = "{'tenant':'shop','name':'db'}" },
+	                                      &(struct step){ "group.put", .args = PUT_GROUP(3) });
 	ck_assert(a.is_created);
 	json_decref(a.result);
 	end();
@@ -306,7 +308,8 @@ END_TEST
 
 static json_t *apply_after(const char *faster, const char *args)
 {
-	return perform_after(&(struct step){ "transaction.apply", faster }, &(struct step){ "transaction.apply", args })
+	return perform_after(&(struct step){ "transaction.apply", .args = faster },
+	                     &(struct step){ "transaction.apply", .args = args })
 	    .result;
 }
 
