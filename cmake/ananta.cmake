@@ -37,7 +37,7 @@ endif()
 
 add_compile_options(-Wall -Wextra -Wshadow -Wswitch-enum -Wmissing-prototypes -Wstrict-prototypes -Wvla -Wpointer-arith
                     -Wno-unused-parameter -Werror=implicit-function-declaration -fno-strict-aliasing
-                    -fno-omit-frame-pointer -ffunction-sections)
+                    -Werror=incompatible-pointer-types -Werror=int-conversion -fno-omit-frame-pointer -ffunction-sections)
 add_compile_definitions(_GNU_SOURCE ANANTA_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
 include(${CMAKE_CURRENT_LIST_DIR}/hardening.cmake)
