@@ -128,7 +128,7 @@ class Addresses(ApiTest):
                 self.assertEqual(shown, {**shown, **wanted})
         self.assertEqual(shown, {**shown, **self.lab.ask("dip", "show", DIP)})
         for field, value in (("host", "."), ("vm", "x" + "ä" * 60), ("interface", "/a/../b"), ("mac", "2"), ("dns", ["10.0.0.1"] * 3), ("dns[0]", ["x"]),
-                             ("gateway", "10.1.1.1"), ("groups", "web"), ("groups[0]", ["a/b"]), ("tenant", "a b"), ("egress_bps", 1)):
+                             ("gateway", "10.1.1.1"), ("groups", "web"), ("groups[0]", ["a b"]), ("tenant", "a b"), ("egress_bps", 1)):
             self.assertEqual(self.placer.put(ATTACHMENT, {**place("host1"), field.partition("[")[0]: value}, expect=400)["field"], field)
         self.placer.put(ATTACHMENT, place("host1", agent_socket="none"), expect=400)
         self.placer.put("/v1/addresses/::/attachment", place("host1"), expect=422)
