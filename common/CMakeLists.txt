@@ -18,6 +18,7 @@ ananta_pure_library(packet SOURCES
   packet/ip4_cut.c
   packet/ip_layout.c
   packet/link_pair.c
+  packet/unnumbered.c
   packet/nat.c
   packet/nd.c
   packet/neighbor.c

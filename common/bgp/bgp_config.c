@@ -27,12 +27,35 @@ static void read_address(struct json_reader *r, const char *field, struct ip_add
 		json_reader_fail(r, field, "%s", err.text);
 }
 
-static void read_peer(struct bgp_peer *p, struct json_reader *r)
+// An unnumbered peer is the router at the other end of a link.
+static void read_peer_interface(struct bgp_peer *p, const struct node_config *node, struct json_reader *r)
+{
+	char name[NODE_DEVICE_BYTES] = "";
+	json_reader_string(r, "interface", name, sizeof name);
+	if (json_reader_has(r, "address"))
+		json_reader_fail(r, "interface", "takes the place of \"address\"; the link's \"gateways\" can name the router");
+	if (!node_config_is_unnumbered(node))
+		json_reader_fail(
+			r, "interface",
+			"needs a dedicated uplink without a subnet; give the router's \"address\", which may be link-local");
+	for (uint32_t i = 0; i < node->n_links; i++) {
+		if (strcmp(node_link_name(&node->links[i]), name) == 0) {
+			p->address = node->links[i].gateways[true];
+			return;
+		}
+	}
+	json_reader_fail(r, "interface", "\"%.60s\" is not one of the node's uplinks", name);
+}
+
+static void read_peer(struct bgp_peer *p, const struct node_config *node, struct json_reader *r)
 {
 	uint64_t as = 0;
 	uint64_t multihop = 0;
 	json_reader_string(r, "name", p->name, sizeof p->name);
-	read_address(r, "address", &p->address);
+	if (json_reader_has(r, "interface"))
+		read_peer_interface(p, node, r);
+	else
+		read_address(r, "address", &p->address);
 	json_reader_u64(r, "as", 1, UINT32_MAX, &as);
 	json_reader_string_or(r, "password", p->password, sizeof p->password);
 	if (json_reader_has(r, "password") && p->password[0] == '\0')
@@ -46,7 +69,7 @@ static void read_peer(struct bgp_peer *p, struct json_reader *r)
 	p->multihop = (uint8_t)multihop;
 }
 
-static void read_peers(struct bgp_config *c, struct json_reader *r)
+static void read_peers(struct bgp_config *c, const struct node_config *node, struct json_reader *r)
 {
 	json_t *array = json_reader_array(r, "peers", true);
 	size_t n = json_array_size(array);
@@ -60,7 +83,7 @@ static void read_peers(struct bgp_config *c, struct json_reader *r)
 		struct json_reader peer;
 		char path[JSON_PATH_BYTES];
 		json_reader_init(&peer, json_array_get(array, i), json_reader_path(r, "peers", (int)i, path), r->err);
-		read_peer(&c->peers[i], &peer);
+		read_peer(&c->peers[i], node, &peer);
 		(void)!json_reader_finish(&peer);
 	}
 	c->n_peers = (uint32_t)n;
@@ -127,23 +150,44 @@ static void put_peers_on_links(struct bgp_config *c, const struct node_config *n
 	for (uint32_t i = 0; i < c->n_peers; i++) {
 		struct bgp_peer *p = &c->peers[i];
 		const struct node_link *link = node_config_link_to(node, &p->address);
+		if (link == NULL && node_config_is_unnumbered(node))
+			json_reader_fail(r, "peers", "the uplink is unnumbered, so name the \"interface\" of \"%s\" instead",
+			                 p->name);
 		if (link == NULL || p->multihop > 0) {
 			json_reader_fail(r, "peers",
 			                 "\"%s\" must be the gateway of one of the uplink's \"links\", without \"multihop\"",
 			                 p->name);
 			return;
 		}
+		if (link->is_unnumbered && p->password[0] != '\0' && !ip_addr_equal(&link->router, &p->address))
+			json_reader_fail(r, "peers",
+			                 "the password of \"%s\" signs the router's address: put its link-local address in the "
+			                 "link's \"gateways\", a different one for each link",
+			                 p->name);
 		has_peer[link - node->links] = true;
 		p->link_addresses[0] = link->addresses[0].addr;
 		p->link_addresses[1] = link->addresses[1].addr;
 	}
-	for (uint32_t i = 0; i < NODE_LINKS; i++)
+	for (uint32_t i = 0; i < node->n_links; i++)
 		if (!has_peer[i])
 			json_reader_fail(r, "peers", "add the gateway of %s: each link needs a session",
 			                 node_link_name(&node->links[i]));
-	if (!c->has_bfd)
+	if (!c->has_bfd && node->n_links > 1)
 		json_reader_fail(
 			r, "bfd", "routed \"links\" need it, or routers send into a dead link for seconds; without BFD use a bond");
+}
+
+static void check_peer_family(const struct bgp_peer *p, const struct node_config *node, struct json_reader *r)
+{
+	const bool is_link_local = ip_addr_is_link_local6(&p->address);
+	const bool lacks_gateway = node_config_address(node, false) != NULL && node_config_gateway(node, false) == NULL;
+	if (!is_link_local && node_config_address(node, !ip_addr_is_v4(&p->address)) == NULL)
+		json_reader_fail(r, "peers", "\"%s\" is of an address family in which this node has no address", p->name);
+	if (is_link_local && lacks_gateway && !node->uplink_is_shared)
+		json_reader_fail(r, "peers",
+		                 "\"%s\" is link-local: add an IPv4 gateway, or make the uplink unnumbered by giving the node "
+		                 "a /32 and a /128",
+		                 p->name);
 }
 
 static void read_written(struct bgp_file_config *c, const struct node_config *node, struct json_reader *r)
@@ -156,7 +200,7 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 	c->bgp.router_id = node->address.addr;
 	if (json_reader_has(r, "router_id"))
 		read_address(r, "router_id", &c->bgp.router_id);
-	read_peers(&c->bgp, r);
+	read_peers(&c->bgp, node, r);
 	read_bfd(&c->bgp, r);
 	json_reader_u64_or(r, "hold_s", 3, 65535, &hold_s);
 	json_reader_u64_or(r, "keepalive_s", 1, 65535, &keepalive_s);
@@ -168,9 +212,7 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 	if (r->err->code == 0 && bgp_config_check(&c->bgp, &err) != 0)
 		error_set(r->err, ERR_INVALID, "%s%s", r->path, err.text);
 	for (uint32_t i = 0; r->err->code == 0 && i < c->bgp.n_peers; i++)
-		if (node_config_address(node, !ip_addr_is_v4(&c->bgp.peers[i].address)) == NULL)
-			json_reader_fail(r, "peers", "\"%s\" is of an address family in which this node has no address",
-			                 c->bgp.peers[i].name);
+		check_peer_family(&c->bgp.peers[i], node, r);
 	if (r->err->code == 0 && node->n_links > 0)
 		put_peers_on_links(&c->bgp, node, r);
 }

@@ -62,7 +62,7 @@ static void args_add(struct args *a, const char *format, ...)
 static uint32_t pool_buffers(const struct dpdk_eal_config *config)
 {
 	const uint32_t n_queues = config->n_workers - config->n_without_queues;
-	const uint32_t n_ports = config->n_ports_max + (config->node->n_links > 0 ? 1 : 0); // the second link
+	const uint32_t n_ports = config->n_ports_max + (config->node->n_links > 1 ? 1 : 0); // the second link
 	const uint32_t n_sent = config->node->uplink_zero_copy ? (n_ports - 1) * n_queues * ZERO_COPY_SENT : 0;
 	return n_ports * n_queues * DPDK_BUFFERS_PER_QUEUE + config->n_workers * DPDK_BUFFERS_SHARED +
 	       config->n_buffers_held + n_sent;

@@ -198,8 +198,8 @@ uint16_t link_ports_receive(struct link_ports *p, uint16_t queue, struct rte_mbu
 	uint16_t n_taken = 0;
 	while (queue == 0 && n_taken < n && p->to_core.n > 0)
 		frames[n_taken++] = p->to_core.frames[--p->to_core.n];
-	const uint32_t first = p->workers[queue].first_link ^= 1;
-	for (uint32_t i = 0; i < PAIR_LINKS && n_taken < n; i++)
+	const uint32_t first = p->workers[queue].first_link ^= p->config.n_links - 1;
+	for (uint32_t i = 0; i < p->config.n_links && n_taken < n; i++)
 		n_taken += receive_link(p, first ^ i, queue, frames + n_taken, (uint16_t)(n - n_taken));
 	if (queue == 0)
 		tend(p);
@@ -260,18 +260,22 @@ uint16_t link_ports_send(struct link_ports *p, uint16_t queue, struct rte_mbuf *
 
 // ---- As a port of large frames ----
 
-static void put_sum(uint64_t *sum, const uint64_t *a, const uint64_t *b)
+static void raise_to(uint64_t *counter, uint64_t value)
 {
-	counter_add(sum, counter_read(a) + counter_read(b) - counter_read(sum));
+	counter_add(counter, value - counter_read(counter));
 }
 
 static uint16_t receive_frames(struct frame_port *port, struct rte_mbuf **frames, uint16_t n)
 {
 	const struct link_worker *w = (struct link_worker *)port;
-	const struct frame_port_counters *a = &w->frames[0]->counters;
-	const struct frame_port_counters *b = &w->frames[1]->counters;
-	put_sum(&port->counters.rx_refused, &a->rx_refused, &b->rx_refused);
-	put_sum(&port->counters.tx_refused, &a->tx_refused, &b->tx_refused);
+	uint64_t rx_refused = 0;
+	uint64_t tx_refused = 0;
+	for (uint32_t link = 0; link < w->all->config.n_links; link++) {
+		rx_refused += counter_read(&w->frames[link]->counters.rx_refused);
+		tx_refused += counter_read(&w->frames[link]->counters.tx_refused);
+	}
+	raise_to(&port->counters.rx_refused, rx_refused);
+	raise_to(&port->counters.tx_refused, tx_refused);
 	return link_ports_receive(w->all, w->queue, frames, n);
 }
 
@@ -283,13 +287,18 @@ static uint16_t send_frames(struct frame_port *port, struct rte_mbuf **frames, u
 
 static bool look(struct frame_port *port)
 {
-	struct frame_port *a = ((struct link_worker *)port)->frames[0];
-	struct frame_port *b = ((struct link_worker *)port)->frames[1];
-	const bool has_a = frame_port_look(a);
-	const bool has_b = frame_port_look(b);
-	put_sum(&port->counters.rx_missed, &a->counters.rx_missed, &b->counters.rx_missed);
-	port->has_carrier = a->has_carrier || b->has_carrier;
-	return has_a || has_b;
+	const struct link_worker *w = (struct link_worker *)port;
+	uint64_t rx_missed = 0;
+	bool exists = false;
+	bool has_carrier = false;
+	for (uint32_t link = 0; link < w->all->config.n_links; link++) {
+		exists |= frame_port_look(w->frames[link]);
+		has_carrier |= w->frames[link]->has_carrier;
+		rx_missed += counter_read(&w->frames[link]->counters.rx_missed);
+	}
+	raise_to(&port->counters.rx_missed, rx_missed);
+	port->has_carrier = has_carrier;
+	return exists;
 }
 
 struct frame_port *link_ports_frames(struct link_ports *p)
@@ -353,7 +362,14 @@ int link_ports_watch(struct link_ports *p, struct dpdk_poller *poller, uint16_t 
 		return 0;
 	if (queue == 0)
 		p->first_poller = poller;
+	if (p->config.n_links == 1)
+		return 0;
 	return dpdk_poller_add_queue(poller, p->config.ports[1], queue, err);
+}
+
+uint32_t link_ports_count(const struct link_ports *p)
+{
+	return p->config.n_links;
 }
 
 uint16_t link_ports_id(const struct link_ports *p, uint32_t link)

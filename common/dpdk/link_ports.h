@@ -13,6 +13,7 @@
 struct link_ports;
 
 struct link_ports_config { // the ports are borrowed
+	uint32_t n_links;
 	struct link_config links[PAIR_LINKS];
 	const struct dpdk_port *ports[PAIR_LINKS];
 	struct frame_port *frames[PAIR_LINKS]; // NULL: the links are ports of DPDK
@@ -33,5 +34,6 @@ uint16_t link_ports_send(struct link_ports *p, uint16_t queue, struct rte_mbuf *
 // The same as a port, where the links take large frames. It needs no closing.
 struct frame_port *link_ports_frames(struct link_ports *p);
 
+uint32_t link_ports_count(const struct link_ports *p);
 uint16_t link_ports_id(const struct link_ports *p, uint32_t link); // DPDK's
 struct link_ways link_ports_ways(const struct link_ports *p);

@@ -17,8 +17,17 @@ static int add_address(struct netlink *nl, const struct node_config *node, uint3
 		return 0;
 	int code = netlink_add_addr(nl, link_index, address, err);
 	for (uint32_t i = 0; code == 0 && i < node->n_links; i++)
-		code = netlink_add_addr(nl, link_index, &node->links[i].addresses[is_ip6], err);
+		if (node->links[i].addresses[is_ip6].bits != 0)
+			code = netlink_add_addr(nl, link_index, &node->links[i].addresses[is_ip6], err);
 	return code;
+}
+
+// The kernel's own link-local address may be a random one, and is unusable during its first second.
+static int add_link_local(struct netlink *nl, const struct netlink_link *tap, struct error *err)
+{
+	struct ip_prefix address = { .bits = 64 };
+	nd_link_local((const struct mac *)tap->mac, address.addr.bytes);
+	return netlink_add_addr(nl, tap->index, &address, err);
 }
 
 // Where the node has an address and a gateway of the family.
@@ -48,6 +57,8 @@ static int add_addresses_and_routes(struct netlink *nl, const struct node_config
 	struct netlink_link link;
 	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
 	netlink_write_sysctl("ipv6", node->tap, "accept_ra", "0");
+	if (node_config_is_unnumbered(node))
+		netlink_write_sysctl("ipv6", node->tap, "addr_gen_mode", "1");
 	int code = netlink_get_link(nl, node->tap, &link, err);
 	// Linux announces an IPv4 address before it can be bound, and BIRD tries the socket of a BFD session once. It waits for the link.
 	if (code == 0)
@@ -56,6 +67,8 @@ static int add_addresses_and_routes(struct netlink *nl, const struct node_config
 		code = add_address(nl, node, link.index, false, err);
 	if (code == 0)
 		code = netlink_set_up(nl, link.index, true, err);
+	if (code == 0 && node_config_is_unnumbered(node))
+		code = add_link_local(nl, &link, err);
 	if (code == 0)
 		code = add_address(nl, node, link.index, true, err);
 	if (code == 0)
@@ -212,15 +225,26 @@ static struct link_subnet subnet_of(const struct node_link *link, bool is_ip6)
 	return s;
 }
 
+static void describe_unnumbered(struct link_config *config, const struct node_link *link, const struct mac *tap_mac)
+{
+	config->is_unnumbered = true;
+	config->subnets[true].bits = 64;
+	nd_link_local(tap_mac, config->subnets[true].address);
+	memcpy(config->router, link->router.bytes, sizeof config->router);
+}
+
 static int join_links(struct node_ports *p, const struct node_config *node, struct error *err)
 {
-	struct link_ports_config config = { .tap = &p->tap };
-	for (uint32_t i = 0; i < NODE_LINKS; i++) {
+	struct link_ports_config config = { .n_links = node->n_links, .tap = &p->tap };
+	for (uint32_t i = 0; i < node->n_links; i++) {
 		config.ports[i] = &p->link_ports[i];
 		config.frames[i] = p->link_frames[i];
 		config.links[i].mac = p->link_ports[i].mac;
 		for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
 			config.links[i].subnets[is_ip6] = subnet_of(&node->links[i], is_ip6);
+		config.links[i].mtu = (uint16_t)node->mtu;
+		if (node->links[i].is_unnumbered)
+			describe_unnumbered(&config.links[i], &node->links[i], &p->link_ports[0].mac);
 	}
 	const int code = link_ports_create(&config, &p->links, err);
 	if (code != 0)
@@ -241,8 +265,9 @@ static bool are_alike(const struct dpdk_port *a, const struct dpdk_port *b)
 static int open_links(struct node_ports *p, const struct node_config *node, struct dpdk_port_config *config,
                       const struct dpdk_eal *eal, struct error *err)
 {
+	const struct dpdk_port *last = &p->link_ports[node->n_links - 1];
 	int code = 0;
-	for (uint32_t n = 0; code == 0 && (n < NODE_LINKS || !are_alike(&p->link_ports[0], &p->link_ports[1])); n++) {
+	for (uint32_t n = 0; code == 0 && (n < node->n_links || !are_alike(&p->link_ports[0], last)); n++) {
 		const uint32_t i = n % NODE_LINKS;
 		config->interface = node->links[i].interface;
 		config->device = node->links[i].device;
@@ -338,5 +363,5 @@ int node_ports_take_tunnels(struct node_ports *p, struct netlink *nl, struct err
 int node_ports_steer(struct node_ports *p, const struct fanout_routes *routes, struct error *err)
 {
 	const int code = packet_fanout_steer(p->uplink_frames->fd, routes, err);
-	return code != 0 || p->links == NULL ? code : packet_fanout_steer(p->link_frames[1]->fd, routes, err);
+	return code != 0 || p->link_frames[1] == NULL ? code : packet_fanout_steer(p->link_frames[1]->fd, routes, err);
 }

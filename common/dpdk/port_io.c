@@ -38,8 +38,9 @@ void port_io_fini(uint16_t port)
 bool port_io_prepare_large(uint16_t port, uint16_t queue, struct rte_mbuf *frame)
 {
 	if (port == PORT_IO_LINKS) {
+		const uint16_t last = link_ports_id(port_io_links, link_ports_count(port_io_links) - 1);
 		port = link_ports_id(port_io_links, 0);
-		if (!offload_cuts_alike(&port_ios[port].offload.plan, &port_ios[link_ports_id(port_io_links, 1)].offload.plan))
+		if (!offload_cuts_alike(&port_ios[port].offload.plan, &port_ios[last].offload.plan))
 			return false;
 	}
 	return !port_io_is_paused(port) && offload_prepare(&port_ios[port].offload, port, queue, frame);
@@ -50,7 +51,7 @@ struct offload_counters port_io_read_offloads(uint16_t port)
 	struct offload_counters sum = { 0 };
 	if (port != PORT_IO_LINKS)
 		offload_add_counters(&port_ios[port].offload, &sum);
-	for (uint32_t link = 0; port == PORT_IO_LINKS && link < PAIR_LINKS; link++)
+	for (uint32_t link = 0; port == PORT_IO_LINKS && link < link_ports_count(port_io_links); link++)
 		offload_add_counters(&port_ios[link_ports_id(port_io_links, link)].offload, &sum);
 	return sum;
 }
@@ -143,6 +144,8 @@ struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *
 	if (port != PORT_IO_LINKS || frames != NULL)
 		return read_one(port, frames);
 	const struct port_io_counters a = read_one(link_ports_id(port_io_links, 0), NULL);
+	if (link_ports_count(port_io_links) == 1)
+		return a;
 	const struct port_io_counters b = read_one(link_ports_id(port_io_links, 1), NULL);
 	return (struct port_io_counters){ .rx_missed = a.rx_missed + b.rx_missed,
 		                              .rx_errors = a.rx_errors + b.rx_errors,

@@ -109,6 +109,83 @@ static bool read_interface_or_device(struct node_config *c, struct json_reader *
 	return (c->uplink_interface[0] == '\0') != (c->uplink_device[0] == '\0');
 }
 
+static void read_unnumbered(struct node_link *link, struct json_reader *r)
+{
+	struct node_config single = { 0 };
+	link->is_unnumbered = true;
+	if (!json_reader_has(r, "gateways"))
+		return;
+	read_gateways(&single, r);
+	link->router = single.gateways[0];
+	if (single.n_gateways != 1 || !ip_addr_is_link_local6(&link->router))
+		json_reader_fail(
+			r, "gateways",
+			"a link without a subnet is unnumbered: name one link-local router, like \"fe80::1\", or none");
+}
+
+// Chooses the addresses by which the kernel and BIRD know an unnumbered link.
+static void give_aliases(struct node_config *c, uint32_t i)
+{
+	struct node_link *link = &c->links[i];
+	const uint32_t subnet = 0xa9fecc00u + 2 * i; // 169.254.204.0/31 and the next one
+	const bool is_repeated = i > 0 && ip_addr_equal(&link->router, &c->links[0].router);
+	link->gateways[false] = ip_addr_from_v4(be32_from(subnet));
+	link->addresses[false] = (struct ip_prefix){ ip_addr_from_v4(be32_from(subnet + 1)), 31 };
+	link->gateways[true] = link->router;
+	if (ip_addr_is_unspecified(&link->router) || is_repeated)
+		link->gateways[true] = (struct ip_addr){ { 0xfe, 0x80, [12] = 0xff, 0xff, 0, (uint8_t)(i + 1) } };
+}
+
+// Counts the link that was just read.
+static void add_link(struct node_config *c)
+{
+	const struct node_link *link = &c->links[c->n_links];
+	if (link->is_unnumbered)
+		give_aliases(c, c->n_links);
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
+		if (node_config_address(c, is_ip6) != NULL)
+			c->gateways[c->n_gateways++] = link->gateways[is_ip6];
+	c->n_links++;
+}
+
+static bool has_subnet(const struct node_config *c, bool is_ip6)
+{
+	const struct ip_prefix *own = node_config_address(c, is_ip6);
+	return own != NULL && own->bits != (is_ip6 ? 128 : 32);
+}
+
+static bool has_unnumbered_peer(const struct json_reader *r)
+{
+	const json_t *peers = json_object_get(json_object_get(r->object, "bgp"), "peers");
+	for (size_t i = 0; i < json_array_size(peers); i++) {
+		const json_t *peer = json_array_get(peers, i);
+		const char *text = json_string_value(json_object_get(peer, "address"));
+		struct ip_addr addr;
+		struct error ignored = { 0 };
+		if (json_is_string(json_object_get(peer, "interface")))
+			return true;
+		if (text != NULL && typed_addr_parse(text, &addr, &ignored) == 0 && ip_addr_is_link_local6(&addr))
+			return true;
+	}
+	return false;
+}
+
+// The addresses alone do not decide, since a router may also reach a /128 by a static route.
+static bool is_single_unnumbered(const struct node_config *c, const struct json_reader *r)
+{
+	if (c->n_links > 0 || c->uplink_is_shared)
+		return false;
+	return !has_subnet(c, false) && !has_subnet(c, true) && has_unnumbered_peer(r);
+}
+
+static void read_single_unnumbered(struct node_config *c, struct json_reader *r)
+{
+	memcpy(c->links[0].interface, c->uplink_interface, sizeof c->uplink_interface);
+	memcpy(c->links[0].device, c->uplink_device, sizeof c->uplink_device);
+	read_unnumbered(&c->links[0], r);
+	add_link(c);
+}
+
 // A link has the fields of a node with a single uplink.
 static void read_link(struct node_link *link, struct json_reader *r)
 {
@@ -117,10 +194,14 @@ static void read_link(struct node_link *link, struct json_reader *r)
 	bool is_paired = true;
 	if (!read_interface_or_device(&single, r))
 		json_reader_fail(r, "interface", "give either this or \"device\"");
-	read_addresses(&single, r);
-	read_gateways(&single, r);
 	memcpy(link->interface, single.uplink_interface, sizeof link->interface);
 	memcpy(link->device, single.uplink_device, sizeof link->device);
+	if (!json_reader_has(r, "address") && !json_reader_has(r, "address6")) {
+		read_unnumbered(link, r);
+		return;
+	}
+	read_addresses(&single, r);
+	read_gateways(&single, r);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const struct ip_prefix *address = node_config_address(&single, is_ip6);
 		const struct ip_addr *gateway = node_config_gateway(&single, is_ip6);
@@ -142,13 +223,17 @@ static const char *family_problem(const struct node_config *c, bool is_ip6)
 	const struct ip_prefix *own = node_config_address(c, is_ip6);
 	const struct ip_prefix *a = &c->links[0].addresses[is_ip6];
 	const struct ip_prefix *b = &c->links[1].addresses[is_ip6];
+	if (c->links[0].is_unnumbered != c->links[1].is_unnumbered)
+		return "give both an \"address\", or neither for unnumbered links";
+	if (node_config_is_unnumbered(c))
+		return has_subnet(c, is_ip6) ? "these are unnumbered, so the node's address must be a /32 or /128" : NULL;
 	if ((a->bits != 0) != (own != NULL) || (b->bits != 0) != (own != NULL))
 		return "each must have an address of the same families as the node";
 	if (own == NULL)
 		return NULL;
 	if (ip_prefix_overlaps(a, b))
 		return "must be in different subnets; for two links into one subnet, make a bond and name it as \"interface\"";
-	if (own->bits != (is_ip6 ? 128 : 32) || ip_prefix_contains(a, &own->addr) || ip_prefix_contains(b, &own->addr))
+	if (has_subnet(c, is_ip6) || ip_prefix_contains(a, &own->addr) || ip_prefix_contains(b, &own->addr))
 		return "the node's own address must be a /32 or /128 outside their subnets, so that it outlasts either link";
 	return NULL;
 }
@@ -160,7 +245,7 @@ static void read_links(struct node_config *c, struct json_reader *r)
 		json_reader_fail(r, "links", "must contain two links; name a single one as \"interface\" or \"device\"");
 	if (json_reader_has(r, "interface") || json_reader_has(r, "device"))
 		json_reader_fail(r, "links", "takes the place of \"interface\" and \"device\"");
-	for (; r->err->code == 0 && c->n_links < NODE_LINKS; c->n_links++) {
+	while (r->err->code == 0 && c->n_links < NODE_LINKS) {
 		struct node_link *link = &c->links[c->n_links];
 		struct json_reader fields;
 		char path[JSON_PATH_BYTES];
@@ -168,9 +253,7 @@ static void read_links(struct node_config *c, struct json_reader *r)
 		                 json_reader_path(r, "links", (int)c->n_links, path), r->err);
 		read_link(link, &fields);
 		(void)!json_reader_finish(&fields);
-		for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
-			if (link->addresses[is_ip6].bits != 0)
-				c->gateways[c->n_gateways++] = link->gateways[is_ip6];
+		add_link(c);
 	}
 	if ((c->links[0].device[0] == '\0') != (c->links[1].device[0] == '\0') ||
 	    strcmp(node_link_name(&c->links[0]), node_link_name(&c->links[1])) == 0)
@@ -369,7 +452,9 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 		(void)node_config_follow_address(&c->address.addr, c->uplink_interface);
 	if (!c->uplink_is_shared || json_reader_has(r, "tap"))
 		read_tap(c, r);
-	if (c->n_links == 0 && (!c->uplink_is_shared || json_reader_has(r, "gateways")))
+	if (is_single_unnumbered(c, r))
+		read_single_unnumbered(c, r);
+	else if (c->n_links == 0 && (!c->uplink_is_shared || json_reader_has(r, "gateways")))
 		read_gateways(c, r);
 	else if (json_reader_has(r, "gateways"))
 		json_reader_fail(r, "gateways", "leave this out: each of the uplink's \"links\" has its own");
@@ -381,7 +466,8 @@ void node_config_read(struct node_config *c, struct json_reader *r)
 	uint64_t mtu = c->uplink_is_shared ? mtu_of_interface(c->uplink_interface) : NODE_MTU_DEFAULT;
 	json_reader_u64_or(r, "mtu", 576, MTU_MAX, &mtu);
 	c->mtu = (uint32_t)mtu;
-	if (mtu < IP6_MTU_MIN && (node_config_address(c, true) != NULL || node_config_gateway(c, true) != NULL))
+	const bool has_ip6 = node_config_address(c, true) != NULL || node_config_gateway(c, true) != NULL;
+	if (mtu < IP6_MTU_MIN && (has_ip6 || node_config_is_unnumbered(c)))
 		json_reader_fail(r, "mtu", "must be at least %d where IPv6 is used (RFC 8200), got %u", IP6_MTU_MIN, c->mtu);
 	read_eal(c, r);
 }
@@ -407,6 +493,17 @@ const struct node_link *node_config_link_to(const struct node_config *c, const s
 		if (ip_addr_equal(&c->links[i].gateways[!ip_addr_is_v4(gateway)], gateway))
 			return &c->links[i];
 	return NULL;
+}
+
+const char *node_config_name_gateway(const struct node_config *c, const struct ip_addr *gateway,
+                                     char buf[IP_ADDR_TEXT_BYTES])
+{
+	const struct node_link *link = node_config_link_to(c, gateway);
+	if (link == NULL || !link->is_unnumbered)
+		return ip_addr_format(gateway, buf);
+	const char *name = node_link_name(link);
+	(void)text_format(buf, IP_ADDR_TEXT_BYTES, "on %.*s", (int)strcspn(name, ","), name);
+	return buf;
 }
 
 struct node_info node_config_info(const struct node_config *c)

@@ -10,6 +10,7 @@
 //
 // With two routed links, "uplink" has "links" instead, each with an interface or device, addresses and "gateways". The node's own address is then in no
 // link's subnet, and is announced by BGP (docs/guides/uplinks.md).
+// A link without addresses is unnumbered. So is a single uplink, if it has no subnet and its BGP peer is link-local.
 //
 // With "shared": true beside "interface", the program runs beside the machine's own network (common/sharing/shared_uplink.h).
 // If another interface has "address" by now, such as a new bridge, the program shares that one instead.
@@ -34,12 +35,16 @@
 #define NODE_LINKS 2
 #define NODE_INTERFACE_BYTES 16
 
-// One of two routed links.
+// A routed link.
 struct node_link {
 	char interface[16];
 	char device[NODE_DEVICE_BYTES];
 	struct ip_prefix addresses[2]; // by is_ip6; all 0: none
 	struct ip_addr gateways[2]; // likewise
+	// An unnumbered link has no IPv6 address of its own. Its IPv4 subnet exists only inside the node, and its IPv6
+	// gateway is an alias unless it equals `router` (common/packet/unnumbered.h).
+	bool is_unnumbered;
+	struct ip_addr router; // link-local; unspecified: the link finds it
 };
 
 static inline const char *node_link_name(const struct node_link *link)
@@ -68,7 +73,7 @@ struct node_config {
 	bool uplink_zero_copy; // AF_XDP lets the NIC work on the packet buffers, if its driver can
 	bool uplink_proof; // the program checks that frames of `mtu` pass (common/model/uplink_proof.h)
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none
-	uint32_t n_links; // 0, or NODE_LINKS: then the uplink above is the first link, and `gateways` has those of both
+	uint32_t n_links; // if not 0, the uplink above is the first link, and `gateways` has those of all links
 	struct node_link links[NODE_LINKS];
 	char tap[16]; // kernel interface for the node's own traffic
 	uint32_t n_encap_sources;
@@ -90,6 +95,11 @@ static inline bool node_config_uses_xdp(const struct node_config *c)
 	return c->uplink_interface[0] != '\0' && strcmp(c->uplink_driver, "af_xdp") == 0;
 }
 
+static inline bool node_config_is_unnumbered(const struct node_config *c)
+{
+	return c->links[0].is_unnumbered;
+}
+
 // Defaults, then reads the shared fields with r; the caller reads its own and calls json_reader_finish.
 void node_config_read(struct node_config *c, struct json_reader *r);
 
@@ -108,6 +118,10 @@ const struct ip_addr *node_config_gateway(const struct node_config *c, bool is_i
 
 // The routed link that has this gateway, or NULL.
 const struct node_link *node_config_link_to(const struct node_config *c, const struct ip_addr *gateway);
+
+// Returns a gateway's address for a message, or "on LINK" if its link is unnumbered.
+const char *node_config_name_gateway(const struct node_config *c, const struct ip_addr *gateway,
+                                     char buf[IP_ADDR_TEXT_BYTES]);
 
 // The node as it subscribes.
 struct node_info node_config_info(const struct node_config *c);

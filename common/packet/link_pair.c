@@ -78,7 +78,7 @@ static inline struct glance glance_at(const struct link_frame *f)
 		                    .dst = ip->dst };
 }
 
-// An ARP packet, or a Neighbor Solicitation or Advertisement.
+// An ARP packet, a Neighbor Solicitation, or an advertisement of a neighbor or a router.
 struct neighbor_message {
 	bool is_ip6;
 	bool is_request;
@@ -105,7 +105,7 @@ static bool read_message(const struct link_frame *f, bool is_ip6, struct neighbo
 	m->is_request = m->nd.type == ICMP6_NEIGHBOR_SOLICITATION;
 	memcpy(m->sender, m->nd.src, IP6_ADDR_BYTES);
 	memcpy(m->target, m->nd.target, IP6_ADDR_BYTES);
-	return m->is_request || m->nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT;
+	return m->nd.type != ICMP6_ROUTER_SOLICITATION;
 }
 
 static void write_answer(struct link_frame *f, const struct neighbor_message *m, struct mac mac)
@@ -140,6 +140,12 @@ void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LIN
 		p->links[i] = links[i];
 		neighbor_table_init(&r[0].neighbor, &links[i].mac, load32(s[0].address));
 		neighbor_table_init6(&r[1].neighbor, &links[i].mac, s[1].address);
+		if (links[i].is_unnumbered) {
+			r[1].neighbor.is_watched = neighbor_table_insert6(&r[1].neighbor, links[i].router);
+			p->unnumbered[i].finds_router = ip6_is_unspecified(links[i].router);
+			p->unnumbered[i].mtu = links[i].mtu;
+			continue;
+		}
 		r[0].neighbor.is_watched = s[0].bits != 0 && neighbor_table_insert(&r[0].neighbor, load32(s[0].gateway));
 		r[1].neighbor.is_watched = s[1].bits != 0 && neighbor_table_insert6(&r[1].neighbor, s[1].gateway);
 	}
@@ -160,7 +166,7 @@ static void publish(struct link_pair *p, uint32_t link, struct mono_time now)
 	const struct link_router *r = p->routers[link];
 	const bool is_bfd_up = mono_is_before(now, r[0].bfd_up_until) || mono_is_before(now, r[1].bfd_up_until);
 	for (uint32_t family = 0; family < 2; family++) {
-		const struct neighbor *n = r[family].neighbor.entries;
+		const struct neighbor *n = r[p->links[link].is_unnumbered ? 1 : family].neighbor.entries;
 		const struct link_way way = { .router = n->mac, .grade = (uint16_t)grade_of(n, is_bfd_up) };
 		uint64_t word;
 		memcpy(&word, &way, sizeof word);
@@ -172,7 +178,11 @@ bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame
 {
 	for (f->link = 0; f->link < PAIR_LINKS; f->link++) {
 		for (uint32_t family = 0; family < 2; family++) {
-			f->len = neighbor_table_step(&p->routers[f->link][family].neighbor, now, f->data);
+			struct neighbor_table *router = &p->routers[f->link][family].neighbor;
+			if (router->is_ip6 && p->links[f->link].is_unnumbered)
+				f->len = unnumbered_step(&p->unnumbered[f->link], router, now, f->data);
+			else
+				f->len = neighbor_table_step(router, now, f->data);
 			if (f->len > 0)
 				return true;
 		}
@@ -195,6 +205,14 @@ struct link_ways link_pair_ways(const struct link_pair *p)
 
 // ---- From the routers ----
 
+// Only the first worker knows the router of an unnumbered link, and link_pair_on_received checks it.
+static bool may_be_router(const struct link_config *link, const uint8_t *addr, bool is_ip6)
+{
+	if (link->is_unnumbered)
+		return is_ip6 && ip6_is_link_local(addr);
+	return is_same_addr(addr, link->subnets[is_ip6].gateway, is_ip6);
+}
+
 // Only the router may talk to a link's address. The walls do not know that address, so VMs could otherwise reach the node by it.
 enum link_class link_pair_sort_received(const struct link_pair *p, const struct link_frame *f)
 {
@@ -206,7 +224,7 @@ enum link_class link_pair_sort_received(const struct link_pair *p, const struct 
 		return LINK_ADJACENT;
 	if (g.kind == GLANCE_OTHER || !is_mac(f->data, &link->mac))
 		return LINK_TRAFFIC; // the core drops and counts it
-	if (is_address(link, g.dst, g.is_ip6) && is_same_addr(g.src, link->subnets[g.is_ip6].gateway, g.is_ip6))
+	if (is_address(link, g.dst, g.is_ip6) && may_be_router(link, g.src, g.is_ip6))
 		return g.ttl == UINT8_MAX ? LINK_ADJACENT : LINK_REMOTE;
 	put_macs(f->data, p->links[0].mac, stand_in(f->link, g.is_ip6));
 	return LINK_TRAFFIC;
@@ -215,8 +233,8 @@ enum link_class link_pair_sort_received(const struct link_pair *p, const struct 
 // BIRD names the tap's link-local address as a second next hop (RFC 2545 section 3), and some routers prefer it.
 static bool is_tap_link_local(const struct link_pair *p, const uint8_t *addr)
 {
-	const uint8_t *m = p->links[0].mac.bytes;
-	const uint8_t own[IP6_ADDR_BYTES] = { 0xfe, 0x80, [8] = m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5] };
+	uint8_t own[IP6_ADDR_BYTES];
+	nd_link_local(&p->links[0].mac, own);
 	return is_same_addr(addr, own, true);
 }
 
@@ -226,6 +244,10 @@ static enum link_target on_router_message(struct link_pair *p, struct link_frame
 	struct neighbor_message m;
 	if (!read_message(f, is_ip6, &m))
 		return LINK_TO_NOBODY;
+	if (m.nd.type == ICMP6_ROUTER_ADVERTISEMENT) {
+		unnumbered_on_router(&p->unnumbered[f->link], t, m.sender);
+		return LINK_TO_NOBODY;
+	}
 	// A request does not show that the router hears the node, so it counts only if it brings a new MAC.
 	const bool counts = !m.is_request || !is_mac(f->data + MAC_BYTES, &t->entries[0].mac);
 	if (counts && is_ip6)
@@ -239,6 +261,17 @@ static enum link_target on_router_message(struct link_pair *p, struct link_frame
 	return LINK_TO_WIRE;
 }
 
+// Gives a packet of the router the source that the inside expects. False: somebody else has sent it.
+static bool accept_unnumbered(struct link_pair *p, struct link_frame *f, const uint8_t *src, bool is_bfd)
+{
+	struct neighbor_table *router = &p->routers[f->link][1].neighbor;
+	if (is_bfd) // after a restart, this may come seconds before the next advertisement
+		unnumbered_on_router(&p->unnumbered[f->link], router, src);
+	if (!is_same_addr(src, router->entries[0].ip6, true))
+		return false;
+	return unnumbered_translate(f->data, f->len, UNNUMBERED_SOURCE, p->links[f->link].subnets[1].gateway);
+}
+
 enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f, struct mono_time now)
 {
 	const struct glance g = glance_at(f);
@@ -246,6 +279,8 @@ enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f
 	if (g.kind == GLANCE_NEIGHBOR)
 		return on_router_message(p, f, g.is_ip6, now);
 	const struct bfd_packet *bfd = find_bfd(f, &g);
+	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != NULL))
+		return LINK_TO_NOBODY;
 	if (bfd != NULL) {
 		const bool is_up = bfd->state_flags >> 6 == BFD_STATE_UP;
 		const uint32_t tx_us = be32_to(bfd->desired_tx_us);
@@ -266,6 +301,8 @@ static bool is_neighbor(const struct link_config *link, const uint8_t *addr, boo
 	const struct link_subnet *s = &link->subnets[is_ip6];
 	const uint32_t n = s->bits / 8u;
 	const uint32_t n_bits = s->bits % 8u;
+	if (link->is_unnumbered)
+		return is_same_addr(addr, s->gateway, is_ip6);
 	return s->bits != 0 && !is_address(link, addr, is_ip6) && memcmp(addr, s->address, n) == 0 &&
 	       (n_bits == 0 || (addr[n] ^ s->address[n]) >> (8 - n_bits) == 0);
 }
@@ -289,6 +326,14 @@ static enum link_target on_inside_message(const struct link_pair *p, struct link
 	return LINK_TO_NOBODY;
 }
 
+// Unnumbered links share the tap's link-local address, so there the destination decides.
+static bool is_bound_to(const struct link_config *link, const struct glance *g)
+{
+	if (link->is_unnumbered && !is_neighbor(link, g->dst, g->is_ip6))
+		return false;
+	return is_address(link, g->src, g->is_ip6);
+}
+
 enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
 {
 	const struct glance g = glance_at(f);
@@ -297,14 +342,20 @@ enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
 	if (f->len < ETH_BYTES + IP4_BYTES || (f->data[0] & 1) != 0) // groups end at the inside
 		return LINK_TO_NOBODY;
 	for (f->link = 0; g.kind == GLANCE_IP && f->link < PAIR_LINKS; f->link++) {
-		if (!is_address(&p->links[f->link], g.src, g.is_ip6))
+		if (!is_bound_to(&p->links[f->link], &g))
 			continue;
 		struct link_router *r = &p->routers[f->link][g.is_ip6];
 		const struct bfd_packet *bfd = find_bfd(f, &g);
 		if (bfd != NULL)
 			r->bfd_rx_us = be32_to(bfd->required_rx_us);
-		put_macs(f->data, r->neighbor.entries[0].mac, p->links[f->link].mac);
-		return r->neighbor.entries[0].has_mac ? LINK_TO_WIRE : LINK_TO_NOBODY;
+		const struct neighbor *router = r->neighbor.entries;
+		if (!router->has_mac) // which includes the IPv4 gateway of an unnumbered link
+			return LINK_TO_NOBODY;
+		if (p->links[f->link].is_unnumbered &&
+		    !unnumbered_translate(f->data, f->len, UNNUMBERED_DESTINATION, router->ip6))
+			return LINK_TO_NOBODY;
+		put_macs(f->data, router->mac, p->links[f->link].mac);
+		return LINK_TO_WIRE;
 	}
 	return LINK_TO_EITHER;
 }

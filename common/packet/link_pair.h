@@ -7,6 +7,9 @@
 // spreads flows over its gateways as usual, and so names a preferred link in each frame. The frame takes the other link when that has a better grade.
 // Frames from a link's own address (BGP, BFD) never change the link.
 //
+// An unnumbered link (unnumbered.h) looks the same from the inside, but its IPv4 subnet never reaches the wire. Such a
+// link may also be the only one. The second link's configuration is then all 0.
+//
 // A link has the best grade while its router's BFD says Up. Traffic thus leaves a link within BFD's detection time, also if only one direction fails.
 // Pure. Threads: link_pair_sort_received, link_pair_ways and the link_ways functions by any thread; the rest by the first worker.
 #pragma once
@@ -15,6 +18,7 @@
 
 #include "common/packet/addr_handles.h"
 #include "common/packet/neighbor.h"
+#include "common/packet/unnumbered.h"
 
 #define PAIR_LINKS 2
 
@@ -36,6 +40,9 @@ struct link_subnet {
 struct link_config {
 	struct mac mac;
 	struct link_subnet subnets[2]; // by is_ip6
+	bool is_unnumbered; // its IPv6 address is then the tap's link-local one, and its IPv6 gateway may be an alias
+	uint8_t router[IP6_ADDR_BYTES]; // of an unnumbered link, on the wire; all 0: the link finds it
+	uint16_t mtu;
 };
 
 struct link_way {
@@ -58,6 +65,7 @@ struct link_pair {
 	struct link_config links[PAIR_LINKS]; // the inside uses the MAC of the first
 	_Atomic uint64_t ways[PAIR_LINKS][2]; // struct link_way
 	struct link_router routers[PAIR_LINKS][2];
+	struct unnumbered_link unnumbered[PAIR_LINKS];
 };
 
 enum link_class {

@@ -162,6 +162,13 @@ struct mac nd_group_mac(const uint8_t *group)
 	return (struct mac){ { 0x33, 0x33, group[12], group[13], group[14], group[15] } };
 }
 
+void nd_link_local(const struct mac *mac, uint8_t *ret_addr)
+{
+	const uint8_t *m = mac->bytes;
+	const uint8_t addr[ADDR_BYTES] = { 0xfe, 0x80, [8] = m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5] };
+	memcpy(ret_addr, addr, ADDR_BYTES);
+}
+
 struct ends {
 	struct mac src_mac, dst_mac;
 	uint8_t src[ADDR_BYTES], dst[ADDR_BYTES];
@@ -213,6 +220,19 @@ void nd_write_probe(uint8_t *frame, const struct mac *sender_mac, const uint8_t 
 	struct ends e = { .src_mac = *sender_mac };
 	memcpy(m.target, target, ADDR_BYTES);
 	nd_solicited_node(target, e.dst);
+	e.dst_mac = nd_group_mac(e.dst);
+	write_frame(frame, &e, &m, sizeof m);
+}
+
+void nd_write_router_solicitation(uint8_t *frame, const struct mac *sender_mac, const uint8_t *sender)
+{
+	const struct {
+		struct icmp_header icmp;
+		struct nd_mac_option mac;
+	} PACKED m = { .icmp = { .type = ICMP6_ROUTER_SOLICITATION },
+		           .mac = { .type = OPTION_SOURCE_MAC, .length = 1, .mac = *sender_mac } };
+	struct ends e = { .src_mac = *sender_mac, .dst = { 0xff, 2, [15] = 2 } };
+	memcpy(e.src, sender, ADDR_BYTES);
 	e.dst_mac = nd_group_mac(e.dst);
 	write_frame(frame, &e, &m, sizeof m);
 }

@@ -45,6 +45,9 @@ enum drop_reason nd_parse(const uint8_t *frame, const struct parsed *p, struct n
 void nd_solicited_node(const uint8_t *addr, uint8_t *ret_group);
 struct mac nd_group_mac(const uint8_t *group);
 
+// Writes the link-local address that belongs to a MAC (RFC 4291 appendix A).
+void nd_link_local(const struct mac *mac, uint8_t *ret_addr);
+
 // Writes ND_SOLICITATION_BYTES: "who has target, tell sender"; to the target's group unless dst, its MAC, is given.
 void nd_write_solicitation(uint8_t *frame, const struct mac *sender_mac, const uint8_t *sender, const uint8_t *target,
                            const struct mac *dst);
@@ -52,6 +55,10 @@ void nd_write_solicitation(uint8_t *frame, const struct mac *sender_mac, const u
 // Writes ND_PROBE_BYTES: the solicitation of duplicate address detection (RFC 4862 section 5.4.2).
 #define ND_PROBE_BYTES (ETH_BYTES + IP6_BYTES + 24)
 void nd_write_probe(uint8_t *frame, const struct mac *sender_mac, const uint8_t *target);
+
+// Asks all routers on the link for their advertisements.
+#define ND_ROUTER_SOLICITATION_BYTES (ETH_BYTES + IP6_BYTES + 8 + 8)
+void nd_write_router_solicitation(uint8_t *frame, const struct mac *sender_mac, const uint8_t *sender);
 
 enum nd_role { ND_HOST, ND_ROUTER };
 

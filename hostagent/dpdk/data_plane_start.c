@@ -53,16 +53,6 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 	return settings;
 }
 
-// The address that the kernel gives the tap by its MAC (RFC 4291 appendix A), with which a host that has no other of IPv6 asks for
-// gateways: its VMs' packets of IPv6 may well leave there.
-static void use_link_local(struct neighbor_table *neighbors6, const struct mac *mac)
-{
-	const uint8_t *m = mac->bytes;
-	const uint8_t addr[IP6_ADDR_BYTES] = { 0xfe,     0x80, 0,    0,    0,    0,    0,    0, //
-		                                   m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5] };
-	memcpy(neighbors6->my_ip6, addr, sizeof addr);
-}
-
 static int init_agent(struct data_plane *dp, const struct data_plane_config *config, uint32_t shard)
 {
 	const struct node_config *node = config->node;
@@ -73,8 +63,8 @@ static int init_agent(struct data_plane *dp, const struct data_plane_config *con
 	l->agent.shard = (struct agent_shard){ .index = (uint8_t)shard, .n_others = (uint8_t)(dp->n_shards - 1) };
 	if (node->uplink_is_shared)
 		shared_uplink_route(&l->agent.neighbors, &l->agent.neighbors6);
-	if (node_config_address(node, true) == NULL)
-		use_link_local(&l->agent.neighbors6, &settings.uplink_mac);
+	if (node_config_address(node, true) == NULL) // its VMs may still use an IPv6 gateway
+		nd_link_local(&settings.uplink_mac, l->agent.neighbors6.my_ip6);
 	l->agent.meters = meters_create(TRAFFIC_METERS_MAX, &l->agent.volumes);
 	if (l->agent.meters == NULL)
 		return ERR_NO_MEMORY;

@@ -44,13 +44,13 @@ static void look_at_links(uv_timer_t *timer)
 {
 	struct failover_watch *w = timer->data;
 	const struct link_ways ways = link_ports_ways(w->parts.ports->links);
-	for (uint32_t i = 0; i < PAIR_LINKS; i++) {
+	for (uint32_t i = 0; i < w->parts.node->n_links; i++) {
 		const struct node_link *link = &w->parts.node->links[i];
 		const bool is_ip6 = !is_lost(&ways.of[i][0]);
 		char gateway[IP_ADDR_TEXT_BYTES];
 		char problem[EVENT_CAUSE_BYTES];
 		(void)text_format(problem, sizeof problem, "gets no answer from its gateway %s",
-		                  ip_addr_format(&link->gateways[is_ip6], gateway));
+		                  node_config_name_gateway(w->parts.node, &link->gateways[is_ip6], gateway));
 		tell(w, "link", node_link_name(link), is_lost(&ways.of[i][is_ip6]) ? problem : NULL);
 	}
 }
@@ -59,7 +59,7 @@ static int watch_links(struct failover_watch *w, struct error *err)
 {
 	struct node_ports *p = w->parts.ports;
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < NODE_LINKS; i++) {
+	for (uint32_t i = 0; code == 0 && i < w->parts.node->n_links; i++) {
 		const struct uplink_watch_parts port = {
 			.port = &p->link_ports[i], .frames = p->link_frames[i], .node = w->parts.node, .rcu = w->parts.rcu
 		};

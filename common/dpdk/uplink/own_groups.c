@@ -22,6 +22,8 @@ static uint32_t list_groups(const struct dpdk_port *port, const struct node_conf
 	uint32_t n = 0;
 	groups[n++] = (struct rte_ether_addr){ { 0x33, 0x33, 0, 0, 0, 1 } }; // all nodes
 	groups[n++] = group_of(port->mac.bytes + MAC_BYTES - 3); // the link-local address ends as the MAC address does
+	if (node_config_is_unnumbered(node)) // the router learns the MAC from the node's advertisements
+		return n;
 	groups[n++] = group_of(node_config_address(node, true)->addr.bytes + sizeof(struct ip_addr) - 3);
 	for (uint32_t i = 0; i < node->n_links; i++)
 		groups[n++] = group_of(node->links[i].addresses[true].addr.bytes + sizeof(struct ip_addr) - 3);
@@ -45,7 +47,8 @@ static void join_on_device(const struct dpdk_port *port, struct rte_ether_addr *
 int own_groups_join(const struct dpdk_port *port, const struct node_config *node)
 {
 	struct rte_ether_addr groups[GROUPS_MAX];
-	if (node->uplink_is_shared || node_config_address(node, true) == NULL)
+	const bool uses_ip6 = node_config_address(node, true) != NULL || node_config_is_unnumbered(node);
+	if (node->uplink_is_shared || !uses_ip6)
 		return -1;
 	const uint32_t n = list_groups(port, node, groups);
 	if (port->driver == DPDK_DEVICE) {

@@ -232,7 +232,7 @@ int uplink_check_create(uv_loop_t *loop, const struct uplink_parts *parts, struc
 		return err->code;
 	}
 	c->parts = *parts;
-	c->n_links = parts->node->n_links > 0 ? NODE_LINKS : 1;
+	c->n_links = parts->node->n_links > 1 ? NODE_LINKS : 1;
 	uv_update_time(loop); // it has stood still while DPDK started
 	uv_timer_init(loop, &c->timer);
 	c->timer.data = c->requests.data = c;

@@ -8,6 +8,7 @@
 #include "common/io/uplink/neighbor_lookup.h"
 #include "common/packet/checksum.h"
 #include "common/packet/mtu.h"
+#include "common/packet/nd.h"
 #include "common/packet/sample_packet.h"
 
 enum {
@@ -32,18 +33,38 @@ static void add_peer(struct uplink_prober *p, const struct ip_addr *addr, uint32
 		p->peers[p->n_peers++] = *addr;
 }
 
+static struct ip_addr link_local_of(struct netlink *nl, const char *interface)
+{
+	struct netlink_link link;
+	struct ip_addr addr = { 0 };
+	struct error err = { 0 };
+	if (netlink_get_link(nl, interface, &link, &err) == 0)
+		nd_link_local((const struct mac *)link.mac, addr.bytes);
+	return addr;
+}
+
+// Asks only the link's gateway, since the way to a manager could take either link.
+static void probe_link(struct uplink_prober *p, uint32_t link_idx, struct ip_addr source)
+{
+	p->source = source;
+	add_peer(p, &p->config.node->links[link_idx].gateways[uses_ip6(p)], GATEWAYS_MAX);
+	uplink_proof_init(&p->proof, p->n_peers);
+}
+
 void uplink_prober_init(struct uplink_prober *p, const struct uplink_prober_config *config, uint32_t link_idx,
                         bool is_ip6, struct netlink *nl)
 {
 	const struct node_config *node = config->node;
 	const struct ip_prefix *own = node_config_address(node, is_ip6);
 	*p = (struct uplink_prober){ .proof.result = PROOF_OFF, .config = *config, .echo_fd = -1, .frame_fd = -1 };
-	if (own == NULL || !node->uplink_proof)
+	if (!node->uplink_proof)
 		return;
-	if (node->n_links > 0) { // the way to a manager could take either link
-		p->source = node->links[link_idx].addresses[is_ip6].addr;
-		add_peer(p, &node->links[link_idx].gateways[is_ip6], GATEWAYS_MAX);
-		uplink_proof_init(&p->proof, p->n_peers);
+	if (node_config_is_unnumbered(node) && is_ip6)
+		probe_link(p, link_idx, link_local_of(nl, node->tap));
+	if (node_config_is_unnumbered(node) || own == NULL)
+		return;
+	if (node->n_links > 0) {
+		probe_link(p, link_idx, node->links[link_idx].addresses[is_ip6].addr);
 		return;
 	}
 	p->source = own->addr;

@@ -40,7 +40,9 @@ static int check_peer(const struct bgp_config *c, uint32_t i, struct error *err)
 	const struct bgp_peer *p = &c->peers[i];
 	if (!is_symbol(p->name))
 		return error_set(err, ERR_INVALID, "peers[%u].name: must be letters, digits and _, and begin with a letter", i);
-	if (!ip_addr_is_usable(&p->address))
+	if (ip_addr_is_link_local6(&p->address) && p->multihop > 0)
+		return error_set(err, ERR_INVALID, "peers[%u].multihop: a link-local peer is on the node's own link", i);
+	if (!ip_addr_is_usable(&p->address) && !ip_addr_is_link_local6(&p->address))
 		return error_set(err, ERR_INVALID, "peers[%u].address: must be the address of a router", i);
 	if (p->as == 0)
 		return error_set(err, ERR_INVALID, "peers[%u].as: must be 1 to 4294967295", i);
@@ -152,28 +154,41 @@ static void put_filter(struct writer *w, const struct bgp_config *c, const struc
 	       "}\n");
 }
 
-// The routes of a family, whichever the session is of (RFC 4760): to the mux's address of that family. Without one there are none.
-static void put_channel(struct writer *w, int family, const struct ip_addr *own, bool is_of_session)
+// The node's address of a family towards this peer; unspecified if it has none.
+static const struct ip_addr *local_address(const struct bgp_peer *p, const struct bird_place *at, bool is_ip6)
+{
+	if (!ip_addr_is_unspecified(&p->link_addresses[!ip_addr_is_v4(&p->address)]))
+		return &p->link_addresses[is_ip6];
+	return is_ip6 ? &at->address6 : &at->address;
+}
+
+// A session of either family carries the routes of each family in which the node has an address (RFC 4760). Their next
+// hop is that address, or the link-local one towards a link-local peer (RFC 8950).
+static void put_channel(struct writer *w, const struct bgp_peer *p, const struct bird_place *at, bool is_ip6)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (is_of_session)
-		put(w, "  ipv%d { import none; export filter vip_out; next hop self; };\n", family);
-	else if (!ip_addr_is_unspecified(own))
-		put(w, "  ipv%d { import none; export filter vip_out; next hop address %s; };\n", family,
-		    ip_addr_format(own, text));
+	const struct ip_addr *own = local_address(p, at, is_ip6);
+	if (ip_addr_is_unspecified(own))
+		return;
+	put(w, "  ipv%d { import none; export filter vip_out; ", is_ip6 ? 6 : 4);
+	if (ip_addr_is_v4(&p->address) != is_ip6)
+		put(w, "next hop self; };\n");
+	else if (ip_addr_is_link_local6(&p->address))
+		put(w, "next hop self; extended next hop on; };\n");
+	else
+		put(w, "next hop address %s; };\n", ip_addr_format(own, text));
 }
 
 static void put_peer(struct writer *w, const struct bgp_config *c, const struct bgp_peer *p,
                      const struct bird_place *at)
 {
-	char own[IP_ADDR_TEXT_BYTES];
-	char address[IP_ADDR_TEXT_BYTES];
-	bool is_v4 = ip_addr_is_v4(&p->address);
-	const bool is_on_link = !ip_addr_is_unspecified(&p->link_addresses[!is_v4]);
-	const struct ip_addr *local = is_on_link ? &p->link_addresses[0] : &at->address;
-	const struct ip_addr *local6 = is_on_link ? &p->link_addresses[1] : &at->address6;
-	put(w, "protocol bgp peer_%s {\n  local %s as %u; neighbor %s as %u; ", p->name,
-	    ip_addr_format(is_v4 ? local : local6, own), c->as, ip_addr_format(&p->address, address), p->as);
+	char text[IP_ADDR_TEXT_BYTES];
+	put(w, "protocol bgp peer_%s {\n", p->name);
+	if (ip_addr_is_link_local6(&p->address))
+		put(w, "  interface \"%s\"; local", at->tap);
+	else
+		put(w, "  local %s", ip_addr_format(local_address(p, at, !ip_addr_is_v4(&p->address)), text));
+	put(w, " as %u; neighbor %s as %u; ", c->as, ip_addr_format(&p->address, text), p->as);
 	if (p->multihop > 0)
 		put(w, "multihop %u;\n", p->multihop);
 	else
@@ -186,8 +201,8 @@ static void put_peer(struct writer *w, const struct bgp_config *c, const struct 
 	if (p->password[0] != '\0')
 		put(w, " password \"%s\";", p->password);
 	put(w, "\n");
-	put_channel(w, 4, local, is_v4);
-	put_channel(w, 6, local6, !is_v4);
+	put_channel(w, p, at, false);
+	put_channel(w, p, at, true);
 	put(w, "}\n");
 }
 
