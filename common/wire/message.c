@@ -16,6 +16,7 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->troubles);
 	memory_free(status->sessions);
 	memory_free(status->uplinks);
+	memory_free(status->gateways);
 	memory_free(status->groups);
 	memory_free(status->refused);
 	memory_free(status->unused);

@@ -196,6 +196,8 @@ struct node_status {
 	struct bgp_session *sessions; // of a mux, with routers
 	uint32_t n_uplinks;
 	struct uplink_status *uplinks; // not with DETAIL_BRIEF
+	uint32_t n_gateways;
+	struct gateway_status *gateways; // likewise
 	uint32_t n_groups;
 	struct group_refusals *groups; // of a host: security groups that have refused something
 	uint32_t n_refused;

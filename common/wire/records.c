@@ -534,6 +534,12 @@ ROWS(session) = {
 };
 RECORD_OF(session, "a BGP session");
 
+ROWS(gateway_status) = {
+	{ ADDR_OR_NONE(gateway_status, address) }, { TEXT(gateway_status, link) },    { TEXT(gateway_status, state) },
+	{ TEXT(gateway_status, cause) },           { FLAG(gateway_status, is_used) }, { FLAG(gateway_status, is_ip6) },
+};
+RECORD_OF(gateway_status, "a gateway's state");
+
 ROWS(uplink_status) = {
 	{ TEXT(uplink_status, name) },
 	{ TEXT(uplink_status, driver) },
@@ -688,6 +694,7 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, troubles), .most = TROUBLES_MAX, .record = &trouble_record },
 	{ LIST(FIELD_LIST, node_status, sessions), .most = BGP_SESSIONS_MAX, .record = &session_record },
 	{ LIST(FIELD_LIST, node_status, uplinks), .most = UPLINKS_MAX, .record = &uplink_status_record },
+	{ LIST(FIELD_LIST, node_status, gateways), .most = UPLINK_GATEWAYS_MAX, .record = &gateway_status_record },
 	{ TEXT(node_status, refusal) },
 	{ TEXT(node_status, move_obstacle) },
 	{ LIST(FIELD_LIST, node_status, groups), .most = GROUPS_REPORTED_MAX, .record = &group_refusals_record },

@@ -75,8 +75,7 @@
 	TROUBLE(NO_GATEWAY, "no-gateway", FAIL, GATEWAYS, \
 	  "make the router answer ARP or Neighbor Discovery, or correct `gateways` in the node's configuration", \
 	  "mux, host", \
-	  "a [gateway does not answer](../guides/routers.md#gateways-that-do-not-answer). The cause says whether others " \
-	  "do") \
+	  "a [gateway does not answer](../guides/uplinks.md#gateways). The cause says whether others do") \
 	TROUBLE(DUPLICATE_ADDRESS, "duplicate-address", FAIL, ADDRESSES, \
 	  "remove the address from one of the two machines", "host", \
 	  "[another machine](../guides/vms.md#safeguards) has the address of the host or a VM") \
@@ -142,6 +141,9 @@
 	TROUBLE(UPLINK_DEGRADED, "uplink-degraded", WARN, OTHERS, \
 	  "repair the cable, the switch port or the bond before the other link fails: docs/guides/uplinks.md", \
 	  "mux, host", "one of [two uplinks](../guides/uplinks.md#see-a-lost-link) is lost, or a bond cannot fail over") \
+	TROUBLE(GATEWAY_UNUSED, "gateway-unused", WARN, GATEWAYS, \
+	  "check the router's links to its spines, and its BGP and BFD sessions", "mux, host", \
+	  "a [gateway](../guides/uplinks.md#gateways) is alive but may not deliver, so the node uses the others") \
 	FINDING(HOST_AWAY, "host-away", WARN, HOSTS, LOOK_THERE) \
 	FINDING(HOST_AWAITED, "host-awaited", WARN, HOSTS, \
 	  "start ananta-agent there, with the name and address that `anantactl host show` prints") \

@@ -6,8 +6,10 @@
 
 #include "common/base/text.h"
 #include "common/model/event.h"
+#include "common/model/ip_addr.h"
 
 #define UPLINKS_MAX 2
+#define UPLINK_GATEWAYS_MAX 16
 
 // The values of both enums are on the wire.
 enum uplink_mode {
@@ -41,6 +43,15 @@ struct uplink_status {
 	uint64_t rx_dropped; // by the driver or the kernel
 	uint64_t rx_errors; // damaged, or too long
 	uint64_t tx_errors; // refused or dropped
+};
+
+struct gateway_status {
+	struct ip_addr address;
+	char link[NAME_BYTES]; // "" without routed links
+	char state[24];
+	char cause[96];
+	bool is_used;
+	bool is_ip6; // the family of the packets that it gets
 };
 
 const char *uplink_mode_name(enum uplink_mode mode);
