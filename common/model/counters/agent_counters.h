@@ -140,6 +140,7 @@
 	X(kernel_repairs, COUNTER, "Times that the program restored its routes, addresses, links or filters after another program changed them.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
 	X(hosts_known, GAUGE, "Hosts that the agent knows: its own, its peers in moves, and those outside hosts.prefixes.") \
+	X(vms_displaced, GAUGE, "VMs with a DIP outside the routes.prefixes of their host, which needs a route of its own.") \
 	X(state_unsaved, GAUGE, "1 while changes are missing from the saved state that a start without managers would use.") \
 	X(boot_state_unsaved, GAUGE, "1 while changes are missing from the state on disk that a reboot would use.") \
 	X(changes_deferred, GAUGE, "Starts and stops of VMs, and their policies, that wait for a leader to accept them.") \
