@@ -9,13 +9,16 @@
 #define BGP_SESSIONS_MAX 32 // of a mux that are told
 #define BGP_STATE_BYTES 16
 #define BGP_ERROR_BYTES 80
+#define BGP_NOTIFICATION_BYTES 144 // fits into the cause of a trouble
 
 enum bfd_state { BFD_NONE, BFD_DOWN, BFD_UP };
 
 struct bgp_session {
 	struct ip_addr router;
+	char interface[16]; // of a link-local router; else ""
 	char state[BGP_STATE_BYTES]; // BIRD's word: "Established", "Connect"
 	char error[BGP_ERROR_BYTES]; // the last one, in BIRD's words; "": none. It may be long over
+	char notification[BGP_NOTIFICATION_BYTES]; // with which the router has ended the session, in printable ASCII
 	enum bfd_state bfd;
 	uint64_t since_ms; // it is up, or is not; 1970, by the mux's clock
 	bool is_up;

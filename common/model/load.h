@@ -45,6 +45,7 @@ struct vip_arrivals {
 	bool is_on_segment;
 	bool is_held; // this mux answers ARP or ND for it
 	bool is_probing; // it still looks for another owner of the address, and has not announced it
+	bool is_undelivered; // the routers bring neither this mux's probes nor clients' packets
 };
 
 // Sent as soon as overload is noticed, repeatedly while it lasts, and once when it is over.

@@ -531,6 +531,7 @@ ROWS(session) = {
 	{ ADDR(bgp_session, router) },     { TEXT(bgp_session, state) },
 	{ TEXT(bgp_session, error) },      { NUMBER(bgp_session, bfd), 0, BFD_UP, BFD_NONE },
 	{ NUMBER(bgp_session, since_ms) }, { FLAG(bgp_session, is_up) },
+	{ TEXT(bgp_session, interface) },  { TEXT(bgp_session, notification) },
 };
 RECORD_OF(session, "a BGP session");
 
@@ -582,7 +583,7 @@ ROWS(vip_arrivals) = {
 	{ NUMBER(vip_arrivals, n_packets) },     { NUMBER(vip_arrivals, n_over_limits) },
 	{ NUMBER(vip_arrivals, limited_ago_s) }, { NUMBER(vip_arrivals, n_denied) },
 	{ FLAG(vip_arrivals, is_on_segment) },   { FLAG(vip_arrivals, is_held) },
-	{ FLAG(vip_arrivals, is_probing) },
+	{ FLAG(vip_arrivals, is_probing) },      { FLAG(vip_arrivals, is_undelivered) },
 };
 RECORD_OF(vip_arrivals, "a mux's arrivals");
 
@@ -591,6 +592,12 @@ RECORD_OF(vip_run, "a run of VIPs");
 
 ROWS(listener) = { { ADDR(listener, addr) }, { NUMBER(listener, port) }, { NUMBER(listener, protocol) } };
 RECORD_OF(listener, "a listening socket");
+
+ROWS(aggregate) = {
+	{ .type = FIELD_PREFIX, AT(aggregate, route), .record = &prefix_record },
+	{ FLAG(aggregate, is_announced) },
+};
+RECORD_OF(aggregate, "an aggregate route");
 
 ROWS(announce_status) = {
 	{ NUMBER(announce_status, routing), 0, ROUTING_BGP, ROUTING_UNKNOWN },
@@ -608,6 +615,9 @@ ROWS(announce_status) = {
 	{ LIST(FIELD_ADDRS, announce_status, uplink_addrs), .most = ANNOUNCE_ADDRS_MAX },
 	{ LIST(FIELD_ADDRS, announce_status, other_addrs), .most = ANNOUNCE_ADDRS_MAX },
 	{ LIST(FIELD_LIST, announce_status, bound_services), .most = ANNOUNCE_ADDRS_MAX, .record = &listener_record },
+	{ NUMBER(announce_status, undelivered_vips) },
+	{ LIST(FIELD_ADDRS, announce_status, undelivered), .most = ANNOUNCE_UNDELIVERED_MAX },
+	{ LIST(FIELD_LIST, announce_status, aggregates), .most = ANNOUNCE_AGGREGATES_MAX, .record = &aggregate_record },
 };
 RECORD_OF(announce_status, "a mux's announcements");
 

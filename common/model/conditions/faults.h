@@ -30,6 +30,9 @@
 	FINDING(NO_MUX, "no-mux", FAIL, MUXES, "start a mux, or end its drain with `anantactl mux undrain`") \
 	FINDING(VIP_UNANNOUNCED, "vip-unannounced", FAIL, VIPS, \
 	  "use \"announce\": \"segment\" inside the muxes' subnet, and BGP outside it: docs/guides/segment.md") \
+	FINDING(VIP_UNDELIVERED, "vip-undelivered", FAIL, VIPS, \
+	  "let the routers accept its route from the muxes: check their prefix lists, import policies and address " \
+	  "families") \
 	TROUBLE(VIP_CONFLICT, "vip-conflict", FAIL, ADDRESSES, \
 	  "give the VIP or that machine another address. Only the servers of an as_is endpoint may have its VIP on lo", \
 	  "mux", "another machine answers for a [segment VIP](../guides/segment.md). A mux names up to 8 such VIPs") \

@@ -21,5 +21,6 @@
 	  "the managers once believed a clock that was ahead, so events and tokens get late dates until the real time " \
 	  "catches up: see docs/guides/clocks.md") \
 	X(MANAGER_LOST, "manager-lost", NULL) \
+	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

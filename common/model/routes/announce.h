@@ -16,6 +16,14 @@ enum routing {
 #define ANNOUNCE_UNHEARD_MAX 16
 #define ANNOUNCE_RUNS_MAX 256
 #define ANNOUNCE_ADDRS_MAX 256
+#define ANNOUNCE_UNDELIVERED_MAX 64
+#define ANNOUNCE_AGGREGATES_MAX 64
+
+// One of a mux's routes.prefixes.
+struct aggregate {
+	struct optional_prefix route;
+	bool is_announced;
+};
 
 // All VIPs from `first` to `last`.
 struct vip_run {
@@ -53,6 +61,11 @@ struct announce_status {
 	struct ip_addr *other_addrs; // likewise, on its other interfaces
 	uint32_t n_bound_services;
 	struct listener *bound_services; // likewise: those that do not listen on the mux's own address, too
+	uint32_t undelivered_vips; // that it announces, and that the routers do not deliver
+	uint32_t n_undelivered;
+	struct ip_addr *undelivered; // the lowest of them, ascending
+	uint32_t n_aggregates;
+	struct aggregate *aggregates;
 };
 
 static inline bool announce_needs_no_tunnels(const struct announce_status *mux)
