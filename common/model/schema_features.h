@@ -91,6 +91,8 @@ enum feature_gate {
 	X(FREED_POLICIES, SCHEMA_SEAMS, 0, WAITS, "the tenant and groups of a libvirt domain that is defined again", NULL) \
 	X(FORMER_OWNERS, SCHEMA_SEAMS, 0, WAITS, "the records of deleted VMs and freed blocks", NULL) \
 	X(VM_IDENTITY, SCHEMA_NAMES, 0, WAITS, "the addresses of a VM that is rebuilt with new MACs", NULL) \
+	X(FABRIC_JOINS, SCHEMA_NAMES, 0, WAITS, "joins with a dedicated NIC or with prefixes", \
+	  "joins with --uplink or --prefixes: all managers must support them") \
 	X(CERTIFICATE_CUTOFF, SCHEMA_SEAMS, 0, WAITS, "ending the certificates of a Kubernetes node that has left", NULL) \
 	X(SIGN_ON, SCHEMA_STAYS, 0, WAITS, "sign-on", "all managers must support sign-on") \
 	X(ACCESS_TOKENS, SCHEMA_CALLERS, 0, WAITS, "access tokens", \

@@ -27,6 +27,7 @@ struct join_reply {
 	char *tenant_chain;
 	char tenant[NAME_BYTES]; // the token's
 	bool keeps_0_3_0; // the cluster behaves as that release did (common/model/objects/compatibility.h)
+	uint32_t schema; // of the cluster; 0 from a leader before 0.6.0
 	// For a manager:
 	char *issuer_certificate;
 	char *issuer_key;

@@ -5,6 +5,7 @@
 #include "common/base/list_reader.h"
 #include "common/base/siphash.h"
 #include "common/model/field_rows.h"
+#include "common/model/typed_addr.h"
 
 static const struct field token_fields[] = {
 	{ .type = FIELD_TEXT, AT(token, id) },
@@ -23,6 +24,8 @@ static const struct field token_fields[] = {
 	{ .type = FIELD_ADDR, AS("replaced_address", token, replaced_addr), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_ADDR, AS("replaced_address6", token, replaced_addr6), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_TEXT, AT(token, parent), .feature = FEATURE_TOKEN_LIMITS },
+	{ LIST(FIELD_ARRAY, token, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record,
+	  .feature = FEATURE_FABRIC_JOINS },
 	{ UNKNOWN(token) },
 };
 const struct record token_record = { "a token", RECORD(token_fields) };
@@ -34,6 +37,9 @@ static const struct field machine_fields[] = {
 	{ .type = FIELD_TEXT, AT(join_machine, api) },
 	{ .type = FIELD_TEXT, AT(join_machine, raft) },
 	{ NUMBER(join_machine, gateway_port) },
+	{ .type = FIELD_FLAG, AT(join_machine, is_dedicated), .feature = FEATURE_FABRIC_JOINS },
+	{ LIST(FIELD_ARRAY, join_machine, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record,
+	  .feature = FEATURE_FABRIC_JOINS },
 };
 const struct record join_machine_record = { "a machine", RECORD(machine_fields) };
 
@@ -132,6 +138,35 @@ bool join_name_is_of(const char *tenant, const char *name)
 {
 	const size_t n = strlen(tenant);
 	return strncmp(name, tenant, n) == 0 && name[n] == '.' && name[n + 1] != '\0';
+}
+
+int join_prefixes_check(const struct ip_prefix *prefixes, uint32_t n, struct error *err)
+{
+	char text[2][IP_PREFIX_TEXT_BYTES];
+	for (const struct ip_prefix *p = prefixes; p < prefixes + n; p++) {
+		ip_prefix_format(p, text[0]);
+		if (p->bits == 0 || !ip_addr_is_usable(&p->addr))
+			return error_set(err, ERR_INVALID, "%s cannot hold the addresses of VMs", text[0]);
+		if (!ip_prefix_is_clean(p))
+			return error_set(err, ERR_INVALID, "%s has host bits set", text[0]);
+		for (const struct ip_prefix *earlier = prefixes; earlier < p; earlier++)
+			if (ip_prefix_overlaps(earlier, p))
+				return error_set(err, ERR_INVALID, "%s overlaps %s", text[0], ip_prefix_format(earlier, text[1]));
+	}
+	return 0;
+}
+
+int join_prefixes_parse(const char *list, struct ip_prefix *prefixes, uint32_t *n, struct error *err)
+{
+	if (list_check_complete(list, err) != 0)
+		return ERR_INVALID;
+	for (struct list_reader l = { .rest = list }; list_next(&l); (*n)++) {
+		if (*n == LIMIT_JOIN_PREFIXES)
+			return error_set(err, ERR_INVALID, "takes at most %d prefixes", LIMIT_JOIN_PREFIXES);
+		if (typed_prefix_parse(l.item, &prefixes[*n], err) != 0)
+			return ERR_INVALID;
+	}
+	return join_prefixes_check(prefixes, *n, err);
 }
 
 const char *join_gateway_url(const struct join_machine *m, char *buf)

@@ -8,6 +8,7 @@
 #define LIMIT_TOKEN_USES 10000
 #define LIMIT_TOKEN_DAYS 365
 #define LIMIT_TOKEN_TENANT 40 // characters, which leaves room for the names of its machines
+#define LIMIT_JOIN_PREFIXES 4 // of a token, and of a joining host
 #define TOKEN_TTL_MAX_S (LIMIT_TOKEN_DAYS * 86400u)
 
 // Hex digits, and a terminator.
@@ -49,6 +50,8 @@ struct token {
 	char replaces[NAME_BYTES];
 	struct ip_addr replaced_addr; // as in struct node_info
 	struct ip_addr replaced_addr6;
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // a joining host may ask for parts of these
 	// The managers set the rest:
 	char pin[TOKEN_PIN_BYTES]; // the first half of the authority's fingerprint
 	char creator[NAME_BYTES]; // an operator
@@ -80,7 +83,14 @@ struct join_machine {
 	char api[IP_ENDPOINT_TEXT_BYTES]; // for the role manager: ADDRESS:PORT, at one of its addresses
 	char raft[IP_ENDPOINT_TEXT_BYTES];
 	uint32_t gateway_port; // for the role gateway
+	bool is_dedicated; // its mux or agent has NICs of its own, and the addresses are on those
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // for the role agent: the addresses of its VMs
 };
+
+// The prefixes of a token or a machine. The parser appends a list with commas to those that are there. ERR_INVALID.
+NODISCARD int join_prefixes_parse(const char *list, struct ip_prefix *prefixes, uint32_t *n, struct error *err);
+NODISCARD int join_prefixes_check(const struct ip_prefix *prefixes, uint32_t n, struct error *err);
 
 // The URL of the machine's gateway, and the addresses in its certificate, with a comma. Both into JOIN_GATEWAY_TEXT_BYTES.
 #define JOIN_GATEWAY_TEXT_BYTES (2 * IP_ADDR_TEXT_BYTES)
