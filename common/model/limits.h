@@ -11,7 +11,8 @@
 #define LIMIT_DRAIN_S (30u * 86400)
 #define LIMIT_IDLE_MIN_S 10u // of flows
 #define LIMIT_IDLE_S (30u * 86400)
-#define LIMIT_MUXES 256
+#define LIMIT_MUXES 512
+#define LIMIT_MUXES_BEFORE_NAMES 256 // of a cluster below SCHEMA_NAMES, and of programs that do not know it
 #define LIMIT_MANAGERS 9
 #define LIMIT_HOSTS 10000
 #define LIMIT_DIPS 500000

@@ -20,6 +20,11 @@ enum feature_gate {
 #define FEATURES(X) \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
+	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \
+	X(DIRECT_SEGMENT, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "the value `segment` of `announce` beside `vm.direct`", \
+	  "announce: all programs must support \"segment\" beside vm.direct") \
+	X(DHCP_RENEWAL, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`dhcp.renew_s`", \
+	  "dhcp.renew_s: all programs must support it") \
 	X(HOLDER, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "the value `holder` of `serve`", \
 	  "serve: all programs must support this value") \
 	X(WIDE_ROUTES, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "routes that contain a subnet of their network", \
@@ -80,6 +85,7 @@ enum feature_gate {
 	X(MORE_DIPS, SCHEMA_ADDRESSES, 0, WAITS, "several DIPs of one family on an interface", NULL) \
 	X(MAX_MB, SCHEMA_OWNERS, 0, WAITS, "`max_mb` in a quota", "max_mb: all managers must support it") \
 	X(SCALE, SCHEMA_SCALE, SCHEMA_SCALE, WAITS, "more than 20,000 VIPs or 100,000 DIPs", NULL) \
+	X(MORE_MUXES, SCHEMA_NAMES, SCHEMA_NAMES, WAITS, "more than 256 muxes", NULL) \
 	X(HOST_DRAIN, SCHEMA_SERVED, 0, WAITS, "drained hosts", NULL) \
 	X(SETTINGS_HISTORY, SCHEMA_SERVED, 0, WAITS, "the history of settings", NULL) \
 	X(SHARED_UPLINK, SCHEMA_SITES, 0, WAITS, "shared uplinks", "uplink.shared: all managers must support it") \

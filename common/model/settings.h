@@ -66,6 +66,7 @@ struct cluster_settings {
 	struct open_service open[LIMIT_OPEN_SERVICES];
 	uint64_t egress_pps; // 0: no limit
 	uint64_t egress_bps;
+	uint32_t dhcp_renew_s; // 0: the default
 	bool dhcp_is_off;
 	bool announces_on_segment; // VIPs whose documents do not say how
 	uint8_t ownership; // enum ownership_setting

@@ -134,6 +134,7 @@ struct vip_vm {
 	bool as_is; // the VM has the VIP on its interface, and nothing is rewritten
 	bool is_direct; // the VM's host announces the VIP, and no mux does
 	uint8_t prefix_bits; // of IPv6, with as_is: the VIP stands for a prefix of this length; 0: for itself
+	bool by_dhcp; // with as_is: DHCP gives the VM the VIP instead of its DIP
 	uint32_t n_access;
 	struct access_rule *access; // as of an endpoint, but for each packet
 };

@@ -944,6 +944,7 @@ ROWS(vip_edit) = {
 	{ NUMBER(vip_edit, prefix_bits) },
 	{ FLAG(vip_edit, as_is) },
 	{ FLAG(vip_edit, is_direct) },
+	{ FLAG(vip_edit, by_dhcp) },
 	{ TEXT(vip_edit, endpoint) },
 	{ NUMBER(vip_edit, port) },
 	{ NUMBER(vip_edit, weight) },

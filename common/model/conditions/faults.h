@@ -59,7 +59,7 @@
 	  "raise limits.pps, limits.bps, limits.syn_per_s or limits.burst_ms in the VIP's document") \
 	TROUBLE(NOT_ANNOUNCED, "not-announced", FAIL, BGP, \
 	  "add \"bgp\" to the host's /etc/ananta/agent.json, or apply the VIP without vm.direct", "host", \
-	  "a VIP has `vm.direct`, but the agent has [no `bgp`](../guides/addresses.md#hosts-that-announce)") \
+	  "a VIP has `vm.direct`, but its host [cannot announce it](../guides/addresses.md#hosts-that-announce)") \
 	TROUBLE(FILTERS_BYPASSED, "filters-bypassed", FAIL, OTHERS, \
 	  "run `anantactl doctor --local` there to see what runs before the filters: docs/guides/other-software.md", \
 	  "mux, host", \

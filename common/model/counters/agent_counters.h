@@ -37,6 +37,8 @@
 	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \
 	X(nd_replies, COUNTER, "Replies to Neighbor and Router Solicitations, sent to VMs or on behalf of DIPs.") \
 	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 replies sent to VMs.") \
+	X(dhcp_floating_replies, COUNTER, "DHCP and DHCPv6 replies to VMs whose lease is a floating IP.") \
+	X(direct_announcements, COUNTER, "Gratuitous ARPs and Neighbor Advertisements sent for direct floating IPs.") \
 	X(shared_announcements, COUNTER, "Gratuitous ARPs and Neighbor Advertisements with which VMs claimed a shared address.") \
 	X(vrrp_relayed, COUNTER, "Copies of VRRP packets sent to the other VMs that share an address.") \
 	X(vrrp_received, COUNTER, "VRRP packets that other hosts relayed to a VM of this one.") \

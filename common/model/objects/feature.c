@@ -36,6 +36,8 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 	case FEATURE_HOLDER: return vip->stays_at_holder;
 	case FEATURE_RESERVED: return vip->is_reserved;
 	case FEATURE_VM: return vip_config_has_vm(vip);
+	case FEATURE_VM_DHCP: return vip->vm.by_dhcp;
+	case FEATURE_DIRECT_SEGMENT: return vip->vm.is_direct && vip->announce == ANNOUNCE_SEGMENT;
 	case FEATURE_POOLS: return vip_has_naming(vip);
 	case FEATURE_SEGMENT: return vip->announce == ANNOUNCE_SEGMENT;
 	default: return find_endpoint(f, vip) != NULL;
@@ -47,6 +49,7 @@ static bool settings_use(enum feature f, const struct cluster_settings *s)
 	switch ((int)f) {
 	case FEATURE_NETWORKS: return s->n_network_prefixes > 0;
 	case FEATURE_RESOLVERS: return s->n_resolvers > 0;
+	case FEATURE_DHCP_RENEWAL: return s->dhcp_renew_s != 0;
 	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_RELEASE_0_3_0: return s->compatibility == COMPATIBILITY_0_3_0;
 	case FEATURE_RELEASE_0_4_0: return s->compatibility == COMPATIBILITY_0_4_0;

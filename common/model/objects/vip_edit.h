@@ -28,6 +28,7 @@ struct vip_edit {
 	uint32_t prefix_bits; // 0: it stays
 	bool as_is;
 	bool is_direct;
+	bool by_dhcp; // from SCHEMA_NAMES on
 	bool reserves; // VIP_EDIT_TAKE, from SCHEMA_STAYS on: the VIP stays, and becomes a reserved one
 	// Of a backend:
 	char endpoint[NAME_BYTES]; // "": all endpoints

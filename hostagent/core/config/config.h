@@ -95,6 +95,7 @@ struct agent_dhcp {
 	uint8_t subnet_bits;
 	char vm[NAME_BYTES];
 	char domain[NETWORK_DOMAIN_BYTES]; // "": `dns` does not have the site's resolvers
+	struct ip_addr floating; // a VIP with vm.dhcp, which the VM gets instead of `address`; unspecified: none
 	// The rest concerns VMs with several NICs (config_dhcp.c).
 	uint16_t first_of_vm; // its first entry of this family, as in dhcp_of_port; 0: it has a single NIC
 	bool is_secondary; // another NIC has the default route
@@ -357,6 +358,8 @@ struct agent_config {
 	bool muxes_guard_private_vips;
 	bool translates_open; // as in the settings
 	bool has_further_nics; // an entry of `dhcp` has a first_of_vm
+	bool may_lease_floating; // a VIP of `wholes` has vm.dhcp, or had it
+	uint32_t dhcp_renew_s; // as in the settings
 	uint32_t n_resolvers;
 	struct site_resolver resolvers[LIMIT_RESOLVERS];
 	// By family and first byte: may an address lie in network_prefixes, or in a subnet of `networks`? False is certain.

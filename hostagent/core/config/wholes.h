@@ -28,6 +28,8 @@ struct agent_whole {
 	bool is_direct;
 	bool is_peer; // Fastpath may carry its packets
 	uint8_t prefix_bits;
+	bool by_dhcp;
+	uint8_t announce; // enum announce
 	struct whole_rules *rules; // under the VIP of a VM here; NULL: there are none
 };
 
@@ -59,3 +61,21 @@ const struct agent_whole *whole_map_find_vip(const struct whole_map *m, const st
 
 // Is the port, as a number, one of an endpoint of the VIP?
 bool whole_has_endpoint(const struct agent_whole *w, uint8_t protocol, uint16_t port);
+
+// How a host can attract the packets of a direct VIP.
+struct direct_means {
+	bool has_bgp;
+	struct ip_prefix subnets[2]; // of the uplink, by family; 0 bits: it has none
+};
+
+enum direct_method {
+	DIRECT_NONE, // the slot holds no direct VIP of a local VM
+	DIRECT_BY_BGP,
+	DIRECT_ON_SEGMENT, // by ARP or ND
+	DIRECT_LACKS_BGP, // nobody announces these two
+	DIRECT_OFF_LINK,
+};
+
+// `w` is any slot of the map.
+enum direct_method whole_direct_method(const struct agent_whole *w, const struct addr_handles *handles,
+                                       const struct direct_means *means);

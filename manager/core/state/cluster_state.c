@@ -543,6 +543,8 @@ uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schem
 		needed = SCHEMA_TRUST;
 	if (rules_size_needs_scale(s->store.vips.n, store_n_addresses(&s->store)))
 		needed = features[FEATURE_SCALE].node_schema;
+	if (s->store.muxes.n > LIMIT_MUXES_BEFORE_NAMES)
+		needed = features[FEATURE_MORE_MUXES].node_schema;
 	for (enum feature f = 0; f < N_FEATURES; f++)
 		if (s->n_using[f] > 0 && feature_is_enabled(f, schema) && features[f].node_schema > needed)
 			needed = features[f].node_schema;

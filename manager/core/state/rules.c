@@ -376,7 +376,9 @@ static int check_node_put(const struct cluster_state *s, struct change *c, const
 		(is_mux ? store_lookup_mux(&s->store, c->node.name) : store_lookup_host(&s->store, c->node.name)) == NULL;
 	if (!text_is_name(c->node.name))
 		return error_set(err, ERR_INVALID, "%s.name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -", what);
-	int code = check_count(nodes->n, is_new, is_mux ? LIMIT_MUXES : LIMIT_HOSTS, is_mux ? "muxes" : "hosts", err);
+	const bool has_more_muxes = feature_is_enabled(FEATURE_MORE_MUXES, s->store.schema);
+	const uint32_t max_muxes = has_more_muxes ? LIMIT_MUXES : LIMIT_MUXES_BEFORE_NAMES;
+	int code = check_count(nodes->n, is_new, is_mux ? max_muxes : LIMIT_HOSTS, is_mux ? "muxes" : "hosts", err);
 	if (code != 0)
 		return code;
 	code = check_node_addr(s, c, &c->node.addr, "address", err);

@@ -36,7 +36,7 @@
 #define MUX_OWN_RATE_PER_S 5000 // packets of each class for the node's kernel, and as many
 #define MUX_OWN_SAVED 500 // in a burst
 #define MUX_MANAGER_RATE_PER_S 50000 // from managers, whose snapshots are large; a tenth of it in a burst
-#define MUX_HELLO_RATE_PER_S 20000 // enough for LIMIT_MUXES in both families; a twentieth of it in a burst
+#define MUX_HELLO_RATE_PER_S 40000 // enough for LIMIT_MUXES in both families; a twentieth of it in a burst
 #define MUX_PEERS_MAX 32
 
 // Who sends to the node itself. Each class has a limit of its own, so a flood in one takes nothing from the others.

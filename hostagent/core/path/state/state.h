@@ -34,7 +34,7 @@
 // ICMP errors about packets that were too big, from or for one VM (output/output.c): as many as a mux sends of a VIP.
 #define AGENT_ERROR_PPS 100u
 // Probes of muxes that are answered: LIMIT_MUXES that all ask every 100 ms have room in it.
-#define AGENT_MUX_PROBE_PPS 5000u
+#define AGENT_MUX_PROBE_PPS 10000u
 // Copies of one VM's VRRP packets: three peers for each of 32 instances that advertise every 100 ms.
 #define AGENT_VRRP_PPS 1000u
 
@@ -51,6 +51,7 @@ struct agent_settings {
 	bool
 		proxy_arp; // answer ARP and ND on the uplink for local DIPs and vias (a shared segment without routes per host)
 	bool proxies_members; // the same for the members of private networks alone
+	struct direct_means direct;
 };
 
 // The place of an agent among the shards of its host. All 0: it is the only one.
