@@ -45,6 +45,7 @@ extern const struct command vm_commands[];
 extern const struct command group_commands[];
 extern const struct command network_commands[];
 extern const struct command resolver_commands[];
+extern const struct command router_commands[];
 extern const struct command cluster_commands[];
 extern const struct command settings_commands[];
 extern const struct command snat_commands[];

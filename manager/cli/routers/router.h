@@ -1,0 +1,72 @@
+// A router of the site's network, as an operator describes it. Pure.
+//
+// Its peers decide its role. A lone router has only nodes, a leaf has nodes and upstream routers, and a spine has
+// downstream routers. All sessions are eBGP between direct neighbours, and carry both address families.
+#pragma once
+
+#include "common/model/routes/bird_config.h"
+
+#define ROUTER_PEERS_MAX 512 // in each group
+#define ROUTER_PREFIXES_MAX 256 // in each list
+#define ROUTER_INTERFACE_BYTES 16
+
+enum router_software { ROUTER_FRR, ROUTER_BIRD };
+
+enum router_group { ROUTER_NODES, ROUTER_UPSTREAM, ROUTER_DOWNSTREAM, ROUTER_GROUPS };
+
+enum router_list {
+	ROUTER_VIPS,
+	ROUTER_NODE_ADDRESSES,
+	ROUTER_VMS,
+	ROUTER_SUBNETS, // connected ones, which the router announces
+	ROUTER_LISTS,
+};
+
+struct router_peer {
+	enum { ROUTER_PEER_ADDRESS, ROUTER_PEER_RANGE, ROUTER_PEER_INTERFACE } kind;
+	struct ip_prefix prefix; // of an address or a range
+	char text[IP_PREFIX_TEXT_BYTES];
+};
+
+struct router_peers {
+	uint32_t n;
+	struct router_peer items[ROUTER_PEERS_MAX];
+};
+
+struct router_prefixes {
+	uint32_t n;
+	struct ip_prefix items[ROUTER_PREFIXES_MAX];
+};
+
+struct router {
+	enum router_software software;
+	uint32_t as;
+	uint32_t mux_as; // 0: any node may announce VMs
+	struct ip_addr id;
+	char password[BGP_PASSWORD_BYTES]; // "": none
+	uint32_t bfd_ms; // 0: no BFD
+	uint32_t bfd_multiplier;
+	uint32_t hold_s;
+	struct router_peers groups[ROUTER_GROUPS];
+	struct router_prefixes lists[ROUTER_LISTS];
+};
+
+// The names in the configuration.
+extern const char *const router_group_names[ROUTER_GROUPS];
+extern const char *const router_list_names[ROUTER_LISTS];
+
+// These read what an operator has typed. After ERR_INVALID, the router is of no further use.
+// Fuzz target: tests/fuzz/router.
+NODISCARD int router_add_peers(struct router *r, enum router_group group, const char *text, struct error *err);
+NODISCARD int router_add_prefixes(struct router *r, enum router_list list, const char *text, struct error *err);
+NODISCARD int router_set_password(struct router *r, const char *text, size_t length, struct error *err);
+
+// ERR_INVALID names the options that do not fit together.
+NODISCARD int router_check(const struct router *r, struct error *err);
+
+static inline bool router_has_group(const struct router *r, enum router_group group)
+{
+	return r->groups[group].n > 0;
+}
+
+bool router_has_family(const struct router *r, enum router_list list, bool is_v4);
