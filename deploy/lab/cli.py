@@ -9,6 +9,7 @@ import sys
 import time
 
 import control
+import frr
 import guest_image
 import guests
 import lifecycle
@@ -25,6 +26,7 @@ import topology
 DESCRIPTION = "A small data centre in network namespaces: managers, muxes, hosts with VMs, routers and clients."
 EPILOG = f"""\
 Nodes are called router1.., mgr1.., mux1.., host1.., vm1-1 (host 1, VM 1).., client1.., gateway1, and fabric (the wires).
+A leaf-spine adds spine1, spine2, leaf1 to leaf4, and office1.
 Emulated machines are VMs, too: with two VMs on each host the first guest is vm1-3.
 Programs come from ANANTA_BIN, or {', or '.join(places.BINARIES)}.
 The manual's page internals/lab.md says more.
@@ -62,6 +64,10 @@ def parser():
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--networks", nargs="?", choices=topology.NETWORK_ROUTING, const="bgp", default="",
                     help="prepare for private networks. Routers find their members by the hosts' BGP (the default), or by proxy_arp")
+    up.add_argument("--leaf-spine", nargs="?", choices=topology.NODE_LINKS, const="routed", default="",
+                    help="put muxes and hosts into two racks, each with two leaves below two spines. Their links are routed by default")
+    up.add_argument("--router-software", choices=topology.ROUTER_PROGRAMS, default=defaults.router_software, help="of a leaf-spine (default %(default)s)")
+    up.add_argument("--no-login", dest="login", action="store_false", help="in a leaf-spine, muxes and hosts get no login NIC with the default routes")
     up.add_argument("--guests", type=int, default=0, metavar="N", help="number of emulated virtual machines, spread over the hosts (default 0)")
     up.add_argument("--driver", choices=("auto", "af_xdp", "af_packet"), default=lifecycle.Options.driver, help="the uplinks' driver (default %(default)s)")
     up.add_argument("--mtu", type=int, default=0, metavar="N", help="the MTU of all links, up to 9000 (default: 1600 in the fabric, 1500 for clients and VMs)")
@@ -97,6 +103,11 @@ def parser():
     start.add_argument("--bin", metavar="DIR", help="run the node's programs from DIR from now on, for example another version")
     add("partition", "cut a node off silently: links stay up, nothing gets through", cmd_partition, node=True)
     add("heal", "end a partition", cmd_heal, node=True)
+    cut = add("cut", "break one cable of a node", lambda lab, args: lab.cut(lab.node(args.node), args.to, args.silent), node=True)
+    cut.add_argument("--silent", action="store_true", help="lose all frames, but keep the carrier")
+    mend = add("mend", "repair a cable", lambda lab, args: lab.mend(lab.node(args.node), args.to), node=True)
+    for command in cut, mend:
+        command.add_argument("to", metavar="TO", help="the node or the segment at its other end, such as spine1, rack1 or fabric")
     add("migrate", "move a VM to another host while it runs", cmd_migrate, node=True).add_argument("host", metavar="HOST")
     join = add("join", "make a VM a member of a private network, in place of its plain DIPs", cmd_join, node=True)
     join.add_argument("network", metavar="NETWORK", help="one that 'anantactl network create' has made")
@@ -255,7 +266,7 @@ def main(argv):
     try:
         return args.function(lifecycle.Lab(args.name), args) or 0
     except (lifecycle.LabError, topology.TopologyError, namespaces.NamespaceError, processes.ProcessError, control.Refused, guests.GuestError,
-            guest_image.ImageError, migration.MigrationError) as error:
+            guest_image.ImageError, migration.MigrationError, frr.FrrError) as error:
         print(f"{places.NAME}: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:

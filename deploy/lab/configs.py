@@ -2,11 +2,13 @@
 
 import json
 
+import leaf_spine
 import topology
 
 SLOW_DOWNLOAD_S = 8
 
-# Of routers; a mux's BIRD is configured by the mux itself (ananta-mux --print-bird).
+# Of the routers of a lab with one segment, which must also run without anantactl or with a release that cannot print this.
+# A mux's BIRD is configured by the mux itself (ananta-mux --print-bird).
 BIRD_COMMON = """\
 log stderr all;
 router id {address};
@@ -97,11 +99,40 @@ def router_bird(topo, node, timers):
     return text
 
 
-def bgp(topo, own_as, directory, timers):
+def router_options(topo: topology.Topology, node: topology.Node, timers) -> list[str]:
+    """The arguments of anantactl that print the configuration of a router in a leaf-spine. The password comes from standard input."""
+    options: dict[str, list] = {
+        "as": [node.own_as], "router-id": [node.address], "password-file": ["-"],
+        "bfd-ms": [timers.bfd_ms], "bfd-multiplier": [timers.bfd_multiplier], "hold-s": [timers.hold_s],
+        "upstream": [peer.addresses[0] if peer.addresses else peer.interface for peer in node.peers],
+        "nodes" if node.kind == "leaf" else "downstream": node.listens,
+    }
+    if node.kind == "router" or (node.kind == "leaf" and topo.sizes.leaf_spine == "segment"):
+        options["subnets"] = leaf_spine.SUBNETS
+    if options.get("nodes"):
+        options["vip-prefixes"] = [topology.VIP_PREFIX, topology.VIP6_PREFIX, topology.VM_PREFIXES6, topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6]
+        options["vm-prefixes"] = ["10.1.0.0/16", f"{topology.VMS6}::/48"]
+        options["node-prefixes"] = leaf_spine.NODE_PREFIXES
+        options["mux-as"] = [topology.MUX_AS]
+    return ["router", "config", node.software, *(f"--{name}={','.join(map(str, values))}" for name, values in options.items() if values)]
+
+
+def uplink(node: topology.Node, driver: str) -> dict:
+    """The fields of a mux or agent that follow from its cables."""
+    owned = [i for i in node.interfaces if i.dpdk]
+    if len(owned) == 1:
+        return {"address": f"{node.address}/24", "address6": f"{node.address6}/64", "uplink": {"interface": "eth0", "driver": driver},
+                "gateways": [peer.addresses[family] for family in (0, 1) for peer in node.peers]}
+    links = [{"interface": i.name, **({"address": i.cidr, "address6": i.cidr6, "gateways": peer.addresses} if i.cidr else {})}
+             for i, peer in zip(owned, node.peers)]
+    return {"address": f"{node.address}/32", "address6": f"{node.address6}/128", "uplink": {"driver": driver, "links": links}}
+
+
+def bgp(node, own_as, directory, timers):
     return {
         "as": own_as,
-        "peers": [{"name": router.name, "address": router.address, "as": topology.ROUTER_AS, "password": topology.BGP_PASSWORD}
-                  for router in topo.of_kind("router")],
+        "peers": [{"name": peer.name, **({"address": peer.addresses[0]} if peer.addresses else {"interface": peer.interface}),
+                   "as": peer.own_as, "password": topology.BGP_PASSWORD} for peer in node.peers],
         "bfd": {"interval_ms": timers.bfd_ms, "multiplier": timers.bfd_multiplier},
         "hold_s": timers.hold_s,
         "keepalive_s": timers.keepalive_s,
@@ -124,15 +155,12 @@ def manager(topo, node, tls, directory, timers, defaults):
 def mux(topo, node, driver, tls, directory, timers):
     return json.dumps({
         "name": node.name,
-        "address": f"{node.address}/24",
-        "address6": f"{node.address6}/64",
-        "uplink": {"interface": "eth0", "driver": driver},
+        **uplink(node, driver),
         "tap": "mux0",
-        "gateways": topo.gateways,
         "managers": topo.manager_endpoints,
         "tls": tls,
         "routes": {"interface": "vip0", "table": 100},
-        "bgp": bgp(topo, topology.MUX_AS, directory, timers),
+        "bgp": bgp(node, topology.MUX_AS, directory, timers),
         "state_dir": f"{directory}/state",
         "mtu": node.interface.mtu,
         "workers": 1,
@@ -143,11 +171,8 @@ def mux(topo, node, driver, tls, directory, timers):
 def agent(topo, node, driver, tls, directory, timers, **more):
     return json.dumps({
         "name": node.name,
-        "address": f"{node.address}/24",
-        "address6": f"{node.address6}/64",
-        "uplink": {"interface": "eth0", "driver": driver},
+        **uplink(node, driver),
         "tap": "host0",
-        "gateways": topo.gateways,
         "managers": topo.manager_endpoints,
         "tls": tls,
         "local_socket": f"{directory}/agent.sock",
@@ -158,14 +183,15 @@ def agent(topo, node, driver, tls, directory, timers, **more):
         "mtu": node.interface.mtu,
         "mss": topo.sizes.mtu_of("vm") - 60,
         "proxy_arp": topo.sizes.networks == "proxy_arp",
-        **({"bgp": bgp(topo, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
+        **({"bgp": bgp(node, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
+        **({"routes": {"interface": "dip0", "prefixes": topology.vm_prefixes(node)}} if topo.sizes.leaf_spine else {}),
         **more,
     }, indent=2) + "\n"
 
 
 def shared(topo, node, role, tls, directory, timers, **of_agent):
     """The file of a server's "mux" or "agent"."""
-    own = {"mux": {"bgp": bgp(topo, topology.MUX_AS, directory, timers), **timers.mux},
+    own = {"mux": {"bgp": bgp(node, topology.MUX_AS, directory, timers), **timers.mux},
            "agent": {"local_socket": f"{directory}/agent.sock", "max_flows": 65536, "max_vms": 4, **of_agent}}
     return json.dumps({
         "name": node.name,

@@ -16,7 +16,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import configs
 import control
+import frr
 import guests
+import leaf_spine
 import loopback
 import namespaces
 import places
@@ -83,6 +85,10 @@ def agent_workers(host_number: int) -> dict[str, int]:
     return {"workers": int(counts[(host_number - 1) % len(counts)])} if counts else {}
 
 
+def make_topology(prefix: str, sizes: topology.Sizes) -> topology.Topology:
+    return leaf_spine.LeafSpine(prefix, sizes) if sizes.leaf_spine else topology.Topology(prefix, sizes)
+
+
 class Lab:
     """One lab by its prefix. `topo` is None while nothing is known of it beyond its name."""
 
@@ -95,7 +101,7 @@ class Lab:
         try:
             with open(f"{self.directory}/lab.json", encoding="utf-8") as file:
                 self.settings = json.load(file)
-            self.topo = topology.Topology(prefix, topology.Sizes(**self.settings["sizes"]))
+            self.topo = make_topology(prefix, topology.Sizes(**self.settings["sizes"]))
             for name, h in self.settings.get("moved", {}).items():
                 self.topo.nodes[name] = self.topo.placed(self.topo.nodes[name], h)
             for name, membership in self.settings.get("members", {}).items():
@@ -229,7 +235,7 @@ class Lab:
         lock = self._lock()
         try:
             self.settings = {**dataclasses.asdict(options), "sizes": sizes.as_dict(), "binaries": binaries, "preload": preload}
-            self.topo = topology.Topology(self.prefix, sizes)
+            self.topo = make_topology(self.prefix, sizes)
             with self._listen() if sizes.gateway else contextlib.nullcontext():  # holds the port until other labs can read that it is taken
                 self._write(f"{self.directory}/lab.json", json.dumps(self.settings) + "\n")
             self._bring_up(timeout_s, say)
@@ -248,15 +254,21 @@ class Lab:
                 self._make_certificates(cluster)
         if self.topo.of_kind("guest"):
             self._write_big_file()
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(self._boot, self.topo.routers))
         for node in sorted(self.topo.nodes.values(), key=lambda node: node.kind != "guest"):  # what takes longest to start comes first
-            self._configure(node)
-            for program in node.programs:
-                if self._is_wanted(program):
-                    self.start(node, program)
+            if not node.is_router:
+                self._boot(node)
         if not self.topo.of_kind("guest"):
             self._write_big_file()
         say("programs started")
         self._wait_until_ready(time.monotonic() + timeout_s, say)
+
+    def _boot(self, node: topology.Node) -> None:
+        self._configure(node)
+        for program in node.programs:
+            if self._is_wanted(program):
+                self.start(node, program)
 
     def _listen(self) -> socket.socket:
         """Opens the gateway's socket. The first call chooses the port, unless the user has."""
@@ -305,17 +317,24 @@ class Lab:
             "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers)},
             "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers, **workers)},
             "gateway": lambda: {"gateway.json": configs.gateway(own, tls, self.gateway_url)},
-            "router": lambda: {"bird.conf": configs.router_bird(self.topo, node, self.timers)},
+            "router": lambda: {f"{node.software}.conf": self._router_config(node)},
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
             "server": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib),
                                **{f"{role}.json": configs.shared(own, node, role, self.certificate_directory(f"{role}/{node.name}"), directory, self.timers,
                                                                  **workers)
                                   for role in ("mux", "agent")}},
-        }.get(node.kind, dict)()
+        }.get("router" if node.is_router else node.kind, dict)()
         for name, text in files.items():
             self._write(f"{directory}/{name}", text)
         if node.kind in ("mux", "server") or node.has_bird:
             self._write_bird(node, directory)
+        if node.software == "frr":
+            frr.prepare(directory)
+
+    def _router_config(self, node):
+        if not self.topo.sizes.leaf_spine:
+            return configs.router_bird(self.topo, node, self.timers)
+        return self.control().anantactl(*configs.router_options(self.topo, node, self.timers), stdin=topology.BGP_PASSWORD)
 
     def _manager_config(self, node, with_timers):
         return configs.manager(self.topo.of_cluster(node.cluster), node, self.certificate_directory(node.identity, node.cluster),
@@ -414,6 +433,9 @@ class Lab:
             self._fit_kernel(node)
         if node.kind == "guest":
             self.guest(node).start()
+        elif process.program in frr.DAEMONS:
+            process.start(node.namespace, frr.command(process.program, process.directory), self._program_environment(node))
+            frr.configure(process.program, process.directory)
         elif node.kind == "gateway":
             with self._listen() as listener:
                 process.start(node.namespace, loopback.activated(self._command(node, process.program)), self._program_environment(node), listener)
@@ -435,7 +457,7 @@ class Lab:
         if not self.settings["bare"]:
             for cluster in topo.clusters:
                 self._wait_for_cluster(self.control(cluster), deadline, say)
-            self._wait(deadline, "BGP sessions are established", lambda: self._without_bgp(self.control()))
+            self._wait(deadline, "BGP sessions are established", self.missing_sessions)
             say("BGP established")
         if topo.sizes.gateway:
             self._wait(deadline, "the gateway is listed", lambda: self.control().list_gateway("gateway1", self.gateway_url) or "")
@@ -456,7 +478,7 @@ class Lab:
         self._wait(deadline, "muxes and hosts subscribe", lambda: self._not_subscribed(operator))
         say(f"{len(topo.of_kind('mux'))} muxes, {len(topo.of_kind('host'))} hosts subscribed")
         for host in topo.of_kind("host"):
-            operator.grant_prefixes(host, [f"10.1.{host.number}.0/24", f"{topology.VMS6}:{host.number}::/64"])
+            operator.grant_prefixes(host, topology.vm_prefixes(host))
         vms = topo.vms
         with ThreadPoolExecutor(max_workers=8) as pool:
             attached = [pool.submit(self._wait, deadline, f"{vm.name} is attached", lambda vm=vm: operator.attach(vm, self.port_options(vm)) or "")
@@ -478,12 +500,16 @@ class Lab:
                         for dip in (vm.address, vm.address6)},
                        lambda state: state == "attached")
 
-    def _without_bgp(self, operator):
-        states = {}
-        for router in self.topo.of_kind("router"):
-            for mux, state in operator.bgp_states(router, f"{self.node_directory(router)}/bird.ctl").items():
-                states[f"{router.name}-{mux}"] = state
-        return _listed(states, lambda state: state == "Established")
+    def missing_sessions(self) -> str:
+        """Names the first router that lacks a BGP session, or is "" if there is none."""
+        for router in self.topo.routers:
+            below = [node for node in self.topo.nodes.values() if node.speaks_bgp and router.name in (peer.name for peer in node.peers)]
+            directory = self.node_directory(router)
+            states = frr.bgp_states(directory) if router.software == "frr" else self.control().bgp_states(router, f"{directory}/bird.ctl")
+            wanted = len(below) + len(router.peers)
+            if list(states.values()).count("Established") < wanted:
+                return f"{router.name} needs {wanted} sessions, and has: {_listed(states, lambda _: False)}"
+        return ""
 
     def _wait(self, deadline, what, problem):
         """Polls until there is no problem. A program that dies meanwhile, or the deadline, is a LabError with the log's end."""
@@ -554,6 +580,12 @@ class Lab:
             raise LabError(f"{node.name} is not partitioned")
         namespaces.heal(self.topo, node)
         os.unlink(f"{self.node_directory(node)}/partitioned")
+
+    def cut(self, node: topology.Node, to: str, is_silent: bool) -> None:
+        namespaces.cut(self.topo, self.topo.cable(node, to), is_silent)
+
+    def mend(self, node: topology.Node, to: str) -> None:
+        namespaces.mend(self.topo, self.topo.cable(node, to))
 
     def _require_cable(self, node):
         if node.kind == "guest":

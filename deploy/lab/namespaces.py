@@ -6,6 +6,7 @@ and every sysctl is written inside one of them.
 
 import os
 import subprocess
+import zlib
 
 import topology
 
@@ -96,9 +97,9 @@ def _cable_lines(topo, owner):
     """For `ip -batch`: the cables whose far end lies in the namespace of `owner`."""
     lines = []
     if owner == "fabric":
-        for bridge in ("fabric", "internet"):
+        for bridge in topo.bridges:
             mtu = topo.sizes.mtu_of(bridge)
-            lines.append(f"link add name {bridge} mtu {mtu} address 02:a2:00:00:00:{len(lines):02x} type bridge mcast_snooping 0 forward_delay 0")
+            lines.append(f"link add name {bridge} mtu {mtu} address 02:a2:00:00:{len(lines) >> 8:02x}:{len(lines) & 255:02x} type bridge mcast_snooping 0 forward_delay 0")
     for node in topo.nodes.values():
         for i in node.interfaces:
             if i.peer_node == owner and node.kind == "guest":
@@ -111,7 +112,9 @@ def _cable_lines(topo, owner):
 
 def _setup_script(topo, node, has_offloads):
     """A shell script that makes a namespace with its cables into the node."""
-    sysctls = {**COMMON_SYSCTLS, **SYSCTLS.get(node.kind, {})}
+    sysctls = {**COMMON_SYSCTLS, **SYSCTLS.get("router" if node.is_router else node.kind, {})}
+    if node.is_router and topo.sizes.leaf_spine:  # with one seed, all tiers would choose alike and leave links unused
+        sysctls["net/ipv4/fib_multipath_hash_seed"] = zlib.crc32(node.name.encode()) >> 1
     far_ends = [(other, i) for other in topo.nodes.values() for i in other.interfaces if i.peer_node == node.name]
     owned = [i.name for i in node.interfaces if i.dpdk]
     # Interfaces are there before the defaults are set.
@@ -122,7 +125,7 @@ def _setup_script(topo, node, has_offloads):
     batch = ["link set lo up"]
     no_offload = []
     if node.kind == "fabric":
-        batch += ["link set fabric up", "link set internet up"]
+        batch += [f"link set {bridge} up" for bridge in topo.bridges]
         for _, i in far_ends:
             batch.append(f"link set {i.peer} master {i.bridge} up")
             if i.dpdk and not has_offloads:
@@ -132,7 +135,7 @@ def _setup_script(topo, node, has_offloads):
             batch.append(f"link set {i.peer} arp off up")  # beside that, the agent keeps the kernel away from it
     for i in node.interfaces:
         batch.append(f"link set {i.name} {'arp off ' if i.dpdk else ''}up")
-        if i.cidr:
+        if i.cidr and not i.dpdk:
             batch.append(f"address add {i.cidr} dev {i.name}")
             batch.append(f"address add {i.cidr6} dev {i.name}")
     batch += [f"route add {subnet} via {via}" for subnet, via in node.routes]
@@ -154,7 +157,8 @@ def _setup_script(topo, node, has_offloads):
 
 def stop_offloads(topo, node):
     """Makes the fabric send the node ordinary frames with complete checksums. A cable that someone has replaced is left alone."""
-    subprocess.run(inside(topo.nodes["fabric"].namespace, "ethtool", "-K", node.interface.peer, "tx", "off", "txvlan", "off"), capture_output=True, check=False)
+    for i in node.interfaces:
+        subprocess.run(inside(topo.nodes["fabric"].namespace, "ethtool", "-K", i.peer, "tx", "off", "txvlan", "off"), capture_output=True, check=False)
 
 
 def allow_nonlocal_bind(node, is_allowed):
@@ -168,6 +172,30 @@ def delete(names):
         _run(["ip", "-force", "-batch", "-"], "".join(f"netns delete {name}\n" for name in sorted(present)))
 
 
+def _dropping_table(name: str, ports: list[str]) -> str:
+    names = ", ".join(f'"{port}"' for port in ports)
+    return f"table bridge {name} {{\nchain forward {{\ntype filter hook forward priority 0\niifname {{ {names} }} drop\noifname {{ {names} }} drop\n}}\n}}\n"
+
+
+def _set_ports(topo: topology.Topology, ports: list[str], state: str) -> None:
+    _run(["ip", "-n", topo.nodes["fabric"].namespace, "-batch", "-"], "".join(f"link set {port} {state}\n" for port in ports))
+
+
+def cut(topo: topology.Topology, ports: list[str], is_silent: bool) -> None:
+    """Breaks the cables at these ports of the fabric. Their ends lose the carrier, unless the failure is silent."""
+    if is_silent:
+        _run(inside(topo.nodes["fabric"].namespace, "nft", "-f", "-"), "".join(_dropping_table(f"cut_{port}", [port]) for port in ports))
+    else:
+        _set_ports(topo, ports, "down")
+
+
+def mend(topo: topology.Topology, ports: list[str]) -> None:
+    """Ends a cut of either kind."""
+    rules = "".join(f"add table bridge cut_{port}\ndelete table bridge cut_{port}\n" for port in ports)
+    _run(inside(topo.nodes["fabric"].namespace, "nft", "-f", "-"), rules)
+    _set_ports(topo, ports, "up")
+
+
 def partition(topo, node):
     """Silently drops everything from and to the node, at the far end of its cables: its links stay up and no sender sees an error."""
     if node.kind == "vm":
@@ -178,9 +206,7 @@ def partition(topo, node):
                  'chain out {\ntype filter hook egress device "eth0" priority 0\nfwd to "lo"\n}\n}\n')
         where = node
     else:
-        ports = ", ".join(f'"{i.peer}"' for i in node.interfaces)
-        rules = (f"table bridge partition_{node.name} {{\nchain forward {{\ntype filter hook forward priority 0\n"
-                 f"iifname {{ {ports} }} drop\noifname {{ {ports} }} drop\n}}\n}}\n")
+        rules = _dropping_table(f"partition_{node.name}", [i.peer for i in node.interfaces])
         where = topo.nodes["fabric"]
     _run(inside(where.namespace, "nft", "-f", "-"), rules)
 

@@ -9,6 +9,8 @@ import ipaddress
 import re
 from dataclasses import asdict, dataclass, field, replace
 
+import frr
+
 FABRIC_MTU = 1600  # room for the outer IP header between muxes and hosts
 INTERNET_MTU = 1500
 ROUTER_AS = 65000
@@ -25,10 +27,12 @@ VM_GATEWAY6 = "fe80::1"
 NETWORK_PREFIX = "198.18.0.0/15"  # with the next one, the setting networks.prefixes
 NETWORK_PREFIX6 = "fd00:a::/40"
 NETWORK_ROUTING = ("bgp", "proxy_arp")
+NODE_LINKS = ("routed", "segment", "unnumbered")
+ROUTER_PROGRAMS = {"frr": list(frr.DAEMONS), "bird": ["bird"]}
 
-KINDS = ("router", "mgr", "mux", "host", "vm", "client", "server", "gateway")
+KINDS = ("router", "mgr", "mux", "host", "vm", "client", "server", "gateway", "spine", "leaf", "office")
 PREFIX_PATTERN = re.compile(r"[a-z][a-z0-9]{0,7}")
-NODE_PATTERN = re.compile(r"fabric|(?:router|mgr|mux|host|client|server|gateway)[0-9]+|vm[0-9]+-[0-9]+")
+NODE_PATTERN = re.compile(r"fabric|(?:router|mgr|mux|host|client|server|gateway|spine|leaf|office)[0-9]+|vm[0-9]+-[0-9]+")
 
 
 class TopologyError(ValueError):
@@ -52,19 +56,26 @@ class Sizes:
     servers: int = 0  # machines of the first cluster, whose mux and agent share the uplink with their nginx
     gateway: bool = False  # the first cluster has an HTTP gateway
     networks: str = ""  # one of NETWORK_ROUTING: how the routers find the members of private networks
+    leaf_spine: str = ""  # one of NODE_LINKS: how muxes and hosts reach their two leaves
+    login: bool = True  # in a leaf-spine, they have another NIC with the default routes
+    router_software: str = "frr"  # of a leaf-spine
 
     @property
     def hosts_announce(self) -> bool:
-        return self.host_bgp or self.networks == "bgp"
+        return self.host_bgp or self.networks == "bgp" or bool(self.leaf_spine)
 
     def mtu_of(self, network):
-        """Of "fabric", "internet" or "vm"."""
-        return self.mtu or (FABRIC_MTU if network == "fabric" else INTERNET_MTU)
+        """Of a bridge, or of "vm"."""
+        return self.mtu or (INTERNET_MTU if network in ("internet", "login", "vm") else FABRIC_MTU)
 
     def check(self):
         n = max(self.clusters, 1)
         if self.networks and n > 1:
             raise TopologyError("--networks needs a lab of one cluster")
+        if self.leaf_spine and (self.routers > 1 or self.servers or self.networks == "proxy_arp"):
+            raise TopologyError("--leaf-spine does not go with --routers, --servers or --networks proxy_arp")
+        if not self.leaf_spine and (not self.login or self.router_software != Sizes.router_software):
+            raise TopologyError("--no-login and --router-software need --leaf-spine")
         for name, least, most in (
             ("clusters", 1, 4), ("managers", 1, min(9, 19 // n)), ("muxes", 0, 60 // n), ("hosts", 0, 99 // n), ("vms", 0, 100),
             ("servers", 0, 30), ("clients", 0, 100), ("routers", 1, 9), ("guests", 0, 100 if self.hosts else 0), ("mtu", INTERNET_MTU if self.mtu else 0, 9000),
@@ -87,9 +98,28 @@ class Interface:
     peer_node: str
     peer: str
     bridge: str = ""  # of the fabric namespace, when that is where the cable ends
-    cidr: str = ""  # "" when a DPDK program owns the interface
+    cidr: str = ""
     cidr6: str = ""
-    dpdk: bool = False
+    dpdk: bool = False  # a DPDK program owns the interface, so the kernel gets no address there
+
+    @property
+    def addresses(self) -> list[str]:
+        return [cidr.partition("/")[0] for cidr in (self.cidr, self.cidr6) if cidr]
+
+    @property
+    def link_local(self) -> str:
+        mac = bytes.fromhex(self.mac.replace(":", ""))
+        return str(ipaddress.IPv6Address("fe80::") + int.from_bytes([mac[0] ^ 2, *mac[1:3], 0xff, 0xfe, *mac[3:]], "big"))
+
+
+@dataclass(frozen=True)
+class Peer:
+    """A router, as a node below it sees it."""
+
+    name: str
+    own_as: int
+    interface: str  # of the node
+    addresses: list[str]  # IPv4 and IPv6; none on an unnumbered link
 
 
 @dataclass(frozen=True)
@@ -118,6 +148,18 @@ class Node:
     has_bird: bool = False  # of a host
     cluster: int = 0  # 0: all clusters share it
     membership: Membership | None = None  # of a VM. Its addresses are private ones then, and one of them may be ""
+    peers: list[Peer] = field(default_factory=list)  # the routers above it
+    listens: list[str] = field(default_factory=list)  # of a router in a leaf-spine: the prefixes or interfaces of the peers below it
+    software: str = "bird"  # of a router
+    own_as: int = ROUTER_AS  # likewise
+
+    @property
+    def is_router(self) -> bool:
+        return self.kind in ("router", "spine", "leaf")
+
+    @property
+    def speaks_bgp(self) -> bool:
+        return self.is_router or "bird" in self.programs
 
     @property
     def dips(self) -> list[str]:
@@ -128,8 +170,10 @@ class Node:
     @property
     def programs(self):
         """What runs here, the main program first."""
+        if self.is_router:
+            return ROUTER_PROGRAMS[self.software]
         return {
-            "mgr": ["ananta-manager"], "mux": ["ananta-mux", "bird"], "host": ["ananta-agent"], "router": ["bird"], "vm": ["nginx"], "guest": ["qemu"],
+            "mgr": ["ananta-manager"], "mux": ["ananta-mux", "bird"], "host": ["ananta-agent"], "vm": ["nginx"], "guest": ["qemu"],
             "server": ["ananta-mux", "ananta-agent", "bird", "nginx"], "gateway": ["ananta-gateway"],
         }.get(self.kind, []) + ["bird"] * self.has_bird
 
@@ -159,6 +203,10 @@ def prefix_of(namespace):
     if dash and PREFIX_PATTERN.fullmatch(prefix) and is_namespace_of(prefix, namespace):
         return prefix
     return None
+
+
+def vm_prefixes(host: Node) -> list[str]:
+    return [f"10.1.{host.number}.0/24", f"{VMS6}:{host.number}::/64"]
 
 
 def _mac(kind, a, b=0, interface=0):
@@ -211,6 +259,8 @@ class Topology:
             self._plug(node, "internet", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
             node.default_via = [f"198.51.100.{r}" for r in range(1, sizes.routers + 1)]
             node.default_via6 = [f"{INTERNET6}::{r}" for r in range(1, sizes.routers + 1)]
+        for node in self.of_kind("mux") + self.of_kind("host") + self.of_kind("server"):
+            node.peers = [Peer(router.name, router.own_as, "eth0", router.interface.addresses) for router in self.routers]
 
     @property
     def clusters(self):
@@ -231,10 +281,21 @@ class Topology:
         return self.of_kind("vm") + self.of_kind("guest")
 
     @property
-    def gateways(self):
-        """The routers as the fabric sees them, by both families."""
-        routers = self.of_kind("router")
-        return [node.address for node in routers] + [node.address6 for node in routers]
+    def routers(self) -> list[Node]:
+        return [node for node in self.nodes.values() if node.is_router]
+
+    @property
+    def bridges(self) -> list[str]:
+        return list(dict.fromkeys(i.bridge for node in self.nodes.values() for i in node.interfaces if i.bridge))
+
+    def cable(self, node: Node, to: str) -> list[str]:
+        """The fabric's ports of the cable from a node to a neighbour or to a segment."""
+        ports = [i.peer for i in node.interfaces if i.bridge]
+        if f"{node.name}-{to}" in ports and to in self.nodes:
+            return sorted([f"{node.name}-{to}", f"{to}-{node.name}"])
+        if to_segment := [i.peer for i in node.interfaces if to and i.bridge == to]:
+            return to_segment
+        raise TopologyError(f"{node.name} has no cable to '{to}'")
 
     @property
     def manager_endpoints(self):
@@ -264,11 +325,12 @@ class Topology:
         self.nodes[name] = node
         return node
 
-    def _plug(self, node, bridge, name="eth0", port=None, **more):
+    def _plug(self, node, bridge, name="eth0", port=None, **more) -> Interface:
         """A cable from the node to a bridge of the fabric namespace."""
         node.interfaces.append(Interface(
             name=name, mac=_mac(node.kind, node.number, interface=len(node.interfaces)), mtu=self.sizes.mtu_of(bridge),
             peer_node="fabric", peer=port or node.name, bridge=bridge, **more))
+        return node.interfaces[-1]
 
     def _add_router(self, n):
         node = self._add(f"router{n}", "router", n, f"10.0.0.{n}", f"{FABRIC6}::{n}")

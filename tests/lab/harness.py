@@ -29,6 +29,7 @@ LAB = os.path.join(REPOSITORY, "deploy", "lab", "lab")
 sys.path.insert(0, os.path.dirname(LAB))
 
 import cli  # noqa: E402  (found through the line above)
+import frr  # noqa: E402
 import lifecycle  # noqa: E402
 import members  # noqa: E402
 import namespaces  # noqa: E402
@@ -139,13 +140,13 @@ class Lab:
         lab.require()
         return {node.name: cli.node_status(lab, node) for node in lab.topo.nodes.values()}
 
-    def start(self, node):
+    def start(self, node, program=None):
         lab = lifecycle.Lab(self.prefix)
-        lab.start(lab.node(node))
+        lab.start(lab.node(node), program)
 
-    def kill(self, node, number="KILL"):
+    def kill(self, node, number="KILL", program=None):
         lab = lifecycle.Lab(self.prefix)
-        lab.kill(lab.node(node), signal.Signals[f"SIG{number}"])
+        lab.kill(lab.node(node), signal.Signals[f"SIG{number}"], program)
 
     def restart(self, node):
         self.kill(node)
@@ -164,6 +165,14 @@ class Lab:
 
     def heal(self, node):
         self.lab("heal", node)
+
+    def cut(self, node, to, silent=False):
+        lab = lifecycle.Lab(self.prefix)
+        lab.cut(lab.node(node), to, silent)
+
+    def mend(self, node, to):
+        lab = lifecycle.Lab(self.prefix)
+        lab.mend(lab.node(node), to)
 
     def log(self, node):
         lab = lifecycle.Lab(self.prefix)
@@ -314,6 +323,17 @@ class Lab:
 
     def birdc(self, node, *words, check=True):
         return self.exec(node, "birdc", "-s", f"{self.directory}/{node}/bird.ctl", *words, check=check).stdout
+
+    def vtysh(self, router, *lines):
+        return frr.vtysh(f"{self.directory}/{router}", *(word for line in lines for word in ("-c", line)))
+
+    def next_hops(self, router, prefix):
+        """The neighbours to which a router's kernel sends exactly this prefix."""
+        topo = lifecycle.Lab(self.prefix).topo
+        names = {address: node.name for node in topo.nodes.values() for i in node.interfaces for address in (node.address, node.address6, i.link_local)}
+        routes = json.loads(self.exec(router, "ip", "-j", "-6" if ":" in prefix else "-4", "route", "show", prefix).stdout)
+        hops = [hop for route in routes for hop in route.get("nexthops", [route]) if "dev" in hop]
+        return sorted(hop["dev"] if hop["dev"] in topo.nodes else names.get(hop.get("gateway"), hop["dev"]) for hop in hops)
 
     def routes(self, vip, router="router1"):
         """The muxes that a router sends a VIP's packets to."""
