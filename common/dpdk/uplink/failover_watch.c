@@ -61,7 +61,11 @@ static int watch_links(struct failover_watch *w, struct error *err)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < w->parts.node->n_links; i++) {
 		const struct uplink_watch_parts port = {
-			.port = &p->link_ports[i], .frames = p->link_frames[i], .node = w->parts.node, .rcu = w->parts.rcu
+			.port = &p->link_ports[i],
+			.frames = p->link_frames[i],
+			.node = w->parts.node,
+			.rcu = w->parts.rcu,
+			.tap_mac = &p->uplink.mac,
 		};
 		code = uplink_watch_create(w->timer.loop, port, w->parts.troubles, &w->port_watches[i], err);
 	}

@@ -7,4 +7,5 @@
 #include "common/dpdk/port.h"
 
 // Returns a descriptor that holds the memberships of an interface, or -1. A device needs another call after a reset.
-int own_groups_join(const struct dpdk_port *port, const struct node_config *node);
+// `tap_mac` may be NULL if the tap has the port's MAC.
+int own_groups_join(const struct dpdk_port *port, const struct node_config *node, const struct mac *tap_mac);

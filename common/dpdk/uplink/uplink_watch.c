@@ -59,7 +59,7 @@ static void on_reset_done(uv_work_t *work, int status)
 		w->needs_reset = true;
 		node_trouble_begin(w->troubles, TROUBLE_CARD_RESET, port->name, "%s", w->reset_error.text);
 	} else if (w->troubles != NULL && !w->needs_reset) {
-		(void)own_groups_join(port, w->parts.node);
+		(void)own_groups_join(port, w->parts.node, w->parts.tap_mac);
 		port_io_resume(port->id);
 		w->reset_done_ms = uv_now(w->timer.loop);
 		node_trouble_begin(w->troubles, TROUBLE_CARD_RESET, port->name, "the NIC was reset, and serves again");
@@ -154,7 +154,7 @@ int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct
 	if (w == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	*w = (struct uplink_watch){ .parts = parts, .troubles = troubles, .n_open = 2, .n_link_dropped = UINT64_MAX };
-	w->groups_fd = own_groups_join(parts.port, parts.node);
+	w->groups_fd = own_groups_join(parts.port, parts.node, parts.tap_mac);
 	uv_timer_init(loop, &w->timer);
 	uv_async_init(loop, &w->asked, on_asked);
 	w->timer.data = w->asked.data = w->reset.data = w;

@@ -19,6 +19,7 @@
 struct dpdk_port;
 struct dpdk_rcu;
 struct frame_port;
+struct mac;
 struct node_config;
 struct uplink_watch;
 
@@ -27,6 +28,7 @@ struct uplink_watch_parts { // borrowed until the loop has ended
 	struct frame_port *frames; // NULL: the port is DPDK's
 	const struct node_config *node; // whose IPv6 groups the NIC must deliver
 	struct dpdk_rcu *rcu; // of the workers that use it
+	const struct mac *tap_mac; // NULL: it is the port's
 };
 
 // `troubles` is borrowed until uplink_watch_destroy. ERR_NO_MEMORY, ERR_IO.

@@ -13,22 +13,33 @@ static const char GOOD[] =
 	"'uplink':{'links':[{'interface':'eth0','address':'10.2.1.1/31','gateways':['10.2.1.0']}" SECOND "]},"
 	"'bgp':{'as':1,'peers':[{'name':'a','address':'10.2.1.0','as':2}" PEER "]}}";
 
+static const char UNNUMBERED[] =
+	"{'name':'n','address':'10.0.9.1/32','tap':'tap0','managers':['10.0.0.11:7400'],"
+	"'uplink':{'links':[{'interface':'eth0','gateways':['fe80::1']},{'interface':'eth1'}]},"
+	"'bgp':{'as':1,'peers':[{'name':'a','interface':'eth0','as':2},{'name':'b','interface':'eth1','as':3}]}}";
+
+static const char SINGLE[] =
+	"{'name':'n','address':'10.0.9.1/32','gateways':['fe80::1'],'address6':'2001:db8::1/128','tap':'tap0',"
+	"'managers':['10.0.0.11:7400'],'uplink':{'interface':'eth0'},"
+	"'bgp':{'as':1,'bfd':false,'peers':[{'name':'a','address':'fe80::1','as':2,'password':'p'}]}}";
+
 static struct node_config node;
 static struct bgp_file_config bgp;
 
-static struct error read_with(const char *old, const char *new)
+static struct error read_changed(const char *base, const char *old, const char *new)
 {
 	char text[1024];
 	struct error err = { 0 };
 	struct json_reader r;
 	json_t *root;
-	const char *at = strstr(GOOD, old);
-	ck_assert(text_format(text, sizeof text, "%.*s%s%s", (int)(at - GOOD), GOOD, new, at + strlen(old)));
+	const char *at = strstr(base, old);
+	ck_assert(text_format(text, sizeof text, "%.*s%s%s", (int)(at - base), base, new, at + strlen(old)));
 	for (char *quote; (quote = strchr(text, '\'')) != NULL;)
 		*quote = '"';
 	ck_assert_int_eq(json_read_text(text, strlen(text), &root, &err), 0);
 	json_reader_init(&r, root, "", &err);
 	node_config_read(&node, &r);
+	memset(&bgp, 0, sizeof bgp);
 	bgp_config_read(&bgp, &node, &r);
 	(void)!json_reader_finish(&r);
 	json_decref(root);
@@ -43,7 +54,7 @@ static void assert_says(const char *text, const char *part)
 START_TEST(each_link_has_its_session_and_the_node_announces_itself)
 {
 	char text[BIRD_CONFIG_BYTES_MAX];
-	struct error err = read_with("", "");
+	struct error err = read_changed(GOOD, "", "");
 	ck_assert_str_eq(err.text, "");
 	ck_assert_uint_eq(node.n_gateways, 2);
 	ck_assert_int_eq(ip_prefix_parse("10.0.4.0/28", &node.encap_sources[node.n_encap_sources++], &err), 0);
@@ -79,8 +90,64 @@ START_TEST(links_that_cannot_work_are_refused_with_the_alternative)
 		{ "'as':1", "'as':1,'bfd':false", "without BFD use a bond" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		const struct error err = read_with(rows[i][0], rows[i][1]);
+		const struct error err = read_changed(GOOD, rows[i][0], rows[i][1]);
 		assert_says(err.text, rows[i][2]);
+	}
+}
+END_TEST
+
+static const char *bird_text_of(const char *base, const char *old, const char *new)
+{
+	static char text[BIRD_CONFIG_BYTES_MAX];
+	struct error err = read_changed(base, old, new);
+	ck_assert_str_eq(err.text, "");
+	ck_assert_int_eq(bgp_config_text(&bgp, &node, &(struct routes_config){ .table = 100 }, text, &err), 0);
+	return text;
+}
+
+START_TEST(an_unnumbered_router_gets_an_alias_if_its_address_is_unknown_or_repeated)
+{
+	char name[IP_ADDR_TEXT_BYTES];
+	const char *text = bird_text_of(UNNUMBERED, "", "");
+	assert_says(text, "neighbor fe80::1 as 2");
+	assert_says(text, "neighbor fe80::ffff:2 as 3");
+	assert_says(text, "extended next hop on");
+	ck_assert_str_eq(node_config_name_gateway(&node, &node.gateways[1], name), "on eth1");
+	assert_says(bird_text_of(UNNUMBERED, "'eth1'}", "'eth1','gateways':['fe80::1']}"), "neighbor fe80::ffff:2 as 3");
+	assert_says(bird_text_of(UNNUMBERED, "'eth1'}", "'eth1','gateways':['fe80::2']}"), "neighbor fe80::2 as 3");
+}
+END_TEST
+
+START_TEST(a_single_uplink_is_unnumbered_only_with_a_link_local_peer_and_no_subnet)
+{
+	assert_says(bird_text_of(SINGLE, "", ""), "route 10.0.9.1/32");
+	ck_assert(node.n_links == 1 && node.n_gateways == 2);
+	assert_says(bird_text_of(SINGLE, "/32','gateways':[", "/24','gateways':['10.0.9.9',"), "extended next hop on");
+	ck_assert_uint_eq(node.n_links, 0);
+	(void)bird_text_of(SINGLE, "'address':'fe80::1'", "'address':'2001:db8:7::1','multihop':2");
+	ck_assert_uint_eq(node.n_links, 0);
+}
+END_TEST
+
+START_TEST(unnumbered_links_that_cannot_work_are_refused)
+{
+	static const char *const rows[][4] = {
+		{ UNNUMBERED, "/32", "/24", "must be a /32" },
+		{ UNNUMBERED, "fe80::1", "10.2.1.0", "one link-local router" },
+		{ UNNUMBERED, ",{'interface':'eth1'}", SECOND, "or neither" },
+		{ UNNUMBERED, "'eth1','as'", "'eth2','as'", "not one of the node's uplinks" },
+		{ UNNUMBERED, "'as':3", "'as':3,'password':'p'", "signs the router's address" },
+		{ UNNUMBERED, "'as':3", "'as':3,'address':'fe80::2'", "takes the place of" },
+		{ UNNUMBERED, "'as':3", "'as':3,'multihop':2", "own link" },
+		{ UNNUMBERED, "'interface':'eth1','as'", "'address':'fe80::2','as'", "name the \"interface\"" },
+		{ UNNUMBERED, "'tap'", "'mtu':1279,'tap'", "at least 1280" },
+		{ SINGLE, "['fe80::1']", "['fe80::1','fe80::2']", "one link-local router" },
+		{ SINGLE, "/32", "/24", "add an IPv4 gateway" },
+		{ GOOD, "'address':'10.2.2.0'", "'interface':'eth1'", "without a subnet" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const struct error err = read_changed(rows[i][0], rows[i][1], rows[i][2]);
+		assert_says(err.text, rows[i][3]);
 	}
 }
 END_TEST
@@ -132,5 +199,8 @@ START_TEST(a_member_needs_a_carrier_the_monitor_and_lacp)
 END_TEST
 
 SUITE_MAIN("two-uplinks", each_link_has_its_session_and_the_node_announces_itself,
-           links_that_cannot_work_are_refused_with_the_alternative, af_xdp_on_a_bond_and_a_member_of_one_are_refused,
+           links_that_cannot_work_are_refused_with_the_alternative,
+           an_unnumbered_router_gets_an_alias_if_its_address_is_unknown_or_repeated,
+           a_single_uplink_is_unnumbered_only_with_a_link_local_peer_and_no_subnet,
+           unnumbered_links_that_cannot_work_are_refused, af_xdp_on_a_bond_and_a_member_of_one_are_refused,
            a_bond_says_what_keeps_it_from_failing_over, a_member_needs_a_carrier_the_monitor_and_lacp)
