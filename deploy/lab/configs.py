@@ -102,7 +102,7 @@ def router_bird(topo, node, timers):
 def router_options(topo: topology.Topology, node: topology.Node, timers) -> list[str]:
     """The arguments of anantactl that print the configuration of a router in a leaf-spine. The password comes from standard input."""
     options: dict[str, list] = {
-        "as": [node.own_as], "router-id": [node.address], "password-file": ["-"],
+        "as": [node.own_as], "router-id": [node.address], "password-file": [] if topo.sizes.leaf_spine == "unnumbered" else ["-"],
         "bfd-ms": [timers.bfd_ms], "bfd-multiplier": [timers.bfd_multiplier], "hold-s": [timers.hold_s],
         "upstream": [peer.addresses[0] if peer.addresses else peer.interface for peer in node.peers],
         "nodes" if node.kind == "leaf" else "downstream": node.listens,
@@ -128,11 +128,16 @@ def uplink(node: topology.Node, driver: str) -> dict:
     return {"address": f"{node.address}/32", "address6": f"{node.address6}/128", "uplink": {"driver": driver, "links": links}}
 
 
+def bgp_peer(peer: topology.Peer) -> dict:
+    if not peer.addresses:  # a password would need the router's link-local address
+        return {"name": peer.name, "interface": peer.interface, "as": peer.own_as}
+    return {"name": peer.name, "address": peer.addresses[0], "as": peer.own_as, "password": topology.BGP_PASSWORD}
+
+
 def bgp(node, own_as, directory, timers):
     return {
         "as": own_as,
-        "peers": [{"name": peer.name, **({"address": peer.addresses[0]} if peer.addresses else {"interface": peer.interface}),
-                   "as": peer.own_as, "password": topology.BGP_PASSWORD} for peer in node.peers],
+        "peers": [bgp_peer(peer) for peer in node.peers],
         "bfd": {"interval_ms": timers.bfd_ms, "multiplier": timers.bfd_multiplier},
         "hold_s": timers.hold_s,
         "keepalive_s": timers.keepalive_s,

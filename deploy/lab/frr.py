@@ -41,17 +41,23 @@ def vtysh(directory: str, *arguments: str) -> str:
     return done.stdout
 
 
+def _exchange(vty: socket.socket, line: str) -> bytes:
+    """An answer ends with three zero bytes and a status."""
+    vty.sendall(line.encode() + bytes(1))
+    answer = b""
+    while answer[-4:-1] != bytes(3) and (part := vty.recv(65536)):
+        answer += part
+    return answer[:-4]
+
+
 def show(directory: str, daemon: str, subject: str) -> Any:
     """The daemon's answer to `show SUBJECT json`. It does without vtysh, which takes too long to start for polling."""
     with socket.socket(socket.AF_UNIX) as vty:
         vty.settimeout(TIMEOUT_S)
-        answer = b""
         try:
             vty.connect(f"{directory}/{daemon}.vty")
-            vty.sendall(f"show {subject} json\0".encode())
-            while b"\0" not in answer and (part := vty.recv(65536)):
-                answer += part
-            return json.loads(answer.partition(b"\0")[0])
+            _exchange(vty, "enable")
+            return json.loads(_exchange(vty, f"show {subject} json"))
         except (OSError, ValueError) as error:
             raise FrrError(f"{daemon} in {directory} does not show {subject}: {error}") from error
 
@@ -66,11 +72,10 @@ def _listens(path: str) -> bool:
 
 
 def configure(daemon: str, directory: str) -> None:
-    """Waits for a daemon that has just started, and gives it its part of frr.conf. zebra needs none."""
+    """Waits for a daemon that has just started, and gives it its part of frr.conf."""
     deadline = time.monotonic() + TIMEOUT_S
     while not _listens(f"{directory}/{daemon}.vty"):
         if time.monotonic() > deadline:
             raise FrrError(f"{daemon} in {directory} has not started within {TIMEOUT_S} s")
         time.sleep(0.02)
-    if daemon != "zebra":
-        vtysh(directory, "--daemon", daemon, "--inputfile", f"{directory}/frr.conf")
+    vtysh(directory, "--daemon", daemon, "--inputfile", f"{directory}/frr.conf")

@@ -99,7 +99,8 @@ def _cable_lines(topo, owner):
     if owner == "fabric":
         for bridge in topo.bridges:
             mtu = topo.sizes.mtu_of(bridge)
-            lines.append(f"link add name {bridge} mtu {mtu} address 02:a2:00:00:{len(lines) >> 8:02x}:{len(lines) & 255:02x} type bridge mcast_snooping 0 forward_delay 0")
+            mac = f"02:a2:00:00:{len(lines) >> 8:02x}:{len(lines) & 255:02x}"
+            lines.append(f"link add name {bridge} mtu {mtu} address {mac} type bridge mcast_snooping 0 forward_delay 0")
     for node in topo.nodes.values():
         for i in node.interfaces:
             if i.peer_node == owner and node.kind == "guest":

@@ -100,6 +100,7 @@ ananta_test(manager-metric-names PURE SOURCES metrics/test_metric_names.c DEPEND
 target_compile_definitions(test-manager-metric-names PRIVATE METRICS_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/metrics.md")
 ananta_test(manager-page-server VIRTUAL SOURCES metrics/test_page_server.c DEPENDS test_ports metrics_page)
 ananta_test(manager-pcapng PURE SOURCES cli/test_pcapng.c DEPENDS manager_cli)
+ananta_test(manager-router-config PURE SOURCES test_router_config.c DEPENDS manager_cli)
 ananta_test(manager-site-plan PURE SOURCES site/test_site_plan.c DEPENDS manager_cli)
 ananta_test(manager-context VIRTUAL SOURCES site/test_context.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-yaml PURE SOURCES cli/test_yaml.c DEPENDS manager_cli test_vips)
