@@ -17,6 +17,9 @@ ananta_pure_library(packet SOURCES
   packet/icmp_error.c
   packet/ip4_cut.c
   packet/ip_layout.c
+  packet/bfd.c
+  packet/gateway_rule.c
+  packet/gateway_set.c
   packet/link_pair.c
   packet/unnumbered.c
   packet/nat.c

@@ -86,7 +86,6 @@ ananta_library(mux_io SOURCES
   io/config.c
   io/control.c
   io/explainer.c
-  io/gateway_watch.c
   io/last_state.c
   io/path_prober.c
   io/segment/segment_speaker.c

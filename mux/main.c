@@ -248,6 +248,7 @@ static int start(struct program *p, struct error *err)
 	struct control_parts parts = {
 		.config = c, .handles = p->handles, .routes = &p->routes, .workers = &p->workers, .shared = p->shared
 	};
+	parts.link_gateways = link_ports_gateways(p->ports.links);
 	if (p->dir.lock_fd >= 0)
 		parts.dir = &p->dir;
 	if (code == 0)

@@ -190,6 +190,17 @@ static void check_peer_family(const struct bgp_peer *p, const struct node_config
 		                 p->name);
 }
 
+static uint8_t number_router(const struct node_config *node, const struct ip_addr *peer)
+{
+	const struct node_link *link = node_config_link_to(node, peer);
+	if (link != NULL)
+		return (uint8_t)(1 + (link - node->links));
+	for (uint32_t i = 0; i < node->n_gateways && !node->uplink_is_shared; i++)
+		if (ip_addr_equal(&node->gateways[i], peer))
+			return (uint8_t)(1 + i);
+	return 0;
+}
+
 static void read_written(struct bgp_file_config *c, const struct node_config *node, struct json_reader *r)
 {
 	uint64_t as = 0;
@@ -215,6 +226,8 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 		check_peer_family(&c->bgp.peers[i], node, r);
 	if (r->err->code == 0 && node->n_links > 0)
 		put_peers_on_links(&c->bgp, node, r);
+	for (uint32_t i = 0; i < c->bgp.n_peers; i++)
+		c->bgp.peers[i].router = number_router(node, &c->bgp.peers[i].address);
 }
 
 void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, struct json_reader *r)

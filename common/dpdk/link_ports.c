@@ -377,7 +377,7 @@ uint16_t link_ports_id(const struct link_ports *p, uint32_t link)
 	return p->config.ports[link]->id;
 }
 
-struct link_ways link_ports_ways(const struct link_ports *p)
+struct gateway_set *link_ports_gateways(struct link_ports *p)
 {
-	return link_pair_ways(&p->pair);
+	return p != NULL ? &p->pair.gateways : NULL;
 }

@@ -36,4 +36,4 @@ struct frame_port *link_ports_frames(struct link_ports *p);
 
 uint32_t link_ports_count(const struct link_ports *p);
 uint16_t link_ports_id(const struct link_ports *p, uint32_t link); // DPDK's
-struct link_ways link_ports_ways(const struct link_ports *p);
+struct gateway_set *link_ports_gateways(struct link_ports *p); // NULL for NULL

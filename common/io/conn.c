@@ -451,6 +451,14 @@ int conn_parse_address(const char *address, struct sockaddr_storage *ret_address
 	return 0;
 }
 
+static int connect_tcp(struct conn *c, const struct sockaddr_storage *where, const struct ip_addr *source)
+{
+	const struct sockaddr_storage own = socket_address_of(source, 0);
+	if (!ip_addr_is_unspecified(source) && own.ss_family == where->ss_family)
+		(void)uv_tcp_bind(&c->socket.tcp, (const struct sockaddr *)&own, 0);
+	return uv_tcp_connect(&c->connect, &c->socket.tcp, (const struct sockaddr *)where, on_connected);
+}
+
 int conn_connect(uv_loop_t *loop, const struct conn_config *config, struct conn **ret_conn, struct error *err)
 {
 	struct sockaddr_storage where;
@@ -482,7 +490,7 @@ int conn_connect(uv_loop_t *loop, const struct conn_config *config, struct conn 
 	else if (is_pipe)
 		uv_pipe_connect(&c->connect, &c->socket.pipe, config->address, on_connected);
 	else
-		code = uv_tcp_connect(&c->connect, &c->socket.tcp, (struct sockaddr *)&where, on_connected);
+		code = connect_tcp(c, &where, &config->source);
 	if (code != 0)
 		fail_to_connect(c, code); // on_close comes with the loop's next turn
 	*ret_conn = c;

@@ -64,6 +64,7 @@ struct conn_config {
 		*credentials; // a reference is taken; NULL for Unix sockets only. Read again when their files have changed
 	const struct conn_handler *handler;
 	void *user;
+	struct ip_addr source; // unspecified: the kernel chooses, as it does if the machine lacks this address
 	bool seeks_leader; // a manager that does not lead closes with ERR_NOT_LEADER, at little cost for both
 	bool is_patient; // lets others go first, and waits for as long as the manager says that its turn will come
 	bool is_urgent; // it goes before others that are as patient

@@ -104,6 +104,11 @@ void kernel_claim_route(const struct netlink_route *route)
 		*slot = *route;
 }
 
+void kernel_claim_policy(const struct netlink_policy *policy)
+{
+	claims.policies[!ip_addr_is_v4(&policy->source)] = *policy;
+}
+
 void kernel_claims_release(uint32_t link_index)
 {
 	struct link_claim *l = kernel_claims_lookup(link_index);
@@ -118,4 +123,7 @@ void kernel_claims_release(uint32_t link_index)
 	for (uint32_t i = 0; i < CLAIMED_ROUTES_MAX; i++)
 		if (claims.routes[i].link_index == link_index)
 			claims.routes[i].link_index = 0;
+	for (uint32_t i = 0; i < 2; i++)
+		if (claims.policies[i].link_index == link_index)
+			claims.policies[i].link_index = 0;
 }

@@ -36,6 +36,7 @@ struct kernel_claims {
 	struct link_claim links[CLAIMED_LINKS_MAX];
 	struct addr_claim addrs[CLAIMED_ADDRS_MAX];
 	struct netlink_route routes[CLAIMED_ROUTES_MAX]; // link_index 0: the slot is free
+	struct netlink_policy policies[2]; // by is_ip6; likewise
 };
 
 struct kernel_claims *kernel_claims_get(void);
@@ -47,6 +48,7 @@ void kernel_claim_egress(uint32_t link_index, int program_fd); // keeps a duplic
 void kernel_claim_xdp(uint32_t link_index, struct netlink_xdp xdp, int program_fd); // takes the descriptor
 void kernel_claim_addr(uint32_t link_index, const struct ip_prefix *addr);
 void kernel_claim_route(const struct netlink_route *route);
+void kernel_claim_policy(const struct netlink_policy *policy);
 
 // Ends all claims on the interface, with its addresses and routes.
 void kernel_claims_release(uint32_t link_index);

@@ -157,6 +157,13 @@ static void repair_route(struct repair *r, const struct netlink_route *route)
 	note(r, is_added ? REPAIRED_ROUTES : 0, code);
 }
 
+static void repair_policy(struct repair *r, const struct netlink_policy *policy)
+{
+	bool is_added = false;
+	const int code = netlink_ensure_policy(r->nl, policy, &is_added, r->err);
+	note(r, is_added ? REPAIRED_ROUTES : 0, code);
+}
+
 // The kernel makes these with an address, and not again after a flush.
 static void repair_routes_of_address(struct repair *r, const struct ip_prefix *addr)
 {
@@ -201,6 +208,9 @@ static void repair_addresses_and_routes(struct repair *r)
 	for (uint32_t i = 0; i < CLAIMED_ROUTES_MAX; i++)
 		if (all->routes[i].link_index == r->claim->index)
 			repair_route(r, &all->routes[i]);
+	for (uint32_t i = 0; i < 2; i++)
+		if (all->policies[i].link_index == r->claim->index)
+			repair_policy(r, &all->policies[i]);
 }
 
 int kernel_repair_link(struct netlink *nl, struct link_claim *claim, uint32_t *repaired, struct error *err)

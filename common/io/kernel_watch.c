@@ -228,6 +228,10 @@ static void on_notice(const struct netlink_notice *n, void *user)
 {
 	struct kernel_watch *w = user;
 	struct kernel_claims *all = kernel_claims_get();
+	if (w->parts.on_notice != NULL)
+		w->parts.on_notice(n, w->parts.listener);
+	if (n->kind == NOTICE_RULE_GONE)
+		mark_link(w, kernel_claims_lookup(w->tap_index));
 	for (uint32_t i = 0; n->kind == NOTICE_OVERFLOW && i < all->n_links; i++)
 		mark_link(w, &all->links[i]);
 	if (n->table == 0 || n->link_index == w->tap_index)

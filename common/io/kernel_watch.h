@@ -19,6 +19,8 @@ struct kernel_watch_parts { // borrowed
 	struct watched_routes *routes; // NULL: the node announces nothing
 	int (*restore_routes)(void *user, struct error *err);
 	void *user;
+	void (*on_notice)(const struct netlink_notice *n, void *listener); // gets every notification; may be NULL
+	void *listener;
 	void *shared_uplink; // NULL: the uplink is not shared
 	int (*restore_uplink)(void *shared_uplink, uint32_t *repaired, struct error *err); // as kernel_repair_link
 	// These two follow each other in each poll, for changes that have no notification. They may be NULL.

@@ -14,6 +14,7 @@
 #include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 #include "common/io/manager_list.h"
+#include "common/io/manager_sources.h"
 
 #define BACKOFF_MIN_MS 50
 #define BACKOFF_MAX_MS 1000
@@ -45,6 +46,7 @@ struct manager_link {
 	uv_loop_t *loop;
 	struct manager_link_config config;
 	struct manager_list managers;
+	struct manager_sources sources;
 	char redirect[ENDPOINT_TEXT_BYTES]; // where to next; "" for the next of the list
 	char target[ENDPOINT_TEXT_BYTES]; // of the present connection
 	char trouble[ERROR_TEXT_BYTES]; // why the last connection ended
@@ -834,11 +836,19 @@ uint64_t manager_link_heard_ms(const struct manager_link *link)
 	return present_ms > link->heard_ms ? present_ms : link->heard_ms;
 }
 
+static enum manager_attempt classify_attempt(const struct manager_link *l, const struct error *reason)
+{
+	if (l->state == LINK_OPEN || reason->code == ERR_NOT_LEADER)
+		return ATTEMPT_ANSWERED;
+	return conn_heard_ms(l->conn) != 0 ? ATTEMPT_REFUSED : ATTEMPT_UNANSWERED;
+}
+
 static void on_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct manager_link *l = user;
 	if (l == NULL || l->conn != c)
 		return;
+	manager_sources_on_attempt(&l->sources, l->target, classify_attempt(l, reason));
 	l->heard_ms = manager_link_heard_ms(l);
 	l->conn = NULL;
 	l->is_subscribed = false;
@@ -891,6 +901,15 @@ static bool has_asked_lately(const struct manager_link *l)
 	return l->asked_ms != 0 && uv_now(l->loop) - l->asked_ms < URGENT_MS;
 }
 
+static struct ip_addr choose_source(struct manager_link *l)
+{
+	struct ip_addr manager;
+	uint16_t port;
+	if (!manager_sources_is_bound(&l->sources, l->target) || ip_endpoint_parse(l->target, &manager, &port, NULL) != 0)
+		return (struct ip_addr){ { 0 } };
+	return l->config.sources[!ip_addr_is_v4(&manager)];
+}
+
 static void try_next(struct manager_link *l)
 {
 	l->is_seeking = seeks_leader(l);
@@ -914,6 +933,7 @@ static void try_next(struct manager_link *l)
 		                                .credentials = l->config.credentials,
 		                                .handler = &link_handler,
 		                                .user = l,
+		                                .source = choose_source(l),
 		                                .seeks_leader = l->is_seeking,
 		                                .is_patient = is_agent,
 		                                .is_urgent = is_agent ? has_asked_lately(l) : !l->is_seeking };

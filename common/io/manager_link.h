@@ -52,6 +52,7 @@ struct manager_link_config {
 	uint32_t n_managers;
 	const char *managers_dir; // for manager_list_load; may be NULL
 	struct credentials *credentials; // a reference is taken
+	struct ip_addr sources[2]; // by is_ip6: the addresses of a dedicated uplink (manager_sources.h), or unspecified
 	bool subscribes;
 	bool status_varies; // of an agent: its brief status is checked for changes twice a second (status_report.h)
 	struct subscribe subscribe; // role, node, program_version; have_version and cluster_id are kept by the link

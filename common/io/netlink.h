@@ -118,6 +118,11 @@ struct netlink_route netlink_find_route(struct netlink *nl, const struct ip_addr
 NODISCARD int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, bool *ret_is_added,
                                    struct error *err);
 
+// Adds the policy's two rules, unless they exist.
+NODISCARD int netlink_ensure_policy(struct netlink *nl, const struct netlink_policy *policy, bool *ret_is_added,
+                                    struct error *err);
+void netlink_remove_policies(struct netlink *nl, uint8_t protocol);
+
 // ---- Notifications ----
 
 enum notice_kind {
@@ -125,6 +130,7 @@ enum notice_kind {
 	NOTICE_OVERFLOW, // some were lost
 	NOTICE_LINK_DOWN, // or deleted
 	NOTICE_ADDR_GONE,
+	NOTICE_RULE_GONE,
 	NOTICE_ROUTE_GONE,
 	NOTICE_ROUTE_REPLACED, // link_index is the new route's
 };

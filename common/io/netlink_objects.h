@@ -53,6 +53,14 @@ struct netlink_route {
 	uint8_t type; // RTN_; 0: unicast
 };
 
+// Packets from `source` take the routes of the main table, but the default route of `table`.
+struct netlink_policy {
+	struct ip_addr source;
+	uint32_t table;
+	uint32_t link_index; // that has the address
+	uint8_t protocol;
+};
+
 // The announced routes: shared by their writer and kernel_watch.h.
 struct watched_routes {
 	uint32_t table;

@@ -4,7 +4,6 @@
 #include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/event_object.h"
 
 static void tell(const struct node_troubles *t)
 {
@@ -49,18 +48,6 @@ void node_troubles_end_others(struct node_troubles *t, enum trouble_type type, c
 		if (is_over)
 			node_trouble_end(t, type, trouble.object);
 	}
-}
-
-void node_trouble_set_gateway(struct node_troubles *t, const struct ip_addr *gateway, bool is_silent,
-                              const char *effect)
-{
-	char object[NAME_BYTES];
-	event_object_format_addr(EVENT_OBJECT_GATEWAY, gateway, object);
-	if (is_silent)
-		node_trouble_begin(t, TROUBLE_NO_GATEWAY, object, "does not answer %s; %s",
-		                   ip_addr_is_v4(gateway) ? "ARP requests" : "Neighbor Solicitations", effect);
-	else
-		node_trouble_end(t, TROUBLE_NO_GATEWAY, object);
 }
 
 void node_trouble_check_certificate(struct node_troubles *t)

@@ -19,10 +19,6 @@ void node_trouble_end(struct node_troubles *t, enum trouble_type type, const cha
 // Ends the troubles of this type whose object is not in the list.
 void node_troubles_end_others(struct node_troubles *t, enum trouble_type type, char objects[][NAME_BYTES], uint32_t n);
 
-// Begins or ends no-gateway. `effect` ends the cause.
-void node_trouble_set_gateway(struct node_troubles *t, const struct ip_addr *gateway, bool is_silent,
-                              const char *effect);
-
 // Begins or ends certificate-unusable, so that a bad renewal shows while the old certificate is still valid.
 void node_trouble_check_certificate(struct node_troubles *t);
 

@@ -6,19 +6,6 @@
 #include "common/packet/martian.h"
 #include "common/packet/vlan.h"
 
-enum { BFD_PORT = 3784, BFD_STATE_UP = 3 };
-
-struct bfd_packet { // RFC 5880 section 4.1
-	uint8_t version_diag;
-	uint8_t state_flags;
-	uint8_t detect_multiplier;
-	uint8_t length;
-	be32 discriminators[2];
-	be32 desired_tx_us;
-	be32 required_rx_us;
-	be32 required_echo_us;
-} PACKED;
-
 _Static_assert(sizeof(struct link_way) == sizeof(uint64_t), "a way is published as one word");
 
 static struct mac stand_in(uint32_t link, bool is_ip6)
@@ -118,18 +105,7 @@ static void write_answer(struct link_frame *f, const struct neighbor_message *m,
 	f->len = m->is_ip6 ? ND_ADVERTISEMENT_BYTES : ARP_FRAME_BYTES;
 }
 
-static const struct bfd_packet *find_bfd(const struct link_frame *f, const struct glance *g)
-{
-	struct parsed ip;
-	const enum drop_reason reason =
-		g->is_ip6 ? parse_ip6(f->data, f->len, ETH_BYTES, &ip) : parse_ip4(f->data, f->len, ETH_BYTES, &ip);
-	if (reason != DROP_NONE || ip.protocol != IP_PROTO_UDP || ip.dst_port != be16_from(BFD_PORT) ||
-	    g->ttl != UINT8_MAX || f->len < ip.l4_off + sizeof(struct udp_header) + sizeof(struct bfd_packet))
-		return NULL;
-	return (const struct bfd_packet *)(f->data + ip.l4_off + sizeof(struct udp_header));
-}
-
-// ---- Grades ----
+// ---- The choice of links ----
 
 void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LINKS])
 {
@@ -151,26 +127,29 @@ void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LIN
 	}
 }
 
-static enum link_grade grade_of(const struct neighbor *n, bool is_bfd_up)
+static struct gateway_list list_routers(struct link_pair *p)
 {
-	if (n->is_silent)
-		return n->has_mac ? LINK_SILENT : LINK_LOST;
-	if (!n->has_mac)
-		return LINK_UNKNOWN;
-	return is_bfd_up ? LINK_CONFIRMED : LINK_ANSWERS;
+	struct gateway_list list = { .n = { PAIR_LINKS, PAIR_LINKS }, .are_links = true };
+	for (uint32_t link = 0; link < PAIR_LINKS; link++)
+		for (uint32_t family = 0; family < 2; family++)
+			list.of[family][link] = p->routers[link][p->links[link].is_unnumbered ? 1 : family].neighbor.entries;
+	return list;
 }
 
-// A session of either family carries the routes of both, so it vouches for both.
-static void publish(struct link_pair *p, uint32_t link, struct mono_time now)
+static void publish(struct link_pair *p, struct mono_time now)
 {
-	const struct link_router *r = p->routers[link];
-	const bool is_bfd_up = mono_is_before(now, r[0].bfd_up_until) || mono_is_before(now, r[1].bfd_up_until);
+	const struct gateway_list list = list_routers(p);
+	gateway_set_evaluate(&p->gateways, &list, now);
 	for (uint32_t family = 0; family < 2; family++) {
-		const struct neighbor *n = r[p->links[link].is_unnumbered ? 1 : family].neighbor.entries;
-		const struct link_way way = { .router = n->mac, .grade = (uint16_t)grade_of(n, is_bfd_up) };
-		uint64_t word;
-		memcpy(&word, &way, sizeof word);
-		atomic_store_explicit(&p->ways[link][family], word, memory_order_relaxed);
+		const struct gateway_view view = gateway_set_view(&p->gateways, family);
+		for (uint32_t link = 0; link < PAIR_LINKS; link++) {
+			const struct link_way way = { .router = list.of[family][link]->mac,
+				                          .answers = view.states[link] > GATEWAY_SILENT,
+				                          .is_used = (view.used >> link & 1) != 0 };
+			uint64_t word;
+			memcpy(&word, &way, sizeof word);
+			atomic_store_explicit(&p->ways[link][family], word, memory_order_relaxed);
+		}
 	}
 }
 
@@ -186,8 +165,8 @@ bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame
 			if (f->len > 0)
 				return true;
 		}
-		publish(p, f->link, now);
 	}
+	publish(p, now);
 	return false;
 }
 
@@ -254,7 +233,7 @@ static enum link_target on_router_message(struct link_pair *p, struct link_frame
 		neighbor_table_on_nd(t, &m.nd, now);
 	else if (counts)
 		neighbor_table_on_arp(t, &m.arp, now);
-	publish(p, f->link, now);
+	publish(p, now);
 	if (!m.is_request || !(is_address(&p->links[f->link], m.target, is_ip6) || is_tap_link_local(p, m.target)))
 		return LINK_TO_NOBODY;
 	write_answer(f, &m, p->links[f->link].mac);
@@ -275,20 +254,15 @@ static bool accept_unnumbered(struct link_pair *p, struct link_frame *f, const u
 enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f, struct mono_time now)
 {
 	const struct glance g = glance_at(f);
-	struct link_router *r = &p->routers[f->link][g.is_ip6];
 	if (g.kind == GLANCE_NEIGHBOR)
 		return on_router_message(p, f, g.is_ip6, now);
-	const struct bfd_packet *bfd = find_bfd(f, &g);
+	const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
 	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != NULL))
 		return LINK_TO_NOBODY;
 	if (bfd != NULL) {
-		const bool is_up = bfd->state_flags >> 6 == BFD_STATE_UP;
-		const uint32_t tx_us = be32_to(bfd->desired_tx_us);
-		const uint64_t interval_us = tx_us > r->bfd_rx_us ? tx_us : r->bfd_rx_us; // RFC 5880 section 6.8.4
-		r->bfd_up_until = mono_add_us(now, is_up ? interval_us * bfd->detect_multiplier : 0);
-		if (is_up)
-			neighbor_table_on_frame(&r->neighbor, f->data + MAC_BYTES, now);
-		publish(p, f->link, now);
+		struct neighbor *router = p->routers[f->link][g.is_ip6].neighbor.entries;
+		gateway_on_bfd_received(&p->gateways.histories[g.is_ip6][f->link], router, f->data, bfd, now);
+		publish(p, now);
 	}
 	put_macs(f->data, p->links[0].mac, stand_in(f->link, g.is_ip6));
 	return LINK_TO_TAP;
@@ -315,7 +289,7 @@ static enum link_target on_inside_message(const struct link_pair *p, struct link
 	if (!read_message(f, is_ip6, &m) || !m.is_request || ip6_is_unspecified(m.sender) ||
 	    is_same_addr(m.sender, m.target, true))
 		return LINK_TO_NOBODY;
-	if (w.of[0][is_ip6].grade < LINK_ANSWERS && w.of[1][is_ip6].grade < LINK_ANSWERS)
+	if (!w.of[0][is_ip6].answers && !w.of[1][is_ip6].answers)
 		return LINK_TO_NOBODY;
 	for (uint32_t i = 0; i < PAIR_LINKS; i++) {
 		if (!is_neighbor(&p->links[i], m.target, is_ip6))
@@ -345,9 +319,9 @@ enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
 		if (!is_bound_to(&p->links[f->link], &g))
 			continue;
 		struct link_router *r = &p->routers[f->link][g.is_ip6];
-		const struct bfd_packet *bfd = find_bfd(f, &g);
+		const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
 		if (bfd != NULL)
-			r->bfd_rx_us = be32_to(bfd->required_rx_us);
+			gateway_on_bfd_sent(&p->gateways.histories[g.is_ip6][f->link], bfd);
 		const struct neighbor *router = r->neighbor.entries;
 		if (!router->has_mac) // which includes the IPv4 gateway of an unnumbered link
 			return LINK_TO_NOBODY;
@@ -371,10 +345,10 @@ int link_ways_choose(const struct link_ways *w, const struct link_pair *p, uint8
 {
 	const bool is_ip6 = carries_ip6(frame);
 	uint32_t link = frame[MAC_BYTES - 1] & 1u;
-	if ((refusing >> link & 1) != 0 || w->of[link][is_ip6].grade < w->of[link ^ 1][is_ip6].grade)
+	if ((refusing >> link & 1) != 0 || !w->of[link][is_ip6].is_used)
 		link ^= 1;
 	const struct link_way *way = &w->of[link][is_ip6];
-	if ((refusing >> link & 1) != 0 || way->grade < LINK_SILENT || way->grade < w->of[link ^ 1][is_ip6].grade)
+	if ((refusing >> link & 1) != 0 || !way->is_used)
 		return -1;
 	put_macs(frame, way->router, p->links[link].mac);
 	return (int)link;

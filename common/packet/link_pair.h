@@ -4,31 +4,22 @@
 //                             +-- stand-in MAC 1 ... link 1's MAC -- router
 //
 // ARP and Neighbor Discovery do not cross. The pair speaks them with the routers, and answers the inside with one stand-in MAC for each link. The core
-// spreads flows over its gateways as usual, and so names a preferred link in each frame. The frame takes the other link when that has a better grade.
+// spreads flows over its gateways as usual, and so names a preferred link in each frame. The frame takes the other link if gateway_set.h avoids that one.
 // Frames from a link's own address (BGP, BFD) never change the link.
 //
 // An unnumbered link (unnumbered.h) looks the same from the inside, but its IPv4 subnet never reaches the wire. Such a
 // link may also be the only one. The second link's configuration is then all 0.
 //
-// A link has the best grade while its router's BFD says Up. Traffic thus leaves a link within BFD's detection time, also if only one direction fails.
 // Pure. Threads: link_pair_sort_received, link_pair_ways and the link_ways functions by any thread; the rest by the first worker.
 #pragma once
 
 #include <stdatomic.h>
 
 #include "common/packet/addr_handles.h"
-#include "common/packet/neighbor.h"
+#include "common/packet/gateway_set.h"
 #include "common/packet/unnumbered.h"
 
 #define PAIR_LINKS 2
-
-enum link_grade {
-	LINK_UNKNOWN, // the router has not answered yet, or the link lacks this family
-	LINK_LOST, // it does not answer, and its MAC is forgotten
-	LINK_SILENT, // it does not answer
-	LINK_ANSWERS,
-	LINK_CONFIRMED, // it answers, and BFD is up
-};
 
 // One family of one link. An IPv4 address takes the first four bytes.
 struct link_subnet {
@@ -47,7 +38,8 @@ struct link_config {
 
 struct link_way {
 	struct mac router;
-	uint16_t grade; // enum link_grade
+	bool answers;
+	bool is_used;
 };
 
 // A snapshot, for one burst.
@@ -57,8 +49,6 @@ struct link_ways {
 
 struct link_router {
 	struct neighbor_table neighbor; // has one entry
-	uint32_t bfd_rx_us; // the interval that the node has asked for
-	struct mono_time bfd_up_until;
 };
 
 struct link_pair {
@@ -66,6 +56,7 @@ struct link_pair {
 	_Atomic uint64_t ways[PAIR_LINKS][2]; // struct link_way
 	struct link_router routers[PAIR_LINKS][2];
 	struct unnumbered_link unnumbered[PAIR_LINKS];
+	struct gateway_set gateways;
 };
 
 enum link_class {
@@ -93,7 +84,7 @@ enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f
 // Takes a frame from the inside. LINK_TO_EITHER is ordinary traffic, which is left unchanged for link_ways_choose.
 enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f);
 
-// Writes the next request to a router that is due. To be called until it returns false, ten times a second or more. Then the grades are up to date.
+// Writes the next request to a router that is due. To be called until it returns false, ten times a second or more. Then the ways are up to date.
 bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame *f);
 
 struct link_ways link_pair_ways(const struct link_pair *p);

@@ -41,63 +41,42 @@ void neighbor_table_fix(struct neighbor_table *t, const struct mac *mac)
 
 // ---- signs of life ----
 
-uint32_t neighbor_table_answering(const struct neighbor_table *t)
+static void hear(struct neighbor *n, struct mono_time now)
 {
-	uint32_t bits = 0;
-	for (uint32_t i = 0; i < t->n; i++)
-		bits |= (uint32_t)(t->entries[i].has_mac && !t->entries[i].is_silent) << i;
-	return bits;
-}
-
-uint32_t neighbor_table_silent(const struct neighbor_table *t)
-{
-	uint32_t bits = 0;
-	for (uint32_t i = 0; i < t->n; i++)
-		bits |= (uint32_t)t->entries[i].is_silent << i;
-	return bits;
-}
-
-// A silent one keeps its MAC address only while there is no better one: it may hear without answering.
-static void forget_silent(struct neighbor_table *t)
-{
-	if (neighbor_table_answering(t) == 0)
-		return;
-	for (uint32_t i = 0; i < t->n; i++) {
-		struct neighbor *n = &t->entries[i];
-		if (!n->is_silent || !n->has_mac)
-			continue;
-		n->has_mac = false;
-		n->state = NEIGHBOR_FAILED;
-	}
-}
-
-static void hear(struct neighbor_table *t, struct neighbor *n, struct mono_time now)
-{
-	const bool was_silent = n->is_silent;
 	n->heard = now;
 	n->n_unheard = 0;
 	n->is_silent = false;
-	if (was_silent)
-		forget_silent(t);
+}
+
+void neighbor_on_answer(struct neighbor *n, struct mono_time now)
+{
+	hear(n, now);
+	n->answered = now;
+	n->n_unanswered = 0;
+	n->is_one_way = false;
 }
 
 void neighbor_table_on_frame(struct neighbor_table *t, const uint8_t *src_mac, struct mono_time now)
 {
 	for (uint32_t i = 0; t->is_watched && i < t->n; i++)
 		if (t->entries[i].has_mac && memcmp(t->entries[i].mac.bytes, src_mac, sizeof t->entries[i].mac) == 0)
-			hear(t, &t->entries[i], now);
+			hear(&t->entries[i], now);
 }
 
 // Is a watched next hop to be asked, because it is quiet?
-static bool watch_is_due(struct neighbor_table *t, struct neighbor *n, struct mono_time now)
+static bool watch_is_due(const struct neighbor_table *t, struct neighbor *n, struct mono_time now)
 {
-	if (!t->is_watched || mono_elapsed_us(n->heard, now) < NEIGHBOR_QUIET_US ||
-	    mono_elapsed_us(n->asked, now) < (n->is_silent ? NEIGHBOR_PROBE_US : NEIGHBOR_WATCH_US))
+	const uint64_t factor = t->is_slow ? NEIGHBOR_SLOW_FACTOR : 1;
+	const bool has_others = t->n > 1;
+	const bool is_quiet = mono_elapsed_us(n->heard, now) >= factor * NEIGHBOR_QUIET_US;
+	const bool is_unproved = has_others && mono_elapsed_us(n->answered, now) >= factor * NEIGHBOR_QUIET_US;
+	const bool has_failed = is_quiet ? n->is_silent : n->is_one_way;
+	if (!t->is_watched || !(is_quiet || is_unproved))
 		return false;
-	if (n->n_unheard >= NEIGHBOR_WATCH_REQUESTS && !n->is_silent) {
-		n->is_silent = true;
-		forget_silent(t);
-	}
+	if (mono_elapsed_us(n->asked, now) < (has_failed ? NEIGHBOR_PROBE_US : factor * NEIGHBOR_WATCH_US))
+		return false;
+	n->is_silent = n->n_unheard >= NEIGHBOR_WATCH_REQUESTS;
+	n->is_one_way = has_others && n->n_unanswered >= NEIGHBOR_WATCH_REQUESTS;
 	return true;
 }
 
@@ -119,7 +98,9 @@ void neighbor_table_on_arp(struct neighbor_table *t, const struct arp_info *arp,
 			continue;
 		n->mac = arp->sender_mac;
 		confirm(n, now);
-		hear(t, n, now);
+		hear(n, now);
+		if (arp->operation == ARP_REPLY)
+			neighbor_on_answer(n, now);
 	}
 }
 
@@ -165,7 +146,9 @@ void neighbor_table_on_nd(struct neighbor_table *t, const struct nd_info *nd, st
 		else if (nd->has_mac)
 			hear_mac(n, &nd->mac);
 		if (n->has_mac)
-			hear(t, n, now);
+			hear(n, now);
+		if (n->has_mac && is_advertisement && nd->is_solicited)
+			neighbor_on_answer(n, now);
 	}
 }
 
@@ -182,7 +165,8 @@ static bool probe_is_due(struct neighbor *n, struct mono_time now)
 
 static uint32_t write_request(const struct neighbor_table *t, const struct neighbor *n, uint8_t *frame)
 {
-	const struct mac *mac = n->has_mac ? &n->mac : NULL;
+	const bool may_have_moved = n->is_silent || n->is_one_way;
+	const struct mac *mac = n->has_mac && !may_have_moved ? &n->mac : NULL;
 	if (t->is_ip6) {
 		nd_write_solicitation(frame, &t->my_mac, t->my_ip6, n->ip6, mac);
 		return ND_SOLICITATION_BYTES;
@@ -202,6 +186,8 @@ uint32_t neighbor_table_step(struct neighbor_table *t, struct mono_time now, uin
 		n->asked = now;
 		if (n->n_unheard < NEIGHBOR_WATCH_REQUESTS)
 			n->n_unheard++;
+		if (n->n_unanswered < NEIGHBOR_WATCH_REQUESTS)
+			n->n_unanswered++;
 		if (!is_due)
 			return write_request(t, n, frame);
 		if (n->n_probes < NEIGHBOR_PROBES) {

@@ -8,8 +8,8 @@
 //                           FAILED (no MAC) --- a probe each 1 s goes on, a reply makes it REACHABLE
 //
 // A table may be watched: then a next hop is silent when nothing was heard of it for 0.8 s, during which it was asked five times. Whatever comes
-// from its MAC address is a sign of life, so that one which sends something ten times a second, as BFD does, is never asked. A silent one
-// is used only when no other answers.
+// from its MAC address is a sign of life, so a single next hop that is busy is never asked. Several are asked even then,
+// because one that sends may not hear. gateway_set.h chooses among them.
 //
 // Over IPv6 what confirms is a solicited advertisement; what a next hop says unasked is taken as its MAC, and asked for.
 // Pure: `now` comes in, requests to send come out. Fixed capacity NEIGHBOR_MAX, no allocation.
@@ -30,6 +30,7 @@
 #define NEIGHBOR_QUIET_US 200000u // after a sign of life a watched one is not asked for so long
 #define NEIGHBOR_WATCH_US 100000u // between requests to one that is quiet
 #define NEIGHBOR_WATCH_REQUESTS 5 // unanswered: it is silent, and asked once in NEIGHBOR_PROBE_US
+#define NEIGHBOR_SLOW_FACTOR 10
 #define NEIGHBOR_FRAME_BYTES ND_SOLICITATION_BYTES // the larger of both families' requests
 
 enum neighbor_state { NEIGHBOR_NONE, NEIGHBOR_PROBING, NEIGHBOR_REACHABLE, NEIGHBOR_FAILED };
@@ -46,12 +47,17 @@ struct neighbor {
 	struct mono_time asked; // the last request,
 	uint8_t n_unheard; // and how many there were in between
 	bool is_silent;
+	struct mono_time answered; // the last proof that it hears this node,
+	uint8_t n_unanswered; // and the requests since then
+	bool is_one_way;
+	bool is_avoided; // set by gateway_set.h
 };
 
 struct neighbor_table {
 	struct mac my_mac;
 	bool is_ip6;
 	bool is_watched;
+	bool is_slow; // the watch takes NEIGHBOR_SLOW_FACTOR times as long, and costs the router that much less
 	bool is_fixed;
 	be32 my_ip;
 	uint8_t my_ip6[16];
@@ -80,15 +86,19 @@ void neighbor_table_on_nd(struct neighbor_table *t, const struct nd_info *nd, st
 // A frame came from this MAC address. Of a watched table.
 void neighbor_table_on_frame(struct neighbor_table *t, const uint8_t *src_mac, struct mono_time now);
 
-// Which entries have a MAC address and are not silent, and which are silent, a bit each.
-uint32_t neighbor_table_answering(const struct neighbor_table *t);
-uint32_t neighbor_table_silent(const struct neighbor_table *t);
+// The next hop has shown that it hears this node.
+void neighbor_on_answer(struct neighbor *n, struct mono_time now);
+
+static inline bool neighbor_is_used(const struct neighbor *n)
+{
+	return n->has_mac && !n->is_avoided;
+}
 
 // Writes the request that is due, if any, into frame (NEIGHBOR_FRAME_BYTES) and returns how many bytes it has; call again until it
 // returns 0.
 uint32_t neighbor_table_step(struct neighbor_table *t, struct mono_time now, uint8_t *frame);
 
-// The MAC of the next hop for a flow: among those that have one, chosen by hash. NULL when there is none.
+// The MAC of the next hop for a flow: among those in use, chosen by hash. NULL when there is none.
 static inline const struct mac *neighbor_table_select(const struct neighbor_table *t, uint32_t hash)
 {
 	if (__builtin_expect(t->n == 1 && t->entries[0].has_mac, 1))
@@ -96,7 +106,7 @@ static inline const struct mac *neighbor_table_select(const struct neighbor_tabl
 	uint32_t usable[NEIGHBOR_MAX];
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < t->n; i++)
-		if (t->entries[i].has_mac)
+		if (neighbor_is_used(&t->entries[i]))
 			usable[n++] = i;
 	return n == 0 ? NULL : &t->entries[usable[hash % n]].mac;
 }

@@ -250,9 +250,9 @@ enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uin
 	return is_known ? VM_MAC_OTHER : VM_MAC_SEEN;
 }
 
-uint32_t data_plane_failed_gateways(const struct data_plane *dp, bool is_ip6)
+struct gateway_sets data_plane_gateways(struct data_plane *dp)
 {
-	return atomic_load_explicit(&dp->loops[HOST_SHARD]->failed_gateways[is_ip6], memory_order_relaxed);
+	return (struct gateway_sets){ &dp->loops[HOST_SHARD]->gateway_set, link_ports_gateways(dp->host.links) };
 }
 
 uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicate *ret_duplicates)

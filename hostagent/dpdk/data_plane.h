@@ -17,6 +17,7 @@
 #include "common/io/node_config.h"
 #include "common/model/explain.h"
 #include "common/packet/capture/tap.h"
+#include "common/packet/gateway_set.h"
 #include "hostagent/core/config/placement.h"
 #include "hostagent/core/counters.h"
 #include "hostagent/core/duplicates.h"
@@ -118,8 +119,7 @@ enum vm_mac {
 // Sets *ret_mac with VM_MAC_SEEN and VM_MAC_OTHER.
 enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uint8_t ret_mac[6]);
 
-// The gateways of a family that do not answer: a bit each, in the order of the configuration.
-uint32_t data_plane_failed_gateways(const struct data_plane *dp, bool is_ip6);
+struct gateway_sets data_plane_gateways(struct data_plane *dp);
 
 // Addresses of this host and its VMs that other machines have, too: up to DUPLICATES_MAX; returns how many.
 uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicate *ret_duplicates);

@@ -53,6 +53,17 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 	return settings;
 }
 
+// A host with one gateway has no choice to make, and a router may have hundreds of hosts to answer.
+static void watch_gateways(struct loop *l)
+{
+	struct agent *a = &l->agent;
+	a->neighbors.is_watched = true;
+	a->neighbors6.is_watched = true;
+	a->neighbors.is_slow = a->neighbors.n == 1;
+	a->neighbors6.is_slow = a->neighbors6.n == 1;
+	l->gateways = gateway_list_of_segment(&a->neighbors, &a->neighbors6);
+}
+
 static int init_agent(struct data_plane *dp, const struct data_plane_config *config, uint32_t shard)
 {
 	const struct node_config *node = config->node;
@@ -63,6 +74,8 @@ static int init_agent(struct data_plane *dp, const struct data_plane_config *con
 	l->agent.shard = (struct agent_shard){ .index = (uint8_t)shard, .n_others = (uint8_t)(dp->n_shards - 1) };
 	if (node->uplink_is_shared)
 		shared_uplink_route(&l->agent.neighbors, &l->agent.neighbors6);
+	else if (shard == HOST_SHARD)
+		watch_gateways(l);
 	if (node_config_address(node, true) == NULL) // its VMs may still use an IPv6 gateway
 		nd_link_local(&settings.uplink_mac, l->agent.neighbors6.my_ip6);
 	l->agent.meters = meters_create(TRAFFIC_METERS_MAX, &l->agent.volumes);

@@ -4,7 +4,7 @@ static void publish_gateways(const struct neighbor_table *t, _Atomic uint64_t *m
 {
 	for (uint32_t i = 0; i < t->n; i++) {
 		uint64_t mac = 0;
-		if (t->entries[i].has_mac)
+		if (neighbor_is_used(&t->entries[i]))
 			memcpy(&mac, &t->entries[i].mac, MAC_BYTES);
 		if (atomic_load_explicit(&macs[i], memory_order_relaxed) != mac) // a store would take the line from its readers
 			atomic_store_explicit(&macs[i], mac, memory_order_relaxed);

@@ -235,6 +235,14 @@ static void show_cache(struct loop *l, struct rte_mbuf *const *frames, uint16_t 
 		flow_cache_on_frame(l->agent.cache, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action);
 }
 
+// Under overload, the gateways' answers may be lost, but their traffic still shows that they are there.
+static void hear_gateways(struct loop *l, const struct rte_mbuf *m)
+{
+	const uint8_t *src_mac = rte_pktmbuf_mtod_offset(m, const uint8_t *, MAC_BYTES);
+	neighbor_table_on_frame(&l->agent.neighbors, src_mac, l->agent.now);
+	neighbor_table_on_frame(&l->agent.neighbors6, src_mac, l->agent.now);
+}
+
 static uint16_t turn_uplink(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
@@ -243,6 +251,8 @@ static uint16_t turn_uplink(struct loop *l)
 	if (n == 0)
 		return 0;
 	counter_add(&l->agent.counters.rx_packets, note_received(l, mbufs, n));
+	if (l->agent.neighbors.is_watched)
+		hear_gateways(l, mbufs[0]);
 	if (l->agent.cache != NULL)
 		show_cache(l, mbufs, n, CACHE_UNWRAP);
 	loop_submit(l, mbufs, l->shards != NULL ? exchange_steer(l, mbufs, n) : n, AGENT_NO_PORT);
@@ -292,8 +302,10 @@ static uint16_t turn_tap(struct loop *l)
 	uint16_t n = port_io_receive(l->tap, 0, mbufs, AGENT_BURST);
 	if (n == 0)
 		return 0;
-	for (uint16_t i = 0; i < n; i++)
+	for (uint16_t i = 0; i < n; i++) {
 		loop_begin_packet(&packets[i], mbufs[i], 0);
+		gateway_set_on_sent(&l->gateway_set, &l->gateways, packets[i].frame, mbufs[i]->data_len);
+	}
 	if (l->capture.tap != NULL)
 		captured_begin(&l->capture, &l->agent, packets, (const struct rte_mbuf *const *)mbufs, n, CAPTURED_TAP);
 	agent_from_host(&l->agent, packets, n);

@@ -15,6 +15,7 @@
 #include "common/dpdk/errand.h"
 #include "common/dpdk/poller.h"
 #include "common/dpdk/rcu.h"
+#include "common/packet/gateway_set.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/snat/hold_queue.h"
 #include "hostagent/core/walls/fair_queue.h"
@@ -54,7 +55,8 @@ struct loop {
 	atomic_bool holds_uplink; // its frames wait in the kernel
 	atomic_bool has_ended; // the worker's last store: what it wrote before may be read and freed
 	_Atomic uint64_t n_flows; // gauge, some ms old
-	_Atomic uint32_t failed_gateways[2]; // by is_ip6, a bit each
+	struct gateway_list gateways; // empty but for HOST_SHARD
+	struct gateway_set gateway_set;
 	struct dpdk_errands errands; // of the control thread
 	atomic_bool has_first_frame[AGENT_PORTS_MAX]; // of a port that stands by; the control thread takes it
 	_Atomic(struct capture_tap *) capture_tap; // NULL: no capture is on

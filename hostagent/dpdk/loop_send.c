@@ -99,6 +99,9 @@ static void send_tap(struct loop *l)
 	struct tx_buffer *b = &l->to_tap;
 	if (!loop_serves_host(l))
 		exchange_put_all(l, HOST_SHARD, PARCEL_TO_TAP, AGENT_NO_PORT, b);
+	for (uint16_t i = 0; i < b->n; i++)
+		gateway_set_on_received(&l->gateway_set, &l->gateways, rte_pktmbuf_mtod(b->frames[i], uint8_t *),
+		                        b->frames[i]->data_len, l->agent.now);
 	const uint16_t n_sent = b->n > 0 ? port_io_send(l->tap, 0, b->frames, b->n) : 0;
 	if (n_sent < b->n)
 		counter_add(&l->agent.counters.drops[DROP_TX_FULL],

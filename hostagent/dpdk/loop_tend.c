@@ -84,10 +84,6 @@ static void ask_neighbors(struct loop *l, struct neighbor_table *neighbors, stru
 		if (!loop_write_uplink(l, frame, n))
 			break; // the next probe is due in a second
 	loop_send_uplink(l);
-	uint32_t failed = 0;
-	for (uint32_t i = 0; i < neighbors->n; i++)
-		failed |= (uint32_t)(neighbors->entries[i].state == NEIGHBOR_FAILED) << i;
-	atomic_store_explicit(&l->failed_gateways[neighbors->is_ip6], failed, memory_order_relaxed);
 }
 
 // To VMs, that the gateway is still there.
@@ -185,6 +181,7 @@ static void tend_host(struct loop *l, struct mono_time now)
 {
 	ask_neighbors(l, &l->agent.neighbors, now);
 	ask_neighbors(l, &l->agent.neighbors6, now);
+	gateway_set_evaluate(&l->gateway_set, &l->gateways, now);
 	if (l->shards != NULL)
 		host_state_sum_load(l);
 }

@@ -702,6 +702,17 @@ static bool has_connections(void *user)
 	return data_plane_has_flows(c->dp);
 }
 
+static int watch_gateways(struct control *c, struct error *err)
+{
+	const struct gateway_watch_parts parts = { .node = &c->config->node,
+		                                       .role = ROLE_AGENT,
+		                                       .bgp = &c->config->bgp,
+		                                       .routes = &c->config->routes,
+		                                       .sets = data_plane_gateways(c->dp),
+		                                       .troubles = &c->troubles };
+	return gateway_watch_create(c->loop, &parts, &c->gateways, err);
+}
+
 static int watch_kernel(struct control *c, struct error *err)
 {
 	const struct kernel_watch_parts parts = { .tap = c->config->node.tap,
@@ -709,6 +720,8 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .routes =
 		                                          c->announcer.netlink != NULL ? &c->announcer.routes.watched : NULL,
 		                                      .restore_routes = restore_routes,
+		                                      .on_notice = gateway_watch_on_notice,
+		                                      .listener = c->gateways,
 		                                      .shared_uplink = c->shared,
 		                                      .restore_uplink = shared_uplink_restore,
 		                                      .sample_uplink = shared_uplink_sample,
@@ -767,6 +780,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 		log_warn("links-not-watched", "text=\"%s; they are checked every second\"", err->text);
 	int code = announcer_init(&c->announcer, loop, config, &c->troubles, err);
 	if (code == 0)
+		code = watch_gateways(c, err);
+	if (code == 0)
 		code = watch_kernel(c, err);
 	if (code == 0)
 		code = control_start_savers(c, err);
@@ -820,6 +835,7 @@ void control_destroy(struct control *c)
 	if (c->snat.is_up) // what is given back in this moment the next process has again
 		snat_control_on_link(&c->snat, false, uv_now(c->loop));
 	kernel_watch_destroy(c->kernel);
+	gateway_watch_destroy(c->gateways);
 	announcer_fini(&c->announcer);
 	state_saver_destroy(c->for_restart.saver);
 	state_saver_destroy(c->for_boot.saver);

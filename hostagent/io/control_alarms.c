@@ -114,21 +114,6 @@ static void note_refused(struct control *c)
 			                   data_plane_port_trouble(c->dp, i));
 }
 
-static void note_gateways(struct control *c, bool is_ip6)
-{
-	const struct node_config *node = &c->config->node;
-	const struct ip_addr *gateways[NODE_GATEWAYS_MAX];
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < node->n_gateways; i++)
-		if (ip_addr_is_v4(&node->gateways[i]) != is_ip6)
-			gateways[n++] = &node->gateways[i];
-	const uint32_t failed = data_plane_failed_gateways(c->dp, is_ip6);
-	const char *effect =
-		failed == (1u << n) - 1 ? "no other does, so packets of DIPs cannot leave this host" : TROUBLE_OTHER_GATEWAYS;
-	for (uint32_t i = 0; i < n; i++)
-		node_trouble_set_gateway(&c->troubles, gateways[i], (failed >> i & 1) != 0, effect);
-}
-
 static const struct duplicate *find_duplicate(const struct control *c, const struct duplicate *list, uint32_t n,
                                               const char *object)
 {
@@ -191,8 +176,6 @@ void control_update_alarms(struct control *c)
 {
 	node_trouble_check_certificate(&c->troubles);
 	note_duplicates(c);
-	note_gateways(c, false);
-	note_gateways(c, true);
 	note_refused(c);
 	note_workers(c);
 	note_flows(c);

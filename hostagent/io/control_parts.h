@@ -3,6 +3,7 @@
 
 #include "common/io/capture/capture_node.h"
 #include "common/io/conn.h"
+#include "common/bgp/gateway_watch.h"
 #include "common/io/kernel_watch.h"
 #include "common/io/manager_link.h"
 #include "common/io/membership_socket.h"
@@ -84,6 +85,7 @@ struct control {
 	struct status_filler uplink_filler;
 	struct announcer announcer;
 	struct kernel_watch *kernel;
+	struct gateway_watch *gateways;
 	struct move_control *moves;
 	struct membership_socket *membership;
 	bool has_had_leader; // since this process started
@@ -100,7 +102,7 @@ const char *control_dip_state(const struct control *c, const struct agent_dip *d
 // once is_settled is true.
 void control_update_prober(struct control *c, bool is_settled);
 
-// Raises and clears the alarms about the certificate, addresses, gateways, interfaces, workers and the flow table.
+// Raises and clears the alarms about the certificate, addresses, interfaces, workers and the flow table.
 void control_update_alarms(struct control *c);
 
 // ---- control_saved.c ----

@@ -132,4 +132,5 @@ void control_fill_status(struct node_status *status, void *user)
 	status_filler_run(&c->uplink_filler, status);
 	node_troubles_fill(&c->troubles, status);
 	announcer_fill(&c->announcer, status);
+	gateway_watch_fill(c->gateways, status);
 }

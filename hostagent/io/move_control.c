@@ -227,6 +227,13 @@ static void on_accept(struct conn *conn, void *user)
 		conn_close(conn);
 }
 
+// The node's address leads into the fabric, even if a login NIC has the default route.
+static struct ip_addr choose_source(const struct node_config *node, const struct ip_addr *peer)
+{
+	const struct ip_prefix *own = node_config_address(node, !ip_addr_is_v4(peer));
+	return own != NULL && !node->uplink_is_shared ? own->addr : (struct ip_addr){ { 0 } };
+}
+
 static void *connect_to(const struct node_info *host, void *user)
 {
 	struct move_control *c = user;
@@ -237,6 +244,7 @@ static void *connect_to(const struct node_info *host, void *user)
 		                                .credentials = credentials,
 		                                .handler = &handler,
 		                                .user = l,
+		                                .source = choose_source(&c->config.agent->node, &host->addr),
 		                                .is_to_agent = true };
 	if (l == NULL || conn_connect(c->config.loop, &config, &l->conn, NULL) == 0)
 		return l;

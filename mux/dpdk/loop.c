@@ -205,6 +205,9 @@ static void hand_over_others(struct loop *l, const struct rx_batch *g)
 // The tap is the first one's. That another one finds something for it is not to be expected: it was handed over before.
 static void send_tap(struct loop *l, struct rte_mbuf **mbufs, uint16_t n)
 {
+	for (uint16_t i = 0; i < n; i++)
+		gateway_set_on_received(&l->all->gateways, &l->gateways, rte_pktmbuf_mtod(mbufs[i], uint8_t *),
+		                        mbufs[i]->data_len, l->worker.now);
 	if (l->idx == 0)
 		(void)send_burst(l, l->all->tap, mbufs, n);
 	for (uint16_t i = 0; l->idx != 0 && i < n; i++)
@@ -376,6 +379,9 @@ static uint32_t turn_tap(struct loop *l)
 	if (l->n_own == 0) {
 		l->n_own = port_io_receive(l->all->tap, 0, l->own, LOOP_BURST);
 		l->worker.counters.from_tap_packets += l->n_own;
+		for (uint16_t i = 0; i < l->n_own; i++)
+			gateway_set_on_sent(&l->all->gateways, &l->gateways, rte_pktmbuf_mtod(l->own[i], uint8_t *),
+			                    l->own[i]->data_len);
 		for (uint16_t i = 0; l->all->bfd != NULL && i < l->n_own; i++)
 			bfd_book_note(l->all->bfd, rte_pktmbuf_mtod(l->own[i], uint8_t *), l->own[i]->data_len);
 	}
@@ -433,19 +439,6 @@ static uint32_t turn_segment(struct loop *l)
 	return n;
 }
 
-static void tell_gateways(struct loop *l)
-{
-	const struct neighbor_table *t[2] = { &l->worker.neighbors, &l->worker.neighbors6 };
-	struct gateway_view view;
-	uint64_t word;
-	for (int i = 0; i < 2; i++) {
-		view.answering[i] = (uint16_t)neighbor_table_answering(t[i]);
-		view.silent[i] = (uint16_t)neighbor_table_silent(t[i]);
-	}
-	memcpy(&word, &view, sizeof word);
-	atomic_store_explicit(&l->all->gateways, word, memory_order_relaxed);
-}
-
 // Of the gateways of either family; 0: none is due.
 static uint32_t next_request(struct loop *l, struct mono_time now, uint8_t *frame)
 {
@@ -468,7 +461,7 @@ static void tend(struct loop *l, struct mono_time now)
 	flush_uplink(l);
 	send_own(l);
 	if (l->idx == 0)
-		tell_gateways(l);
+		gateway_set_evaluate(&l->all->gateways, &l->gateways, now);
 }
 
 uint32_t loop_turn(struct loop *l, struct mono_time now)

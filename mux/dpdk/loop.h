@@ -12,6 +12,7 @@
 
 #include "common/dpdk/poller.h"
 #include "common/io/watchdog_counter.h"
+#include "common/packet/gateway_set.h"
 #include "mux/core/overload/packet_budget.h"
 #include "mux/core/overload/samples.h"
 #include "mux/core/path/gate.h"
@@ -44,6 +45,7 @@ struct loop {
 	struct samples *samples;
 	uint64_t n_missed; // that the port had lost when the gate's last window ended
 	uint32_t next_hops_seen;
+	struct gateway_list gateways; // empty but for the first worker
 	struct pins pins;
 	size_t n_pin_bytes; // of their sets; 0: there are none
 	struct mux_worker worker;

@@ -124,8 +124,10 @@ void workers_add_gateway(struct workers *w, const struct ip_addr *gateway)
 
 void workers_watch_gateways(struct workers *w)
 {
-	w->loops[0]->worker.neighbors.is_watched = true;
-	w->loops[0]->worker.neighbors6.is_watched = true;
+	struct loop *l = w->loops[0];
+	l->worker.neighbors.is_watched = true;
+	l->worker.neighbors6.is_watched = true;
+	l->gateways = gateway_list_of_segment(&l->worker.neighbors, &l->worker.neighbors6);
 }
 
 int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err)

@@ -21,6 +21,7 @@
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/rcu.h"
 #include "common/dpdk/tick_clock.h"
+#include "common/packet/gateway_set.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
 #include "mux/core/routes/bfd_down.h"
@@ -54,22 +55,15 @@ struct workers {
 	_Atomic uint64_t rx_missed; // as workers_read_uplink has found it
 	atomic_bool spreads_sources; // over encap_sources of the settings: the control thread says when
 	struct next_hops next_hops;
-	_Atomic uint64_t gateways; // struct gateway_view, in a word
 	struct pin_ring *pin_ring; // NULL: nobody is to hear of any
 	struct path_notes path_probes; // of the control thread, which the first worker sends,
 	_Atomic(struct capture_tap *const *) captures; // a tap for each worker while a capture is on, else NULL
 	struct path_notes path_answers; // and what came of them: one without an address could not be sent
 	struct path_notes backend_reports; // that came with pins
+	struct gateway_set gateways;
 	struct dpdk_errands errands; // of the control thread to the first worker
 	_Atomic(struct segment_port *) segment; // NULL: there are no segment VIPs
 };
-
-// Of the gateways of IPv4 and IPv6, in the order in which they were added: a bit each.
-struct gateway_view {
-	uint16_t answering[2];
-	uint16_t silent[2]; // neither: it is not known yet
-};
-static_assert(NEIGHBOR_MAX <= 16 && sizeof(struct gateway_view) == sizeof(uint64_t), "a view is one word");
 
 struct workers_config {
 	const struct dpdk_port *uplink; // with a queue for each worker
@@ -90,14 +84,6 @@ void workers_add_gateway(struct workers *w, const struct ip_addr *gateway);
 
 // Before the start: they are to be watched.
 void workers_watch_gateways(struct workers *w);
-
-static inline struct gateway_view workers_gateways(const struct workers *w)
-{
-	const uint64_t word = atomic_load_explicit(&w->gateways, memory_order_relaxed);
-	struct gateway_view view;
-	memcpy(&view, &word, sizeof view);
-	return view;
-}
 
 // Gives the only worker a flow cache, before the start and after its gateways. ERR_NO_MEMORY.
 NODISCARD int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err);

@@ -13,7 +13,6 @@
 #include "common/io/store_file.h"
 #include "common/io/turn_meter.h"
 #include "mux/io/explainer.h"
-#include "mux/io/gateway_watch.h"
 #include "mux/io/last_state.h"
 #include "mux/io/path_prober.h"
 #include "common/bgp/session_watch.h"
@@ -106,6 +105,7 @@ static void fill_status(struct node_status *s, void *user)
 	node_trouble_check_certificate(&c->troubles);
 	node_troubles_fill(&c->troubles, s);
 	session_watch_fill(c->sessions, s);
+	gateway_watch_fill(c->gateways, s);
 	if (s->vip_page <= 1)
 		announce_report_fill(s, &facts);
 	if (s->vip_page <= 1 && c->parts.shared != NULL)
@@ -514,12 +514,15 @@ static int watch_hosts(struct control *c, struct error *err)
 static int watch_gateways(struct control *c, struct error *err)
 {
 	const struct gateway_watch_parts parts = { .node = &c->parts.config->node,
-		                                       .workers = c->parts.workers,
+		                                       .role = ROLE_MUX,
+		                                       .bgp = &c->parts.config->bgp,
+		                                       .routes = &c->parts.config->routes,
+		                                       .sets = { &c->parts.workers->gateways, c->parts.link_gateways },
 		                                       .troubles = &c->troubles,
 		                                       .on_change = on_gateways,
 		                                       .user = c };
-	if (gateway_watch_create(c->loop, &parts, &c->gateways) != 0)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (gateway_watch_create(c->loop, &parts, &c->gateways, err) != 0)
+		return err->code;
 	c->announcement.awaits_gateway = !gateway_watch_knows(c->gateways);
 	return 0;
 }
@@ -603,6 +606,8 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .troubles = &c->troubles,
 		                                      .routes = &c->parts.routes->watched,
 		                                      .restore_routes = restore_routes,
+		                                      .on_notice = gateway_watch_on_notice,
+		                                      .listener = c->gateways,
 		                                      .shared_uplink = c->parts.shared,
 		                                      .restore_uplink = shared_uplink_restore,
 		                                      .sample_uplink = shared_uplink_sample,

@@ -25,6 +25,7 @@ struct control_parts { // borrowed; they outlive the control
 	const struct mux_config *config;
 	struct addr_handles *handles; // of the workers' settings, too; NULL: IPv4 only
 	struct routes *routes;
+	struct gateway_set *link_gateways; // NULL without routed links
 	struct workers *workers;
 	struct shared_uplink *shared; // NULL: the uplink is the mux's own
 	const struct state_dir *dir; // NULL: nothing is remembered

@@ -7,10 +7,10 @@
 
 #include <uv.h>
 
+#include "common/bgp/gateway_watch.h"
 #include "common/bgp/routes.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/core/tables/tables_pair.h"
-#include "mux/io/gateway_watch.h"
 #include "mux/io/segment/segment_speaker.h"
 
 #define VIP_ANNOUNCER_SLICE 64

@@ -3,7 +3,7 @@
 from api.case import ApiTest
 from harness import dip, endpoint, eventually
 
-MOVING = {"counters", "uplinks", "packets", "drops", "flows", "sampled_ms", "version", "lag", "reach", "reach_text", "muxes", "bgp",
+MOVING = {"counters", "uplinks", "gateways", "packets", "drops", "flows", "sampled_ms", "version", "lag", "reach", "reach_text", "muxes", "bgp",
           "hosts_not_reached", "workers"}
 
 

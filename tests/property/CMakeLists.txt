@@ -6,6 +6,7 @@ ananta_test(property-snat-leases PURE SOURCES test_snat_leases.c DEPENDS test_ob
 ananta_test(property-audiences PURE SOURCES test_audiences.c DEPENDS test_objects test_vips)
 ananta_test(property-nat-differential PURE SOURCES test_nat_differential.c naive_nat.c DEPENDS agent_fixture)
 ananta_test(property-fragments PURE SOURCES test_fragments.c DEPENDS packet)
+ananta_test(property-gateway-rule PURE SOURCES test_gateway_rule.c DEPENDS packet)
 ananta_test(property-prefix-swap PURE SOURCES test_prefix_swap.c DEPENDS packet)
 ananta_test(property-election PURE SOURCES test_election.c DEPENDS mux_lan)
 ananta_test(property-isolation PURE SOURCES test_isolation.c DEPENDS mux_core)

@@ -35,23 +35,22 @@ static void tell(struct failover_watch *w, const char *kind, const char *name, c
 
 // ---- Routed links ----
 
-static bool is_lost(const struct link_way *way)
+static bool is_lost(const struct failover_watch *w, uint32_t link, bool is_ip6)
 {
-	return way->grade == LINK_LOST || way->grade == LINK_SILENT;
+	return gateway_set_view(link_ports_gateways(w->parts.ports->links), is_ip6).states[link] == GATEWAY_SILENT;
 }
 
 static void look_at_links(uv_timer_t *timer)
 {
 	struct failover_watch *w = timer->data;
-	const struct link_ways ways = link_ports_ways(w->parts.ports->links);
 	for (uint32_t i = 0; i < w->parts.node->n_links; i++) {
 		const struct node_link *link = &w->parts.node->links[i];
-		const bool is_ip6 = !is_lost(&ways.of[i][0]);
+		const bool is_ip6 = !is_lost(w, i, false);
 		char gateway[IP_ADDR_TEXT_BYTES];
 		char problem[EVENT_CAUSE_BYTES];
 		(void)text_format(problem, sizeof problem, "gets no answer from its gateway %s",
 		                  node_config_name_gateway(w->parts.node, &link->gateways[is_ip6], gateway));
-		tell(w, "link", node_link_name(link), is_lost(&ways.of[i][is_ip6]) ? problem : NULL);
+		tell(w, "link", node_link_name(link), is_lost(w, i, is_ip6) ? problem : NULL);
 	}
 }
 

@@ -168,9 +168,10 @@ static void put_channel(struct writer *w, const struct bgp_peer *p, const struct
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr *own = local_address(p, at, is_ip6);
+	const char *import = p->router != 0 ? "where net.len = 0" : "none";
 	if (ip_addr_is_unspecified(own))
 		return;
-	put(w, "  ipv%d { import none; export filter vip_out; ", is_ip6 ? 6 : 4);
+	put(w, "  ipv%d { import %s; export filter vip_out; ", is_ip6 ? 6 : 4, import);
 	if (ip_addr_is_v4(&p->address) != is_ip6)
 		put(w, "next hop self; };\n");
 	else if (ip_addr_is_link_local6(&p->address))
@@ -206,6 +207,42 @@ static void put_peer(struct writer *w, const struct bgp_config *c, const struct 
 	put(w, "}\n");
 }
 
+// The program only asks whether the route exists. As `unreachable`, it needs no next hop that the kernel accepts.
+static void put_default(struct writer *w, const struct bgp_config *c, uint32_t router, int family, uint32_t table)
+{
+	char name[32];
+	const char *word = "where";
+	(void)text_format(name, sizeof name, "gateway%u_ipv%d", router, family);
+	put(w, "ipv%d table %s;\n", family, name);
+	put(w, "protocol pipe pipe_%s { table master%d; peer table %s; import none; export", name, family, name);
+	for (uint32_t i = 0; i < c->n_peers; i++) {
+		if (c->peers[i].router != router)
+			continue;
+		put(w, " %s proto = \"peer_%s\"", word, c->peers[i].name);
+		word = "||";
+	}
+	put(w,
+	    "; }\n"
+	    "protocol kernel kernel_%s {\n"
+	    "  kernel table %u; scan time 5;\n"
+	    "  ipv%d { table %s; import none; export filter { dest = RTD_UNREACHABLE; accept; }; };\n"
+	    "}\n",
+	    name, bird_learned_table(table, router), family, name);
+}
+
+static void put_defaults(struct writer *w, const struct bgp_config *c, uint32_t table)
+{
+	uint32_t written = 0;
+	for (uint32_t i = 0; i < c->n_peers; i++) {
+		const uint32_t router = c->peers[i].router;
+		if (router == 0 || (written >> router & 1) != 0)
+			continue;
+		written |= 1u << router;
+		put_default(w, c, router, 4, table);
+		put_default(w, c, router, 6, table);
+	}
+}
+
 int bird_config_format(const struct bgp_config *c, const struct bird_place *at, char *buf, size_t size)
 {
 	struct writer w = { .buf = buf, .size = size };
@@ -217,6 +254,7 @@ int bird_config_format(const struct bgp_config *c, const struct bird_place *at, 
 	put_filter(&w, c, at);
 	for (uint32_t i = 0; i < c->n_peers; i++)
 		put_peer(&w, c, &c->peers[i], at);
+	put_defaults(&w, c, at->table);
 	return w.is_cut ? ERR_LIMIT : 0;
 }
 

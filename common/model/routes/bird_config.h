@@ -18,7 +18,7 @@
 #define BGP_PEER_NAME_BYTES 33
 #define BGP_PASSWORD_BYTES 81 // TCP MD5 signatures take 80 (linux/tcp.h: TCP_MD5SIG_MAXKEYLEN)
 #define BIRD_OWN_PREFIXES_MAX 4
-#define BIRD_CONFIG_BYTES_MAX 16384
+#define BIRD_CONFIG_BYTES_MAX 32768
 
 struct bgp_peer {
 	char name[BGP_PEER_NAME_BYTES];
@@ -26,6 +26,7 @@ struct bgp_peer {
 	uint32_t as;
 	char password[BGP_PASSWORD_BYTES]; // "": none
 	bool ttl_security;
+	uint8_t router; // the number of its routed link, or its position in `gateways`, from 1; 0: it is no gateway
 	uint8_t multihop; // how many hops it may be away; 0: on the same segment
 	struct ip_addr
 		link_addresses[2]; // of the node on the routed link to this peer, by is_ip6; all 0 without such links
@@ -53,6 +54,12 @@ struct bird_place {
 	uint32_t n_own;
 	struct ip_prefix own[BIRD_OWN_PREFIXES_MAX]; // announced for as long as the tap exists
 };
+
+// The kernel table that has a default route while that router offers one. `table` is that of the announced routes.
+static inline uint32_t bird_learned_table(uint32_t table, uint32_t router)
+{
+	return 1000000 + table % 10000 * 100 + router;
+}
 
 // ERR_INVALID with the field ("peers[1].password") and what is right.
 NODISCARD int bgp_config_check(const struct bgp_config *c, struct error *err);

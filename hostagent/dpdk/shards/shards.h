@@ -12,5 +12,5 @@ struct shards {
 	uint32_t n_queues; // the first so many shards have a queue of the uplink
 	struct loop *loops[AGENT_WORKERS_MAX];
 	struct inbox *inboxes[AGENT_WORKERS_MAX];
-	_Atomic uint64_t gateways[2][NEIGHBOR_MAX]; // by is_ip6: the MAC addresses that HOST_SHARD has learned; 0: none
+	_Atomic uint64_t gateways[2][NEIGHBOR_MAX]; // by is_ip6: the MAC addresses that HOST_SHARD has chosen; 0: none
 };

@@ -81,6 +81,19 @@ static json_t *make_sessions(const struct node_status *mux)
 	return list;
 }
 
+static json_t *make_gateways(const struct node_status *node)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < node->n_gateways; i++) {
+		const struct gateway_status *g = &node->gateways[i];
+		json_t *address = ip_addr_is_unspecified(&g->address) ? json_null() : json_from_addr(&g->address);
+		json_array_append_new(list, json_pack("{s:o, s:s, s:s, s:b, s:s, s:s}", "address", address, "family",
+		                                      g->is_ip6 ? "ipv6" : "ipv4", "link", g->link, "used", (int)g->is_used,
+		                                      "state", g->state, "cause", g->cause));
+	}
+	return list;
+}
+
 static json_t *make_uplinks(const struct node_status *node)
 {
 	json_t *list = json_array();
@@ -175,6 +188,8 @@ json_t *node_json_make(const struct store *state, const struct node_status *node
 	else
 		put_host_facts(document, state, node);
 	json_object_set_new(document, "troubles", make_troubles(node));
+	if (node->n_gateways > 0)
+		json_object_set_new(document, "gateways", make_gateways(node));
 	if (node->n_uplinks > 0)
 		json_object_set_new(document, "uplinks", make_uplinks(node));
 	json_object_set_new(document, "program_version", json_string(node->program_version));

@@ -3,6 +3,12 @@
 static const struct shape shapes[] = {
 	{ "NodeTrouble", "{what: string, object: string, cause: string, since: time|null}",
 	  "Something that a mux or host knows to be wrong with itself." },
+	{ "NodeGateway",
+	  "{address: address|null (Null if an unnumbered link finds it), "
+	  "family: 'ipv4'|'ipv6' (Of the packets that it gets), link: string (Empty without routed "
+	  "links), "
+	  "used: boolean, state: string, cause: string}",
+	  "A gateway of a mux or host with a dedicated uplink." },
 	{ "NodeUplink",
 	  "{name: string, driver: string, mode: string, link: 'up'|'down', speed_mbps: integer|null, mtu: integer, "
 	  "ipv4: string (The result of its proof), ipv6: string, rx_missed: integer, rx_dropped: integer, "
@@ -11,7 +17,8 @@ static const struct shape shapes[] = {
 	{ "Node",
 	  "{name: string, address?: address, address6?: address|null, shared?: boolean (It shares the machine's uplink), "
 	  "state: string, version: integer (Of the configuration in use), drained_since: time|null, "
-	  "troubles: [NodeTrouble], uplinks?: [NodeUplink], program_version: string, counters?: {*: integer}, "
+	  "troubles: [NodeTrouble], uplinks?: [NodeUplink], gateways?: [NodeGateway], "
+	  "program_version: string, counters?: {*: integer}, "
 	  "packets: integer|null (Received since its start; null if it does not answer), drops: integer|null, "
 	  "sampled_ms: integer|null (The node's clock when it read its counters, in milliseconds since 1970)}",
 	  "What muxes and hosts have in common." },

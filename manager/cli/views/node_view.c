@@ -170,6 +170,7 @@ void node_view_print(const json_t *node)
 		"UPLINK=name DRIVER MODE LINK <MBIT/S=speed_mbps <MTU IPV4 IPV6 <MISSED=rx_missed <DROPPED=rx_dropped "
 		"<DAMAGED=rx_errors <UNSENT=tx_errors",
 		json_object_get(node, "uplinks"));
+	print_section("GATEWAY=address FAMILY ~LINK USED STATE ~CAUSE", json_object_get(node, "gateways"));
 	print_section("BGP-ROUTER=router STATE SINCE BFD LAST-ERROR", json_object_get(node, "bgp"));
 	if (is_mux(node))
 		print_workers(json_object_get(node, "counters"));

@@ -8,7 +8,7 @@ static uint64_t word_of(const struct neighbor *n)
 {
 	uint64_t word = 0;
 	memcpy(&word, &n->mac, sizeof n->mac);
-	return n->has_mac ? word | NEXT_HOP_KNOWN : 0;
+	return neighbor_is_used(n) ? word | NEXT_HOP_KNOWN : 0;
 }
 
 static bool publish(_Atomic uint64_t *macs, const struct neighbor_table *t)

@@ -11,7 +11,7 @@
 
 struct next_hops {
 	_Alignas(64) _Atomic uint32_t version;
-	_Atomic uint64_t macs[2][NEIGHBOR_MAX]; // of IPv4 and IPv6: the address below NEXT_HOP_KNOWN; 0: it has none
+	_Atomic uint64_t macs[2][NEIGHBOR_MAX]; // of IPv4 and IPv6: the address below NEXT_HOP_KNOWN; 0: it is not used
 };
 
 // Says what changed since the last time, if anything did. False: nothing.

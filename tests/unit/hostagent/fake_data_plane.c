@@ -80,9 +80,10 @@ enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uin
 	return dp->mac;
 }
 
-uint32_t data_plane_failed_gateways(const struct data_plane *dp, bool is_ip6)
+struct gateway_sets data_plane_gateways(struct data_plane *dp)
 {
-	return 0;
+	static struct gateway_set unknown;
+	return (struct gateway_sets){ .core = &unknown };
 }
 
 uint32_t data_plane_read_duplicates(const struct data_plane *dp, struct duplicate *ret_duplicates)

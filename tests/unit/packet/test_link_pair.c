@@ -150,6 +150,20 @@ START_TEST(traffic_leaves_a_link_when_bfd_ends_and_returns_only_with_bfd)
 }
 END_TEST
 
+START_TEST(traffic_leaves_a_link_whose_router_has_withdrawn_its_default_route)
+{
+	for (int family = 0; family < 2; family++) {
+		begin(family);
+		gateway_set_put_routes(&pair.gateways, (struct gateway_routes){ .has_default = { BOTH } });
+		pass_ms(10, BOTH);
+		ck_assert_int_eq(link_taken(0, 0), 0);
+		gateway_set_put_routes(&pair.gateways, (struct gateway_routes){ .has_default = { gateway_bit(false, 1) } });
+		hear_bfd(0, BFD_UP);
+		ck_assert(link_taken(0, 0) == 1 && link_taken(1, 2) == -1);
+	}
+}
+END_TEST
+
 START_TEST(a_session_stays_on_its_link_and_sets_the_detection_time)
 {
 	for (int family = 0; family < 2; family++) {
@@ -220,6 +234,7 @@ END_TEST
 
 SUITE_MAIN("link-pair", traffic_takes_the_link_of_its_gateway_unless_that_is_full,
            traffic_leaves_a_link_when_bfd_ends_and_returns_only_with_bfd,
+           traffic_leaves_a_link_whose_router_has_withdrawn_its_default_route,
            a_session_stays_on_its_link_and_sets_the_detection_time, a_router_that_asks_but_never_answers_is_left,
            the_inside_misses_a_gateway_only_when_both_links_are_lost,
            only_the_router_reaches_the_kernel_by_the_address_of_a_link,

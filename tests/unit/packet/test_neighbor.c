@@ -96,7 +96,11 @@ END_TEST
 // ---- watched tables ----
 
 #define GATEWAY "10.0.0.1"
-#define OTHER "10.0.0.2"
+
+static bool answers(const struct neighbor_table *t)
+{
+	return t->entries[0].has_mac && !t->entries[0].is_silent;
+}
 
 static struct neighbor_table watched(void)
 {
@@ -127,13 +131,13 @@ START_TEST(a_watched_gateway_is_silent_after_less_than_a_second_and_back_when_it
 	struct neighbor_table t = watched();
 	reply(&t, GATEWAY, &TEST_MAC_B, 10000);
 	(void)look(&t, 10000, 10600);
-	ck_assert_uint_eq(neighbor_table_answering(&t), 1);
+	ck_assert(answers(&t));
 	(void)look(&t, 10700, 10700);
-	ck_assert(neighbor_table_answering(&t) == 0 && neighbor_table_silent(&t) == 1);
+	ck_assert(!answers(&t) && t.entries[0].is_silent);
 	ck_assert_ptr_nonnull(neighbor_table_select(&t, 0)); // it may hear without answering, and there is no other
 	ck_assert_uint_le(look(&t, 10800, 20800), 10);
 	reply(&t, GATEWAY, &TEST_MAC_B, 20850);
-	ck_assert(neighbor_table_answering(&t) == 1 && neighbor_table_silent(&t) == 0);
+	ck_assert(answers(&t) && !t.entries[0].is_silent);
 }
 END_TEST
 
@@ -141,9 +145,9 @@ START_TEST(one_that_never_answers_is_silent_as_soon)
 {
 	struct neighbor_table t = watched();
 	(void)look(&t, 10000, 10400);
-	ck_assert(neighbor_table_answering(&t) == 0 && neighbor_table_silent(&t) == 0);
+	ck_assert(!answers(&t) && !t.entries[0].is_silent);
 	(void)look(&t, 10500, 10500);
-	ck_assert_uint_eq(neighbor_table_silent(&t), 1);
+	ck_assert(t.entries[0].is_silent);
 }
 END_TEST
 
@@ -153,7 +157,7 @@ START_TEST(lost_answers_are_no_silence_while_one_in_five_comes)
 	for (uint64_t ms = 10000; ms < 100000; ms += 600) {
 		reply(&t, GATEWAY, &TEST_MAC_B, ms);
 		(void)look(&t, ms, ms + 500);
-		ck_assert_uint_eq(neighbor_table_answering(&t), 1);
+		ck_assert(answers(&t));
 	}
 }
 END_TEST
@@ -169,7 +173,7 @@ START_TEST(an_hour_with_a_loss_of_1_percent_each_way_silences_nobody)
 		n_asked += n;
 		if (n > 0 && !is_lost)
 			reply(&t, GATEWAY, &TEST_MAC_B, ms + 1);
-		ck_assert_uint_eq(neighbor_table_answering(&t), 1);
+		ck_assert(answers(&t));
 	}
 	ck_assert_uint_gt(n_asked, 10000);
 	ck_assert_uint_le(n_asked, 5 * 3600);
@@ -183,32 +187,24 @@ START_TEST(who_sends_anything_is_neither_asked_nor_silent)
 	for (uint64_t ms = 10000; ms < 30000; ms += 100) {
 		neighbor_table_on_frame(&t, TEST_MAC_B.bytes, mono_from_us(ms * 1000));
 		ck_assert_uint_eq(look(&t, ms, ms), 0);
-		ck_assert_uint_eq(neighbor_table_answering(&t), 1);
+		ck_assert(answers(&t));
 	}
 	neighbor_table_on_frame(&t, TEST_MAC_A.bytes, mono_from_us(30200000)); // somebody else
 	(void)look(&t, 30000, 31000);
-	ck_assert_uint_eq(neighbor_table_silent(&t), 1);
+	ck_assert(t.entries[0].is_silent);
 }
 END_TEST
 
-START_TEST(a_silent_one_is_used_only_while_no_other_answers)
+START_TEST(a_slow_watch_asks_a_tenth_as_often)
 {
 	struct neighbor_table t = watched();
-	ck_assert(neighbor_table_insert(&t, test_ip4(OTHER)));
-	reply(&t, GATEWAY, &TEST_MAC_A, 10000);
-	for (uint64_t ms = 10000; ms <= 11000; ms += 100) {
-		reply(&t, OTHER, &TEST_MAC_B, ms);
-		(void)look(&t, ms, ms);
-	}
-	ck_assert(neighbor_table_silent(&t) == 1 && neighbor_table_answering(&t) == 2);
-	for (uint32_t hash = 0; hash < 10; hash++)
-		ck_assert_mem_eq(neighbor_table_select(&t, hash), TEST_MAC_B.bytes, 6);
-	(void)look(&t, 11100, 12000); // the other one, too
-	ck_assert_uint_eq(neighbor_table_silent(&t), 3);
-	ck_assert_mem_eq(neighbor_table_select(&t, 0), TEST_MAC_B.bytes, 6);
-	reply(&t, GATEWAY, &TEST_MAC_A, 12100);
-	for (uint32_t hash = 0; hash < 10; hash++)
-		ck_assert_mem_eq(neighbor_table_select(&t, hash), TEST_MAC_A.bytes, 6);
+	t.is_slow = true;
+	reply(&t, GATEWAY, &TEST_MAC_B, 10000);
+	ck_assert_uint_eq(look(&t, 10000, 11900), 0);
+	ck_assert_uint_eq(look(&t, 12000, 16900), 5);
+	ck_assert(answers(&t));
+	(void)look(&t, 17000, 17000);
+	ck_assert(t.entries[0].is_silent);
 }
 END_TEST
 
@@ -218,4 +214,4 @@ SUITE_MAIN("neighbor", a_gateway_is_asked_for_at_once_and_used_when_it_answers,
            a_watched_gateway_is_silent_after_less_than_a_second_and_back_when_it_answers,
            one_that_never_answers_is_silent_as_soon, lost_answers_are_no_silence_while_one_in_five_comes,
            an_hour_with_a_loss_of_1_percent_each_way_silences_nobody, who_sends_anything_is_neither_asked_nor_silent,
-           a_silent_one_is_used_only_while_no_other_answers)
+           a_slow_watch_asks_a_tenth_as_often)

@@ -34,7 +34,7 @@ static inline struct outbound_burst outbound_burst_of(const struct agent *a)
 		r.outer.sum += be16_from(FASTPATH_MARK);
 	}
 	for (uint32_t i = 0; i < a->neighbors.n; i++)
-		if (a->neighbors.entries[i].has_mac)
+		if (neighbor_is_used(&a->neighbors.entries[i]))
 			r.gateways[r.n_gateways++] = &a->neighbors.entries[i].mac;
 	return r;
 }

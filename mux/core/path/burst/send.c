@@ -16,7 +16,7 @@ static HOT_PATH bool find_gateways(const struct neighbor_table *t, uint64_t own_
 	uint32_t n = 0;
 #pragma GCC unroll 1
 	for (uint32_t i = 0; i < t->n; i++)
-		if (t->entries[i].has_mac)
+		if (neighbor_is_used(&t->entries[i]))
 			ret_gateways->headers[n++] =
 				_mm_set_epi64x((long long)high, (long long)(mac48(t->entries[i].mac.bytes) | own_mac48 << 48));
 	ret_gateways->n = n;

@@ -100,7 +100,7 @@ START_TEST(next_hops_come_over_whole_and_go_again)
 	ck_assert(!next_hops_are_new(&hops, seen));
 	ck_assert_mem_eq(neighbor_table_select(&v4, 0), &GATEWAY_MAC, sizeof GATEWAY_MAC);
 	ck_assert_mem_eq(neighbor_table_select(&v6, 0), &GATEWAY_MAC, sizeof GATEWAY_MAC);
-	f->worker.neighbors.entries[0].has_mac = false; // it failed
+	f->worker.neighbors.entries[0].is_avoided = true;
 	ck_assert(next_hops_publish(&hops, &f->worker.neighbors, &f->worker.neighbors6));
 	next_hops_adopt(&hops, &seen, &v4, &v6);
 	ck_assert_ptr_null(neighbor_table_select(&v4, 0));

@@ -306,10 +306,13 @@ static void tear_down(void)
 // What the first worker would see of the gateways, 10.0.0.1, 10.0.0.2 and fe80::1.
 static void see_gateways(uint16_t answering4, uint16_t silent4, uint16_t answering6, uint16_t silent6)
 {
-	const struct gateway_view view = { { answering4, answering6 }, { silent4, silent6 } };
-	uint64_t word;
-	memcpy(&word, &view, sizeof word);
-	atomic_store(&w.workers.gateways, word);
+	struct neighbor_table t[2] = { { .is_watched = true, .n = 2 }, { .is_watched = true, .n = 1 } };
+	for (uint32_t i = 0; i < 2; i++) {
+		t[0].entries[i] = (struct neighbor){ .has_mac = answering4 >> i & 1, .is_silent = silent4 >> i & 1 };
+		t[1].entries[i] = (struct neighbor){ .has_mac = answering6 >> i & 1, .is_silent = silent6 >> i & 1 };
+	}
+	const struct gateway_list list = gateway_list_of_segment(&t[0], &t[1]);
+	gateway_set_evaluate(&w.workers.gateways, &list, mono_from_us(1));
 }
 
 static void set_up_with_gateways(void)

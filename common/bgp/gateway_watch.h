@@ -1,0 +1,46 @@
+// The control thread's part in the choice of gateways (common/packet/gateway_set.h), for muxes and agents.
+//
+//   learned_routes.h --> first worker --> view, each GATEWAY_WATCH_MS --> troubles, tap_routes.h, on_change
+//
+// From a gateway's last sign of life until on_change it takes 0.7 to 0.95 s. It does nothing on a shared uplink.
+#pragma once
+
+#include <uv.h>
+
+#include "common/bgp/bgp_config.h"
+#include "common/io/node_troubles.h"
+#include "common/packet/gateway_set.h"
+
+#define GATEWAY_WATCH_MS 50
+#define GATEWAY_UNUSED_MS 2000 // until that is a trouble: sessions that restart together do not return together
+
+struct gateway_watch;
+
+struct gateway_watch_parts { // borrowed; they outlive the watch
+	const struct node_config *node;
+	enum node_role role;
+	const struct bgp_file_config *bgp; // a reload may change its peers
+	const struct routes_config *routes;
+	struct gateway_sets sets;
+	struct node_troubles *troubles;
+	void (*on_change)(void *user); // of the answers of the last three functions; may be NULL
+	void *user;
+};
+
+NODISCARD int gateway_watch_create(uv_loop_t *loop, const struct gateway_watch_parts *parts,
+                                   struct gateway_watch **ret_watch, struct error *err); // ERR_NO_MEMORY, ERR_IO
+void gateway_watch_destroy(struct gateway_watch *w); // NULL is fine
+
+void gateway_watch_on_notice(const struct netlink_notice *n, void *watch); // for kernel_watch.h
+
+// Adds the gateways to a status that is not brief, unless memory is short.
+void gateway_watch_fill(const struct gateway_watch *w, struct node_status *status);
+
+// Is it known of every family whether a gateway answers? It is within 0.8 s after the start.
+bool gateway_watch_knows(const struct gateway_watch *w);
+
+// Does any answer, or are there none?
+bool gateway_watch_has_one(const struct gateway_watch *w);
+
+// Is there a gateway for each outer header that the VIP's packets get? Those of a family without any gateway in the configuration do not count.
+bool gateway_watch_serves(const struct gateway_watch *w, const struct store *store, const struct vip_config *vip);

@@ -1,0 +1,84 @@
+// Gathers the facts about a node's gateways, applies gateway_rule.h, and publishes the result.
+//
+//   neighbor.h: ARP and Neighbor Discovery --+                          +--> is_avoided of each next hop
+//   BFD packets on their way to BIRD --------+--> gateway_set_evaluate -+
+//   control thread: default routes ----------+                          +--> gateway_set_view
+//
+// A session of either family speaks for the whole router: for all gateways with its MAC address, or on its routed link.
+// A family in which no router has ever sent a default route follows the other one.
+// Pure; all 0 is the initial state. Threads: the first worker. Any thread may put routes and take views.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "common/packet/bfd.h"
+#include "common/packet/gateway_rule.h"
+#include "common/packet/neighbor.h"
+
+#define GATEWAY_RETURN_US 30000000u // the hold-down after silence, unless BFD or a default route ends it
+#define GATEWAY_LONG_LOST_US 10000000u
+
+// The next hops, by is_ip6. Each keeps its position from call to call.
+struct gateway_list {
+	uint32_t n[2];
+	struct neighbor *of[2][NEIGHBOR_MAX];
+	bool are_links; // the position is the routed link
+};
+
+// What BGP says, with a gateway_bit for each.
+struct gateway_routes {
+	uint32_t has_default[2]; // by the route's is_ip6
+	uint32_t not_peers;
+};
+
+static inline uint32_t gateway_bit(bool is_ip6, uint32_t i)
+{
+	return 1u << (is_ip6 * NEIGHBOR_MAX + i);
+}
+
+// The result for one family.
+struct gateway_view {
+	uint32_t used; // a bit for each position
+	enum gateway_state states[NEIGHBOR_MAX];
+};
+
+struct gateway_history {
+	enum gateway_proof routes[2]; // by the route's is_ip6
+	struct mono_time routed_at[2]; // when it last had that route
+	bool has_had_bfd;
+	uint32_t bfd_rx_us; // the interval that the node has asked for
+	struct mono_time bfd_up_until;
+	struct mono_time returning_until;
+};
+
+struct gateway_set {
+	_Atomic uint32_t has_default[2];
+	_Atomic uint32_t not_peers;
+	_Atomic uint64_t views[2];
+	struct gateway_history histories[2][NEIGHBOR_MAX];
+};
+
+// A node's sets. With routed links, its core sees only whether any link works, and `links` makes the choice.
+struct gateway_sets {
+	struct gateway_set *core;
+	struct gateway_set *links; // NULL: there is one uplink
+};
+
+// The gateways on one segment. It is empty for tables that are not watched.
+struct gateway_list gateway_list_of_segment(struct neighbor_table *ip4, struct neighbor_table *ip6);
+
+// Both take any frame between the uplink and the node's kernel, and note single-hop BFD.
+void gateway_set_on_received(struct gateway_set *s, const struct gateway_list *list, const uint8_t *frame, uint32_t len,
+                             struct mono_time now);
+void gateway_set_on_sent(struct gateway_set *s, const struct gateway_list *list, const uint8_t *frame, uint32_t len);
+
+// The same for a caller that knows the gateway. The routers of two links may have the same addresses.
+void gateway_on_bfd_received(struct gateway_history *h, struct neighbor *n, const uint8_t *frame,
+                             const struct bfd_packet *bfd, struct mono_time now);
+void gateway_on_bfd_sent(struct gateway_history *h, const struct bfd_packet *bfd);
+
+// To be called after neighbor_table_step.
+void gateway_set_evaluate(struct gateway_set *s, const struct gateway_list *list, struct mono_time now);
+
+void gateway_set_put_routes(struct gateway_set *s, struct gateway_routes routes);
+struct gateway_view gateway_set_view(const struct gateway_set *s, bool is_ip6);
