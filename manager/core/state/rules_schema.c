@@ -32,6 +32,17 @@ bool rules_changes_need_scale(const struct cluster_state *s, const struct change
 	return rules_size_needs_scale(n_vips, n_dips);
 }
 
+bool rules_changes_need_more_muxes(const struct store *store, const struct change_list *changes)
+{
+	uint32_t n = store->muxes.n;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (c->key.kind == OBJECT_MUX)
+			n += (uint32_t)(!c->is_delete - (store_lookup_mux(store, c->key.name) != NULL));
+	}
+	return feature_is_enabled(FEATURE_MORE_MUXES, store->schema) && n > LIMIT_MUXES_BEFORE_NAMES;
+}
+
 static int check_not_reserved(const struct store *store, const struct change *c, struct error *err)
 {
 	const enum object_kind kind = c->key.kind;

@@ -310,6 +310,8 @@ static int check_schema(const struct server *s, const struct change_list *change
 		needed = SCHEMA_TRUST;
 	if (needed < SCHEMA_SCALE && rules_changes_need_scale(state, changes, &terms->stage))
 		needed = SCHEMA_SCALE;
+	if (needed < features[FEATURE_MORE_MUXES].node_schema && rules_changes_need_more_muxes(&state->store, changes))
+		needed = features[FEATURE_MORE_MUXES].node_schema;
 	if (roster_schema(s->roster, needed) == needed)
 		return 0;
 	for (uint32_t i = 0; i < s->roster->n; i++) {

@@ -275,6 +275,34 @@ static int check_shared(const struct peer *p, struct error *err)
 	return feature_require(FEATURE_SHARED_UPLINK, p->server->machine.state.store.schema, err);
 }
 
+// Their registrations are still on the way through the log.
+static uint32_t count_new_muxes(const struct server *s)
+{
+	uint32_t n = 0;
+	for (const struct peer *p = s->peers; p != NULL; p = p->next)
+		if (p->state == PEER_REGISTERING && p->subscribe.role == ROLE_MUX)
+			n += store_lookup_mux(&s->machine.state.store, p->subscribe.node.name) == NULL;
+	return n;
+}
+
+// Older muxes and agents would lose their subscriptions to a mux that they have no room for, so that mux must wait.
+static int check_room_for_mux(const struct peer *p, struct error *err)
+{
+	const struct store *store = &p->server->machine.state.store;
+	if (p->subscribe.role != ROLE_MUX || store_lookup_mux(store, p->subscribe.node.name) != NULL)
+		return 0;
+	if (store->muxes.n + count_new_muxes(p->server) < LIMIT_MUXES_BEFORE_NAMES)
+		return 0;
+	const uint32_t needed = features[FEATURE_MORE_MUXES].node_schema;
+	const bool are_nodes_new = p->schema >= needed && roster_schema(p->server->roster, needed) == needed;
+	if (are_nodes_new && feature_is_enabled(FEATURE_MORE_MUXES, store->schema))
+		return 0;
+	return error_set(err, ERR_LIMIT,
+	                 "the cluster holds %u muxes already, which is the limit; for %u, upgrade all programs, and then "
+	                 "run `anantactl cluster finalize`",
+	                 LIMIT_MUXES_BEFORE_NAMES, LIMIT_MUXES);
+}
+
 // Nobody could use an address that a tenant's agent calls its gateway, or a feature that it says it does not know.
 // Tenants' machines join only since the release that knows SCHEMA_EVENT_TEXTS.
 static void distrust_tenant(struct peer *p)
@@ -316,6 +344,8 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	} else if (is_registered(p->server, &p->subscribe)) {
 		p->state = PEER_REGISTERING;
 		read_barriers_await_subscription(p);
+	} else if (check_room_for_mux(p, &err) != 0) {
+		refuse(p, &err);
 	} else {
 		register_node(p);
 	}

@@ -129,6 +129,7 @@ ananta_test(manager-join-rules PURE SOURCES joining/test_join_rules.c DEPENDS te
 ananta_test(manager-cluster-join VIRTUAL SOURCES joining/test_cluster_join.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-tenants VIRTUAL SOURCES trust/test_cluster_tenants.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cli-floating VIRTUAL SOURCES cli/test_cli_floating.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-many-muxes VIRTUAL SOURCES cluster/test_many_muxes.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-vip-create VIRTUAL SOURCES cli/test_vip_create.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-pools VIRTUAL SOURCES pools/test_cluster_pools.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-reasons VIRTUAL SOURCES cluster/test_reasons.c DEPENDS test_cluster test_ctl kube_identity)

@@ -209,7 +209,7 @@ START_TEST(the_overview_of_the_largest_cluster_is_small_and_counts_each_host_onc
 	json_t *overview = overview_of(&nodes, false);
 	const json_t *map = json_object_get(overview, "map");
 	const json_t *groups = json_object_get(map, "host_groups");
-	ck_assert_uint_lt(json_dumpb(overview, NULL, 0, JSON_COMPACT), 256 << 10);
+	ck_assert_uint_lt(json_dumpb(overview, NULL, 0, JSON_COMPACT), LIMIT_MUXES << 10); // the map has every mux
 	ck_assert_str_eq(json_get_text(overview, "verdict"), "fail");
 	ck_assert_uint_eq(json_get_number(overview, "more_findings"), N_AWAY - OVERVIEW_FINDINGS_PER_KIND);
 	ck_assert_uint_eq(json_array_size(json_object_get(map, "routers")), MAP_ROUTERS_MAX);

@@ -216,6 +216,39 @@ START_TEST(only_signed_probes_of_muxes_are_answered)
 }
 END_TEST
 
+START_TEST(the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_accepted)
+{
+	begin();
+	for (uint32_t i = 1; i < LIMIT_MUXES; i++) { // their names come before mux1
+		char name[NAME_BYTES];
+		char addr[IP_ADDR_TEXT_BYTES];
+		(void)text_format(name, sizeof name, "a%u", i);
+		(void)text_format(addr, sizeof addr, "10.%u.%u.1", 8 + i / 256, i % 256);
+		struct change put = test_put_node(OBJECT_MUX, name, addr);
+		put.node.addr6 = test_addr(fixture_ip6(addr));
+		put.node.n_encap_sources = 2;
+		put.node.encap_sources[0] = (struct ip_prefix){ put.node.addr, 28 };
+		put.node.encap_sources[1] = (struct ip_prefix){ put.node.addr6, 124 };
+		put.node.encap_sources[0].addr.bytes[15] = put.node.encap_sources[1].addr.bytes[15] = 16;
+		ck_assert_int_eq(store_apply(&f.store, &put), 0);
+	}
+	fixture_change(&f, fixture_cluster());
+	ck_assert_uint_eq(f.config->n_muxes, LIMIT_MUXES);
+	for (uint32_t i = 0; i < (LIMIT_MUXES - 1) * 16; i++) {
+		struct ip_addr ip4 = store_mux(&f.store, i / 16)->addr;
+		struct ip_addr ip6 = store_mux(&f.store, i / 16)->addr6;
+		ip4.bytes[15] = ip6.bytes[15] = (uint8_t)(16 + i % 16);
+		ck_assert(agent_config_is_encap_source(f.config, ip_addr_to_v4(&ip4)) &&
+		          agent_config_is_encap_source6(f.config, ip6.bytes, addr_handles_lookup(f.handles, ip6.bytes)));
+	}
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		struct test_frame frame = sent(&(struct path_note){ .addr = addr_of("10.1.1.11", is_ip6), .stamp_us = 1 });
+		ck_assert_int_eq(fixture_inbound(&f, &frame).verdict, AGENT_TO_UPLINK);
+	}
+	end();
+}
+END_TEST
+
 START_TEST(a_tenants_packet_with_these_ports_is_no_probe)
 {
 	const struct test_tuple t = { "198.51.100.7", "203.0.113.10", PATH_PORT, PATH_PORT, NULL, NULL, 0, 0 };
@@ -291,5 +324,6 @@ SUITE_MAIN("mux_probe", a_probe_of_full_size_fills_a_jumbo_frame,
            a_probe_comes_back_from_a_dip_and_from_the_host_itself,
            the_hosts_shard_answers_for_the_others_and_tells_their_load, the_next_probe_goes_the_way_of_the_dips_packets,
            a_probe_does_not_reach_the_kernel_before_the_first_configuration, only_signed_probes_of_muxes_are_answered,
+           the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_accepted,
            a_tenants_packet_with_these_ports_is_no_probe, a_mux_takes_signed_answers_of_hosts_only,
            a_mux_without_a_way_sends_no_probe)
