@@ -24,6 +24,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/port_guard.c
   core/config/route_table.c
   core/counters.c
+  core/direct_vips.c
   core/duplicates.c
   core/flows/dip_flows.c
   core/flows/flow_attach.c
@@ -161,6 +162,7 @@ ananta_library(agent_io SOURCES
   io/control_status.c
   io/flow_file.c
   io/flow_files.c
+  io/direct_control.c
   io/flow_transfer.c
   io/link_watch.c
   io/local_socket.c

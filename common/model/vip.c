@@ -437,6 +437,19 @@ static int validate_vm_prefix(const struct vip_config *vip, struct error *err)
 	return 0;
 }
 
+static int validate_vm_dhcp(const struct vip_config *vip, struct error *err)
+{
+	if (!vip->vm.as_is)
+		return error_set(err, ERR_INVALID, "vm.dhcp: needs \"as_is\": true");
+	if (vip->vm.prefix_bits != 0)
+		return error_set(err, ERR_INVALID, "vm.dhcp: a lease has one address, so configure a prefix in the VM");
+	if (vip->network[0] != '\0')
+		return error_set(err, ERR_INVALID,
+		                 "vm.dhcp: the VM would lose its address in network \"%s\"; give it a second NIC for the VIP",
+		                 vip->network);
+	return 0;
+}
+
 static int validate_vm(struct vip_config *vip, struct error *err)
 {
 	if (vip->n_snat_dips > 0)
@@ -452,6 +465,8 @@ static int validate_vm(struct vip_config *vip, struct error *err)
 	if (vip->vm.is_direct && field_of_muxes(vip) != NULL)
 		return error_set(err, ERR_INVALID, "%s: needs a mux, and with vm.direct no mux sees the VIP's packets",
 		                 field_of_muxes(vip));
+	if (vip->vm.by_dhcp)
+		return validate_vm_dhcp(vip, err);
 	return vip->vm.prefix_bits != 0 ? validate_vm_prefix(vip, err) : 0;
 }
 
@@ -553,9 +568,8 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 	if (vip->n_endpoints == 0 && vip->n_snat_dips == 0 && !has_vm && !vip->is_reserved)
 		return error_set(err, ERR_INVALID,
 		                 "endpoints: must contain at least one endpoint, unless snat.dips does or there is a \"vm\"");
-	if (vip->announce == ANNOUNCE_SEGMENT && (vip->vm.is_direct || vip->vm.prefix_bits != 0))
-		return error_set(err, ERR_INVALID, "announce: must be \"bgp\" for a VIP with %s",
-		                 vip->vm.is_direct ? "vm.direct" : "a whole prefix");
+	if (vip->announce == ANNOUNCE_SEGMENT && vip->vm.prefix_bits != 0)
+		return error_set(err, ERR_INVALID, "announce: must be \"bgp\" for a VIP with a whole prefix");
 	if (vip->when_all_down == ALL_DOWN_WITHDRAW && (has_vm || vip->n_snat_dips > 0))
 		return error_set(
 			err, ERR_INVALID,

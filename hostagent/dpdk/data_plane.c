@@ -301,6 +301,34 @@ void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
 		                       announce, &(struct announcement){ .loop = dp->loops[HOST_SHARD], .addr = addr });
 }
 
+struct direct_frames {
+	struct loop *loop;
+	const struct direct_frame *items;
+	uint32_t n;
+};
+
+static void send_direct(void *arg)
+{
+	const struct direct_frames *what = arg;
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	for (uint32_t i = 0; i < what->n; i++)
+		if (!loop_write_uplink(what->loop, frame, own_write_direct(&what->loop->agent, &what->items[i], frame)))
+			break; // announcements and probes are repeated
+	loop_send_uplink(what->loop);
+}
+
+void data_plane_send_direct(struct data_plane *dp, const struct direct_frame *frames, uint32_t n)
+{
+	struct loop *loop = dp->loops[HOST_SHARD];
+	(void)dpdk_errands_run(&loop->errands, &loop->poller, EXPLAIN_PATIENCE_US, send_direct,
+	                       &(struct direct_frames){ loop, frames, n });
+}
+
+const struct direct_means *data_plane_direct_means(const struct data_plane *dp)
+{
+	return &dp->loops[HOST_SHARD]->agent.settings.direct; // they never change
+}
+
 struct tunnel_probe {
 	struct loop *loop;
 	const struct dip_info *dip;

@@ -20,6 +20,7 @@
 #include "common/packet/gateway_set.h"
 #include "hostagent/core/config/placement.h"
 #include "hostagent/core/counters.h"
+#include "hostagent/core/direct_vips.h"
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
@@ -177,6 +178,9 @@ bool data_plane_take_first_frame(struct data_plane *dp, uint16_t port);
 
 // Tells the uplink's segment that the address is here now, if the agent answers for it. An unspecified one is fine.
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr);
+
+const struct direct_means *data_plane_direct_means(const struct data_plane *dp);
+void data_plane_send_direct(struct data_plane *dp, const struct direct_frame *frames, uint32_t n);
 
 // Sends the packet of moves_write_tunnel_probe.
 void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, const struct ip_addr *host);

@@ -50,6 +50,11 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 	if (address6 != NULL)
 		memcpy(settings.address6, address6->addr.bytes, sizeof settings.address6);
 	memcpy(settings.probe_address6, config->probe_address6.bytes, sizeof settings.probe_address6);
+	settings.direct.has_bgp = config->node->routes_by_bgp;
+	if (address != NULL && config->node->n_links == 0)
+		settings.direct.subnets[0] = *address;
+	if (address6 != NULL && config->node->n_links == 0)
+		settings.direct.subnets[1] = *address6;
 	return settings;
 }
 

@@ -60,11 +60,6 @@ static struct routed_vip route_of(const struct agent_config *c, struct addr_ref 
 	return route;
 }
 
-static bool is_direct(const struct agent_whole *w)
-{
-	return !addr_ref_is_none(w->key) && addr_ref_equal(w->key, w->vip) && w->is_direct && w->port != AGENT_NO_PORT;
-}
-
 static uint32_t list_routes(const struct data_plane *dp, const struct agent_config *c, struct routed_vip *routes)
 {
 	uint32_t n = 0;
@@ -78,8 +73,8 @@ static uint32_t list_routes(const struct data_plane *dp, const struct agent_conf
 			routes[n++] = route_of(c, via->key, 0);
 	}
 	for (uint32_t i = 0; i <= c->wholes.mask; i++)
-		if (is_direct(&c->wholes.slots[i]) && is_forwarded(dp, c->wholes.slots[i].port) &&
-		    !agent_config_is_yielded(c, c->wholes.slots[i].dip))
+		if (whole_direct_method(&c->wholes.slots[i], c->handles, data_plane_direct_means(dp)) == DIRECT_BY_BGP &&
+		    is_forwarded(dp, c->wholes.slots[i].port) && !agent_config_is_yielded(c, c->wholes.slots[i].dip))
 			routes[n++] = route_of(c, c->wholes.slots[i].vip, c->wholes.slots[i].prefix_bits);
 	for (int i = 0; i < 2; i++)
 		if (!addr_ref_is_none(c->outside[i].addr))
@@ -94,21 +89,6 @@ static uint32_t keep_members(const struct agent_config *c, struct routed_vip *ro
 		if (agent_config_is_member(c, &routes[i].vip))
 			routes[n_kept++] = routes[i];
 	return n_kept;
-}
-
-// Nobody announces such a VIP.
-static void note_direct(struct announcer *a, const struct agent_config *c)
-{
-	char text[IP_ADDR_TEXT_BYTES];
-	for (uint32_t i = 0; i <= c->wholes.mask; i++) {
-		if (!is_direct(&c->wholes.slots[i]))
-			continue;
-		const struct routed_vip route = route_of(c, c->wholes.slots[i].vip, 0);
-		node_trouble_begin(a->troubles, TROUBLE_NOT_ANNOUNCED, "bgp",
-		                   "VIP %s has vm.direct, and the agent has no \"bgp\"", ip_addr_format(&route.vip, text));
-		return;
-	}
-	node_trouble_end(a->troubles, TROUBLE_NOT_ANNOUNCED, "bgp");
 }
 
 // Successive lists use the two halves of the slots, so that a group which both need is never left.
@@ -161,10 +141,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 
 void announcer_tend(struct announcer *a, const struct data_plane *dp)
 {
-	const struct agent_config *c = data_plane_get_config(dp);
 	struct error err = { 0 };
-	if (c != NULL && a->netlink == NULL)
-		note_direct(a, c);
 	if ((a->netlink != NULL || a->groups != NULL) && announce(a, dp, false, &err) != 0)
 		log_error("routes-failed", "text=\"%s\"", err.text);
 }

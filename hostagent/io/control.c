@@ -362,6 +362,7 @@ static void on_tend(uv_timer_t *timer)
 	long_work_end();
 	if (is_more)
 		cut_off_on_port(&c->attachments.state, mono_from_us(uv_now(c->loop) * 1000));
+	direct_control_poll(&c->direct);
 	control_update_prober(c, !is_more);
 	control_update_alarms(c);
 	sweep_handles(c);
@@ -766,6 +767,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	uv_timer_init(loop, &c->orders);
 	uv_timer_init(loop, &c->boot_wait);
 	c->boot_wait.data = c;
+	c->direct = (struct direct_control){ .dp = dp, .node = &config->node, .troubles = &c->troubles };
 	c->claims = (struct claim_control){ .dp = dp, .announcer = &c->announcer, .store = &c->store };
 	uv_timer_init(loop, &c->claims.timer);
 	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c->claims.timer.data = c;
@@ -837,6 +839,7 @@ void control_destroy(struct control *c)
 	kernel_watch_destroy(c->kernel);
 	gateway_watch_destroy(c->gateways);
 	announcer_fini(&c->announcer);
+	direct_control_fini(&c->direct);
 	state_saver_destroy(c->for_restart.saver);
 	state_saver_destroy(c->for_boot.saver);
 	membership_socket_destroy(c->membership);

@@ -119,7 +119,8 @@ static const struct duplicate *find_duplicate(const struct control *c, const str
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < n; i++) {
-		const bool is_dip = agent_config_dip_is_local(&c->store, c->config->node.name, &list[i].addr);
+		const bool is_dip = agent_config_dip_is_local(&c->store, c->config->node.name, &list[i].addr) ||
+		                    direct_vips_is_contested(&c->direct.vips, &list[i]);
 		const bool is_host = ip_addr_equal(&list[i].addr, &c->config->node.address.addr) ||
 		                     ip_addr_equal(&list[i].addr, &c->config->node.address6.addr);
 		if ((is_dip || is_host) && duplicate_is_certain(&list[i], is_dip) &&

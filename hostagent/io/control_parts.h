@@ -19,6 +19,7 @@
 #include "hostagent/io/claim_control.h"
 #include "hostagent/io/config.h"
 #include "hostagent/io/flow_files.h"
+#include "hostagent/io/direct_control.h"
 #include "hostagent/io/link_watch.h"
 #include "hostagent/io/local_socket.h"
 #include "hostagent/io/mac_learner.h"
@@ -84,6 +85,7 @@ struct control {
 	struct refused_flows refused_flows;
 	struct status_filler uplink_filler;
 	struct announcer announcer;
+	struct direct_control direct;
 	struct kernel_watch *kernel;
 	struct gateway_watch *gateways;
 	struct move_control *moves;

@@ -128,6 +128,7 @@ void control_fill_status(struct node_status *status, void *user)
 		fill_counters(c, status);
 		move_control_fill(c->moves, status);
 	}
+	direct_control_fill(&c->direct, status);
 	traffic_control_fill(&c->traffic, status);
 	status_filler_run(&c->uplink_filler, status);
 	node_troubles_fill(&c->troubles, status);

@@ -5,6 +5,16 @@
 #include "common/base/check.h"
 #include "common/packet/checksum.h"
 
+// A short lease still outlasts a restart of the agent. It is not much longer, since udhcpc ignores T1 and T2.
+#define LEASE_SPARE_S 120
+
+struct dhcp_times dhcp_lease_times(const struct dhcp_lease *lease)
+{
+	const uint32_t renew_s = lease->renew_s != 0 ? lease->renew_s : DHCP_LEASE_S / 2;
+	const uint32_t spare_s = renew_s > LEASE_SPARE_S ? renew_s : LEASE_SPARE_S;
+	return (struct dhcp_times){ .renew_s = renew_s, .rebind_s = renew_s * 8 / 5, .lease_s = renew_s + spare_s };
+}
+
 const uint8_t *dhcp_payload(const uint8_t *frame, const struct parsed *p, uint32_t *ret_n)
 {
 	const uint32_t n = be16_to(((const struct udp_header *)(frame + p->l4_off))->length);

@@ -28,6 +28,7 @@ struct dhcp_lease {
 	const uint8_t *dns[DHCP_DNS_MAX]; // NULL: no more
 	const char *host_name; // as text_is_host_name has it, of at most 63 characters; NULL: none
 	const char *domain; // of at most 72 characters, without empty labels; NULL: none
+	uint32_t renew_s; // 0: after half of DHCP_LEASE_S
 	// Of IPv4 only, as router advertisements say them over IPv6:
 	const uint8_t *gateway;
 	uint8_t subnet_bits; // 1 to 32
@@ -50,6 +51,14 @@ enum drop_reason dhcp6_answer(const uint8_t *frame, const struct parsed *p, cons
                               struct dhcp_answer *ret_answer);
 
 // ---- What both share ----
+
+struct dhcp_times {
+	uint32_t renew_s; // T1
+	uint32_t rebind_s; // T2
+	uint32_t lease_s;
+};
+
+struct dhcp_times dhcp_lease_times(const struct dhcp_lease *lease);
 
 // The payload of the datagram; NULL: its length is beyond the packet.
 const uint8_t *dhcp_payload(const uint8_t *frame, const struct parsed *p, uint32_t *ret_n);

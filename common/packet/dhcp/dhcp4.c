@@ -18,6 +18,8 @@ enum {
 	OPTION_LEASE = 51,
 	OPTION_TYPE = 53,
 	OPTION_SERVER = 54,
+	OPTION_RENEW = 58,
+	OPTION_REBIND = 59,
 	OPTION_CLIENT = 61,
 	OPTION_ROUTES = 121,
 	OPTION_END = 255,
@@ -94,6 +96,16 @@ static void put_option(struct dhcp_answer *a, uint8_t code, const void *value, s
 	dhcp_append(a, value, (uint32_t)n);
 }
 
+static void put_times(struct dhcp_answer *a, const struct dhcp_lease *lease)
+{
+	const struct dhcp_times times = dhcp_lease_times(lease);
+	put_option(a, OPTION_LEASE, &(be32){ be32_from(times.lease_s) }, sizeof(be32));
+	if (lease->renew_s == 0)
+		return;
+	put_option(a, OPTION_RENEW, &(be32){ be32_from(times.renew_s) }, sizeof(be32));
+	put_option(a, OPTION_REBIND, &(be32){ be32_from(times.rebind_s) }, sizeof(be32));
+}
+
 // Returns the end of the route.
 static uint8_t *write_route(uint8_t *at, const uint8_t *addr, uint8_t bits, be32 gateway)
 {
@@ -166,7 +178,6 @@ static void put_headers(struct dhcp_answer *a, const struct request *r, const st
 static void write_answer(struct dhcp_answer *a, const struct request *r, const struct dhcp_lease *lease, uint8_t type)
 {
 	const be32 server = ip4_of(lease->server);
-	const be32 lease_s = be32_from(DHCP_LEASE_S);
 	const bool is_lease = type != NAK && r->type != INFORM;
 	struct bootp h = { .op = BOOT_REPLY,
 		               .hardware = HARDWARE_ETHERNET,
@@ -184,7 +195,7 @@ static void write_answer(struct dhcp_answer *a, const struct request *r, const s
 	if (r->client_option != NULL)
 		dhcp_append(a, r->client_option, 2u + r->client_option[1]);
 	if (is_lease)
-		put_option(a, OPTION_LEASE, &lease_s, sizeof lease_s);
+		put_times(a, lease);
 	if (type != NAK)
 		put_parameters(a, lease);
 	dhcp_append(a, (const uint8_t[]){ OPTION_END }, 1);

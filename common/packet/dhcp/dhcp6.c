@@ -149,12 +149,13 @@ static void put_address(struct dhcp_answer *a, const uint8_t *address, uint32_t 
 // A client that wants to keep another address is told that its lifetime is over (RFC 8415 section 18.3.4).
 static void put_ia(struct dhcp_answer *a, const struct request *r, const struct dhcp_lease *lease)
 {
+	const struct dhcp_times times = dhcp_lease_times(lease);
 	const bool ends_other = r->other_address != NULL && (r->header[0] == RENEW || r->header[0] == REBIND);
 	begin_option(a, OPTION_IA_NA, IA_BYTES + (ends_other ? 2u : 1u) * (4 + ADDRESS_BYTES));
 	dhcp_append(a, r->ia.value, 4);
-	put32(a, DHCP_LEASE_S / 2);
-	put32(a, DHCP_LEASE_S / 5 * 4);
-	put_address(a, lease->address, DHCP_LEASE_S);
+	put32(a, times.renew_s);
+	put32(a, times.rebind_s);
+	put_address(a, lease->address, times.lease_s);
 	if (ends_other)
 		put_address(a, r->other_address, 0);
 }

@@ -287,6 +287,7 @@ static void fill(struct config_build *b)
 	config_set_dip_grounds(b);
 	add_all_vips(b);
 	config_choose_default_nics(b);
+	config_choose_floating_leases(b);
 	set_walls(b);
 }
 
@@ -398,6 +399,7 @@ int agent_config_update(struct agent_config *c, const struct store *store, const
 	}
 	config_end_vips(&b);
 	config_choose_default_nics(&b);
+	config_choose_floating_leases(&b);
 	if (b.code == 0 && has_walls) {
 		config_set_dip_grounds(&b);
 		set_walls(&b);

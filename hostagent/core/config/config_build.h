@@ -92,3 +92,4 @@ void config_fini_shares(struct agent_config *c);
 void config_add_lease(struct config_build *b, const struct dip_info *info, uint16_t port); // of the last one in `dips`
 void config_group_nics(struct config_build *b); // once all leases and shares are there
 void config_choose_default_nics(struct config_build *b); // after each change of VIPs
+void config_choose_floating_leases(struct config_build *b); // likewise

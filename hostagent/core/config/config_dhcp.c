@@ -57,6 +57,35 @@ void config_add_lease(struct config_build *b, const struct dip_info *info, uint1
 		*first = (uint16_t)c->n_dips;
 }
 
+// ---- Floating IPs ----
+
+// A NIC has one lease of each family. If several of its DIPs have such a VIP, the lowest VIP wins.
+static void lease_floating(struct agent_config *c, const struct agent_whole *w)
+{
+	struct ip_addr vip;
+	struct ip_addr dip;
+	addr_handles_expand(c->handles, w->vip, vip.bytes);
+	addr_handles_expand(c->handles, w->dip, dip.bytes);
+	const uint16_t lease = c->dhcp_of_port[w->port][!ip_addr_is_v4(&vip)];
+	if (lease == 0 || share_list_lookup(&c->shares.addresses, w->port, &dip) != NULL)
+		return; // the master of a shared address needs its own address for VRRP
+	struct ip_addr *floating = &c->dhcp[lease - 1].floating;
+	if (ip_addr_is_unspecified(floating) || ip_addr_compare(&vip, floating) < 0)
+		*floating = vip;
+}
+
+void config_choose_floating_leases(struct config_build *b)
+{
+	struct agent_config *c = b->config;
+	if (b->code != 0 || !c->may_lease_floating)
+		return;
+	for (uint32_t i = 0; i < c->n_dips; i++)
+		c->dhcp[i].floating = (struct ip_addr){ 0 };
+	for (const struct agent_whole *w = c->wholes.slots; w <= c->wholes.slots + c->wholes.mask; w++)
+		if (!addr_ref_is_none(w->key) && w->by_dhcp && w->port != AGENT_NO_PORT)
+			lease_floating(c, w);
+}
+
 // ---- The NICs of one VM ----
 
 static void add_route(struct agent_dhcp *dhcp, struct ip_prefix prefix)

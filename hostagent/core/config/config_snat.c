@@ -222,6 +222,7 @@ void config_add_settings(struct config_build *b)
 	const struct cluster_settings *settings = &b->store->settings;
 	c->snat_gone_s = settings->snat_gone_s;
 	c->dhcp_is_off = settings->dhcp_is_off;
+	c->dhcp_renew_s = settings->dhcp_renew_s;
 	config_add_prefixes(&c->no_snat, settings->no_snat, settings->n_no_snat);
 	config_add_prefixes(&c->no_snat, settings->host_prefixes, settings->n_host_prefixes);
 	config_add_prefixes(&c->no_snat, settings->network_prefixes, settings->n_network_prefixes);

@@ -50,6 +50,21 @@ bool whole_has_endpoint(const struct agent_whole *w, uint8_t protocol, uint16_t 
 	return false;
 }
 
+enum direct_method whole_direct_method(const struct agent_whole *w, const struct addr_handles *handles,
+                                       const struct direct_means *means)
+{
+	if (!whole_is_used(w) || !addr_ref_equal(w->key, w->vip) || !w->is_direct || w->port == AGENT_NO_PORT)
+		return DIRECT_NONE;
+	if (means->has_bgp && w->announce != ANNOUNCE_SEGMENT)
+		return DIRECT_BY_BGP;
+	if (w->announce == ANNOUNCE_BGP || w->prefix_bits != 0)
+		return DIRECT_LACKS_BGP;
+	struct ip_addr vip;
+	addr_handles_expand(handles, w->vip, vip.bytes);
+	const struct ip_prefix *subnet = &means->subnets[addr_ref_is_ip6(w->vip)];
+	return subnet->bits != 0 && ip_prefix_contains(subnet, &vip) ? DIRECT_ON_SEGMENT : DIRECT_OFF_LINK;
+}
+
 static void destroy_rules(struct whole_rules *rules)
 {
 	if (rules != NULL)
@@ -116,6 +131,8 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 		                     .dip = config_handle(b, &vip->vm.dip),
 		                     .as_is = vip->vm.as_is,
 		                     .is_direct = vip->vm.is_direct,
+		                     .by_dhcp = vip->vm.by_dhcp,
+		                     .announce = vip->announce,
 		                     .prefix_bits =
 		                         vip->vm.as_is && !ip_addr_is_v4(&vip->vip) ? vip->vm.prefix_bits & 127 : 0 };
 	if (by < 0) {
@@ -134,6 +151,7 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 	if (w.port != AGENT_NO_PORT) {
 		w.rules = create_rules(b, vip);
 		c->may_have_whole[w.port] = true;
+		c->may_lease_floating |= w.by_dhcp;
 	}
 	add(b, &w);
 	w.key = w.dip;

@@ -44,8 +44,19 @@ static int send_edit(struct api_call *call, const struct vip_edit *edit, struct 
 	return 0;
 }
 
+// Leaders before SCHEMA_NAMES would ignore by_dhcp, and refuse a direct VIP that asks for the segment.
+static bool is_too_new(const struct api_call *call, const struct vip_edit *edit)
+{
+	if (call->state.schema >= SCHEMA_NAMES)
+		return false;
+	const struct vip_config *vip = store_lookup_vip(&call->state, &edit->vip);
+	return edit->by_dhcp || (edit->is_direct && vip != NULL && vip->announce == ANNOUNCE_SEGMENT);
+}
+
 static bool leader_knows(const struct api_call *call, const struct vip_edit *edit)
 {
+	if (is_too_new(call, edit))
+		return false;
 	if (edit->kind == VIP_EDIT_SERVE)
 		return call->state.schema >= SCHEMA_SEAMS;
 	return call->state.schema >= (vip_edit_is_of_backend(edit) || edit->reserves ? SCHEMA_STAYS : SCHEMA_CALLERS);
@@ -86,7 +97,7 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		vip_change_warn_of_owner(call, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
-	if (knows_edit || (edit.is_dry_run && edit.kind <= VIP_EDIT_POLICY))
+	if (knows_edit || (edit.is_dry_run && edit.kind <= VIP_EDIT_POLICY && !is_too_new(call, &edit)))
 		return send_edit(call, &edit, s);
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		return client_roll_back(call->client, &edit.vip, edit.to_version, &edit.expect, &s->version, &s->is_unchanged,
@@ -132,7 +143,8 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct vip_edit edit = { .kind = VIP_EDIT_GIVE,
 		                     .dip = json_get_addr(args, "dip"),
-		                     .as_is = json_get_flag(args, "as_is"),
+		                     .as_is = json_get_flag(args, "as_is") || json_get_flag(args, "dhcp"),
+		                     .by_dhcp = json_get_flag(args, "dhcp"),
 		                     .is_direct = json_get_flag(args, "direct") };
 	if (json_given(args, "tenant") != NULL &&
 	    (!text_copy(edit.tenant, sizeof edit.tenant, json_get_text(args, "tenant")) || !text_is_name(edit.tenant)))

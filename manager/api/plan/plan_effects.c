@@ -235,6 +235,22 @@ static bool keeps_connections(const struct endpoint *e, const struct vip_vm *vm)
 	       (e->dips[0].port == 0 || e->dips[0].port == e->port);
 }
 
+static void warn_of_lease(const struct store *after, const struct vip_vm *vm, json_t *list)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct dip_info *dip = store_lookup_dip(after, &vm->dip);
+	ip_addr_format(&vm->dip, text);
+	if (after->settings.dhcp_is_off) {
+		warn(list, "vm: dhcp has no effect while the setting dhcp.enabled is false");
+	} else if (dip != NULL && dip_info_is_shared(dip)) {
+		warn(list, "vm: dhcp has no effect, because %s is a shared address", text);
+	} else {
+		warn(list, "vm: the guest gives up %s when it renews its lease, and is then no backend", text);
+		if (after->settings.dhcp_renew_s == 0)
+			warn(list, "vm: a running guest may take 12 hours to renew; restart its DHCP client");
+	}
+}
+
 static void warn_of_vm(const struct plan_sides *s, json_t *list)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -244,6 +260,8 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 	if (vm != NULL && !is_same_dip && store_lookup_dip(s->after, &vm->dip) == NULL)
 		warn(list, "vm: DIP %s is not attached to any host: packets are dropped until it is",
 		     ip_addr_format(&vm->dip, text));
+	if (vm != NULL && vm->by_dhcp && !(is_same_dip && old->by_dhcp))
+		warn_of_lease(s->after, vm, list);
 	if (old == NULL)
 		return;
 	ip_addr_format(&old->dip, text);
@@ -253,6 +271,8 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 		warn(list, "vm: as_is is no longer set, so packets are translated to the new DIP");
 	if (vm != NULL && old->is_direct && !vm->is_direct)
 		warn(list, "vm: direct is no longer set, so the muxes announce the VIP");
+	if (vm != NULL && old->by_dhcp && !vm->by_dhcp)
+		warn(list, "vm: dhcp is no longer set, so DHCP gives the VM its DIP");
 	const bool stays = is_same_dip && old->as_is == vm->as_is;
 	bool has_exception = false;
 	for (uint32_t i = 0; s->new != NULL &&i < s->new->n_endpoints; i++) {

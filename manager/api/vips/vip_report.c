@@ -240,6 +240,29 @@ static void put_arrivals(const struct report *r, json_t *status)
 	unused_vips_fini(&unused);
 }
 
+// The VM's host knows whether it uses ARP or ND for a direct VIP. The report is complete without its answer.
+static void put_direct_holder(const struct report *r, json_t *status)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr *vip = &r->vip->vip;
+	const struct dip_info *dip = store_lookup_dip(r->state, &r->vip->vm.dip);
+	if (dip == NULL)
+		return;
+	struct nodes_request which = { .role = ROLE_AGENT, .vip_page = 1, .arrivals_of = *vip };
+	struct node_list hosts = { 0 };
+	memcpy(which.name, dip->host, sizeof which.name);
+	if (client_list_nodes(r->call->client, &which, &hosts, &(struct error){ 0 }) != 0)
+		return;
+	if (hosts.n == 1 && hosts.items[0].arrivals.is_on_segment) {
+		const char *verb = hosts.items[0].arrivals.is_held ? "answers" : "cannot answer";
+		const char *protocol = ip_addr_is_v4(vip) ? "ARP" : "ND";
+		json_t *sentence = json_sprintf("host %s %s %s for %s", dip->host, verb, protocol, ip_addr_format(vip, text));
+		json_object_set_new(status, "segment",
+		                    json_pack("{s:o, s:o}", "held_by", segment_view_holders(&hosts), "text", sentence));
+	}
+	node_list_fini(&hosts);
+}
+
 static int ask_nodes(const struct report *r, json_t *status)
 {
 	char text[SEGMENT_VIEW_TEXT_BYTES];
@@ -253,6 +276,8 @@ static int ask_nodes(const struct report *r, json_t *status)
 		json_object_set_new(status, "segment",
 		                    json_pack("{s:o, s:s}", "held_by", segment_view_holders(&call->nodes), "text",
 		                              segment_view_format(&call->nodes, &r->vip->vip, text)));
+	if (r->vip->vm.is_direct)
+		put_direct_holder(r, status);
 	if (wants_traffic && put_traffic(r, status) == 0)
 		put_arrivals(r, status);
 	return call->err.code;

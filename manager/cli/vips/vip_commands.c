@@ -252,6 +252,7 @@ const struct command vip_commands[] = {
 	          OPTION("--tenant", "NAME", VALUE_TEXT,
 	                 "the VIP's tenant (default for a new VIP: that of the VM or the certificate, else \"default\")"),
 	          FLAG("--as-is", "do not translate: the VM has the VIP on its interface"),
+	          FLAG("--dhcp", "like --as-is, and DHCP gives the VM the VIP instead of its DIP"),
 	          FLAG("--direct", "the VM's host announces the VIP instead of the muxes"),
 	          OPTION_DRY_RUN) },
 	{ "vip", "reserve", CHANGES, TOPIC_PUBLISH,

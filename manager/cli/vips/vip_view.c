@@ -68,7 +68,8 @@ static void print_vm(const json_t *document, const json_t *vm)
 	printf("vm       %s", member_name_of_field(vm, "dip"));
 	if (json_given(vm, "host") != NULL)
 		printf(" (%s on %s)", json_get_text(vm, "name"), json_get_text(vm, "host"));
-	printf(", %s%s\n", json_get_flag(config, "as_is") ? "as it is" : "translated",
+	printf(", %s%s%s\n", json_get_flag(config, "as_is") ? "as it is" : "translated",
+	       json_get_flag(config, "dhcp") ? ", by DHCP" : "",
 	       json_get_flag(config, "direct") ? ", announced by its host" : "");
 	if (number(config, "prefix_length") != 0)
 		printf("prefix   %s/%u\n", json_get_text(document, "vip"), number(config, "prefix_length"));

@@ -19,6 +19,7 @@ static void give(const struct vip_edit *edit, struct vip_config *vip)
 	vip->vm.dip = edit->dip;
 	vip->vm.as_is = edit->as_is;
 	vip->vm.is_direct = edit->is_direct;
+	vip->vm.by_dhcp = edit->by_dhcp;
 }
 
 static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)

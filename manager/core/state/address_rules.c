@@ -81,19 +81,20 @@ int address_rules_check_prefix(const struct cluster_state *s, const struct vip_c
 	return node != NULL ? refuse_inside(s, &prefix, "the address of a mux or host", node, err) : 0;
 }
 
-static bool translates(const struct vip_config *vip, const struct ip_addr *dip)
+// By translation or by DHCP.
+static bool replaces_dip(const struct vip_config *vip, const struct ip_addr *dip)
 {
-	return vip_config_has_vm(vip) && !vip->vm.as_is && ip_addr_equal(&vip->vm.dip, dip);
+	return vip_config_has_vm(vip) && (!vip->vm.as_is || vip->vm.by_dhcp) && ip_addr_equal(&vip->vm.dip, dip);
 }
 
 const struct vip_config *address_rules_find_rival(const struct cluster_state *s, const struct vip_config *vip,
                                                   const struct ip_addr *dip)
 {
 	uint32_t i = 0;
-	if (!translates(vip, dip))
+	if (!replaces_dip(vip, dip))
 		return NULL;
 	for (const struct vip_config *other; (other = cluster_state_next_holder(s, dip, &i)) != NULL;)
-		if (other != vip && translates(other, dip) && !store_is_disowned(&s->store, &other->vip, dip))
+		if (other != vip && replaces_dip(other, dip) && !store_is_disowned(&s->store, &other->vip, dip))
 			return other;
 	return NULL;
 }
@@ -107,9 +108,13 @@ int address_rules_check_translated(const struct cluster_state *s, const struct i
 	if (other == NULL || store_is_disowned(&s->store, vip, &config->vm.dip))
 		return 0;
 	const bool is_hidden = s->hides_names && strcmp(other->tenant, config->tenant) != 0;
-	return error_set(
-		err, ERR_CONFLICT, "vm.dip: %s is translated to %s already; use \"as_is\", or attach a second DIP to the VM",
-		ip_addr_format(&config->vm.dip, dip), is_hidden ? "another VIP" : ip_addr_format(&other->vip, text));
+	const char *rival = is_hidden ? "another VIP" : ip_addr_format(&other->vip, text);
+	if (config->vm.by_dhcp || other->vm.by_dhcp)
+		return error_set(err, ERR_CONFLICT, "vm.dip: %s has %s already; a further VIP needs \"as_is\" without \"dhcp\"",
+		                 ip_addr_format(&config->vm.dip, dip), rival);
+	return error_set(err, ERR_CONFLICT,
+	                 "vm.dip: %s is translated to %s already; use \"as_is\", or attach a second DIP to the VM",
+	                 ip_addr_format(&config->vm.dip, dip), rival);
 }
 
 int address_rules_check_outside(struct outside *o, struct error *err)

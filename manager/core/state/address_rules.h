@@ -19,6 +19,6 @@ NODISCARD int address_rules_check_outside(struct outside *o, struct error *err);
 // else the one that another VM left longest ago. 0: the host has no address of its family, or no slot is left.
 uint16_t address_rules_free_slot(const struct cluster_state *s, const struct dip_info *dip);
 
-// Another VIP that the DIP is translated to, if this one would translate it too. NULL: there is none.
+// Another VIP that replaces the DIP, by translation or by DHCP, if this one would too. NULL: there is none.
 const struct vip_config *address_rules_find_rival(const struct cluster_state *s, const struct vip_config *vip,
                                                   const struct ip_addr *dip);

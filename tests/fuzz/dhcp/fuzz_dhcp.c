@@ -22,6 +22,7 @@ static void ask(const struct test_tuple *t, const uint8_t *data, size_t size)
 		                                .host_name = "a23456789.123456789.123456789.123456789.123456789.123456789.123",
 		                                .domain =
 		                                    "a23456789-123456789-123456789-123456789-123456789-123456789-123.internal",
+		                                .renew_s = 30,
 		                                .n_routes = GUEST_ROUTES_MAX,
 		                                .routes = routes,
 		                                .gateway = server,

@@ -84,5 +84,6 @@ ananta_test(agent-routes PURE SOURCES routes/test_routes.c DEPENDS agent_fixture
 ananta_test(agent-shared-addresses PURE SOURCES path/test_shared_addresses.c DEPENDS agent_fixture)
 ananta_test(agent-walled PURE SOURCES path/test_walled.c DEPENDS agent_fixture)
 ananta_test(agent-as-is PURE SOURCES services/test_as_is.c DEPENDS agent_fixture)
+ananta_test(agent-direct PURE SOURCES path/test_direct.c DEPENDS agent_fixture)
 ananta_test(agent-whole PURE SOURCES path/test_whole.c DEPENDS agent_fixture)
 ananta_test(agent-moves PURE SOURCES moves/test_moves.c DEPENDS agent_fixture)

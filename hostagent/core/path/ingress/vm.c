@@ -77,6 +77,8 @@ static void to_unicast(const struct agent *a, struct packet *p)
 		classify_packet(a, p);
 		if (!packet_is_from_vip(p))
 			classify_service(a, p);
+		else if (p->as_is != NULL && p->as_is->by_dhcp && packet_is_dhcp_renewal(&p->ip))
+			p->kind = PACKET_DHCP;
 	}
 }
 

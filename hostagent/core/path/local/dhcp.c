@@ -1,5 +1,7 @@
 #include "hostagent/core/path/local/dhcp.h"
 
+#define FLOATING_RENEW_S 30 // a guest whose floating IP is taken has no usable address until it asks again
+
 // From the link-local address to all servers.
 static bool is_request6(const uint8_t *frame, const struct parsed *ip, const uint8_t *server)
 {
@@ -9,14 +11,27 @@ static bool is_request6(const uint8_t *frame, const struct parsed *ip, const uin
 	       ip6_is_link_local(src) && !ip6_addr_equal(src, server);
 }
 
+static bool is_floating(const struct agent_dhcp *d)
+{
+	return !ip_addr_is_unspecified(&d->floating);
+}
+
+static uint32_t choose_renew_s(const struct agent_config *c, const struct agent_dhcp *d)
+{
+	if (is_floating(d) && (c->dhcp_renew_s == 0 || c->dhcp_renew_s > FLOATING_RENEW_S))
+		return FLOATING_RENEW_S;
+	return c->dhcp_renew_s;
+}
+
 static struct dhcp_lease lease_of(const struct agent *a, uint16_t port, const struct agent_dhcp *d,
                                   const uint8_t *server)
 {
-	const bool has_gateway = !ip_addr_is_unspecified(&d->gateway) && d->subnet_bits != 0;
+	const bool has_gateway = !ip_addr_is_unspecified(&d->gateway) && d->subnet_bits != 0 && !is_floating(d);
 	struct dhcp_lease lease = { .server_mac = AGENT_GATEWAY_MAC,
 		                        .client_mac = a->config->ports[port].mac,
 		                        .server = server,
-		                        .address = d->address.bytes,
+		                        .address = is_floating(d) ? d->floating.bytes : d->address.bytes,
+		                        .renew_s = choose_renew_s(a->config, d),
 		                        .host_name = text_is_host_name(d->vm) ? d->vm : NULL,
 		                        .gateway = has_gateway ? d->gateway.bytes : server,
 		                        .subnet_bits = has_gateway ? d->subnet_bits : 32,
@@ -65,4 +80,7 @@ void dhcp_take(struct agent *a, struct agent_packet *io, struct decision *d)
 		(void)prefix_swap_frame(&network->from_vm, io->frame, io->len);
 	decide_as_is(d, AGENT_TO_VM);
 	counter_add(&a->counters.dhcp_replies, 1);
+	const uint16_t number = a->config->dhcp_of_port[io->in.port][io->in.ip.is_ip6];
+	if (is_floating(&a->config->dhcp[number - 1]))
+		counter_add(&a->counters.dhcp_floating_replies, 1);
 }

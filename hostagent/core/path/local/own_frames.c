@@ -110,23 +110,44 @@ bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *re
 	return true;
 }
 
-// ---- Moves ----
+// ---- Addresses on the segment ----
 
-uint32_t moves_write_announcement(const struct agent *a, const struct ip_addr *addr, uint8_t *frame)
+static uint32_t write_announcement(const struct mac *mac, const struct ip_addr *addr, uint8_t *frame)
 {
-	const struct mac *mac = &a->settings.uplink_mac;
-	struct nd_info to_all = { 0 };
-	const bool is_proxied_member =
-		a->settings.proxies_members && a->config != NULL && agent_config_is_member(a->config, addr);
-	if (!(a->settings.proxy_arp || is_proxied_member) || ip_addr_is_unspecified(addr))
-		return 0;
 	if (ip_addr_is_v4(addr)) {
 		arp_write_request(frame, mac, ip_addr_to_v4(addr), ip_addr_to_v4(addr), NULL);
 		return ARP_FRAME_BYTES;
 	}
+	struct nd_info to_all = { 0 };
 	memcpy(to_all.target, addr->bytes, sizeof to_all.target);
 	nd_write_advertisement(frame, mac, &to_all, mac, ND_ROUTER, false);
 	return ND_ADVERTISEMENT_BYTES;
+}
+
+uint32_t own_write_direct(struct agent *a, const struct direct_frame *what, uint8_t *frame)
+{
+	const struct mac *mac = &a->settings.uplink_mac;
+	if (!what->is_probe) {
+		counter_add(&a->counters.direct_announcements, 1);
+		return write_announcement(mac, &what->addr, frame);
+	}
+	if (ip_addr_is_v4(&what->addr)) {
+		arp_write_request(frame, mac, 0, ip_addr_to_v4(&what->addr), NULL);
+		return ARP_FRAME_BYTES;
+	}
+	nd_write_probe(frame, mac, what->addr.bytes);
+	return ND_PROBE_BYTES;
+}
+
+// ---- Moves ----
+
+uint32_t moves_write_announcement(const struct agent *a, const struct ip_addr *addr, uint8_t *frame)
+{
+	const bool is_proxied_member =
+		a->settings.proxies_members && a->config != NULL && agent_config_is_member(a->config, addr);
+	if (!(a->settings.proxy_arp || is_proxied_member) || ip_addr_is_unspecified(addr))
+		return 0;
+	return write_announcement(&a->settings.uplink_mac, addr, frame);
 }
 
 uint32_t moves_write_tunnel_probe(const struct agent *a, const struct dip_info *dip, const struct ip_addr *host,

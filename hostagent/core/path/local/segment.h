@@ -1,11 +1,17 @@
 // What ARP and Neighbor Discovery share: this host's addresses on the uplink's segment.
 #pragma once
 
+#include "hostagent/core/direct_vips.h"
 #include "hostagent/core/path/packet/addresses.h"
 
-// With proxy_arp: local DIPs, their vias, and the host's outside addresses. With proxies_members: local members.
+bool segment_has_direct_vip(const struct agent *a, struct addr_ref addr);
+
+// Always: direct VIPs on the segment. With proxy_arp: local DIPs, their vias, and the host's outside addresses. With
+// proxies_members: local members.
 static inline bool segment_answers_for(const struct agent *a, struct addr_ref addr)
 {
+	if (segment_has_direct_vip(a, addr))
+		return true;
 	if (a->config != NULL && agent_config_is_yielded(a->config, addr))
 		return false;
 	if (a->settings.proxies_members && !addr_ref_is_none(agent_dip_at(a, addr)) &&

@@ -184,7 +184,88 @@ START_TEST(over_ipv6_another_address_is_ended_and_wrong_requests_are_not_answere
 }
 END_TEST
 
+static void give(const char *vip, const char *dip, bool by_dhcp)
+{
+	struct vip_config *v = test_empty_vip(vip);
+	v->vm = (struct vip_vm){ .dip = test_addr(dip), .as_is = true, .by_dhcp = by_dhcp };
+	fixture_change(&f, test_put_valid_vip(v));
+}
+
+static uint64_t hash_offer(void)
+{
+	const struct answer a = ask4(NULL, BYTES(53, 1, 1, 255));
+	return hash_bytes(a.p.frame, a.p.len, 0);
+}
+
+START_TEST(a_floating_ip_replaces_the_dip_in_the_lease_only_while_it_asks_for_that)
+{
+	fixture_init(&f, 64);
+	attach_with("10.1.1.11", "10.0.0.53", "10.1.1.1", 24);
+	const uint64_t plain = hash_offer();
+	give("203.0.113.50", "10.1.1.11", false);
+	ck_assert_uint_eq(hash_offer(), plain);
+	give("203.0.113.50", "10.1.1.11", true);
+	struct answer a = ask4("10.1.1.11", BYTES(53, 1, 3, 255));
+	ck_assert(has(&a, BYTES(99, 53, 1, 6)));
+	a = ask4(NULL, BYTES(53, 1, 1, 255));
+	ck_assert(has(&a, BYTES(203, 0, 113, 50)) && !has(&a, BYTES(10, 1, 1)) && has(&a, BYTES(6, 4, 10, 0, 0, 53)));
+	ck_assert(has(&a, BYTES(1, 4, 255, 255, 255, 255)) && has(&a, BYTES(3, 4, 169, 254, 0, 1)));
+	a = ask4("203.0.113.50", BYTES(53, 1, 3, 255));
+	ck_assert(has(&a, BYTES(99, 53, 1, 5)));
+	give("203.0.113.50", "10.1.1.12", true);
+	a = ask4(NULL, BYTES(53, 1, 3, 50, 4, 203, 0, 113, 50, 255));
+	ck_assert(has(&a, BYTES(99, 53, 1, 6)));
+	ck_assert_uint_eq(hash_offer(), plain);
+	ck_assert_uint_eq(f.agent.counters.dhcp_floating_replies, 3);
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(over_ipv6_a_renewal_exchanges_the_dip_and_the_floating_ip)
+{
+	fixture_init(&f, 64);
+	fixture_add_ip6(&f);
+	give("2001:db8::53", fixture_ip6("10.1.1.11"), true);
+	struct answer a = ask6(BYTES(5, 1, 2, 3, CLIENT_ID, SERVER_ID, IA(28), IA_ADDRESS(DIP6)));
+	ck_assert(has(&a, BYTES(0, 0, 0, 30, 0, 0, 0, 48, 0, 5, 0, 24, OTHER6, 0, 0, 0, 150)));
+	ck_assert(has(&a, BYTES(IA_ADDRESS(DIP6))));
+	give("2001:db8::53", fixture_ip6("10.1.2.11"), true);
+	a = ask6(BYTES(5, 1, 2, 3, CLIENT_ID, SERVER_ID, IA(28), IA_ADDRESS(OTHER6)));
+	ck_assert(has(&a, BYTES(0, 0, 0xa8, 0xc0, 0, 1, 0x0e, 0, 0, 5, 0, 24, DIP6, 0, 1, 0x51, 0x80)));
+	ck_assert(has(&a, BYTES(IA_ADDRESS(OTHER6))));
+	fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(a_lease_has_timers_only_with_the_setting_or_a_floating_ip)
+{
+	static const struct {
+		uint32_t setting;
+		bool is_floating;
+		uint8_t renew_s, rebind_s, lease_s;
+	} rows[] = {
+		{ 0, true, 30, 48, 150 }, { 60, true, 30, 48, 150 }, { 2, true, 2, 3, 122 }, { 125, false, 125, 200, 250 }
+	};
+	fixture_init(&f, 64);
+	struct answer a = ask4(NULL, BYTES(53, 1, 1, 255));
+	ck_assert(has(&a, BYTES(51, 4, 0, 1, 0x51, 0x80, 1, 4)));
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct change put = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+		put.settings.dhcp_renew_s = rows[i].setting;
+		give("203.0.113.50", "10.1.1.11", rows[i].is_floating);
+		fixture_change(&f, put);
+		a = ask4(NULL, BYTES(53, 1, 1, 255));
+		ck_assert(has(&a, BYTES(51, 4, 0, 0, 0, rows[i].lease_s)));
+		ck_assert(has(&a, BYTES(58, 4, 0, 0, 0, rows[i].renew_s, 59, 4, 0, 0, 0, rows[i].rebind_s)));
+	}
+	fixture_fini(&f);
+}
+END_TEST
+
 SUITE_MAIN("agent dhcp", a_vm_is_offered_its_dip_with_all_that_it_needs_and_gets_it,
            a_gateway_of_the_attachment_brings_its_subnet, another_address_is_refused_and_the_rest_is_not_answered,
            over_ipv6_a_vm_is_advertised_its_dip_and_gets_it,
-           over_ipv6_another_address_is_ended_and_wrong_requests_are_not_answered)
+           over_ipv6_another_address_is_ended_and_wrong_requests_are_not_answered,
+           a_floating_ip_replaces_the_dip_in_the_lease_only_while_it_asks_for_that,
+           over_ipv6_a_renewal_exchanges_the_dip_and_the_floating_ip,
+           a_lease_has_timers_only_with_the_setting_or_a_floating_ip)

@@ -159,7 +159,7 @@ START_TEST(the_segment_needs_programs_that_know_it)
 }
 END_TEST
 
-START_TEST(a_vip_that_its_host_announces_is_never_on_the_segment)
+START_TEST(muxes_never_answer_for_a_vip_that_its_host_announces)
 {
 	const struct store store = { .settings.announces_on_segment = true };
 	struct error err = { 0 };
@@ -169,8 +169,8 @@ START_TEST(a_vip_that_its_host_announces_is_never_on_the_segment)
 	vip->vm.is_direct = true;
 	ck_assert(!store_is_on_segment(&store, vip));
 	vip->announce = ANNOUNCE_SEGMENT;
-	ck_assert_int_eq(vip_config_validate(vip, &err), ERR_INVALID);
-	ck_assert_str_eq(err.text, "announce: must be \"bgp\" for a VIP with vm.direct");
+	ck_assert_int_eq(vip_config_validate(vip, &err), 0);
+	ck_assert(!store_is_on_segment(&store, vip));
 	vip_config_destroy(vip);
 }
 END_TEST
@@ -179,4 +179,4 @@ SUITE_MAIN("announcing", explain_passes_a_packet_only_if_a_mux_may_attract_it,
            the_verdict_on_a_mux_follows_its_report_then_its_means_then_its_state,
            a_mux_with_routes_of_its_own_is_doubted_only_inside_its_subnet,
            a_vip_is_unannounced_only_if_every_mux_that_counts_says_so, the_segment_needs_programs_that_know_it,
-           a_vip_that_its_host_announces_is_never_on_the_segment)
+           muxes_never_answer_for_a_vip_that_its_host_announces)

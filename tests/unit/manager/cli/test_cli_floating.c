@@ -141,7 +141,30 @@ START_TEST(a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
 }
 END_TEST
 
+START_TEST(a_floating_ip_by_dhcp_is_shown_and_warns_where_the_guest_does_not_get_it)
+{
+	begin();
+	CHECK_RUN("ctl vip give 203.0.113.9 10.1.1.11 --tenant shop --dhcp", 0, "gives up 10.1.1.11", "12 hours");
+	CHECK_RUN("ctl vip show 203.0.113.9", 0, "as it is, by DHCP");
+	CHECK_RUN("ctl vip show 203.0.113.9 -o json | tr -d ' '", 0, "\"dhcp\":true");
+	CHECK_RUN("ctl vip give 203.0.113.9 10.1.1.12 --as-is", 0, "dhcp is no longer set");
+	CHECK_RUN("ctl settings set dhcp.enabled=false && ctl vip give 203.0.113.9 10.1.1.12 --dhcp", 0, "no effect");
+	CHECK_RUN("ctl vip give 2001:db8:7::/64 2001:db8:1::11 --tenant shop --dhcp", 2, "a lease has one address");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_member_gets_no_floating_ip_by_dhcp)
+{
+	begin_with_networks();
+	CHECK_RUN("ctl vip give 203.0.113.9 10.0.0.2%test --tenant shop --dhcp", 1, "would lose its address");
+	cluster_end(&cluster);
+}
+END_TEST
+
 SUITE_MAIN("floating addresses", an_address_is_shared_by_names_and_shown_and_ended, a_reserved_vip_outlasts_its_vms,
            the_plan_of_a_floating_ip_has_its_members_private_address, a_tenant_shares_an_address_within_one_network,
            a_reserved_vip_leaves_the_network_of_its_last_vm,
-           a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone)
+           a_start_or_move_warns_if_the_route_leads_to_a_host_that_is_gone,
+           a_floating_ip_by_dhcp_is_shown_and_warns_where_the_guest_does_not_get_it,
+           a_member_gets_no_floating_ip_by_dhcp)

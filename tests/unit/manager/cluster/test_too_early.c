@@ -23,6 +23,9 @@
 
 // Each cluster has host1 with vm1 at 10.1.1.11, and host2.
 static const char *const commands[N_FEATURES] = {
+	[FEATURE_VM_DHCP] = "ctl vip give 203.0.113.10 10.1.1.11 --tenant shop --dhcp",
+	[FEATURE_DIRECT_SEGMENT] = VIP("announce: segment, " WEB) " && ctl vip give 203.0.113.10 10.1.1.11 --direct",
+	[FEATURE_DHCP_RENEWAL] = "ctl settings set dhcp.renew_s=60",
 	[FEATURE_HOLDER] = VIP("serve: holder, " WEB),
 	[FEATURE_WIDE_ROUTES] =
 		"ctl settings set networks.prefixes=198.18.0.0/15; echo '--- {network: prod, tenant: shop, "
@@ -201,7 +204,8 @@ static bool connect_mux(uint32_t schema, bool is_shared)
 	ck_assert_int_eq(conn_connect(&loop, &config, &node.conn, NULL), 0);
 	credentials_unref(config.credentials);
 	RUN_UNTIL(&loop, node.is_admitted || node.conn == NULL);
-	ck_assert_msg(node.is_admitted || node.refusal.code == ERR_VERSION, "%s", node.refusal.text);
+	ck_assert_msg(node.is_admitted || node.refusal.code == ERR_VERSION || node.refusal.code == ERR_LIMIT, "%s",
+	              node.refusal.text);
 	return node.is_admitted;
 }
 
@@ -272,6 +276,17 @@ static bool gets_address_back(void)
 	return strstr(ctl_output, "did not get") == NULL;
 }
 
+static int put_muxes(uint32_t n)
+{
+	static struct change puts[LIMIT_MUXES + 1];
+	for (uint32_t i = 0; i < n; i++) {
+		puts[i].node.addr = ip_addr_from_v4(be32_from(0x0a090001 + 2 * i));
+		(void)text_format(puts[i].node.name, NAME_BYTES, "m%u", i);
+		puts[i].key = object_key_of_name(OBJECT_MUX, puts[i].node.name);
+	}
+	return client_command(cluster.client, &(struct change_list){ n, n, puts }, &(uint64_t){ 0 }, &(struct error){ 0 });
+}
+
 // Returns whether the cluster accepts it. Some features have no command that ends by itself.
 static bool use(enum feature f)
 {
@@ -280,6 +295,8 @@ static bool use(enum feature f)
 		disconnect_mux();
 		return is_admitted;
 	}
+	if (f == FEATURE_MORE_MUXES)
+		return put_muxes(LIMIT_MUXES_BEFORE_NAMES + 1) == 0;
 	if (f == FEATURE_FREED_POLICIES)
 		return gets_tenant_back();
 	if (f == FEATURE_FORMER_OWNERS)
@@ -374,4 +391,28 @@ START_TEST(each_feature_fares_one_schema_too_early_as_the_manual_says)
 }
 END_TEST
 
-SUITE_MAIN("too early", each_feature_fares_one_schema_too_early_as_the_manual_says)
+START_TEST(older_nodes_never_see_more_muxes_than_they_can_hold)
+{
+	ck_assert_int_eq(uv_loop_init(&loop), 0);
+	begin_at(SCHEMA_SEAMS);
+	ck_assert_int_eq(put_muxes(LIMIT_MUXES_BEFORE_NAMES), 0);
+	ck_assert(!connect_mux(SCHEMA_KNOWN, false) && strstr(node.refusal.text, "cluster finalize") != NULL);
+	raise_to(SCHEMA_NAMES);
+	ck_assert(!connect_mux(SCHEMA_SEAMS, false));
+	CHECK_RUN("ctl mux remove m255", 0, "");
+	ck_assert(connect_mux(SCHEMA_SEAMS, false));
+	ck_assert_int_eq(put_muxes(LIMIT_MUXES_BEFORE_NAMES), ERR_VERSION);
+	disconnect_mux();
+	ck_assert_int_eq(put_muxes(LIMIT_MUXES - 1), 0);
+	ck_assert_int_eq(put_muxes(LIMIT_MUXES), ERR_LIMIT);
+	ck_assert(!connect_mux(SCHEMA_SEAMS, false));
+	ck_assert(connect_mux(SCHEMA_KNOWN, false));
+	disconnect_mux();
+	cluster_end(&cluster);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	ck_assert_int_eq(uv_loop_close(&loop), 0);
+}
+END_TEST
+
+SUITE_MAIN("too early", each_feature_fares_one_schema_too_early_as_the_manual_says,
+           older_nodes_never_see_more_muxes_than_they_can_hold)

@@ -214,8 +214,22 @@ START_TEST(entries_of_an_earlier_schema_give_a_block_away_at_once)
 }
 END_TEST
 
+START_TEST(a_dip_has_one_vip_by_dhcp_and_then_no_translated_one)
+{
+	const struct vip_vm leased = { .as_is = true, .by_dhcp = true };
+	set_up();
+	REFUSED(give("203.0.113.50", DIP, (struct vip_vm){ .by_dhcp = true }), ERR_INVALID, "as_is");
+	ALLOWED(give("203.0.113.50", DIP, leased));
+	REFUSED(give("203.0.113.51", DIP, leased), ERR_CONFLICT, "203.0.113.50");
+	REFUSED(give("203.0.113.51", DIP, (struct vip_vm){ 0 }), ERR_CONFLICT, "203.0.113.50");
+	ALLOWED(give("203.0.113.51", DIP, (struct vip_vm){ .as_is = true }));
+	cluster_state_fini(&state);
+}
+END_TEST
+
 SUITE_MAIN("manager whole", no_two_vms_use_one_block_whatever_their_moves,
            a_vm_that_moves_keeps_the_blocks_that_its_connections_use,
            a_full_host_gives_away_the_block_that_was_left_first, entries_of_an_earlier_schema_give_a_block_away_at_once,
            a_dip_has_one_translated_vip_and_any_number_as_they_are, a_prefix_overlaps_with_nothing,
-           a_dip_keeps_its_block_of_the_outside_address_and_the_next_one_waits_for_a_free_one)
+           a_dip_keeps_its_block_of_the_outside_address_and_the_next_one_waits_for_a_free_one,
+           a_dip_has_one_vip_by_dhcp_and_then_no_translated_one)
