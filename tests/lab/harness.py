@@ -217,10 +217,10 @@ class Lab:
         command, environment = self._inside(node, argv)
         return self._run(command, check, timeout_s, stdin, env=environment)
 
-    def spawn(self, node, *argv):
+    def spawn(self, node, *argv, stdin=subprocess.DEVNULL):
         """Runs beside the test; ended with it."""
         command, environment = self._inside(node, argv)
-        child = subprocess.Popen(command, env=environment, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        child = subprocess.Popen(command, env=environment, text=True, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.children.append(child)
         return child
 
@@ -230,8 +230,8 @@ class Lab:
             if child.poll() is None:
                 child.kill()
             child.wait()
-            if child.stdout:
-                child.stdout.close()
+            for pipe in filter(None, (child.stdin, child.stdout)):
+                pipe.close()
         self.children.clear()
 
     def tool(self, node, name, *arguments, timeout_s=120):
@@ -331,7 +331,8 @@ class Lab:
         """The neighbours to which a router's kernel sends exactly this prefix."""
         topo = lifecycle.Lab(self.prefix).topo
         names = {address: node.name for node in topo.nodes.values() for i in node.interfaces for address in (node.address, node.address6, i.link_local)}
-        routes = json.loads(self.exec(router, "ip", "-j", "-6" if ":" in prefix else "-4", "route", "show", prefix).stdout)
+        inside = ["nsenter", f"--net={namespaces.NETNS_DIR}/{topo.nodes[router].namespace}"]
+        routes = json.loads(subprocess.check_output([*inside, "ip", "-j", "-6" if ":" in prefix else "-4", "route", "show", prefix]))
         hops = [hop for route in routes for hop in route.get("nexthops", [route]) if "dev" in hop]
         return sorted(hop["dev"] if hop["dev"] in topo.nodes else names.get(hop.get("gateway"), hop["dev"]) for hop in hops)
 

@@ -34,7 +34,7 @@ ROWS = {
     "lab-sharp": Row("5 min", "lab tests of failure detectors and bounds on time"),
     "lab-ci": Row("15 min", "lab tests of servers, packages, guests and earlier releases"),
     "surroundings": Row("30 min", "each pair of firewalls, bridges, plugins and features"),
-    "machines": Row("hours", "systemd, libvirt, reboots, other kernels and unusual hardware"),
+    "machines": Row("hours", "systemd, libvirt, reboots, other kernels, unusual hardware and failing routers"),
     "cards": Row("minutes", "the mux and the agent on emulated NICs"),
     "chaos": Row("minutes", "random faults of managers under concurrent changes", variants={"broken-disks": "broken-disks"}),
     "soak-servers": Row("1 h", "random faults of three servers that hold connections"),

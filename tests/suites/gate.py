@@ -19,6 +19,7 @@ ONLY = {
     ),
     "lab-sharp": (
         "lab test_failures.",
+        "lab test_leaf_spine.",
         "lab test_noticing.test_a_host_that_is_gone",
         "lab test_noticing.test_a_mux_that_is_killed",
         "lab test_noticing.test_a_service_that_dies",

@@ -1,0 +1,106 @@
+"""Each router, link and routing daemon of a leaf-spine fails and returns, under traffic and with the timers of production.
+
+PAUSES=FILE appends the outage of each case to a file. ANANTA_FAULTS=REGEX replaces a test's cases by those whose names match.
+"""
+
+import os
+import re
+import unittest
+from collections.abc import Callable
+
+import fabric_traffic
+from classes import long_tier, sharp
+from fabric_faults import Fault, all_faults
+from harness import Labs, eventually, frr, lifecycle
+from link_faults import report
+
+import timers
+
+# BGP's hold timer cannot expire sooner, so a shorter outage proves that BFD, the carrier or a withdrawal has ended it.
+HOLD_TIMER_S = timers.PRODUCTION.hold_s - timers.PRODUCTION.keepalive_s
+
+
+class FabricTest(unittest.TestCase):
+    options: tuple[str, ...] = ("routed",)
+
+    def setUp(self) -> None:
+        self.lab = Labs.make("f", managers=1, muxes=2, hosts=2, vms=1).up("--driver", "auto", "--leaf-spine", *self.options)
+        self.addCleanup(self.lab.down)
+        self.site = lifecycle.Lab(self.lab.prefix)
+
+    def assert_redundant(self) -> bool:
+        """All sessions are up and watched by BFD, and all routers and nodes use all their paths."""
+        self.assertEqual(self.site.missing_sessions(), "")
+        for router in self.site.topo.routers:
+            if router.software == "frr":
+                directory = self.site.node_directory(router)
+                states = [peer["status"] for peer in frr.show(directory, "bfdd", "bfd peers")]
+                self.assertGreaterEqual(states.count("up"), len(frr.bgp_states(directory)), f"BFD of {router.name}")
+            else:
+                self.assertNotRegex(self.lab.birdc(router.name, "show", "bfd", "sessions"), " (Down|Init) ")
+            wanted = {"router": 2, "spine": 4, "leaf": 1}[router.kind]
+            for vip in fabric_traffic.SERVED:
+                self.assertEqual(len(self.lab.next_hops(router.name, vip)), wanted, f"next hops of {router.name} for {vip}")
+            for default in "0.0.0.0/0", "::/0":
+                self.assertEqual(self.lab.next_hops(router.name, default), [peer.name for peer in router.peers], f"{default} of {router.name}")
+        self.assertEqual(self.lab.ask("status", check=False)["findings"], [])
+        return True
+
+    def check_faults(self, is_chosen: Callable[[Fault], object]) -> None:
+        pattern = os.environ.get("ANANTA_FAULTS")
+        faults = [fault for fault in all_faults(self.site.topo) if (re.search(pattern, fault.name) if pattern else is_chosen(fault))]
+        self.assertTrue(faults)
+        fabric_traffic.publish(self.lab)
+        lasting = fabric_traffic.OpenConnections(self.lab)
+        new = fabric_traffic.NewConnections(self.lab)
+        eventually(self.assert_redundant, "the new fabric is redundant")
+        outages = {"the start": new.outages()}
+        for fault in faults:
+            fault.begin(self.site)
+            failure = outages[fault.name] = new.outages()
+            fault.end(self.site)
+            eventually(self.assert_redundant, f"the fabric is redundant again after {fault.name}")
+            repair = outages[f"the repair after {fault.name}"] = new.outages()
+            report(f"{type(self).__name__}: {fault.name}, and is repaired", [round(1000 * max(paths.values(), default=0)) for paths in (failure, repair)])
+        slow = {case: paths for case, paths in outages.items() if max(paths.values(), default=0) >= HOLD_TIMER_S}
+        broken = lasting.finish()
+        self.assertFalse(slow or broken, f"outages in seconds: {slow}; broken connections: {broken}")
+
+
+class Sample(FabricTest):
+    @sharp
+    def test_traffic_outlasts_a_dead_leaf_a_leaf_without_spines_and_a_hosts_dead_bird(self) -> None:
+        self.check_faults(lambda fault: fault.name in ("leaf1 falls silent", "leaf4-spines loses the carrier", "bird of host1 dies"))
+
+
+@long_tier
+class Routed(FabricTest):
+    def check_kind(self, kind: str) -> None:
+        self.check_faults(lambda fault: fault.kind == kind)
+
+    def test_traffic_outlasts_each_router(self) -> None:
+        self.check_kind("router")
+
+    def test_traffic_outlasts_each_link_between_routers(self) -> None:
+        self.check_kind("fabric link")
+
+    def test_traffic_outlasts_each_link_into_a_rack(self) -> None:
+        self.check_kind("rack link")
+
+    def test_traffic_outlasts_each_leaf_that_loses_its_spines(self) -> None:
+        self.check_kind("way to the spines")
+
+    def test_traffic_outlasts_each_routing_daemon(self) -> None:
+        self.check_kind("daemon")
+
+
+class Segment(Routed):
+    options = ("segment",)
+
+
+class Unnumbered(Routed):
+    options = ("unnumbered",)
+
+
+class Bird(Routed):
+    options = ("routed", "--router-software", "bird")
