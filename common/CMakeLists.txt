@@ -4,6 +4,7 @@ ananta_pure_library(packet SOURCES
   packet/addr_handles.c
   packet/address_nat.c
   packet/arp.c
+  packet/bgp_book.c
   packet/capture/filter.c
   packet/capture/headers.c
   packet/capture/tap.c
@@ -66,6 +67,7 @@ ananta_pure_library(model SOURCES
   model/released_texts.c
   model/routes/bird_config.c
   model/routes/bird_sessions.c
+  model/routes/community.c
   model/routes/routes_plan.c
   model/routes/takeover.c
   model/settings.c

@@ -31,6 +31,7 @@ ananta_pure_library(agent_core SOURCES
   core/flows/flow_state.c
   core/flows/flow_table.c
   core/handle_sweeper.c
+  core/host_routes.c
   core/maps/map.c
   core/path/agent.c
   core/path/burst/known.c
@@ -152,6 +153,7 @@ ananta_library(agent_dpdk SOURCES
   dpdk/vm_ports.c
   DEPENDS agent_core dpdk_io io)
 ananta_library(agent_io SOURCES
+  io/agent_watchdog.c
   io/announcer.c
   io/attach_guard.c
   io/claim_control.c

@@ -16,22 +16,15 @@
 #include "common/io/program.h"
 #include "common/io/reload.h"
 #include "common/io/system_calls.h"
-#include "common/io/watchdog_process.h"
 #include "common/sharing/clean_up.h"
 #include "common/sharing/kernel_test.h"
 #include "hostagent/dpdk/flow_growth.h"
+#include "hostagent/io/agent_watchdog.h"
 #include "hostagent/io/control.h"
 #include "hostagent/io/flow_files.h"
 #include "hostagent/io/sharing/steered.h"
 
 _Static_assert(AGENT_WORKERS_MAX <= WATCHDOG_WORKERS_MAX, "the watchdog sees every worker");
-
-static const struct watchdog_program agent_watchdog = {
-	.process_name = "agent-watchdog",
-	.node_key = "host",
-	.kill_text = "the agent hangs; its connections continue when it has restarted",
-	.page_bytes = sizeof(struct watchdog_page),
-};
 
 struct program {
 	struct agent_file_config config;
@@ -53,7 +46,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
-	watchdog_process_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
+	agent_watchdog_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
 	if (program_restarts_unchanged())
 		data_plane_keep_opening(p->dp);
 	reload_stop(&p->reload);
@@ -126,6 +119,7 @@ static int start_data_plane(struct program *p, struct error *err)
 		struct watchdog_page *page = watchdog_process_page(p->watchdog);
 		page->n_workers = config.n_workers;
 		config.iterations = &page->threads[WATCHDOG_WORKER];
+		config.bgp_book = agent_watchdog_guard_sessions(p->watchdog, c);
 	}
 	steered_restore_flows(p->shared, &c->node, &config.shards[HOST_SHARD].flows);
 	card_choose_driver(&p->config.node, 1);
@@ -184,7 +178,9 @@ static void raise_descriptor_limit(void)
 static int reload_peers(json_t *running, json_t *fresh, void *user, struct error *err)
 {
 	struct program *p = user;
-	return bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
+	const int code = bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
+	agent_watchdog_set_peers(p->watchdog, &p->config);
+	return code;
 }
 
 static int run(struct program *p, const char *path)
@@ -224,15 +220,6 @@ static int run(struct program *p, const char *path)
 	return status;
 }
 
-static int run_watchdog(void)
-{
-	const struct watchdog_page *page = watchdog_process_attach(&agent_watchdog);
-	if (page == NULL)
-		return EXIT_FAILURE;
-	watchdog_process_watch(&agent_watchdog, page);
-	return EXIT_SUCCESS;
-}
-
 int main(int argc, char **argv)
 {
 	static struct program p;
@@ -245,7 +232,7 @@ int main(int argc, char **argv)
 		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG,
 	};
 	if (argc == 2 && strcmp(argv[1], WATCHDOG_ARGUMENT) == 0)
-		return run_watchdog();
+		return agent_watchdog_main();
 	if (!program_parse_options(
 			argc, argv, "ananta-agent",
 			"Ananta's host agent: connects VMs to the uplink, and translates and filters their traffic.", flags,

@@ -27,6 +27,28 @@ static void read_address(struct json_reader *r, const char *field, struct ip_add
 		json_reader_fail(r, field, "%s", err.text);
 }
 
+static void read_communities(struct communities *list, struct json_reader *r)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	const json_t *array = json_reader_array(r, "communities", false);
+	const size_t n = json_array_size(array);
+	if (json_is_null(json_object_get(r->object, "communities"))) // the routes might spread further than was meant
+		json_reader_fail(r, "communities", "is null; give a list, or omit it");
+	if (n > COMMUNITIES_MAX) {
+		json_reader_fail(r, "communities", "must contain at most %d communities, got %zu", COMMUNITIES_MAX, n);
+		return;
+	}
+	for (size_t i = 0; i < n; i++) {
+		const json_t *item = json_array_get(array, i);
+		if (!json_is_string(item) || !community_parse(json_string_value(item), &list->items[i]))
+			json_reader_fail(r, "communities",
+			                 "each must be two 16-bit numbers like \"65000:100\", or three 32-bit numbers like "
+			                 "\"4200000000:1:2\", got %s",
+			                 json_describe(item, got));
+	}
+	list->n = (uint32_t)n;
+}
+
 // An unnumbered peer is the router at the other end of a link.
 static void read_peer_interface(struct bgp_peer *p, const struct node_config *node, struct json_reader *r)
 {
@@ -65,6 +87,7 @@ static void read_peer(struct bgp_peer *p, const struct node_config *node, struct
 	json_reader_u64_or(r, "multihop", 1, 255, &multihop);
 	p->ttl_security = multihop == 0;
 	json_reader_bool_or(r, "ttl_security", &p->ttl_security);
+	read_communities(&p->communities, r);
 	p->as = (uint32_t)as;
 	p->multihop = (uint8_t)multihop;
 }
@@ -122,25 +145,26 @@ static void read_bfd(struct bgp_config *c, struct json_reader *r)
 static void read_divert_community(struct bgp_config *c, struct json_reader *r)
 {
 	char text[16] = "";
-	uint64_t as;
-	uint64_t value;
+	struct community parsed;
 	if (!json_reader_has(r, "divert_community")) {
 		c->divert_community[0] = (uint16_t)(c->as <= UINT16_MAX ? c->as : 0);
 		c->divert_community[1] = c->as <= UINT16_MAX ? 666 : 0;
 		return;
 	}
 	json_reader_string(r, "divert_community", text, sizeof text);
-	char *colon = strchr(text, ':');
-	if (colon != NULL)
-		*colon = '\0';
-	if (colon == NULL || !text_parse_u64(text, 1, UINT16_MAX, &as) ||
-	    !text_parse_u64(colon + 1, 0, UINT16_MAX, &value)) {
-		json_reader_fail(r, "divert_community", "must be a BGP community like \"65001:666\", got \"%s%s%s\"", text,
-		                 colon != NULL ? ":" : "", colon != NULL ? colon + 1 : "");
+	if (!community_parse(text, &parsed) || parsed.is_large || parsed.parts[0] == 0) {
+		json_reader_fail(r, "divert_community", "must be a BGP community like \"65001:666\", got \"%s\"", text);
 		return;
 	}
-	c->divert_community[0] = (uint16_t)as;
-	c->divert_community[1] = (uint16_t)value;
+	c->divert_community[0] = (uint16_t)parsed.parts[0];
+	c->divert_community[1] = (uint16_t)parsed.parts[1];
+}
+
+static void read_restart_time(struct bgp_config *c, struct json_reader *r)
+{
+	uint64_t restart_s = 30;
+	json_reader_u64_or(r, "restart_s", 0, 4095, &restart_s); // RFC 4724 has 12 bits for it
+	c->restart_s = (uint32_t)restart_s;
 }
 
 // Each session stays on one link, so that the link's routes go with it.
@@ -213,6 +237,9 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 		read_address(r, "router_id", &c->bgp.router_id);
 	read_peers(&c->bgp, node, r);
 	read_bfd(&c->bgp, r);
+	read_communities(&c->bgp.communities, r);
+	if (c->is_host)
+		read_restart_time(&c->bgp, r);
 	json_reader_u64_or(r, "hold_s", 3, 65535, &hold_s);
 	json_reader_u64_or(r, "keepalive_s", 1, 65535, &keepalive_s);
 	read_path(r, "file", "/etc/bird/ananta.conf", c->files.file);
@@ -234,6 +261,7 @@ void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, 
 {
 	struct json_reader bgp;
 	char path[JSON_PATH_BYTES];
+	bool is_external = false;
 	json_t *object = json_reader_object(r, "bgp", false);
 	if (object == NULL && node->n_links > 0)
 		json_reader_fail(
@@ -241,6 +269,12 @@ void bgp_config_read(struct bgp_file_config *c, const struct node_config *node, 
 	if (object == NULL)
 		return;
 	json_reader_init(&bgp, object, json_reader_path(r, "bgp", -1, path), r->err);
+	json_reader_bool_or(&bgp, "external", &is_external);
+	if (is_external) {
+		c->mode = BGP_EXTERNAL;
+		(void)!json_reader_finish(&bgp);
+		return;
+	}
 	read_path(&bgp, "bird", "/usr/sbin/bird", c->files.program);
 	read_path(&bgp, "control", "/run/bird/bird.ctl", c->files.control);
 	c->mode = json_reader_has(&bgp, "operator_file") ? BGP_OPERATOR : BGP_WRITTEN;
@@ -449,6 +483,7 @@ static int configure_bird(const struct bgp_file_config *c, struct error *err)
 
 static void copy_peers(struct bgp_config *to, const struct bgp_config *from)
 {
+	to->communities = from->communities;
 	to->n_peers = from->n_peers;
 	memcpy(to->peers, from->peers, sizeof to->peers);
 }
@@ -458,11 +493,13 @@ int bgp_config_reload(struct bgp_file_config *c, const struct node_config *node,
 {
 	json_t *old_bgp = json_object_get(running, "bgp");
 	const json_t *new_bgp = json_object_get(fresh, "bgp");
-	if (c->mode != BGP_WRITTEN || !reload_field_differs(old_bgp, new_bgp, "peers") ||
-	    reload_field_differs(old_bgp, new_bgp, "as") || reload_field_differs(running, fresh, "address") ||
-	    reload_field_differs(running, fresh, "address6") || reload_field_differs(running, fresh, "uplink"))
+	const bool differs =
+		reload_field_differs(old_bgp, new_bgp, "peers") || reload_field_differs(old_bgp, new_bgp, "communities");
+	if (c->mode != BGP_WRITTEN || !differs || reload_field_differs(old_bgp, new_bgp, "as") ||
+	    reload_field_differs(running, fresh, "address") || reload_field_differs(running, fresh, "address6") ||
+	    reload_field_differs(running, fresh, "uplink"))
 		return 0;
-	struct bgp_file_config wanted = { 0 };
+	struct bgp_file_config wanted = { .is_host = c->is_host };
 	struct bgp_file_config next = *c;
 	struct json_reader r;
 	json_reader_init(&r, fresh, "", err);
@@ -479,6 +516,9 @@ int bgp_config_reload(struct bgp_file_config *c, const struct node_config *node,
 	}
 	copy_peers(&c->bgp, &next.bgp);
 	json_object_set(old_bgp, "peers", json_object_get(new_bgp, "peers"));
+	json_object_del(old_bgp, "communities");
+	if (json_object_get(new_bgp, "communities") != NULL)
+		json_object_set(old_bgp, "communities", json_object_get(new_bgp, "communities"));
 	log_info("bird-configured", "file=%s peers=%u", c->files.file, c->bgp.n_peers);
 	return 0;
 }

@@ -3,19 +3,21 @@
 //   "bgp": { "as": 65001, "router_id": "10.0.0.31", "hold_s": 9, "keepalive_s": 3,
 //            "peers": [{ "name": "router1", "address": "10.0.0.1", "as": 65000, "password": "...", "ttl_security": true,
 //                        "multihop": 3 }],
-//            "bfd": { "interval_ms": 100, "multiplier": 3 },
+//            "bfd": { "interval_ms": 100, "multiplier": 3 }, "communities": ["65000:100"], "restart_s": 30,
 //            "file": "/etc/bird/ananta.conf", "bird": "/usr/sbin/bird", "control": "/run/bird/bird.ctl" }
 //
 // or somebody else has: "bgp": { "operator_file": "/etc/bird/bird.conf", "bird": ..., "control": ... }. Without "bgp" BIRD is none of its business.
+// With "bgp": { "external": true }, any routing daemon imports the kernel table, and the program does not watch it.
 #pragma once
 
 #include "common/io/node_config.h"
 #include "common/bgp/bird.h"
 #include "common/bgp/routes.h"
 
-enum bgp_mode { BGP_UNMANAGED, BGP_WRITTEN, BGP_OPERATOR };
+enum bgp_mode { BGP_UNMANAGED, BGP_WRITTEN, BGP_OPERATOR, BGP_EXTERNAL };
 
 struct bgp_file_config {
+	bool is_host; // set before bgp_config_read: only a host has "restart_s"
 	enum bgp_mode mode;
 	struct bgp_config bgp; // of BGP_WRITTEN
 	struct bird_files files;
@@ -48,7 +50,7 @@ NODISCARD int bgp_config_verify(const struct bgp_file_config *c, const struct no
 NODISCARD int bgp_config_use(const struct bgp_file_config *c, const struct node_config *node,
                              const struct routes_config *routes, struct error *err);
 
-// The `apply` of common/io/reload.h: gives BIRD and `c` the peers of `fresh`, and changes nothing else of `c`. BIRD keeps the sessions of unchanged
+// The `apply` of common/io/reload.h: gives BIRD and `c` the peers and communities of `fresh`, and changes nothing else of `c`. BIRD keeps the sessions of unchanged
 // peers. The peers wait for a restart if the node's addresses, uplink or AS have changed, too. After a failure the old peers stay.
 NODISCARD int bgp_config_reload(struct bgp_file_config *c, const struct node_config *node,
                                 const struct routes_config *routes, json_t *running, json_t *fresh, struct error *err);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/model/routes/bird_config.h"
 
 static int create_tun(struct routes *r, struct error *err)
 {
@@ -33,6 +34,9 @@ int routes_init(struct routes *r, struct netlink *netlink, const struct routes_c
 
 void routes_fini(struct routes *r)
 {
+	struct error err = { 0 };
+	if (r->tun_fd >= 0 && r->config->is_for_any_daemon) // FRR 8.4 keeps a route that vanishes with its interface
+		(void)!routes_replace(r, NULL, 0, &err);
 	if (r->tun_fd >= 0)
 		close(r->tun_fd);
 	r->tun_fd = -1;
@@ -41,8 +45,10 @@ void routes_fini(struct routes *r)
 
 static bool is_ours(const struct routes *r, const struct netlink_route *route)
 {
-	return route->link_index == r->watched.link_index && route->protocol >= ROUTES_PROTOCOL_SERVING &&
-	       route->protocol <= ROUTES_PROTOCOL_BLACKHOLE;
+	const uint8_t p = route->protocol;
+	const bool is_marked = p >= ROUTES_PROTOCOL_SERVING && p <= ROUTES_PROTOCOL_BLACKHOLE;
+	const bool is_ranked = p >= BIRD_PROTOCOL_RANKED && p <= BIRD_PROTOCOL_RANKED + BIRD_RANK_MAX;
+	return route->link_index == r->watched.link_index && (is_marked || is_ranked);
 }
 
 // What the kernel's table holds for our tun, sorted.
@@ -73,18 +79,34 @@ static void fill(const struct routes *r, const struct vip_route *from, uint32_t 
 		to[i] = (struct netlink_route){ .dst = from[i].dst,
 			                            .link_index = r->watched.link_index,
 			                            .table = r->config->table,
-			                            .protocol = from[i].protocol };
+			                            .protocol = from[i].protocol,
+			                            .metric = r->config->is_for_any_daemon ? from[i].protocol : 0 };
+}
+
+// A route does not replace one of another metric. The old one must go first, or FRR 8.4 loses both.
+static uint32_t fill_other_marks(const struct routes *r, const struct routes_plan *plan, struct netlink_route *to)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < plan->n_add; i++)
+		for (uint8_t mark = ROUTES_PROTOCOL_SERVING; mark <= ROUTES_PROTOCOL_BLACKHOLE; mark++)
+			if (mark != plan->add[i].protocol)
+				fill(r, &(struct vip_route){ .dst = plan->add[i].dst, .protocol = mark }, 1, &to[n++]);
+	return n;
 }
 
 static int apply_plan(struct routes *r, const struct routes_plan *plan, struct error *err)
 {
+	const uint32_t n_marks = r->config->is_for_any_daemon ? ROUTES_PROTOCOL_BLACKHOLE - ROUTES_PROTOCOL_SERVING + 1 : 0;
+	uint32_t n_remove = plan->n_remove;
 	struct netlink_route *add = memory_array(plan->n_add, sizeof *add);
-	struct netlink_route *remove = memory_array(plan->n_remove, sizeof *remove);
+	struct netlink_route *remove = memory_array(n_remove + plan->n_add * n_marks, sizeof *remove);
 	int code = ERR_NO_MEMORY;
 	if (add != NULL && remove != NULL) {
 		fill(r, plan->add, plan->n_add, add);
 		fill(r, plan->remove, plan->n_remove, remove);
-		code = netlink_change_routes(r->netlink, add, plan->n_add, remove, plan->n_remove, err);
+		if (n_marks > 0)
+			n_remove += fill_other_marks(r, plan, remove + n_remove);
+		code = netlink_change_routes(r->netlink, add, plan->n_add, remove, n_remove, err);
 	} else {
 		error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
@@ -122,6 +144,18 @@ static void count_lost(struct routes *r)
 	memory_free(present);
 }
 
+int routes_replace(struct routes *r, const struct vip_route *wanted, uint32_t n_wanted, struct error *err)
+{
+	const int code = set_routes(r, wanted, n_wanted, err);
+	if (code != 0) {
+		count_lost(r);
+		return code;
+	}
+	r->counts = (struct route_counts){ .n_routes = n_wanted };
+	r->watched.n_lost = 0;
+	return 0;
+}
+
 int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol, struct error *err)
 {
 	struct vip_route *wanted;
@@ -129,14 +163,11 @@ int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips,
 	int code = vip_routes_make(vips, n_vips, &r->config->prefixes, protocol, &wanted, &n_wanted);
 	if (code != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	code = set_routes(r, wanted, n_wanted, err);
+	code = routes_replace(r, wanted, n_wanted, err);
 	memory_free(wanted);
 	if (code == 0) {
 		r->counts = (struct route_counts){ 0 };
 		route_counts_add(&r->counts, &r->config->prefixes, vips, n_vips, 1);
-		r->watched.n_lost = 0;
-	} else {
-		count_lost(r);
 	}
 	return code;
 }

@@ -19,6 +19,7 @@ struct routes_config {
 	char interface[16]; // the tun
 	uint32_t table;
 	struct route_prefixes prefixes;
+	bool is_for_any_daemon; // each route repeats its protocol as its metric, since FRR cannot match a protocol
 };
 
 struct routes {
@@ -47,6 +48,9 @@ void routes_fini(struct routes *r);
 // a failure what could be done is done, and the next call tries again. It also restores a tun that is down or deleted.
 NODISCARD int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips, uint8_t protocol,
                          struct error *err);
+
+// The same for routes that the caller has chosen. They are sorted, and have each destination once.
+NODISCARD int routes_replace(struct routes *r, const struct vip_route *wanted, uint32_t n_wanted, struct error *err);
 
 // Changes the routes of some VIPs, at a cost that does not depend on the others. After a failure, routes_set must come next.
 NODISCARD int routes_change(struct routes *r, const struct routed_change *change, struct error *err);

@@ -293,7 +293,7 @@ int session_watch_create(uv_loop_t *loop, const struct session_watch_parts *part
 	w->n_open = 1;
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
-	if (parts->bgp->mode != BGP_UNMANAGED)
+	if (parts->bgp->mode == BGP_WRITTEN || parts->bgp->mode == BGP_OPERATOR)
 		uv_timer_start(&w->timer, on_timer, 0, SESSION_WATCH_MS);
 	*ret_watch = w;
 	return 0;

@@ -8,6 +8,8 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/tick_clock.h"
+#include "common/io/clock.h"
+#include "common/packet/bgp_book.h"
 
 enum {
 	BURST = 32,
@@ -38,6 +40,7 @@ struct link_ports {
 	struct dpdk_poller *first_poller;
 	struct link_pair pair;
 	// The first worker owns these.
+	struct bgp_book *bgp_book; // may be NULL
 	struct mono_time stepped;
 	struct frame_queue to_core;
 	struct frame_queue to_wire[PAIR_LINKS];
@@ -114,10 +117,27 @@ static void send_tap(const struct dpdk_port *tap, struct rte_mbuf *m)
 	rte_pktmbuf_free(m);
 }
 
+void link_ports_record_bgp(struct link_ports *p, struct bgp_book *book)
+{
+	p->bgp_book = book;
+}
+
+static enum link_target record_bgp(struct bgp_book *book, const struct link_frame *f, enum link_target target)
+{
+	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));
+	if (target == LINK_TO_TAP)
+		bgp_book_on_received(book, f->data, f->len);
+	if (target == LINK_TO_WIRE && !bgp_book_on_sending(book, f->data, f->len, f->link, now))
+		return LINK_TO_NOBODY;
+	return target;
+}
+
 static void deliver(struct link_ports *p, struct rte_mbuf *m, const struct link_frame *f, enum link_target target)
 {
 	m->pkt_len = m->pkt_len - m->data_len + f->len;
 	m->data_len = (uint16_t)f->len;
+	if (p->bgp_book != NULL)
+		target = record_bgp(p->bgp_book, f, target);
 	if (target == LINK_TO_WIRE) {
 		queue_put(&p->to_wire[f->link], m);
 	} else if (target == LINK_TO_TAP) {

@@ -10,6 +10,7 @@
 #include "common/dpdk/poller.h"
 #include "common/packet/link_pair.h"
 
+struct bgp_book;
 struct link_ports;
 
 struct link_ports_config { // the ports are borrowed
@@ -23,6 +24,9 @@ struct link_ports_config { // the ports are borrowed
 NODISCARD int link_ports_create(const struct link_ports_config *config, struct link_ports **ret_ports,
                                 struct error *err); // ERR_NO_MEMORY
 void link_ports_destroy(struct link_ports *p); // NULL is fine
+
+// Before the workers start: passes the links' own frames through the book (common/packet/bgp_book.h), unless it is NULL.
+void link_ports_record_bgp(struct link_ports *p, struct bgp_book *book);
 
 // Lets the second link wake the worker of a queue, as the first one does. NULL is fine. ERR_IO.
 NODISCARD int link_ports_watch(struct link_ports *p, struct dpdk_poller *poller, uint16_t queue, struct error *err);

@@ -282,13 +282,21 @@ const struct watchdog_page *watchdog_process_attach(const struct watchdog_progra
 }
 
 // Until the next look is due, or the program is dead: then true.
-static bool await_death(const struct watchdog_page *page)
+static bool await_death(const struct watchdog_page *page, watchdog_task *task, void *user)
 {
 	struct pollfd life = { .fd = LIFE_FD, .events = POLLIN };
-	const int n = poll(&life, 1, (int)(watchdog_look_us(page->limit_ms) / 1000));
-	if (n < 0 && errno != EINTR)
-		system_calls_fail("poll");
-	return n > 0 || !is_program_there(page);
+	for (uint64_t left_ms = watchdog_look_us(page->limit_ms) / 1000; left_ms > 0;) {
+		uint64_t wait_ms = task != NULL ? task(now_of_clock(), user) / 1000 + 1 : left_ms;
+		if (wait_ms > left_ms)
+			wait_ms = left_ms;
+		const int n = poll(&life, 1, (int)wait_ms);
+		if (n < 0 && errno != EINTR)
+			system_calls_fail("poll");
+		if (n > 0 || !is_program_there(page))
+			return true;
+		left_ms -= wait_ms;
+	}
+	return false;
 }
 
 static uint64_t longest_still_us(const struct watchdog_page *page, const struct watchdog *w)
@@ -312,13 +320,14 @@ static void kill_program(const struct watchdog_program *program, const struct wa
 		system_calls_fail("kill");
 }
 
-void watchdog_process_watch(const struct watchdog_program *program, const struct watchdog_page *page)
+void watchdog_process_watch(const struct watchdog_program *program, const struct watchdog_page *page,
+                            watchdog_task *task, void *user)
 {
 	struct watchdog w = { 0 };
 	bool has_killed = false;
 	struct watchdog_sight sight = sight_of(page, &w);
 	watchdog_init(&w, page->limit_ms, &sight, now_of_clock());
-	while (!await_death(page)) {
+	while (!await_death(page, task, user)) {
 		sight = sight_of(page, &w);
 		enum watchdog_verdict verdict = watchdog_look(&w, &sight, now_of_clock());
 		if (verdict != WATCHDOG_MOVES && !has_killed)

@@ -58,5 +58,9 @@ void watchdog_process_destroy(struct watchdog_process *w);
 // Maps the page of the program that started this process. NULL, after a message: it was started by hand.
 const struct watchdog_page *watchdog_process_attach(const struct watchdog_program *program);
 
-// Returns when the program is dead, whoever killed it.
-void watchdog_process_watch(const struct watchdog_program *program, const struct watchdog_page *page);
+// Further work of a watchdog. Returns the microseconds until it must run again. It also runs after each look.
+typedef uint64_t watchdog_task(struct mono_time now, void *user);
+
+// Returns when the program is dead, whoever killed it. `task` may be NULL.
+void watchdog_process_watch(const struct watchdog_program *program, const struct watchdog_page *page,
+                            watchdog_task *task, void *user);

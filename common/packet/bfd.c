@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-enum { BFD_PORT = 3784, BFD_STATE_UP = 3 };
+enum { BFD_STATE_UP = 3 };
 
 struct parsed_bfd bfd_parse(const uint8_t *frame, uint32_t len)
 {

@@ -3,6 +3,8 @@
 
 #include "common/packet/parse.h"
 
+enum { BFD_PORT = 3784 };
+
 struct bfd_packet { // RFC 5880 section 4.1
 	uint8_t version_diag;
 	uint8_t state_flags;

@@ -52,6 +52,7 @@ struct data_plane_config {
 	void *user;
 	struct shard_memory shards[AGENT_WORKERS_MAX];
 	struct watchdog_counter *iterations; // one for each worker; NULL: no watchdog
+	struct bgp_book *bgp_book; // NULL: the host's BGP sessions are not recorded
 	uint32_t idle_sleep_us; // the longest sleep of a worker that has no flows; 0: as with flows
 };
 

@@ -225,6 +225,10 @@ static int create_loop(struct data_plane *dp, const struct data_plane_config *co
 	l->poller.epoll_fd = l->poller.wake_fd = l->rings.report_fd = -1;
 	if (config->iterations != NULL)
 		l->iterations = &config->iterations[shard];
+	if (dp->host.links != NULL)
+		link_ports_record_bgp(dp->host.links, config->bgp_book);
+	else if (shard == HOST_SHARD)
+		l->bgp_book = config->bgp_book;
 	if (init_agent(dp, config, shard) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the connection counters");
 	int code = create_tables(l, held_max(config), err);

@@ -8,6 +8,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/io/clock.h"
+#include "common/packet/bgp_book.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/dpdk/loop_parts.h"
@@ -294,12 +295,28 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 	return n;
 }
 
+// Returns how many frames are left.
+static uint16_t record_bgp(struct bgp_book *book, struct rte_mbuf **mbufs, uint16_t n)
+{
+	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));
+	uint16_t n_left = 0;
+	for (uint16_t i = 0; i < n; i++) {
+		if (bgp_book_on_sending(book, rte_pktmbuf_mtod(mbufs[i], uint8_t *), mbufs[i]->data_len, 0, now))
+			mbufs[n_left++] = mbufs[i];
+		else
+			rte_pktmbuf_free(mbufs[i]);
+	}
+	return n_left;
+}
+
 // The host's own packets leave as they are, but for probes of the VMs.
 static uint16_t turn_tap(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
 	struct agent_packet packets[AGENT_BURST];
 	uint16_t n = port_io_receive(l->tap, 0, mbufs, AGENT_BURST);
+	if (n > 0 && l->bgp_book != NULL)
+		n = record_bgp(l->bgp_book, mbufs, n);
 	if (n == 0)
 		return 0;
 	for (uint16_t i = 0; i < n; i++) {

@@ -61,6 +61,7 @@ struct loop {
 	atomic_bool has_first_frame[AGENT_PORTS_MAX]; // of a port that stands by; the control thread takes it
 	_Atomic(struct capture_tap *) capture_tap; // NULL: no capture is on
 	struct watchdog_counter *iterations; // NULL: no watchdog
+	struct bgp_book *bgp_book; // NULL: there is none, or another worker or the routed links fill it
 	uint32_t idle_sleep_us; // as in struct data_plane_config
 	bool has_sharers; // their probes must be on time, so the worker does not sleep that long
 	struct dpdk_poller poller;

@@ -5,6 +5,7 @@
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
+#include "common/packet/bgp_book.h"
 #include "hostagent/dpdk/loop_parts.h"
 
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n)
@@ -102,6 +103,8 @@ static void send_tap(struct loop *l)
 	for (uint16_t i = 0; i < b->n; i++)
 		gateway_set_on_received(&l->gateway_set, &l->gateways, rte_pktmbuf_mtod(b->frames[i], uint8_t *),
 		                        b->frames[i]->data_len, l->agent.now);
+	for (uint16_t i = 0; i < b->n && l->bgp_book != NULL; i++)
+		bgp_book_on_received(l->bgp_book, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
 	const uint16_t n_sent = b->n > 0 ? port_io_send(l->tap, 0, b->frames, b->n) : 0;
 	if (n_sent < b->n)
 		counter_add(&l->agent.counters.drops[DROP_TX_FULL],

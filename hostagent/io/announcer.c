@@ -12,9 +12,12 @@ static void on_sessions(void *user)
 }
 
 int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
-                   struct node_troubles *troubles, struct error *err)
+                   const struct store *store, struct node_troubles *troubles, struct error *err)
 {
 	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1, .has_only_members = config->proxies_members };
+	a->loop = loop;
+	a->store = store;
+	a->wanted = (struct host_routes){ .prefixes = &config->routes.prefixes, .restart_s = config->bgp.bgp.restart_s };
 	if (config->proxy_arp || config->proxies_members) {
 		a->groups = memory_array(1, sizeof *a->groups);
 		if (a->groups == NULL)
@@ -43,6 +46,7 @@ void announcer_fini(struct announcer *a)
 	if (a->netlink == NULL)
 		return;
 	session_watch_destroy(a->sessions);
+	host_routes_fini(&a->wanted);
 	routes_fini(&a->routes);
 	netlink_close(a->netlink);
 	a->netlink = NULL;
@@ -53,54 +57,99 @@ static bool is_forwarded(const struct data_plane *dp, uint16_t port)
 	return port != AGENT_NO_PORT && data_plane_port_state(dp, port) == VM_PORT_OPEN;
 }
 
-static struct routed_vip route_of(const struct agent_config *c, struct addr_ref addr, uint8_t bits)
+static struct ip_addr expand(const struct agent_config *c, struct addr_ref ref)
 {
-	struct routed_vip route = { .bits = bits };
-	addr_handles_expand(c->handles, addr, route.vip.bytes);
-	return route;
+	struct ip_addr addr;
+	addr_handles_expand(c->handles, ref, addr.bytes);
+	return addr;
 }
 
-static uint32_t list_routes(const struct data_plane *dp, const struct agent_config *c, struct routed_vip *routes)
+// In a live move, the previous host withdraws its route by itself.
+static bool is_taken_over(const struct announcer *a, const struct ip_addr *dip)
 {
+	const struct dip_info *info = store_lookup_dip(a->store, dip);
+	if (info == NULL || info->move.other_host[0] != '\0')
+		return false;
+	return dip_info_is_shared(info) || info->move.number >> MOVE_SWITCH_BITS > a->listed_version;
+}
+
+static struct host_address address_of(struct ip_addr addr)
+{
+	return (struct host_address){ .dst = { .addr = addr, .bits = ip_addr_is_v4(&addr) ? 32 : 128 },
+		                          .is_forwarded = true };
+}
+
+// An address that goes wherever the DIP goes.
+static struct host_address address_at(const struct announcer *a, const struct data_plane *dp, struct addr_ref addr,
+                                      struct addr_ref dip, uint16_t port)
+{
+	const struct agent_config *c = data_plane_get_config(dp);
+	const struct ip_addr key = expand(c, dip);
+	struct host_address address = address_of(expand(c, addr));
+	address.is_forwarded = is_forwarded(dp, port);
+	address.is_taken_over = is_taken_over(a, &key);
+	return address;
+}
+
+static bool is_of_vm(const struct agent_config *c, const struct agent_dip *d)
+{
+	return d->port != AGENT_NO_PORT && d->port != c->machine_port && !agent_config_is_yielded(c, d->ref);
+}
+
+static uint32_t list_addresses(const struct announcer *a, const struct data_plane *dp, struct host_address *list)
+{
+	const struct agent_config *c = data_plane_get_config(dp);
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < c->n_dips; i++)
-		if (is_forwarded(dp, c->dips[i].port) && c->dips[i].port != c->machine_port &&
-		    !agent_config_is_yielded(c, c->dips[i].ref))
-			routes[n++] = (struct routed_vip){ .vip = c->dips[i].dip };
+		if (is_of_vm(c, &c->dips[i]))
+			list[n++] = address_at(a, dp, c->dips[i].ref, c->dips[i].ref, c->dips[i].port);
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++) {
 		const struct addr_pair_slot *via = &c->local_vias.slots[i];
-		if (!addr_ref_is_none(via->key) && is_forwarded(dp, agent_config_lookup_dip(c, via->value)))
-			routes[n++] = route_of(c, via->key, 0);
+		if (!addr_ref_is_none(via->key))
+			list[n++] = address_at(a, dp, via->key, via->value, agent_config_lookup_dip(c, via->value));
 	}
-	for (uint32_t i = 0; i <= c->wholes.mask; i++)
-		if (whole_direct_method(&c->wholes.slots[i], c->handles, data_plane_direct_means(dp)) == DIRECT_BY_BGP &&
-		    is_forwarded(dp, c->wholes.slots[i].port) && !agent_config_is_yielded(c, c->wholes.slots[i].dip))
-			routes[n++] = route_of(c, c->wholes.slots[i].vip, c->wholes.slots[i].prefix_bits);
+	for (uint32_t i = 0; i <= c->wholes.mask; i++) {
+		const struct agent_whole *w = &c->wholes.slots[i];
+		if (whole_direct_method(w, c->handles, data_plane_direct_means(dp)) != DIRECT_BY_BGP ||
+		    agent_config_is_yielded(c, w->dip))
+			continue;
+		list[n] = address_at(a, dp, w->vip, w->dip, w->port);
+		if (w->prefix_bits != 0)
+			list[n].dst.bits = w->prefix_bits;
+		n++;
+	}
 	for (int i = 0; i < 2; i++)
 		if (!addr_ref_is_none(c->outside[i].addr))
-			routes[n++] = route_of(c, c->outside[i].addr, 0);
+			list[n++] = address_of(expand(c, c->outside[i].addr));
 	return n;
 }
 
-static uint32_t keep_members(const struct agent_config *c, struct routed_vip *routes, uint32_t n)
+// Keeps the addresses for which the host answers on its segment.
+static uint32_t keep_proxied(const struct announcer *a, const struct agent_config *c, struct host_address *list,
+                             uint32_t n)
 {
 	uint32_t n_kept = 0;
 	for (uint32_t i = 0; i < n; i++)
-		if (agent_config_is_member(c, &routes[i].vip))
-			routes[n_kept++] = routes[i];
+		if (list[i].is_forwarded && (!a->has_only_members || agent_config_is_member(c, &list[i].dst.addr)))
+			list[n_kept++] = list[i];
 	return n_kept;
 }
 
 // Successive lists use the two halves of the slots, so that a group which both need is never left.
-static void join_groups(struct announcer *a, const struct routed_vip *routes, uint32_t n, uint64_t hash)
+static void join_groups(struct announcer *a, const struct host_address *list, uint32_t n)
 {
+	uint64_t hash = 0;
+	for (uint32_t i = 0; i < n; i++)
+		hash += hash_bytes(&list[i].dst.addr, sizeof list[i].dst.addr, 0);
+	if (hash == a->joined)
+		return;
 	const uint32_t old_slot = a->first_slot;
 	bool has_all = n <= HALF_OF_SLOTS;
 	a->first_slot = HALF_OF_SLOTS - old_slot;
 	long_work_begin(); // a join waits for the kernel's routing lock
 	for (uint32_t i = 0; i < n && i < HALF_OF_SLOTS; i++)
-		if (!ip_addr_is_v4(&routes[i].vip))
-			has_all &= node_groups_join(a->groups, a->first_slot + i, &routes[i].vip);
+		if (!ip_addr_is_v4(&list[i].dst.addr))
+			has_all &= node_groups_join(a->groups, a->first_slot + i, &list[i].dst.addr);
 	for (uint32_t i = 0; i < HALF_OF_SLOTS; i++)
 		node_groups_leave(a->groups, old_slot + i);
 	long_work_end();
@@ -115,28 +164,40 @@ static void join_groups(struct announcer *a, const struct routed_vip *routes, ui
 	}
 }
 
+static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
+{
+	struct vip_route *routes = memory_array(a->wanted.n + a->wanted.prefixes->n, sizeof *routes);
+	if (routes == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const uint32_t n = host_routes_list(&a->wanted, a->has_had_leader, routes);
+	uint64_t hash = 0;
+	for (uint32_t i = 0; i < n; i++)
+		hash +=
+			hash_bytes(&routes[i].dst.addr, sizeof routes[i].dst.addr, routes[i].dst.bits * 256u + routes[i].protocol);
+	const int code = asks_kernel || hash != a->announced ? routes_replace(&a->routes, routes, n, err) : 0;
+	if (code == 0)
+		a->announced = hash;
+	memory_free(routes);
+	return code;
+}
+
 static int announce(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
 	if (c == NULL || (a->has_only_members && c->n_networks == 0 && a->joined == 0))
 		return 0;
-	struct routed_vip *routes = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *routes);
-	if (routes == NULL)
+	struct host_address *list = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *list);
+	if (list == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	uint32_t n = list_routes(dp, c, routes);
-	if (a->has_only_members)
-		n = keep_members(c, routes, n);
-	uint64_t hash = 0;
-	for (uint32_t i = 0; i < n; i++)
-		hash += hash_bytes(&routes[i].vip, sizeof routes[i].vip, routes[i].bits);
-	if (a->groups != NULL && hash != a->joined)
-		join_groups(a, routes, n, hash);
-	const bool sets_routes = a->netlink != NULL && (asks_kernel || hash != a->announced);
-	const int code = sets_routes ? routes_set(&a->routes, routes, n, ROUTES_PROTOCOL_SERVING, err) : 0;
-	if (code == 0)
-		a->announced = hash;
-	memory_free(routes);
-	return code;
+	if (a->groups != NULL)
+		join_groups(a, list, keep_proxied(a, c, list, list_addresses(a, dp, list)));
+	if (a->netlink == NULL) {
+		memory_free(list);
+		return 0;
+	}
+	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), mono_from_us(uv_now(a->loop) * 1000));
+	a->listed_version = c->version;
+	return set_routes(a, asks_kernel, err);
 }
 
 void announcer_tend(struct announcer *a, const struct data_plane *dp)
@@ -149,6 +210,27 @@ void announcer_tend(struct announcer *a, const struct data_plane *dp)
 int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err)
 {
 	return announce(a, dp, true, err);
+}
+
+uint32_t announcer_count_displaced(const struct announcer *a, const struct data_plane *dp)
+{
+	const struct agent_config *c = data_plane_get_config(dp);
+	const char *vms[AGENT_PORTS_MAX];
+	uint32_t n = 0;
+	for (uint32_t i = 0; c != NULL && i < c->n_dips && n < AGENT_PORTS_MAX; i++) {
+		const struct ip_addr *dip = &c->dips[i].dip;
+		if (!is_of_vm(c, &c->dips[i]) || !host_routes_is_displaced(&a->wanted, dip) || agent_config_is_member(c, dip))
+			continue;
+		const struct dip_info *info = store_lookup_dip(a->store, dip);
+		if (info == NULL || dip_info_is_shared(info))
+			continue;
+		uint32_t k = 0;
+		while (k < n && strcmp(vms[k], info->vm) != 0)
+			k++;
+		if (k == n)
+			vms[n++] = info->vm;
+	}
+	return n;
 }
 
 void announcer_fill(const struct announcer *a, struct node_status *status)

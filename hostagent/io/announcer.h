@@ -3,12 +3,14 @@
 //
 // With proxy_arp, the host joins the multicast groups of the same addresses instead, or as well.
 //
-// The routes hang on a tun of this process, as a mux's do (common/bgp/routes.h), and end with it. BGP and BFD pass through the worker, so
-// routers also drop the routes of an agent that hangs. Threads: the control thread.
+// The host's prefixes replace the routes that they cover (hostagent/core/host_routes.h). The kernel's routes hang on a
+// tun of this process, and end with it, but the routers keep theirs for a while (agent_watchdog.h).
+// Threads: the control thread.
 #pragma once
 
 #include "common/bgp/session_watch.h"
 #include "common/io/uplink/node_groups.h"
+#include "hostagent/core/host_routes.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"
 
@@ -16,6 +18,11 @@ struct announcer {
 	struct node_troubles *troubles;
 	struct netlink *netlink; // NULL: there is no "bgp"
 	struct routes routes;
+	struct host_routes wanted;
+	uv_loop_t *loop;
+	const struct store *store;
+	uint64_t listed_version; // of the store, when `wanted` was updated
+	bool has_had_leader; // the caller sets it
 	struct session_watch *sessions;
 	uint64_t announced; // a hash of what is
 	struct node_groups *groups; // NULL: the agent answers for no DIP on the segment
@@ -26,7 +33,7 @@ struct announcer {
 
 // Borrows its arguments. ERR_IO with the cause; to be finished in any case.
 NODISCARD int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
-                             struct node_troubles *troubles, struct error *err);
+                             const struct store *store, struct node_troubles *troubles, struct error *err);
 void announcer_fini(struct announcer *a);
 
 // Brings the routes in line with the data plane. What fails is tried again by the next call.
@@ -34,5 +41,8 @@ void announcer_tend(struct announcer *a, const struct data_plane *dp);
 
 // The same with "bgp", but it compares with the kernel's table even if the data plane has not changed.
 NODISCARD int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err);
+
+// The VMs that have a DIP outside the host's prefixes.
+uint32_t announcer_count_displaced(const struct announcer *a, const struct data_plane *dp);
 
 void announcer_fill(const struct announcer *a, struct node_status *status);

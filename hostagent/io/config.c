@@ -91,11 +91,13 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 	c->n_workers = (uint32_t)n_workers;
 	c->watchdog_ms = watchdog_process_read_limit(r, AGENT_WATCHDOG_MS);
 	c->mss = read_mss(r, c->node.mtu);
+	c->bgp.is_host = true;
 	bgp_config_read(&c->bgp, &c->node, r);
 	c->node.routes_follow = c->proxy_arp || c->bgp.mode != BGP_UNMANAGED;
 	c->node.routes_by_bgp = c->bgp.mode != BGP_UNMANAGED;
 	c->proxies_members = c->node.uplink_is_shared && !c->node.routes_follow;
 	c->routes = (struct routes_config){ .interface = "ananta-routes", .table = 100 };
+	c->routes.is_for_any_daemon = c->bgp.mode == BGP_EXTERNAL;
 	if (json_reader_has(r, "routes") && c->bgp.mode == BGP_UNMANAGED)
 		json_reader_fail(r, "routes", "has no effect without \"bgp\"");
 	else if (json_reader_has(r, "routes"))

@@ -577,7 +577,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	struct control *c = user;
 	if (is_up) {
 		log_info("subscribed", "host=%s", c->config->node.name);
-		c->has_had_leader = true;
+		c->has_had_leader = c->announcer.has_had_leader = true;
 		c->is_locked_out = false;
 		membership_socket_destroy(c->membership);
 		c->membership = NULL;
@@ -780,7 +780,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 		c->n_open_handles++;
 	else
 		log_warn("links-not-watched", "text=\"%s; they are checked every second\"", err->text);
-	int code = announcer_init(&c->announcer, loop, config, &c->troubles, err);
+	int code = announcer_init(&c->announcer, loop, config, &c->store, &c->troubles, err);
 	if (code == 0)
 		code = watch_gateways(c, err);
 	if (code == 0)

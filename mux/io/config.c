@@ -96,6 +96,7 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	bgp_config_read(&ret_config->bgp, &ret_config->node, &r);
 	if (ret_config->bgp.mode != BGP_UNMANAGED)
 		ret_config->routing = ROUTING_BGP;
+	ret_config->routes.is_for_any_daemon = ret_config->bgp.mode == BGP_EXTERNAL;
 	json_reader_u64_or(&r, "workers", 1, MUX_WORKERS_MAX, &n_workers);
 	if (ret_config->node.uplink_is_shared && n_workers > 1)
 		json_reader_fail(&r, "workers", "must be 1 on a shared uplink: more workers need an interface of their own");

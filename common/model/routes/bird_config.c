@@ -119,16 +119,20 @@ static void put_bfd(struct writer *w, const struct bgp_config *c, const struct b
 }
 
 // What the mux holds in the kernel's table, and only that.
-static void put_learning(struct writer *w, int family, uint32_t table)
+static void put_learning(struct writer *w, const struct bgp_config *c, int family, uint32_t table)
 {
+	char ranked[16] = "";
+	if (c->restart_s > 0)
+		(void)text_format(ranked, sizeof ranked, ", %d..%d", BIRD_PROTOCOL_RANKED,
+		                  BIRD_PROTOCOL_RANKED + BIRD_RANK_MAX);
 	put(w,
 	    "ipv%d table vip%d;\n"
 	    "protocol kernel learn%d {\n"
 	    "  learn; kernel table %u; scan time 5; netlink rx buffer 67108864;\n"
-	    "  ipv%d { table vip%d; import filter { if krt_source !~ [200..203] then reject; accept; }; export none; };\n"
+	    "  ipv%d { table vip%d; import filter { if krt_source !~ [200..203%s] then reject; accept; }; export none; };\n"
 	    "}\n"
 	    "protocol pipe pipe%d { table vip%d; peer table master%d; import none; export all; }\n",
-	    family, family, family, table, family, family, family, family, family);
+	    family, family, family, table, family, family, ranked, family, family, family);
 }
 
 static void put_own(struct writer *w, const struct bird_place *at)
@@ -139,13 +143,54 @@ static void put_own(struct writer *w, const struct bird_place *at)
 		    ip_addr_is_v4(&at->own[i].addr) ? 4 : 6, ip_addr_format(&at->own[i].addr, text), at->own[i].bits, at->tap);
 }
 
-static void put_filter(struct writer *w, const struct bgp_config *c, const struct bird_place *at)
+static void put_communities(struct writer *w, const struct communities *list)
 {
-	put(w, "filter vip_out {\n");
+	for (uint32_t i = 0; i < list->n; i++) {
+		const uint32_t *parts = list->items[i].parts;
+		if (list->items[i].is_large)
+			put(w, "  bgp_large_community.add((%u, %u, %u));\n", parts[0], parts[1], parts[2]);
+		else
+			put(w, "  bgp_community.add((%u, %u));\n", parts[0], parts[1]);
+	}
+}
+
+// A router of the host's own AS would take a prepend for a loop.
+static void put_ranks(struct writer *w, uint32_t as, bool is_internal)
+{
+	if (is_internal) {
+		put(w, "  if krt_source >= %d then bgp_local_pref = %d - krt_source;\n", BIRD_PROTOCOL_RANKED,
+		    100 + BIRD_PROTOCOL_RANKED + BIRD_RANK_MAX);
+		return;
+	}
+	for (int rank = 0; rank < BIRD_RANK_MAX; rank++)
+		put(w, "  if krt_source > %d then bgp_path.prepend(%u);\n", BIRD_PROTOCOL_RANKED + rank, as);
+}
+
+static bool has_own_filter(const struct bgp_config *c, const struct bgp_peer *p)
+{
+	return p->communities.n > 0 || (c->restart_s > 0 && p->as == c->as);
+}
+
+static void put_filter_name(struct writer *w, const struct bgp_config *c, const struct bgp_peer *p)
+{
+	put(w, "filter vip_out");
+	if (has_own_filter(c, p))
+		put(w, "_%s", p->name);
+}
+
+static void put_filter(struct writer *w, const struct bgp_config *c, const struct bgp_peer *p,
+                       const struct bird_place *at)
+{
+	put_filter_name(w, c, p);
+	put(w, " {\n");
+	put_communities(w, &c->communities);
+	put_communities(w, &p->communities);
 	if (at->n_own > 0)
 		put(w, "  if proto ~ \"ananta_own*\" then accept;\n");
 	put(w, "  if source != RTS_INHERIT then reject;\n"
 	       "  if krt_source = 201 then bgp_community.add((65535, 0));\n");
+	if (c->restart_s > 0)
+		put_ranks(w, c->as, p->as == c->as);
 	if (c->divert_community[0] != 0 || c->divert_community[1] != 0)
 		put(w, "  if krt_source = 202 then bgp_community.add((%u, %u));\n", c->divert_community[0],
 		    c->divert_community[1]);
@@ -164,14 +209,17 @@ static const struct ip_addr *local_address(const struct bgp_peer *p, const struc
 
 // A session of either family carries the routes of each family in which the node has an address (RFC 4760). Their next
 // hop is that address, or the link-local one towards a link-local peer (RFC 8950).
-static void put_channel(struct writer *w, const struct bgp_peer *p, const struct bird_place *at, bool is_ip6)
+static void put_channel(struct writer *w, const struct bgp_config *c, const struct bgp_peer *p,
+                        const struct bird_place *at, bool is_ip6)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr *own = local_address(p, at, is_ip6);
 	const char *import = p->router != 0 ? "where net.len = 0" : "none";
 	if (ip_addr_is_unspecified(own))
 		return;
-	put(w, "  ipv%d { import %s; export filter vip_out; ", is_ip6 ? 6 : 4, import);
+	put(w, "  ipv%d { import %s; export ", is_ip6 ? 6 : 4, import);
+	put_filter_name(w, c, p);
+	put(w, "; ");
 	if (ip_addr_is_v4(&p->address) != is_ip6)
 		put(w, "next hop self; };\n");
 	else if (ip_addr_is_link_local6(&p->address))
@@ -194,16 +242,18 @@ static void put_peer(struct writer *w, const struct bgp_config *c, const struct 
 		put(w, "multihop %u;\n", p->multihop);
 	else
 		put(w, "direct;\n");
-	put(w,
-	    "  hold time %u; keepalive time %u; connect delay time 1; connect retry time 1; error wait time 1, 2; graceful "
-	    "restart off;\n",
+	put(w, "  hold time %u; keepalive time %u; connect delay time 1; connect retry time 1; error wait time 1, 2; ",
 	    c->hold_s, c->keepalive_s);
+	if (c->restart_s > 0)
+		put(w, "graceful restart on;\n  graceful restart time %u; long lived graceful restart off;\n", c->restart_s);
+	else
+		put(w, "graceful restart off;\n");
 	put(w, "  bfd %s; ttl security %s;", c->has_bfd ? "on" : "off", p->ttl_security ? "on" : "off");
 	if (p->password[0] != '\0')
 		put(w, " password \"%s\";", p->password);
 	put(w, "\n");
-	put_channel(w, p, at, false);
-	put_channel(w, p, at, true);
+	put_channel(w, c, p, at, false);
+	put_channel(w, c, p, at, true);
 	put(w, "}\n");
 }
 
@@ -248,10 +298,13 @@ int bird_config_format(const struct bgp_config *c, const struct bird_place *at, 
 	struct writer w = { .buf = buf, .size = size };
 	put_head(&w, c);
 	put_bfd(&w, c, at);
-	put_learning(&w, 4, at->table);
-	put_learning(&w, 6, at->table);
+	put_learning(&w, c, 4, at->table);
+	put_learning(&w, c, 6, at->table);
 	put_own(&w, at);
-	put_filter(&w, c, at);
+	put_filter(&w, c, &(struct bgp_peer){ 0 }, at);
+	for (uint32_t i = 0; i < c->n_peers; i++)
+		if (has_own_filter(c, &c->peers[i]))
+			put_filter(&w, c, &c->peers[i], at);
 	for (uint32_t i = 0; i < c->n_peers; i++)
 		put_peer(&w, c, &c->peers[i], at);
 	put_defaults(&w, c, at->table);

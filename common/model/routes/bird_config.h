@@ -13,18 +13,24 @@
 
 #include "common/base/error.h"
 #include "common/model/ip_addr.h"
+#include "common/model/routes/community.h"
 
 #define BGP_PEERS_MAX 16
 #define BGP_PEER_NAME_BYTES 33
 #define BGP_PASSWORD_BYTES 81 // TCP MD5 signatures take 80 (linux/tcp.h: TCP_MD5SIG_MAXKEYLEN)
 #define BIRD_OWN_PREFIXES_MAX 4
-#define BIRD_CONFIG_BYTES_MAX 32768
+#define BIRD_CONFIG_BYTES_MAX 65536
+
+// A host's route of kernel protocol BIRD_PROTOCOL_RANKED + N gets N prepends (hostagent/core/host_routes.h).
+#define BIRD_PROTOCOL_RANKED 210
+#define BIRD_RANK_MAX 10
 
 struct bgp_peer {
 	char name[BGP_PEER_NAME_BYTES];
 	struct ip_addr address; // of either family
 	uint32_t as;
 	char password[BGP_PASSWORD_BYTES]; // "": none
+	struct communities communities; // beside those of the node
 	bool ttl_security;
 	uint8_t router; // the number of its routed link, or its position in `gateways`, from 1; 0: it is no gateway
 	uint8_t multihop; // how many hops it may be away; 0: on the same segment
@@ -43,6 +49,8 @@ struct bgp_config {
 	uint32_t bfd_multiplier;
 	uint32_t hold_s;
 	uint32_t keepalive_s;
+	uint32_t restart_s; // for which routers keep a host's routes in a graceful restart; 0: it offers none, like a mux
+	struct communities communities; // of all routes
 };
 
 // Where the mux is.

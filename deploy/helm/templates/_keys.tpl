@@ -12,11 +12,14 @@ pools: { "*": { addresses: any, namespaces: [namespace] } }
 bgp: &bgp
   as!: number
   router_id: address
-  peers: [{ name: peer, address!: address, as!: number, password: password, multihop: number, ttl_security: flag }]
+  peers: [{ name: peer, address!: address, as!: number, password: password, multihop: number, ttl_security: flag, communities: [text] }]
   passwordSecret: any
   bfd: { interval_ms: number, multiplier: number }
   hold_s: number
   keepalive_s: number
+  communities: [text]
+  restart_s: number
+  external: flag
   divert_community: text
   file: text
   operator_file: text

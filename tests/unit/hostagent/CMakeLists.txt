@@ -1,5 +1,6 @@
 ananta_pure_library(agent_fixture SOURCES fixture.c members.c routes/routed_site.c two_hosts.c DEPENDS agent_core test_support test_vips)
 ananta_test(agent-flow-table PURE SOURCES flows/test_flow_table.c DEPENDS agent_core)
+ananta_test(agent-host-routes PURE SOURCES test_host_routes.c DEPENDS agent_core)
 ananta_test(agent-rewrite PURE SOURCES flows/test_rewrite.c DEPENDS agent_core test_support)
 ananta_test(agent-config PURE SOURCES config/test_config.c DEPENDS agent_fixture)
 ananta_test(agent-config-change PURE SOURCES config/test_config_change.c DEPENDS agent_fixture)

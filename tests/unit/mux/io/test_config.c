@@ -211,6 +211,8 @@ START_TEST(what_is_wrong_is_named_by_its_field)
 		  "bgp.bfd: must be an object ({...}), got the number 7" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"file\": \"bird.conf\" }",
 		  "bgp.file: must be an absolute path, got \"bird.conf\"" },
+		{ ROUTES ", \"bgp\": { \"as\": 1, \"external\": true }", "bgp.as: unknown field" },
+		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"restart_s\": 1 }", "bgp.restart_s: unknown field" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"operator_file\": \"/bird.conf\" }", "bgp.as: unknown field" },
 		{ ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [{ \"name\": \"r1\", \"address\": \"10.0.0.1\", \"as\": 1, "
 		         "\"password\": \"\" }] }",
@@ -240,7 +242,32 @@ START_TEST(vectors_are_the_best_of_the_cpu_unless_the_file_names_others)
 }
 END_TEST
 
-SUITE_MAIN("mux configuration", vectors_are_the_best_of_the_cpu_unless_the_file_names_others,
-           defaults_are_those_of_the_documentation, an_uplink_may_be_in_a_vlan, only_a_device_has_offloads_to_turn_off,
-           what_is_too_long_is_cut_or_dropped, bgp_has_defaults_for_all_but_the_numbers_and_the_routers,
-           outer_sources_are_a_small_prefix_of_each_family, all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)
+#define FOUR "\"0:0\", \"65535:65535\", \"0:0:0\", \"4294967295:4294967295:4294967295\""
+#define SIXTEEN FOUR "," FOUR "," FOUR "," FOUR
+#define WITH_COMMUNITIES(list) \
+	"{ " NODE ", " ROUTES ", \"bgp\": { \"as\": 1, \"peers\": [" PEER "], \"communities\": " list " } }"
+
+START_TEST(communities_are_standard_or_large_and_at_most_sixteen)
+{
+	static const char *const wrong[] = {
+		"[\"65536:1\"]", "[\"1:65536\"]", "[\"1\"]", "[\"1:\"]", "[\"1:2:3:4\"]",           "[\"1:2:4294967296\"]",
+		"[\"1:2));\"]",  "[7]",           "null",    "\"1:2\"",  ("[" SIXTEEN ", \"1:1\"]")
+	};
+	struct mux_config c = right(WITH_COMMUNITIES("[" SIXTEEN "]"));
+	const struct communities *list = &c.bgp.bgp.communities;
+	ck_assert_uint_eq(list->n, COMMUNITIES_MAX);
+	ck_assert(!list->items[1].is_large && list->items[15].is_large && list->items[15].parts[2] == UINT32_MAX);
+	for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+		char text[2048];
+		struct error err;
+		(void)text_format(text, sizeof text, WITH_COMMUNITIES("%s"), wrong[i]);
+		ck_assert_msg(read_text(text, &c, &err) == ERR_INVALID && strstr(err.text, "bgp.communities"), "%s", wrong[i]);
+	}
+}
+END_TEST
+
+SUITE_MAIN("mux configuration", communities_are_standard_or_large_and_at_most_sixteen,
+           vectors_are_the_best_of_the_cpu_unless_the_file_names_others, defaults_are_those_of_the_documentation,
+           an_uplink_may_be_in_a_vlan, only_a_device_has_offloads_to_turn_off, what_is_too_long_is_cut_or_dropped,
+           bgp_has_defaults_for_all_but_the_numbers_and_the_routers, outer_sources_are_a_small_prefix_of_each_family,
+           all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)

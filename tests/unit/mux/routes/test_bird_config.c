@@ -120,11 +120,16 @@ START_TEST(the_most_that_can_be_configured_fits)
 {
 	struct bgp_config c = one_router();
 	c.n_peers = BGP_PEERS_MAX;
+	c.as = UINT32_MAX - 1;
+	c.restart_s = 4095;
+	while (c.communities.n < COMMUNITIES_MAX)
+		c.communities.items[c.communities.n++] = (struct community){ true, { UINT32_MAX, UINT32_MAX, UINT32_MAX } };
 	for (uint32_t i = 0; i < c.n_peers; i++) {
 		struct bgp_peer *p = &c.peers[i];
 		*p = (struct bgp_peer){ .address = ip_addr_from_v4(be32_from(0xdededede + i)),
 			                    .as = UINT32_MAX,
 			                    .multihop = 255 };
+		p->communities = c.communities;
 		memset(p->name, 'n', sizeof p->name - 1);
 		p->name[31] = (char)('a' + i);
 		memset(p->password, 'p', sizeof p->password - 1);
@@ -249,8 +254,35 @@ START_TEST(operators_files_are_looked_through)
 }
 END_TEST
 
-SUITE_MAIN("mux BIRD configuration", one_router_with_everything, two_routers_far_away_without_bfd_and_password,
-           far_routers_get_multihop_bfd, the_most_that_can_be_configured_fits,
-           what_could_be_taken_for_more_than_a_name_or_a_password_is_refused,
+START_TEST(a_peer_gets_its_own_communities_beside_those_of_the_node)
+{
+	struct bgp_config c = one_router();
+	c.peers[c.n_peers++] = (struct bgp_peer){ .name = "r2", .address = addr("10.0.0.2"), .as = 65000 };
+	c.communities = (struct communities){ 1, { { false, { 1, 2 } } } };
+	c.peers[1].communities = (struct communities){ 1, { { true, { 3, 4, 5 } } } };
+	const char *text = text_of(&c);
+	ck_assert(strstr(text, "filter vip_out {\n  bgp_community.add((1, 2));\n  if "));
+	ck_assert(strstr(text, "vip_out_r2 {\n  bgp_community.add((1, 2));\n  bgp_large_community.add((3, 4, 5));\n"));
+	ck_assert(strstr(text, "export filter vip_out;"));
+	ck_assert(strstr(strstr(text, "bgp peer_r2"), "export filter vip_out_r2;"));
+}
+END_TEST
+
+START_TEST(a_host_prepends_only_towards_another_as)
+{
+	struct bgp_config c = one_router();
+	c.restart_s = 30;
+	c.peers[0].as = c.as;
+	const char *text = text_of(&c);
+	const char *internal = strstr(text, "filter vip_out_router1 {");
+	ck_assert(strstr(text, "graceful restart time 30;") && strstr(text, "bgp_path.prepend(65001)"));
+	ck_assert(internal != NULL && strstr(internal, "bgp_local_pref") && !strstr(internal, "prepend"));
+}
+END_TEST
+
+SUITE_MAIN("mux BIRD configuration", a_peer_gets_its_own_communities_beside_those_of_the_node,
+           a_host_prepends_only_towards_another_as, one_router_with_everything,
+           two_routers_far_away_without_bfd_and_password, far_routers_get_multihop_bfd,
+           the_most_that_can_be_configured_fits, what_could_be_taken_for_more_than_a_name_or_a_password_is_refused,
            what_makes_no_sense_is_refused_by_its_field, routes_of_both_families_go_over_a_session_of_either,
            operators_files_are_looked_through)

@@ -1,0 +1,49 @@
+// The routes of a host: its prefixes, and one route for each address outside them.
+//
+// Routers keep a stopped host's routes for restart_s, and cannot tell them from live ones. So each route of a single
+// address has a rank, which BIRD turns into that many prepends of the host's AS. An address that has just arrived has a
+// lower rank for restart_s, and so wins against the route that its previous host has left behind. Pure.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/model/routes/bird_config.h"
+#include "common/model/routes/routes_plan.h"
+
+// They are three apart, since a leaf is two hops nearer to its own hosts than to those of another leaf.
+enum route_rank {
+	RANK_RETURNED = 0, // taken over, and inside a prefix of this host
+	RANK_TAKEN_OVER = 3,
+	RANK_NEW = 6,
+	RANK_SETTLED = 9,
+	RANK_UNCONFIRMED = BIRD_RANK_MAX, // only the saved state says that the address is here
+};
+
+// A rank rises by one at a time. After a jump, a leaf could briefly prefer the old route through its twin, and loop.
+#define RANK_STEP_US 2000000
+
+struct host_address {
+	struct ip_prefix dst;
+	bool is_forwarded; // its port is open
+	bool is_taken_over; // it has come from another host without that host's help. Only read when it first appears
+	// host_routes_update fills these in.
+	uint8_t rank;
+	struct mono_time rises_at;
+};
+
+struct host_routes {
+	const struct route_prefixes *prefixes; // borrowed
+	uint32_t restart_s; // 0: routes have no ranks
+	uint32_t n;
+	struct host_address *addresses; // sorted; NULL before the first update
+};
+
+// Takes over `addresses`, which is from memory_array, and lists all that are attached now.
+void host_routes_update(struct host_routes *h, struct host_address *addresses, uint32_t n, struct mono_time now);
+
+// Writes the routes in order, and returns their number. `routes` has room for all addresses and prefixes.
+uint32_t host_routes_list(const struct host_routes *h, bool is_confirmed, struct vip_route *routes);
+
+// Does the host have a prefix of the address's family, but none that covers it?
+bool host_routes_is_displaced(const struct host_routes *h, const struct ip_addr *addr);
+
+void host_routes_fini(struct host_routes *h);

@@ -1,0 +1,172 @@
+#define OPENSSL_SUPPRESS_DEPRECATED // for compute_md5
+#include "hostagent/io/agent_watchdog.h"
+
+#include <openssl/md5.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/io/log.h"
+#include "common/io/uplink/frame_socket.h"
+
+_Static_assert(BGP_PEERS_MAX <= BGP_BOOK_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
+
+struct agent_watchdog_page {
+	struct watchdog_page common;
+	_Alignas(64) struct bgp_book book;
+	bool guards_sessions;
+	char interfaces[NODE_LINKS][NODE_INTERFACE_BYTES];
+	struct ip_addr aliases[NODE_LINKS]; // by which BIRD knows the router of an unnumbered link; else unspecified
+	uint16_t vlan;
+	struct bgp_config bgp;
+};
+
+const struct watchdog_program agent_watchdog = {
+	.process_name = "agent-watchdog",
+	.node_key = "host",
+	.kill_text = "the agent hangs; its connections continue when it has restarted",
+	.page_bytes = sizeof(struct agent_watchdog_page),
+};
+
+struct session_guard {
+	const struct agent_watchdog_page *page;
+	int fd;
+	struct mono_time handled[BGP_BOOK_ROUTERS]; // the latest deadline of each entry that has passed
+};
+
+// ---- Graceful restarts ----
+
+// The worker calls it too, and the EVP interface would allocate memory and load a provider.
+static void compute_md5(const uint8_t *bytes, uint32_t n, const char *password, uint8_t ret_digest[BGP_MD5_BYTES])
+{
+	MD5_CTX md;
+	MD5_Init(&md);
+	MD5_Update(&md, bytes, n);
+	MD5_Update(&md, password, strlen(password));
+	MD5_Final(ret_digest, &md);
+}
+
+// NULL: the session is not one of ours.
+static const struct bgp_peer *find_peer(const struct agent_watchdog_page *page, const struct bgp_record *r)
+{
+	struct ip_addr router = page->aliases[r->link];
+	if (ip_addr_is_unspecified(&router))
+		memcpy(router.bytes, r->router, sizeof router.bytes);
+	for (uint32_t i = 0; i < page->bgp.n_peers; i++)
+		if (ip_addr_equal(&page->bgp.peers[i].address, &router))
+			return &page->bgp.peers[i];
+	return NULL;
+}
+
+static void restart_session(const struct session_guard *g, const struct bgp_record *r, const char *cause)
+{
+	const struct agent_watchdog_page *page = g->page;
+	const struct bgp_peer *peer = find_peer(page, r);
+	struct bgp_frame frames[BGP_RESTART_FRAMES];
+	if (peer == NULL)
+		return;
+	const uint32_t n = bgp_record_write_restart(&page->book, r, compute_md5, frames);
+	uint32_t n_sent = 0;
+	for (uint32_t i = 0; i < n; i++)
+		n_sent += frame_socket_send(g->fd, page->interfaces[r->link], page->vlan, frames[i].bytes, frames[i].n_bytes);
+	log_info("bgp-graceful-restart", "peer=%s frames_sent=%u of=%u restart_s=%u text=\"%s\"", peer->name, n_sent, n,
+	         page->bgp.restart_s, cause);
+}
+
+static void restart_all(const struct session_guard *g, const char *cause)
+{
+	struct bgp_record r;
+	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++)
+		if (bgp_book_read(&g->page->book, i, &r))
+			restart_session(g, &r, cause);
+}
+
+static uint64_t restart_overdue(struct mono_time now, void *user)
+{
+	struct session_guard *g = user;
+	uint64_t wait_us = UINT64_MAX;
+	struct bgp_record r;
+	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++) {
+		if (!bgp_book_read(&g->page->book, i, &r))
+			continue;
+		const struct mono_time deadline = bgp_record_deadline(&g->page->book, &r);
+		if (mono_is_before(now, deadline)) {
+			if (mono_elapsed_us(now, deadline) < wait_us)
+				wait_us = mono_elapsed_us(now, deadline);
+		} else if (deadline.us != g->handled[i].us) {
+			g->handled[i] = deadline;
+			restart_session(g, &r, r.has_ended ? "BIRD has closed the session" : "BIRD or the agent is silent");
+		}
+	}
+	return wait_us;
+}
+
+// ---- In the agent ----
+
+static struct agent_watchdog_page *page_of(const struct watchdog_process *w)
+{
+	return (struct agent_watchdog_page *)watchdog_process_page(w);
+}
+
+struct bgp_book *agent_watchdog_guard_sessions(struct watchdog_process *w, const struct agent_file_config *config)
+{
+	const struct node_config *node = &config->node;
+	struct agent_watchdog_page *page = page_of(w);
+	if (config->bgp.bgp.restart_s == 0 || node->uplink_is_shared) // there, BIRD's packets bypass the worker
+		return NULL;
+	page->guards_sessions = true;
+	page->vlan = node->uplink_vlan;
+	for (uint32_t i = 0; i == 0 || i < node->n_links; i++) {
+		const char *name = node->n_links > 0 ? node->links[i].interface : node->uplink_interface;
+		if (name[0] == '\0') { // only the worker can send on a device of DPDK
+			name = node->tap;
+			page->vlan = 0;
+		}
+		(void)text_copy(page->interfaces[i], sizeof page->interfaces[i], name);
+		if (node->links[i].is_unnumbered)
+			page->aliases[i] = node->links[i].gateways[true];
+	}
+	page->book.md5 = compute_md5;
+	page->book.keepalive_s = config->bgp.bgp.keepalive_s;
+	page->book.hold_s = config->bgp.bgp.hold_s;
+	agent_watchdog_set_peers(w, config);
+	return &page->book;
+}
+
+void agent_watchdog_set_peers(struct watchdog_process *w, const struct agent_file_config *config)
+{
+	if (w == NULL || !page_of(w)->guards_sessions)
+		return;
+	struct agent_watchdog_page *page = page_of(w);
+	page->bgp = config->bgp.bgp;
+	for (uint32_t i = 0; i < BGP_PEERS_MAX; i++) {
+		memcpy(page->book.keys[i].router, page->bgp.peers[i].address.bytes, IP6_ADDR_BYTES);
+		memcpy(page->book.keys[i].password, page->bgp.peers[i].password, BGP_KEY_BYTES);
+	}
+}
+
+void agent_watchdog_stop(struct watchdog_process *w)
+{
+	if (w != NULL && page_of(w)->guards_sessions) {
+		const struct session_guard g = { .page = page_of(w), .fd = frame_socket_open() };
+		atomic_store(&page_of(w)->book.is_closed, true);
+		restart_all(&g, "the agent is stopping");
+		if (g.fd >= 0)
+			close(g.fd);
+	}
+	watchdog_process_stop(w);
+}
+
+// ---- In the watchdog ----
+
+int agent_watchdog_main(void)
+{
+	const struct watchdog_page *page = watchdog_process_attach(&agent_watchdog);
+	if (page == NULL)
+		return EXIT_FAILURE;
+	struct session_guard g = { .page = (const struct agent_watchdog_page *)page, .fd = -1 };
+	if (g.page->guards_sessions)
+		g.fd = frame_socket_open();
+	watchdog_process_watch(&agent_watchdog, page, restart_overdue, &g);
+	restart_all(&g, "the agent has died");
+	return EXIT_SUCCESS;
+}
