@@ -20,7 +20,6 @@ static const struct {
 	[GATEWAY_NO_ROUTE] = { "no-route", "its default route is gone", true },
 	[GATEWAY_BFD_DOWN] = { "bfd-down", "its BFD session is down", true },
 	[GATEWAY_RETURNING] = { "returning", "it was silent, and may have no routes yet", false },
-	[GATEWAY_STANDBY] = { "standby", "another gateway has a default route or BFD, which this one lacks", false },
 	[GATEWAY_GOOD] = { "good", "", false },
 };
 
@@ -166,6 +165,7 @@ static void start_watch(struct gateway_watch *w)
 			(struct watched_gateway){ &node->gateways[w->n], is_ip6, n[is_ip6]++, uv_now(w->timer.loop) };
 	}
 	(void)update_service(w, (struct gateway_view[2]){ { .used = 0 } });
+	learned_routes_init(&w->learned, node, w->parts.bgp, w->parts.routes->table);
 	tap_routes_init(&w->tap, w->netlink, node, w->parts.role);
 	uv_timer_start(&w->timer, on_timer, 0, GATEWAY_WATCH_MS);
 }
@@ -182,7 +182,6 @@ int gateway_watch_create(uv_loop_t *loop, const struct gateway_watch_parts *part
 		return err->code;
 	}
 	w->parts = *parts;
-	learned_routes_init(&w->learned, parts->node, parts->bgp, parts->routes->table);
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
 	if (has_work)

@@ -2,7 +2,7 @@
 //
 //   learned_routes.h --> first worker --> view, each GATEWAY_WATCH_MS --> troubles, tap_routes.h, on_change
 //
-// From a gateway's last sign of life until on_change it takes 0.7 to 0.95 s. It does nothing on a shared uplink.
+// A mux's on_change comes 0.7 to 0.95 s after a gateway's last sign of life. The watch does nothing on a shared uplink.
 #pragma once
 
 #include <uv.h>
@@ -12,7 +12,7 @@
 #include "common/packet/gateway_set.h"
 
 #define GATEWAY_WATCH_MS 50
-#define GATEWAY_UNUSED_MS 2000 // until that is a trouble: sessions that restart together do not return together
+#define GATEWAY_UNUSED_MS 5000 // until that is a trouble: sessions that restart together do not return together
 
 struct gateway_watch;
 

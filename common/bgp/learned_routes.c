@@ -1,18 +1,21 @@
 #include "common/bgp/learned_routes.h"
 
 #include "common/base/memory.h"
+#include "common/io/log.h"
+#include "common/io/long_work.h"
 
-void learned_routes_init(struct learned_routes *l, const struct node_config *node, const struct bgp_file_config *bgp,
-                         uint32_t announced_table)
-{
-	*l = (struct learned_routes){ .node = node, .bgp = bgp, .announced_table = announced_table, .is_dirty = true };
-}
+enum { LINE_BYTES = IP_ADDR_TEXT_BYTES + 8 };
 
 // An operator's IPv4 route may go with its interface, which has no notification of its own.
 void learned_routes_on_notice(struct learned_routes *l, const struct netlink_notice *n)
 {
 	const bool is_learned = n->table - bird_learned_table(l->announced_table, 1) < NODE_GATEWAYS_MAX;
 	l->is_dirty |= is_learned || n->kind == NOTICE_OVERFLOW || n->kind == NOTICE_LINK_DOWN;
+}
+
+static uint32_t count_routers(const struct node_config *node)
+{
+	return node->n_links > 0 ? node->n_links : node->n_gateways;
 }
 
 // `router` is a number as in struct bgp_peer.
@@ -29,9 +32,8 @@ static uint32_t bits_of_router(const struct node_config *node, uint32_t router)
 
 static void read_tables(struct learned_routes *l, struct netlink *nl)
 {
-	const uint32_t n_routers = l->node->n_links > 0 ? l->node->n_links : l->node->n_gateways;
 	uint32_t has_default[2] = { 0, 0 };
-	for (uint32_t router = 1; router <= n_routers; router++) {
+	for (uint32_t router = 1; router <= count_routers(l->node); router++) {
 		const uint32_t table = bird_learned_table(l->announced_table, router);
 		struct netlink_route *routes;
 		uint32_t n;
@@ -42,7 +44,7 @@ static void read_tables(struct learned_routes *l, struct netlink *nl)
 				has_default[!ip_addr_is_v4(&routes[i].dst.addr)] |= bits_of_router(l->node, router);
 		memory_free(routes);
 	}
-	memcpy(l->has_default, has_default, sizeof has_default);
+	memcpy(l->routes.has_default, has_default, sizeof has_default);
 	l->is_dirty = false;
 }
 
@@ -59,9 +61,64 @@ static uint32_t find_peers(const struct learned_routes *l)
 	return peers;
 }
 
+static const char *format_line(const struct node_config *node, uint32_t router, bool is_ip6, char line[LINE_BYTES])
+{
+	char name[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr *gateway = &node->gateways[router - 1];
+	if (node->n_links > 0)
+		gateway = &node->links[router - 1].gateways[!ip_addr_is_v4(&node->address.addr)];
+	(void)text_format(line, LINE_BYTES, "ipv%d %s\n", is_ip6 ? 6 : 4, node_config_name_gateway(node, gateway, name));
+	return line;
+}
+
+static void load_routers(struct learned_routes *l)
+{
+	struct error err = { 0 };
+	char line[LINE_BYTES];
+	char *saved;
+	if (credentials_read_text(l->node->tls_dir, LEARNED_ROUTES_FILE, &saved, &err) != 0)
+		return;
+	for (uint32_t router = 1; router <= count_routers(l->node); router++)
+		for (uint32_t family = 0; family < 2; family++)
+			if (strstr(saved, format_line(l->node, router, family, line)) != NULL)
+				l->routes.had_default[family] |= bits_of_router(l->node, router);
+	memory_free(saved);
+}
+
+static void save_routers(const struct learned_routes *l)
+{
+	struct error err = { 0 };
+	char text[2 * NODE_GATEWAYS_MAX * LINE_BYTES] = "";
+	for (uint32_t router = 1; router <= count_routers(l->node); router++)
+		for (uint32_t family = 0; family < 2; family++)
+			if ((l->routes.had_default[family] & bits_of_router(l->node, router)) != 0)
+				(void)format_line(l->node, router, family, text + strlen(text));
+	long_work_begin();
+	if (credentials_write_text(l->node->tls_dir, LEARNED_ROUTES_FILE, text, false, &err) != 0)
+		log_warn("default-routes-not-saved", "text=\"%s\"", err.text);
+	long_work_end();
+}
+
+void learned_routes_init(struct learned_routes *l, const struct node_config *node, const struct bgp_file_config *bgp,
+                         uint32_t announced_table)
+{
+	*l = (struct learned_routes){ .node = node, .bgp = bgp, .announced_table = announced_table, .is_dirty = true };
+	load_routers(l);
+}
+
 struct gateway_routes learned_routes_read(struct learned_routes *l, struct netlink *nl)
 {
+	struct gateway_routes *r = &l->routes;
+	bool has_changed = false;
 	if (l->is_dirty)
 		read_tables(l, nl);
-	return (struct gateway_routes){ { l->has_default[0], l->has_default[1] }, .not_peers = ~find_peers(l) };
+	r->not_peers = ~find_peers(l);
+	for (uint32_t family = 0; family < 2; family++) {
+		const uint32_t had_default = (r->had_default[family] | r->has_default[family]) & ~r->not_peers;
+		has_changed |= had_default != r->had_default[family];
+		r->had_default[family] = had_default;
+	}
+	if (has_changed)
+		save_routers(l);
+	return *r;
 }

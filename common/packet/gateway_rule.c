@@ -10,11 +10,6 @@ enum {
 	FAULT_SILENT = 32,
 };
 
-static uint32_t weigh_proofs(const struct gateway_facts *g)
-{
-	return 2u * (g->route == GATEWAY_PROOF_PRESENT) + (g->bfd == GATEWAY_PROOF_PRESENT);
-}
-
 static uint32_t weigh_faults(const struct gateway_facts *g)
 {
 	uint32_t faults = 0;
@@ -26,26 +21,23 @@ static uint32_t weigh_faults(const struct gateway_facts *g)
 		faults |= g->is_route_long_lost ? FAULT_LONG_NO_ROUTE : FAULT_NO_ROUTE;
 	if (g->bfd == GATEWAY_PROOF_LOST)
 		faults |= FAULT_BFD_DOWN;
-	if (g->is_returning && weigh_proofs(g) == 0)
+	if (g->is_returning && g->route != GATEWAY_PROOF_PRESENT && g->bfd != GATEWAY_PROOF_PRESENT)
 		faults |= FAULT_RETURNING;
 	return faults;
-}
-
-static bool is_better(const struct gateway_facts *a, const struct gateway_facts *b)
-{
-	if (weigh_faults(a) != weigh_faults(b))
-		return weigh_faults(a) < weigh_faults(b);
-	return b->is_peer && weigh_proofs(a) > weigh_proofs(b);
 }
 
 uint32_t gateway_rule_choose(const struct gateway_facts *gateways, uint32_t n)
 {
 	uint32_t used = 0;
+	uint32_t mildest = UINT32_MAX;
 	for (uint32_t i = 0; i < n; i++) {
-		bool is_used = gateways[i].has_mac;
-		for (uint32_t k = 0; is_used && k < n; k++)
-			is_used = !gateways[k].has_mac || !is_better(&gateways[k], &gateways[i]);
-		used |= (uint32_t)is_used << i;
+		const uint32_t faults = weigh_faults(&gateways[i]);
+		if (!gateways[i].has_mac || faults > mildest)
+			continue;
+		if (faults < mildest)
+			used = 0;
+		mildest = faults;
+		used |= 1u << i;
 	}
 	return used;
 }
@@ -62,7 +54,5 @@ enum gateway_state gateway_rule_state(const struct gateway_facts *g, bool is_use
 		return GATEWAY_NO_ROUTE;
 	if (g->bfd == GATEWAY_PROOF_LOST)
 		return GATEWAY_BFD_DOWN;
-	if (is_used)
-		return GATEWAY_GOOD;
-	return weigh_faults(g) == FAULT_RETURNING ? GATEWAY_RETURNING : GATEWAY_STANDBY;
+	return is_used ? GATEWAY_GOOD : GATEWAY_RETURNING;
 }

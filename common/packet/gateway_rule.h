@@ -1,8 +1,7 @@
 // The rule that chooses a node's gateways for one address family (docs/adr/029-gateways.md).
 //
-// 1. The gateways with the mildest faults remain, so a node sends even if all have faults.
-// 2. Among these, a BGP peer stands by if another one has more proof that it delivers: a default route, or else BFD.
-//
+// The gateways with the mildest faults are used, so a node sends even if all have faults. A gateway that has never had
+// a default route or BFD does not lack them.
 // Pure.
 #pragma once
 
@@ -21,7 +20,6 @@ struct gateway_facts {
 	bool is_silent;
 	bool is_one_way; // it answers no request, whatever else it sends
 	bool is_returning; // it was silent a moment ago, so it may have no routes yet
-	bool is_peer;
 	bool is_route_long_lost;
 	enum gateway_proof route;
 	enum gateway_proof bfd;
@@ -35,7 +33,6 @@ enum gateway_state {
 	GATEWAY_NO_ROUTE,
 	GATEWAY_BFD_DOWN,
 	GATEWAY_RETURNING,
-	GATEWAY_STANDBY,
 	GATEWAY_GOOD,
 };
 

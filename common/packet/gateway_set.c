@@ -90,61 +90,60 @@ struct evaluation {
 	struct mono_time now;
 	struct gateway_routes routes;
 	uint32_t bfd_up; // a gateway_bit for each
+	bool are_links;
 };
 
-static void update_history(struct gateway_history *h, const struct evaluation *e, uint32_t router, bool is_peer)
+static enum gateway_proof find_route(const struct gateway_routes *routes, uint32_t router, bool is_ip6)
 {
-	h->has_had_bfd = is_peer && (h->has_had_bfd || (e->bfd_up & router) != 0);
-	for (uint32_t family = 0; family < 2; family++) {
-		if (!is_peer) {
-			h->routes[family] = GATEWAY_PROOF_NEVER;
-		} else if ((e->routes.has_default[family] & router) != 0) {
-			h->routes[family] = GATEWAY_PROOF_PRESENT;
-			h->routed_at[family] = e->now;
-		} else if (h->routes[family] == GATEWAY_PROOF_PRESENT) {
-			h->routes[family] = GATEWAY_PROOF_LOST;
-		}
-	}
+	const bool family = (routes->had_default[is_ip6] & router) != 0 ? is_ip6 : !is_ip6;
+	if ((routes->has_default[family] & router) != 0)
+		return GATEWAY_PROOF_PRESENT;
+	return (routes->had_default[family] & router) != 0 ? GATEWAY_PROOF_LOST : GATEWAY_PROOF_NEVER;
 }
 
-// Updates the history, and returns all facts but the route.
+// Two routed links must both have BFD, so one session makes the node expect the other.
+static enum gateway_proof follow_bfd(struct gateway_history *h, const struct evaluation *e, uint32_t router)
+{
+	const bool is_up = (e->bfd_up & router) != 0;
+	if (is_up || (e->are_links && e->bfd_up != 0))
+		h->expects_bfd = true;
+	if ((router & ~e->routes.not_peers) == 0)
+		h->expects_bfd = false;
+	if (is_up)
+		return GATEWAY_PROOF_PRESENT;
+	return h->expects_bfd ? GATEWAY_PROOF_LOST : GATEWAY_PROOF_NEVER;
+}
+
 static struct gateway_facts observe_gateway(struct gateway_history *h, const struct neighbor *n,
-                                            const struct evaluation *e, uint32_t router)
+                                            const struct evaluation *e, uint32_t router, bool is_ip6)
 {
 	struct gateway_facts g = { .has_mac = n->has_mac, .is_one_way = n->is_one_way };
 	g.is_silent = n->is_silent || n->state == NEIGHBOR_FAILED;
-	g.is_peer = (router & ~e->routes.not_peers) != 0;
-	update_history(h, e, router, g.is_peer);
 	if (g.is_silent)
 		h->returning_until = mono_add_us(e->now, GATEWAY_RETURN_US);
 	g.is_returning = mono_is_before(e->now, h->returning_until);
-	if (h->has_had_bfd)
-		g.bfd = (e->bfd_up & router) != 0 ? GATEWAY_PROOF_PRESENT : GATEWAY_PROOF_LOST;
+	g.route = find_route(&e->routes, router, is_ip6);
+	if (g.route == GATEWAY_PROOF_PRESENT)
+		h->routed_at = e->now;
+	g.is_route_long_lost = mono_elapsed_us(h->routed_at, e->now) >= GATEWAY_LONG_LOST_US;
+	g.bfd = follow_bfd(h, e, router);
 	return g;
 }
 
 static void evaluate_family(struct gateway_set *s, const struct gateway_list *list, const struct evaluation *e,
                             bool is_ip6)
 {
-	struct gateway_history *histories = s->histories[is_ip6];
 	struct gateway_facts facts[NEIGHBOR_MAX] = { 0 };
 	const uint32_t n = list->n[is_ip6];
-	bool follows_ip6 = !is_ip6;
-	for (uint32_t i = 0; i < n; i++) {
-		facts[i] = observe_gateway(&histories[i], list->of[is_ip6][i], e, find_router(list, is_ip6, i));
-		if (histories[i].routes[is_ip6] != GATEWAY_PROOF_NEVER)
-			follows_ip6 = is_ip6;
-	}
-	for (uint32_t i = 0; i < n; i++) {
-		const uint64_t lost_us = mono_elapsed_us(histories[i].routed_at[follows_ip6], e->now);
-		facts[i].route = histories[i].routes[follows_ip6];
-		facts[i].is_route_long_lost = lost_us >= GATEWAY_LONG_LOST_US;
-	}
+	for (uint32_t i = 0; i < n; i++)
+		facts[i] =
+			observe_gateway(&s->histories[is_ip6][i], list->of[is_ip6][i], e, find_router(list, is_ip6, i), is_ip6);
 	const uint32_t used = gateway_rule_choose(facts, n);
 	uint64_t view = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const bool is_used = (used >> i & 1) != 0;
 		list->of[is_ip6][i]->is_avoided = !is_used && used != 0; // the first to answer need not wait for the next call
+		list->of[is_ip6][i]->has_bfd = facts[i].bfd == GATEWAY_PROOF_PRESENT;
 		view |= (uint64_t)(gateway_rule_state(&facts[i], is_used) | (is_used ? VIEW_USED : 0)) << i * VIEW_BITS;
 	}
 	atomic_store_explicit(&s->views[is_ip6], view, memory_order_relaxed);
@@ -152,8 +151,9 @@ static void evaluate_family(struct gateway_set *s, const struct gateway_list *li
 
 void gateway_set_evaluate(struct gateway_set *s, const struct gateway_list *list, struct mono_time now)
 {
-	struct evaluation e = { .now = now, .routes.not_peers = atomic_load(&s->not_peers) };
+	struct evaluation e = { .now = now, .are_links = list->are_links, .routes.not_peers = atomic_load(&s->not_peers) };
 	for (uint32_t family = 0; family < 2; family++) {
+		e.routes.had_default[family] = atomic_load(&s->had_default[family]);
 		e.routes.has_default[family] = atomic_load(&s->has_default[family]);
 		for (uint32_t i = 0; i < list->n[family]; i++)
 			if (mono_is_before(now, s->histories[family][i].bfd_up_until))
@@ -167,8 +167,10 @@ void gateway_set_evaluate(struct gateway_set *s, const struct gateway_list *list
 
 void gateway_set_put_routes(struct gateway_set *s, struct gateway_routes routes)
 {
-	atomic_store(&s->has_default[0], routes.has_default[0]);
-	atomic_store(&s->has_default[1], routes.has_default[1]);
+	for (uint32_t family = 0; family < 2; family++) { // in this order, a new route never looks lost
+		atomic_store(&s->has_default[family], routes.has_default[family]);
+		atomic_store(&s->had_default[family], routes.had_default[family]);
+	}
 	atomic_store(&s->not_peers, routes.not_peers);
 }
 

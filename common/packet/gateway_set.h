@@ -5,7 +5,7 @@
 //   control thread: default routes ----------+                          +--> gateway_set_view
 //
 // A session of either family speaks for the whole router: for all gateways with its MAC address, or on its routed link.
-// A family in which no router has ever sent a default route follows the other one.
+// If a router has sent default routes of only one family, that one speaks for both.
 // Pure; all 0 is the initial state. Threads: the first worker. Any thread may put routes and take views.
 #pragma once
 
@@ -28,6 +28,7 @@ struct gateway_list {
 // What BGP says, with a gateway_bit for each.
 struct gateway_routes {
 	uint32_t has_default[2]; // by the route's is_ip6
+	uint32_t had_default[2]; // now or earlier
 	uint32_t not_peers;
 };
 
@@ -43,9 +44,8 @@ struct gateway_view {
 };
 
 struct gateway_history {
-	enum gateway_proof routes[2]; // by the route's is_ip6
-	struct mono_time routed_at[2]; // when it last had that route
-	bool has_had_bfd;
+	struct mono_time routed_at; // when it last had its default route
+	bool expects_bfd;
 	uint32_t bfd_rx_us; // the interval that the node has asked for
 	struct mono_time bfd_up_until;
 	struct mono_time returning_until;
@@ -53,6 +53,7 @@ struct gateway_history {
 
 struct gateway_set {
 	_Atomic uint32_t has_default[2];
+	_Atomic uint32_t had_default[2];
 	_Atomic uint32_t not_peers;
 	_Atomic uint64_t views[2];
 	struct gateway_history histories[2][NEIGHBOR_MAX];

@@ -66,14 +66,15 @@ void neighbor_table_on_frame(struct neighbor_table *t, const uint8_t *src_mac, s
 // Is a watched next hop to be asked, because it is quiet?
 static bool watch_is_due(const struct neighbor_table *t, struct neighbor *n, struct mono_time now)
 {
-	const uint64_t factor = t->is_slow ? NEIGHBOR_SLOW_FACTOR : 1;
+	const uint64_t quiet_us = t->is_sparing && !n->has_bfd ? NEIGHBOR_PROBE_US : NEIGHBOR_QUIET_US;
 	const bool has_others = t->n > 1;
-	const bool is_quiet = mono_elapsed_us(n->heard, now) >= factor * NEIGHBOR_QUIET_US;
-	const bool is_unproved = has_others && mono_elapsed_us(n->answered, now) >= factor * NEIGHBOR_QUIET_US;
+	const bool is_quiet = mono_elapsed_us(n->heard, now) >= quiet_us;
+	const bool is_unproved = has_others && mono_elapsed_us(n->answered, now) >= NEIGHBOR_PROBE_US;
 	const bool has_failed = is_quiet ? n->is_silent : n->is_one_way;
+	const bool is_slow = has_failed || (t->is_sparing && !has_others);
 	if (!t->is_watched || !(is_quiet || is_unproved))
 		return false;
-	if (mono_elapsed_us(n->asked, now) < (has_failed ? NEIGHBOR_PROBE_US : factor * NEIGHBOR_WATCH_US))
+	if (mono_elapsed_us(n->asked, now) < (is_slow ? NEIGHBOR_PROBE_US : NEIGHBOR_WATCH_US))
 		return false;
 	n->is_silent = n->n_unheard >= NEIGHBOR_WATCH_REQUESTS;
 	n->is_one_way = has_others && n->n_unanswered >= NEIGHBOR_WATCH_REQUESTS;

@@ -8,8 +8,9 @@
 //                           FAILED (no MAC) --- a probe each 1 s goes on, a reply makes it REACHABLE
 //
 // A table may be watched: then a next hop is silent when nothing was heard of it for 0.8 s, during which it was asked five times. Whatever comes
-// from its MAC address is a sign of life, so a single next hop that is busy is never asked. Several are asked even then,
-// because one that sends may not hear. gateway_set.h chooses among them.
+// from its MAC address is a sign of life, so a single next hop that is busy is never asked. Several are asked each second
+// even then, because one that sends may not hear. gateway_set.h chooses among them.
+// A sparing table lets a next hop without BFD be quiet for a second, and asks its only next hop at most once a second.
 //
 // Over IPv6 what confirms is a solicited advertisement; what a next hop says unasked is taken as its MAC, and asked for.
 // Pure: `now` comes in, requests to send come out. Fixed capacity NEIGHBOR_MAX, no allocation.
@@ -30,7 +31,6 @@
 #define NEIGHBOR_QUIET_US 200000u // after a sign of life a watched one is not asked for so long
 #define NEIGHBOR_WATCH_US 100000u // between requests to one that is quiet
 #define NEIGHBOR_WATCH_REQUESTS 5 // unanswered: it is silent, and asked once in NEIGHBOR_PROBE_US
-#define NEIGHBOR_SLOW_FACTOR 10
 #define NEIGHBOR_FRAME_BYTES ND_SOLICITATION_BYTES // the larger of both families' requests
 
 enum neighbor_state { NEIGHBOR_NONE, NEIGHBOR_PROBING, NEIGHBOR_REACHABLE, NEIGHBOR_FAILED };
@@ -50,14 +50,15 @@ struct neighbor {
 	struct mono_time answered; // the last proof that it hears this node,
 	uint8_t n_unanswered; // and the requests since then
 	bool is_one_way;
-	bool is_avoided; // set by gateway_set.h
+	bool is_avoided; // set by gateway_set.h, as is the next one
+	bool has_bfd;
 };
 
 struct neighbor_table {
 	struct mac my_mac;
 	bool is_ip6;
 	bool is_watched;
-	bool is_slow; // the watch takes NEIGHBOR_SLOW_FACTOR times as long, and costs the router that much less
+	bool is_sparing; // of a host, since a router may have hundreds to answer
 	bool is_fixed;
 	be32 my_ip;
 	uint8_t my_ip6[16];

@@ -58,14 +58,13 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 	return settings;
 }
 
-// A host with one gateway has no choice to make, and a router may have hundreds of hosts to answer.
 static void watch_gateways(struct loop *l)
 {
 	struct agent *a = &l->agent;
 	a->neighbors.is_watched = true;
 	a->neighbors6.is_watched = true;
-	a->neighbors.is_slow = a->neighbors.n == 1;
-	a->neighbors6.is_slow = a->neighbors6.n == 1;
+	a->neighbors.is_sparing = true;
+	a->neighbors6.is_sparing = true;
 	l->gateways = gateway_list_of_segment(&a->neighbors, &a->neighbors6);
 }
 

@@ -1,6 +1,7 @@
 """Nodes choose between two leaves on one segment, beside a login NIC that has the default routes and leads nowhere."""
 
 import json
+import pathlib
 import unittest
 
 from classes import long_tier
@@ -46,11 +47,16 @@ class Gateways(unittest.TestCase):
     def test_a_leaf_without_spines_is_avoided_also_after_a_restart_and_so_is_a_dead_one(self) -> None:
         for family, vip in VIPS.items():
             self.lab.apply(document(vip, endpoint(["vm1-1", "vm2-1"], family=family)))
+        including = pathlib.Path(self.lab.directory, "mux1", "including.conf")
+        including.write_text('include "bird.conf";\nprotocol kernel { scan time 5; ipv4 { export all; }; }\n', encoding="utf-8")
+        self.assertIn("Reconfigur", self.lab.birdc("mux1", "configure", f'"{including}"'))
+        eventually(lambda: VIPS[4] in self.ip("mux1", "route show proto bird"), "the operator's file exports BIRD's master table")
         eventually(lambda: all(self.ip(node, "route show table 1010001") for node in NODES), "the nodes learn the default route")
         self.wait_for_first_leaf("good", 0)
         for node in NODES:
-            self.assertEqual(self.ip(node, "route show proto bird"), "")
+            self.assertNotIn("default", self.ip(node, "route show proto bird"))
             self.assertNotIn("/0 ", self.lab.birdc(node, "show", "route", "export", "peer_leaf2"))
+        self.lab.birdc("mux1", "configure")
         for spine in "spine1", "spine2":
             self.lab.cut("leaf1", spine)
         self.wait_for_first_leaf("no-route", 2)
@@ -58,7 +64,7 @@ class Gateways(unittest.TestCase):
         self.assertRegex(self.lab.anantactl("host", "show", "host1").stdout, r"10\.0\.1\.1 +ipv4 .*no +no-route +its default route is gone")
         self.lab.restart("mux1")
         self.lab.configure("host1", "agent", workers=2)
-        self.wait_for_first_leaf("standby", 0)
+        self.wait_for_first_leaf("no-route", 2)
         self.assert_served()
         for spine in "spine1", "spine2":
             self.lab.mend("leaf1", spine)
@@ -82,7 +88,8 @@ class Gateways(unittest.TestCase):
         self.assert_nodes_answer()
         self.ip("host2", "tuntap add dev vnet0 mode tap")
         self.ip("host2", "link set vnet0 up")
-        self.lab.anantactl("host", "attach", "host2", "--dip", dip("vm1-1"), "--interface", "vnet0", "--mac", self.lab.mac("vm1-1"), "--incoming", "--wait")
+        self.lab.anantactl("host", "attach", "host2", "--name", "vm1-1", "--dip", dip("vm1-1"), "--interface", "vnet0",
+                           "--mac", self.lab.mac("vm1-1"), "--incoming", "--wait")
         self.lab.kill("host1", "TERM")
         eventually(lambda: rules() == [], "the agent removes its rules")
         self.lab.kill("mux1")

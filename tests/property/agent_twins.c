@@ -20,6 +20,8 @@ static void begin(struct agent_fixture *f)
 {
 	fixture_init(f, N_FLOWS);
 	fixture_add_ip6(f);
+	struct neighbor_table *gateways = &f->agent.neighbors;
+	gateways->entries[gateways->n++] = (struct neighbor){ .has_mac = true, .is_avoided = true }; // no path may use it
 	fixture_add_snat(f, NULL);
 	fixture_add_snat6(f, NULL);
 	fixture_lease(f, "203.0.113.20", "10.1.1.11", FIRST_LEASED, N_LEASED, 1);

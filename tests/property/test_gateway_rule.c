@@ -2,7 +2,7 @@
 #include "common/packet/gateway_rule.h"
 #include "tests/support/suite.h"
 
-enum { N_KINDS = 64 * 3 * 3 };
+enum { N_KINDS = 32 * 3 * 3 };
 
 static struct gateway_facts facts_of(uint32_t kind)
 {
@@ -10,10 +10,10 @@ static struct gateway_facts facts_of(uint32_t kind)
 		                           .is_silent = kind & 2,
 		                           .is_one_way = kind & 4,
 		                           .is_returning = kind & 8,
-		                           .is_peer = kind & 16,
-		                           .is_route_long_lost = kind & 32,
-		                           .route = kind / 64 % 3,
-		                           .bfd = kind / 64 / 3 };
+
+		                           .is_route_long_lost = kind & 16,
+		                           .route = kind / 32 % 3,
+		                           .bfd = kind / 32 / 3 };
 }
 
 static bool answers(const struct gateway_facts *g)
@@ -38,8 +38,8 @@ static bool has_mac(const struct gateway_facts *g)
 
 static bool must_be_used(const struct gateway_facts *g)
 {
-	const bool is_proved = g->route == GATEWAY_PROOF_PRESENT && g->bfd == GATEWAY_PROOF_PRESENT;
-	return is_healthy(g) && (is_proved || (!g->is_peer && !g->is_returning));
+	const bool is_proved = g->route == GATEWAY_PROOF_PRESENT || g->bfd == GATEWAY_PROOF_PRESENT;
+	return is_healthy(g) && (is_proved || !g->is_returning);
 }
 
 static uint32_t those(const struct gateway_facts g[3], bool (*holds)(const struct gateway_facts *g))

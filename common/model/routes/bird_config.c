@@ -220,6 +220,8 @@ static void put_channel(struct writer *w, const struct bgp_config *c, const stru
 	put(w, "  ipv%d { import %s; export ", is_ip6 ? 6 : 4, import);
 	put_filter_name(w, c, p);
 	put(w, "; ");
+	if (p->router != 0)
+		put(w, "table ananta_fabric%d; ", is_ip6 ? 6 : 4);
 	if (ip_addr_is_v4(&p->address) != is_ip6)
 		put(w, "next hop self; };\n");
 	else if (ip_addr_is_link_local6(&p->address))
@@ -257,6 +259,17 @@ static void put_peer(struct writer *w, const struct bgp_config *c, const struct 
 	put(w, "}\n");
 }
 
+// A file that includes this one may export the master tables to the kernel or to other peers, so the sessions with
+// gateways use a copy.
+static void put_fabric_table(struct writer *w, int family)
+{
+	put(w,
+	    "ipv%d table ananta_fabric%d;\n"
+	    "protocol pipe pipe_fabric%d { table master%d; peer table ananta_fabric%d; import none; export where source != "
+	    "RTS_BGP; }\n",
+	    family, family, family, family, family);
+}
+
 // The program only asks whether the route exists. As `unreachable`, it needs no next hop that the kernel accepts.
 static void put_default(struct writer *w, const struct bgp_config *c, uint32_t router, int family, uint32_t table)
 {
@@ -264,7 +277,7 @@ static void put_default(struct writer *w, const struct bgp_config *c, uint32_t r
 	const char *word = "where";
 	(void)text_format(name, sizeof name, "gateway%u_ipv%d", router, family);
 	put(w, "ipv%d table %s;\n", family, name);
-	put(w, "protocol pipe pipe_%s { table master%d; peer table %s; import none; export", name, family, name);
+	put(w, "protocol pipe pipe_%s { table ananta_fabric%d; peer table %s; import none; export", name, family, name);
 	for (uint32_t i = 0; i < c->n_peers; i++) {
 		if (c->peers[i].router != router)
 			continue;
@@ -287,6 +300,10 @@ static void put_defaults(struct writer *w, const struct bgp_config *c, uint32_t 
 		const uint32_t router = c->peers[i].router;
 		if (router == 0 || (written >> router & 1) != 0)
 			continue;
+		if (written == 0) {
+			put_fabric_table(w, 4);
+			put_fabric_table(w, 6);
+		}
 		written |= 1u << router;
 		put_default(w, c, router, 4, table);
 		put_default(w, c, router, 6, table);
@@ -301,13 +318,13 @@ int bird_config_format(const struct bgp_config *c, const struct bird_place *at, 
 	put_learning(&w, c, 4, at->table);
 	put_learning(&w, c, 6, at->table);
 	put_own(&w, at);
+	put_defaults(&w, c, at->table);
 	put_filter(&w, c, &(struct bgp_peer){ 0 }, at);
 	for (uint32_t i = 0; i < c->n_peers; i++)
 		if (has_own_filter(c, &c->peers[i]))
 			put_filter(&w, c, &c->peers[i], at);
 	for (uint32_t i = 0; i < c->n_peers; i++)
 		put_peer(&w, c, &c->peers[i], at);
-	put_defaults(&w, c, at->table);
 	return w.is_cut ? ERR_LIMIT : 0;
 }
 

@@ -172,6 +172,8 @@ void table_add_row(struct table *t, const json_t *row)
 		const json_t *value = find_member(row, t->members[c]);
 		if (json_is_integer(value))
 			table_add_u64(t, (uint64_t)json_integer_value(value));
+		else if (json_is_boolean(value))
+			table_add(t, json_is_true(value) ? "yes" : "no");
 		else if (json_is_array(value))
 			add_list(t, value);
 		else

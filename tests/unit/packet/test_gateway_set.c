@@ -15,6 +15,7 @@ static struct {
 	uint32_t sending; // these have a bit for each router
 	uint32_t hearing;
 	uint32_t with_bfd;
+	uint32_t n_requests;
 } w;
 
 static struct mac mac_of(uint32_t router)
@@ -63,12 +64,15 @@ static void run_router(uint32_t i)
 static void pass_ms(uint32_t ms)
 {
 	uint8_t frame[NEIGHBOR_FRAME_BYTES];
+	for (int family = 0; family < 2; family++)
+		w.routes.had_default[family] =
+			(w.routes.had_default[family] | w.routes.has_default[family]) & ~w.routes.not_peers;
 	gateway_set_put_routes(&w.set, w.routes);
 	for (uint32_t step = 0; step < ms / STEP_MS; step++) {
 		w.now = mono_add_us(w.now, STEP_MS * 1000ull);
 		for (int family = 0; family < 2; family++)
 			while (neighbor_table_step(&w.tables[family], w.now, frame) > 0)
-				continue;
+				w.n_requests++;
 		for (uint32_t i = 0; i < w.list.n[0]; i++)
 			if ((w.sending >> i & 1) != 0)
 				run_router(i);
@@ -138,7 +142,7 @@ START_TEST(a_router_that_sends_but_does_not_hear_is_left)
 {
 	start_routers(2, 0, 0);
 	w.hearing = B;
-	AFTER(800, B, GATEWAY_ONE_WAY);
+	AFTER(1600, B, GATEWAY_ONE_WAY);
 	w.hearing = BOTH;
 	AFTER(1000, BOTH, GATEWAY_GOOD);
 	start_routers(2, BOTH, 0);
@@ -184,12 +188,12 @@ START_TEST(a_leaf_that_returns_is_used_only_with_its_default_route)
 }
 END_TEST
 
-START_TEST(a_router_that_has_never_sent_a_default_route_stands_by)
+START_TEST(a_router_that_has_never_sent_a_default_route_is_used_beside_one_that_has)
 {
 	start_routers(2, BOTH, 0);
 	AFTER(STEP_MS, BOTH, GATEWAY_GOOD);
 	w.routes.has_default[0] = B;
-	AFTER(STEP_MS, B, GATEWAY_STANDBY);
+	AFTER(STEP_MS, BOTH, GATEWAY_GOOD);
 	w.routes.has_default[0] = 0;
 	AFTER(STEP_MS, A, GATEWAY_GOOD);
 }
@@ -212,6 +216,7 @@ END_TEST
 START_TEST(a_family_with_default_routes_of_its_own_follows_those)
 {
 	start_routers(2, BOTH, B);
+	w.routes.had_default[0] = w.routes.had_default[1] = BOTH;
 	w.routes.has_default[1] = A;
 	pass_ms(STEP_MS);
 	ck_assert(used(false) == B && used(true) == A);
@@ -239,12 +244,22 @@ START_TEST(each_of_the_most_gateways_can_be_the_last_one)
 }
 END_TEST
 
-SUITE_MAIN("gateway-set", without_bgp_a_dead_router_is_left_and_returns_after_a_hold_down,
+START_TEST(a_router_that_is_heard_is_asked_once_a_second_in_each_family)
+{
+	start_routers(2, 0, 0);
+	w.n_requests = 0;
+	pass_ms(10000);
+	ck_assert_uint_eq(w.n_requests, 40);
+}
+END_TEST
+
+SUITE_MAIN("gateway-set", a_router_that_is_heard_is_asked_once_a_second_in_each_family,
+           without_bgp_a_dead_router_is_left_and_returns_after_a_hold_down,
            a_returning_router_is_better_than_a_silent_one, a_router_that_sends_but_does_not_hear_is_left,
            a_router_is_left_after_the_detection_time_of_bfd,
            bfd_counts_only_if_it_is_whole_and_comes_straight_from_the_router,
            a_leaf_that_returns_is_used_only_with_its_default_route,
-           a_router_that_has_never_sent_a_default_route_stands_by,
+           a_router_that_has_never_sent_a_default_route_is_used_beside_one_that_has,
            without_any_default_route_the_last_router_is_kept_for_a_while_and_then_all_are_used,
            a_family_with_default_routes_of_its_own_follows_those, a_gateway_that_is_no_peer_any_more_only_has_to_answer,
            each_of_the_most_gateways_can_be_the_last_one)

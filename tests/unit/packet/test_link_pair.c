@@ -157,7 +157,8 @@ START_TEST(traffic_leaves_a_link_whose_router_has_withdrawn_its_default_route)
 		gateway_set_put_routes(&pair.gateways, (struct gateway_routes){ .has_default = { BOTH } });
 		pass_ms(10, BOTH);
 		ck_assert_int_eq(link_taken(0, 0), 0);
-		gateway_set_put_routes(&pair.gateways, (struct gateway_routes){ .has_default = { gateway_bit(false, 1) } });
+		gateway_set_put_routes(&pair.gateways, (struct gateway_routes){ .has_default = { gateway_bit(false, 1) },
+		                                                                .had_default = { BOTH } });
 		hear_bfd(0, BFD_UP);
 		ck_assert(link_taken(0, 0) == 1 && link_taken(1, 2) == -1);
 	}

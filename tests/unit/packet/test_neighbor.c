@@ -195,15 +195,15 @@ START_TEST(who_sends_anything_is_neither_asked_nor_silent)
 }
 END_TEST
 
-START_TEST(a_slow_watch_asks_a_tenth_as_often)
+START_TEST(a_host_asks_its_only_gateway_once_a_second)
 {
 	struct neighbor_table t = watched();
-	t.is_slow = true;
+	t.is_sparing = true;
 	reply(&t, GATEWAY, &TEST_MAC_B, 10000);
-	ck_assert_uint_eq(look(&t, 10000, 11900), 0);
-	ck_assert_uint_eq(look(&t, 12000, 16900), 5);
+	ck_assert_uint_eq(look(&t, 10000, 10900), 0);
+	ck_assert_uint_eq(look(&t, 11000, 15900), 5);
 	ck_assert(answers(&t));
-	(void)look(&t, 17000, 17000);
+	(void)look(&t, 16000, 16000);
 	ck_assert(t.entries[0].is_silent);
 }
 END_TEST
@@ -214,4 +214,4 @@ SUITE_MAIN("neighbor", a_gateway_is_asked_for_at_once_and_used_when_it_answers,
            a_watched_gateway_is_silent_after_less_than_a_second_and_back_when_it_answers,
            one_that_never_answers_is_silent_as_soon, lost_answers_are_no_silence_while_one_in_five_comes,
            an_hour_with_a_loss_of_1_percent_each_way_silences_nobody, who_sends_anything_is_neither_asked_nor_silent,
-           a_slow_watch_asks_a_tenth_as_often)
+           a_host_asks_its_only_gateway_once_a_second)

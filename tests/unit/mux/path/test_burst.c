@@ -181,6 +181,8 @@ START_TEST(a_burst_equals_its_frames_one_by_one)
 			fixture_resolve(staged, "10.0.0.2", &MUX_MAC);
 			fixture_resolve(scalar, "10.0.0.2", &MUX_MAC);
 		}
+		if (i == N_BURSTS * 3 / 4)
+			staged->worker.neighbors.entries[0].is_avoided = scalar->worker.neighbors.entries[0].is_avoided = true;
 		if (i == N_BURSTS / 3 || i == N_BURSTS / 2)
 			set_ways(staged, scalar, i == N_BURSTS / 3);
 		unsigned s = burst_seed;

@@ -128,6 +128,7 @@ START_TEST(the_most_that_can_be_configured_fits)
 		struct bgp_peer *p = &c.peers[i];
 		*p = (struct bgp_peer){ .address = ip_addr_from_v4(be32_from(0xdededede + i)),
 			                    .as = UINT32_MAX,
+			                    .router = (uint8_t)(i + 1),
 			                    .multihop = 255 };
 		p->communities = c.communities;
 		memset(p->name, 'n', sizeof p->name - 1);
