@@ -37,10 +37,12 @@ ananta_pure_library(mux_core SOURCES
   core/path/side_frames.c
   core/path/snat_path.c
   core/path/vip_icmp.c
+  core/path/vip_ping.c
   core/path/vm_path.c
   core/pins/pin_ring.c
   core/pins/pins.c
   core/routes/announcement.c
+  core/routes/vip_probes.c
   core/routes/bfd_down.c
   core/segment/claims.c
   core/segment/election.c

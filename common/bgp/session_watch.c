@@ -51,10 +51,17 @@ static bool is_grace_over(const struct session_watch *w)
 
 // ---- troubles ----
 
-static const char *name_router(const struct bgp_session *s, char *buf)
+// The address of an unnumbered link's router is an alias, which the operator does not know.
+static const char *name_router(const struct session_watch *w, const struct bgp_session *s, char *buf)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	(void)text_format(buf, NAME_BYTES, "router %s", ip_addr_format(&s->router, text));
+	const struct node_config *node = w->parts.node;
+	if (node != NULL && node_config_link_to(node, &s->router) != NULL)
+		(void)text_format(buf, NAME_BYTES, "router %s", node_config_name_gateway(node, &s->router, text));
+	else if (s->interface[0] != '\0')
+		(void)text_format(buf, NAME_BYTES, "router %s%%%s", ip_addr_format(&s->router, text), s->interface);
+	else
+		(void)text_format(buf, NAME_BYTES, "router %s", ip_addr_format(&s->router, text));
 	return buf;
 }
 
@@ -73,7 +80,7 @@ static void tell_session(struct session_watch *w, uint32_t i)
 	char object[NAME_BYTES];
 	char why[EVENT_CAUSE_BYTES];
 	const bool is_judged = w->past[i].was_up || (is_grace_over(w) && uv_now(w->loop) >= w->past[i].grace_until_ms);
-	name_router(s, object);
+	name_router(w, s, object);
 	if (s->is_up)
 		node_trouble_end(w->parts.troubles, TROUBLE_BGP_DOWN, object);
 	else if (is_judged)
@@ -88,7 +95,7 @@ static void tell_session(struct session_watch *w, uint32_t i)
 static void forget_session(struct session_watch *w, const struct bgp_session *s)
 {
 	char object[NAME_BYTES];
-	node_trouble_end(w->parts.troubles, TROUBLE_BGP_DOWN, name_router(s, object));
+	node_trouble_end(w->parts.troubles, TROUBLE_BGP_DOWN, name_router(w, s, object));
 	node_trouble_end(w->parts.troubles, TROUBLE_BFD_DOWN, object);
 }
 
@@ -119,10 +126,10 @@ static void on_bird_down(struct session_watch *w, const char *why)
 
 // ---- what BIRD says ----
 
-static uint32_t find(const struct bgp_session *sessions, uint32_t n, const struct ip_addr *router)
+static uint32_t find(const struct bgp_session *sessions, uint32_t n, const struct bgp_session *wanted)
 {
 	uint32_t i = 0;
-	while (i < n && !ip_addr_equal(&sessions[i].router, router))
+	while (i < n && !bgp_session_is_same(&sessions[i], wanted))
 		i++;
 	return i;
 }
@@ -151,12 +158,14 @@ static void use_answer(struct session_watch *w)
 	struct bird_sessions *a = &w->answer;
 	struct session_past past[BGP_SESSIONS_MAX];
 	for (uint32_t i = 0; i < w->n; i++)
-		if (find(a->items, a->n, &w->sessions[i].router) == a->n)
+		if (find(a->items, a->n, &w->sessions[i]) == a->n)
 			forget_session(w, &w->sessions[i]);
 	for (uint32_t i = 0; i < a->n; i++) {
-		const uint32_t k = find(w->sessions, w->n, &a->items[i].router);
+		const uint32_t k = find(w->sessions, w->n, &a->items[i]);
 		const bool is_same = k < w->n && w->sessions[k].is_up == a->items[i].is_up;
 		a->items[i].since_ms = is_same ? w->sessions[k].since_ms : clock_ms(CLOCK_REALTIME);
+		if (k < w->n)
+			bgp_session_keep_notification(&a->items[i], &w->sessions[k]);
 		past[i] = extend_past(w, k, &a->items[i]);
 	}
 	if (a->has_more && !w->has_more)

@@ -1,4 +1,4 @@
-// The BGP and BFD sessions of the BIRD beside a mux or an agent: asks it each second by its control socket, and tells what is wrong as troubles.
+// The BGP and BFD sessions of the BIRD beside a mux or an agent: polls it by its control socket, and tells what is wrong as troubles.
 //
 //   bird-down   BIRD does not answer: routers hear of no route
 //   bgp-down    a router has no BGP session with the mux
@@ -13,7 +13,7 @@
 #include "common/io/node_troubles.h"
 #include "common/bgp/bgp_config.h"
 
-#define SESSION_WATCH_MS 1000
+#define SESSION_WATCH_MS 500 // BIRD's next attempt can overwrite a router's notification after 750 ms
 #define SESSION_WATCH_GRACE_MS 5000
 #define SESSION_WATCH_HINT_MS 30000 // an attempt that got as far as OPEN explains a session for so long
 
@@ -21,6 +21,7 @@ struct session_watch;
 
 struct session_watch_parts { // borrowed; they outlive the watch
 	const struct bgp_file_config *bgp;
+	const struct node_config *node; // names the routers of unnumbered links; may be NULL
 	struct node_troubles *troubles;
 	void (*on_change)(void *user); // whether the mux is isolated
 	void *user;

@@ -68,7 +68,8 @@ struct traffic_failures failure_report_select(const struct traffic_failure *item
 static bool is_brief(const struct counter *c)
 {
 	return strcmp(c->name, LINK_CERTIFICATE_COUNTER) == 0 || strcmp(c->name, LINK_CERTIFICATE_DUE_COUNTER) == 0 ||
-	       strcmp(c->name, LINK_CLOCK_COUNTER) == 0 || strcmp(c->name, "overloaded") == 0;
+	       strcmp(c->name, LINK_CLOCK_COUNTER) == 0 || strcmp(c->name, "overloaded") == 0 ||
+	       (strcmp(c->name, STATUS_DISPLACED_COUNTER) == 0 && c->value != 0);
 }
 
 // Only muxes have them in a brief status. A host would report each change.

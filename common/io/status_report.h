@@ -6,6 +6,7 @@
 
 #include "common/wire/message.h"
 
+#define STATUS_DISPLACED_COUNTER "vms_displaced" // of a host; in a brief status, with those of its n_alike
 #define STATUS_REPORT_AGAIN_MS 300000 // an unchanged one is repeated, since clocks drift
 #define STATUS_REPORT_STEP_MS 250 // a step of the clock that is reported
 

@@ -26,7 +26,9 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 	}
 	if (config->bgp.mode == BGP_UNMANAGED)
 		return 0;
-	const struct session_watch_parts parts = { .bgp = &config->bgp, .troubles = troubles, .on_change = on_sessions };
+	const struct session_watch_parts parts = {
+		.bgp = &config->bgp, .node = &config->node, .troubles = troubles, .on_change = on_sessions
+	};
 	int code = bgp_config_use(&config->bgp, &config->node, &config->routes, err);
 	if (code == 0)
 		code = netlink_open(&a->netlink, err);

@@ -1,6 +1,7 @@
 #include "mux/dpdk/captured.h"
 
 #include "common/io/clock.h"
+#include "mux/core/path/vip_ping.h"
 
 _Static_assert(CAPTURE_BURST >= BURST_MAX, "a note for each");
 
@@ -39,14 +40,18 @@ void captured_process(struct capture_tap *t, struct mux_worker *w, const struct 
                       struct rte_mbuf **mbufs, uint16_t n, struct burst_out *out)
 {
 	struct mux_frame frames[BURST_MAX];
+	bool is_ping[BURST_MAX];
 	t->time_us = clock_us(CLOCK_REALTIME);
-	for (uint16_t i = 0; i < n; i++)
+	for (uint16_t i = 0; i < n; i++) {
 		note(t, i, mbufs[i]);
+		is_ping[i] = vip_ping_is_ours(tables, rte_pktmbuf_mtod(mbufs[i], const uint8_t *), mbufs[i]->data_len);
+	}
 	burst_read_frames(frames, mbufs, n);
 	mux_pipeline_burst(w, tables, frames, n);
 	for (uint16_t i = 0; i < n; i++) {
 		const struct capture_outcome o = outcome_of(&frames[i]);
-		capture_settle(t, i, CAPTURED_UPLINK, &o);
+		if (!is_ping[i])
+			capture_settle(t, i, CAPTURED_UPLINK, &o);
 	}
 	burst_sort(frames, mbufs, n, out);
 }

@@ -13,6 +13,7 @@
 #include "common/io/clock.h"
 #include "common/io/pages.h"
 #include "mux/core/path/host_probe.h"
+#include "mux/core/path/vip_ping.h"
 #include "mux/dpdk/burst.h"
 #include "mux/dpdk/captured.h"
 #include "mux/dpdk/frame_uplink.h"
@@ -303,11 +304,16 @@ static uint32_t serve(struct loop *l, const struct mux_tables *tables, struct rt
 	return n_passing;
 }
 
-static void sample(struct loop *l, const struct rx_batch *g)
+static void sample(struct loop *l, const struct mux_tables *tables, const struct rx_batch *g)
 {
 	const uint32_t i = samples_pick(l->samples, g->n_rest, l->worker.now);
-	if (i < g->n_rest)
-		samples_put(l->samples, rte_pktmbuf_mtod(g->rest[i], uint8_t *), g->rest[i]->data_len);
+	if (i >= g->n_rest)
+		return;
+	const uint8_t *frame = rte_pktmbuf_mtod(g->rest[i], uint8_t *);
+	if (vip_ping_is_ours(tables, frame, g->rest[i]->data_len))
+		l->samples->n_since = 0; // the next sample must not stand for the pings
+	else
+		samples_put(l->samples, frame, g->rest[i]->data_len);
 }
 
 static void end_window(struct loop *l, struct mono_time now)
@@ -366,7 +372,7 @@ static uint32_t turn_uplink(struct loop *l, const struct mux_tables *tables)
 	hear_gateways(l, &g);
 	seen->n_own += g.n_own;
 	(void)process(l, NULL, tables, g.own, g.n_own);
-	sample(l, &g);
+	sample(l, tables, &g);
 	seen->n_offered += g.n_rest;
 	turn.n_served = serve(l, tables, g.rest, g.n_rest);
 	overload_note_turn(&l->gate->overload, seen, turn);

@@ -109,6 +109,24 @@ static void list_unannounced(struct announce_status *a, const struct status_fact
 		freeifaddrs(addresses);
 }
 
+static void list_undelivered(struct announce_status *a, const struct vip_probes *probes)
+{
+	a->undelivered = memory_array(ANNOUNCE_UNDELIVERED_MAX, sizeof *a->undelivered);
+	const uint32_t max = a->undelivered != NULL ? ANNOUNCE_UNDELIVERED_MAX : 0;
+	a->undelivered_vips = vip_probes_list(probes, a->undelivered, max);
+	a->n_undelivered = a->undelivered_vips < max ? a->undelivered_vips : max;
+}
+
+static void list_aggregates(struct announce_status *a, const struct routes *routes)
+{
+	_Static_assert(ROUTE_PREFIXES_MAX <= ANNOUNCE_AGGREGATES_MAX, "a status has room for all");
+	const struct route_prefixes *prefixes = &routes->config->prefixes;
+	a->aggregates = memory_array(prefixes->n, sizeof *a->aggregates);
+	for (uint32_t i = 0; a->aggregates != NULL && i < prefixes->n; i++)
+		a->aggregates[a->n_aggregates++] = (struct aggregate){ .route = { prefixes->items[i], true },
+			                                                   .is_announced = routes->counts.n_of_prefix[i] > 0 };
+}
+
 void announce_report_fill(struct node_status *status, const struct status_facts *f)
 {
 	struct announce_status *a = &status->announce;
@@ -129,8 +147,11 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 		list_page(status, f, asked);
 	else
 		list_unannounced(a, f);
+	list_undelivered(a, f->vip_probes);
+	list_aggregates(a, f->routes);
 	if (asked == NULL)
 		return;
+	status->arrivals.is_undelivered = vip_probes_is_undelivered(f->vip_probes, vip_slots_lookup(f->slots, &asked->vip));
 	status->arrivals.is_on_segment = store_is_on_segment(f->store, asked);
 	status->arrivals.is_held = holds(f, &asked->vip);
 	status->arrivals.is_probing = segment_is_probing(&f->segments[!ip_addr_is_v4(&asked->vip)], &asked->vip, f->now);

@@ -96,6 +96,7 @@ static void fill_status(struct node_status *s, void *user)
 		                          .routing = c->parts.config->routing,
 		                          .now = now_of_clock(),
 		                          .avoidance = &c->updater.avoidance,
+		                          .vip_probes = path_prober_vips(c->prober),
 		                          .paths = path_prober_paths(c->prober) };
 	status_fill(s, &facts);
 	if (s->vip_page <= 1)
@@ -500,11 +501,15 @@ static int watch_hosts(struct control *c, struct error *err)
 {
 	const struct node_config *node = &c->parts.config->node;
 	const bool is_on = c->parts.config->probes_hosts;
+	const bool pings_vips = c->parts.config->probes_vips && c->parts.config->routing != ROUTING_NONE;
 	const struct path_prober_parts parts = { .workers = c->parts.workers,
 		                                     .troubles = &c->troubles,
 		                                     .has_ip4 = is_on && node_config_address(node, false) != NULL,
 		                                     .has_ip6 = is_on && node_config_address(node, true) != NULL,
 		                                     .mtu = node->mtu,
+		                                     .routed_node = pings_vips ? node : NULL,
+		                                     .announcement = &c->announcement,
+		                                     .link = &c->link,
 		                                     .on_step = on_probes,
 		                                     .tell = tell,
 		                                     .user = c };
@@ -529,9 +534,11 @@ static int watch_gateways(struct control *c, struct error *err)
 
 static int watch_sessions(struct control *c, struct error *err)
 {
-	const struct session_watch_parts parts = {
-		.bgp = &c->parts.config->bgp, .troubles = &c->troubles, .on_change = on_sessions, .user = c
-	};
+	const struct session_watch_parts parts = { .bgp = &c->parts.config->bgp,
+		                                       .node = &c->parts.config->node,
+		                                       .troubles = &c->troubles,
+		                                       .on_change = on_sessions,
+		                                       .user = c };
 	return session_watch_create(c->loop, &parts, &c->sessions) == 0 ? 0
 	                                                                : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
@@ -586,6 +593,7 @@ static int join_segment(struct control *c, struct error *err)
 static int announce_vips(struct control *c, struct error *err)
 {
 	const struct vip_announcer_parts parts = { .routes = c->parts.routes,
+		                                       .probes = path_prober_vips(c->prober),
 		                                       .speaker = c->speaker,
 		                                       .announcement = &c->announcement,
 		                                       .gateways = c->gateways,

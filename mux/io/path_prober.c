@@ -6,12 +6,13 @@
 #include "common/io/log.h"
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/schema.h"
 #include "mux/core/path/host_probe.h"
 
 #define PROBES_PER_STEP (PATH_PROBES_URGENT_PER_S / 5)
 #define LOSSY_HOSTS_NAMED 8 // leaves room for the mux's other troubles
 
-_Static_assert(PROBES_PER_STEP <= PATH_NOTES_MAX, "the ring has room for them");
+_Static_assert(PROBES_PER_STEP + VIP_PROBES_PER_STEP <= PATH_NOTES_MAX, "the ring has room for them");
 
 struct path_prober {
 	struct path_prober_parts parts;
@@ -19,6 +20,7 @@ struct path_prober {
 	uv_timer_t timer;
 	bool reports; // the leader has asked
 	bool is_whole; // the next report
+	struct vip_probes vips;
 };
 
 static struct mono_time now_of_clock(void)
@@ -124,6 +126,30 @@ static void send_probes(struct path_prober *p, const struct path_note *probes, u
 	}
 }
 
+// A mux of 0.5.0 would pass the ping of a floating IP on to the VM, so the pings wait for the end of an upgrade.
+static uint32_t send_pings(struct path_prober *p, struct mono_time now)
+{
+	struct path_note pings[VIP_PROBES_PER_STEP];
+	if (p->parts.routed_node == NULL || manager_link_schema(*p->parts.link) < SCHEMA_NAMES)
+		return 0;
+	const bool is_in_service = announcement_state(p->parts.announcement) == NODE_ANNOUNCING;
+	const uint32_t n = vip_probes_step(&p->vips, is_in_service, now, pings);
+	for (uint32_t i = 0; i < n; i++)
+		(void)path_notes_put(&p->parts.workers->path_probes, &pings[i]);
+	return n;
+}
+
+static void take_answers(struct path_prober *p, struct mono_time now)
+{
+	struct path_note answer;
+	while (path_notes_take(&p->parts.workers->path_answers, &answer)) {
+		if ((answer.cookie & PATH_COOKIE_OF_VIP) != 0)
+			vip_probes_on_reply(&p->vips, &answer);
+		else
+			path_probes_on_answer(&p->paths, &answer, now);
+	}
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct path_prober *p = timer->data;
@@ -131,11 +157,11 @@ static void on_timer(uv_timer_t *timer)
 	const struct mono_time now = now_of_clock();
 	struct path_note notes[PROBES_PER_STEP];
 	periodic_schedule(timer, on_timer, PATH_PROBES_STEP_US / 1000);
-	while (path_notes_take(&w->path_answers, &notes[0]))
-		path_probes_on_answer(&p->paths, &notes[0], now);
+	take_answers(p, now);
 	const uint32_t n = path_probes_step(&p->paths, now, notes, PROBES_PER_STEP);
 	send_probes(p, notes, n);
-	if (n > 0 && w->n > 0)
+	const uint32_t n_pings = send_pings(p, now);
+	if (n + n_pings > 0 && w->n > 0)
 		dpdk_poller_wake(&w->loops[0]->poller);
 	report(p);
 	if (p->paths.has_loss_changed)
@@ -181,7 +207,29 @@ const struct path_probes *path_prober_paths(const struct path_prober *p)
 	return &p->paths;
 }
 
+struct vip_probes *path_prober_vips(struct path_prober *p)
+{
+	return &p->vips;
+}
+
 // ---- life ----
+
+static uint64_t count_client_packets(uint32_t slot, const void *counts)
+{
+	const struct vip_sums s = vip_counts_sum(counts, slot);
+	return s.endpoints.packets + s.snat.packets + s.refused.denied + s.refused.over_limits + s.refused.over_share;
+}
+
+static struct vip_probes_config configure_pings(const struct node_config *node, const struct workers *w)
+{
+	struct vip_probes_config c = { .count_packets = count_client_packets, .user = &w->vips };
+	for (int i = 0; i < 2; i++) {
+		const struct ip_prefix *address = node_config_address(node, i == 1);
+		if (address != NULL)
+			c.subnets[i] = (struct optional_prefix){ .prefix = *address, .is_set = true };
+	}
+	return c;
+}
 
 int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, struct path_prober **ret_prober)
 {
@@ -190,6 +238,8 @@ int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, s
 		return ERR_NO_MEMORY;
 	p->parts = *parts;
 	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
+	if (parts->routed_node != NULL)
+		p->vips.config = configure_pings(parts->routed_node, parts->workers);
 	uv_timer_init(loop, &p->timer);
 	p->timer.data = p;
 	periodic_schedule(&p->timer, on_timer, PATH_PROBES_STEP_US / 1000);

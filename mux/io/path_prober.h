@@ -3,14 +3,18 @@
 //   timer, each PATH_PROBES_STEP_US: answers --> path_probes --> probes --> the first worker
 //                                                  '--> PATH_REPORT --> leader
 //
+// The pings to VIPs (mux/core/routes/vip_probes.h) use the same timer and rings.
 // Threads: the control thread.
 #pragma once
 
 #include <uv.h>
 
+#include "common/io/node_config.h"
 #include "common/io/node_troubles.h"
 #include "common/wire/message.h"
 #include "mux/core/hosts/path_probes.h"
+#include "mux/core/routes/announcement.h"
+#include "mux/core/routes/vip_probes.h"
 #include "mux/dpdk/workers.h"
 
 struct path_prober;
@@ -21,6 +25,9 @@ struct path_prober_parts { // borrowed; they outlive the prober
 	bool has_ip4; // whether the mux has an address of each family; neither: nothing is probed
 	bool has_ip6;
 	uint32_t mtu; // of the uplink
+	const struct node_config *routed_node; // the mux's configuration if it pings its VIPs, else NULL
+	const struct announcement *announcement;
+	struct manager_link *const *link;
 	void (*tell)(const struct message *m, void *user); // the leader
 	void (*on_step)(struct path_probes *paths, struct mono_time now, void *user); // NULL: nobody follows them
 	void *user;
@@ -39,6 +46,7 @@ void path_prober_on_link_down(struct path_prober *p);
 
 // What the core knows.
 const struct path_probes *path_prober_paths(const struct path_prober *p);
+struct vip_probes *path_prober_vips(struct path_prober *p);
 
 // The leader asks before it sends the first update, and reports reach it only from now on.
 void path_prober_on_link_up(struct path_prober *p);

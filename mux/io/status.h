@@ -9,6 +9,7 @@
 #include "common/bgp/routes.h"
 #include "mux/core/hosts/avoidance.h"
 #include "mux/core/routes/announcement.h"
+#include "mux/core/routes/vip_probes.h"
 #include "mux/core/segment/segment.h"
 #include "mux/dpdk/workers.h"
 
@@ -29,6 +30,7 @@ struct status_facts { // all borrowed
 	uint64_t kernel_repairs;
 	uint64_t membership_denials;
 	const struct path_probes *paths;
+	const struct vip_probes *vip_probes;
 	const struct avoidance *avoidance; // NULL: nothing is avoided
 	const struct segment *segments; // of IPv4 and IPv6
 	enum routing routing; // by the configuration

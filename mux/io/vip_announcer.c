@@ -77,6 +77,15 @@ static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 		                        .is_announced = true };
 }
 
+// Routers need not bring a private VIP from anywhere but its members' hosts, nor one that is diverted or black-holed.
+static void update_probes(const struct vip_announcer_parts *p, uint32_t slot, const struct slot_route *route)
+{
+	const struct vip_slot *owner = &p->tables->slots.slots[slot];
+	const struct vip_config *vip = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : NULL;
+	const bool is_routed = vip != NULL && !vip->is_private && !store_is_on_segment(p->store, vip);
+	vip_probes_set(p->probes, slot, is_routed ? &vip->vip : NULL, route->is_announced && route->vip.way == VIP_ROUTED);
+}
+
 static bool is_same(const struct routed_vip *a, const struct routed_vip *b)
 {
 	return ip_addr_equal(&a->vip, &b->vip) && a->way == b->way && a->bits == b->bits;
@@ -91,6 +100,7 @@ static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *
 		const uint32_t slot = a->marked.items[--a->marked.n];
 		const struct slot_route old = a->routes[slot];
 		const struct slot_route wanted = a->routes[slot] = decide(a, slot);
+		update_probes(&a->parts, slot, &wanted);
 		if (!a->renews && is_same(&old.vip, &wanted.vip))
 			continue;
 		if (old.is_announced)

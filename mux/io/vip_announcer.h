@@ -10,6 +10,7 @@
 #include "common/bgp/gateway_watch.h"
 #include "common/bgp/routes.h"
 #include "mux/core/routes/announcement.h"
+#include "mux/core/routes/vip_probes.h"
 #include "mux/core/tables/tables_pair.h"
 #include "mux/io/segment/segment_speaker.h"
 
@@ -20,6 +21,7 @@ struct vip_announcer;
 
 struct vip_announcer_parts { // borrowed; they outlive the announcer
 	struct routes *routes;
+	struct vip_probes *probes;
 	struct segment_speaker *speaker;
 	const struct announcement *announcement;
 	const struct gateway_watch *gateways;

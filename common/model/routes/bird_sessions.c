@@ -5,6 +5,7 @@
 #include "common/base/text.h"
 
 enum { CODE_GREETING = 1, CODE_PROTOCOL = 1002, CODE_DETAILS = 1006, CODE_BFD = 1020 };
+enum { MESSAGE_CHARS = 96 }; // with more, an event would be cut
 
 void bird_sessions_begin(struct bird_sessions *b)
 {
@@ -20,12 +21,25 @@ static const char *take_word(const char *at, char *buf, size_t size)
 	return at + n;
 }
 
-static bool take_addr(const char *text, struct ip_addr *ret_addr)
+// A router's text ends up on terminals, and between quotes in logs.
+static void copy_printable(char *buf, size_t size, const char *text)
+{
+	(void)text_format(buf, size, "%s", text);
+	for (char *c = buf; *c != '\0'; c++)
+		if (*c < ' ' || *c > '~' || strchr("\"\\`", *c) != NULL)
+			*c = '?';
+}
+
+static bool take_addr(const char *text, struct bgp_session *s)
 {
 	char word[IP_ADDR_TEXT_BYTES + 16];
 	(void)take_word(text, word, sizeof word);
-	word[strcspn(word, "%")] = '\0'; // a link-local one names its interface
-	return ip_addr_parse(word, ret_addr, NULL) == 0;
+	char *scope = strchr(word, '%'); // a link-local one names its interface
+	if (scope != NULL) {
+		*scope = '\0';
+		copy_printable(s->interface, sizeof s->interface, scope + 1);
+	}
+	return ip_addr_parse(word, &s->router, NULL) == 0;
 }
 
 // What stands behind "Name:"; NULL: the line is another one.
@@ -48,19 +62,36 @@ static void begin_protocol(struct bird_sessions *b, const char *text)
 	const bool is_bgp = strcmp(type, "BGP") == 0;
 	b->has_more |= is_bgp && b->n == BGP_SESSIONS_MAX;
 	b->is_in_session = is_bgp && !b->has_more;
+	b->message[0] = '\0';
 	if (b->is_in_session)
 		b->items[b->n++] = (struct bgp_session){ 0 };
 }
 
-static void take_detail(struct bgp_session *s, const char *text)
+// BIRD shows a message until the next shutdown or reset, which are the only notifications that carry one.
+static void take_error(struct bgp_session *s, const char *error, const char *message)
 {
+	copy_printable(s->error, sizeof s->error, error);
+	const char *received = value_of(s->error, "Received:");
+	if (received == NULL)
+		return;
+	if (message[0] != '\0' && value_of(received, "Administrative") != NULL)
+		(void)text_format(s->notification, sizeof s->notification, "%s: '%.*s'", received, MESSAGE_CHARS, message);
+	else
+		(void)text_format(s->notification, sizeof s->notification, "%s", received);
+}
+
+static void take_detail(struct bird_sessions *b, const char *text)
+{
+	struct bgp_session *s = &b->items[b->n - 1];
 	const char *value;
 	if ((value = value_of(text, "Neighbor address:")) != NULL)
-		(void)take_addr(value, &s->router);
+		(void)take_addr(value, s);
 	else if ((value = value_of(text, "BGP state:")) != NULL)
 		(void)take_word(value, s->state, sizeof s->state);
 	else if ((value = value_of(text, "Last error:")) != NULL)
-		(void)text_format(s->error, sizeof s->error, "%s", value);
+		take_error(s, value, b->message);
+	else if ((value = value_of(text, "Message:")) != NULL)
+		copy_printable(b->message, sizeof b->message, value);
 	s->is_up = strcmp(s->state, "Established") == 0;
 }
 
@@ -68,14 +99,16 @@ static void take_detail(struct bgp_session *s, const char *text)
 static void take_bfd(struct bird_sessions *b, const char *text)
 {
 	char state[8];
-	struct ip_addr router;
-	if (!take_addr(text, &router))
+	struct bgp_session bfd = { 0 };
+	if (!take_addr(text, &bfd))
 		return;
 	const char *rest = take_word(text, state, sizeof state);
-	(void)take_word(take_word(rest, state, sizeof state), state, sizeof state);
-	for (uint32_t i = 0; i < b->n; i++)
-		if (ip_addr_equal(&b->items[i].router, &router))
-			b->items[i].bfd = strcmp(state, "Up") == 0 ? BFD_UP : BFD_DOWN;
+	(void)take_word(take_word(rest, bfd.interface, sizeof bfd.interface), state, sizeof state);
+	for (struct bgp_session *s = b->items; s < b->items + b->n; s++) {
+		const bool is_on_interface = s->interface[0] == '\0' || strcmp(s->interface, bfd.interface) == 0;
+		if (is_on_interface && ip_addr_equal(&s->router, &bfd.router))
+			s->bfd = strcmp(state, "Up") == 0 ? BFD_UP : BFD_DOWN;
+	}
 }
 
 static bool has_code(const char *line)
@@ -98,7 +131,7 @@ void bird_sessions_take(struct bird_sessions *b, const char *line)
 	if (b->code == CODE_PROTOCOL && text[0] != '\0')
 		begin_protocol(b, text);
 	else if (b->code == CODE_DETAILS && b->is_in_session)
-		take_detail(&b->items[b->n - 1], text);
+		take_detail(b, text);
 	else if (b->code == CODE_BFD)
 		take_bfd(b, text);
 	if (b->is_in_session && (is_last || (b->code != CODE_PROTOCOL && b->code != CODE_DETAILS))) {
@@ -107,11 +140,51 @@ void bird_sessions_take(struct bird_sessions *b, const char *line)
 	}
 }
 
+bool bgp_session_is_same(const struct bgp_session *a, const struct bgp_session *b)
+{
+	return ip_addr_equal(&a->router, &b->router) && strcmp(a->interface, b->interface) == 0;
+}
+
+void bgp_session_keep_notification(struct bgp_session *s, const struct bgp_session *before)
+{
+	if (!s->is_up && s->notification[0] == '\0' && value_of(s->error, "BGP Error:") == NULL)
+		memcpy(s->notification, before->notification, sizeof s->notification);
+}
+
+// NULL: the notification does not explain why the session stays down.
+static const char *advise_on_notification(const char *notification)
+{
+	static const struct {
+		const char *name; // BIRD's
+		const char *advice;
+	} rows[] = {
+		{ "Maximum number of prefixes", "; raise its limit or set routes.prefixes, and clear the session there" },
+		{ "Bad peer AS", "; the two sides disagree on an AS number" },
+		{ "Administrative shutdown", "" },
+		{ "Peer de-configured", "" },
+		{ "Connection rejected", "" },
+		{ "Out of Resources", "" },
+		{ "Bad BGP identifier", "" },
+		{ "Unacceptable hold time", "" },
+		{ "Required capability missing", "" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		if (value_of(notification, rows[i].name) != NULL)
+			return rows[i].advice;
+	return NULL;
+}
+
 const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t size)
 {
 	const bool is_opening = strncmp(s->state, "Open", 4) == 0;
 	const char *likely = "";
-	if (strcmp(s->state, "Down") == 0)
+	const char *advice = advise_on_notification(s->notification);
+	const bool is_disabled = strcmp(s->state, "Down") == 0;
+	if (advice != NULL && !is_disabled) {
+		(void)text_format(buf, size, "the router said: %s%s", s->notification, advice);
+		return buf;
+	}
+	if (is_disabled)
 		likely = "BIRD has it disabled";
 	else if (strstr(s->error, "Bad peer AS") != NULL)
 		likely = "the two sides disagree on an AS number";
@@ -121,9 +194,14 @@ const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t s
 		likely = "BFD reaches it, but it does not answer BGP: the passwords may differ";
 	else if (s->bfd == BFD_DOWN)
 		likely = "BFD does not reach it either";
-	(void)text_format(buf, size, "%s%s%s%s", s->error[0] != '\0' ? "BIRD's last error: " : "", s->error,
-	                  s->error[0] != '\0' && likely[0] != '\0' ? "; " : "", likely);
-	if (buf[0] == '\0')
+	const char *separator = likely[0] != '\0' ? "; " : "";
+	if (s->notification[0] != '\0')
+		(void)text_format(buf, size, "the router said: %s%s%s", s->notification, separator, likely);
+	else if (s->error[0] != '\0')
+		(void)text_format(buf, size, "BIRD's last error: %s%s%s", s->error, separator, likely);
+	else if (likely[0] != '\0')
+		(void)text_format(buf, size, "%s", likely);
+	else
 		(void)text_format(buf, size,
 		                  "the router does not answer: does it run BGP with this mux's address and password?");
 	return buf;

@@ -18,6 +18,7 @@ struct bird_sessions {
 	uint32_t n_answers; // that are whole; BIRD_SESSIONS_QUERY has two
 	uint32_t code; // of the last line that had one
 	bool is_in_session; // the lines that come are about the last item
+	char message[BGP_NOTIFICATION_BYTES]; // that item's shutdown communication (RFC 8203), which may be an old one
 };
 
 void bird_sessions_begin(struct bird_sessions *b);
@@ -29,6 +30,13 @@ static inline bool bird_sessions_are_whole(const struct bird_sessions *b)
 {
 	return b->n_answers >= 2;
 }
+
+// Link-local routers on different interfaces may have the same address.
+bool bgp_session_is_same(const struct bgp_session *a, const struct bgp_session *b);
+
+// A router that has ended a session often just resets BIRD's next attempts, which overwrites the last error. So the
+// notification stays until the router speaks BGP again.
+void bgp_session_keep_notification(struct bgp_session *s, const struct bgp_session *before);
 
 // Why a session that is not up is not, for operators, in buf of `size`; without what changes from second to second. Returns buf.
 const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t size);

@@ -11,6 +11,9 @@
 // addresses have 16 bytes, numbers are in network byte order. An answer repeats stamp and cookie. A probe is never shorter than its answer.
 // Both packets have UDP port PATH_PORT for source and destination. The datagram may be longer than the message: zeros follow, which make a
 // packet of full size of it and are not signed.
+//
+// A ping is an ICMP echo request with the identifier PATH_PORT and the same message, whose `next` is its destination.
+// A mux sends it to a VIP by way of the routers. Its answer is the plain echo reply, which any receiver can give.
 // Pure and bounded: nothing is read beyond the packet. Fuzz target: tests/fuzz/path_probe.
 #pragma once
 
@@ -21,12 +24,13 @@
 #include "common/packet/signed/pin.h"
 
 #define PATH_PORT 7403
+#define PATH_MAGIC 0x414e5050u // "ANPP"
 #define PATH_MESSAGE_BYTES 72 // with the tag
 #define PATH_PACKET_BYTES_MAX 1500 // of a probe of full size, without the outer header: what the Internet brings
 
 #define PATH_ASKS_PINS 1u // a flag: the mux is new or was cut off, and wants the pins of stand-in flows
 
-enum path_probe_kind { PATH_PROBE = 1, PATH_ANSWER = 2 };
+enum path_probe_kind { PATH_PROBE = 1, PATH_ANSWER = 2, PATH_PING = 3 };
 
 struct path_probe {
 	enum path_probe_kind kind;
@@ -63,3 +67,14 @@ bool path_probe_read(const uint8_t *frame, const struct parsed *ip, uint64_t clu
 
 // Was it made with this key, by the one from whom the packet comes? Of a message that path_probe_read took.
 bool path_probe_is_authentic(const uint8_t *frame, const struct parsed *ip, const uint8_t key[SIPHASH_KEY_BYTES]);
+
+// Writes an IP packet of path_probe_packet_bytes from the sender to p->next.
+void path_ping_write(const struct path_probe *p, const uint8_t key[SIPHASH_KEY_BYTES], uint8_t *packet);
+
+// Reads the message of a ping or its reply from an ICMP packet that is no fragment. False: it is neither, it is of
+// another cluster, or the packet's addresses differ from the message's.
+bool path_ping_read(const uint8_t *frame, const struct parsed *ip, uint64_t cluster_id, struct path_probe *ret_probe);
+
+// `p` is the result of path_ping_read.
+bool path_ping_is_authentic(const uint8_t *frame, const struct parsed *ip, const struct path_probe *p,
+                            const uint8_t key[SIPHASH_KEY_BYTES]);

@@ -92,7 +92,7 @@ static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb,
 // For a packet to a VIP. Later fragments follow the first one. Both sides get those that overtake it.
 static __noinline enum receiver overlaps_find_receiver(struct __sk_buff *skb, const struct packet *p)
 {
-	if (bpf_map_lookup_elem(&overlaps, &p->dst) == NULL)
+	if (bpf_map_lookup_elem(&overlaps, &p->dst) == NULL || is_path_ping(skb, p))
 		return PROGRAM;
 	const struct shared_tuple datagram = { .local = p->dst, .remote = p->src, .protocol = p->fragment_id };
 	if (p->fragment == LATER_FRAGMENT) {

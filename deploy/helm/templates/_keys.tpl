@@ -119,6 +119,7 @@ mux:
     max_pins: number
     encap_sources: [text]
     probe_hosts: flag
+    probe_vips: flag
 agent:
   enabled: any
   resources: *resources

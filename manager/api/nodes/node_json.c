@@ -77,6 +77,10 @@ static json_t *make_sessions(const struct node_status *mux)
 		                      json_pack("{s:o, s:s, s:b, s:o, s:s, s:s}", "router", json_from_addr(&s->router), "state",
 		                                s->state, "up", (int)s->is_up, "since", json_from_time(s->since_ms), "bfd",
 		                                name_bfd(s->bfd), "last_error", s->error));
+		if (s->interface[0] != '\0')
+			json_object_set_new(json_array_get(list, i), "interface", json_string(s->interface));
+		if (s->notification[0] != '\0')
+			json_object_set_new(json_array_get(list, i), "notification", json_string(s->notification));
 	}
 	return list;
 }
@@ -160,6 +164,8 @@ static void put_host_facts(json_t *document, const struct store *state, const st
 	char reach[HOST_REACH_TEXT_BYTES];
 	json_object_set_new(document, "vms", json_integer(node->census.n_attached));
 	json_object_set_new(document, "flows", make_sum(node, "flows"));
+	if (node->n_sessions > 0)
+		json_object_set_new(document, "bgp", make_sessions(node));
 	host_reach_put(document, state, node);
 	json_object_set_new(document, "reach_text", json_string(host_reach_format(state, node, reach)));
 	const struct node_info *info = node_lookup_info(state, node);

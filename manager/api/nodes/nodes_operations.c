@@ -23,7 +23,8 @@ static const struct shape shapes[] = {
 	  "sampled_ms: integer|null (The node's clock when it read its counters, in milliseconds since 1970)}",
 	  "What muxes and hosts have in common." },
 	{ "MuxSession",
-	  "{router: address, state: string, up: boolean, since: time|null, bfd: 'none'|'down'|'up', last_error: string}",
+	  "{router: address, state: string, up: boolean, since: time|null, bfd: 'none'|'down'|'up', last_error: string, "
+	  "interface?: string (Of a link-local router), notification?: string (With which the router has ended it)}",
 	  "A BGP session." },
 	{ "MuxPath", "{host: string, ipv4: string, ipv6: string}", "A host that a mux does not reach with every packet." },
 	{ "MuxSegment", "{vips: integer, vips_held: integer, held: [address], unheard: [address]}",
@@ -48,7 +49,7 @@ static const struct shape shapes[] = {
 	  "{...Node, vms: integer, flows: integer|null, reach: string|null, reach_text: string, "
 	  "muxes: {reaching: integer, small_packets_only: integer, not_reaching: integer}, gone: HostGone|null, "
 	  "outside?: HostOutside|null, drain: 'drained'|'evacuated'|null, grant?: HostGrant (Not in lists), "
-	  "workers?: [HostWorker] (With the counters, if it has several)}",
+	  "workers?: [HostWorker] (With the counters, if it has several), bgp?: [MuxSession]}",
 	  "A host with its agent." },
 	{ "NodeChange", "{...Change, warnings?: [string]}", "The result of changing a mux or host." },
 	{ "MuxChange", "{mux: string, ...NodeChange}", "The result of changing a mux." },

@@ -6,6 +6,7 @@
 #include "manager/client/client.h"
 #include "manager/documents/json_values.h"
 #include "manager/api/facts/host_nodes.h"
+#include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
 
 struct review {
@@ -154,10 +155,29 @@ static bool takes_new_ports(const struct review *r, const struct vip_config *vip
 	return old == NULL;
 }
 
+static bool takes_new_withdrawal(const struct review *r, const struct vip_config *vip)
+{
+	const struct vip_config *old = store_lookup_vip(r->before, &vip->vip);
+	if (vip->when_all_down == ALL_DOWN_WITHDRAW && (old == NULL || old->when_all_down != ALL_DOWN_WITHDRAW))
+		return true;
+	return vip->on_overload == OVERLOAD_BLACKHOLE && (old == NULL || old->on_overload != OVERLOAD_BLACKHOLE);
+}
+
+static void warn_of_aggregate(struct review *r, const struct vip_config *vip, json_t *sentences)
+{
+	char text[ROUTE_VIEW_TEXT_BYTES];
+	if (!takes_new_withdrawal(r, vip) || store_is_on_segment(&r->after, vip))
+		return;
+	ask_muxes(r);
+	if (route_view_warn_of_cover(&r->muxes, vip, text) != NULL)
+		json_array_append_new(sentences, json_string(text));
+}
+
 static json_t *review_vip(struct review *r, const struct vip_config *vip, bool is_thorough)
 {
 	json_t *sentences = json_array();
 	const bool is_new_way = takes_new_way(r, vip);
+	warn_of_aggregate(r, vip, sentences);
 	if (!is_new_way && !takes_new_ports(r, vip))
 		return sentences;
 	if (!is_thorough && !is_doubtful(r, vip))

@@ -4,9 +4,10 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
+#include "manager/api/facts/route_view.h"
 #include "manager/api/status/servers.h"
 
-enum { STATE_AHEAD_NOTED_US = 60 * 1000000 };
+enum { STATE_AHEAD_NOTED_US = 60 * 1000000, COVERED_VIPS_NOTED = 8 };
 
 static const struct {
 	const char *counter;
@@ -59,11 +60,31 @@ static const char *find_server_without_manager(const struct status_facts *facts,
 	return NULL;
 }
 
+// No fault, since routers may well obey the black hole's own route.
+static void note_covered_black_holes(const struct status_facts *facts, json_t *notes)
+{
+	char cover[ROUTE_VIEW_TEXT_BYTES];
+	char addr[IP_ADDR_TEXT_BYTES];
+	const size_t end = json_array_size(notes) + COVERED_VIPS_NOTED;
+	for (uint32_t i = 0; i < facts->state->vips.n && json_array_size(notes) < end; i++) {
+		const struct vip_config *vip = store_vip(facts->state, i);
+		if (store_lookup_vip_mark(facts->state, OBJECT_VIP_BLACKHOLE, &vip->vip) == NULL)
+			continue;
+		if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == NULL)
+			continue;
+		json_t *text = json_sprintf("vip %s is withdrawn, but %s", ip_addr_format(&vip->vip, addr), cover);
+		json_array_append_new(
+			notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_WITHDRAWAL_COVERED].word, "text", text));
+	}
+}
+
 // These are notes and not findings, because scripts wait for `status` to succeed after a recovery.
 json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary)
 {
 	const struct cluster_reply *leader = cluster_view_best(facts->managers);
 	json_t *notes = cluster_notes_make(facts->managers);
+	if (facts->state != NULL)
+		note_covered_black_holes(facts, notes);
 	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)
 		return notes;
 	const char *server = find_server_without_manager(facts, leader);

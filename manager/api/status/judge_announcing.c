@@ -1,6 +1,7 @@
-// Finds VIPs that no mux announces in any way, and muxes of one segment that do not hear each other.
+// Finds VIPs that no mux announces or no router delivers, and muxes of one segment that do not hear each other.
 #include "common/model/node_state.h"
 #include "manager/api/status/judges.h"
+#include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
 
 // A mux that is out of service holds no segment VIP. It may still be the one with BGP, and then its own finding says enough.
@@ -78,10 +79,38 @@ static int judge_unheard(const struct node_list *nodes, const struct node_status
 	return 0;
 }
 
+// All muxes must agree, so the list of any one has the candidates.
+static int add_undelivered(const struct node_list *nodes, const struct announce_status *a, struct findings *f)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	char object[80];
+	char command[96];
+	char others[48] = "";
+	int code = 0;
+	if (a->undelivered_vips > a->n_undelivered)
+		(void)text_format(others, sizeof others, " (one of up to %u such VIPs)", a->undelivered_vips);
+	for (uint32_t i = 0; code == 0 && i < a->n_undelivered; i++) {
+		if (!route_view_is_undelivered(nodes, &a->undelivered[i]))
+			continue;
+		(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&a->undelivered[i], addr));
+		(void)text_format(command, sizeof command, "vip show %s", addr);
+		code = findings_add(f, FAULT_VIP_UNDELIVERED, 0, object, command, ROUTE_VIEW_UNDELIVERED "%s", others);
+	}
+	return code;
+}
+
+static int evaluate_delivery(const struct node_list *nodes, struct findings *f)
+{
+	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
+		if (route_view_has_routes(&nodes->items[i]))
+			return add_undelivered(nodes, &nodes->items[i].announce, f);
+	return 0;
+}
+
 int judge_announcing(const struct status_facts *facts, struct findings *f)
 {
 	const struct node_list *nodes = facts->nodes;
-	int code = 0;
+	int code = evaluate_delivery(nodes, f);
 	for (uint32_t i = 0; code == 0 && i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
 		const struct node_status *mux = &nodes->items[i];
 		code = judge_unheard(nodes, mux, f);

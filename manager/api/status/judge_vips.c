@@ -2,6 +2,7 @@
 #include "common/model/objects/machine.h"
 #include "manager/api/status/judges.h"
 #include "manager/api/facts/dip_health.h"
+#include "manager/api/facts/route_view.h"
 #include "manager/api/facts/vm_address.h"
 #include "manager/core/state/vip_health.h"
 
@@ -119,14 +120,20 @@ static int judge_vm(const struct store *state, const struct vip_config *vip, str
 	                    ip_addr_format(&vip->vm.dip, addr), trouble);
 }
 
-static int add_withdrawn(const struct vip_config *vip, struct findings *f)
+static int add_withdrawn(const struct status_facts *facts, const struct vip_config *vip, struct findings *f)
 {
+	char cover[ROUTE_VIEW_TEXT_BYTES];
 	char addr[IP_ADDR_TEXT_BYTES];
 	char object[80];
 	char command[96];
 	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
 	(void)text_format(command, sizeof command, "vip show %s", addr);
-	return findings_add(f, FAULT_VIP_WITHDRAWN, 0, object, command, "all its DIPs are down, so no mux announces it");
+	if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == NULL)
+		return findings_add(f, FAULT_VIP_WITHDRAWN, 0, object, command,
+		                    "all its DIPs are down, so no mux announces it");
+	const int code = findings_add(f, FAULT_VIP_WITHDRAWN, 0, object, command, "all its DIPs are down, but %s", cover);
+	return findings_advise(
+		f, "repair or add a DIP. For a withdrawal to work, keep the VIP outside the muxes' routes.prefixes", code);
 }
 
 // What an operator has taken away is not a fault; what managers did because of a flood is.
@@ -212,7 +219,7 @@ int judge_vips(const struct status_facts *facts, struct findings *f)
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++)
 			code = judge_endpoint(facts, vip, &vip->endpoints[k], f);
 		if (code == 0 && generations_is_withdrawn(state, vip))
-			code = add_withdrawn(vip, f);
+			code = add_withdrawn(facts, vip, f);
 		if (code == 0 && vip_config_has_vm(vip))
 			code = judge_vm(state, vip, f);
 	}

@@ -12,7 +12,7 @@ NODISCARD int judge_nodes(const struct status_facts *facts, struct findings *f);
 // Which host, mux or path loses packets, by comparing what the muxes say. Needs a state.
 NODISCARD int judge_loss(const struct status_facts *facts, struct findings *f);
 
-// VIPs that nobody announces, and muxes that do not hear each other. Needs a state.
+// VIPs that nobody announces or delivers, and muxes that do not hear each other. Needs a state.
 NODISCARD int judge_announcing(const struct status_facts *facts, struct findings *f);
 
 // What VIPs have left of their DIPs. Needs a state.

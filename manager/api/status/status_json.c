@@ -114,6 +114,7 @@ static void describe_hosts(json_t *hosts, const struct status_facts *facts, cons
 		!facts->is_partial && s->hosts.n >= HOSTS_FOR_PREFIXES && facts->state->settings.n_host_prefixes == 0;
 	json_object_update_new(hosts, json_pack("{s:i, s:o, s:i, s:b}", "dips", (int)s->n_dips, "maintenance", drained,
 	                                        "dips_stopped", (int)s->n_stopped, "needs_prefixes", needs_prefixes));
+	json_object_set_new(hosts, "vms_displaced", json_integer(s->n_displaced));
 	const uint64_t n_told = cluster_reply_counter(cluster_view_best(facts->managers), "address_audience", 0);
 	json_object_set_new(hosts, "needs_snat_never", json_boolean(!facts->is_partial && n_told >= HOSTS_FOR_PREFIXES));
 }

@@ -35,6 +35,7 @@ static const struct shape shapes[] = {
 	{ "Status",
 	  "{well: boolean, findings: [Finding] (the worst first), managers: ManagerCounts, muxes: MuxCounts|null, "
 	  "hosts: {...HostCounts, dips: integer, dips_stopped: integer, maintenance: {*: string}, "
+	  "vms_displaced: integer (outside their hosts' prefixes, so that each has its own route; 0 for tenants), "
 	  "needs_prefixes: boolean (the cluster is large and lacks the setting hosts.prefixes), "
 	  "needs_snat_never: boolean (many hosts are told of each new DIP, because snat.never lacks its network)}|null, "
 	  "vips: {...VipCounts, away_vips: [{vip: address, what: 'withdrawn'|'diverted'}], "

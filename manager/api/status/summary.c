@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/manager_link.h"
+#include "common/io/status_report.h"
 #include "common/model/node_state.h"
 #include "manager/api/facts/host_nodes.h"
 #include "manager/core/state/vip_health.h"
@@ -60,6 +61,7 @@ static void summarise_node(const struct store *state, const struct node_status *
 	s->n_muxes_unknown += is_mux && node_is_unreachable(node) && node->n_sessions == 0;
 	if (node_is_unreachable(node))
 		return;
+	s->n_displaced += (uint32_t)counter_value(node->counters, node->n_counters, STATUS_DISPLACED_COUNTER, 0);
 	if (node->program_version[0] != '\0') // tenants and placers are not told
 		count(&s->versions, node->program_version, n);
 	for (uint32_t i = 0; i < node->n_sessions; i++)

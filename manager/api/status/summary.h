@@ -27,6 +27,7 @@ struct status_summary {
 	struct tally hosts;
 	uint32_t n_dips; // attached
 	uint32_t n_stopped;
+	uint32_t n_displaced; // VMs outside their hosts' prefixes
 	uint32_t n_vips;
 	uint32_t n_vips_whole; // those without endpoints among them
 	uint32_t n_vips_down; // with an endpoint that has no DIP for new connections

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/limits.h"
+#include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/api/names/vip_find.h"
@@ -207,6 +208,8 @@ static void annotate_document(const struct report *r, const json_t *status)
 	                                        vip_config_has_vm(r->vip) ? vm_address_make_status(r->state, r->vip) : NULL,
 	                                        "held_by", json_object_get(json_object_get(status, "segment"), "held_by"),
 	                                        "traffic", json_object_get(status, "traffic")));
+	if (json_object_get(status, "route") != NULL)
+		json_object_set(notes, "route", json_object_get(status, "route"));
 	if (json_object_size(notes) > 0)
 		json_object_set(json_object_get(status, "document"), "status", notes);
 	json_decref(notes);
@@ -263,6 +266,16 @@ static void put_direct_holder(const struct report *r, json_t *status)
 	node_list_fini(&hosts);
 }
 
+static void put_route(const struct report *r, json_t *status)
+{
+	char cover[ROUTE_VIEW_TEXT_BYTES];
+	if (route_view_is_undelivered(&r->call->nodes, &r->vip->vip))
+		json_object_set_new(status, "route",
+		                    json_pack("{s:s, s:s}", "what", "undelivered", "text", ROUTE_VIEW_UNDELIVERED));
+	else if (route_view_explain_cover(&r->call->nodes, r->state, r->vip, cover) != NULL)
+		json_object_set_new(status, "route", json_pack("{s:s, s:s}", "what", "covered", "text", cover));
+}
+
 static int ask_nodes(const struct report *r, json_t *status)
 {
 	char text[SEGMENT_VIEW_TEXT_BYTES];
@@ -278,6 +291,7 @@ static int ask_nodes(const struct report *r, json_t *status)
 		                              segment_view_format(&call->nodes, &r->vip->vip, text)));
 	if (r->vip->vm.is_direct)
 		put_direct_holder(r, status);
+	put_route(r, status);
 	if (wants_traffic && put_traffic(r, status) == 0)
 		put_arrivals(r, status);
 	return call->err.code;

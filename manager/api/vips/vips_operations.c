@@ -109,6 +109,8 @@ static const struct shape shapes[] = {
 	  "segment?: {held_by: [string], text: string}, traffic?: VipTraffic, totals?: {inbound: VipInbound, snat: "
 	  "VipVolume, failed: integer}, "
 	  "sampled_ms?: integer (when the hosts were asked, since 1970), advice?: [string] (if no packet has come yet), "
+	  "route?: {what: 'undelivered'|'covered', text: string} (if the routers do not deliver it, or an aggregate hides "
+	  "its withdrawal), "
 	  "document?: any (as `anantactl vip show` prints it)}",
 	  "The state of a VIP." },
 	{ "VipAway",

@@ -10,7 +10,7 @@
 
 static bool is_mux(const json_t *node)
 {
-	return json_object_get(node, "bgp") != NULL;
+	return json_object_get(node, "hosts_not_reached") != NULL;
 }
 
 static bool answers(const json_t *node)

@@ -160,6 +160,9 @@ static void print_nodes(const json_t *muxes, const json_t *hosts, FILE *out)
 	fprintf(out, "dips          %u attached", count_of(hosts, "dips"));
 	if (count_of(hosts, "dips_stopped") > 0)
 		fprintf(out, ", %u stopped", count_of(hosts, "dips_stopped"));
+	if (count_of(hosts, "vms_displaced") > 0)
+		fprintf(out, "; %u VM%s displaced, with a route outside the host's prefix", count_of(hosts, "vms_displaced"),
+		        count_of(hosts, "vms_displaced") == 1 ? "" : "s");
 	fputc('\n', out);
 }
 

@@ -158,7 +158,7 @@ static const char *describe_fate(const json_t *verdict)
 	                                                         : "sending to the same DIPs as before";
 }
 
-static void print_down(const json_t *endpoints, const json_t *health)
+static void print_down(const json_t *endpoints, const json_t *status)
 {
 	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
 		const json_t *e = json_array_get(endpoints, i);
@@ -172,7 +172,7 @@ static void print_down(const json_t *endpoints, const json_t *health)
 			printf(", %u detached, %u with their port closed", number(v, "detached"), number(v, "port_closed"));
 		printf("): %s\n", describe_fate(v));
 	}
-	if (json_get_flag(health, "withdrawn"))
+	if (json_get_flag(json_object_get(status, "health"), "withdrawn") && json_given(status, "route") == NULL)
 		puts("\nthe VIP is withdrawn: no mux announces it until a DIP is back");
 }
 
@@ -211,8 +211,12 @@ static void print_advice(const json_t *status)
 {
 	const char *away = json_get_text(json_object_get(status, "health"), "away");
 	const json_t *advice = json_object_get(status, "advice");
+	const json_t *route = json_object_get(status, "route");
 	if (away[0] != '\0')
 		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, member_name_of_field(status, "vip"));
+	if (route != NULL)
+		printf("\n%s%s\n", is_word(route, "what", "covered") ? "the VIP is withdrawn, but " : "",
+		       json_get_text(route, "text"));
 	if (advice != NULL)
 		puts("\nno packets yet: no mux has forwarded one for this VIP");
 	for (size_t i = 0; i < json_array_size(advice); i++)
@@ -237,7 +241,7 @@ void vip_view_print(const json_t *status)
 	if (json_array_size(endpoints) > 0) {
 		print_dips(endpoints);
 		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN", collect(endpoints, "probe"));
-		print_down(endpoints, json_object_get(status, "health"));
+		print_down(endpoints, status);
 		print_generations(endpoints);
 	}
 	if (json_given(status, "snat") != NULL)

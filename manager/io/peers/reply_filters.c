@@ -109,12 +109,15 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	seen.traffic.is_known = status->traffic.is_known;
 	seen.traffic.has_more = status->traffic.has_more;
 	MOVE_SEEN(&seen, status, unused, sight_has_vip(sight, item));
+	MOVE_SEEN(&seen.announce, &status->announce, undelivered, sight_has_vip(sight, item));
 	seen.arrivals = (struct vip_arrivals){ .is_known = status->arrivals.is_known,
 		                                   .has_more_unused = status->arrivals.has_more_unused,
 		                                   .counted_s = status->arrivals.counted_s };
 	if (sight_has_vip(sight, &status->arrivals.vip)) {
 		seen.arrivals = status->arrivals;
 		MOVE_SEEN(&seen.announce, &status->announce, held, sight_has_vip(sight, item));
+		MOVE_SEEN(&seen.announce, &status->announce, aggregates,
+		          ip_prefix_contains(&item->route.prefix, &status->arrivals.vip));
 		MOVE_SEEN(&seen.announce, &status->announce, unannounced,
 		          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
 	}

@@ -164,6 +164,19 @@ static bool is_well(const struct store *store, const char *name, const struct no
 	       store_lookup_mark(store, &gone) == NULL;
 }
 
+// False: the sample has no counter to add them to.
+static bool add_displaced(struct node_status *sample, const struct node_status *report)
+{
+	const uint64_t n = counter_value(report->counters, report->n_counters, STATUS_DISPLACED_COUNTER, 0);
+	for (uint32_t i = 0; n > 0 && i < sample->n_counters; i++) {
+		if (strcmp(sample->counters[i].name, STATUS_DISPLACED_COUNTER) == 0) {
+			sample->counters[i].value += n;
+			return true;
+		}
+	}
+	return n == 0;
+}
+
 // False: it needs an item of its own, which may stand for others. The host whose certificate ends first always does.
 static bool fold(struct lister *l, const struct node_status *report)
 {
@@ -172,6 +185,8 @@ static bool fold(struct lister *l, const struct node_status *report)
 		if (strcmp(sample->state, report->state) == 0 &&
 		    strcmp(sample->program_version, report->program_version) == 0 && sample->n_sessions == report->n_sessions &&
 		    certificate_days(sample) <= certificate_days(report)) {
+			if (!add_displaced(sample, report))
+				continue;
 			sample->n_alike++;
 			return true;
 		}

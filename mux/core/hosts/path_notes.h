@@ -12,6 +12,7 @@
 #include "common/packet/signed/pin.h"
 
 #define PATH_NOTES_MAX 1024 // a power of two
+#define PATH_COOKIE_OF_VIP 0x80000000u // the note is about a ping (vip_probes.h), and `addr` is its destination
 
 struct path_note {
 	struct pin_addr addr; // of a probe: where the outer header goes; of an answer: the host's own address
@@ -20,6 +21,7 @@ struct path_note {
 	uint32_t cookie;
 	union {
 		uint32_t load;
+		bool is_unroutable; // of the answer to a ping: it is a router's error
 		struct { // of a probe
 			bool is_full; // as large as tenants' packets get
 			bool asks_pins;

@@ -4,6 +4,7 @@
 #include "common/packet/icmp_error.h"
 #include "mux/core/path/member_tunnel.h"
 #include "mux/core/path/verdict.h"
+#include "mux/core/path/vip_ping.h"
 #include "common/base/allowance.h"
 #include "mux/core/tables/family.h"
 
@@ -194,6 +195,8 @@ enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux
 	const bool is_packet = read_packet(w, t, frame, len, &p);
 	uint32_t slot = VIP_SLOTS_MAX;
 	if (is_packet && (is_overloaded || vip_policies->bins[vip_policies_bin(p.dst)])) {
+		if (ip_protocol_is_icmp(p.protocol) && vip_ping_is_ours(t, frame, len))
+			return DROP_NONE;
 		if (vip_policies->n_endpoints > 0 && is_denied(t, frame, &p, &slot))
 			return gate_refuse(w, slot, len, DROP_ACCESS_DENIED);
 		if (slot == VIP_SLOTS_MAX && (is_overloaded || vip_policies->n_limited > 0))

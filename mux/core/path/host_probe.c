@@ -1,6 +1,7 @@
 #include "mux/core/path/host_probe.h"
 
 #include "common/packet/encap.h"
+#include "mux/core/path/vip_ping.h"
 
 uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6)
 {
@@ -11,6 +12,8 @@ uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6)
 uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *probe,
                           uint8_t *frame)
 {
+	if ((probe->cookie & PATH_COOKIE_OF_VIP) != 0)
+		return vip_ping_write(w, t, probe, frame);
 	const struct mux_settings *s = &w->settings;
 	const bool is_ip6 = !pin_addr_is_ip4(&probe->addr);
 	const uint32_t overhead = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;

@@ -6,6 +6,7 @@
 #include "mux/core/path/host_probe.h"
 #include "mux/core/path/pin_intake.h"
 #include "mux/core/path/verdict.h"
+#include "mux/core/path/vip_ping.h"
 #include "mux/core/segment/hello.h"
 #include "mux/core/segment/segment_ring.h"
 
@@ -138,6 +139,6 @@ void own_traffic_take_ip(struct mux_worker *w, const struct mux_tables *t, struc
 		take_message(w, t, f, p);
 	else if (w->segment_in != NULL && !is_fragment && hello_has_port(p))
 		own_traffic_take_for_segment(w, f, p, OWN_HELLO);
-	else
+	else if (is_fragment || !vip_ping_take_reply(w, t, f, p))
 		pass(w, f, p, is_nd);
 }

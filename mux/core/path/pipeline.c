@@ -13,6 +13,7 @@
 #include "mux/core/path/refusal.h"
 #include "mux/core/path/snat_path.h"
 #include "mux/core/path/vip_icmp.h"
+#include "mux/core/path/vip_ping.h"
 #include "mux/core/path/vm_path.h"
 #include "mux/core/tables/family.h"
 
@@ -72,6 +73,8 @@ FOR_EACH_FAMILY void take_vip_packet(struct mux_worker *w, const struct mux_tabl
 			take_for_endpoint(w, t, f, p, endpoint);
 		return;
 	}
+	if (is_icmp && vip_ping_answer(t, f, p)) // also for a VIP that this mux has just deleted, or not heard of yet
+		return;
 	const struct vip_entry *vip = vip_lookup(t, p->dst, 0, 0);
 	if (vip == NULL) {
 		if (!encap_sources_take_error(w, f, p))

@@ -12,6 +12,8 @@ static void check(const struct bgp_session *s)
 	char why[64];
 	CHECK(!ip_addr_is_unspecified(&s->router));
 	CHECK(memchr(s->state, '\0', sizeof s->state) != NULL && memchr(s->error, '\0', sizeof s->error) != NULL);
+	for (const char *c = s->notification; *c != '\0'; c++)
+		CHECK(*c >= ' ' && *c <= '~' && *c != '"');
 	CHECK(s->is_up || bgp_session_explain(s, why, sizeof why)[0] != '\0');
 }
 

@@ -43,6 +43,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		CHECK(!path_probe_is_authentic(frame, &ip, key));
 		write_again(frame + ip.l4_off + sizeof(struct udp_header), &p, key);
 	}
+	if (reason == DROP_NONE && ip.protocol == (is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP) &&
+	    path_ping_read(frame, &ip, cluster_id, &p))
+		write_again(frame + ip.l4_off + sizeof(struct icmp_header), &p, (const uint8_t *)"a key of sixteen");
 	free(frame);
 	return 0;
 }

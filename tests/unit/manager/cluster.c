@@ -380,10 +380,12 @@ static void on_status_request(struct node_status *status, void *user)
 	struct test_node *n = user;
 	(void)text_copy(status->state, sizeof status->state, n->state != NULL ? n->state : "ready");
 	status->version = n->store.version;
-	status->counters = memory_array(1 + 5 * (size_t)n->n_counted_vips, sizeof *status->counters);
+	status->counters = memory_array(2 + 5 * (size_t)n->n_counted_vips, sizeof *status->counters);
 	status->n_counters = 1;
 	(void)text_copy(status->counters[0].name, sizeof status->counters[0].name, "rx_packets");
 	status->counters[0].value = 42;
+	if (n->n_displaced > 0)
+		status->counters[status->n_counters++] = counter_of_agent(AGENT_vms_displaced, "", n->n_displaced);
 	if (status->traffic_ask != NULL && n->on_traffic != NULL)
 		status->traffic = n->on_traffic(status->traffic_ask, n);
 	for (uint32_t i = 0; i < n->n_counted_vips && i < n->store.vips.n; i++) {

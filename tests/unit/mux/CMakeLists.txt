@@ -44,6 +44,8 @@ ananta_test(mux-side-buffers REAL SOURCES dpdk/test_side_buffers.c DEPENDS mux_f
 ananta_test(mux-exchange REAL SOURCES dpdk/test_exchange.c DEPENDS mux_fixture Threads::Threads)
 ananta_test(mux-contract PURE SOURCES test_contract.c DEPENDS mux_fixture)
 ananta_test(mux-workers REAL SOURCES dpdk/test_workers.c ../dpdk/ring_port.c DEPENDS mux_fixture mux_dpdk rte_net_ring)
+ananta_test(mux-vip-probes PURE SOURCES routes/test_vip_probes.c DEPENDS mux_fixture)
+ananta_test(mux-vip-ping PURE SOURCES path/test_vip_ping.c DEPENDS mux_fixture)
 ananta_test(mux-bird-sessions PURE SOURCES routes/test_bird_sessions.c DEPENDS mux_core)
 ananta_test(mux-session-watch VIRTUAL SOURCES io/test_session_watch.c DEPENDS mux_io)
 ananta_test(mux-own-limits PURE SOURCES path/test_own_limits.c DEPENDS mux_fixture)

@@ -114,7 +114,9 @@ static uint32_t count_vips_with_findings(const struct status_facts *facts)
 
 START_TEST(after_any_changes_the_census_counts_what_status_finds)
 {
-	const struct status_facts facts = { .managers = &managers, .state = &state.store };
+	const struct status_facts facts = { .managers = &managers,
+		                                .state = &state.store,
+		                                .nodes = &(struct node_list){ 0 } };
 	const struct vip_census *c = &reply.census;
 	uint32_t n_mixed = 0;
 	srandom((unsigned)test_seed());

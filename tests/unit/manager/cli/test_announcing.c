@@ -5,6 +5,7 @@
 #include "common/model/objects/feature.h"
 #include "common/model/schema.h"
 #include "manager/api/explain/explain_steps.h"
+#include "manager/api/facts/route_view.h"
 #include "manager/api/status/judges.h"
 #include "manager/core/state/rules.h"
 #include "manager/documents/json_values.h"
@@ -175,7 +176,64 @@ START_TEST(muxes_never_answer_for_a_vip_that_its_host_announces)
 }
 END_TEST
 
-SUITE_MAIN("announcing", explain_passes_a_packet_only_if_a_mux_may_attract_it,
+START_TEST(a_vip_is_undelivered_only_if_every_mux_with_routes_says_so)
+{
+	static const struct {
+		const char *state; // of the first mux. The second one lists the VIP
+		enum routing routing;
+		uint32_t n_listed, n_findings;
+	} rows[] = { { "announcing", ROUTING_BGP, 1, 1 },     { "announcing", ROUTING_BGP, 0, 0 },
+		         { "announcing", ROUTING_UNKNOWN, 0, 0 }, { "announcing", ROUTING_NONE, 0, 1 },
+		         { "drained", ROUTING_BGP, 0, 1 },        { "down", ROUTING_UNKNOWN, 0, 1 } };
+	struct ip_addr vip = test_addr("192.0.2.9");
+	const struct node_status lister = { .role = ROLE_MUX,
+		                                .state = "announcing",
+		                                .announce = {
+											.routing = ROUTING_BGP, .n_undelivered = 1, .undelivered = &vip } };
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct node_status muxes[] = { lister, lister };
+		const struct node_list nodes = { .n = 2, .items = muxes };
+		struct findings f = { 0 };
+		(void)text_copy(muxes[0].state, sizeof muxes[0].state, rows[i].state);
+		muxes[0].announce.routing = rows[i].routing;
+		muxes[0].announce.n_undelivered = rows[i].n_listed;
+		ck_assert_int_eq(judge_announcing(&(struct status_facts){ .nodes = &nodes }, &f), 0);
+		ck_assert_uint_eq(f.n, rows[i].n_findings);
+		ck_assert(route_view_is_undelivered(&nodes, &vip) == (f.n > 0));
+		findings_fini(&f);
+	}
+}
+END_TEST
+
+START_TEST(an_aggregate_hides_a_withdrawal_while_it_is_announced)
+{
+	char text[ROUTE_VIEW_TEXT_BYTES];
+	struct aggregate aggregate = { .route = { { test_addr("203.0.113.0"), 24 }, true }, .is_announced = true };
+	struct node_status mux = { .role = ROLE_MUX,
+		                       .state = "announcing",
+		                       .announce = { .n_aggregates = 1, .aggregates = &aggregate } };
+	const struct node_list nodes = { .n = 1, .items = &mux };
+	struct vip_config *vip = test_empty_vip("203.0.113.77");
+	struct change mark = { .key = { .kind = OBJECT_VIP_BLACKHOLE, .addr = vip->vip } };
+	struct store state;
+	store_init(&state);
+	ck_assert_ptr_null(route_view_explain_cover(&nodes, &state, vip, text));
+	ck_assert_ptr_null(route_view_warn_of_cover(&nodes, vip, text));
+	ck_assert_int_eq(store_apply(&state, &mark), 0);
+	ck_assert_ptr_nonnull(route_view_explain_cover(&nodes, &state, vip, text));
+	aggregate.is_announced = false;
+	ck_assert_ptr_null(route_view_explain_cover(&nodes, &state, vip, text));
+	vip->on_overload = OVERLOAD_BLACKHOLE;
+	ck_assert_ptr_nonnull(route_view_warn_of_cover(&nodes, vip, text));
+	aggregate.route.prefix.bits = 26;
+	ck_assert_ptr_null(route_view_warn_of_cover(&nodes, vip, text));
+	store_fini(&state);
+	vip_config_destroy(vip);
+}
+END_TEST
+
+SUITE_MAIN("announcing", a_vip_is_undelivered_only_if_every_mux_with_routes_says_so,
+           an_aggregate_hides_a_withdrawal_while_it_is_announced, explain_passes_a_packet_only_if_a_mux_may_attract_it,
            the_verdict_on_a_mux_follows_its_report_then_its_means_then_its_state,
            a_mux_with_routes_of_its_own_is_doubted_only_inside_its_subnet,
            a_vip_is_unannounced_only_if_every_mux_that_counts_says_so, the_segment_needs_programs_that_know_it,

@@ -114,6 +114,7 @@ static void play_hosts(const struct cloud *cloud)
 		test_node_begin(&nodes[i], &loop, &cluster, ROLE_AGENT, infos[i].name, ip_addr_format(&infos[i].addr, addr));
 		nodes[i].ignores_leases = true;
 		nodes[i].on_traffic = count_traffic;
+		nodes[i].n_displaced = (i + 1) % 3;
 		RUN_UNTIL(&loop, nodes[i].n_ups > 0);
 	}
 	uv_timer_init(&loop, &timer);
@@ -232,7 +233,7 @@ START_TEST(commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster)
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT, .detail = DETAIL_BRIEF }), 1);
 	ck_assert_uint_lt(count_rows((struct nodes_request){ .role = ROLE_AGENT, .is_paged = true }), LARGE);
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE); // as anantactl 0.2.0 asks
-	CHECK_RUN("ctl status", 5, "110 ready", "220 attached", "44: 44 healthy");
+	CHECK_RUN("ctl status", 5, "110 ready", "220 attached; 111 VMs displaced", "44: 44 healthy");
 	CHECK_RUN("ctl metrics | grep -c '^ananta_host_up.* 1$'", 0, "110\n");
 	CHECK_RUN("touch $DIR/traffic; ctl tenant traffic -o json | grep -c '\"begun\": 5,'", 0, "44\n");
 	end();

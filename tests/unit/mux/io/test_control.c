@@ -241,6 +241,7 @@ static void choose_port(char *address, size_t size)
 static void start_control(void)
 {
 	struct error err = { 0 };
+	w.routes.config = &w.config.routes;
 	struct control_parts parts = { .config = &w.config, .routes = &w.routes, .workers = &w.workers };
 	if (w.dir.lock_fd >= 0)
 		parts.dir = &w.dir;

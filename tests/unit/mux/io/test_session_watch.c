@@ -138,7 +138,7 @@ START_TEST(a_session_that_was_up_is_missed_at_once_and_back_when_it_is)
 	node_status_fini(&status);
 	w.answer = DOWN;
 	RUN_UNTIL(session_watch_is_isolated(w.watch));
-	ck_assert_ptr_nonnull(strstr(find("bgp-down", "router 10.9.0.1")->cause, "Received: Cease; BFD reaches it"));
+	ck_assert_ptr_nonnull(strstr(find("bgp-down", "router 10.9.0.1")->cause, "the router said: Cease; BFD reaches it"));
 	w.answer = UP;
 	RUN_UNTIL(!session_watch_is_isolated(w.watch));
 	ck_assert_uint_eq(w.troubles.list.n, 0);
@@ -221,7 +221,36 @@ START_TEST(bfd_has_some_seconds_to_follow_its_bgp_session)
 }
 END_TEST
 
-SUITE_MAIN("session watch", bfd_has_some_seconds_to_follow_its_bgp_session,
-           the_hint_of_the_furthest_attempt_is_kept_for_a_while, a_peer_that_is_added_has_some_seconds_to_come,
-           a_session_that_was_up_is_missed_at_once_and_back_when_it_is, a_bird_that_ends_or_hangs_is_missed,
-           what_was_never_up_has_some_seconds_to_come)
+#define LINK_LOCAL(state, details)                                                                       \
+	"1002-peer_r BGP --- start\n1006-  BGP state: " state "\n  Neighbor address: fe80::1%own0\n" details \
+	"0000 \n0000 \n"
+
+static const char *cause_after(const char *answer)
+{
+	const uint32_t n_asked = w.n_asked;
+	w.answer = answer;
+	RUN_UNTIL(w.n_asked == n_asked + 3);
+	const struct trouble *t = find("bgp-down", "router fe80::1%own0");
+	return t != NULL ? t->cause : "";
+}
+
+START_TEST(a_notification_outlasts_birds_retries_but_not_the_next_session)
+{
+	static const char up[] = LINK_LOCAL("Established", "");
+	static const char reset[] = LINK_LOCAL("Active", "  Last error: Socket: Connection reset by peer\n");
+	set_up(BGP_WRITTEN);
+	start_bird(up);
+	ck_assert_str_eq(cause_after(up), "");
+	(void)cause_after(LINK_LOCAL("Idle", "  Last error: Received: Administrative shutdown\n"));
+	ck_assert_str_eq(cause_after(reset), "the router said: Administrative shutdown");
+	ck_assert_str_eq(cause_after(up), "");
+	ck_assert_str_eq(cause_after(reset), "BIRD's last error: Socket: Connection reset by peer");
+	end_bird();
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("session watch", a_notification_outlasts_birds_retries_but_not_the_next_session,
+           bfd_has_some_seconds_to_follow_its_bgp_session, the_hint_of_the_furthest_attempt_is_kept_for_a_while,
+           a_peer_that_is_added_has_some_seconds_to_come, a_session_that_was_up_is_missed_at_once_and_back_when_it_is,
+           a_bird_that_ends_or_hangs_is_missed, what_was_never_up_has_some_seconds_to_come)

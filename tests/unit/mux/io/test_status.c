@@ -63,6 +63,7 @@ static struct message send_status(uint32_t vip_page)
 	static const struct routes routes;
 	static const struct snat_maps maps;
 	static struct segment segments[2];
+	static struct vip_probes vip_probes;
 	struct status_facts facts = { .workers = &workers,
 		                          .segments = segments,
 		                          .routes = &routes,
@@ -70,6 +71,7 @@ static struct message send_status(uint32_t vip_page)
 		                          .snat = &maps,
 		                          .slots = &slots,
 		                          .paths = &paths,
+		                          .vip_probes = &vip_probes,
 		                          .bases = bases };
 	struct message m = { .type = MESSAGE_STATUS_REPLY,
 		                 .request_id = 1,

@@ -114,5 +114,40 @@ START_TEST(what_is_likely_is_said_where_bird_says_little)
 }
 END_TEST
 
-SUITE_MAIN("BIRD's sessions", sessions_are_those_with_routers_and_have_their_bfd, a_bird_without_bfd_says_so_instead,
+static struct bgp_session read_ended(const char *message, const char *error)
+{
+	char text[512];
+	(void)text_format(text, sizeof text,
+	                  "1002-r BGP --- start\n1006-  Message:  %s\n  BGP state: Idle\n"
+	                  "  Neighbor address: 10.9.0.1\n  Last error: %s\n0000 \n",
+	                  message, error);
+	return read_lines(text).items[0];
+}
+
+START_TEST(a_routers_message_is_cleaned_and_cut_and_belongs_only_to_a_shutdown)
+{
+	char text[201] = "";
+	struct bgp_session s = read_ended("back \x1b[2J\"at\" 5 \xff", "Received: Administrative shutdown");
+	ck_assert_str_eq(s.notification, "Administrative shutdown: 'back ?[2J?at? 5 ?'");
+	s = read_ended("an old one", "Received: Maximum number of prefixes reached");
+	ck_assert_str_eq(s.notification, "Maximum number of prefixes reached");
+	memset(text, 'x', sizeof text - 1);
+	s = read_ended(text, "Received: Administrative shutdown");
+	ck_assert_uint_eq(strlen(s.notification), strlen("Administrative shutdown: ''") + 96);
+}
+END_TEST
+
+START_TEST(link_local_routers_with_one_address_differ_by_their_interfaces)
+{
+	const struct bird_sessions b = read_lines("1002-a BGP --- up\n1006-  Neighbor address: fe80::1%up1\n"
+	                                          "1002-b BGP --- up\n1006-  Neighbor address: fe80::1%up2\n0000 \n"
+	                                          "1020-bfd1:\n fe80::1 up1 Up\n fe80::1 up2 Down\n0000 \n");
+	ck_assert(b.n == 2 && !bgp_session_is_same(&b.items[0], &b.items[1]));
+	ck_assert(b.items[0].bfd == BFD_UP && b.items[1].bfd == BFD_DOWN);
+}
+END_TEST
+
+SUITE_MAIN("BIRD's sessions", a_routers_message_is_cleaned_and_cut_and_belongs_only_to_a_shutdown,
+           link_local_routers_with_one_address_differ_by_their_interfaces,
+           sessions_are_those_with_routers_and_have_their_bfd, a_bird_without_bfd_says_so_instead,
            more_sessions_than_there_is_room_for_are_left_out, what_is_likely_is_said_where_bird_says_little)

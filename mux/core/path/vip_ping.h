@@ -1,0 +1,21 @@
+// The muxes' pings to VIPs (mux/core/routes/vip_probes.h) on the wire. Whichever mux gets one answers it. It is no
+// packet of the tenant, so it passes lists and limits, and shows in none of the VIP's counters, sources or captures.
+// Threads: the worker.
+#pragma once
+
+#include "mux/core/hosts/path_notes.h"
+#include "mux/core/path/pipeline.h"
+
+// Writes the frame and returns its bytes. 0: the mux lacks a gateway or a configuration (t NULL).
+uint32_t vip_ping_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *ping,
+                        uint8_t *frame);
+
+// Is it a ping that a mux of this cluster has signed, or its reply? `t` may be NULL.
+bool vip_ping_is_ours(const struct mux_tables *t, const uint8_t *frame, uint32_t len);
+
+// Turns such a ping into its reply. False: it is another packet.
+bool vip_ping_answer(const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);
+
+// For a packet to the mux's own address: passes a reply, or an ICMP error about a ping, on to the control thread.
+// False: it is another packet.
+bool vip_ping_take_reply(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);
