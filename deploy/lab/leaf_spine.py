@@ -47,7 +47,7 @@ class LeafSpine(Topology):
             a, b = subnet
             far.cidr, far.cidr6 = f"10.{a}.{b}.0/31", f"2001:db8:{a}:{b}::1/64"
             own.cidr, own.cidr6 = f"10.{a}.{b}.1/31", f"2001:db8:{a}:{b}::2/64"
-            upper.listens = [f"10.{a}.0.0/16"]
+            upper.listens = [*upper.listens, own.addresses[0]] if lower.is_router else [f"10.{a}.0.0/16"]
         lower.peers.append(Peer(upper.name, upper.own_as, own.name, far.addresses))
 
     def _plug_segment(self, node: Node, name: str, rack: int, last: int) -> Interface:

@@ -149,7 +149,7 @@ class Node:
     cluster: int = 0  # 0: all clusters share it
     membership: Membership | None = None  # of a VM. Its addresses are private ones then, and one of them may be ""
     peers: list[Peer] = field(default_factory=list)  # the routers above it
-    listens: list[str] = field(default_factory=list)  # of a router in a leaf-spine: the prefixes or interfaces of the peers below it
+    listens: list[str] = field(default_factory=list)  # of a router in a leaf-spine: the peers below it, as anantactl takes them
     software: str = "bird"  # of a router
     own_as: int = ROUTER_AS  # likewise
 

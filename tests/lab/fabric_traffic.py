@@ -1,6 +1,8 @@
 """Inbound, SNAT and Fastpath traffic over both families, between the client and the VMs of both racks."""
 
+import itertools
 import json
+import math
 import pathlib
 import subprocess
 from typing import Any
@@ -17,6 +19,7 @@ WEB_PORT, STREAM_PORT = 8080, 7000
 ACROSS = {"vm1-1": 7002, "vm2-1": 7001}  # the ports of SERVED that lead a VM to the other rack
 CONNECTIONS = 8
 ATTEMPT_S = 0.05  # of tools/new_connections.py
+CALM_S = 1  # so long a time without a failure is no part of an outage
 
 
 def publish(lab: Lab) -> None:
@@ -38,6 +41,13 @@ def publish(lab: Lab) -> None:
             eventually(lambda spine=spine, vip=vip: len(lab.next_hops(spine, vip)) == 4, f"{spine} spreads {vip} over all leaves")
 
 
+def outage_s(seen: dict[str, Any]) -> float:
+    if not seen["is_steady"]:
+        return math.inf
+    gaps = [later - earlier for earlier, later in itertools.pairwise([-math.inf, *sorted(seen["failed"])])]
+    return round(sum(gap if gap < CALM_S else ATTEMPT_S for gap in gaps), 2)
+
+
 class NewConnections:
     def __init__(self, lab: Lab) -> None:
         targets = {"client1": SERVED, **dict.fromkeys(VMS, CLIENT + SERVED)}
@@ -45,11 +55,11 @@ class NewConnections:
                                          stdin=subprocess.PIPE) for node, addresses in targets.items()}
 
     def outages(self) -> dict[str, float]:
-        """Waits until all are answered. Returns the seconds from each path's first failure since the last call to its last one."""
+        """Waits until all are answered. Returns for how many seconds each path has lost connections since the last call."""
         for child in self.children.values():
             print(file=child.stdin, flush=True)
         paths = {f"{node} to {target}": seen for node, child in self.children.items() for target, seen in json.loads(child.stdout.readline()).items()}
-        return {path: round(max(seen["failed"]) - min(seen["failed"]) + ATTEMPT_S, 2) for path, seen in paths.items() if seen["failed"]}
+        return {path: outage_s(seen) for path, seen in paths.items() if seen["failed"]}
 
 
 class OpenConnections:

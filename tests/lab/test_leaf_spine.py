@@ -61,7 +61,7 @@ class FabricTest(unittest.TestCase):
             fault.end(self.site)
             eventually(self.assert_redundant, f"the fabric is redundant again after {fault.name}")
             repair = outages[f"the repair after {fault.name}"] = new.outages()
-            report(f"{type(self).__name__}: {fault.name}, and is repaired", [round(1000 * max(paths.values(), default=0)) for paths in (failure, repair)])
+            report(f"{type(self).__name__}: {fault.name}, and is repaired", [round(1000 * max(paths.values(), default=0), 0) for paths in (failure, repair)])
         slow = {case: paths for case, paths in outages.items() if max(paths.values(), default=0) >= HOLD_TIMER_S}
         broken = lasting.finish()
         self.assertFalse(slow or broken, f"outages in seconds: {slow}; broken connections: {broken}")

@@ -364,7 +364,7 @@ START_TEST(a_bound_change_takes_a_version_and_waits)
 END_TEST
 
 // These read the machine or a file, or need packets.
-#define NOT_OF_THE_MANAGERS "version,context show,pki show,vip check,cluster inspect,report,capture,check"
+#define NOT_OF_THE_MANAGERS "version,context show,pki show,vip check,cluster inspect,report,capture,check,router config"
 // A tenant that may only change things still finds the managers and gateways, and sees its own grant and tokens.
 #define NEEDED_FOR_CHANGES "cluster status,gateway list,grant list,access list"
 
