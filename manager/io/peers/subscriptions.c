@@ -337,15 +337,13 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
 	} else if (recovery_check_subscription(p->server, &p->subscribe, p->schema, &err) != 0 ||
-	           check_shared(p, &err) != 0) {
+	           check_shared(p, &err) != 0 || check_room_for_mux(p, &err) != 0) {
 		refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);
 	} else if (is_registered(p->server, &p->subscribe)) {
 		p->state = PEER_REGISTERING;
 		read_barriers_await_subscription(p);
-	} else if (check_room_for_mux(p, &err) != 0) {
-		refuse(p, &err);
 	} else {
 		register_node(p);
 	}

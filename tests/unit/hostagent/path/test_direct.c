@@ -66,7 +66,7 @@ START_TEST(a_host_answers_for_its_direct_vips_in_its_subnet_unless_bgp_announces
 		const char *dip;
 		bool is_direct;
 		bool has_bgp;
-		enum announce announce;
+		uint8_t announce;
 		bool is_answered;
 	} rows[] = {
 		{ VIP, HERE, true, false, ANNOUNCE_DEFAULT, true },
