@@ -132,11 +132,13 @@ static json_t *make_roles(uint32_t roles)
 json_t *object_json_of_token(const struct token *t)
 {
 	char time[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*, s:s*}", "id", t->id, "roles",
+	json_t *prefixes = t->n_prefixes > 0 ? make_prefixes(t->prefixes, t->n_prefixes) : NULL;
+	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*, s:s*, s:o*}", "id", t->id, "roles",
 	                 make_roles(t->roles), "used", (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires",
 	                 utc_format(t->expires_ms, time), "revoked", t->is_revoked, "creator", "operator/", t->creator,
 	                 "tenant", t->tenant[0] != '\0' ? t->tenant : NULL, "replaces",
-	                 t->replaces[0] != '\0' ? t->replaces : NULL, "parent", t->parent[0] != '\0' ? t->parent : NULL);
+	                 t->replaces[0] != '\0' ? t->replaces : NULL, "parent", t->parent[0] != '\0' ? t->parent : NULL,
+	                 "prefixes", prefixes);
 }
 
 static json_t *with_person(json_t *object, const char *stored)

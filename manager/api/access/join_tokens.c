@@ -36,12 +36,23 @@ static int read_roles(const json_t *args, struct token *t, struct error *err)
 	return token_rules_check_roles(t, err);
 }
 
+static int read_prefixes(const json_t *args, struct token *t, struct error *err)
+{
+	const json_t *list = json_given(args, "prefixes");
+	if (edit_check_words(args, "prefixes", err) != 0)
+		return ERR_INVALID;
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (join_prefixes_parse(json_string_value(json_array_get(list, i)), t->prefixes, &t->n_prefixes, err) != 0)
+			return error_prefix(err, "prefixes: ");
+	return 0;
+}
+
 int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_token)
 {
 	*ret_token = (struct token){ .ttl_s = DEFAULT_TTL_S, .max_uses = DEFAULT_USES };
 	if (json_given(args, "uses") != NULL)
 		ret_token->max_uses = (uint32_t)json_get_number(args, "uses");
-	if (read_roles(args, ret_token, &call->err) != 0)
+	if (read_roles(args, ret_token, &call->err) != 0 || read_prefixes(args, ret_token, &call->err) != 0)
 		return api_bad_request(call);
 	return edit_read_seconds(call, args, "ttl", 1, TOKEN_TTL_MAX_S, &ret_token->ttl_s);
 }
@@ -211,6 +222,8 @@ static const struct operation operations[] = {
 	                .shape = "string|integer"),
 	            ARG("uses", ARG_NUMBER, IN_BODY, "How many machines may join. The default is 1.", .least = 1,
 	                .most = LIMIT_TOKEN_USES),
+	            ARG("prefixes", ARG_JSON, IN_BODY, "Without a tenant: hosts may join with parts of these prefixes.",
+	                .shape = "[string]"),
 	            ARG_DRY_RUN),
 	  "Invitation|Change", .may_create = true, .run = create_token },
 	{ "token.show", "GET", "/v1/join-tokens/{id}", "Show a join token", NULL, ARGUMENTS(ARG_ID),
@@ -223,6 +236,7 @@ static const struct operation operations[] = {
 static const struct shape shapes[] = {
 	{ "JoinToken",
 	  "{id: string, roles: [string], used: integer, uses: integer, expires: time, revoked: boolean, creator: string, "
+	  "prefixes?: [string] (Hosts may join with parts of these.), "
 	  "tenant?: string, replaces?: string (A lost server.), parent?: string (The access token that created it.)}",
 	  "A join token, without its secret." },
 	{ "JoinTokenState", "'active'|'used'|'expired'|'revoked'", "Only an active token admits machines." },

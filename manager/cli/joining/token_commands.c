@@ -117,6 +117,8 @@ const struct command token_commands[] = {
 	          OPTION("--roles", "ROLE,...", VALUE_TEXT,
 	                 "the roles that the token allows, with commas (default: mux,agent, and manager with issuer.share)",
 	                 .is_list = true),
+	          OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
+	                 "the addresses of all VMs, from which each host may take its `join --prefixes`", .is_list = true),
 	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the token is valid, like 15m, 1h or 7d (default: 1h)"),
 	          OPTION("--uses", "N", VALUE_NUMBER, "how many machines may join with the token (default: 1)"),
 	          OPTION_DRY_RUN) },

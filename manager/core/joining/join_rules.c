@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
+#include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
@@ -216,7 +218,7 @@ static int append_role(const struct join *j, enum join_role role, struct change_
 		(void)text_copy(put.manager.raft, sizeof put.manager.raft, m->raft);
 	} else {
 		put.node = (struct node_info){
-			.addr = m->addr, .addr6 = m->addr6, .is_shared = true, .awaits_agent = role == JOIN_AGENT
+			.addr = m->addr, .addr6 = m->addr6, .is_shared = !m->is_dedicated, .awaits_agent = role == JOIN_AGENT
 		};
 		(void)text_copy(put.node.name, sizeof put.node.name, m->name);
 	}
@@ -267,7 +269,18 @@ static int expand_first(const struct join_facts *f, const struct token *token, s
 	for (unsigned role = 0; code == 0 && role < JOIN_ROLES; role++)
 		if (join_roles_have(j->roles, role))
 			code = append_role(j, role, changes);
-	return code;
+	return code != 0 ? code : join_prefixes_grant(f->store, token, j, changes, err);
+}
+
+static int check_fabric(const struct store *s, const struct join *j, struct error *err)
+{
+	if (!j->machine.is_dedicated && j->machine.n_prefixes == 0)
+		return 0;
+	if (j->tenant[0] != '\0')
+		return error_set(err, ERR_DENIED, "a tenant's token admits no machine with --uplink or --prefixes");
+	if (j->machine.is_dedicated && j->roles != 1u << JOIN_MUX && j->roles != 1u << JOIN_AGENT)
+		return error_set(err, ERR_INVALID, "roles: a machine with a dedicated NIC is either a mux or an agent");
+	return feature_require(FEATURE_FABRIC_JOINS, s->schema, err);
 }
 
 static int check_token(const struct join_facts *f, const struct token *t, const struct join *j, struct error *err)
@@ -295,6 +308,8 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 	if (j.roles == JOIN_AS_TENANT)
 		return expand_certificate(f->store, token, changes, err);
 	memcpy(j.tenant, token->tenant, sizeof j.tenant);
+	if (check_fabric(f->store, &j, err) != 0)
+		return err->code;
 	const struct join *earlier = join_rules_find_earlier(f->store, &j);
 	if (earlier != NULL) {
 		j.roles &= earlier->roles;

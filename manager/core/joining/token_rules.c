@@ -37,6 +37,17 @@ static int check_ownership(const struct store *s, const struct token *t, struct 
 		"a tenant's agent could attach any address; run `anantactl settings set security.ownership=enforced` first");
 }
 
+static int check_prefixes(const struct store *s, const struct token *t, struct error *err)
+{
+	if (t->n_prefixes == 0)
+		return 0;
+	if (t->tenant[0] != '\0' || !join_roles_have(t->roles, JOIN_AGENT))
+		return error_set(err, ERR_INVALID, "prefixes: need a token that has the role agent, and no tenant");
+	if (join_prefixes_check(t->prefixes, t->n_prefixes, err) != 0)
+		return error_prefix(err, "prefixes: ");
+	return feature_require(FEATURE_FABRIC_JOINS, s->schema, err);
+}
+
 static int complete_new(const struct store *s, struct token *t, uint64_t now_ms, struct error *err)
 {
 	if (!token_is_hex(t->id, sizeof t->id) || !token_is_hex(t->hash, sizeof t->hash))
@@ -55,6 +66,8 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 		return ERR_INVALID;
 	if (check_ownership(s, t, err) != 0)
 		return ERR_DENIED;
+	if (check_prefixes(s, t, err) != 0)
+		return err->code;
 	if (t->max_uses == 0 || t->max_uses > LIMIT_TOKEN_USES)
 		return error_set(err, ERR_INVALID, "uses: must be 1 to %d, got %u", LIMIT_TOKEN_USES, t->max_uses);
 	if (t->ttl_s == 0 || t->ttl_s > TOKEN_TTL_MAX_S)

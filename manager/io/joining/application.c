@@ -218,6 +218,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 		a->join.roles = join_rules_missing_roles(store, &a->join);
 	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
 		return err->code;
+	reply->schema = store->schema;
 	reply->keeps_0_3_0 = compatibility_keeps_0_3_0(store);
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);

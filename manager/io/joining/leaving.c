@@ -4,6 +4,14 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/roster.h"
 
+static bool has_joined_dedicated(const struct store *store, const struct object_key *node)
+{
+	const struct object_key key = object_key_of_name(OBJECT_JOIN, node->name);
+	const struct join *j = store_lookup(store, &key);
+	const enum join_role role = node->kind == OBJECT_MUX ? JOIN_MUX : JOIN_AGENT;
+	return j != NULL && j->machine.is_dedicated && join_roles_have(j->roles, role);
+}
+
 static int make_change(const struct server *s, bool only_drains, struct change *c, struct error *err)
 {
 	const struct node_info *node = store_lookup(&s->machine.state.store, &c->key);
@@ -11,9 +19,10 @@ static int make_change(const struct server *s, bool only_drains, struct change *
 	const bool is_mux = c->key.kind == OBJECT_MUX;
 	if (node == NULL)
 		return error_set(err, ERR_NOT_FOUND, "no %s \"%s\" is known", noun, c->key.name);
-	if (!node->is_shared)
+	if (!node->is_shared && !has_joined_dedicated(&s->machine.state.store, &c->key))
 		return error_set(err, ERR_DENIED, "only an operator may drain or remove %s \"%s\"", noun, node->name);
-	if (!only_drains && roster_lookup(s->roster, is_mux ? ROLE_MUX : ROLE_AGENT, node->name) != NULL)
+	// The program of a dedicated NIC still runs, because it carries this request.
+	if (!only_drains && node->is_shared && roster_lookup(s->roster, is_mux ? ROLE_MUX : ROLE_AGENT, node->name) != NULL)
 		return error_set(err, ERR_CONFLICT, "%s \"%s\" is connected; stop it first", noun, node->name);
 	c->is_delete = !only_drains;
 	if (only_drains && is_mux) {

@@ -70,6 +70,7 @@ static const struct {
 	{ "host drain,host evacuate", "evacuate", "the verb decides" },
 	{ "host attach,host detach,vm start,vm stop", "host,vm,replace", "the command also sends them to an agent" },
 	{ "server replace", "tenant,uses,dry_run", "the token is for one server, and is only the command's last step" },
+	{ "server replace", "prefixes", "a successor with the same name keeps those of its grant" },
 	{ "vip add-backend,vip remove-backend,vip give", "dip,port", "the command looks the backend up by its name" },
 	{ "vip list", "tenant,pool,dip,trouble,arrivals", "these filters serve the console's lists" },
 	{ "vip show", "max_dips,traffic", "the output format and --verbose decide" },

@@ -324,7 +324,67 @@ START_TEST(each_cut_and_each_typing_error_is_named)
 }
 END_TEST
 
-SUITE_MAIN("join_rules", managers_grow_to_three_unless_a_machine_insists,
+static int create_for_hosts(const char *prefixes)
+{
+	struct token t = { .roles = MUX | AGENT, .max_uses = 1000, .ttl_s = TTL_S };
+	ALLOWED(join_prefixes_parse(prefixes, t.prefixes, &t.n_prefixes, &err));
+	return put_token(OPERATOR, 2, t);
+}
+
+static struct join dedicated_host(uint32_t number, uint32_t token, const char *prefixes)
+{
+	struct join j = machine(number, number, number, AGENT);
+	j.machine.is_dedicated = true;
+	(void)text_format(j.token, sizeof j.token, "%08x", token);
+	ALLOWED(join_prefixes_parse(prefixes, j.machine.prefixes, &j.machine.n_prefixes, &err));
+	return j;
+}
+
+START_TEST(a_host_gets_the_prefixes_that_its_token_or_its_former_grant_covers)
+{
+	const struct identity agent = identity_of("agent/s2");
+	begin(ALL, 9);
+	REFUSED(create_for_hosts("10.1.0.0/16"), ERR_VERSION, "finalize");
+	REFUSED(join(dedicated_host(2, 1, "10.1.2.0/24")), ERR_VERSION, "finalize");
+	must_apply(&state, "schema 15");
+	ALLOWED(create_for_hosts("10.1.0.0/16,2001:db8::/48"));
+	DENIED(join(dedicated_host(2, 1, "10.1.2.0/24")), "does not allow");
+	DENIED(join(dedicated_host(2, 2, "10.0.0.0/15")), "does not allow");
+	for (int i = 0; i < 2; i++)
+		ALLOWED(join(dedicated_host(2, 2, "10.1.2.0/24,2001:db8:0:2::/64")));
+	ck_assert_uint_eq(store_lookup_grant(&state.store, &agent)->n_dips, 2);
+	ck_assert(!store_lookup_host(&state.store, "s2")->is_shared && state.store.dips.n == 0);
+	REFUSED(join(dedicated_host(3, 2, "2001:db8::/56")), ERR_CONFLICT, "overlaps");
+	ALLOWED(say(OPERATOR, "-host s2"));
+	ALLOWED(join(dedicated_host(2, 1, "10.1.2.0/24")));
+}
+END_TEST
+
+// All pairs of the 15 prefixes from a /21 to its /24s. The model has one bit for each /24.
+START_TEST(two_hosts_join_exactly_if_their_prefixes_are_disjoint)
+{
+	for (unsigned pair = 0; pair < 15 * 15; pair++) {
+		unsigned taken = 0;
+		begin(ALL, 9);
+		must_apply(&state, "schema 15");
+		ALLOWED(create_for_hosts("10.1.0.0/21"));
+		for (unsigned host = 0; host < 2; host++) {
+			char text[IP_PREFIX_TEXT_BYTES];
+			const unsigned node = 1 + (host == 0 ? pair / 15 : pair % 15);
+			const unsigned depth = 31 - (unsigned)__builtin_clz(node);
+			const unsigned size = 8u >> depth;
+			const unsigned first = node * size - 8;
+			const unsigned wanted = ((1u << size) - 1) << first;
+			(void)text_format(text, sizeof text, "10.1.%u.0/%u", first, 21 + depth);
+			ck_assert_int_eq(join(dedicated_host(2 + host, 2, text)), (taken & wanted) != 0 ? ERR_CONFLICT : 0);
+			taken |= wanted;
+		}
+	}
+}
+END_TEST
+
+SUITE_MAIN("join_rules", a_host_gets_the_prefixes_that_its_token_or_its_former_grant_covers,
+           two_hosts_join_exactly_if_their_prefixes_are_disjoint, managers_grow_to_three_unless_a_machine_insists,
            a_gateway_is_listed_at_its_address_and_nobody_takes_its_name, a_token_is_limited_to_its_roles_uses_and_time,
            a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,
            a_removed_name_returns_without_its_old_certificates_and_a_revoked_one_does_not,

@@ -1,0 +1,9 @@
+// The prefixes that a joining host asks for. The token or the host's earlier grant must cover them, and no other host
+// may have them. They then become part of its grant.
+#pragma once
+
+#include "common/model/objects/store.h"
+
+// Appends the grant, unless it covers the prefixes already. ERR_NO_MEMORY comes without a sentence.
+NODISCARD int join_prefixes_grant(const struct store *s, const struct token *token, const struct join *j,
+                                  struct change_list *changes, struct error *err);
