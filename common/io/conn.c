@@ -1,4 +1,5 @@
 #include "common/io/conn_parts.h"
+#include "common/io/conn_source.h"
 #include "common/io/socket_address.h"
 
 #include <string.h>
@@ -451,8 +452,18 @@ int conn_parse_address(const char *address, struct sockaddr_storage *ret_address
 	return 0;
 }
 
+static struct ip_addr default_sources[2]; // IPv4 and IPv6
+
+void conn_set_default_sources(const struct ip_addr *ip4, const struct ip_addr *ip6)
+{
+	default_sources[0] = *ip4;
+	default_sources[1] = *ip6;
+}
+
 static int connect_tcp(struct conn *c, const struct sockaddr_storage *where, const struct ip_addr *source)
 {
+	if (ip_addr_is_unspecified(source))
+		source = &default_sources[where->ss_family == AF_INET6];
 	const struct sockaddr_storage own = socket_address_of(source, 0);
 	if (!ip_addr_is_unspecified(source) && own.ss_family == where->ss_family)
 		(void)uv_tcp_bind(&c->socket.tcp, (const struct sockaddr *)&own, 0);

@@ -518,14 +518,23 @@ struct node_info node_config_info(const struct node_config *c)
 	return node;
 }
 
+// `anantactl join` keeps its record beside the directory of the certificate.
+static bool has_joined_dedicated(const struct node_config *c)
+{
+	char record[sizeof c->tls_dir + sizeof "/../site.json"];
+	(void)text_format(record, sizeof record, "%s/../site.json", c->tls_dir);
+	return !c->uplink_is_shared && access(record, F_OK) == 0;
+}
+
 int node_config_subscribe(const struct node_config *c, enum node_role role, uv_loop_t *loop,
                           const struct manager_link_handler *handler, void *user, bool has_work,
                           struct manager_link **ret_link, struct error *err)
 {
+	const bool has_joined = has_joined_dedicated(c);
 	struct manager_link_config config = {
 		.managers = c->manager_list,
 		.n_managers = c->n_managers,
-		.managers_dir = c->uplink_is_shared ? c->tls_dir : NULL,
+		.managers_dir = c->uplink_is_shared || has_joined ? c->tls_dir : NULL,
 		.subscribes = true,
 		.status_varies = true,
 		.subscribe = { .role = role, .node = node_config_info(c), .program_version = ANANTA_VERSION },
@@ -544,6 +553,7 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	config.subscribe.node.guards_private_vips = role == ROLE_MUX;
 	config.subscribe.node.segment_mac = c->segment_mac;
 	const enum identity_role identity = role == ROLE_MUX ? IDENTITY_MUX : IDENTITY_AGENT;
+	has_work |= has_joined; // `join` may need the tap to get the first certificate
 	int code = has_work ? credentials_expect(c->tls_dir, identity, c->name, &config.credentials, err)
 	                    : credentials_load_for(c->tls_dir, identity, c->name, &config.credentials, err);
 	if (code != 0)

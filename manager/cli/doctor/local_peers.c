@@ -7,8 +7,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/reason.h"
 #include "common/model/shared_names.h"
 #include "common/io/clock.h"
+#include "common/io/conn_source.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/ip_addr.h"
 #include "manager/api/status/findings.h"
@@ -42,9 +44,26 @@ static bool check_clock(const struct moment *asked, const char *manager, const s
 	return false;
 }
 
+// Like the node itself, it also tries the node's own address, which leads through a dedicated NIC.
+static int query_managers(const struct machine *m, struct message *replies, bool *ok, struct error *errs)
+{
+	static const struct ip_addr any;
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	const struct ip_addr *own = &m->node.address.addr;
+	int code = client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs);
+	if (code != 0 || ip_addr_is_unspecified(own) || m->node.uplink_is_shared)
+		return code;
+	for (uint32_t i = 0; i < m->n_managers; i++)
+		if (ok[i] || errs[i].code == ERR_DENIED || error_reason(&errs[i]) == REASON_PORT_CLOSED)
+			return 0;
+	conn_set_default_sources(own, ip_addr_is_v4(own) ? &m->node.address6.addr : own);
+	code = client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs);
+	conn_set_default_sources(&any, &any);
+	return code;
+}
+
 void check_managers(struct machine *m, struct report *r)
 {
-	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
 	static struct message replies[REPLICAS_MAX];
 	static struct error errs[REPLICAS_MAX];
 	bool ok[REPLICAS_MAX];
@@ -54,7 +73,7 @@ void check_managers(struct machine *m, struct report *r)
 		report_add(r, "managers", CHECK_WARN, NULL, "cannot ask them without a certificate");
 		return;
 	}
-	if (client_ask_all(m->credentials, m->n_managers, m->managers, m->timeout_ms, &request, replies, ok, errs) != 0) {
+	if (query_managers(m, replies, ok, errs) != 0) {
 		report_add(r, "managers", CHECK_FAIL, NULL, "out of memory");
 		return;
 	}

@@ -1,5 +1,6 @@
 #include "manager/cli/doctor/network.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <net/if.h>
 #include <net/if_arp.h>
@@ -120,6 +121,44 @@ int network_read(struct machine_network *n, struct error *err)
 		cause = dump(fd, RTM_GETROUTE, n);
 	close(fd);
 	return cause == 0 ? 0 : error_set(err, ERR_IO, "cannot read the addresses and routes: %s", strerror(cause));
+}
+
+static void find_upper(const char *interface, struct machine_link *link)
+{
+	static const char mark[] = "upper_";
+	char path[64];
+	(void)text_format(path, sizeof path, "/sys/class/net/%s", interface);
+	DIR *dir = opendir(path);
+	if (dir == NULL)
+		return;
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+		if (strncmp(e->d_name, mark, strlen(mark)) == 0)
+			(void)text_copy(link->upper, sizeof link->upper, e->d_name + strlen(mark));
+	closedir(dir);
+}
+
+struct machine_link network_read_link(const char *interface)
+{
+	struct machine_link link = { 0 };
+	struct {
+		struct nlmsghdr header;
+		struct ifinfomsg info;
+		char attributes[32768];
+	} m = {
+		.header = { .nlmsg_len = NLMSG_LENGTH(sizeof m.info), .nlmsg_type = RTM_GETLINK, .nlmsg_flags = NLM_F_REQUEST },
+		.info.ifi_index = (int)if_nametoindex(interface)
+	};
+	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	if (fd < 0)
+		return link;
+	const ssize_t n = send(fd, &m, m.header.nlmsg_len, 0) > 0 ? recv(fd, &m, sizeof m, 0) : 0;
+	close(fd);
+	if (!NLMSG_OK(&m.header, n) || m.header.nlmsg_type != RTM_NEWLINK)
+		return link;
+	link.is_ethernet = m.info.ifi_type == ARPHRD_ETHER;
+	link.mtu_max = number_of(find_attribute(&m.header, sizeof m.info, IFLA_MAX_MTU));
+	find_upper(interface, &link);
+	return link;
 }
 
 // ---- sockets ----

@@ -34,6 +34,14 @@ struct machine_network {
 
 NODISCARD int network_read(struct machine_network *n, struct error *err);
 
+struct machine_link {
+	bool is_ethernet; // false also if it does not exist
+	uint32_t mtu_max; // 0: unknown
+	char upper[MACHINE_INTERFACE_BYTES]; // a bridge, a bond or a VLAN on top of it; "": none
+};
+
+struct machine_link network_read_link(const char *interface);
+
 // The address from which this machine sends to another. False: it has no route.
 bool network_find_source(const struct ip_addr *to, struct ip_addr *ret_source);
 
