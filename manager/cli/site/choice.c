@@ -108,7 +108,7 @@ static const struct machine_address *find_best(const struct site_request *r, con
 	return best;
 }
 
-int choice_make(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
+static int choose_shared(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const bool are_given = !ip_addr_is_unspecified(&r->addresses[0]) || !ip_addr_is_unspecified(&r->addresses[1]);
@@ -137,7 +137,19 @@ int choice_make(const struct site_request *r, const struct site_facts *f, struct
 		                 "machine's address",
 		                 interface);
 	(void)text_copy(s->interface, sizeof s->interface, interface);
+	return 0;
+}
+
+int choice_make(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
+{
 	char name[NAME_BYTES];
+	if (r->fabric.n_uplinks > 0) {
+		memcpy(s->uplinks, r->fabric.uplinks, sizeof s->uplinks);
+		memcpy(s->interface, r->fabric.uplinks[0], sizeof s->interface);
+		memcpy(s->addresses, r->fabric.addresses, sizeof s->addresses);
+	} else if (choose_shared(r, f, s, err) != 0) {
+		return ERR_INVALID;
+	}
 	if (choose_name(r->name, f->host_name, name, err) != 0)
 		return ERR_INVALID;
 	if (r->tenant[0] != '\0' && !join_name_is_of(r->tenant, name))
@@ -184,7 +196,7 @@ static bool follow_address(const struct machine_network *n, struct site *s)
 int choice_confirm(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (!follow_address(&f->network, s))
+	if (!site_is_dedicated(s) && !follow_address(&f->network, s))
 		return error_set(err, ERR_CONFLICT,
 		                 "%s no longer has the address %s; restore it, or run `anantactl reset` first", s->interface,
 		                 ip_addr_format(&site_address(s, false)->addr, text));
@@ -194,6 +206,8 @@ int choice_confirm(const struct site_request *r, const struct site_facts *f, str
 	for (int i = 0; i < 2; i++)
 		differs |=
 			!ip_addr_is_unspecified(&r->addresses[i]) && !ip_addr_equal(&r->addresses[i], &s->addresses[i].prefix.addr);
+	for (int i = 0; r->fabric.n_uplinks > 0 && i < 2; i++)
+		differs |= ip_prefix_compare(&r->fabric.addresses[i].prefix, &s->addresses[i].prefix) != 0;
 	if (differs)
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine is already %s, with %s on %s; to change that, run `anantactl reset` first",

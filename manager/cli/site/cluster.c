@@ -1,5 +1,6 @@
 #include "manager/cli/site/cluster.h"
 
+#include "common/io/conn_source.h"
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/call.h"
@@ -20,6 +21,15 @@ static int prepare(const char *tls_dir, struct cli *cli, struct error *err)
 		cli->managers[cli->n_managers] = cli->names.items[cli->n_managers];
 	(void)root_certificate_refresh(tls_dir, &(struct error){ 0 }); // the managers then say why they refuse it
 	return credentials_load(tls_dir, &cli->credentials, err);
+}
+
+void site_cluster_use_uplink(const struct site *s, bool uses_uplink)
+{
+	static const struct ip_addr any;
+	if (uses_uplink)
+		conn_set_default_sources(&s->addresses[0].prefix.addr, &s->addresses[1].prefix.addr);
+	else
+		conn_set_default_sources(&any, &any);
 }
 
 int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err)

@@ -25,3 +25,6 @@ bool site_cluster_read_own(struct replica_info *ret_own); // with its addresses;
 
 // *ret_reply is for message_fini on success.
 NODISCARD int site_cluster_ask_agent(struct message *ret_reply, struct error *err);
+
+// Makes all later connections leave by the machine's dedicated NIC, or again by its own routes.
+void site_cluster_use_uplink(const struct site *s, bool uses_uplink);

@@ -51,6 +51,9 @@ json_t *configs_node(const struct site *s, enum join_role role, json_t *managers
 	                           has_both ? ip_prefix_format(site_address(s, true), text[1]) : NULL, "uplink",
 	                           "interface", s->interface, "shared", true, "managers", managers, "tls",
 	                           site_roles[role].tls_dir, "state_dir", site_roles[role].state_dir);
+	if (site_is_dedicated(s)) // fabric_config names the NICs
+		json_object_update_new(config,
+		                       json_pack("{s:{s:s}, s:s}", "uplink", "driver", "auto", "tap", site_roles[role].tap));
 	if (role == JOIN_AGENT) {
 		json_object_set_new(config, "local_socket", json_string(SITE_AGENT_SOCKET));
 		json_object_set_new(config, "max_flows", json_integer(count_flows(memory_mb)));

@@ -10,12 +10,15 @@
 #include "common/io/child.h"
 #include "common/io/json_reader.h"
 #include "common/io/pod.h"
+#include "common/model/typed_addr.h"
 #include "common/packet/signed/path_probe.h"
 #include "common/packet/signed/pin.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/site/bird_unit.h"
 #include "manager/cli/site/choice.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/keys.h"
+#include "manager/cli/site/node_file.h"
 #include "manager/cli/site/origin.h"
 #include "manager/cli/site/plan.h"
 #include "manager/cli/site/system.h"
@@ -154,7 +157,7 @@ static void gather_machine(const struct site_request *r, struct site_facts *f)
 	f->free_disk_mb = has_disk ? disk.f_bavail * disk.f_frsize >> 20 : UINT32_MAX;
 	f->firewall = find_firewall();
 	SITE_EACH_ROLE (role, 1u << JOIN_MUX | 1u << JOIN_AGENT)
-		if (!f->roles[role].is_started)
+		if (!f->roles[role].is_started && r->fabric.n_uplinks == 0 && !site_is_dedicated(&f->site))
 			test_kernel(role, &f->roles[role]);
 	const uint16_t port = choice_gateway_port(r, f);
 	if (!f->roles[JOIN_GATEWAY].has_config && network_is_port_taken(port, false))
@@ -282,6 +285,18 @@ static void gather_cluster(const struct site_request *r, struct site_facts *f)
 	count_managers(view, &f->site, &f->cluster);
 }
 
+// The managers may be behind the dedicated NIC, or behind another one.
+static void choose_way(const struct site_facts *f)
+{
+	const struct cluster_view *view;
+	bool is_answered = false;
+	site_cluster_use_uplink(&f->site, true);
+	if (site_cluster_view(find_node_dir(f), &view, &(struct error){ 0 }) == 0)
+		for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
+			is_answered |= m->has_answered || m->err.code == ERR_DENIED;
+	site_cluster_use_uplink(&f->site, is_answered);
+}
+
 static bool needs_cluster(const struct site_request *r, const struct site_facts *f)
 {
 	if (f->site.stage == SITE_ABSENT || f->site.stage == SITE_LEFT)
@@ -304,6 +319,42 @@ static void gather_hooks(const struct site_request *r, struct site_facts *f)
 	for (uint32_t i = 0; i < f->network.n_addresses; i++)
 		if (strcmp(f->network.addresses[i].interface, site.interface) == 0)
 			f->network.addresses[i].hooks = hooks;
+}
+
+// sshd sets the variable to "CLIENT PORT SERVER PORT".
+static struct ip_addr find_login(void)
+{
+	char text[64];
+	struct ip_addr addr;
+	const char *connection = getenv("SSH_CONNECTION");
+	if (connection == NULL || sscanf(connection, "%*s %*s %63s", text) != 1 || typed_addr_parse(text, &addr, NULL) != 0)
+		return (struct ip_addr){ 0 };
+	return addr;
+}
+
+void facts_gather_fabric(const struct site_request *r, struct site_facts *f)
+{
+	struct site site;
+	struct error refusal = { 0 }; // the plan meets it again
+	const unsigned roles = r->roles | f->site.roles;
+	if (r->fabric.as != 0 || f->site.bird_roles != 0)
+		f->fabric.bird = bird_unit_inspect();
+	if (!fabric_is_given(&r->fabric) || site_plan_identify(r, f, &site, &refusal) != 0)
+		return;
+	f->fabric.login = find_login();
+	for (uint32_t i = 0; i < r->fabric.n_uplinks; i++)
+		f->fabric.links[i] = network_read_link(r->fabric.uplinks[i]);
+	node_file_inspect(&site, fabric_role(roles != 0 ? roles : JOIN_USUAL_ROLES), &r->fabric, f);
+}
+
+static uint32_t count_dips(void)
+{
+	struct message reply;
+	if (site_cluster_ask_agent(&reply, &(struct error){ 0 }) != 0)
+		return 0;
+	const uint32_t n = reply.status.n_dips;
+	message_fini(&reply);
+	return n;
 }
 
 int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err)
@@ -329,10 +380,14 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 			return err->code;
 	f->origin = origin_read();
 	gather_expiry(r, f);
+	if (site_is_dedicated(&f->site))
+		choose_way(f);
 	if (needs_cluster(r, f))
 		gather_cluster(r, f);
 	if (r->verb == SITE_RESET && needs_cluster(r, f) && !f->cluster.is_member)
 		f->cluster.is_refused = is_node_refused(f);
+	if (r->verb == SITE_RESET && site_is_dedicated(&f->site))
+		f->fabric.n_dips = count_dips();
 	if (r->verb == SITE_INIT && gather_authority(r, f, err) != 0)
 		return err->code;
 	if (site_verb_sets_up(r->verb))

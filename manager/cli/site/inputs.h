@@ -4,7 +4,7 @@
 #include "common/model/pools/pool.h"
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/doctor/network.h"
-#include "manager/cli/site/site.h"
+#include "manager/cli/site/fabric.h"
 
 enum site_verb { SITE_INIT, SITE_JOIN, SITE_RESET, SITE_RECOVER, SITE_UPGRADE };
 
@@ -33,6 +33,9 @@ struct site_request {
 	bool keeps_0_3_0; // the site behaves as that release did, as they say
 	const char *token_id;
 	char tenant[NAME_BYTES]; // of the token, as the managers say
+	struct fabric fabric;
+	bool announces_by_bgp; // the site of `init` does
+	bool joins_through_uplink; // the managers cannot be asked before the node's program runs
 };
 
 struct role_facts {
@@ -65,6 +68,25 @@ struct cluster_facts {
 	uint64_t cluster_id;
 };
 
+struct bird_facts {
+	bool is_installed;
+	bool is_ours; // `init` or `join` has borrowed its unit
+	bool is_serving; // it also runs with their configuration
+	bool is_port_taken; // that of BGP or BFD
+	const char *used_file; // where somebody has configured it; NULL: nowhere
+};
+
+// All 0 on a machine without a dedicated NIC or BGP.
+struct fabric_facts {
+	struct machine_link links[SITE_UPLINKS_MAX]; // of the request's uplinks
+	struct ip_addr login; // this machine's end of the operator's SSH session; unspecified: unknown
+	struct bird_facts bird;
+	bool changes_config; // the role's file lacks some of the request's options
+	bool changes_daemon; // it has BIRD where the request has the machine's own daemon, or the reverse
+	struct error refusal; // of that file with the options; code 0: it is valid
+	uint32_t n_dips; // that the running agent has; only for `reset`
+};
+
 // Where the site's files were made.
 enum site_origin { ORIGIN_UNKNOWN, ORIGIN_HERE, ORIGIN_ELSEWHERE };
 
@@ -95,4 +117,11 @@ struct site_facts {
 	bool is_other_cluster; // the token pins an authority that this machine's certificates do not have
 	struct role_facts roles[JOIN_ROLES];
 	struct cluster_facts cluster;
+	struct fabric_facts fabric;
 };
+
+// A file from before the enrolment is only a draft.
+static inline bool site_keeps_edits(const struct site_facts *f, enum join_role role)
+{
+	return f->roles[role].has_config && !join_roles_have(f->site.pending, role);
+}

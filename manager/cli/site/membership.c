@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/feature.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/configs.h"
@@ -102,8 +103,10 @@ int membership_preview(const struct site *s, const struct site_facts *f, const s
 		read_request(site_roles[role].tls_dir, &requests[role]);
 	struct enrolment e = describe(s, f, i, requests);
 	e.roles = r->roles & ~certified;
-	const int code = enrol_preview(&e, &reply, err);
+	int code = enrol_preview(&e, &reply, err);
 	if (code == 0) {
+		if (site_is_dedicated(s) || s->n_prefixes > 0) // an older leader would ignore both
+			code = feature_require(FEATURE_FABRIC_JOINS, reply.schema, err);
 		r->roles = certified | reply.roles;
 		r->n_managers = reply.n_managers;
 		r->keeps_0_3_0 = reply.keeps_0_3_0;
@@ -198,6 +201,15 @@ void membership_drain(uint32_t limit_ms, struct error *warning)
 		error_prefix(warning, "the host is not drained: ");
 	else if (n_left > 0)
 		error_set(warning, ERR_TIMEOUT, "%u connections are left after %u s, and end now", n_left, limit_ms / 1000);
+}
+
+void membership_drain_mux(struct error *warning)
+{
+	enum { MUX_DRAIN_MS = 5000 };
+	if (ask_as(JOIN_MUX, enrol_drain, warning) == 0)
+		clock_sleep(MUX_DRAIN_MS);
+	else
+		error_prefix(warning, "the mux is not drained: ");
 }
 
 int membership_refresh_context(struct error *err)

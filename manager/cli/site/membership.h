@@ -33,10 +33,13 @@ void membership_forget_request(const char *dir);
 // Drains the host, and waits so long for its connections to end. A drain that falls short only leaves a warning.
 void membership_drain(uint32_t limit_ms, struct error *warning);
 
+// Drains the mux, and gives the routers as long as a stopping mux would.
+void membership_drain_mux(struct error *warning);
+
 // Writes the present managers into the context of this machine, which needs its operator.
 NODISCARD int membership_refresh_context(struct error *err);
 
-// A mux or an agent must have stopped, and a manager should still run.
+// A mux or an agent on a shared uplink must have stopped, and a manager should still run.
 NODISCARD int membership_leave(enum join_role role, struct error *err);
 
 // Needs this machine's operator. A gateway that is not listed is fine.

@@ -1,6 +1,7 @@
 #include "manager/cli/site/plan.h"
 
 #include "manager/cli/site/choice.h"
+#include "manager/cli/site/fabric_precheck.h"
 #include "manager/cli/site/plan_maintenance.h"
 #include "manager/cli/site/precheck.h"
 
@@ -38,6 +39,8 @@ static int check_system(const struct site_facts *f, struct error *err)
 
 static bool has_own_address(const struct site_facts *f)
 {
+	if (site_is_dedicated(&f->site))
+		return true; // its program sets it
 	return choice_find_address(&f->network, NULL, &site_address(&f->site, false)->addr) != NULL;
 }
 
@@ -74,6 +77,15 @@ static void warn_of_other_origin(const struct site_facts *f, struct site_plan *p
 
 // ---- init and join: the checks ----
 
+// A member need not repeat the option.
+static bool changes_uplinks(const struct site_request *r, const struct site_facts *f)
+{
+	if (f->site.stage == SITE_ABSENT || (r->fabric.n_uplinks == 0 && site_certified_roles(f) != 0))
+		return false;
+	return strcmp(r->fabric.uplinks[0], f->site.uplinks[0]) != 0 ||
+	       strcmp(r->fabric.uplinks[1], f->site.uplinks[1]) != 0;
+}
+
 static int check_record(const struct site_request *r, const struct site_facts *f, struct error *err)
 {
 	if (f->site.stage >= SITE_LEAVING)
@@ -91,6 +103,9 @@ static int check_record(const struct site_request *r, const struct site_facts *f
 		return error_set(err, ERR_CONFLICT,
 		                 "--restore: this machine is part of a site already; run `anantactl reset` first, or restore "
 		                 "into that site with `anantactl cluster restore`");
+	if (changes_uplinks(r, f))
+		return error_set(err, ERR_CONFLICT,
+		                 "this machine was set up with another --uplink; to change that, run `anantactl reset` first");
 	if (f->site.is_founder && r->verb == SITE_JOIN && !f->cluster.is_removed)
 		return error_set(
 			err, ERR_CONFLICT,
@@ -134,6 +149,8 @@ static int check_machine(const struct site_facts *f, unsigned roles, struct erro
 static int check_network(const struct site_facts *f, unsigned roles, struct site_plan *p, struct error *err)
 {
 	struct precheck_warnings warnings = { 0 };
+	if (site_is_dedicated(&p->site))
+		return 0;
 	const int code = precheck_network(f, &p->site, roles, &warnings, err);
 	for (uint32_t i = 0; i < warnings.n; i++)
 		site_plan_warn(p, "%s", warnings.items[i]);
@@ -153,7 +170,10 @@ static int check_pool(const struct site_request *r, const struct machine_network
 	for (const struct addr_range *range = r->ranges; range < r->ranges + r->n_ranges; range++) {
 		const bool is_ip6 = !ip_addr_is_v4(&range->first);
 		const struct optional_prefix *own = &p->site.addresses[is_ip6];
-		if (!own->is_set || choice_find_address(n, p->site.interface, &own->prefix.addr) == NULL)
+		const bool has_own = own->is_set && choice_find_address(n, p->site.interface, &own->prefix.addr) != NULL;
+		if (!has_own && r->announces_by_bgp)
+			continue;
+		if (!has_own)
 			return error_set(err, ERR_INVALID, "--pool: needs an IPv%d address of this machine on %s", is_ip6 ? 6 : 4,
 			                 p->site.interface);
 		if (range_has(range, &own->prefix.addr))
@@ -171,7 +191,7 @@ static int check_pool(const struct site_request *r, const struct machine_network
 		if (!ip_prefix_contains(&own->prefix, &range->first) || !ip_prefix_contains(&own->prefix, &range->last))
 			missed = &own->prefix;
 	}
-	if (missed != NULL)
+	if (missed != NULL && !r->announces_by_bgp)
 		site_plan_warn(
 			p,
 			"the pool is not within the subnet of %s, so no mux can answer for its VIPs. Choose addresses of that "
@@ -243,6 +263,46 @@ static void plan_services(const struct site_facts *f, unsigned roles, struct sit
 		site_plan_add(p, STEP_WAIT, 1u << role, "wait until the %s serves", site_roles[role].name);
 }
 
+static void plan_bird(const struct site_facts *f, struct site_plan *p)
+{
+	if (p->site.bird_roles != 0 && !f->fabric.bird.is_serving)
+		site_plan_add(p, STEP_BORROW_BIRD, p->site.bird_roles, "run bird.service with /etc/bird/ananta.conf");
+}
+
+// Applies the options to a file that exists. The program stops first, so an interrupted run cannot leave it running with
+// the old options.
+static void plan_fabric(const struct site_facts *f, struct site_plan *p)
+{
+	const enum join_role role = fabric_role(p->site.roles);
+	const bool is_outdated = f->roles[role].has_config && f->fabric.changes_config;
+	if (is_outdated) {
+		site_plan_add(p, STEP_STOP, 1u << role, "stop %s.service", site_roles[role].program);
+		site_plan_add(p, STEP_CONFIG, 1u << role, "update %s", site_roles[role].config);
+	}
+	plan_bird(f, p);
+	if (is_outdated && f->roles[role].is_started)
+		site_plan_add(p, STEP_START, 1u << role, "start %s.service again", site_roles[role].program);
+}
+
+// The program first runs without a certificate and without prefixes, only to connect the machine to the fabric.
+static void plan_join_through_uplink(const struct site_facts *f, struct site_plan *p)
+{
+	const unsigned roles = p->site.roles;
+	const struct site_role_info *info = &site_roles[fabric_role(roles)];
+	if (f->roles[fabric_role(roles)].has_config)
+		site_plan_add(p, STEP_STOP, roles, "stop the %s of the earlier attempt", info->name);
+	site_plan_add(p, STEP_CONFIG, roles, "write %s", info->config);
+	plan_bird(f, p);
+	site_plan_add(p, STEP_START, roles, "enable and start %s.service, since only the uplink leads to the managers",
+	              info->program);
+	site_plan_add(p, STEP_WAIT, roles, "wait until the uplink works");
+	site_plan_add(p, STEP_ENROL, roles, "create keys, and use the token to get certificates for: %s", info->name);
+	site_plan_add(p, STEP_STOP, roles, "stop %s.service", info->program);
+	site_plan_add(p, STEP_CONFIG, roles, "complete %s", info->config);
+	site_plan_add(p, STEP_START, roles, "start %s.service again", info->program);
+	site_plan_add(p, STEP_WAIT, roles, "wait until the %s serves", info->name);
+}
+
 // The gateway comes last, so the site forwards even if it fails. A gateway that a token has granted is listed already.
 static void plan_gateway(const struct site_request *r, const struct site_facts *f, struct site_plan *p)
 {
@@ -264,8 +324,13 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 {
 	const bool discards_manager = f->cluster.is_removed && (p->site.pending & MANAGER) != 0;
 	const bool renews_root = f->is_operator_expired && r->verb == SITE_INIT;
-	if (f->site.stage != SITE_MEMBER || (roles & ~site_certified_roles(f)) != 0)
+	if (f->site.stage != SITE_MEMBER || (roles & ~site_certified_roles(f)) != 0 ||
+	    p->site.bird_roles != f->site.bird_roles)
 		site_plan_add(p, STEP_CLAIM, 0, "record this machine's roles in " SITE_DIR "/" SITE_RECORD);
+	if (r->joins_through_uplink) {
+		plan_join_through_uplink(f, p);
+		return;
+	}
 	if (discards_manager && f->is_pod)
 		site_plan_add(p, STEP_DISCARD, MANAGER, "delete the data of the removed manager");
 	else if (discards_manager)
@@ -284,12 +349,30 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		site_plan_add(p, STEP_RESTORE, 0, "restore %.120s, which has %u VIP%s", r->restore, r->backup.n_vips,
 		              r->backup.n_vips == 1 ? "" : "s");
 	else if (r->verb == SITE_INIT && f->site.stage != SITE_MEMBER)
-		site_plan_add(p, STEP_SETTINGS, 0, "turn all protections on, and announce VIPs by ARP and ND");
+		site_plan_add(p, STEP_SETTINGS, 0, "turn all protections on, and announce VIPs by %s",
+		              r->announces_by_bgp ? "BGP" : "ARP and ND");
 	if (r->pool != NULL && strcmp(r->pool, f->site.pool) != 0)
 		site_plan_add(p, STEP_POOL, 0, "set the pool \"default\" to %s", r->pool);
+	plan_fabric(f, p);
 	plan_services(f, roles & NODES, p);
 	if ((roles & GATEWAY) != 0)
 		plan_gateway(r, f, p);
+}
+
+// The managers grant the prefixes when the agent joins, so they cannot change later.
+static int choose_prefixes(const struct fabric *wanted, const struct site_facts *f, struct site *s, struct error *err)
+{
+	if (wanted->n_prefixes == 0)
+		return 0;
+	bool differs = wanted->n_prefixes != s->n_prefixes;
+	for (uint32_t i = 0; i < wanted->n_prefixes; i++)
+		differs |= ip_prefix_compare(&wanted->prefixes[i], &s->prefixes[i]) != 0;
+	if (differs && join_roles_have(site_certified_roles(f), JOIN_AGENT))
+		return error_set(err, ERR_CONFLICT,
+		                 "--prefixes: this host has joined with others; to change them, run `anantactl reset` first");
+	s->n_prefixes = wanted->n_prefixes;
+	memcpy(s->prefixes, wanted->prefixes, sizeof s->prefixes);
+	return 0;
 }
 
 int site_plan_identify(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
@@ -299,13 +382,17 @@ int site_plan_identify(const struct site_request *r, const struct site_facts *f,
 	s->gateway_port = choice_gateway_port(r, f);
 	if (check_system(f, err) != 0 || check_record(r, f, err) != 0)
 		return err->code;
-	if (r->verb == SITE_JOIN && ip_addr_is_unspecified(&f->source))
+	const bool is_dedicated = r->fabric.n_uplinks > 0 || site_is_dedicated(s);
+	if (r->verb == SITE_JOIN && !is_dedicated && ip_addr_is_unspecified(&f->source))
 		return error_set(err, ERR_UNAVAILABLE, "this machine has no route to the manager %s",
 		                 ip_addr_format(&r->manager, text));
-	if (site_certified_roles(f) != 0)
-		return choice_confirm(r, f, s, err);
-	*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT, .gateway_port = s->gateway_port };
-	return choice_make(r, f, s, err);
+	const bool is_new = site_certified_roles(f) == 0;
+	if (is_new)
+		*s = (struct site){ .stage = SITE_BEGUN, .is_founder = r->verb == SITE_INIT, .gateway_port = s->gateway_port };
+	int code = is_new ? choice_make(r, f, s, err) : choice_confirm(r, f, s, err);
+	if (code == 0)
+		code = choose_prefixes(&r->fabric, f, s, err);
+	return code != 0 ? code : fabric_check(&r->fabric, s, err);
 }
 
 static bool wants_gateway(const struct site_request *r, const struct role_facts *gateway)
@@ -398,6 +485,9 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 		return error_set(err, ERR_NOT_FOUND,
 		                 SITE_AUTHORITY_DIR " and " SITE_ISSUER_DIR " are gone; restore one of them");
 	p->site.roles = roles | f->site.roles;
+	p->site.bird_roles = f->site.bird_roles;
+	if (r->fabric.as != 0)
+		p->site.bird_roles |= 1u << fabric_role(p->site.roles);
 	if (r->verb == SITE_JOIN && granted != certified) {
 		p->site.is_founder = false;
 		p->site.pending = granted & ~certified;
@@ -405,6 +495,8 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 	}
 	if (check_port(r, f, roles, err) != 0 || check_machine(f, roles, err) != 0 ||
 	    check_pool(r, &f->network, p, err) != 0 || check_network(f, roles, p, err) != 0)
+		return err->code;
+	if (fabric_precheck(r, f, p, err) != 0)
 		return err->code;
 	if (r->verb == SITE_INIT && site_plan_authority_renewal(f, p, err) != 0)
 		return err->code;
@@ -416,17 +508,26 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 
 // ---- reset ----
 
+// With a dedicated NIC, the way to the managers may end with the program. So such a node leaves before it stops.
 static void plan_node_exits(const struct site_facts *f, bool tells_cluster, struct site_plan *p)
 {
+	const bool leaves_first = site_is_dedicated(&f->site);
+	if (tells_cluster && leaves_first && f->roles[JOIN_MUX].is_started)
+		site_plan_add(p, STEP_DRAIN, 1u << JOIN_MUX, "drain this mux, and let the routers move its traffic");
 	if (tells_cluster && join_roles_have(f->site.roles, JOIN_AGENT) && f->roles[JOIN_AGENT].is_started)
 		site_plan_add(p, STEP_DRAIN, 1u << JOIN_AGENT, "drain this host, and wait for its connections to end");
 	SITE_EACH_ROLE (role, f->site.roles & NODES) {
+		const bool leaves = tells_cluster && f->roles[role].has_certificate;
+		if (leaves && leaves_first)
+			site_plan_add(p, STEP_LEAVE, 1u << role, "remove the %s from the cluster", site_roles[role].name);
 		if (f->roles[role].is_installed && f->roles[role].has_config) {
 			site_plan_add(p, STEP_STOP, 1u << role, "stop and disable %s.service", site_roles[role].program);
 			site_plan_add(p, STEP_CLEAN_UP, 1u << role, "remove the %s's filters and interfaces",
 			              site_roles[role].name);
 		}
-		if (tells_cluster && f->roles[role].has_certificate)
+		if (join_roles_have(f->site.bird_roles, role))
+			site_plan_add(p, STEP_GIVE_BACK_BIRD, 1u << role, "give bird.service its own configuration back");
+		if (leaves && !leaves_first)
 			site_plan_add(p, STEP_LEAVE, 1u << role, "remove the %s from the cluster", site_roles[role].name);
 	}
 }
@@ -457,6 +558,10 @@ static int plan_exit(const struct site_facts *f, struct site_plan *p, struct err
 		                 "only %u of the %u other managers answer, so the cluster would lose its majority; start the "
 		                 "missing ones, or remove them with `anantactl cluster remove ID`",
 		                 c->n_others_up, c->n_others);
+	if (lives_on && f->fabric.n_dips > 0)
+		return error_set(err, ERR_CONFLICT,
+		                 "this host still has VMs, which would lose their network; move them, or run `anantactl host "
+		                 "detach` for each");
 	if (c->has_leader && !lives_on)
 		site_plan_warn(p,
 		               "this is the last manager: the cluster ends, with all its VIPs. Reset any other machines first");

@@ -8,6 +8,7 @@
 #include "common/model/fields.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "manager/cli/site/fabric_options.h"
 #include "manager/client/manager_names.h"
 
 enum { TOKEN_FILE_BYTES = 4096, ENROL_MS = 10000 };
@@ -26,6 +27,7 @@ static int read_addresses(const char *list, struct site_request *r, struct error
 		if (!ip_addr_is_unspecified(slot))
 			return error_set(err, ERR_INVALID, "give at most one address of each family");
 		*slot = p.addr;
+		r->fabric.addresses[!ip_addr_is_v4(&p.addr)] = (struct optional_prefix){ p, true };
 	}
 	return 0;
 }
@@ -65,6 +67,19 @@ static int read_backup(struct site_request *r, struct error *err)
 	return err->code;
 }
 
+static int read_fabric(const struct options *o, struct site_request *r, struct error *err)
+{
+	const char *announce = options_get(o, "--announce");
+	if (fabric_options_read(o, &r->fabric, err) != 0)
+		return ERR_INVALID;
+	if (r->fabric.n_uplinks > 0 && r->roles != 1u << JOIN_MUX && r->roles != 1u << JOIN_AGENT)
+		return error_set(err, ERR_INVALID, "--uplink: one program owns the NIC, so give --roles mux or --roles agent");
+	if (announce != NULL && strcmp(announce, "bgp") != 0 && strcmp(announce, "segment") != 0)
+		return error_set(err, ERR_INVALID, "--announce: must be bgp or segment, got \"%.40s\"", announce);
+	r->announces_by_bgp = announce != NULL ? strcmp(announce, "bgp") == 0 : fabric_has_bgp(&r->fabric);
+	return 0;
+}
+
 int request_read(const struct options *o, struct site_request *r, struct error *err)
 {
 	r->name = options_get(o, "--name");
@@ -82,6 +97,8 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--port: ");
 	if (r->restore != NULL && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
+	if (read_fabric(o, r, err) != 0)
+		return ERR_INVALID;
 	return r->pool != NULL && read_pool(r, err) != 0 ? error_prefix(err, "--pool: ") : 0;
 }
 

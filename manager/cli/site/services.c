@@ -12,6 +12,7 @@
 #include "common/io/pod.h"
 #include "common/model/node_state.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/site/bird_unit.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/system.h"
 
@@ -137,7 +138,9 @@ static int check_agent(const struct site *s, struct error *why)
 	struct message reply;
 	if (site_cluster_ask_agent(&reply, why) != 0)
 		return why->code;
-	for (const struct optional_prefix *own = s->addresses; own < s->addresses + 2; own++) {
+	if (site_is_dedicated(s) && reply.status.version == 0)
+		error_set(why, ERR_UNAVAILABLE, "it has no configuration from the managers");
+	for (const struct optional_prefix *own = s->addresses; !site_is_dedicated(s) && own < s->addresses + 2; own++) {
 		const char *state = "not known to the managers";
 		for (uint32_t i = 0; i < reply.status.n_dips; i++)
 			if (ip_addr_equal(&reply.status.dips[i].dip, &own->prefix.addr))
@@ -168,6 +171,11 @@ static int check_role(const struct site *s, enum join_role role, struct error *w
 		return error_set(why, ERR_UNAVAILABLE, "its unit does not start");
 	if (system_says(WORDS("systemctl", "show", "--property=StatusText", site_roles[role].program), "=refused"))
 		return error_set(why, ERR_DENIED, "the managers refuse it");
+	if (join_roles_have(s->bird_roles, role) && bird_unit_count_sessions(why) == 0)
+		return why->code;
+	*why = (struct error){ 0 };
+	if (site_is_dedicated(s) && join_roles_have(s->pending, role))
+		return 0; // it only connects the machine, for the enrolment
 	if (role == JOIN_GATEWAY)
 		return check_gateway(why);
 	return role == JOIN_MANAGER ? check_manager(why) : role == JOIN_MUX ? check_mux(s, why) : check_agent(s, why);

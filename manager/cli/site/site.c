@@ -3,16 +3,16 @@
 #include "common/io/json_reader.h"
 #include "common/model/typed_addr.h"
 
-#define ROLE(name, state_dir, identity)                                                                \
-	{                                                                                                  \
-		name, "ananta-" name, SITE_DIR "/" name ".json", SITE_DIR "/" name "-tls", state_dir, identity \
+#define ROLE(name, state_dir, identity, tap)                                                                \
+	{                                                                                                       \
+		name, "ananta-" name, SITE_DIR "/" name ".json", SITE_DIR "/" name "-tls", state_dir, identity, tap \
 	}
 
 const struct site_role_info site_roles[JOIN_ROLES] = {
-	ROLE("manager", "/var/lib/ananta/manager", IDENTITY_MANAGER),
-	ROLE("mux", "/var/lib/ananta/mux", IDENTITY_MUX),
-	ROLE("agent", SITE_AGENT_DIR "/agent", IDENTITY_AGENT),
-	[JOIN_GATEWAY] = ROLE("gateway", NULL, IDENTITY_GATEWAY),
+	ROLE("manager", "/var/lib/ananta/manager", IDENTITY_MANAGER, NULL),
+	ROLE("mux", "/var/lib/ananta/mux", IDENTITY_MUX, "mux0"),
+	ROLE("agent", SITE_AGENT_DIR "/agent", IDENTITY_AGENT, "host0"),
+	[JOIN_GATEWAY] = ROLE("gateway", NULL, IDENTITY_GATEWAY, NULL),
 };
 
 const char *const site_common_paths[] = { SITE_DIR "/context.json",
@@ -37,6 +37,9 @@ struct join_machine site_machine(const struct site *s)
 	if (s->addresses[0].is_set)
 		m.addr6 = s->addresses[1].prefix.addr;
 	(void)text_copy(m.name, sizeof m.name, s->name);
+	m.is_dedicated = site_is_dedicated(s);
+	m.n_prefixes = s->n_prefixes;
+	memcpy(m.prefixes, s->prefixes, sizeof m.prefixes);
 	return m;
 }
 
@@ -54,6 +57,15 @@ static json_t *roles_json(unsigned roles)
 	return list;
 }
 
+json_t *site_prefixes_json(const struct ip_prefix *prefixes, uint32_t n)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < n; i++)
+		json_array_append_new(list, json_string(ip_prefix_format(&prefixes[i], text)));
+	return list;
+}
+
 json_t *site_summary(const struct site *s)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
@@ -63,6 +75,11 @@ json_t *site_summary(const struct site *s)
 		if (s->addresses[i].is_set)
 			json_object_set_new(document, address_fields[i],
 			                    json_string(ip_prefix_format(&s->addresses[i].prefix, text)));
+	if (site_is_dedicated(s))
+		json_object_set_new(document, "uplinks",
+		                    json_pack("[s, s*]", s->uplinks[0], s->uplinks[1][0] != '\0' ? s->uplinks[1] : NULL));
+	if (s->n_prefixes > 0)
+		json_object_set_new(document, "prefixes", site_prefixes_json(s->prefixes, s->n_prefixes));
 	return document;
 }
 
@@ -76,6 +93,8 @@ json_t *site_json(const struct site *s)
 	if (join_roles_have(s->roles, JOIN_GATEWAY))
 		json_object_update_new(document, json_pack("{s:i, s:b}", "gateway_port", (int)s->gateway_port, "gateway_listed",
 		                                           s->is_gateway_listed));
+	if (s->bird_roles != 0)
+		json_object_set_new(document, "bird", roles_json(s->bird_roles));
 	return document;
 }
 
@@ -108,6 +127,25 @@ static void read_addresses(struct json_reader *r, struct site *s)
 		json_reader_fail(r, "address", "is missing");
 }
 
+static void read_fabric(struct json_reader *r, struct site *s)
+{
+	struct error err = { 0 };
+	const json_t *uplinks = json_reader_array(r, "uplinks", false);
+	const json_t *prefixes = json_reader_array(r, "prefixes", false);
+	for (size_t i = 0; i < json_array_size(uplinks); i++) {
+		const char *name = json_reader_element(r, "uplinks", uplinks, i);
+		if (name == NULL || i >= SITE_UPLINKS_MAX || !text_copy(s->uplinks[i], SITE_INTERFACE_BYTES, name))
+			json_reader_fail(r, "uplinks", "must name one or two interfaces");
+	}
+	for (size_t i = 0; i < json_array_size(prefixes); i++) {
+		const char *text = json_reader_element(r, "prefixes", prefixes, i);
+		if (text != NULL && join_prefixes_parse(text, s->prefixes, &s->n_prefixes, &err) != 0)
+			json_reader_fail(r, "prefixes", "%s", err.text);
+	}
+	if (json_reader_has(r, "bird"))
+		s->bird_roles = read_roles(r, "bird");
+}
+
 int site_from_json(json_t *document, struct site *ret_site, struct error *err)
 {
 	struct site s = { .stage = SITE_LEFT };
@@ -123,6 +161,7 @@ int site_from_json(json_t *document, struct site *ret_site, struct error *err)
 	s.roles = read_roles(&r, "roles");
 	s.pending = read_roles(&r, "pending");
 	read_addresses(&r, &s);
+	read_fabric(&r, &s);
 	if (join_roles_have(s.roles, JOIN_GATEWAY)) {
 		uint64_t port = SITE_GATEWAY_PORT;
 		json_reader_u64_or(&r, "gateway_port", 1, UINT16_MAX, &port);

@@ -28,6 +28,7 @@ enum {
 	SITE_MOVES_PORT = 7404,
 	SITE_GATEWAY_PORT = 8443,
 	SITE_INTERFACE_BYTES = 16,
+	SITE_UPLINKS_MAX = 2,
 	SITE_POOL_BYTES = 512
 };
 
@@ -45,6 +46,7 @@ extern const struct site_role_info {
 	const char *tls_dir;
 	const char *state_dir; // NULL: it has no state
 	enum identity_role identity;
+	const char *tap; // of a node with a dedicated NIC
 } site_roles[JOIN_ROLES];
 
 enum site_stage {
@@ -67,7 +69,19 @@ struct site {
 	char pool[SITE_POOL_BYTES]; // the last --pool that took effect
 	uint32_t gateway_port; // means nothing without that role
 	bool is_gateway_listed; // `init` has told the managers its URL
+	char uplinks[SITE_UPLINKS_MAX][SITE_INTERFACE_BYTES]; // its dedicated NICs, of which `interface` is the first
+	unsigned bird_roles; // the one role for which Ananta runs BIRD, or none
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // of a host's VMs
 };
+
+// Its addresses are then on the program's tap, and exist only while the program runs.
+static inline bool site_is_dedicated(const struct site *s)
+{
+	return s->uplinks[0][0] != '\0';
+}
+
+json_t *site_prefixes_json(const struct ip_prefix *prefixes, uint32_t n);
 
 // The address of the preferred family, or else the other one.
 const struct ip_prefix *site_address(const struct site *s, bool prefers_ip6);

@@ -6,6 +6,8 @@
 
 #include "manager/cli/shell/command.h"
 #include "manager/cli/shell/consent.h"
+#include "manager/cli/shell/polling.h"
+#include "manager/cli/site/bird_unit.h"
 #include "manager/cli/site/facts.h"
 #include "manager/cli/site/filters.h"
 #include "manager/cli/site/rejoin.h"
@@ -14,7 +16,7 @@
 #include "manager/cli/shell/shared_rows.h"
 #include "manager/cli/site/system.h"
 
-enum { DRAIN_MS = 30000 };
+enum { DRAIN_MS = 30000, SESSIONS_MS = 10000 };
 
 static const char *const verbs[] = { "init", "join", "reset", "cluster recover", "upgrade" };
 
@@ -33,9 +35,15 @@ static void print_plan(const struct site_plan *p, FILE *out)
 		return;
 	fprintf(out, "machine    %s\nroles      %s\ninterface  %s", p->site.name, join_roles_format(p->site.roles, roles),
 	        cli_shown(p->site.interface));
+	if (p->site.uplinks[1][0] != '\0')
+		fprintf(out, " and %s", cli_shown(p->site.uplinks[1]));
+	if (site_is_dedicated(&p->site))
+		fputs(" (dedicated)", out);
 	for (int i = 0; i < 2; i++)
 		if (p->site.addresses[i].is_set)
 			fprintf(out, ", %s", ip_prefix_format(&p->site.addresses[i].prefix, text));
+	for (uint32_t i = 0; i < p->site.n_prefixes; i++)
+		fprintf(out, "%s%s", i == 0 ? "\nprefixes   " : ", ", ip_prefix_format(&p->site.prefixes[i], text));
 	fputs(site_plan_has_changes(p) ? "\n\nThis will:\n" : "\n\nNothing needs to change.\n", out);
 	for (uint32_t i = 0; i < p->n_steps; i++)
 		if (p->steps[i].kind != STEP_WAIT)
@@ -74,6 +82,10 @@ static void list_next(const struct site_run *run, json_t *next)
 			json_array_append_new(next, json_string("anantactl cluster finalize"));
 		else if (!run->facts->cluster.has_leader || run->request->restore != NULL)
 			json_array_append_new(next, json_string("anantactl server replace LOST-SERVER"));
+		return;
+	}
+	if (s->is_founder && run->request->announces_by_bgp && !join_roles_have(s->roles, JOIN_MUX)) {
+		json_array_append_new(next, json_string("anantactl token create --uses MACHINES --prefixes ADDRESSES-OF-VMS"));
 		return;
 	}
 	if (join_roles_have(s->roles, JOIN_AGENT))
@@ -163,6 +175,21 @@ static void test_filters(const struct site *s, FILE *progress, json_t *report)
 		        f.doubt);
 }
 
+// One session is enough to serve, so the others only get a warning.
+static void test_sessions(FILE *progress, json_t *report)
+{
+	struct error fault;
+	struct polling polling = polling_begin(100, 500, SESSIONS_MS);
+	uint32_t n_up;
+	do
+		n_up = bird_unit_count_sessions(&fault);
+	while (fault.code != 0 && polling_pause(&polling));
+	fprintf(progress, "%u BGP session%s up\n", n_up, n_up == 1 ? " is" : "s are");
+	json_object_set_new(report, "bgp_sessions_up", json_integer(n_up));
+	if (fault.code != 0)
+		add_warning(report, fault.text);
+}
+
 // ---- running ----
 
 static enum status confirm(const struct options *o, enum site_verb verb, const struct site_plan *p)
@@ -199,7 +226,10 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 			             site_verb_sets_up(verb) ? ", or `anantactl reset` to undo it" : "");
 		return status_of(&err);
 	}
-	if (verb == SITE_JOIN && !run->facts->is_pod && join_roles_have(run->site.roles, JOIN_AGENT))
+	if (site_verb_sets_up(verb) && run->site.bird_roles != 0)
+		test_sessions(progress, report);
+	if (verb == SITE_JOIN && !run->facts->is_pod && !site_is_dedicated(&run->site) &&
+	    join_roles_have(run->site.roles, JOIN_AGENT))
 		test_filters(&run->site, progress, report);
 	if (verb != SITE_RESET) {
 		if (!run->facts->is_pod)
@@ -238,6 +268,23 @@ static enum status carry_out(const struct options *o, struct site_run *run, cons
 	return status;
 }
 
+// A new machine with a dedicated NIC may have no other way to the managers. If an earlier attempt has started its
+// program, their answer would come through that, and prove nothing.
+static int ask_managers(const struct site *site, const struct site_facts *facts, const struct invitation *i,
+                        struct site_request *r, struct error *err)
+{
+	if (!site_is_dedicated(site) || site_certified_roles(facts) != 0)
+		return membership_preview(site, facts, i, r, err);
+	if (!ip_addr_is_unspecified(&facts->source) && !facts->roles[fabric_role(r->roles)].has_config) {
+		const int code = membership_preview(site, facts, i, r, err);
+		if (code != ERR_UNAVAILABLE)
+			return code;
+	}
+	*err = (struct error){ 0 };
+	r->joins_through_uplink = true;
+	return 0;
+}
+
 // Root plans under the lock, so that the facts still hold when the steps run.
 static int make_plan(const struct options *o, struct site_request *r, const struct invitation *i,
                      struct site_facts *facts, struct site_plan *plan, struct error *err)
@@ -248,9 +295,11 @@ static int make_plan(const struct options *o, struct site_request *r, const stru
 		return err->code;
 	if (r->verb == SITE_JOIN) {
 		facts->is_other_cluster = membership_is_elsewhere(facts, i);
-		if (site_plan_identify(r, facts, &site, err) != 0 || membership_preview(&site, facts, i, r, err) != 0)
+		if (site_plan_identify(r, facts, &site, err) != 0 || ask_managers(&site, facts, i, r, err) != 0)
 			return err->code;
 	}
+	if (site_verb_sets_up(r->verb))
+		facts_gather_fabric(r, facts);
 	return site_plan_make(r, facts, plan, err);
 }
 
@@ -313,6 +362,16 @@ static enum status recover(struct cli *cli, const char *operand)
 #define OPTION_NAME_OF_INIT \
 	OPTION("--name", "NAME", VALUE_TEXT, "the machine's name in the cluster. By default its host name")
 #define OPTION_PORT OPTION("--port", "N", VALUE_TEXT, "the gateway's HTTPS port (default: 8443)")
+#define OPTIONS_OF_BGP \
+	OPTION("--as", "N", VALUE_TEXT, "the AS number of the mux, or else of the agent. It makes Ananta run BIRD"), \
+	OPTION("--peer", "ADDRESS,...", VALUE_TEXT, "the routers, unless the links are unnumbered", .is_list = true), \
+	OPTION("--peer-as", "N,...", VALUE_TEXT, "the routers' AS number, or one for each", .is_list = true), \
+	OPTION("--password-file", "FILE", VALUE_TEXT, "a file with the BGP password, or \"-\" for standard input"), \
+	OPTION("--password", "TEXT", VALUE_TEXT, "the BGP password itself, which the process list then shows"), \
+	OPTION("--communities", "COMMUNITY,...", VALUE_TEXT, "BGP communities for its routes, such as 65001:100", \
+	       .is_list = true), \
+	OPTION("--bfd-ms", "N", VALUE_TEXT, "the interval of BFD (default: 100). 0 turns BFD off"), \
+	FLAG("--own-daemon", "leave BGP to the machine's own routing daemon, which imports Ananta's kernel table")
 
 const struct command site_commands[] = {
 	{ "init", NULL, CHANGES, TOPIC_SERVERS,
@@ -329,7 +388,10 @@ const struct command site_commands[] = {
 	                 .is_list = true),
 	          OPTION("--pool", "ADDRESSES,...", VALUE_TEXT,
 	                 "unused addresses for the pool \"default\": prefixes, ranges A-B or single ones", .is_list = true),
-	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`")) },
+	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`"),
+	          OPTION("--announce", "HOW", VALUE_TEXT,
+	                 "how a new site announces VIPs: bgp or segment (default: segment, unless this machine has BGP)"),
+	          OPTIONS_OF_BGP) },
 	{ "join", NULL, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
 	  "join 192.0.2.11:7400 --token-file token.txt", .run = join, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME_OF_INIT,
@@ -338,7 +400,20 @@ const struct command site_commands[] = {
 	          OPTION("--roles", "ROLE,...", VALUE_TEXT, "manager, mux, agent or gateway. By default the token's roles",
 	                 .is_list = true),
 	          OPTION("--token", "TOKEN", VALUE_TEXT, "the token from `token create`"),
-	          OPTION("--token-file", "FILE", VALUE_TEXT, "a file with the token, or \"-\" for standard input")) },
+	          OPTION("--token-file", "FILE", VALUE_TEXT, "a file with the token, or \"-\" for standard input"),
+	          OPTION("--uplink", "NIC[,NIC]", VALUE_TEXT,
+	                 "a NIC for the mux or the agent alone, or two routed links. --address then gives it a new "
+	                 "address, with its prefix length", .is_list = true),
+	          OPTION("--link-address", "ADDRESS/LENGTH,...", VALUE_TEXT,
+	                 "the addresses of two links, in their order. Without them, the links are unnumbered",
+	                 .is_list = true),
+	          OPTION("--gateway", "ADDRESS,...", VALUE_TEXT, "the uplink's routers (default: the peers)",
+	                 .is_list = true),
+	          OPTION("--mtu", "N", VALUE_TEXT, "the MTU of the uplink's network (default: 1600)"),
+	          OPTION("--vlan", "N", VALUE_TEXT, "the VLAN tag of the uplink's frames"),
+	          OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
+	                 "the addresses of this host's VMs, which it announces and may attach", .is_list = true),
+	          OPTIONS_OF_BGP) },
 	{ "rejoin", NULL, CHANGES, TOPIC_SERVERS,
 	  "give this server a new manager, after its own was removed or has lost its data, or renew its certificates",
 	  "rejoin", .run = rejoin_server, OPTIONS(OPTION_NO_PROMPT, OPTION_SITE_AUTHORITY) },

@@ -3,7 +3,7 @@
 
 #include "manager/cli/site/site.h"
 
-enum { SITE_STEPS_MAX = 32, SITE_WARNINGS_MAX = 16 };
+enum { SITE_STEPS_MAX = 36, SITE_WARNINGS_MAX = 20 };
 
 enum step_kind {
 	STEP_CLAIM,
@@ -15,6 +15,7 @@ enum step_kind {
 	STEP_CERTIFICATE,
 	STEP_ENROL,
 	STEP_CONFIG,
+	STEP_BORROW_BIRD,
 	STEP_ROTATION,
 	STEP_CONTEXT,
 	STEP_START,
@@ -27,6 +28,7 @@ enum step_kind {
 	STEP_DRAIN,
 	STEP_STOP,
 	STEP_CLEAN_UP,
+	STEP_GIVE_BACK_BIRD,
 	STEP_LEAVE,
 	STEP_KEEP_DATA,
 	STEP_KEEP_AUTHORITY,

@@ -10,9 +10,11 @@
 #include "common/base/check.h"
 #include "manager/cli/commands/cluster_commands.h"
 #include "manager/cli/shell/polling.h"
+#include "manager/cli/site/bird_unit.h"
 #include "manager/cli/site/cluster.h"
 #include "manager/cli/site/configs.h"
 #include "manager/cli/site/keys.h"
+#include "manager/cli/site/node_file.h"
 #include "manager/cli/site/origin.h"
 #include "manager/cli/site/resolver_setting.h"
 #include "manager/cli/site/resolver_unit.h"
@@ -98,11 +100,18 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 	static const struct issuer issuer = { .life_s = KEYS_PROGRAM_DAYS * DAY_S, .grace_s = GRACE_DAYS * DAY_S };
 	const struct manager_info founder = configs_replica(&run->site, choose_manager_id(run), false);
 	const struct context c = find_context(run);
-	json_t *config = role == JOIN_MANAGER ? configs_manager(founder.id, &founder, 1, &issuer)
-	                 : role == JOIN_GATEWAY
-	                     ? configs_gateway(&run->site, context_managers_json(&c))
-	                     : configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
-	return context_write_json(SITE_DIR, basename(site_roles[role].config), config, err);
+	const char *file = basename(site_roles[role].config);
+	if (role == JOIN_MANAGER)
+		return context_write_json(SITE_DIR, file, configs_manager(founder.id, &founder, 1, &issuer), err);
+	if (role == JOIN_GATEWAY)
+		return context_write_json(SITE_DIR, file, configs_gateway(&run->site, context_managers_json(&c)), err);
+	struct fabric fabric = run->request->fabric;
+	json_t *config = configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
+	if (!fabric_is_given(&fabric) || role != fabric_role(run->site.roles))
+		return context_write_json(SITE_DIR, file, config, err);
+	if (join_roles_have(run->site.pending, role))
+		fabric.n_prefixes = 0; // they may yet turn out to be another host's
+	return node_file_write(role, config, site_keeps_edits(run->facts, role), &fabric, err);
 }
 
 static int write_rotation(struct error *err)
@@ -134,12 +143,21 @@ static int start(struct site_run *run, enum join_role role, struct error *err)
 	return services_start(role, err);
 }
 
+static int stop_role(struct site_run *run, enum join_role role, struct error *err)
+{
+	run->are_units_enabled = false;
+	return services_stop(role, err);
+}
+
 // All other protections are on in any new cluster.
 static int make_settings(struct site_run *run, struct error *err)
 {
-	json_t *args = json_pack("{s:[s, s, s]}", "assignments", "walls.link_local=closed", "vips.announce=segment",
-	                         "networks.snat_to_open=true");
-	const int code = site_cluster_call("settings.set", args, err);
+	json_t *list = json_pack("[s]", "walls.link_local=closed");
+	if (!run->request->announces_by_bgp) {
+		json_array_append_new(list, json_string("vips.announce=segment"));
+		json_array_append_new(list, json_string("networks.snat_to_open=true"));
+	}
+	const int code = site_cluster_call("settings.set", json_pack("{s:o}", "assignments", list), err);
 	return code != 0 ? code : save(run, SITE_MEMBER, err);
 }
 
@@ -282,10 +300,47 @@ static int discard_manager(struct site_run *run, struct error *err)
 	return system_remove(info->config, err);
 }
 
+static int clean_up(enum join_role role, struct error *err)
+{
+	return system_run(WORDS(site_roles[role].program, "--config", site_roles[role].config, "--clean-up"), err);
+}
+
+// The routers need a moment to pass the node's address on. The machine's own routes get their turn too, since the
+// managers may only have been away.
+static int await_managers(const struct site_run *run, struct error *err)
+{
+	enum { ROUTES_MS = 15000 };
+	struct site_request request = *run->request;
+	struct polling polling = polling_begin(250, 1000, ROUTES_MS);
+	int code;
+	bool uses_uplink = false;
+	do {
+		uses_uplink = !uses_uplink;
+		site_cluster_use_uplink(&run->site, uses_uplink);
+		code = membership_preview(&run->site, run->facts, run->invitation, &request, err);
+	} while (code == ERR_UNAVAILABLE && polling_pause(&polling));
+	if (code == ERR_UNAVAILABLE)
+		error_prefix(err, "the uplink does not lead to the managers either. Do the routers accept this machine's "
+		                  "address, and is it unique? ");
+	return code;
+}
+
+// The address of a node that was not admitted may be another node's, so it must not stay in the fabric.
+static int disconnect_uplink(enum join_role role, struct error *err)
+{
+	int code = services_stop(role, err);
+	if (code == 0)
+		code = clean_up(role, err);
+	return code != 0 ? code : bird_unit_give_back(role, err);
+}
+
 // A first `join` that has certainly failed leaves nothing behind. After any other, the keys must stay for the next attempt.
 static int enrol(struct site_run *run, unsigned roles, struct error *err)
 {
-	const int code = membership_enrol(&run->site, run->facts, run->invitation, err);
+	const bool uses_uplink = run->request->joins_through_uplink;
+	int code = uses_uplink ? await_managers(run, err) : 0;
+	if (code == 0)
+		code = membership_enrol(&run->site, run->facts, run->invitation, err);
 	if (code == 0) {
 		run->site.pending = 0;
 		if (save(run, SITE_MEMBER, err) != 0)
@@ -293,9 +348,19 @@ static int enrol(struct site_run *run, unsigned roles, struct error *err)
 		membership_forget_requests(roles);
 		return 0;
 	}
+	if (uses_uplink && disconnect_uplink(fabric_role(roles), &run->warning) != 0)
+		return code;
 	if (run->facts->site.stage == SITE_ABSENT && code != ERR_TIMEOUT && code != ERR_IO)
 		(void)!remove_files(run, &run->warning);
 	return code;
+}
+
+static void drain(struct site_run *run, enum join_role role)
+{
+	if (role == JOIN_MUX)
+		membership_drain_mux(&run->warning);
+	else
+		membership_drain(run->wait_ms, &run->warning);
 }
 
 static int leave_role(struct site_run *run, enum join_role role, struct error *err)
@@ -379,6 +444,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_CERTIFICATE: return issue(run, role, err);
 	case STEP_ENROL: return enrol(run, step->roles, err);
 	case STEP_CONFIG: return write_config(run, role, err);
+	case STEP_BORROW_BIRD: return bird_unit_borrow(role, err);
 	case STEP_ROTATION: return write_rotation(err);
 	case STEP_CONTEXT: return make_operator(run, err);
 	case STEP_START: return start(run, role, err);
@@ -388,10 +454,10 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_POOL: return make_pool(run, err);
 	case STEP_LIST_GATEWAY: return list_gateway(run, err);
 	case STEP_BACKUP: return back_up(run, err);
-	case STEP_DRAIN: membership_drain(run->wait_ms, &run->warning); return 0;
-	case STEP_STOP: return services_stop(role, err);
-	case STEP_CLEAN_UP:
-		return system_run(WORDS(site_roles[role].program, "--config", site_roles[role].config, "--clean-up"), err);
+	case STEP_DRAIN: drain(run, role); return 0;
+	case STEP_STOP: return stop_role(run, role, err);
+	case STEP_CLEAN_UP: return clean_up(role, err);
+	case STEP_GIVE_BACK_BIRD: return bird_unit_give_back(role, err);
 	case STEP_LEAVE: return leave(run, role, err);
 	case STEP_KEEP_DATA: return keep_data(run, err);
 	case STEP_KEEP_AUTHORITY: return keep(run, WORDS(SITE_AUTHORITY_DIR), err);

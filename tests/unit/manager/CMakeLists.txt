@@ -102,6 +102,7 @@ ananta_test(manager-page-server VIRTUAL SOURCES metrics/test_page_server.c DEPEN
 ananta_test(manager-pcapng PURE SOURCES cli/test_pcapng.c DEPENDS manager_cli)
 ananta_test(manager-router-config PURE SOURCES test_router_config.c DEPENDS manager_cli)
 ananta_test(manager-site-plan PURE SOURCES site/test_site_plan.c DEPENDS manager_cli)
+ananta_test(manager-site-fabric VIRTUAL SOURCES site/test_fabric.c DEPENDS bgp manager_cli)
 ananta_test(manager-context VIRTUAL SOURCES site/test_context.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-yaml PURE SOURCES cli/test_yaml.c DEPENDS manager_cli test_vips)
 ananta_test(manager-utc PURE SOURCES cli/test_utc.c DEPENDS manager_cli)
