@@ -14,7 +14,7 @@ from harness import REPOSITORY, STEADY_DEADLINE_S, eventually
 
 BLOCK = re.compile(r"(?ms)^ *```(\w*)\n(.*?)^ *```")
 SAVED_AS = re.compile(r"Save\s+(?:it|this)\s+as\s+`([^`]+)`:\s*$")
-PROMPT = re.compile(r"(?m)^([\w-]*)\$ (.*)\n")
+PROMPT = re.compile(r"(?m)^([\w-]*)\$ ((?:.*\\\n)*.*)\n")
 ONLY_READS = re.compile(r"(anantactl (\w+ (show|list|status|lookup)|status|doctor|events|explain|check|top|metrics)"
                         r"|curl|dig|tail|ip route show|ip neighbour show|kubectl get)\b")
 NUMBER = re.compile(r"\b[0-9a-f]*\d[0-9a-f]*\b|\d+")

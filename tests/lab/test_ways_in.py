@@ -1,6 +1,6 @@
 """The commands of the pages that the three ways in list, taken from the pages and compared with the output that those show.
 
-Other tests run the tutorial, the Kubernetes guide, the routers' configurations, and the pages on relays and keepalived.
+Other tests run the tutorial, the cloud's own pages, the Kubernetes guide, the routers' configurations, and the pages on relays and keepalived.
 """
 
 import codecs
@@ -304,7 +304,6 @@ class ByHand(unittest.TestCase):
 
     def test_the_pages_lead_from_packages_to_a_vip_with_bgp(self):
         with self.page("installing-by-hand") as page:
-            page.take("deploy/package")
             self.install_packages(page.take("apt install").script)
             self.copy_certificates(page.take("scp").script)
             for n, node in enumerate(self.MANAGERS, 1):
@@ -319,9 +318,16 @@ class ByHand(unittest.TestCase):
             eventually(lambda: in_home(self.workstation, page.exports + "anantactl host list")[1].count(" ready ") == 2, "the agents have connected")
             self.start_gateway(page)
         self.exports = page.exports
+        self.publish()
         for follow in (self.choose_a_driver, self.export_metrics, self.export_the_audit_record, self.replace_and_restore_managers):
             with self.subTest(follow.__name__):
                 follow()
+
+    def publish(self):
+        """test_cloud_way runs the whole page."""
+        page = self.page("cloud-vms")
+        page.run("vip create", replace={"web": f"web --address {VIP}"})
+        eventually(lambda: len(self.lab.routes(VIP)) == 2, "both muxes announce the VIP")
 
     def install_packages(self, script):
         for nodes, package in (((*self.MANAGERS, "mgr4"), "ananta-manager"), (self.MUXES, "ananta-mux"), (self.HOSTS, "ananta-agent")):
