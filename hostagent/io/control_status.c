@@ -109,6 +109,14 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	fill_direct(c, status);
 }
 
+static void fill_brief_counters(const struct control *c, struct node_status *status)
+{
+	const uint32_t n_displaced = announcer_count_displaced(&c->announcer, c->dp);
+	status->counters = memory_array(1, sizeof *status->counters);
+	if (status->counters != NULL)
+		status->counters[status->n_counters++] = counter_of_agent(AGENT_vms_displaced, "", n_displaced);
+}
+
 void control_fill_status(struct node_status *status, void *user)
 {
 	const struct control *c = user;
@@ -128,6 +136,8 @@ void control_fill_status(struct node_status *status, void *user)
 	if (status->detail != DETAIL_BRIEF) {
 		fill_counters(c, status);
 		move_control_fill(c->moves, status);
+	} else {
+		fill_brief_counters(c, status);
 	}
 	direct_control_fill(&c->direct, status);
 	traffic_control_fill(&c->traffic, status);

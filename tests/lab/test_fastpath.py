@@ -63,7 +63,9 @@ class FastpathTest(LabTest):
         """Packets of both directions that go to any mux."""
         ports = "{ " + ", ".join(f'"{mux}"' for mux in self.lab.all_muxes()) + " }"
         vips = ", ".join({self.callers, self.served})
-        return self.watch("fabric", f"oifname {ports} {'ip' if self.family == 4 else 'ip6'} daddr {{ {vips} }}", family="bridge", hook="forward")
+        family = "ip" if self.family == 4 else "ip6"
+        no_ping = "meta l4proto != { icmp, ipv6-icmp }"  # the muxes ping their VIPs
+        return self.watch("fabric", f"oifname {ports} {family} daddr {{ {vips} }} {no_ping}", family="bridge", hook="forward")
 
     def assert_in_order(self, outcome):
         """What is lost besides is the busy machine's doing: its queues are short."""

@@ -103,7 +103,7 @@ class RouterFaults(unittest.TestCase):
 
     @lengthy
     def test_the_later_filters_and_the_notifications_of_frr_are_reported(self):
-        self.up("--leaf-spine", "segment", "--no-login")
+        self.up("--leaf-spine", "segment")
         self.serve(VIP, "203.0.113.12")
         eventually(lambda: self.lab.http(VIP, timeout=2)["errors"] == [], "the VIP answers")
         self.wait_counted("vip_probes_sent", 4)
@@ -118,3 +118,10 @@ class RouterFaults(unittest.TestCase):
             self.wait_said(kind, node, "Administrative shutdown: 'back at 5'")
         self.type_at_leaf(2, "router bgp", "no neighbor nodes shutdown")
         eventually(lambda: not self.findings("bgp-down"), "the sessions are back")
+
+    @lengthy
+    def test_status_counts_the_vms_away_from_home(self):
+        self.up("--leaf-spine", "segment", hosts=2)
+        for host, n in ("host2", 1), ("host1", 0):
+            self.lab.lab("migrate", "vm1-1", host)
+            eventually(lambda n=n: self.status()["hosts"]["vms_displaced"] == n, f"{n} VMs are displaced")
