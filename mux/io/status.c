@@ -200,8 +200,8 @@ static void fill_mux_counters(const struct status_facts *f, struct node_status *
 	put(s, MUX_endpoints_unsettled, f->tables != NULL ? f->tables->n_unsettled : 0);
 	put(s, MUX_hosts_avoided, f->avoidance != NULL ? f->avoidance->hosts.n : 0);
 	fill_path_counters(f->paths, s);
-	put(s, MUX_vip_probes_sent, f->vip_probes->n_sent);
-	put(s, MUX_vip_probes_lost, f->vip_probes->n_lost);
+	put(s, MUX_route_probes_sent, f->vip_probes->n_sent);
+	put(s, MUX_route_probes_lost, f->vip_probes->n_lost);
 	put(s, MUX_vips_undelivered, vip_probes_list(f->vip_probes, NULL, 0));
 	fill_segment_counters(&f->segments[0], &f->segments[1], s);
 	for (int i = DROP_NONE + 1; i < DROP_REASON_COUNT; i++)

@@ -79,7 +79,7 @@ class Balancing(LabTest):
 
         requests_in = at_the_muxes(f"oifname {ports} ip daddr {self.vip} tcp dport 80")
         encapsulated_out = at_the_muxes(f"iifname {ports} ip protocol 4 @nh,232,8 6")  # TCP inside: muxes probe hosts, by UDP
-        replies = [at_the_muxes(f"{side} {ports} ip saddr {self.vip}") for side in ("iifname", "oifname")]
+        replies = [at_the_muxes(f"{side} {ports} ip saddr {self.vip} ip protocol tcp") for side in ("iifname", "oifname")]
         replies_of_dips = at_the_muxes(f"oifname {ports} ip saddr 10.1.0.0/16")
         at_the_client = self.watch("client1", f"ip saddr {self.vip} tcp sport 80")
         self.assert_answers(self.lab.http(self.vip, 100), SIX_VMS, 100)

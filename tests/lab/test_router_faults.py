@@ -75,7 +75,7 @@ class RouterFaults(unittest.TestCase):
         self.serve(VIP, VIP6, "203.0.113.12")
         self.lab.wait_announced(VIP)
         self.assertEqual(self.lab.http(VIP)["errors"], [])
-        self.wait_counted("vip_probes_lost", 2 * 10)
+        self.wait_counted("route_probes_lost", 2 * 10)
         self.assertEqual(self.status()["findings"], [])
 
     @lengthy
@@ -106,7 +106,7 @@ class RouterFaults(unittest.TestCase):
         self.up("--leaf-spine", "segment")
         self.serve(VIP, "203.0.113.12")
         eventually(lambda: self.lab.http(VIP, timeout=2)["errors"] == [], "the VIP answers")
-        self.wait_counted("vip_probes_sent", 4)
+        self.wait_counted("route_probes_sent", 4)
         for leaf in 1, 2:
             self.type_at_leaf(leaf, f"ip prefix-list late permit {VIP}/32", "route-map from_nodes4 deny 1", "match ip address prefix-list late")
         self.wait_undelivered(VIP)

@@ -64,8 +64,8 @@
 	X(host_probes_sent, COUNTER, "Path probes sent to hosts.") \
 	X(host_probes_answered, COUNTER, "Path probes that hosts answered.") \
 	X(host_probes_lost, COUNTER, "Path probes that timed out.") \
-	X(vip_probes_sent, COUNTER, "Pings sent to VIPs by way of the routers, to see that they deliver them.") \
-	X(vip_probes_lost, COUNTER, "Pings to VIPs that got no reply in time.") \
+	X(route_probes_sent, COUNTER, "Pings sent to VIPs by way of the routers, to see that they deliver them.") \
+	X(route_probes_lost, COUNTER, "Pings to VIPs that got no reply in time.") \
 	X(vips_undelivered, GAUGE, "Announced VIPs for which neither this mux's pings nor packets of clients arrive.") \
 	X(loss_probes_sent, COUNTER, "Extra probes that measure the packet loss on working paths to hosts.") \
 	X(loss_probes_lost, COUNTER, "Loss probes that got no answer although their path worked.") \
