@@ -104,3 +104,9 @@ class Unnumbered(Routed):
 
 class Bird(Routed):
     options = ("routed", "--router-software", "bird")
+
+    def test_traffic_outlasts_each_routing_daemon(self) -> None:
+        """Routers with BIRD before 2.14 do not keep the routes of a host whose BIRD has died."""
+        version = re.findall(r"\d+", self.lab.birdc("leaf1", "show", "status"))[:2]
+        keeps_routes = tuple(map(int, version)) >= (2, 14)
+        self.check_faults(lambda fault: fault.kind == "daemon" and (keeps_routes or fault.node.kind != "host"))
