@@ -61,7 +61,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
         **dict.fromkeys(("manager/gateway/request/sender.c", "manager/http/syntax.c"), "the syntax of HTTP"),
         **dict.fromkeys(("common/io/json_reader.c", "manager/documents/yaml_tree.c", "manager/gateway/request/arguments.c"),
                         "it recognises plain digits, and leaves the rest to quantity_parse"),
-        **dict.fromkeys(("common/bgp/bgp_config.c", "common/io/fields_json.c", "manager/cli/commands/member_commands.c"),
+        **dict.fromkeys(("common/io/fields_json.c", "manager/cli/commands/member_commands.c"),
                         "an identifier in plain digits: a community, a protocol or a manager"),
         **dict.fromkeys(("manager/api/pools/pools.c", "manager/api/search/search.c"), "it asks whether a name or a search term is an address"),
     },

@@ -119,7 +119,7 @@ static int start_data_plane(struct program *p, struct error *err)
 		struct watchdog_page *page = watchdog_process_page(p->watchdog);
 		page->n_workers = config.n_workers;
 		config.iterations = &page->threads[WATCHDOG_WORKER];
-		config.bgp_book = agent_watchdog_guard_sessions(p->watchdog, c);
+		config.bgp_book = p->config.bgp_book = agent_watchdog_guard_sessions(p->watchdog, c);
 	}
 	steered_restore_flows(p->shared, &c->node, &config.shards[HOST_SHARD].flows);
 	card_choose_driver(&p->config.node, 1);

@@ -238,6 +238,7 @@ static void read_written(struct bgp_file_config *c, const struct node_config *no
 	read_peers(&c->bgp, node, r);
 	read_bfd(&c->bgp, r);
 	read_communities(&c->bgp.communities, r);
+	c->names_restart_s = c->is_host && json_reader_has(r, "restart_s");
 	if (c->is_host)
 		read_restart_time(&c->bgp, r);
 	json_reader_u64_or(r, "hold_s", 3, 65535, &hold_s);
@@ -361,6 +362,10 @@ int bgp_config_text(const struct bgp_file_config *c, const struct node_config *n
 		at.address6 = address6->addr;
 	if (node->n_links > 0)
 		list_own(node, &at);
+	if (node->uplink_is_shared && c->names_restart_s && c->bgp.restart_s > 0) { // there, the sessions outlive the agent
+		at.lasting = routes->prefixes.items;
+		at.n_lasting = routes->prefixes.n;
+	}
 	int code = bird_config_format(&c->bgp, &at, buf, BIRD_CONFIG_BYTES_MAX);
 	return code == 0
 	           ? 0

@@ -11,6 +11,7 @@ enum { BGP_CEASE = 6, BGP_CEASE_SHUTDOWN = 2 }; // RFC 4486
 enum { BFD_MULTIHOP_PORT = 4784, BFD_STATE_ADMIN_DOWN = 0, BFD_DIAG_ADMIN_DOWN = 7 };
 enum { OPEN_FIXED_BYTES = 29, OPEN_CAPABILITIES = 2, CAPABILITY_RESTART = 64, RESTART_FORWARDING = 0x80 };
 enum { SEALED_BYTES_MAX = 512 }; // of a TCP segment that this module writes or changes
+enum { ADMIN_DOWN_DELAY_US = 100000 };
 enum { READ_ATTEMPTS = 1000 };
 
 // ---- Frames ----
@@ -154,7 +155,7 @@ static uint64_t bfd_timeout_us(const struct bgp_record *r)
 // A new BIRD begins with Down, which must not overtake the watchdog's AdminDown.
 static bool record_bfd(struct bgp_record *r, const uint8_t *frame, struct mono_time now)
 {
-	if (r->has_ended && r->bfd.n_bytes > 0 && mono_elapsed_us(r->bfd_at, now) < bfd_timeout_us(r))
+	if (r->has_ended && r->bfd.n_bytes > 0 && mono_elapsed_us(r->bfd_at, now) < 2 * bfd_timeout_us(r))
 		return false;
 	r->bfd.n_bytes = 0;
 	r->bfd_at = now;
@@ -286,7 +287,8 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 		return true;
 	if (is_bfd(&p) && bfd_of(frame)->state_flags >> 6 == BFD_STATE_ADMIN_DOWN) // the watchdog's, sent through the tap
 		return true;
-	if (atomic_load_explicit(&book->is_closed, memory_order_relaxed))
+	const bool is_passive = atomic_load_explicit(&book->is_passive, memory_order_relaxed);
+	if (!is_passive && atomic_load_explicit(&book->is_closed, memory_order_relaxed))
 		return (p.tcp_flags & TCP_RST) != 0;
 	struct bgp_record r = { .router = { [10] = 0xff, [11] = 0xff }, .link = link };
 	if (p.is_ip6)
@@ -298,10 +300,10 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 	struct bgp_entry *e = find_entry(book, &r);
 	const bool passes = is_bfd(&p) ? record_bfd(&r, frame, now) : record_tcp(&r, frame, &p, now);
 	if (r.used_at.us == 0 && r.tcp.n_bytes == 0 && r.bfd.n_bytes == 0) // answers to a port scan must evict no router
-		return passes;
+		return true;
 	r.used_at = now;
 	write_entry(e, &r);
-	return passes;
+	return passes || is_passive;
 }
 
 void bgp_book_on_received(struct bgp_book *book, const uint8_t *frame, uint32_t len)
@@ -324,6 +326,8 @@ void bgp_book_on_received(struct bgp_book *book, const uint8_t *frame, uint32_t 
 bool bgp_book_read(const struct bgp_book *book, uint32_t index, struct bgp_record *ret_record)
 {
 	const struct bgp_entry *e = &book->entries[index];
+	if (atomic_load_explicit(&book->is_passive, memory_order_relaxed))
+		return false;
 	for (uint32_t i = 0; i < READ_ATTEMPTS; i++) {
 		const uint32_t before = atomic_load_explicit(&e->n_changes, memory_order_acquire);
 		*ret_record = e->record;
@@ -378,8 +382,7 @@ static void write_reset(const struct bgp_record *r, be32 seq, const char *passwo
 	seal_segment(f->bytes, f->n_bytes, password, md5);
 }
 
-// Routers do not take this state for a failure of the path (RFC 5882 section 3.2).
-static void write_admin_down(const struct bgp_record *r, struct bgp_frame *f)
+uint64_t bgp_record_write_admin_down(const struct bgp_record *r, struct bgp_frame *f)
 {
 	*f = r->bfd;
 	struct udp_header *udp = (struct udp_header *)(f->bytes + l4_offset(f->bytes));
@@ -388,6 +391,7 @@ static void write_admin_down(const struct bgp_record *r, struct bgp_frame *f)
 	bfd->state_flags = BFD_STATE_ADMIN_DOWN << 6;
 	udp->checksum = 0;
 	udp->checksum = l4_checksum(f->bytes, f->n_bytes, IP_PROTO_UDP);
+	return bfd_interval_us(r) < ADMIN_DOWN_DELAY_US ? bfd_interval_us(r) : ADMIN_DOWN_DELAY_US;
 }
 
 // A reset needs the exact sequence number (RFC 5961), and the latest message may not have left the host.
@@ -399,6 +403,6 @@ uint32_t bgp_record_write_restart(const struct bgp_book *book, const struct bgp_
 	write_reset(r, be32_from(r->next_seq), password, md5, &ret_frames[n++]);
 	write_reset(r, tcp_of(r->tcp.bytes)->seq, password, md5, &ret_frames[n++]);
 	if (r->bfd.n_bytes > 0)
-		write_admin_down(r, &ret_frames[n++]);
+		ret_frames[n++] = r->bfd;
 	return n;
 }

@@ -47,6 +47,7 @@ struct bgp_book {
 	} keys[BGP_BOOK_ROUTERS];
 	uint32_t keepalive_s;
 	uint32_t hold_s;
+	atomic_bool is_passive; // it records, but drops nothing and shows no session
 	atomic_bool is_closed; // the agent is stopping, so BIRD must not reach the routers any more
 	struct bgp_entry {
 		_Atomic uint32_t n_changes; // odd during a change
@@ -68,6 +69,10 @@ bool bgp_book_read(const struct bgp_book *book, uint32_t index, struct bgp_recor
 // When the graceful restart must begin, unless another packet is sent first.
 struct mono_time bgp_record_deadline(const struct bgp_book *book, const struct bgp_record *r);
 
-// Writes the TCP resets and the BFD AdminDown that begin a graceful restart, and returns their number.
+// Writes the TCP resets that begin a graceful restart, and repeats the BFD packet. Returns the number of frames.
 uint32_t bgp_record_write_restart(const struct bgp_book *book, const struct bgp_record *r, bgp_md5 *md5,
                                   struct bgp_frame ret_frames[BGP_RESTART_FRAMES]);
+
+// For a record with BFD: writes the AdminDown that must follow those frames, and returns its delay in microseconds.
+// BIRD keeps the routes only if BFD ends this way. FRR takes it for a failure, and so must see the reset first.
+uint64_t bgp_record_write_admin_down(const struct bgp_record *r, struct bgp_frame *f);

@@ -11,10 +11,23 @@ static int compare_addresses(const void *a, const void *b)
 	return vip_route_compare_items(&x, &y);
 }
 
+static bool covers(const struct ip_prefix *prefix, const struct ip_prefix *dst)
+{
+	return prefix->bits <= dst->bits && route_prefix_covers(prefix, &dst->addr);
+}
+
+static bool is_used(const struct host_routes *h, const struct ip_prefix *prefix)
+{
+	for (uint32_t i = 0; i < h->n; i++)
+		if (h->addresses[i].is_forwarded && covers(prefix, &h->addresses[i].dst))
+			return true;
+	return false;
+}
+
 static bool is_at_home(const struct host_routes *h, const struct ip_prefix *dst)
 {
 	for (uint32_t i = 0; i < h->prefixes->n; i++)
-		if (h->prefixes->items[i].bits <= dst->bits && route_prefix_covers(&h->prefixes->items[i], &dst->addr))
+		if (covers(&h->prefixes->items[i], dst))
 			return true;
 	return false;
 }
@@ -68,7 +81,8 @@ uint32_t host_routes_list(const struct host_routes *h, bool is_confirmed, struct
 	uint32_t n = 0;
 	uint32_t n_distinct = 0;
 	for (uint32_t i = 0; i < h->prefixes->n; i++)
-		routes[n++] = (struct vip_route){ .dst = h->prefixes->items[i], .protocol = ROUTES_PROTOCOL_SERVING };
+		if (!h->omits_unused_prefixes || is_used(h, &h->prefixes->items[i]))
+			routes[n++] = (struct vip_route){ .dst = h->prefixes->items[i], .protocol = ROUTES_PROTOCOL_SERVING };
 	for (uint32_t i = 0; i < h->n; i++) {
 		const struct host_address *a = &h->addresses[i];
 		if (a->is_forwarded && (a->rank == RANK_RETURNED || !is_at_home(h, &a->dst)))

@@ -33,6 +33,7 @@ struct host_address {
 struct host_routes {
 	const struct route_prefixes *prefixes; // borrowed
 	uint32_t restart_s; // 0: routes have no ranks
+	bool omits_unused_prefixes;
 	uint32_t n;
 	struct host_address *addresses; // sorted; NULL before the first update
 };

@@ -1,12 +1,12 @@
-#define OPENSSL_SUPPRESS_DEPRECATED // for compute_md5
 #include "hostagent/io/agent_watchdog.h"
 
-#include <openssl/md5.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "common/io/log.h"
 #include "common/io/uplink/frame_socket.h"
+#include "common/tls/tcp_md5.h"
 
 _Static_assert(BGP_PEERS_MAX <= BGP_BOOK_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
 
@@ -27,23 +27,21 @@ const struct watchdog_program agent_watchdog = {
 	.page_bytes = sizeof(struct agent_watchdog_page),
 };
 
+// The latest graceful restart of an entry of the book.
+struct restart {
+	struct mono_time deadline; // of the record, so that each record causes only one
+	uint32_t link;
+	struct bgp_frame admin_down; // until it is sent
+	struct mono_time admin_down_at;
+};
+
 struct session_guard {
 	const struct agent_watchdog_page *page;
 	int fd;
-	struct mono_time handled[BGP_BOOK_ROUTERS]; // the latest deadline of each entry that has passed
+	struct restart restarts[BGP_BOOK_ROUTERS];
 };
 
 // ---- Graceful restarts ----
-
-// The worker calls it too, and the EVP interface would allocate memory and load a provider.
-static void compute_md5(const uint8_t *bytes, uint32_t n, const char *password, uint8_t ret_digest[BGP_MD5_BYTES])
-{
-	MD5_CTX md;
-	MD5_Init(&md);
-	MD5_Update(&md, bytes, n);
-	MD5_Update(&md, password, strlen(password));
-	MD5_Final(ret_digest, &md);
-}
 
 // NULL: the session is not one of ours.
 static const struct bgp_peer *find_peer(const struct agent_watchdog_page *page, const struct bgp_record *r)
@@ -57,27 +55,61 @@ static const struct bgp_peer *find_peer(const struct agent_watchdog_page *page, 
 	return NULL;
 }
 
-static void restart_session(const struct session_guard *g, const struct bgp_record *r, const char *cause)
+static bool send_frame(const struct session_guard *g, uint32_t link, const struct bgp_frame *f)
 {
-	const struct agent_watchdog_page *page = g->page;
-	const struct bgp_peer *peer = find_peer(page, r);
-	struct bgp_frame frames[BGP_RESTART_FRAMES];
-	if (peer == NULL)
-		return;
-	const uint32_t n = bgp_record_write_restart(&page->book, r, compute_md5, frames);
-	uint32_t n_sent = 0;
-	for (uint32_t i = 0; i < n; i++)
-		n_sent += frame_socket_send(g->fd, page->interfaces[r->link], page->vlan, frames[i].bytes, frames[i].n_bytes);
-	log_info("bgp-graceful-restart", "peer=%s frames_sent=%u of=%u restart_s=%u text=\"%s\"", peer->name, n_sent, n,
-	         page->bgp.restart_s, cause);
+	return frame_socket_send(g->fd, g->page->interfaces[link], g->page->vlan, f->bytes, f->n_bytes);
 }
 
-static void restart_all(const struct session_guard *g, const char *cause)
+static void restart_session(struct session_guard *g, uint32_t index, const struct bgp_record *r, const char *cause)
+{
+	const struct bgp_peer *peer = find_peer(g->page, r);
+	const struct mono_time deadline = bgp_record_deadline(&g->page->book, r);
+	struct restart *restart = &g->restarts[index];
+	struct bgp_frame frames[BGP_RESTART_FRAMES];
+	if (peer == NULL || deadline.us == restart->deadline.us)
+		return;
+	const uint32_t n = bgp_record_write_restart(&g->page->book, r, tcp_md5_compute, frames);
+	uint32_t n_sent = 0;
+	for (uint32_t i = 0; i < n; i++)
+		n_sent += send_frame(g, r->link, &frames[i]);
+	*restart = (struct restart){ .deadline = deadline, .link = r->link };
+	if (r->bfd.n_bytes > 0) {
+		const uint64_t delay_us = bgp_record_write_admin_down(r, &restart->admin_down);
+		restart->admin_down_at = mono_from_us(clock_us(CLOCK_MONOTONIC) + delay_us);
+	}
+	log_info("bgp-graceful-restart", "peer=%s frames_sent=%u of=%u restart_s=%u text=\"%s\"", peer->name, n_sent, n,
+	         g->page->bgp.restart_s, cause);
+}
+
+static uint64_t shorter(uint64_t a_us, uint64_t b_us)
+{
+	return a_us < b_us ? a_us : b_us;
+}
+
+// Returns the time until the next one is due, or UINT64_MAX.
+static uint64_t send_admin_downs(struct session_guard *g)
+{
+	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));
+	uint64_t wait_us = UINT64_MAX;
+	for (struct restart *r = g->restarts; r < g->restarts + BGP_BOOK_ROUTERS; r++) {
+		if (mono_is_before(now, r->admin_down_at)) {
+			wait_us = shorter(wait_us, mono_elapsed_us(now, r->admin_down_at));
+		} else if (r->admin_down.n_bytes > 0) {
+			(void)send_frame(g, r->link, &r->admin_down);
+			r->admin_down.n_bytes = 0;
+		}
+	}
+	return wait_us;
+}
+
+static void restart_all(struct session_guard *g, const char *cause)
 {
 	struct bgp_record r;
 	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++)
 		if (bgp_book_read(&g->page->book, i, &r))
-			restart_session(g, &r, cause);
+			restart_session(g, i, &r, cause);
+	for (uint64_t wait_us; (wait_us = send_admin_downs(g)) != UINT64_MAX;)
+		usleep((useconds_t)wait_us);
 }
 
 static uint64_t restart_overdue(struct mono_time now, void *user)
@@ -89,15 +121,12 @@ static uint64_t restart_overdue(struct mono_time now, void *user)
 		if (!bgp_book_read(&g->page->book, i, &r))
 			continue;
 		const struct mono_time deadline = bgp_record_deadline(&g->page->book, &r);
-		if (mono_is_before(now, deadline)) {
-			if (mono_elapsed_us(now, deadline) < wait_us)
-				wait_us = mono_elapsed_us(now, deadline);
-		} else if (deadline.us != g->handled[i].us) {
-			g->handled[i] = deadline;
-			restart_session(g, &r, r.has_ended ? "BIRD has closed the session" : "BIRD or the agent is silent");
-		}
+		if (mono_is_before(now, deadline))
+			wait_us = shorter(wait_us, mono_elapsed_us(now, deadline));
+		else
+			restart_session(g, i, &r, r.has_ended ? "BIRD has closed the session" : "BIRD or the agent is silent");
 	}
-	return wait_us;
+	return shorter(wait_us, send_admin_downs(g));
 }
 
 // ---- In the agent ----
@@ -125,7 +154,8 @@ struct bgp_book *agent_watchdog_guard_sessions(struct watchdog_process *w, const
 		if (node->links[i].is_unnumbered)
 			page->aliases[i] = node->links[i].gateways[true];
 	}
-	page->book.md5 = compute_md5;
+	page->book.is_passive = !config->bgp.names_restart_s;
+	page->book.md5 = tcp_md5_compute;
 	page->book.keepalive_s = config->bgp.bgp.keepalive_s;
 	page->book.hold_s = config->bgp.bgp.hold_s;
 	agent_watchdog_set_peers(w, config);
@@ -146,14 +176,14 @@ void agent_watchdog_set_peers(struct watchdog_process *w, const struct agent_fil
 
 void agent_watchdog_stop(struct watchdog_process *w)
 {
-	if (w != NULL && page_of(w)->guards_sessions) {
-		const struct session_guard g = { .page = page_of(w), .fd = frame_socket_open() };
-		atomic_store(&page_of(w)->book.is_closed, true);
-		restart_all(&g, "the agent is stopping");
-		if (g.fd >= 0)
-			close(g.fd);
-	}
 	watchdog_process_stop(w);
+	if (w == NULL || !page_of(w)->guards_sessions)
+		return;
+	struct session_guard g = { .page = page_of(w), .fd = frame_socket_open() };
+	atomic_store(&page_of(w)->book.is_closed, true);
+	restart_all(&g, "the agent is stopping");
+	if (g.fd >= 0)
+		close(g.fd);
 }
 
 // ---- In the watchdog ----

@@ -15,7 +15,7 @@ struct bgp_book *agent_watchdog_guard_sessions(struct watchdog_process *w, const
 // Passes on the passwords after a reload. A NULL watchdog is fine.
 void agent_watchdog_set_peers(struct watchdog_process *w, const struct agent_file_config *config);
 
-// Starts the graceful restart and ends the watchdog. The agent's routes must still exist. NULL is fine.
+// Ends the watchdog and starts the graceful restart, within 0.1 s. The agent's routes must still exist. NULL is fine.
 void agent_watchdog_stop(struct watchdog_process *w);
 
 // The watchdog's main function. Returns its exit status.

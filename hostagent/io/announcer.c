@@ -4,6 +4,7 @@
 #include "common/io/log.h"
 #include "common/io/long_work.h"
 #include "common/model/conditions/conditions.h"
+#include "common/packet/bgp_book.h"
 
 enum { HALF_OF_SLOTS = LIMIT_VIPS / 2 };
 
@@ -15,9 +16,10 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
                    const struct store *store, struct node_troubles *troubles, struct error *err)
 {
 	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1, .has_only_members = config->proxies_members };
+	a->config = config;
 	a->loop = loop;
 	a->store = store;
-	a->wanted = (struct host_routes){ .prefixes = &config->routes.prefixes, .restart_s = config->bgp.bgp.restart_s };
+	a->wanted.prefixes = &config->routes.prefixes;
 	if (config->proxy_arp || config->proxies_members) {
 		a->groups = memory_array(1, sizeof *a->groups);
 		if (a->groups == NULL)
@@ -166,6 +168,16 @@ static void join_groups(struct announcer *a, const struct host_address *list, ui
 	}
 }
 
+// The routers of an older cluster may refuse prepends, and stale routes are not safe without them.
+static void apply_defaults(struct announcer *a)
+{
+	const bool is_older = !a->config->bgp.names_restart_s && !a->store->cluster.began_graceful;
+	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
+	a->wanted.omits_unused_prefixes = is_older;
+	if (a->config->bgp_book != NULL)
+		atomic_store(&a->config->bgp_book->is_passive, is_older);
+}
+
 static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 {
 	struct vip_route *routes = memory_array(a->wanted.n + a->wanted.prefixes->n, sizeof *routes);
@@ -197,6 +209,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 		memory_free(list);
 		return 0;
 	}
+	apply_defaults(a);
 	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), mono_from_us(uv_now(a->loop) * 1000));
 	a->listed_version = c->version;
 	return set_routes(a, asks_kernel, err);

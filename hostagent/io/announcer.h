@@ -19,6 +19,7 @@ struct announcer {
 	struct netlink *netlink; // NULL: there is no "bgp"
 	struct routes routes;
 	struct host_routes wanted;
+	const struct agent_file_config *config;
 	uv_loop_t *loop;
 	const struct store *store;
 	uint64_t listed_version; // of the store, when `wanted` was updated

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/model/shared_names.h"
 
 // ---- checking ----
 
@@ -135,12 +136,19 @@ static void put_learning(struct writer *w, const struct bgp_config *c, int famil
 	    family, family, family, table, family, family, ranked, family, family, family);
 }
 
-static void put_own(struct writer *w, const struct bird_place *at)
+static void put_static(struct writer *w, uint32_t number, const struct ip_prefix *prefix, const char *interface)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
+	put(w, "protocol static ananta_own%u { ipv%d; route %s/%u via \"%s\"; }\n", number,
+	    ip_addr_is_v4(&prefix->addr) ? 4 : 6, ip_addr_format(&prefix->addr, text), prefix->bits, interface);
+}
+
+static void put_own(struct writer *w, const struct bird_place *at)
+{
 	for (uint32_t i = 0; i < at->n_own; i++)
-		put(w, "protocol static ananta_own%u { ipv%d; route %s/%u via \"%s\"; }\n", i,
-		    ip_addr_is_v4(&at->own[i].addr) ? 4 : 6, ip_addr_format(&at->own[i].addr, text), at->own[i].bits, at->tap);
+		put_static(w, i, &at->own[i], at->tap);
+	for (uint32_t i = 0; i < at->n_lasting; i++)
+		put_static(w, at->n_own + i, &at->lasting[i], SHARED_AGENT_PORT);
 }
 
 static void put_communities(struct writer *w, const struct communities *list)
@@ -185,7 +193,7 @@ static void put_filter(struct writer *w, const struct bgp_config *c, const struc
 	put(w, " {\n");
 	put_communities(w, &c->communities);
 	put_communities(w, &p->communities);
-	if (at->n_own > 0)
+	if (at->n_own + at->n_lasting > 0)
 		put(w, "  if proto ~ \"ananta_own*\" then accept;\n");
 	put(w, "  if source != RTS_INHERIT then reject;\n"
 	       "  if krt_source = 201 then bgp_community.add((65535, 0));\n");

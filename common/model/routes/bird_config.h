@@ -19,7 +19,7 @@
 #define BGP_PEER_NAME_BYTES 33
 #define BGP_PASSWORD_BYTES 81 // TCP MD5 signatures take 80 (linux/tcp.h: TCP_MD5SIG_MAXKEYLEN)
 #define BIRD_OWN_PREFIXES_MAX 4
-#define BIRD_CONFIG_BYTES_MAX 65536
+#define BIRD_CONFIG_BYTES_MAX 81920
 
 // A host's route of kernel protocol BIRD_PROTOCOL_RANKED + N gets N prepends (hostagent/core/host_routes.h).
 #define BIRD_PROTOCOL_RANKED 210
@@ -61,6 +61,8 @@ struct bird_place {
 	uint32_t table; // of VIP routes
 	uint32_t n_own;
 	struct ip_prefix own[BIRD_OWN_PREFIXES_MAX]; // announced for as long as the tap exists
+	uint32_t n_lasting;
+	const struct ip_prefix *lasting; // announced while the agent's veth of a shared uplink exists, so until --clean-up
 };
 
 // The kernel table that has a default route while that router offers one. `table` is that of the announced routes.

@@ -101,10 +101,10 @@ START_TEST(a_shutdown_of_bird_becomes_a_restart)
 	ck_assert(!send_message(NOTIFICATION, "\6\2"));
 	ck_assert_uint_eq(deadline_ms(), now_ms);
 	ck_assert(!send_bfd(DOWN));
-	now_ms = 1300;
+	now_ms = 1600;
 	tuple.src_port++;
 	ck_assert(send_bfd(DOWN) && send_message(KEEPALIVE, ""));
-	ck_assert_uint_eq(deadline_ms(), 7300);
+	ck_assert_uint_eq(deadline_ms(), 7600);
 }
 END_TEST
 
@@ -177,6 +177,9 @@ static void check_frames(const char *password, uint8_t n_signed_bytes)
 		ck_assert_uint_eq(be32_to(load32(frames[i].bytes + p.l4_off + 4)), (uint32_t)(seq - 19 * i));
 		ck_assert_uint_eq(frames[i].bytes[frames[i].n_bytes - 1], n_signed_bytes);
 	}
+	ck_assert_uint_eq(frames[2].bytes[p.l4_off + 9], UP << 6);
+	ck_assert_uint_eq(bgp_record_write_admin_down(&r, &frames[2]), 100000);
+	ck_assert(test_checksums_ok(frames[2].bytes, frames[2].n_bytes, NULL));
 	ck_assert_uint_eq(frames[2].bytes[p.l4_off + 9], ADMIN_DOWN);
 }
 
