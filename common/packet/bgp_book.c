@@ -152,6 +152,15 @@ static uint64_t bfd_timeout_us(const struct bgp_record *r)
 	return bfd_interval_us(r) * bfd_of(r->bfd.bytes)->detect_multiplier;
 }
 
+// If BFD came up again at once after a stall, BIRD would miss the reset, and refuse the router for its hold time.
+static void end_if_overdue(const struct bgp_book *book, struct bgp_record *r, struct mono_time now)
+{
+	if (r->tcp.n_bytes == 0 || r->has_ended || mono_is_before(now, bgp_record_deadline(book, r)))
+		return;
+	r->has_ended = true;
+	r->bfd_at = now;
+}
+
 // A new BIRD begins with Down, which must not overtake the watchdog's AdminDown.
 static bool record_bfd(struct bgp_record *r, const uint8_t *frame, struct mono_time now)
 {
@@ -159,7 +168,7 @@ static bool record_bfd(struct bgp_record *r, const uint8_t *frame, struct mono_t
 		return false;
 	r->bfd.n_bytes = 0;
 	r->bfd_at = now;
-	if (bfd_is_up(bfd_of(frame)))
+	if (bfd_is_up(bfd_of(frame)) && !r->has_ended) // or the pause would begin again
 		keep_frame(&r->bfd, frame, sizeof(struct udp_header) + sizeof(struct bfd_packet));
 	else
 		r->router_rx_us = 0; // FRR asks for a longer interval until its session is up
@@ -190,6 +199,25 @@ static bool is_recorded(const struct bgp_record *r, const struct tcp_header *tcp
 	return r->tcp.n_bytes > 0 && known->src_port == tcp->src_port && known->dst_port == tcp->dst_port;
 }
 
+// A connection of an earlier session may retransmit any message for minutes, so a new one must have sent its OPEN.
+// If two collide, the one that stays sends an UPDATE, at least End-of-RIB.
+static bool begins_session(struct bgp_record *r, const struct tcp_header *tcp, uint8_t type)
+{
+	const uint32_t ports = (uint32_t)tcp->src_port << 16 | tcp->dst_port;
+	bool has_opened = false;
+	for (uint32_t i = 0; i < BGP_OPENINGS; i++)
+		has_opened |= r->opened[i] == ports;
+	if (!has_opened && type == BGP_OPEN) {
+		memmove(r->opened + 1, r->opened, sizeof r->opened - sizeof *r->opened);
+		r->opened[0] = ports;
+	}
+	if (has_opened && type == BGP_UPDATE) {
+		memset(r->opened, 0, sizeof r->opened);
+		return true;
+	}
+	return has_opened && type == BGP_KEEPALIVE && (r->tcp.n_bytes == 0 || r->has_ended);
+}
+
 static bool record_tcp(struct bgp_record *r, const uint8_t *frame, const struct parsed *p, struct mono_time now)
 {
 	const struct tcp_header *tcp = tcp_of(frame);
@@ -198,9 +226,9 @@ static bool record_tcp(struct bgp_record *r, const uint8_t *frame, const struct 
 	const uint32_t n = l4_length(p) - header_bytes;
 	const uint32_t next_seq = be32_to(tcp->seq) + n;
 	const uint8_t type = message_type(data, n);
+	const bool begins = begins_session(r, tcp, type);
 	if (!is_recorded(r, tcp)) {
-		// An earlier connection may still retransmit a KEEPALIVE, but every session begins with an UPDATE (End-of-RIB).
-		if (type != BGP_UPDATE && (type != BGP_KEEPALIVE || (r->tcp.n_bytes > 0 && !r->has_ended)))
+		if (!begins)
 			return true;
 		if (r->has_ended)
 			r->bfd.n_bytes = 0;
@@ -298,8 +326,10 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 	if (is_bgp(&p))
 		set_forwarding_state(book, &r, frame, &p);
 	struct bgp_entry *e = find_entry(book, &r);
+	if (is_bfd(&p) && !is_passive)
+		end_if_overdue(book, &r, now);
 	const bool passes = is_bfd(&p) ? record_bfd(&r, frame, now) : record_tcp(&r, frame, &p, now);
-	if (r.used_at.us == 0 && r.tcp.n_bytes == 0 && r.bfd.n_bytes == 0) // answers to a port scan must evict no router
+	if (r.used_at.us == 0 && r.opened[0] == 0 && r.bfd.n_bytes == 0) // answers to a port scan must evict no router
 		return true;
 	r.used_at = now;
 	write_entry(e, &r);

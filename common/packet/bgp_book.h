@@ -14,6 +14,7 @@
 
 #define BGP_BOOK_ROUTERS 16
 #define BGP_FRAME_BYTES (ETH_BYTES + IP6_BYTES + 40)
+#define BGP_OPENINGS 4
 #define BGP_RESTART_FRAMES 3
 #define BGP_KEY_BYTES 81
 #define BGP_MD5_BYTES 16
@@ -27,10 +28,11 @@ struct bgp_record {
 	uint8_t router[IP6_ADDR_BYTES]; // IPv4 as IPv4-mapped
 	uint32_t link; // of routed links; else 0
 	struct mono_time used_at;
+	uint32_t opened[BGP_OPENINGS]; // the ports of the latest connections that have sent an OPEN, but no UPDATE yet
 	struct bgp_frame tcp; // the headers of the latest message of an established session
 	uint32_t next_seq;
 	struct mono_time tcp_at;
-	bool has_ended; // BIRD has shut down or crashed
+	bool has_ended; // BIRD has shut down, crashed or missed its deadline
 	struct bgp_frame bfd; // the latest packet, if it said Up
 	struct mono_time bfd_at;
 	uint32_t router_rx_us; // the BFD interval that the router has asked for

@@ -124,7 +124,7 @@ static uint64_t restart_overdue(struct mono_time now, void *user)
 		if (mono_is_before(now, deadline))
 			wait_us = shorter(wait_us, mono_elapsed_us(now, deadline));
 		else
-			restart_session(g, i, &r, r.has_ended ? "BIRD has closed the session" : "BIRD or the agent is silent");
+			restart_session(g, i, &r, r.has_ended ? "the session has ended" : "BIRD or the agent is silent");
 	}
 	return shorter(wait_us, send_admin_downs(g));
 }

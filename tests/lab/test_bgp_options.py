@@ -17,7 +17,7 @@ VIP = "203.0.113.10"
 @long_tier
 class Options(unittest.TestCase):
     def setUp(self) -> None:
-        self.lab = Labs.make("o", managers=1, muxes=1, hosts=1, vms=1).up("--host-bgp", "--driver", "auto")
+        self.lab = Labs.make("o", managers=1, muxes=2, hosts=1, vms=1).up("--host-bgp", "--driver", "auto")
         self.addCleanup(self.lab.down)
         self.lab.apply(document(VIP, endpoint(["vm1-1"])))
         self.lab.wait_announced(VIP)
@@ -44,6 +44,8 @@ class Options(unittest.TestCase):
         prefix = "10.1.9.9"  # this router accepts only single addresses
         self.lab.kill("host1", "TERM")
         self.lab.exec(*clean_up)
+        self.lab.exec("host1", "nft", "flush", "ruleset")  # the lab keeps the kernel off a dedicated uplink
+        self.lab.exec("host1", "ip", "link", "set", "eth0", "arp", "on")
         for address in config["address"], config["address6"]:
             self.lab.exec("host1", "ip", "address", "add", address, "dev", "eth0")
         config["bgp"]["restart_s"] = 30
@@ -79,6 +81,7 @@ class Options(unittest.TestCase):
         frr.vtysh(str(directory), "--inputfile", str(directory / "snippet"))
 
     def test_the_guides_frr_announces_for_a_mux_and_a_host(self) -> None:
+        self.lab.birdc("mux2", "disable", "learn4")  # it only lets mux1 drain
         self.replace_bird("mux1", "mux")
         self.replace_bird("host1", "agent")
         eventually(lambda: "med: 200" in self.route(VIP) and "med: 200" in self.route(dip("vm1-1")), "FRR announces")

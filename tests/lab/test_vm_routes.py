@@ -36,7 +36,7 @@ class RoutesTest(unittest.TestCase):
     def wait_sessions(self, host: str) -> None:
         def are_up() -> bool:
             self.assertEqual(self.site.missing_sessions(), "")
-            self.assertNotRegex(self.lab.birdc(host, "show", "bfd", "sessions"), " (Down|Init) ")
+            self.assertNotRegex(self.lab.birdc(host, "show", "bfd", "sessions", check=False), " (Down|Init) ")
             self.assertEqual(self.lab.birdc(host, "show", "protocols").count("Established"), 2)
             for leaf in LEAVES[host]:
                 self.assertNotIn('"stale":', self.lab.vtysh(leaf, "show bgp ipv4 json", "show bgp ipv6 json"))
@@ -93,7 +93,7 @@ class Restarts(RoutesTest):
                 self.wait_sessions("host1")
                 self.wait_answers("vm2-1")
                 changes = "".join(log.read_text(encoding="utf-8") for log in logs)
-                for route in (*routes, self.site.node("host1").address):
+                for route in (*PREFIXES, dip("vm2-1"), self.site.node("host1").address):  # zebra deletes and adds a /128 whose rank changes
                     self.assertNotIn(f"Deleted {route} ", changes, f"{number.name} of {program}")
 
 

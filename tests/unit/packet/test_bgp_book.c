@@ -103,7 +103,7 @@ START_TEST(a_shutdown_of_bird_becomes_a_restart)
 	ck_assert(!send_bfd(DOWN));
 	now_ms = 1600;
 	tuple.src_port++;
-	ck_assert(send_bfd(DOWN) && send_message(KEEPALIVE, ""));
+	ck_assert(send_bfd(DOWN) && send_message(OPEN, "") && send_message(KEEPALIVE, ""));
 	ck_assert_uint_eq(deadline_ms(), 7600);
 }
 END_TEST
@@ -123,7 +123,8 @@ START_TEST(other_connections_do_not_disturb_the_session)
 {
 	establish("10.0.0.2", "10.0.0.1");
 	tuple.src_port++;
-	ck_assert(send_message(KEEPALIVE, "") && send_message(NOTIFICATION, "\6\7"));
+	ck_assert(send_message(UPDATE, "")); // of an earlier session
+	ck_assert(send_message(OPEN, "") && send_message(KEEPALIVE, "") && send_message(NOTIFICATION, "\6\7"));
 	ck_assert_uint_eq(deadline_ms(), 1200);
 }
 END_TEST
@@ -138,7 +139,7 @@ START_TEST(sixteen_routers_fit_and_only_a_session_evicts_one)
 		snprintf(router, sizeof router, "10.0.1.%d", i);
 		ck_assert(send_frame(test_tcp(&tuple, TCP_RST, "", 0)));
 		ck_assert_uint_eq(deadline_ms(), 1200);
-		ck_assert(send_message(UPDATE, ""));
+		ck_assert(send_message(OPEN, "") && send_message(UPDATE, ""));
 	}
 	ck_assert_uint_eq(deadline_ms(), 7001);
 }
@@ -218,7 +219,17 @@ START_TEST(an_open_says_that_forwarding_went_on_if_it_can_be_signed)
 }
 END_TEST
 
-SUITE_MAIN("BGP book", an_open_says_that_forwarding_went_on_if_it_can_be_signed,
+START_TEST(bfd_pauses_after_a_missed_deadline)
+{
+	establish("10.0.0.2", "10.0.0.1");
+	now_ms = 3000;
+	ck_assert(!send_bfd(UP));
+	now_ms = 3600;
+	ck_assert(send_bfd(DOWN) && send_bfd(UP) && send_bfd(UP));
+}
+END_TEST
+
+SUITE_MAIN("BGP book", bfd_pauses_after_a_missed_deadline, an_open_says_that_forwarding_went_on_if_it_can_be_signed,
            the_restart_comes_before_the_routers_bfd_expires, without_bfd_only_a_new_message_postpones_the_restart,
            a_shutdown_of_bird_becomes_a_restart, any_other_notification_reaches_the_router,
            other_connections_do_not_disturb_the_session, sixteen_routers_fit_and_only_a_session_evicts_one,
