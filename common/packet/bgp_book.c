@@ -326,7 +326,7 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 	if (is_bgp(&p))
 		set_forwarding_state(book, &r, frame, &p);
 	struct bgp_entry *e = find_entry(book, &r);
-	if (is_bfd(&p) && !is_passive)
+	if (!is_passive)
 		end_if_overdue(book, &r, now);
 	const bool passes = is_bfd(&p) ? record_bfd(&r, frame, now) : record_tcp(&r, frame, &p, now);
 	if (r.used_at.us == 0 && r.opened[0] == 0 && r.bfd.n_bytes == 0) // answers to a port scan must evict no router

@@ -223,6 +223,7 @@ START_TEST(bfd_pauses_after_a_missed_deadline)
 {
 	establish("10.0.0.2", "10.0.0.1");
 	now_ms = 3000;
+	ck_assert(send_message(NOTIFICATION, "\6\3"));
 	ck_assert(!send_bfd(UP));
 	now_ms = 3600;
 	ck_assert(send_bfd(DOWN) && send_bfd(UP) && send_bfd(UP));
