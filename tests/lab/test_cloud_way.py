@@ -150,7 +150,7 @@ class RoutedLinks(OnFabric):
             self.start_routers()
         for dip, vip in (("10.1.1.11", VIP), ("2001:db8:1:1::11", "2001:db8:a::1")):
             self.nodes["host1"].anantactl("--agent-socket", "/run/ananta/agent.sock", "host", "attach", "host1", "--name=vm", "--interface=vm1", "--dip", dip)
-            self.manager.anantactl("vip", "create", f"web{len(vip)}", "--address", vip, "--port", "80:8080", "--to", dip)
+            self.manager.anantactl("vip", "create", f"web{len(vip)}", "--address", vip, "--port", "80:8080", "--to", f"[{dip}]" if ":" in dip else dip)
             self.wait_until_served_by("vm1-1", vip=vip)
         self.assertIn("65001:100", self.fabric.vtysh("leaf1", f"show bgp ipv4 unicast {VIP}"))
         self.expect("mux1", "setpriv --reuid nobody --regid nogroup --clear-groups grep -rs not-for-users /etc/ananta /etc/bird /etc/systemd", 2, "^$")
@@ -201,7 +201,19 @@ class Mistakes(OnFabric):
         self.expect_refusal("host2", join, 1, "carries the interface br0")
         self.nodes["host2"].ip("link delete br0")
         self.assertNotIn("only the uplink", self.expect("host2", join, 0, "2 BGP sessions are up"))
+        self.prepare_moves()
         self.join_with_shared_interface_and_own_daemon()
+
+    def prepare_moves(self):
+        """libvirt's hook uses the agent's socket."""
+        vm = "--name vm1-1 --dip 10.1.1.11 --interface vm1 --mac 02:a0:05:01:01:00"
+        incoming = f"anantactl host attach host2 {vm} --incoming"
+        by_host = incoming + " --agent-socket /run/ananta/agent.sock"
+        self.expect("mgr1", f"anantactl host attach host1 {vm} --tenant shop --wait", 0, "attached")
+        self.expect("host2", by_host, 1, "prefixes")
+        self.expect("mgr1", incoming + " --wait", 0, "host2")
+        self.expect("mgr1", re.search(r"`(anantactl host set .*?)`", read(VMS))[1], 0, "host2")
+        self.expect("host2", by_host, 0, "host2")
 
     def join_with_shared_interface_and_own_daemon(self):
         mux = self.nodes["mux1"]

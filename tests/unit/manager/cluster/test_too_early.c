@@ -52,6 +52,7 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_GATEWAYS] = "ctl gateway set gw1 --url https://lb.example.org",
 	[FEATURE_TENANT_TOKENS] = "ctl pool create public 203.0.113.64/26 && ctl kubernetes add prod --nodes vms",
 	[FEATURE_TOKENS] = "ctl token create",
+	[FEATURE_FABRIC_JOINS] = "ctl token create --prefixes 10.1.0.0/16",
 	[FEATURE_POOLS] = "ctl pool create public 203.0.113.64/26",
 	[FEATURE_HOST_PREFIXES] = "ctl settings set hosts.prefixes=10.0.0.0/24",
 	[FEATURE_SEGMENT] = VIP("announce: segment, " WEB),
