@@ -62,7 +62,7 @@ START_TEST(a_ping_is_answered_and_counts_only_as_a_received_frame)
 		expect_reply(&frame, targets[i]);
 	}
 	const struct mux_counters want = { .rx_packets = 6, .rx_bytes = f->worker.counters.rx_bytes };
-	ck_assert_mem_eq(&f->worker.counters, &want, sizeof want);
+	ck_assert(memcmp(&f->worker.counters, &want, sizeof want) == 0);
 	fixture_destroy(f);
 }
 END_TEST
