@@ -80,6 +80,16 @@ enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uin
 	return dp->mac;
 }
 
+const struct direct_means *data_plane_direct_means(const struct data_plane *dp)
+{
+	static const struct direct_means none;
+	return &none;
+}
+
+void data_plane_send_direct(struct data_plane *dp, const struct direct_frame *frames, uint32_t n)
+{
+}
+
 struct gateway_sets data_plane_gateways(struct data_plane *dp)
 {
 	static struct gateway_set unknown;
