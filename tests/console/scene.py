@@ -17,8 +17,8 @@ def named(vip, name, tenant, *endpoints, **more):
     return {**document(vip, *endpoints, tenant=tenant), "name": name, **more}
 
 
-def populate(lab):
-    """`checkout` is broken: its second version has a port on which nothing listens."""
+def populate(lab, is_broken=True):
+    """In a broken site, the second version of `checkout` has a port on which nothing listens."""
     def checkout(port):
         return named("203.0.113.11", "checkout", "shop", {**endpoint(["vm1-1", "vm2-1"], dip_port=port), "probe": PROBE}, when_all_down="refuse")
 
@@ -26,7 +26,7 @@ def populate(lab):
         named("203.0.113.10", "storefront", "shop", endpoint({"vm1-1": 3, "vm2-1": 2, "vm3-1": 1}), endpoint(["vm1-1"], port=8000, name="admin"),
               labels={"env": "prod"}, snat={"dips": [dip("vm1-1"), dip("vm2-1")]}),
         checkout(8080),
-        checkout(8081),
+        checkout(8081 if is_broken else 8080),
         named("2001:db8:5::12", "wiki6", "docs", endpoint(["vm1-2"], family=6)),
         named("203.0.113.12", "wiki", "docs", endpoint(["vm1-2", "vm2-2", "vm3-2"])),
     ):

@@ -371,7 +371,7 @@ class Readme(unittest.TestCase):
         self.promises = gate.read_promises()
 
     def test_each_line_of_prose_has_a_promise_and_each_promise_is_in_the_readme(self):
-        prose = re.sub(r"(?s)```.*?```|<!--.*?\| --- \| --- \|", "", self.readme)
+        prose = re.sub(r"(?s)```.*?```|<!--.*?-->|[^\n]*\n\| --- [^\n]*", "", self.readme)
         lines = [line for line in prose.splitlines() if line and line[0] not in "#!"]
         self.assertEqual([line for line in lines if not any(quote in line for quote in self.promises)], [])
         self.assertEqual([quote for quote, tests in self.promises.items() if quote not in self.readme or not tests], [])

@@ -53,13 +53,13 @@ def headlines(run: Run) -> Table:
     site = {load: number(ratio(figures, OURS, "nftables")) for load, figures in run.parts["site"].figures.items()}
     memif = run.parts["memif"].figures["lossless"]
     mux, agent = (number(run.parts[name].figures["site"][f"{OURS} Mpps"].median) for name in ("mux", "agent"))
-    return [["measured", "result"],
-            ["default installation: a TCP stream", f"upload {site['upload']} and download {site['download']} times nftables' NAT"],
-            ["its HTTP requests on 64, one and new connections", f"{site['requests']}, {site['single']} and {site['connections']} times"],
-            ["its CPU time at 1 Gbit/s and 4,000 requests/s", f"{site['stream-cpu']} and {site['requests-cpu']} times"],
-            ["one mux core, 64-byte frames, lossless through a shared-memory port",
-             f"{number(memif[OURS].median)} Mpps, {number(ratio(memif, OURS, 'testpmd'))} times DPDK's testpmd"],
-            ["one core with a site's mix of features, without ports", f"mux {mux} Mpps, agent {agent} Mpps"]]
+    return [["measurement", "result", "better"],
+            ["BPF: throughput of a TCP stream", f"{site['upload']} times nftables' NAT for uploads, and {site['download']} for downloads", "more"],
+            ["BPF: HTTP requests a second", f"{site['requests']} times nftables on 64 connections, and {site['connections']} on new ones", "more"],
+            ["BPF: CPU time", f"{site['stream-cpu']} times nftables at 1 Gbit/s, and {site['requests-cpu']} at 4,000 requests a second", "less"],
+            ["DPDK: one mux core, 64-byte frames, lossless through a shared-memory port",
+             f"{number(memif[OURS].median)} Mpps, which is {number(ratio(memif, OURS, 'testpmd'))} times DPDK's testpmd", "more"],
+            ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"]]
 
 
 def tables(run: Run) -> dict[str, Table]:
