@@ -9,10 +9,10 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct link_config numbered[PAIR_LINKS] = {
-	{ { { 2, 0, 0, 0, 1, 1 } },
-	  { { 31, { 10, 2, 1, 1 }, { 10, 2, 1, 0 } }, { 64, { 0xfd, 1, [15] = 2 }, { 0xfd, 1, [15] = 1 } } } },
-	{ { { 2, 0, 0, 0, 2, 1 } },
-	  { { 31, { 10, 2, 2, 1 }, { 10, 2, 2, 0 } }, { 64, { 0xfd, 2, [15] = 2 }, { 0xfd, 2, [15] = 1 } } } },
+	{ .mac = { { 2, 0, 0, 0, 1, 1 } },
+	  .subnets = { { 31, { 10, 2, 1, 1 }, { 10, 2, 1, 0 } }, { 64, { 0xfd, 1, [15] = 2 }, { 0xfd, 1, [15] = 1 } } } },
+	{ .mac = { { 2, 0, 0, 0, 2, 1 } },
+	  .subnets = { { 31, { 10, 2, 2, 1 }, { 10, 2, 2, 0 } }, { 64, { 0xfd, 2, [15] = 2 }, { 0xfd, 2, [15] = 1 } } } },
 };
 
 static const struct link_config unnumbered[PAIR_LINKS] = {

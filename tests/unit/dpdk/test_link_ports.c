@@ -25,11 +25,12 @@ static uint32_t drain(struct rte_ring *ring)
 // Both routers introduce themselves at the second worker.
 static void begin(void)
 {
-	struct link_ports_config config = { .ports = { &ports[0], &ports[1] }, .tap = &ports[0] };
+	struct link_ports_config config = { .n_links = PAIR_LINKS, .ports = { &ports[0], &ports[1] }, .tap = &ports[0] };
 	struct rte_mbuf *frames[32];
 	struct error err;
 	for (uint8_t i = 0; i < 2; i++) {
-		config.links[i] = (struct link_config){ OWN_MAC[i], { { 31, { 10, 2, i, 1 }, { 10, 2, i, 0 } } } };
+		config.links[i] =
+			(struct link_config){ .mac = OWN_MAC[i], .subnets = { { 31, { 10, 2, i, 1 }, { 10, 2, i, 0 } } } };
 		const struct test_frame reply =
 			test_arp(ARP_REPLY, &TEST_MAC_A, i == 0 ? "10.2.0.0" : "10.2.1.0", &OWN_MAC[i], "0.0.0.0", &OWN_MAC[i]);
 		ring_port_put(received[i][QUEUE], pool, &reply);
