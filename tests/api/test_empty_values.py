@@ -10,7 +10,7 @@ from harness import dip, document, endpoint
 POLICY = "tenant groups egress_pps egress_bps"
 # A null counts as an absent field here, which keeps a value, or chooses a default that allows no more than a value would.
 MAY_BE_NULL = {
-    "vip.give": "tenant as_is direct",
+    "vip.give": "tenant as_is dhcp direct",
     "transaction.apply": "groups networks settings delete if_versions prune take_over",
     "address.set": POLICY,
     "attachment.put": f"mac take_interface via dns gateway {POLICY}",
@@ -25,7 +25,7 @@ MAY_BE_NULL = {
     "vip.add_backend": "port weight",
     "grant.put": "who max_dips",
     "grant.set": "who max_dips",
-    "token.create": "tenant roles ttl uses",  # without a tenant, it takes a certificate
+    "token.create": "tenant roles ttl uses prefixes",  # without a tenant, it takes a certificate
     "access.rotate": "overlap ttl",
     "access.create": "ttl",
     "code.create": "name ttl",

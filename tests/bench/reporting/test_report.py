@@ -44,7 +44,7 @@ class Tables(unittest.TestCase):
         self.assertEqual(merged.parts | {"site": stored.parts["site"]}, stored.parts)
         page, readme = pages.filled(merged).values()
         self.assertIn("| a later run of `site` | 2099-01-01; a toaster", page)
-        self.assertEqual((page.count("**87.6** |"), page.count("**87.6** (goal"), readme.count("87.6")), (9, 4, 7))
+        self.assertEqual((page.count("**87.6** |"), page.count("**87.6** (goal"), readme.count("87.6")), (9, 4, 6))
         self.assertRaisesRegex(ReportError, "mux cannot be updated alone", runner.merge, stored, dataclasses.replace(now, parts={"mux": stored.parts["mux"]}))
 
     def test_a_cell_has_three_digits_its_spread_and_a_missed_goal(self) -> None:

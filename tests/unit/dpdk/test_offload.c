@@ -197,8 +197,9 @@ START_TEST(two_links_cut_only_if_both_nics_can)
 {
 	const struct dpdk_port first = { .id = port }, second = { .id = (uint16_t)(port + 1) };
 	struct rte_mbuf *m = large_of(tcp(&V4, 0), MSS, 1000);
-	ck_assert_int_eq(
-		link_ports_create(&(struct link_ports_config){ .ports = { &first, &second } }, &port_io_links, NULL), 0);
+	ck_assert_int_eq(link_ports_create(&(struct link_ports_config){ .n_links = 2, .ports = { &first, &second } },
+	                                   &port_io_links, NULL),
+	                 0);
 	ck_assert(!port_io_prepare_large(PORT_IO_LINKS, 0, m));
 	port_ios[second.id].offload.plan = offload->plan;
 	ck_assert(port_io_prepare_large(PORT_IO_LINKS, 0, m));
