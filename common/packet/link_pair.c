@@ -256,6 +256,8 @@ enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f
 	const struct glance g = glance_at(f);
 	if (g.kind == GLANCE_NEIGHBOR)
 		return on_router_message(p, f, g.is_ip6, now);
+	if (g.kind != GLANCE_IP)
+		return LINK_TO_NOBODY;
 	const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
 	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != NULL))
 		return LINK_TO_NOBODY;
