@@ -228,9 +228,9 @@ class Story:
                 "Most of a service's bytes are replies. The VM's host sends them straight to the client, so they cost the muxes nothing.")
         ports = "{ " + ", ".join(f'"{name}"' for name in self.mux_names()) + " }"
         at_muxes = {"family": "bridge", "hook": "forward"}
-        to_muxes = self.watch("fabric", f"oifname {ports} ip daddr {VIP}", **at_muxes)
+        to_muxes = self.watch("fabric", f"oifname {ports} ip daddr {VIP} ip protocol tcp", **at_muxes)  # muxes also ping their VIPs
         from_muxes = self.watch("fabric", f"iifname {ports} ip protocol 4 @nh,232,8 6", **at_muxes)  # TCP inside: muxes probe hosts, by UDP
-        answers = [self.watch("fabric", f"{side} {ports} ip saddr {VIP}", **at_muxes) for side in ("iifname", "oifname")]
+        answers = [self.watch("fabric", f"{side} {ports} ip saddr {VIP} ip protocol tcp", **at_muxes) for side in ("iifname", "oifname")]
         at_client = self.watch("client1", f"ip saddr {VIP}")
         checksum = self.run("client1", "sh", "-c", f"curl -sS --max-time 60 http://{VIP}/big | sha256sum").split()[0]
         require(checksum == self.big_checksum(), "the download's checksum is wrong")
@@ -320,7 +320,8 @@ class Story:
         heading("8. A mux is killed in the middle of a download",
                 "All muxes choose the same VM for a connection. When one dies, the router sends its packets to the other, and the "
                 "connection continues.")
-        carried = {mux: self.watch("fabric", f'oifname "{mux}" ip daddr {VIP}', family="bridge", hook="forward") for mux in self.mux_names()}
+        carried = {mux: self.watch("fabric", f'oifname "{mux}" ip daddr {VIP} ip protocol tcp', family="bridge", hook="forward")
+                   for mux in self.mux_names()}
         path = f"{self.lab.directory}/download"
         download = self.spawn("client1", "curl", "-sS", "--max-time", 60, "-o", path, f"http://{VIP}/slow/big")
         eventually(lambda: os.path.exists(path) and os.path.getsize(path) > 16 << 20, "a quarter of the download has arrived")

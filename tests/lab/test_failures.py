@@ -11,7 +11,8 @@ VMS = ["vm1-1", "vm2-1", "vm3-1"]
 class MuxFailures(LabTest):
     def carrying_mux(self):
         """The mux that most packets to the VIP go through at this moment."""
-        watches = {mux: self.watch("fabric", f'oifname "{mux}" ip daddr {self.vip}', family="bridge", hook="forward") for mux in self.lab.all_muxes()}
+        watches = {mux: self.watch("fabric", f'oifname "{mux}" ip daddr {self.vip} ip protocol tcp', family="bridge", hook="forward")
+                   for mux in self.lab.all_muxes()}
         eventually(lambda: sum(watch.packets() for watch in watches.values()) > 100, "the download runs")
         return max(watches, key=lambda mux: watches[mux].packets())
 
