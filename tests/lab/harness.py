@@ -157,8 +157,9 @@ class Lab:
         path = pathlib.Path(self.directory, node, f"{program}.json")
         before = path.read_text(encoding="utf-8")
         self.configured.setdefault((node, path), before)
+        self.kill(node)  # first, since a program that has just started could read half a file and exit
         path.write_text(json.dumps({**json.loads(before), **fields}), encoding="utf-8")
-        self.restart(node)
+        self.start(node)
 
     def partition(self, node):
         self.lab("partition", node)
