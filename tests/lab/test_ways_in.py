@@ -569,6 +569,7 @@ class Cloud(InLab):
 
     def test_routers_and_metrics(self):
         self.publish("vm1-1", "vm2-1")
+        (self.home / "bgp-password").write_text("secret\n", encoding="utf-8")
         self.page("routers").finish()
         page = Reader(EXPORTER, self.shell, "mgr1")
         page.run("anantactl metrics")
