@@ -28,11 +28,6 @@ struct heat {
 	int8_t n;
 };
 
-struct ticket {
-	uint16_t lane;
-	uint16_t number;
-};
-
 // An entry's place is its set times CACHE_WAYS, plus its way.
 #define NO_PLACE UINT32_MAX
 
@@ -46,7 +41,7 @@ struct flow_cache {
 	uint64_t n_rivals;
 	uint32_t version; // the last one
 	uint32_t n_tickets;
-	struct ticket tickets[CACHE_TICKETS_MAX];
+	struct cache_ticket tickets[CACHE_TICKETS_MAX];
 	uint32_t n_owned[CACHE_OWNERS];
 	struct heat heat[HEAT_SLOTS];
 	struct cells cells;
@@ -319,9 +314,10 @@ static void take_ticket(struct flow_cache *c, uint8_t *frame, enum cache_action 
 {
 	static const struct mac next_hop = { { SHARED_NEXT_HOP } };
 	uint8_t *mac = action == CACHE_REPLY ? frame : frame + MAC_BYTES;
-	if (load16(mac) != CACHE_TICKET_MARK)
+	struct cache_ticket ticket;
+	memcpy(&ticket, mac, sizeof ticket);
+	if (ticket.mark != CACHE_TICKET_MARK)
 		return;
-	const struct ticket ticket = { load16(mac + 2) % CACHE_LANES, load16(mac + 4) };
 	memcpy(mac, &next_hop, sizeof next_hop);
 	if (c->n_tickets > 0 && c->tickets[c->n_tickets - 1].lane == ticket.lane)
 		c->n_tickets--;
@@ -404,7 +400,7 @@ void flow_cache_on_report(struct flow_cache *c, const struct cache_report *repor
 
 void flow_cache_on_sent(struct flow_cache *c)
 {
-	for (const struct ticket *t = c->tickets; t < c->tickets + c->n_tickets; t++)
+	for (const struct cache_ticket *t = c->tickets; t < c->tickets + c->n_tickets; t++)
 		__atomic_store_n(&c->memory.board->lanes[t->lane].done, t->number, __ATOMIC_RELEASE);
 	c->n_tickets = 0;
 }

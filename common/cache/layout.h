@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#include "common/cache/punt.h"
+
 // A program on a shared uplink sends to this MAC address what the kernel is to route. It never appears on the wire.
 #define SHARED_NEXT_HOP 0x02, 0x41, 0x6e, 0x61, 0x6e, 0x74
 
@@ -126,9 +128,20 @@ struct cache_pins {
 
 // ---- The board: what belongs to no entry ----
 
-// The filters give a packet for the program a ticket, in the place of a MAC address that the program does not need:
-// these two bytes, the lane, and the number.
-enum { CACHE_TICKET_MARK = 0xa7fe, CACHE_LANES = 8192 };
+enum { CACHE_TICKET_MARK = 0xa7fe, CACHE_LANE_BITS = 13, CACHE_LANES = 1 << CACHE_LANE_BITS, CACHE_REASON_BITS = 5 };
+
+// The filters give a packet for the program a ticket, in the place of a MAC address that the program does not need.
+// All versions have the mark and the lane in the same place.
+struct __attribute__((packed)) cache_ticket {
+	uint16_t mark;
+	uint32_t lane : CACHE_LANE_BITS;
+	uint32_t has_reason : 1; // the filters of 0.5.0 give none
+	uint32_t reason : CACHE_REASON_BITS; // enum punt_reason
+	uint32_t number : 13;
+};
+
+_Static_assert(sizeof(struct cache_ticket) == 6, "a ticket replaces a MAC address");
+_Static_assert(PUNT_OF_FILTERS_END <= 1 << CACHE_REASON_BITS, "a ticket can name each reason");
 
 // The flow with this tag waits while both numbers differ, since the program may still have one of its packets.
 struct cache_lane {

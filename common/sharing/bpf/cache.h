@@ -255,10 +255,10 @@ __noinline int give_ticket(struct __sk_buff *skb, __u64 hash, __u32 mac_off)
 	if (board == NULL)
 		return false;
 	struct cache_lane *lane = &board->lanes[cache_lane_of(hash)];
-	const __u16 mac[3] = { CACHE_TICKET_MARK, cache_lane_of(hash), lane->last + 1 };
+	const struct cache_ticket ticket = { CACHE_TICKET_MARK, cache_lane_of(hash), .number = lane->last + 1 };
 	lane->tag = (__u16)hash;
-	lane->last = mac[2];
-	bpf_skb_store_bytes(skb, mac_off, mac, sizeof mac, 0);
+	lane->last = ticket.number;
+	bpf_skb_store_bytes(skb, mac_off, &ticket, sizeof ticket, 0);
 	return false;
 }
 

@@ -92,9 +92,10 @@ static bool run_alone(struct rig *r, struct test_frame *frame, uint32_t gso_size
 {
 	struct cache_board *board = r->steering.cache.board;
 	const bool is_carried = rig_run(r, frame, gso_size);
-	const uint8_t *mac = test_data(frame) + (r->action == CACHE_REPLY ? 0 : MAC_BYTES);
-	if (load16(mac) == CACHE_TICKET_MARK)
-		board->lanes[load16(mac + 2) % CACHE_LANES].done = load16(mac + 4);
+	struct cache_ticket ticket;
+	memcpy(&ticket, test_data(frame) + (r->action == CACHE_REPLY ? 0 : MAC_BYTES), sizeof ticket);
+	if (ticket.mark == CACHE_TICKET_MARK)
+		board->lanes[ticket.lane].done = ticket.number;
 	return is_carried;
 }
 

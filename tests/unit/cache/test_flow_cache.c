@@ -130,7 +130,7 @@ START_TEST(the_filters_take_over_only_after_the_last_ticket_has_left)
 	begin(N_ENTRIES);
 	const struct cache_lane *lane = &memory.board->lanes[5];
 	struct test_frame f = segment(0, TCP_ACK);
-	memcpy(test_data(&f), (const uint16_t[]){ CACHE_TICKET_MARK, 5, 7 }, MAC_BYTES);
+	memcpy(test_data(&f), &(struct cache_ticket){ CACHE_TICKET_MARK, .lane = 5, .number = 7 }, MAC_BYTES);
 	flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY);
 	ck_assert_mem_eq(test_data(&f), ((const uint8_t[]){ SHARED_NEXT_HOP }), MAC_BYTES);
 	ck_assert_uint_eq(lane->done, 0);
