@@ -63,6 +63,9 @@ struct traffic_counts {
 struct traffic_row {
 	struct traffic_key key;
 	struct traffic_counts counts;
+	// Packets of both directions that the kernel has carried, and left to the agent. 0 without a shared uplink.
+	uint64_t n_cached;
+	uint64_t n_punted;
 	// Of the VIP. The leader adds them for a gateway, which cannot read the configuration.
 	char tenant[NAME_BYTES];
 	uint32_t n_leased_ports;

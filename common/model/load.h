@@ -32,6 +32,13 @@ struct vip_load {
 
 #define UNUSED_VIPS_MAX 1024 // in one status of a mux
 
+#define PUNT_REASONS_MAX 64 // with room for those of later versions
+
+// Packets at a shared uplink, by enum punt_reason (common/cache/punt.h). The first count is the kernel's own share.
+struct punt_counts {
+	uint64_t packets[PUNT_REASONS_MAX];
+};
+
 // Whether packets for VIPs reach a mux.
 struct vip_arrivals {
 	bool is_known; // false if the mux or the leader is of 0.2.0
@@ -46,6 +53,8 @@ struct vip_arrivals {
 	bool is_held; // this mux answers ARP or ND for it
 	bool is_probing; // it still looks for another owner of the address, and has not announced it
 	bool is_undelivered; // the routers bring neither this mux's probes nor clients' packets
+	bool counts_punts; // the node has a shared uplink, and is newer than 0.5.0. A host sets these two as well
+	struct punt_counts punts;
 };
 
 // Sent as soon as overload is noticed, repeatedly while it lasts, and once when it is over.

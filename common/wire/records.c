@@ -584,6 +584,7 @@ ROWS(vip_arrivals) = {
 	{ NUMBER(vip_arrivals, limited_ago_s) }, { NUMBER(vip_arrivals, n_denied) },
 	{ FLAG(vip_arrivals, is_on_segment) },   { FLAG(vip_arrivals, is_held) },
 	{ FLAG(vip_arrivals, is_probing) },      { FLAG(vip_arrivals, is_undelivered) },
+	{ FLAG(vip_arrivals, counts_punts) },    { OWN(counts, "punts", vip_arrivals, punts.packets) },
 };
 RECORD_OF(vip_arrivals, "a mux's arrivals");
 
@@ -646,6 +647,8 @@ ROWS(traffic_row) = {
 	{ COUNT(bytes_out) },
 	{ OWN(counts, "handshakes", traffic_row, counts.handshakes) },
 	{ COUNT(handshake_us) },
+	{ NUMBER(traffic_row, n_cached) },
+	{ NUMBER(traffic_row, n_punted) },
 	{ TEXT(traffic_row, tenant) },
 	{ .type = FIELD_NUMBER, AS("leased_ports", traffic_row, n_leased_ports) },
 };

@@ -139,6 +139,7 @@
 // Of the program as a whole, of each interface of a VM, and of each VIP.
 #define AGENT_OTHER_COUNTERS(X) \
 	X(drops, COUNTER, "Packets dropped, by reason.") \
+	X(punts, COUNTER, "Packets that the kernel left to the program on a shared uplink, by reason.") \
 	X(kernel_repairs, COUNTER, "Times that the program restored its routes, addresses, links or filters after another program changed them.") \
 	X(stale_refused, COUNTER, "Messages refused because they came from a manager that no longer leads.") \
 	X(hosts_known, GAUGE, "Hosts that the agent knows: its own, its peers in moves, and those outside hosts.prefixes.") \

@@ -13,6 +13,7 @@
 	X(forwarded_bytes, COUNTER, "Bytes of the packets encapsulated to a DIP, with the outer header.") \
 	X(burst_packets, COUNTER, "Forwarded packets that took the vectorised path. Packets that arrive alone do not.") \
 	X(cached_packets, COUNTER, "Forwarded packets that the kernel carried by the flow cache of a shared uplink.") \
+	X(cache_denied, COUNTER, "Packets that the kernel dropped by an access list in the flow cache.") \
 	X(cache_entries, GAUGE, "Entries in the flow cache: one for each port in use.") \
 	X(cache_full, COUNTER, "Times that a port found no room in the flow cache, and stayed with the worker.") \
 	X(snat_packets, COUNTER, "Packets to a leased port, encapsulated to its DIP.") \
@@ -77,6 +78,7 @@
 	X(hosts_avoided, GAUGE, "Hosts that get no new connections from this mux because its probes are lost, or were until just now.") \
 	X(endpoints_unsettled, GAUGE, "Endpoints with a DIP that the mux avoids, or with connections that began at a stand-in.") \
 	X(drops, COUNTER, "Packets dropped, by reason.") \
+	X(punts, COUNTER, "Packets that the kernel left to the program on a shared uplink, by reason.") \
 	X(segment_vips, GAUGE, "Segment VIPs in the mux's subnets that it could hold.") \
 	X(segment_vips_held, GAUGE, "Segment VIPs for which the mux answers ARP or ND.") \
 	X(segment_vips_unserved, GAUGE, "Segment VIPs for which the mux lacks a usable backend, and so ranks lower.") \
@@ -104,6 +106,8 @@
 	X(vip_over_fair_share, COUNTER, "Packets to the VIP dropped because it was above its fair share of an overloaded mux.") \
 	X(vip_over_limits, COUNTER, "Packets to the VIP dropped because of its limits.") \
 	X(vip_access_denied, COUNTER, "Packets to the VIP dropped because of an endpoint's access list.") \
+	X(vip_kernel_packets, COUNTER, "Packets to the VIP that the kernel forwarded or denied on a shared uplink.") \
+	X(vip_punts, COUNTER, "Packets to the VIP that the kernel left to the program on a shared uplink.") \
 	X(vip_snat_packets, COUNTER, "Packets forwarded to the VIP's leased ports.") \
 	X(vip_snat_bytes, COUNTER, "Bytes of the packets forwarded to the VIP's leased ports, without the outer header.")
 

@@ -57,6 +57,7 @@ struct recent_hashes {
 
 struct meters {
 	struct meter_volumes *volumes; // borrowed
+	struct punt_counts *punts; // by meter, borrowed; NULL: there is no flow cache
 	uint32_t capacity;
 	uint32_t n;
 	uint32_t high_water; // the highest number that was ever used

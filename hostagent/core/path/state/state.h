@@ -108,6 +108,7 @@ struct agent {
 	struct meter_volumes volumes;
 	struct agent_shard shard;
 	struct flow_cache *cache; // borrowed; NULL: the kernel carries no flows (agent_cache.h)
+	struct agent_punts *punts; // borrowed; NULL: the uplink is not shared (cache/agent_punts.h)
 	struct vacancy vacancies[VACANCIES];
 	uint64_t n_cached[2]; // packets that it has carried, by direction
 	uint64_t n_scalar; // frames that took the scalar path
