@@ -121,7 +121,7 @@ static int start_data_plane(struct program *p, struct error *err)
 		config.iterations = &page->threads[WATCHDOG_WORKER];
 		config.bgp_book = p->config.bgp_book = agent_watchdog_guard_sessions(p->watchdog, c);
 	}
-	steered_restore_flows(p->shared, &c->node, &config.shards[HOST_SHARD].flows);
+	steered_restore_flows(shared_uplink_steering(p->shared), &c->node, &config.shards[HOST_SHARD].flows);
 	card_choose_driver(&p->config.node, 1);
 	return data_plane_start(&config, &p->dp, err);
 }

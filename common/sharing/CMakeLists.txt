@@ -21,4 +21,4 @@ embed_filters(filters)
 embed_filters(compat_filters -DFOR_LINUX_5_10)
 
 ananta_library(sharing_inspect SOURCES inspect.c DEPENDS base)
-ananta_library(sharing SOURCES border.c clean_up.c hook_watch.c kernel_test.c other_links.c overlaps.c plumbing.c reply_tables.c route_choice.c shared_uplink.c steering.c tcx.c unread_reports.c ${CMAKE_CURRENT_BINARY_DIR}/filters_object.c ${CMAKE_CURRENT_BINARY_DIR}/compat_filters_object.c DEPENDS io sharing_inspect PkgConfig::BPF)
+ananta_library(sharing SOURCES address_sets.c border.c clean_up.c hook_watch.c kernel_test.c other_links.c overlaps.c plumbing.c reply_tables.c route_choice.c shared_uplink.c steering.c tcx.c unread_reports.c ${CMAKE_CURRENT_BINARY_DIR}/filters_object.c ${CMAKE_CURRENT_BINARY_DIR}/compat_filters_object.c DEPENDS io sharing_inspect PkgConfig::BPF)

@@ -33,6 +33,13 @@ static void restore(struct reply_tables *tables, const struct cache_report *r)
 	reply_tables_restore(tables, &t, !is_reply && r->tcp_flags != 0 && (r->tcp_flags & TCP_SYN) == 0);
 }
 
+void unread_reports_adopt(struct steering *s, const struct cache_report *report)
+{
+	restore(&s->replies, report);
+	if (s->cache.board != NULL)
+		board_add_report(s->cache.board, report);
+}
+
 // The port drops all that it receives, before any socket sees it but those for all protocols.
 static bool listen_for_answers(int fd, uint32_t port_index)
 {
@@ -59,11 +66,8 @@ uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uin
 	if (fd < 0)
 		return 0;
 	if (listen_for_answers(fd, port_index)) {
-		for (; n < CACHE_REPORTS && ask(fd, mac, n, &report); n++) {
-			restore(&s->replies, &report);
-			if (s->cache.board != NULL)
-				board_add_report(s->cache.board, &report);
-		}
+		for (; n < CACHE_REPORTS && ask(fd, mac, n, &report); n++)
+			unread_reports_adopt(s, &report);
 	}
 	close(fd);
 	return n;

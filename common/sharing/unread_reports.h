@@ -10,3 +10,6 @@
 // Asks the filter behind this port, which stops reporting. The reports go to the new cache's board, and their
 // connections into the reply tables. Returns how many there were.
 uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6]);
+
+// Its step for each report.
+void unread_reports_adopt(struct steering *s, const struct cache_report *report);
