@@ -1,7 +1,7 @@
 ananta_library(fuzz_replay SOURCES fuzz/replay.c DEPENDS base)
 
 # The tree of tests/unit mirrors the sources; every folder that has a CMakeLists.txt takes part.
-file(GLOB test_dirs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/support/CMakeLists.txt
+file(GLOB test_dirs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/support/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/native/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/property/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/golden/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/bench/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/CMakeLists.txt
