@@ -15,6 +15,25 @@
 #define SUBPROGRAM __noinline
 #endif
 
+// Tests also compile the filters as ordinary C (tests/native), where the loader writes to the variable itself.
+#ifdef __bpf__
+#define SET_BY_LOADER const volatile
+#else
+#define SET_BY_LOADER
+#endif
+
+// Given C, clang may keep a pointer to this field in a register, and the verifier refuses a load through that.
+static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
+{
+#ifdef __bpf__
+	__u32 type;
+	asm("%0 = *(u32 *)(%1 + %2)" : "=r"(type) : "r"(skb), "i"(__builtin_offsetof(struct __sk_buff, protocol)));
+	return type;
+#else
+	return skb->protocol;
+#endif
+}
+
 // CLOCK_MONOTONIC, exact to a tick. The cheaper helper needs Linux 5.11.
 static __always_inline __u64 coarse_now_ns(void)
 {

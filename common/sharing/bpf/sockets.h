@@ -41,7 +41,7 @@ static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 // Both return an enum socket_match. The verifier would refuse one function for both types of socket.
 SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 {
-	struct bpf_sock_tuple t = { .ipv6 = { 0 } };
+	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
 	if (p == NULL)
 		return NO_SOCKET;
 	const __u32 size = write_socket_tuple(p, &t);
@@ -50,7 +50,7 @@ SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 
 SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
 {
-	struct bpf_sock_tuple t = { .ipv6 = { 0 } };
+	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
 	if (p == NULL)
 		return NO_SOCKET;
 	const __u32 size = write_socket_tuple(p, &t);
