@@ -207,4 +207,5 @@ function(ananta_program name)
   target_link_libraries(${name} PRIVATE ${arg_DEPENDS})
 endfunction()
 
+include(${CMAKE_CURRENT_LIST_DIR}/filters.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/tests.cmake)

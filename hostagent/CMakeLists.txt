@@ -177,4 +177,5 @@ ananta_library(agent_io SOURCES
   io/walls_status.c
   DEPENDS agent_core bgp sharing io wire)
 include(probes.cmake)
-ananta_program(ananta-agent SOURCES main.c DEPENDS agent_io agent_dpdk)
+ananta_filters(agent_filters bpf/filters.c)
+ananta_program(ananta-agent SOURCES main.c DEPENDS agent_io agent_filters agent_dpdk)

@@ -18,6 +18,7 @@
 #include "common/io/system_calls.h"
 #include "common/sharing/clean_up.h"
 #include "common/sharing/kernel_test.h"
+#include "hostagent/bpf/builds.h"
 #include "hostagent/dpdk/flow_growth.h"
 #include "hostagent/io/agent_watchdog.h"
 #include "hostagent/io/control.h"
@@ -141,7 +142,8 @@ static int start(struct program *p, struct error *err)
 	for (uint32_t i = 0; code == 0 && i < p->flows.tables.n_shards; i++)
 		code = create_snat(p, i, err);
 	if (code == 0)
-		code = shared_uplink_create(&p->config.node, ROLE_AGENT, p->config.max_dip_flows, &p->shared, err);
+		code =
+			shared_uplink_create(&p->config.node, ROLE_AGENT, &agent_filters, p->config.max_dip_flows, &p->shared, err);
 	if (code == 0 && p->config.watchdog_ms > 0)
 		code = watchdog_process_create(&agent_watchdog, p->config.node.name, p->config.watchdog_ms, &p->watchdog, err);
 	if (code == 0)
@@ -243,7 +245,7 @@ int main(int argc, char **argv)
 	if (flags[RELEASE].given != NULL)
 		return clean_up_release("ananta-agent", ROLE_AGENT);
 	if (flags[TEST_KERNEL].given != NULL)
-		return kernel_test_run(ROLE_AGENT);
+		return kernel_test_run(&agent_filters);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-agent", AGENT_WORKERS_MAX);
 	int code = agent_file_config_read(o.config, &p.config, &err);

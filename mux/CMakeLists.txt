@@ -99,4 +99,5 @@ ananta_library(mux_io SOURCES
   io/mux_watchdog.c
   DEPENDS mux_core mux_dpdk bgp sharing io)
 
-ananta_program(ananta-mux SOURCES main.c DEPENDS mux_io mux_heap)
+ananta_filters(mux_filters bpf/filters.c)
+ananta_program(ananta-mux SOURCES main.c DEPENDS mux_io mux_filters mux_heap)

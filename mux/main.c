@@ -18,6 +18,7 @@
 #include "common/io/system_calls.h"
 #include "common/sharing/clean_up.h"
 #include "common/sharing/kernel_test.h"
+#include "mux/bpf/builds.h"
 #include "mux/core/path/burst/vectors.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/io/control.h"
@@ -230,7 +231,7 @@ static int start(struct program *p, struct error *err)
 	if (code == 0)
 		code = bgp_config_use(&c->bgp, &c->node, &c->routes, err);
 	if (code == 0)
-		code = shared_uplink_create(&p->config.node, ROLE_MUX, p->config.max_pins, &p->shared, err);
+		code = shared_uplink_create(&p->config.node, ROLE_MUX, &mux_filters, p->config.max_pins, &p->shared, err);
 	if (code == 0)
 		code = start_dpdk(p, err);
 	if (code == 0)
@@ -352,7 +353,7 @@ int main(int argc, char **argv)
 	if (flags[RELEASE].given != NULL)
 		return clean_up_release("ananta-mux", ROLE_MUX);
 	if (flags[TEST_KERNEL].given != NULL)
-		return kernel_test_run(ROLE_MUX);
+		return kernel_test_run(&mux_filters);
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-mux", MUX_WORKERS_MAX);
 	const bool prints_bird = flags[PRINT_BIRD].given != NULL;

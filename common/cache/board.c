@@ -63,9 +63,5 @@ void board_put_kept(struct cache_board *b, const struct cache_kept kept[2])
 
 bool board_keeps(const struct cache_board *b, const struct cache_key *key)
 {
-	const struct cache_kept *k = &b->kept[cache_addr_is_ip6(key->dst)];
-	for (const struct cache_prefix *p = k->prefixes; p < k->prefixes + k->n; p++)
-		if ((key->src[0] & p->mask[0]) == p->addr[0] && (key->src[1] & p->mask[1]) == p->addr[1])
-			return true;
-	return (uint16_t)key->ports == k->port;
+	return cache_keeps(&b->kept[cache_addr_is_ip6(key->dst)], key->src, (uint16_t)key->ports);
 }

@@ -1,4 +1,4 @@
-// The memory of the flow cache (flow_cache.h). A worker and the tc filters (common/sharing/bpf/cache.h) both map it,
+// The memory of the flow cache (flow_cache.h). A worker and the tc filters (common/bpf/cache.h) both map it,
 // and both are compiled with this file. It lasts only as long as one program's filters. Another version reads nothing
 // of it but the reports, which it asks for with a struct cache_request.
 #pragma once
@@ -172,6 +172,16 @@ struct cache_kept {
 	uint32_t port; // and those with this source port
 	struct cache_prefix prefixes[CACHE_KEPT_MAX];
 };
+
+static inline int cache_keeps(const struct cache_kept *kept, const uint64_t src[2], uint16_t src_port)
+{
+	for (uint32_t i = 0; i < CACHE_KEPT_MAX && i < kept->n; i++) {
+		const struct cache_prefix *p = &kept->prefixes[i];
+		if ((((src[0] & p->mask[0]) ^ p->addr[0]) | ((src[1] & p->mask[1]) ^ p->addr[1])) == 0)
+			return 1;
+	}
+	return src_port == kept->port;
+}
 
 // A mux's outer sources of one family. A CRC chooses among them, so each bit of the choice is the parity of some bits
 // of the flow's key.

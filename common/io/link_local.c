@@ -82,7 +82,7 @@ static bool find_user(const struct network *n, enum link_local_use use, const ch
 	return false;
 }
 
-// The veth of the stand-in outlives the process, and so does its route.
+// The veth of the hairpin address outlives the process, and so does its route.
 static void remove_usual_route(enum link_local_use use, const char *interface)
 {
 	struct netlink *nl;
@@ -114,7 +114,7 @@ struct ip_addr link_local_choose(enum link_local_use use, const char *interface)
 
 bool link_local_may_collide(void)
 {
-	return holders[LINK_LOCAL_PROBES] != NULL || holders[LINK_LOCAL_STAND_IN] != NULL;
+	return holders[LINK_LOCAL_PROBES] != NULL || holders[LINK_LOCAL_HAIRPIN] != NULL;
 }
 
 bool link_local_collides(void)

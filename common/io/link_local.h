@@ -6,7 +6,7 @@
 #include "common/model/ip_addr.h"
 
 // The value is the last byte of the address.
-enum link_local_use { LINK_LOCAL_PROBES = 1, LINK_LOCAL_STAND_IN, LINK_LOCAL_END };
+enum link_local_use { LINK_LOCAL_PROBES = 1, LINK_LOCAL_HAIRPIN, LINK_LOCAL_END };
 
 // Returns the address of 169.254.1.0/24, or that of 169.254.203.0/24 if other software uses the first. `interface` is
 // where the agent puts it, and is borrowed for the life of the process.

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
-#include "common/sharing/bpf/maps.h"
+#include "common/bpf/maps.h"
 
 enum { MAPS_MAX = 64, FEATURE_WORDS = 8, SENT_PKTS_COLUMN = 9, RECEIVED_PKTS_COLUMN = 1 };
 
@@ -94,8 +94,7 @@ static bool read_element(int map_fd, uint32_t key, void *ret_value)
 	return syscall(SYS_bpf, BPF_MAP_LOOKUP_ELEM, &attr, sizeof attr) == 0;
 }
 
-// The settings of every release begin with is_mux.
-bool inspect_is_of_role(uint32_t program_id, bool is_mux)
+bool inspect_is_of_role(uint32_t program_id, enum shared_role role)
 {
 	struct bpf_map_info map;
 	uint32_t settings[256] = { 0 };
@@ -103,10 +102,10 @@ bool inspect_is_of_role(uint32_t program_id, bool is_mux)
 	memset(&map, 0, sizeof map);
 	const bool fits = read_info(fd, &map, sizeof map) && map.value_size <= sizeof settings;
 	const bool is_read = fits && read_element(fd, 0, settings);
-	_Static_assert(offsetof(struct shared_settings, is_mux) == 0, "other releases read it there");
+	_Static_assert(offsetof(struct shared_settings, role) == 0, "other releases read it there");
 	if (fd >= 0)
 		close(fd);
-	return is_read && (settings[0] != 0) == is_mux;
+	return is_read && settings[0] == role;
 }
 
 // ---- The interface ----

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/model/shared_names.h"
+
 enum { TCX_PROGRAMS_MAX = 64, PROGRAM_NAME_BYTES = 16 };
 
 // From Linux 6.6 on, these programs run before all tc filters.
@@ -29,7 +31,7 @@ void inspect_program_name(uint32_t id, char ret_name[PROGRAM_NAME_BYTES]);
 int inspect_open_map(uint32_t program_id, const char *name);
 
 // Is it a filter of this role, loaded by any process? False without CAP_SYS_ADMIN.
-bool inspect_is_of_role(uint32_t program_id, bool is_mux);
+bool inspect_is_of_role(uint32_t program_id, enum shared_role role);
 
 struct activity {
 	uint64_t filter_tick; // the kernel's clock when the filter last saw a packet

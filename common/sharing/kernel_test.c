@@ -8,7 +8,6 @@
 
 #include "common/model/shared_names.h"
 #include "common/sharing/plumbing.h"
-#include "common/sharing/steering.h"
 
 static int attach_to_veth(const struct steering *s, struct error *err)
 {
@@ -29,12 +28,12 @@ static int attach_to_veth(const struct steering *s, struct error *err)
 }
 
 // The flow cache is left out, because the programs serve without it.
-int kernel_test_run(enum node_role role)
+int kernel_test_run(const struct filter_builds *builds)
 {
 	struct error err = { 0 };
 	struct steering s;
 	libbpf_set_print(NULL); // `init` quotes standard error
-	int code = steering_init(&s, &(struct shared_settings){ .is_mux = role == ROLE_MUX }, 1, &err);
+	int code = steering_init(&s, builds, &(struct shared_settings){ 0 }, 1, &err);
 	if (code == 0)
 		code = attach_to_veth(&s, &err);
 	steering_fini(&s);

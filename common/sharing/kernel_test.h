@@ -2,7 +2,7 @@
 // distributions backport features and omit modules.
 #pragma once
 
-#include "common/io/node_config.h"
+#include "common/sharing/steering.h"
 
 #define KERNEL_TEST_FLAG                                                                                 \
 	{                                                                                                    \
@@ -11,4 +11,4 @@
 	}
 
 // Moves the process into a new network namespace, so the machine stays unchanged. Returns the exit status.
-int kernel_test_run(enum node_role role);
+int kernel_test_run(const struct filter_builds *builds);

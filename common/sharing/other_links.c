@@ -99,7 +99,7 @@ static bool put_filters(const struct other_links *o, uint32_t link_index, bool r
 	struct error ignored = { 0 };
 	for (int is_egress = 0; is_egress < 2; is_egress++) {
 		const enum steering_filter filter = is_egress ? STEERING_OTHER_EGRESS : STEERING_OTHER_INGRESS;
-		const struct filter_place at = { link_index, SHARED_PRIORITY(false, is_egress), is_egress };
+		const struct filter_place at = { link_index, SHARED_PRIORITY(SHARED_AGENT, is_egress), is_egress };
 		const struct tcx_program program = { .fd = o->steering->filters[filter].fd,
 			                                 .id = o->steering->filters[filter].id,
 			                                 .proxy_fd = o->steering->proxy_fds[is_egress],
@@ -160,7 +160,7 @@ static int update_links(struct other_links *o, bool replaces, uint32_t *repaired
 	for (const struct route_link *l = before.links; is_agent(o) && l < before.links + before.n_links; l++) {
 		if (route_choice_find_link(f, l->index) != NULL)
 			continue;
-		if (tcx_remove(l->index, false, err) != 0 || plumbing_remove_filters(o->nl, l->index, false, err) != 0)
+		if (tcx_remove(l->index, false, err) != 0 || plumbing_remove_filters(o->nl, l->index, SHARED_AGENT, err) != 0)
 			return err->code;
 	}
 	return 0;
@@ -291,6 +291,8 @@ void other_links_poll(struct other_links *o, struct node_troubles *troubles, uin
 {
 	struct shared_unanswered last = o->unanswered;
 	const int fd = bpf_object__find_map_fd_by_name(o->steering->object, "unanswered");
+	if (fd < 0) // a mux's filters deliver nothing
+		return;
 	(void)bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, &last);
 	if (last.n_syns != o->unanswered.n_syns) {
 		o->trouble_ends_ms = now_ms + OTHER_LINKS_TROUBLE_MS;

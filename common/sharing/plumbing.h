@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/io/netlink.h"
+#include "common/model/shared_names.h"
 
 struct veth {
 	uint32_t port; // the index of the program's end; 0: there is no such pair
@@ -37,4 +38,5 @@ uint32_t plumbing_find_filter(struct filter_place at);
 NODISCARD int plumbing_put_filter(struct filter_place at, int program_fd, struct error *err);
 
 // Removes our filters of both directions, and leaves those of others. ERR_IO.
-NODISCARD int plumbing_remove_filters(struct netlink *nl, uint32_t link_index, bool is_mux, struct error *err);
+NODISCARD int plumbing_remove_filters(struct netlink *nl, uint32_t link_index, enum shared_role role,
+                                      struct error *err);

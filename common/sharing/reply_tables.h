@@ -1,4 +1,5 @@
-// Replaces the small tables of delivered connections (bpf/flows.h) with tables of the full size, when they begin to fill.
+// Replaces the small tables of delivered connections (hostagent/bpf/flow_tables.h) with tables of the full size, when
+// they begin to fill.
 //
 // The kernel allocates an LRU map whole, which takes 92 MB for the default max_flows. Many machines never need that.
 // A table is never given back. Threads: the control thread.
@@ -7,7 +8,7 @@
 #include <stdbool.h>
 
 #include "common/base/error.h"
-#include "common/sharing/bpf/maps.h"
+#include "common/bpf/maps.h"
 
 #define REPLY_TABLES_SMALL_SETTLED 32768u
 #define REPLY_TABLES_SMALL_DATAGRAMS 16384u
@@ -31,7 +32,7 @@ void reply_tables_fini(struct reply_tables *r); // attached filters keep their t
 // Creates the large tables that are due, which takes tens of milliseconds for each. ERR_IO.
 NODISCARD int reply_tables_grow(struct reply_tables *r, struct error *err);
 
-// Creates the table of bpf/aliases.h, unless it exists. ERR_IO.
+// Creates the table of hostagent/bpf/aliases.h, unless it exists. ERR_IO.
 NODISCARD int reply_tables_expect_aliases(struct reply_tables *r, struct error *err);
 
 // Adds a connection that an earlier process has delivered.

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "common/io/netlink_objects.h"
-#include "common/sharing/bpf/maps.h"
+#include "common/bpf/maps.h"
 
 enum { ROUTE_LINKS_MAX = 64, ROUTE_SAMPLES = 4 };
 

@@ -114,14 +114,14 @@ int tcx_keep_first(struct filter_place at, const struct tcx_program *program, bo
 	return 0;
 }
 
-int tcx_remove(uint32_t link_index, bool is_mux, struct error *err)
+int tcx_remove(uint32_t link_index, enum shared_role role, struct error *err)
 {
 	for (int is_egress = 0; is_egress < 2; is_egress++) {
-		const struct filter_place at = { link_index, SHARED_PRIORITY(is_mux, is_egress), is_egress };
+		const struct filter_place at = { link_index, SHARED_PRIORITY(role, is_egress), is_egress };
 		struct tcx_list list;
 		(void)inspect_tcx(link_index, is_egress, &list);
 		for (uint32_t i = 0; i < list.n; i++) {
-			if (list.ids[i] != plumbing_find_filter(at) && !inspect_is_of_role(list.ids[i], is_mux))
+			if (list.ids[i] != plumbing_find_filter(at) && !inspect_is_of_role(list.ids[i], role))
 				continue;
 			const int cause = detach(at, list.ids[i]);
 			if (cause != 0)

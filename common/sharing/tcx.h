@@ -20,4 +20,4 @@ NODISCARD int tcx_keep_first(struct filter_place at, const struct tcx_program *p
 
 // Detaches the programs of the role's tc filters, so call it before you remove those. With CAP_SYS_ADMIN it also finds
 // the role's programs that have lost their filter. ERR_IO.
-NODISCARD int tcx_remove(uint32_t link_index, bool is_mux, struct error *err);
+NODISCARD int tcx_remove(uint32_t link_index, enum shared_role role, struct error *err);

@@ -1,4 +1,4 @@
-ananta_library(native_filters SOURCES diverted.c frame.c machine.c map.c object.c DEPENDS sharing)
+ananta_library(native_filters SOURCES diverted.c frame.c machine.c map.c object.c DEPENDS mux_filters agent_filters)
 ananta_optimise_under_asan(native_filters)
 
 # `target` builds the BPF object.
@@ -13,8 +13,8 @@ function(compile_natively role source target object)
   target_sources(native_filters PRIVATE ${output})
 endfunction()
 
-compile_natively(mux common/sharing/bpf/filters.c sharing ${CMAKE_BINARY_DIR}/common/sharing/filters.bpf.o)
-compile_natively(agent common/sharing/bpf/filters.c sharing ${CMAKE_BINARY_DIR}/common/sharing/filters.bpf.o)
+compile_natively(mux mux/bpf/filters.c mux_filters ${CMAKE_BINARY_DIR}/mux/mux_filters.bpf.o)
+compile_natively(agent hostagent/bpf/filters.c agent_filters ${CMAKE_BINARY_DIR}/hostagent/agent_filters.bpf.o)
 
 file(STRINGS diverted.c diverted REGEX "^DIVERT")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS diverted.c)

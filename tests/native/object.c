@@ -6,6 +6,8 @@
 
 #include "common/base/check.h"
 #include "common/base/hash.h"
+#include "hostagent/bpf/builds.h"
+#include "mux/bpf/builds.h"
 
 extern const struct native_symbol native_mux_symbols[];
 extern const struct native_symbol native_agent_symbols[];
@@ -39,10 +41,8 @@ struct native_filters *native_load(struct steering *s, enum native_role role, co
 	f->symbols = role == NATIVE_MUX ? native_mux_symbols : native_agent_symbols;
 	f->machine = machine;
 	f->n_references = 1;
-	struct shared_settings of_role = *settings;
-	of_role.is_mux = role == NATIVE_MUX;
 	loading = f;
-	if (steering_init(s, &of_role, max_flows, &err) != 0)
+	if (steering_init(s, role == NATIVE_MUX ? &mux_filters : &agent_filters, settings, max_flows, &err) != 0)
 		fail_with("steering_init has failed", err.text);
 	loading = NULL;
 	CHECK(!s->is_compat && s->cache_refusal == 0);

@@ -46,23 +46,13 @@
 
 #include "common/packet/drop.h"
 #include "common/packet/encap.h"
+#include "hostagent/core/chain/mark.h"
 #include "hostagent/core/config/owner_search.h"
 #include "hostagent/core/config/owners.h"
 
 #define CHAIN_HOPS_MAX (OWNERS_MAX + 1)
 #define CHAIN_NOT_OWNER OWNERS_MAX
-#define CHAIN_MARK 0x8000u // else it comes from a mux
-#define CHAIN_MARK_ADOPT 0x4000u
-#define CHAIN_MARK_HOPS 0x0007u
 #define CHAIN_NO_NAMES UINT32_MAX
-#define CHAIN_MARKS_DETOUR (CHAIN_MARK | ENCAP_PASSED_PIN) // any of them: muxes should learn where the flow is
-
-// Should muxes learn where the flow of a packet with this mark is? What was cut out of a mux's large frame has marks that only count.
-static inline bool chain_is_detour(be16 mark)
-{
-	return (mark & be16_from(CHAIN_MARKS_DETOUR)) != 0 &&
-	       (mark & be16_from(CHAIN_MARK | ENCAP_COUNTED)) != be16_from(ENCAP_COUNTED);
-}
 
 // Who was asked, in order. It counts when there are as many as hops.
 struct chain_asked {

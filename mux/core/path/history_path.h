@@ -11,8 +11,6 @@
 
 #include "mux/core/path/encapsulate.h"
 
-enum pin_outcome { PIN_NONE, PIN_HIT, PIN_PASSED };
-
 // Looks for the DIP of a pin whose hint is wrong, and corrects the hint.
 enum pin_outcome history_repair_hint(const struct vip_entry *e, struct pin_set *s, uint32_t way);
 
@@ -30,13 +28,9 @@ static inline enum pin_outcome history_follow_pin(const struct vip_entry *e, str
 	return PIN_HIT;
 }
 
-// The outer header's mark, of a packet in a flagged bucket. A stand-in is asked to pin each flow that has no pin yet.
 static inline uint16_t history_mark(const struct vip_entry *e, uint32_t owner, enum pin_outcome outcome)
 {
-	const uint16_t passed = outcome == PIN_PASSED ? ENCAP_PASSED_PIN : 0;
-	if (owner / 2 < e->dips->n)
-		return e->dips->mark | passed;
-	return e->dips->mark | ENCAP_STAND_IN | (outcome == PIN_HIT ? 0 : ENCAP_PASSED_PIN);
+	return bucket_mark(e->dips->mark, owner / 2 >= e->dips->n, outcome);
 }
 
 struct history_way {

@@ -15,11 +15,10 @@
 
 #include "common/model/history.h"
 #include "common/model/vip.h"
+#include "mux/core/tables/bucket.h"
 #include "mux/core/tables/stand_ins.h"
 #include "mux/core/tables/vias.h"
 
-// A bucket holds twice the index of its owner, plus this flag if other DIPs owned it before.
-#define BUCKET_HAD_OTHERS 1u
 #define NARROW_DIPS_MAX 128
 
 _Static_assert(HISTORY_MEMBERS_MAX <= 0x8000, "an index of a DIP leaves the flag free");

@@ -1,7 +1,7 @@
 // Asks the kernel which of the machine's sockets would get a packet.
 #pragma once
 
-#include "common/sharing/bpf/parse.h"
+#include "common/bpf/parse.h"
 
 enum socket_match {
 	NO_SOCKET,
@@ -35,7 +35,9 @@ static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 		return OPENING_SOCKET;
 	if (state == BPF_TCP_TIME_WAIT)
 		return ENDED_SOCKET;
-	return state == BPF_TCP_LISTEN || state == BPF_TCP_CLOSE ? SERVICE_SOCKET : OPEN_SOCKET;
+	if (state == BPF_TCP_LISTEN || state == BPF_TCP_CLOSE)
+		return SERVICE_SOCKET;
+	return OPEN_SOCKET;
 }
 
 // Both return an enum socket_match. The verifier would refuse one function for both types of socket.
@@ -48,7 +50,7 @@ SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 	return release_socket(bpf_skc_lookup_tcp(skb, &t, size, BPF_F_CURRENT_NETNS, 0));
 }
 
-SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
+__attribute__((unused)) SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
 	if (p == NULL)

@@ -1,7 +1,8 @@
 // Divides the packets for a VIP whose address the machine has, too. The mux gets only those that the VIP serves.
 #pragma once
 
-#include "common/sharing/bpf/sockets.h"
+#include "common/bpf/sockets.h"
+#include "mux/bpf/messages.h"
 
 enum receiver { MACHINE, PROGRAM, BOTH };
 
@@ -29,7 +30,7 @@ __noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u
 	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
 	if (service == NULL)
 		return SHARED_LEAVES_NOTHING;
-	for (__u32 i = 0; i < SHARED_ENDPOINTS_MAX && i < service->n_endpoints; i++) {
+	for (__u32 i = 0; i < LIMIT_ENDPOINTS_PER_VIP && i < service->n_endpoints; i++) {
 		const struct shared_endpoint *e = &service->endpoints[i];
 		if (e->protocol == protocol && e->first_port <= port && port <= e->last_port)
 			return e->leaves;
@@ -46,32 +47,38 @@ SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p,
 		return false;
 	if (leaves == SHARED_LEAVES_NOTHING)
 		return match == OPEN_SOCKET || match == OPENING_SOCKET;
-	if (leaves == SHARED_LEAVES_ALL || match != SERVICE_SOCKET || p->protocol != IPPROTO_TCP)
+	if (leaves == SHARED_LEAVES_ALL)
 		return true;
-	return p->l4_off != 0 && LOAD(skb, p->l4_off, &s) && (s.flags & (SYN | ACK)) == SYN;
+	if (match != SERVICE_SOCKET || p->protocol != IPPROTO_TCP)
+		return true;
+	if (p->l4_off == 0) // an ICMP error quotes the packet
+		return false;
+	return LOAD(skb, p->l4_off, &s) && is_syn(&s);
 }
 
 // A connection that the machine has open stays with it, even at an endpoint's port. Leases and a whole VIP's VM cover
 // many ports that they do not use, so there the machine's services come first, too.
 SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 {
-	if (p == NULL || p->protocol == IPPROTO_ICMP || p->protocol == IPPROTO_ICMPV6)
+	if (p == NULL || ip_protocol_is_icmp(p->protocol))
 		return false;
 	__u64 vip[2];
 	__builtin_memcpy(vip, &p->dst, sizeof vip);
 	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
 	if (service == NULL) // the machine has lost the address just now
 		return true;
-	const bool has_ports = p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP;
-	const __u16 port = has_ports ? bpf_ntohs(p->l4.dst_port) : 0;
-	const int leaves = find_endpoint(vip[0], vip[1], has_ports ? p->protocol : SHARED_OTHER_PROTOCOLS, port);
-	const bool is_endpoint = leaves != NO_ENDPOINT;
-	if (!is_endpoint && port < service->first_spare_port)
+	if (!has_ports(p)) {
+		const bool is_whole_vip = service->first_spare_port == 0;
+		return is_whole_vip || find_endpoint(vip[0], vip[1], SHARED_OTHER_PROTOCOLS, 0) != NO_ENDPOINT;
+	}
+	const __u16 port = bpf_ntohs(p->l4.dst_port);
+	const int leaves = find_endpoint(vip[0], vip[1], p->protocol, port);
+	if (leaves == NO_ENDPOINT && port < service->first_spare_port)
 		return false;
-	if (!has_ports)
-		return true;
 	const int match = p->protocol == IPPROTO_TCP ? match_tcp_socket(skb, p) : match_udp_socket(skb, p);
-	return is_endpoint ? !stays_with_machine(skb, p, match, leaves) : match == NO_SOCKET;
+	if (leaves == NO_ENDPOINT)
+		return match == NO_SOCKET;
+	return !stays_with_machine(skb, p, match, leaves);
 }
 
 // An ICMP error goes where an answer to the packet that it quotes would go.

@@ -7,7 +7,9 @@
 // Only the client's end links a first reply to a delivery. For TCP, the sequence numbers confirm that link.
 #pragma once
 
-#include "common/sharing/bpf/serve.h"
+#include "common/bpf/addresses.h"
+#include "hostagent/bpf/flows.h"
+#include "hostagent/bpf/rewrite.h"
 
 enum { ALIAS_SYN_BYTES = 1500, ALIAS_WINDOW = 1 << 20 };
 
@@ -43,21 +45,33 @@ static __always_inline const struct shared_tuple *alias_key(struct shared_tuple 
 
 static __always_inline bool can_have_alias(const struct packet *p, bool is_reply, struct shared_tuple *t)
 {
-	return (p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP) && (!is_reply || p->fragment == WHOLE) &&
-	       tuple_of(p, is_reply, t);
+	if (!has_ports(p))
+		return false;
+	if (is_reply && p->fragment != WHOLE)
+		return false;
+	return tuple_of(p, is_reply, t);
+}
+
+static __always_inline bool alias_is(const struct shared_alias *alias, const struct shared_addr *addr, __be16 port)
+{
+	if (alias == NULL)
+		return false;
+	return alias->port == port && addr_equal(&alias->addr, addr);
 }
 
 SUBPROGRAM int aliases_on_delivered(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
-	if (table == NULL || p == NULL || !can_have_alias(p, false, &t))
+	if (table == NULL || p == NULL)
+		return 0;
+	if (!can_have_alias(p, false, &t))
 		return 0;
 	struct shared_alias delivery = { .addr = t.local, .port = t.local_port };
-	delivery.has_seq =
-		p->protocol == IPPROTO_TCP && LOAD(skb, p->l4_off + offsetof(struct segment, seq), &delivery.seq);
+	if (p->protocol == IPPROTO_TCP)
+		delivery.has_seq = LOAD(skb, p->l4_off + offsetof(struct segment, seq), &delivery.seq);
 	struct shared_alias *last = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
-	if (last != NULL && last->port == delivery.port && addr_equal(&last->addr, &delivery.addr))
+	if (alias_is(last, &delivery.addr, delivery.port))
 		*last = delivery;
 	else
 		bpf_map_update_elem(table, &t, &delivery, BPF_ANY);
@@ -73,7 +87,9 @@ static __always_inline const struct shared_alias *find_pair(void *table, struct 
 		return NULL;
 	const enum shared_alias_kind other = kind == ALIAS_POD ? ALIAS_DELIVERED : ALIAS_POD;
 	const struct shared_alias *back = bpf_map_lookup_elem(table, alias_key(t, other, there->addr, there->port));
-	return back != NULL && back->port == p->l4.src_port && addr_equal(&back->addr, &p->src) ? there : NULL;
+	if (!alias_is(back, &p->src, p->l4.src_port))
+		return NULL;
+	return there;
 }
 
 // A mistake about a packet that was delivered to a VIP changes no packet. Other guesses are limited to pods.
@@ -81,11 +97,17 @@ static __always_inline bool answers(const struct __sk_buff *skb, const struct pa
                                     const struct shared_alias *delivery)
 {
 	const __u32 n_acked = bpf_ntohl(s->ack) - bpf_ntohl(delivery->seq);
-	if ((s->flags & SYN) != 0)
-		return (s->flags & ACK) != 0 && delivery->has_seq && n_acked - 1 <= ALIAS_SYN_BYTES;
-	if (has(&vips, &p->src) || (delivery->has_seq && n_acked + ALIAS_WINDOW > 2 * ALIAS_WINDOW))
+	if (is_syn(s))
 		return false;
-	return has(&vips, &delivery->addr) || (skb->ingress_ifindex != 0 && !is_own(&p->src));
+	if ((s->flags & TCP_SYN) != 0)
+		return delivery->has_seq && n_acked - 1 <= ALIAS_SYN_BYTES;
+	if (has(&vips, &p->src))
+		return false;
+	if (delivery->has_seq && n_acked + ALIAS_WINDOW > 2 * ALIAS_WINDOW)
+		return false;
+	if (has(&vips, &delivery->addr))
+		return true;
+	return skb->ingress_ifindex != 0 && !is_own(&p->src);
 }
 
 // Finds the delivered source of a reply, and learns it from the client's last delivery if necessary.
@@ -94,10 +116,13 @@ SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, st
 	struct shared_tuple t;
 	struct segment s = { 0 };
 	void *table = alias_table();
-	if (table == NULL || p == NULL || ret_source == NULL || !can_have_alias(p, true, &t) ||
-	    (p->protocol == IPPROTO_TCP && !LOAD(skb, p->l4_off, &s)))
+	if (table == NULL || p == NULL || ret_source == NULL)
 		return false;
-	if ((s.flags & SYN) != 0)
+	if (!can_have_alias(p, true, &t))
+		return false;
+	if (p->protocol == IPPROTO_TCP && !LOAD(skb, p->l4_off, &s))
+		return false;
+	if ((s.flags & TCP_SYN) != 0)
 		bpf_map_delete_elem(table, alias_key(&t, ALIAS_POD, p->src, p->l4.src_port));
 	const struct shared_alias *source = find_pair(table, &t, p, ALIAS_POD);
 	if (source != NULL) {
@@ -130,7 +155,7 @@ static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet 
 	p->src = pod;
 	p->l4.src_port = pod_port;
 	if (is_ours)
-		translate(skb, p, &source.addr, source.port | (__u32)p->l4.dst_port << 16, true);
+		translate(skb, p, &source.addr, join_ports(source.port, p->l4.dst_port), true);
 	return is_ours;
 }
 
@@ -139,13 +164,15 @@ SUBPROGRAM int aliases_put_back(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
-	if (table == NULL || p == NULL || !parse_frame(skb, p) || !can_have_alias(p, true, &t))
+	if (table == NULL || p == NULL)
+		return false;
+	if (!parse_frame(skb, p) || !can_have_alias(p, true, &t))
 		return false;
 	const struct shared_alias *pod = find_pair(table, &t, p, ALIAS_DELIVERED);
 	if (pod == NULL || pod->link != skb->ifindex) // the plugin may be missing on another interface
 		return false;
 	t.local = pod->addr;
-	translate(skb, p, &t.local, pod->port | (__u32)p->l4.dst_port << 16, true);
+	translate(skb, p, &t.local, join_ports(pod->port, p->l4.dst_port), true);
 	return true;
 }
 
@@ -154,8 +181,11 @@ SUBPROGRAM int aliases_forget(const struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
-	if (table != NULL && p != NULL && can_have_alias(p, true, &t) &&
-	    bpf_map_lookup_elem(table, alias_key(&t, ALIAS_DELIVERED, t.local, t.local_port)) != NULL)
+	if (table == NULL || p == NULL)
+		return 0;
+	if (!can_have_alias(p, true, &t))
+		return 0;
+	if (bpf_map_lookup_elem(table, alias_key(&t, ALIAS_DELIVERED, t.local, t.local_port)) != NULL)
 		bpf_map_delete_elem(table, &t);
 	return 0;
 }

@@ -1,12 +1,11 @@
-// The types that the filters (filters.c) share with the program that loads them.
+// The types that the filters share with the program that loads them.
 #pragma once
 
 #include <linux/types.h>
 
 #include "common/cache/layout.h"
-
-enum { SHARED_PIN_PORT = 7402, SHARED_PATH_PORT = 7403, SHARED_HELLO_PORT = 7405 };
-enum { SHARED_PATH_MAGIC = 0x414e5050 };
+#include "common/model/limits.h"
+#include "common/model/shared_names.h"
 
 // Has the bytes of a struct ip_addr: IPv4 is mapped into IPv6.
 struct shared_addr {
@@ -19,7 +18,7 @@ struct shared_prefix {
 };
 
 struct shared_settings {
-	__u32 is_mux;
+	__u32 role; // enum shared_role. No filter reads it: it tells other processes whose filters these are
 	__u32 uplink; // interface indexes
 	__u32 port_peer;
 	__u32 machine_peer;
@@ -27,11 +26,12 @@ struct shared_settings {
 	__u32 n_pin_sets; // of a mux
 	__u32 n_calm_per_s; // of an agent: a port that gets more new datagram flows is a busy one
 	struct shared_addr own[2]; // IPv4, IPv6
-	struct shared_addr stand_in[2]; // the source that the machine sees when it is its own client
+	struct shared_addr hairpin[2]; // the source that the machine sees when it is its own client
 	__u16 mac[3];
 };
 
-// A connection as the machine sees it. An echo has its identifier as remote port, and other protocols without ports have 0.
+// A connection as the machine sees it. An echo has its identifier as remote port, and other protocols without ports
+// have 0.
 struct shared_tuple {
 	struct shared_addr local;
 	struct shared_addr remote;
@@ -40,7 +40,7 @@ struct shared_tuple {
 	__u32 protocol;
 };
 
-// Those of flows.h that the agent creates when they are needed. The last one has no small table.
+// Those of hostagent/bpf/flow_tables.h that the agent creates when they are needed. The last one has no small table.
 enum shared_table { SHARED_SETTLED, SHARED_DATAGRAMS, SHARED_BUSY, SHARED_TABLES };
 
 enum { SHARED_PORT_BINS = 1021 };
@@ -54,7 +54,7 @@ struct shared_flow {
 	__u64 grant; // by which the flow cache carries it; 0: it has none
 };
 
-// The keys of aliases.h are tuples with one of these in their protocol.
+// The keys of hostagent/bpf/aliases.h are tuples with one of these in their protocol.
 enum shared_alias_kind {
 	ALIAS_CLIENT = 0x100, // it has no local end, and the value is the destination of the client's last packet
 	ALIAS_POD = 0x200, // the value is the delivered end
@@ -69,7 +69,7 @@ struct shared_alias {
 	__u32 link; // the interface by which the pod's replies leave
 };
 
-enum { SHARED_ENDPOINTS_MAX = 256, SHARED_OTHER_PROTOCOLS = 0, SHARED_NO_PORT = 65536 };
+enum { SHARED_OTHER_PROTOCOLS = 0, SHARED_NO_PORT = 65536 };
 
 // What a service of the machine that listens at an endpoint's port still gets (common/model/routes/takeover.h).
 enum shared_leaves { SHARED_LEAVES_NOTHING, SHARED_LEAVES_NEW, SHARED_LEAVES_ALL };
@@ -85,7 +85,7 @@ struct shared_endpoint {
 struct shared_service {
 	__u32 first_spare_port; // from here on, the VIP gets the ports for which the machine has no socket
 	__u32 n_endpoints;
-	struct shared_endpoint endpoints[SHARED_ENDPOINTS_MAX];
+	struct shared_endpoint endpoints[LIMIT_ENDPOINTS_PER_VIP];
 };
 
 enum { SHARED_ROUTES_MAX = 1024 };

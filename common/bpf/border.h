@@ -2,7 +2,7 @@
 // (common/sharing/border.h).
 #pragma once
 
-#include "common/sharing/bpf/addresses.h"
+#include "common/bpf/addresses.h"
 
 struct prefix_map networks SEC(".maps"); // empty while the border is open
 struct prefix_map servers SEC(".maps"); // MAC addresses, each in the first bytes of an address
@@ -19,7 +19,9 @@ SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *a
 {
 	struct ethernet e;
 	struct shared_addr server = { 0 };
-	if (addr == NULL || !has(&networks, addr) || !LOAD(skb, 0, &e))
+	if (addr == NULL || !has(&networks, addr))
+		return false;
+	if (!LOAD(skb, 0, &e))
 		return false;
 	__builtin_memcpy(&server, e.src, sizeof e.src);
 	struct shared_impostors *seen = bpf_map_lookup_elem(&impostors, &(__u32){ 0 });
@@ -28,4 +30,13 @@ SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *a
 	__builtin_memcpy(seen->mac, e.src, sizeof e.src);
 	__sync_fetch_and_add(&seen->n_frames, 1);
 	return true;
+}
+
+static __always_inline bool border_refuses_packet(struct __sk_buff *skb, const struct packet *p)
+{
+	struct shared_addr target;
+	const bool has_target = is_advertisement(p) && LOAD(skb, p->l4_off + ICMP_BYTES, &target);
+	if (has_target && border_refuses(skb, &target))
+		return true;
+	return border_refuses(skb, &p->src);
 }

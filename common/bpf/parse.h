@@ -1,4 +1,5 @@
-// Reads a frame for the filters. It copies headers to the stack, so that the machine's own packets are never pulled or unshared.
+// Reads a frame for the filters. It copies headers to the stack, so that the machine's own packets are never pulled or
+// unshared.
 #pragma once
 
 #include <linux/bpf.h>
@@ -12,18 +13,18 @@
 #include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
 
-#include "common/sharing/bpf/compat.h"
-#include "common/sharing/bpf/maps.h"
+#include "common/bpf/compat.h"
+#include "common/bpf/maps.h"
+#include "common/packet/icmp_error.h"
 
 #pragma clang diagnostic ignored "-Wmissing-prototypes" // the kernel calls the global functions
 
 SET_BY_LOADER struct shared_settings settings SEC(".rodata.settings");
 
-enum { FIN = 0x01, SYN = 0x02, RST = 0x04, ACK = 0x10 };
-enum { ICMP_BYTES = 8, EXTENSIONS_MAX = 3 };
+enum { ICMP_BYTES = sizeof(struct icmp_header), EXTENSIONS_MAX = 3, VLAN_ID_MASK = 0xfff };
 enum fragment { WHOLE, FIRST_FRAGMENT, LATER_FRAGMENT };
 
-// What an agent's tables know of the flow of a client's packet (flows.h).
+// What an agent's tables know of the flow of a client's packet (hostagent/bpf/flows.h).
 enum flow_match {
 	NOT_LOOKED_UP,
 	NEW_TUPLE,
@@ -98,7 +99,7 @@ static __always_inline bool mac_equal(const __u16 *a, const volatile __u16 *b)
 	return ((a[0] ^ b[0]) | (a[1] ^ b[1]) | (a[2] ^ b[2])) == 0;
 }
 
-static __always_inline bool parse_ip4(struct __sk_buff *skb, __u32 off, struct packet *p)
+static __always_inline bool load_ip4(struct __sk_buff *skb, __u32 off, struct packet *p)
 {
 	struct iphdr ip;
 	if (!LOAD(skb, off, &ip))
@@ -108,12 +109,14 @@ static __always_inline bool parse_ip4(struct __sk_buff *skb, __u32 off, struct p
 	p->protocol = ip.protocol;
 	p->l4_off = off + ip.ihl * 4;
 	p->fragment_id = (__u32)ip.protocol << 16 | ip.id;
-	if ((ip.frag_off & bpf_htons(0x3fff)) != 0)
-		p->fragment = (ip.frag_off & bpf_htons(0x1fff)) != 0 ? LATER_FRAGMENT : FIRST_FRAGMENT;
+	if ((ip.frag_off & bpf_htons(IP4_OFFSET_MASK)) != 0)
+		p->fragment = LATER_FRAGMENT;
+	else if ((ip.frag_off & bpf_htons(IP4_MORE_FRAGMENTS)) != 0)
+		p->fragment = FIRST_FRAGMENT;
 	return true;
 }
 
-static __always_inline bool parse_ip6(struct __sk_buff *skb, __u32 off, struct packet *p)
+static __always_inline bool load_ip6(struct __sk_buff *skb, __u32 off, struct packet *p)
 {
 	struct ipv6hdr ip;
 	struct {
@@ -130,7 +133,9 @@ static __always_inline bool parse_ip6(struct __sk_buff *skb, __u32 off, struct p
 	p->l4_off = off + sizeof ip;
 #pragma unroll
 	for (int i = 0; i < EXTENSIONS_MAX; i++) {
-		if ((p->protocol != IPPROTO_HOPOPTS && p->protocol != IPPROTO_DSTOPTS) || !LOAD(skb, p->l4_off, &extension))
+		if (p->protocol != IPPROTO_HOPOPTS && p->protocol != IPPROTO_DSTOPTS)
+			break;
+		if (!LOAD(skb, p->l4_off, &extension))
 			break;
 		p->protocol = extension.next;
 		p->l4_off += (extension.length + 1) * 8;
@@ -138,7 +143,7 @@ static __always_inline bool parse_ip6(struct __sk_buff *skb, __u32 off, struct p
 	if (p->protocol == IPPROTO_FRAGMENT && LOAD(skb, p->l4_off, &extension)) {
 		p->protocol = extension.next;
 		p->l4_off += sizeof extension;
-		p->fragment = (extension.fragment_offset & bpf_htons(0xfff8)) != 0 ? LATER_FRAGMENT : FIRST_FRAGMENT;
+		p->fragment = (extension.fragment_offset & bpf_htons(IP6_OFFSET_MASK)) != 0 ? LATER_FRAGMENT : FIRST_FRAGMENT;
 		p->fragment_id = extension.fragment_id;
 	}
 	return true;
@@ -149,7 +154,8 @@ SUBPROGRAM int parse_ip(struct __sk_buff *skb, __u32 off, int is_ip6, struct pac
 	if (p == NULL)
 		return false;
 	*p = (struct packet){ .is_ip6 = is_ip6 };
-	if (!(is_ip6 ? parse_ip6(skb, off, p) : parse_ip4(skb, off, p)))
+	const bool has_header = is_ip6 ? load_ip6(skb, off, p) : load_ip4(skb, off, p);
+	if (!has_header)
 		return false;
 	if (p->fragment != LATER_FRAGMENT)
 		(void)LOAD(skb, p->l4_off, &p->l4);
@@ -159,48 +165,71 @@ SUBPROGRAM int parse_ip(struct __sk_buff *skb, __u32 off, int is_ip6, struct pac
 static __always_inline bool parse_frame(struct __sk_buff *skb, struct packet *p)
 {
 	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
-	return (is_ip6 || has_type(skb, ETH_P_IP)) && parse_ip(skb, ETH_HLEN, is_ip6, p);
+	if (!is_ip6 && !has_type(skb, ETH_P_IP))
+		return false;
+	return parse_ip(skb, ETH_BYTES, is_ip6, p);
 }
 
 static __always_inline bool is_icmp_error(const struct packet *p)
 {
-	const __u8 type = p->l4.type;
 	if (p->protocol == IPPROTO_ICMPV6)
-		return type >= 1 && type <= 4;
-	return p->protocol == IPPROTO_ICMP && (type == 3 || type == 11 || type == 12);
+		return icmp6_type_is_error(p->l4.type);
+	return p->protocol == IPPROTO_ICMP && icmp_type_is_error(p->l4.type);
 }
 
 static __always_inline bool parse_quoted(struct __sk_buff *skb, const struct packet *p, struct packet *quoted)
 {
-	return is_icmp_error(p) && parse_ip(skb, p->l4_off + ICMP_BYTES, (int)p->is_ip6, quoted);
+	if (!is_icmp_error(p))
+		return false;
+	return parse_ip(skb, p->l4_off + ICMP_BYTES, (int)p->is_ip6, quoted);
 }
 
 static __always_inline bool is_advertisement(const struct packet *p)
 {
-	return p->protocol == IPPROTO_ICMPV6 && p->l4.type == 136;
+	return p->protocol == IPPROTO_ICMPV6 && p->l4.type == ICMP6_NEIGHBOR_ADVERTISEMENT;
 }
 
 static __always_inline bool is_nd(const struct packet *p)
 {
-	return is_advertisement(p) || (p->protocol == IPPROTO_ICMPV6 && p->l4.type == 135);
+	if (p->protocol != IPPROTO_ICMPV6)
+		return false;
+	return p->l4.type == ICMP6_NEIGHBOR_SOLICITATION || p->l4.type == ICMP6_NEIGHBOR_ADVERTISEMENT;
 }
 
 // A tagged frame belongs to another interface on top of this one.
 static __always_inline bool is_tagged(const struct __sk_buff *skb)
 {
-	return skb->vlan_present && (skb->vlan_tci & 0xfff) != 0;
+	return skb->vlan_present && (skb->vlan_tci & VLAN_ID_MASK) != 0;
 }
 
-// Is it a mux's ping to a VIP (common/packet/signed/path_probe.h), its reply, or an error that quotes it?
-static __always_inline bool is_path_ping(struct __sk_buff *skb, const struct packet *p)
+static __always_inline __u32 ip_bytes(const struct packet *p)
 {
-	enum { ECHO_ID_OFF = 4 };
-	__be32 words[2]; // identifier and sequence number, and the start of the message
-	__u32 off = p->l4_off + ECHO_ID_OFF;
-	if ((p->protocol != IPPROTO_ICMP && p->protocol != IPPROTO_ICMPV6) || p->fragment != WHOLE)
-		return false;
-	if (p->l4.echo_id != bpf_htons(SHARED_PATH_PORT))
-		off += ICMP_BYTES + (p->is_ip6 ? sizeof(struct ipv6hdr) : sizeof(struct iphdr));
-	return LOAD(skb, off, &words) && words[0] == bpf_htonl(SHARED_PATH_PORT << 16) &&
-	       words[1] == bpf_htonl(SHARED_PATH_MAGIC);
+	return p->is_ip6 ? IP6_BYTES : IP4_BYTES;
+}
+
+static __always_inline bool is_udp_to(const struct packet *p, __u16 port)
+{
+	return p->protocol == IPPROTO_UDP && p->fragment == WHOLE && p->l4.dst_port == bpf_htons(port);
+}
+
+static __always_inline bool is_syn(const struct segment *s)
+{
+	return (s->flags & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+}
+
+static __always_inline bool has_ports(const struct packet *p)
+{
+	return p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP;
+}
+
+// Both ports as one word, in the order of the wire.
+static __always_inline __u32 join_ports(__be16 src_port, __be16 dst_port)
+{
+	return src_port | (__u32)dst_port << 16;
+}
+
+// Chooses from a pair of the settings. Older verifiers refuse an index that they cannot bound.
+static __always_inline struct shared_addr of_family(const volatile struct shared_addr addrs[2], __u32 is_ip6)
+{
+	return is_ip6 ? addrs[1] : addrs[0];
 }

@@ -1,9 +1,13 @@
 // Rewrites the addresses and ports of a packet, with its checksums.
 #pragma once
 
-#include "common/sharing/bpf/parse.h"
+#include "common/bpf/parse.h"
 
-enum { UDP_CHECKSUM = 6, TCP_CHECKSUM = 16, ICMP_CHECKSUM = 2 };
+enum {
+	UDP_CHECKSUM = offsetof(struct udp_header, checksum),
+	TCP_CHECKSUM = offsetof(struct tcp_header, checksum),
+	ICMP_CHECKSUM = offsetof(struct icmp_header, checksum),
+};
 
 // Returns the difference for checksums that cover the address.
 static __always_inline __u32 write_addr(struct __sk_buff *skb, __u32 off, struct packet *p, bool is_src,
@@ -36,25 +40,41 @@ static __always_inline void fix_l4_checksum(struct __sk_buff *skb, const struct 
 // For TCP and UDP. `ports` has both, as the wire has them.
 static __always_inline void write_ports(struct __sk_buff *skb, struct packet *p, __u32 ports)
 {
-	const __u32 before = p->l4.src_port | (__u32)p->l4.dst_port << 16;
-	const bool is_tcp = p->protocol == IPPROTO_TCP;
+	const __u32 before = join_ports(p->l4.src_port, p->l4.dst_port);
 	if (ports == before)
 		return;
-	bpf_l4_csum_replace(skb, p->l4_off + (is_tcp ? TCP_CHECKSUM : UDP_CHECKSUM), before, ports,
-	                    sizeof ports | (is_tcp ? 0 : BPF_F_MARK_MANGLED_0));
+	if (p->protocol == IPPROTO_TCP)
+		bpf_l4_csum_replace(skb, p->l4_off + TCP_CHECKSUM, before, ports, sizeof ports);
+	else
+		bpf_l4_csum_replace(skb, p->l4_off + UDP_CHECKSUM, before, ports, sizeof ports | BPF_F_MARK_MANGLED_0);
 	bpf_skb_store_bytes(skb, p->l4_off, &ports, sizeof ports, 0);
 	__builtin_memcpy(&p->l4, &ports, sizeof ports);
+}
+
+SUBPROGRAM int translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr, __u32 ports,
+                         int is_src)
+{
+	if (p == NULL || addr == NULL)
+		return 0;
+	struct shared_addr *changed = is_src ? &p->src : &p->dst;
+	if (!addr_equal(changed, addr))
+		fix_l4_checksum(skb, p, write_addr(skb, ETH_BYTES, p, is_src, *addr));
+	*changed = *addr;
+	write_ports(skb, p, ports);
+	return 0;
 }
 
 // Replaces the client's address when the machine is both client and server of a connection, also in the packet that an
 // ICMP error quotes.
 // The kernel would refuse a packet from its own address, and would deliver the reply without passing any interface of
 // ours.
-static __always_inline void stand_in_replace(struct __sk_buff *skb, struct packet *p, bool is_src,
-                                             struct shared_addr to)
+static __always_inline void hairpin_replace(struct __sk_buff *skb, struct packet *p, bool is_src, struct shared_addr to)
 {
 	struct packet quoted = { 0 };
-	fix_l4_checksum(skb, p, write_addr(skb, ETH_HLEN, p, is_src, to));
-	if (parse_quoted(skb, p, &quoted) && (is_src ? addr_equal(&quoted.dst, &p->src) : addr_equal(&quoted.src, &p->dst)))
+	fix_l4_checksum(skb, p, write_addr(skb, ETH_BYTES, p, is_src, to));
+	if (!parse_quoted(skb, p, &quoted))
+		return;
+	const bool quotes_client = is_src ? addr_equal(&quoted.dst, &p->src) : addr_equal(&quoted.src, &p->dst);
+	if (quotes_client)
 		fix_l4_checksum(skb, p, write_addr(skb, p->l4_off + ICMP_BYTES, &quoted, !is_src, to));
 }

@@ -1,9 +1,9 @@
 // The copy of the machine's routes (common/sharing/route_choice.h). It is empty while they all use the uplink.
 #pragma once
 
-#include "common/sharing/bpf/flows.h"
+#include "common/bpf/parse.h"
 
-enum { FAMILY_IP4 = 2, FAMILY_IP6 = 10 }; // AF_INET and AF_INET6
+enum { FAMILY_IP4 = 2, FAMILY_IP6 = 10 }; // AF_INET and AF_INET6, which only the C library's headers define
 
 struct {
 	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
@@ -12,13 +12,6 @@ struct {
 	__type(key, struct shared_prefix);
 	__type(value, struct shared_route);
 } routes SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct shared_unanswered);
-} unanswered SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -54,21 +47,4 @@ static __noinline int routes_send(const struct packet *p, __u32 uplink)
 	else
 		hop.ipv4_nh = route->gateway.words[3];
 	return (int)bpf_redirect_neigh(route->exit, &hop, sizeof hop, 0);
-}
-
-// For a packet from a dead end. Rules that go by marks or ports may still bring the replies to a filter, so only a
-// SYN counts that the client repeats without having been answered.
-static __always_inline void routes_note_unanswered(struct __sk_buff *skb, const struct packet *p)
-{
-	const __u32 only = 0;
-	struct shared_tuple t;
-	struct segment s;
-	if (p->protocol != IPPROTO_TCP || !tuple_of(p, false, &t) || !LOAD(skb, p->l4_off, &s) || !is_syn(&s))
-		return;
-	const struct shared_flow *flow = bpf_map_lookup_elem(&loose, &t);
-	struct shared_unanswered *last = bpf_map_lookup_elem(&unanswered, &only);
-	if (flow == NULL || flow->phase != SHARED_OPEN || last == NULL)
-		return;
-	last->client = p->src;
-	last->n_syns++;
 }

@@ -1,7 +1,7 @@
 // The sets of addresses that the program keeps for its filters (common/sharing/steering.h).
 #pragma once
 
-#include "common/sharing/bpf/parse.h"
+#include "common/bpf/parse.h"
 
 struct prefix_map { // the value repeats the key, so that the loader sees which prefix has matched
 	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
@@ -15,7 +15,6 @@ struct prefix_map vips SEC(".maps"); // a mux takes their packets, and an agent 
 struct prefix_map addresses SEC(".maps"); // whatever else the program takes
 struct prefix_map hidden SEC(".maps"); // VIPs that the machine may have on an interface, but only muxes may announce
 struct prefix_map sources SEC(".maps"); // VIPs with snat.as_is: the agent takes what the machine sends from them
-struct prefix_map muxes SEC(".maps"); // an agent's cache takes only the tunnels from these sources
 
 static __always_inline bool has(struct prefix_map *map, const struct shared_addr *addr)
 {
@@ -28,11 +27,9 @@ static __always_inline bool is_own(const struct shared_addr *addr)
 	return addr_equal(addr, &settings.own[0]) || addr_equal(addr, &settings.own[1]);
 }
 
-// No configuration can take the machine's own address away from it.
-static __always_inline bool is_taken(const struct shared_addr *addr)
-{
-	return !is_own(addr) && ((settings.is_mux && has(&vips, addr)) || has(&addresses, addr));
-}
+// Does the program take the packets for this address? No configuration can take the machine's own address away from it.
+// Each program has such a function. BPF has no indirect calls, so only inlined functions can get it as an argument.
+typedef bool (*takes_fn)(const struct shared_addr *addr);
 
 static __always_inline bool is_source(const struct shared_addr *addr)
 {

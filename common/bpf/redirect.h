@@ -1,0 +1,97 @@
+// The ways from a filter to the machine, to its program and to the wire.
+#pragma once
+
+#include "common/bpf/addresses.h"
+#include "common/bpf/hooks.h"
+#include "common/bpf/routes.h"
+
+// Frames between a program and the machine seem to pass the next hop.
+static __always_inline struct ethernet from_next_hop(void)
+{
+	static const __u8 next_hop[MAC_BYTES] = { SHARED_NEXT_HOP }; // Linux 5.10 refuses a section of unnamed constants
+	struct ethernet e = { .dst = { settings.mac[0], settings.mac[1], settings.mac[2] } };
+	__builtin_memcpy(e.src, next_hop, sizeof next_hop);
+	return e;
+}
+
+static __always_inline int to_machine(struct __sk_buff *skb)
+{
+	const struct ethernet e = from_next_hop();
+	bpf_skb_store_bytes(skb, 0, &e, sizeof e, 0);
+	return (int)bpf_redirect(settings.uplink, BPF_F_INGRESS);
+}
+
+// The kernel also accepts a priority tag, and the MAC address of a bond's member. The program accepts neither.
+__noinline int make_plain(struct __sk_buff *skb)
+{
+	struct ethernet e;
+	const __u16 mac[3] = { settings.mac[0], settings.mac[1], settings.mac[2] };
+	if (skb->vlan_present)
+		bpf_skb_vlan_pop(skb);
+	if (skb->ingress_ifindex == 0 || skb->pkt_type != PACKET_HOST)
+		return 0;
+	if (LOAD(skb, 0, &e) && !mac_equal(e.dst, mac))
+		bpf_skb_store_bytes(skb, 0, mac, sizeof mac, 0);
+	return 0;
+}
+
+static __always_inline void copy_to_program(struct __sk_buff *skb)
+{
+	make_plain(skb);
+	bpf_clone_redirect(skb, settings.port_peer, 0);
+}
+
+static __always_inline int to_program(struct __sk_buff *skb)
+{
+	make_plain(skb);
+	return (int)bpf_redirect(settings.port_peer, 0);
+}
+
+static __always_inline bool is_from_here(struct __sk_buff *skb)
+{
+	struct ethernet e;
+	return LOAD(skb, 0, &e) && mac_equal(e.src, settings.mac);
+}
+
+// Sends a packet that the cache has carried where the program would have sent it.
+static __always_inline int route_packet(struct __sk_buff *skb, const struct packet *p)
+{
+	if (is_own(&p->dst))
+		return to_machine(skb);
+	return routes_send(p, settings.uplink);
+}
+
+// Sends a frame from the program's uplink. `p` counts only if `is_ip`. If `is_final`, no egress filter takes the frame.
+static __always_inline int send_for_program(struct __sk_buff *skb, const struct packet *p, bool is_ip, bool is_final)
+{
+	struct ethernet e;
+	const struct ethernet routed = from_next_hop();
+	if (!LOAD(skb, 0, &e))
+		return TC_ACT_SHOT;
+	if (mac_equal(e.dst, settings.mac))
+		return (int)bpf_redirect(settings.uplink, BPF_F_INGRESS);
+	if (is_ip && is_own(&p->dst))
+		return to_machine(skb);
+	const bool is_to_group = (bpf_ntohs(e.dst[0]) & 0x100) != 0;
+	const bool is_for_neighbors = !is_ip || is_advertisement(p);
+	if (is_to_group && is_for_neighbors) // the machine is a neighbor, too
+		bpf_clone_redirect(skb, settings.uplink, BPF_F_INGRESS);
+	if (is_final)
+		skb->tc_index = SENT;
+	if (mac_equal(e.dst, routed.src))
+		return routes_send(p, settings.uplink);
+	return (int)bpf_redirect(settings.uplink, 0);
+}
+
+// Does the machine send to its own MAC address, because the program has answered its ARP request? No switch would send
+// such a frame back.
+static __always_inline bool is_looped(const struct ethernet *e, const struct packet *p, takes_fn takes)
+{
+	return mac_equal(e->dst, settings.mac) && takes(&p->dst);
+}
+
+// Is it IPv4 on its way to another machine? Most frames are, and this needs no parsing.
+static __always_inline bool is_ip4_to_wire(const struct __sk_buff *skb, const struct ethernet *e)
+{
+	return has_type(skb, ETH_P_IP) && !mac_equal(e->dst, settings.mac);
+}

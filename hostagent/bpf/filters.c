@@ -1,0 +1,266 @@
+// The agent's tc filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by
+// name.
+#include "common/bpf/neighbors.h"
+#include "common/packet/signed/path_probe.h"
+#include "hostagent/bpf/aliases.h"
+#include "hostagent/bpf/dead_ends.h"
+#include "hostagent/bpf/reply.h"
+#include "hostagent/bpf/unwrap.h"
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u32); // the machine has no mux
+} is_alone SEC(".maps");
+
+// ---- Towards the machine ----
+
+// Every packet from the agent enters the machine as a new one, whether the worker or the cache has carried it. So it
+// has none of the tunnel's state in netfilter, and whoever watches the interface sees it.
+SUBPROGRAM int deliver(struct __sk_buff *skb, const struct packet *p)
+{
+	if (p == NULL)
+		return TC_ACT_SHOT;
+	const struct shared_route *route = routes_lookup(&p->src);
+	if (route != NULL && route->is_dead_end)
+		dead_ends_note_unanswered(skb, p);
+	flows_on_delivered(skb, p);
+	aliases_on_delivered(skb, p);
+	skb->tc_index = DELIVERED;
+	if (route == NULL || route->arrival == 0)
+		return to_machine(skb);
+	struct ethernet e = from_next_hop(); // the client's packets must arrive on another interface than the uplink
+	__builtin_memcpy(e.dst, route->arrival_mac, sizeof e.dst);
+	bpf_skb_store_bytes(skb, 0, &e, sizeof e, 0);
+	return (int)bpf_redirect(route->arrival, BPF_F_INGRESS);
+}
+
+// The machine can have tunnels of its own, even to the same peers. Ours carry a VIP's packet or a mux's probe, or come
+// from a DIP that moves.
+SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
+{
+	struct packet inner = { 0 };
+	if (p == NULL)
+		return false;
+	if (!ip_protocol_is_tunnel(p->protocol) || p->fragment == LATER_FRAGMENT)
+		return false;
+	if (parse_ip(skb, p->l4_off, p->protocol == IPPROTO_IPV6, &inner)) {
+		if (has(&vips, &inner.dst))
+			return true;
+		if (is_udp_to(&inner, PATH_PORT) && is_own(&inner.dst))
+			return true;
+	}
+	return agent_takes(&p->src);
+}
+
+// The agent gets this tunnel, unless its cache carries it.
+static __always_inline int to_agent(struct __sk_buff *skb, struct packet *p)
+{
+	if (!has_cache() || skb->pkt_type != PACKET_HOST)
+		return to_program(skb);
+	make_plain(skb);
+	if (!cache_unwrap(skb, p, has(&muxes, &p->src)))
+		return (int)bpf_redirect(settings.port_peer, 0);
+	return deliver(skb, p);
+}
+
+// A mux of 0.4.0 does not know HANDED_OVER, and would take the packet again when its filter runs the second time.
+static __always_inline bool may_meet_old_mux(const struct __sk_buff *skb)
+{
+	if (skb->cb[0] == HANDED_OVER) // a newer mux has seen the packet
+		return false;
+	if (skb->ifindex != settings.uplink)
+		return false;
+	const __u32 *lacks_mux = bpf_map_lookup_elem(&is_alone, &(__u32){ 0 });
+	return lacks_mux == NULL || !*lacks_mux;
+}
+
+// Clears the flags of a delivered packet before other software sees it.
+static __always_inline int pass_delivered(struct __sk_buff *skb)
+{
+	if (!may_meet_old_mux(skb))
+		skb->tc_index = HANDED_OVER;
+	skb->cb[0] = 0;
+	return NOT_OURS;
+}
+
+// ---- From the machine ----
+
+// On egress, a delivered packet is a new one, which the machine forwards.
+static __always_inline void forget_delivery(struct __sk_buff *skb)
+{
+	if (!is_delivered(skb))
+		return;
+	cache_on_forwarded(skb);
+	skb->tc_index = 0;
+}
+
+// Lets a packet leave by this interface. One from the agent or its cache may need its alias.
+static __always_inline int pass_sent(struct __sk_buff *skb, struct packet *p)
+{
+	if (skb->tc_index != SENT)
+		return NOT_OURS;
+	if (aliases_put_back(skb, p))
+		skb->tc_index = HAS_ALIAS;
+	return NOT_OURS;
+}
+
+static __always_inline bool needs_agent(struct __sk_buff *skb, struct packet *p)
+{
+	if (flows_on_sent(skb, p)) {
+		aliases_forget(p);
+		return true;
+	}
+	// A packet that the machine only routes back to the wire is another sender's, and has its leased port already.
+	if (skb->ingress_ifindex != settings.uplink && is_source(&p->src))
+		return true;
+	return aliases_remove(skb, p);
+}
+
+// The agent gets the machine's packet, unless its cache carries it.
+static __always_inline int back_to_agent(struct __sk_buff *skb, struct packet *p)
+{
+	if (!cache_reply(skb, p))
+		return (int)bpf_redirect(settings.machine_peer, 0);
+	skb->tc_index = SENT;
+	if (skb->ifindex == settings.uplink && routes_ignore_source())
+		return pass_sent(skb, p);
+	return route_packet(skb, p);
+}
+
+// The agent knows the machine by the uplink's MAC address.
+static __always_inline void write_machine_mac(struct __sk_buff *skb)
+{
+	const struct ethernet e = from_next_hop();
+	bpf_skb_store_bytes(skb, offsetof(struct ethernet, src), e.dst, MAC_BYTES, 0);
+}
+
+// ---- The machine's interface ----
+
+SEC("tc")
+int ananta_ingress(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	note_activity(INGRESS);
+	forget_sending(skb);
+	if (is_delivered(skb))
+		return pass_delivered(skb);
+	if (is_for_others(skb))
+		return NOT_OURS;
+	if (!parse_frame(skb, &p))
+		return arp_ingress(skb, agent_takes);
+	if (border_refuses_packet(skb, &p))
+		return TC_ACT_SHOT;
+	if (agent_takes(&p.dst))
+		return to_program(skb);
+	if (is_nd(&p))
+		return copy_nd(skb, &p, agent_takes);
+	if (is_own(&p.dst) && is_for_agent(skb, &p))
+		return to_agent(skb, &p);
+	flows_on_direct(skb, &p);
+	return NOT_OURS;
+}
+
+SEC("tc")
+int ananta_egress(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	struct ethernet e;
+	note_activity(EGRESS);
+	forget_delivery(skb);
+	if (is_tagged(skb) || !LOAD(skb, 0, &e))
+		return NOT_OURS;
+	if (is_sent(skb) && is_ip4_to_wire(skb, &e))
+		return pass_sent(skb, &p);
+	if (!parse_frame(skb, &p))
+		return arp_egress(skb, agent_takes);
+	if (is_nd(&p))
+		return copy_nd(skb, &p, agent_takes);
+	const bool is_from_machine = !is_sent(skb) && mac_equal(e.src, settings.mac);
+	if (is_from_machine && needs_agent(skb, &p))
+		return back_to_agent(skb, &p);
+	if (is_looped(&e, &p, agent_takes))
+		return to_machine(skb);
+	return pass_sent(skb, &p);
+}
+
+// ---- The machine's other interfaces ----
+
+SEC("tc")
+int ananta_other_in(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	forget_sending(skb);
+	if (is_delivered(skb))
+		return pass_delivered(skb);
+	if (is_tagged(skb) || !parse_frame(skb, &p))
+		return NOT_OURS;
+	flows_on_direct(skb, &p);
+	return NOT_OURS;
+}
+
+SEC("tc")
+int ananta_other_out(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	forget_delivery(skb);
+	if (is_sent(skb))
+		return pass_sent(skb, &p);
+	if (is_tagged(skb) || !parse_frame(skb, &p))
+		return NOT_OURS;
+	if (is_nd(&p) || !needs_agent(skb, &p))
+		return NOT_OURS;
+	write_machine_mac(skb);
+	return back_to_agent(skb, &p);
+}
+
+// ---- The agent's uplink ----
+
+SEC("tc")
+int ananta_send(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	if (has_type(skb, CACHE_REQUEST_TYPE)) {
+		cache_answer(skb);
+		return (int)bpf_redirect(settings.port_peer, 0);
+	}
+	const bool is_ip = parse_frame(skb, &p);
+	return send_for_program(skb, &p, is_ip, true);
+}
+
+// ---- The agent's port for the machine ----
+
+SEC("tc")
+int ananta_deliver(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	if (skb->pkt_type == PACKET_MULTICAST)
+		return TC_ACT_SHOT;
+	if (!parse_frame(skb, &p) || is_nd(&p))
+		return TC_ACT_SHOT;
+	if (is_own(&p.src)) { // it arrives on this interface, where the hairpin address's route leads
+		hairpin_replace(skb, &p, true, of_family(settings.hairpin, p.is_ip6));
+		bpf_skb_change_type(skb, PACKET_HOST);
+		return TC_ACT_OK;
+	}
+	p.grant = cache_read_grant(skb, &p);
+	return deliver(skb, &p);
+}
+
+// Passes what ananta_egress has redirected, and replies to the hairpin address. The agent has no use for the kernel's
+// other frames.
+SEC("tc")
+int ananta_reply(struct __sk_buff *skb)
+{
+	struct packet p = { 0 };
+	if (is_from_here(skb))
+		return TC_ACT_OK;
+	if (!parse_frame(skb, &p))
+		return TC_ACT_SHOT;
+	if (!addr_equal(&p.dst, &settings.hairpin[0]) && !addr_equal(&p.dst, &settings.hairpin[1]))
+		return TC_ACT_SHOT;
+	hairpin_replace(skb, &p, false, of_family(settings.own, p.is_ip6));
+	write_machine_mac(skb);
+	return TC_ACT_OK;
+}

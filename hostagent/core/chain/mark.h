@@ -1,0 +1,17 @@
+// The chain's bits in the mark of an outer header (chain.h). The worker and the filters (hostagent/bpf) share them.
+#pragma once
+
+#include "common/packet/encap.h"
+
+#define CHAIN_MARK 0x8000u // else it comes from a mux
+#define CHAIN_MARK_ADOPT 0x4000u
+#define CHAIN_MARK_HOPS 0x0007u
+#define CHAIN_MARKS_DETOUR (CHAIN_MARK | ENCAP_PASSED_PIN) // any of them: muxes should learn where the flow is
+
+// Should muxes learn where the flow of a packet with this mark is? The segments of a mux's large frame have marks that
+// only count.
+static inline bool chain_is_detour(be16 mark)
+{
+	return (mark & be16_from(CHAIN_MARKS_DETOUR)) != 0 &&
+	       (mark & be16_from(CHAIN_MARK | ENCAP_COUNTED)) != be16_from(ENCAP_COUNTED);
+}
