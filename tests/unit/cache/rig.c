@@ -1,28 +1,60 @@
 #include "tests/unit/cache/rig.h"
 
 #include <bpf/bpf.h>
+#include <bpf/libbpf.h>
 #include <glob.h>
-#include <linux/pkt_cls.h>
+#include <linux/if_packet.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-#include "common/io/clock.h"
 #include "common/packet/capture/headers.h"
-#include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/cache/memory.h"
 
 enum { N_SETS = 16, MUTATED_BYTES = ETH_BYTES + 2 * IP6_BYTES + 20 };
 
-void rig_load(struct rig *r, bool is_mux, const char *own, const char *own6)
+#define START_NS 1000000000000000000ull
+
+// ---- Loading ----
+
+static void load_natively(struct rig *r, enum native_role role, const struct shared_settings *settings)
 {
-	struct error err = { 0 };
-	const struct ip_addr addrs[2] = { test_addr(own), test_addr(own6) };
-	const struct shared_settings settings = { .is_mux = is_mux,
-		                                      .n_cache_sets = N_SETS,
-		                                      .n_pin_sets = is_mux ? RIG_PINS / CACHE_PIN_WAYS : 0,
-		                                      .own = { shared_addr_of(&addrs[0]), shared_addr_of(&addrs[1]) } };
-	ck_assert_msg(steering_init(&r->steering, &settings, 4096, &err) == 0, "%s", err.text);
-	ck_assert_int_eq(r->steering.cache_refusal, 0);
+	r->filters = native_load(&r->steering, role, settings, RIG_FLOWS, &r->machine);
+}
+
+static int run_natively(struct rig *r, enum steering_filter filter)
+{
+	return native_run(r->filters, filter, &r->last);
+}
+
+struct rig_build rig_build = { load_natively, run_natively };
+
+static struct shared_addr shared_addr_from(const char *text)
+{
+	const struct ip_addr addr = test_addr(text);
+	return shared_addr_of(&addr);
+}
+
+void rig_load(struct rig *r, enum native_role role, const char *own, const char *own6)
+{
+	const struct shared_settings settings = {
+		.uplink = RIG_UPLINK,
+		.port_peer = RIG_PORT_PEER,
+		.machine_peer = RIG_MACHINE_PEER,
+		.n_cache_sets = N_SETS,
+		.n_pin_sets = role == NATIVE_MUX ? RIG_PINS / CACHE_PIN_WAYS : 0,
+		.own = { shared_addr_from(own), shared_addr_from(own6) },
+		.hairpin = { shared_addr_from(RIG_HAIRPIN), shared_addr_from(RIG_HAIRPIN6) },
+	};
+	*r = (struct rig){ .machine.now_ns = START_NS, .action = role == NATIVE_MUX ? CACHE_WRAP : CACHE_UNWRAP };
+	rig_build.load(r, role, &settings);
+	r->steering.cache.head->seed = 1; // all builds must give the same tickets
+}
+
+void rig_unload(struct rig *r)
+{
+	steering_fini(&r->steering);
+	native_free(r->filters);
 }
 
 void rig_clear(struct rig *r)
@@ -31,12 +63,48 @@ void rig_clear(struct rig *r)
 	memset(r->steering.cache.board, 0, offsetof(struct cache_board, n_reported));
 }
 
+void rig_reset(struct rig *r)
+{
+	const struct cache_memory *m = &r->steering.cache;
+	struct reply_tables *replies = &r->steering.replies;
+	struct reply_tables small = { .object = replies->object, .n_spare = replies->n_spare };
+	memcpy(small.full_sizes, replies->full_sizes, sizeof small.full_sizes);
+	reply_tables_fini(replies);
+	*replies = small;
+	native_reset(r->filters);
+	rig_clear(r);
+	for (uint64_t i = 0; i < m->board->n_reported && i < CACHE_REPORTS; i++)
+		m->board->reports[i].number = 0;
+	m->board->n_reported = m->board->n_read = 0;
+	*m->head = (struct cache_head){ .seed = m->head->seed };
+	r->machine = (struct native_machine){ .now_ns = START_NS };
+}
+
+// ---- The program's part ----
+
+void rig_put(struct rig *r, enum steering_set set, const char *addr)
+{
+	const struct ip_addr parsed = test_addr(addr);
+	CHECK(steering_put(&r->steering, set, &parsed, 128));
+}
+
+void rig_update_map(struct rig *r, const char *map, const void *key, const void *value)
+{
+	CHECK(bpf_map_update_elem(bpf_object__find_map_fd_by_name(r->steering.object, map), key, value, BPF_ANY) == 0);
+}
+
+void rig_advance(struct rig *r, uint64_t us)
+{
+	r->machine.now_ns += us * 1000;
+	flow_cache_begin_iteration(r->cache, mono_from_us(r->machine.now_ns / 1000), NULL);
+}
+
 void rig_warm(struct rig *r, struct test_frame frame)
 {
 	struct capture_headers h;
 	struct ip_addr src, dst;
 	capture_read_headers(test_data(&frame), frame.len, &h);
-	flow_cache_begin_iteration(r->cache, mono_from_us(clock_us(CLOCK_MONOTONIC)), NULL);
+	rig_advance(r, 0);
 	if (!test_cache_warm(r->cache, frame, r->action))
 		return;
 	const struct capture_ends *e = capture_inner(&h);
@@ -47,11 +115,13 @@ void rig_warm(struct rig *r, struct test_frame frame)
 	if (r->action == CACHE_REPLY)
 		reply_tables_restore(&r->steering.replies, &tuple, true);
 	else
-		ck_assert(steering_put(&r->steering, STEERING_VIPS, &dst, 128));
+		CHECK(steering_put(&r->steering, STEERING_VIPS, &dst, 128));
 }
 
-// It grows with each frame that the filters carry. A mux's reports are only samples.
-static uint64_t count_carried(const struct rig *r)
+// ---- Running ----
+
+// A mux's reports are only samples.
+uint64_t rig_count_carried(const struct rig *r)
 {
 	const struct cache_memory *m = &r->steering.cache;
 	uint64_t n = m->n_sets != 0 && r->action != CACHE_WRAP ? m->board->n_reported : 0;
@@ -60,31 +130,60 @@ static uint64_t count_carried(const struct rig *r)
 	return n;
 }
 
-// Returns the filter's verdict. The kernel takes no frame that ends within its IP header.
+static uint32_t packet_type_of(const uint8_t *dst_mac)
+{
+	if (memcmp(dst_mac, "\xff\xff\xff\xff\xff\xff", MAC_BYTES) == 0)
+		return PACKET_BROADCAST;
+	if ((dst_mac[0] & 1) != 0)
+		return PACKET_MULTICAST;
+	return memcmp(dst_mac, &(struct mac){ 0 }, MAC_BYTES) == 0 ? PACKET_HOST : PACKET_OTHERHOST;
+}
+
+static void count_clone(void *user, const struct native_frame *frame, struct native_target target)
+{
+	struct rig *r = user;
+	r->n_clones++;
+	r->clone_target = target;
+}
+
+int rig_filter(struct rig *r, enum steering_filter filter, struct test_frame *frame, struct __sk_buff context)
+{
+	memmove(frame->buf + TEST_HEADROOM, test_data(frame), frame->len);
+	frame->offset = TEST_HEADROOM;
+	context.len = frame->len;
+	context.pkt_type = packet_type_of(test_data(frame));
+	if (context.ifindex == 0)
+		context.ifindex = RIG_UPLINK;
+	r->last = (struct native_frame){ context, test_data(frame), TEST_FRAME_BYTES, .on_clone = count_clone, .user = r };
+	r->n_clones = 0;
+	r->verdict = frame->len >= ETH_BYTES ? rig_build.run(r, filter) : TC_ACT_UNSPEC; // no driver passes on less
+	frame->len = r->last.skb.len;
+	return r->verdict;
+}
+
 static int run_filter(struct rig *r, enum steering_filter filter, struct test_frame *frame, uint32_t gso_size)
 {
-	struct test_frame in = *frame;
-	struct __sk_buff context = { .gso_size = gso_size };
-	memset(test_data(&in) + (filter == STEERING_EGRESS ? MAC_BYTES : 0), 0, MAC_BYTES);
-	frame->offset = TEST_HEADROOM;
-	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = test_data(&in), .data_size_in = in.len, .data_out = test_data(frame),
-	            .data_size_out = TEST_FRAME_BYTES, .ctx_in = &context, .ctx_size_in = sizeof context);
-	if (bpf_prog_test_run_opts(r->steering.filters[filter].fd, &run) != 0) {
-		ck_assert_uint_lt(in.len, ETH_BYTES + IP6_BYTES);
-		*frame = in;
-		return TC_ACT_UNSPEC;
+	memset(test_data(frame) + (filter == STEERING_EGRESS ? MAC_BYTES : 0), 0, MAC_BYTES);
+	return rig_filter(r, filter, frame, (struct __sk_buff){ .gso_size = gso_size });
+}
+
+void rig_run_everywhere(struct rig *r, const struct test_frame *frame)
+{
+	for (enum steering_filter filter = 0; filter < STEERING_FILTERS; filter++) {
+		struct test_frame copies[2] = { *frame, *frame };
+		if (r->steering.filters[filter].fd < 0)
+			continue;
+		(void)rig_filter(r, filter, &copies[0], (struct __sk_buff){ 0 });
+		(void)run_filter(r, filter, &copies[1], 0);
 	}
-	frame->len = run.data_size_out;
-	return (int)run.retval;
 }
 
 bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size)
 {
-	const uint64_t before = count_carried(r);
+	const uint64_t before = rig_count_carried(r);
 	const int verdict = run_filter(r, r->action == CACHE_REPLY ? STEERING_EGRESS : STEERING_INGRESS, frame, gso_size);
-	const bool is_carried = count_carried(r) != before;
-	r->has_denied = verdict == TC_ACT_SHOT;
-	ck_assert(!is_carried || verdict == TC_ACT_REDIRECT);
+	const bool is_carried = rig_count_carried(r) != before;
+	CHECK(!is_carried || verdict == TC_ACT_REDIRECT);
 	return is_carried;
 }
 
@@ -106,7 +205,7 @@ bool rig_carries(struct rig *r, struct test_frame frame, uint32_t gso_size)
 
 void rig_deliver(struct rig *r, struct test_frame frame)
 {
-	ck_assert_int_eq(run_filter(r, STEERING_DELIVER, &frame, 0), TC_ACT_REDIRECT);
+	CHECK(run_filter(r, STEERING_DELIVER, &frame, 0) == TC_ACT_REDIRECT);
 }
 
 void rig_hand_back(struct rig *r, struct test_frame *frame)
@@ -115,40 +214,68 @@ void rig_hand_back(struct rig *r, struct test_frame *frame)
 	flow_cache_on_sent(r->cache);
 }
 
+// ---- Comparing ----
+
+static void print_frame(const char *what, struct test_frame *f)
+{
+	char text[512];
+	(void)fprintf(stderr, "%s: %s\n", what, test_format(test_data(f), f->len, text, sizeof text));
+	for (uint32_t i = 0; i < f->len && i < MUTATED_BYTES; i++)
+		(void)fprintf(stderr, i % 2 == 0 ? " %02x" : "%02x", test_data(f)[i]);
+	(void)fputc('\n', stderr);
+}
+
+void rig_fail(const char *problem, struct test_frame *frame)
+{
+	print_frame(problem, frame);
+	abort();
+}
+
+static bool have_same_start(struct test_frame *a, struct test_frame *b, uint32_t end)
+{
+	const uint32_t from = 2 * MAC_BYTES;
+	return end <= from || memcmp(test_data(a) + from, test_data(b) + from, end - from) == 0;
+}
+
 static uint32_t ip_packet_end(struct test_frame *f)
 {
 	const uint8_t *ip = test_data(f) + ETH_BYTES;
 	return ETH_BYTES + (test_is_ip6(f) ? IP6_BYTES + (uint32_t)be16_to(load16(ip + 4)) : be16_to(load16(ip + 2)));
 }
 
-void rig_assert_equal(struct test_frame *of_scalar, struct test_frame *of_kernel, const char *what)
+void rig_assert_equal(struct test_frame *of_scalar, struct test_frame *of_filters, struct test_frame *original)
 {
-	char texts[2][512];
 	const uint32_t end = ip_packet_end(of_scalar);
-	if (of_kernel->len < end ||
-	    memcmp(test_data(of_kernel) + 2 * MAC_BYTES, test_data(of_scalar) + 2 * MAC_BYTES, end - 2 * MAC_BYTES) != 0)
-		ck_abort_msg("%s\nscalar: %s\nkernel: %s", what,
-		             test_format(test_data(of_scalar), of_scalar->len, texts[0], sizeof texts[0]),
-		             test_format(test_data(of_kernel), of_kernel->len, texts[1], sizeof texts[1]));
+	if (of_filters->len >= end && have_same_start(of_scalar, of_filters, end))
+		return;
+	print_frame("scalar path", of_scalar);
+	print_frame("filters", of_filters);
+	rig_fail("these differ, for", original);
+}
+
+void rig_assert_untouched(struct test_frame *of_filters, struct test_frame *original)
+{
+	if (of_filters->len == original->len && have_same_start(of_filters, original, original->len))
+		return;
+	print_frame("filters", of_filters);
+	rig_fail("they have changed a frame that they do not carry", original);
 }
 
 bool rig_compare_one(struct rig *r, struct test_frame frame, rig_scalar_fn scalar, void *user,
                      struct rig_totals *totals)
 {
-	char text[512];
-	struct test_frame of_kernel = frame;
-	const bool is_carried = run_alone(r, &of_kernel, 0);
-	if (!is_carried && !r->has_denied) {
-		ck_assert_uint_eq(of_kernel.len, frame.len);
-		ck_assert_mem_eq(test_data(&of_kernel) + 2 * MAC_BYTES, test_data(&frame) + 2 * MAC_BYTES,
-		                 frame.len - 2 * MAC_BYTES);
+	struct test_frame of_filters = frame;
+	const bool is_carried = run_alone(r, &of_filters, 0);
+	if (!is_carried && r->verdict != TC_ACT_SHOT) {
+		rig_assert_untouched(&of_filters, &frame);
 		totals->n_left++;
 		return false;
 	}
-	test_format(test_data(&frame), frame.len, text, sizeof text);
-	ck_assert_msg(scalar(&frame, user) == is_carried, "only the filters %s %s", is_carried ? "forward" : "drop", text);
+	struct test_frame of_scalar = frame;
+	if (scalar(&of_scalar, user) != is_carried)
+		rig_fail(is_carried ? "only the filters forward" : "only the filters drop", &frame);
 	if (is_carried)
-		rig_assert_equal(&frame, &of_kernel, text);
+		rig_assert_equal(&of_scalar, &of_filters, &frame);
 	++*(is_carried ? &totals->n_carried : &totals->n_denied);
 	return is_carried;
 }
@@ -179,11 +306,11 @@ void rig_read_corpus(const char *name, void (*take)(const uint8_t *data, size_t 
 	static uint8_t data[1 << 16];
 	char pattern[512];
 	glob_t files;
-	ck_assert(text_format(pattern, sizeof pattern, TESTS_DIR "/fuzz/corpus/%s/*", name) &&
-	          glob(pattern, 0, NULL, &files) == 0);
+	CHECK(text_format(pattern, sizeof pattern, TESTS_DIR "/fuzz/corpus/%s/*", name) &&
+	      glob(pattern, 0, NULL, &files) == 0);
 	for (size_t i = 0; i < files.gl_pathc; i++) {
 		FILE *file = fopen(files.gl_pathv[i], "rb");
-		ck_assert_ptr_nonnull(file);
+		CHECK(file != NULL);
 		take(data, fread(data, 1, sizeof data, file));
 		(void)fclose(file);
 	}

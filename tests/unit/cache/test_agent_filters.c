@@ -9,9 +9,9 @@
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "tests/golden/table.h"
+#include "tests/unit/cache/builds.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/rig.h"
-#include "tests/unit/dpdk/netns.h"
 #include "tests/unit/hostagent/fixture.h"
 
 #define MUX "10.0.0.31"
@@ -32,7 +32,7 @@ static void load(void)
 {
 	const struct ip_addr muxes[] = { test_addr(MUX), test_addr(fixture_ip6(MUX)) };
 	for (int i = 0; i < N_PORTS; i++) {
-		rig_load(&rigs[i], false, dips[i], fixture_ip6(dips[i]));
+		rig_load(&rigs[i], NATIVE_AGENT, dips[i], fixture_ip6(dips[i]));
 		for (int k = 0; k < 2; k++)
 			ck_assert(steering_put(&rigs[i].steering, STEERING_MUXES, &muxes[k], 128));
 	}
@@ -41,7 +41,7 @@ static void load(void)
 static void unload(void)
 {
 	for (int i = 0; i < N_PORTS; i++)
-		steering_fini(&rigs[i].steering);
+		rig_unload(&rigs[i]);
 }
 
 static bool scalar(struct test_frame *frame, void *user)
@@ -84,6 +84,7 @@ static void offer(struct way w, struct test_frame frame)
 {
 	struct rig *r = warm_as_machine(w, frame);
 	rig_compare(r, &frame, scalar, &w, &totals);
+	rig_run_everywhere(r, &frame);
 	flow_cache_destroy(r->cache);
 }
 
@@ -209,5 +210,5 @@ int main(void)
 	const TTest *const tests[] = { the_filters_agree_with_the_agent_on_the_golden_tables,
 		                           the_filters_agree_with_the_agent_on_the_fuzz_corpus,
 		                           only_a_mux_may_tunnel_and_a_large_frame_counts_as_its_packets };
-	return netns_enter() ? suite_run("cache-agent-filters", tests, sizeof tests / sizeof *tests) : SKIPPED_EXIT;
+	return builds_run_suite("cache-agent-filters", tests, sizeof tests / sizeof *tests);
 }

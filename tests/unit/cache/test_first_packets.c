@@ -5,11 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/io/clock.h"
 #include "hostagent/core/path/cache/agent_cache.h"
+#include "tests/unit/cache/builds.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/rig.h"
-#include "tests/unit/dpdk/netns.h"
 #include "tests/unit/hostagent/fixture.h"
 
 #define VIP "203.0.113.70"
@@ -94,9 +93,8 @@ static void replay(void)
 // The way of a frame through the filters and, if they leave it, through the worker's loop. Returns whether it passes.
 static bool send_to_both(struct test_frame frame, bool is_reply)
 {
-	char text[512];
+	struct test_frame original = frame;
 	struct test_frame of_plain = frame;
-	test_format(test_data(&frame), frame.len, text, sizeof text);
 	const bool passes = process(&plain, &of_plain, is_reply);
 	rig.action = is_reply ? CACHE_REPLY : CACHE_UNWRAP;
 	const bool is_carried = rig_run(&rig, &frame, 0);
@@ -105,9 +103,10 @@ static bool send_to_both(struct test_frame frame, bool is_reply)
 		replay();
 		rig_hand_back(&rig, &frame);
 	}
-	ck_assert_msg(passes == (is_carried || process(&cached, &frame, is_reply)), "only one agent passes %s", text);
+	if (passes != (is_carried || process(&cached, &frame, is_reply)))
+		rig_fail("only one agent passes", &original);
 	if (passes)
-		rig_assert_equal(&of_plain, &frame, text);
+		rig_assert_equal(&of_plain, &frame, &original);
 	if (passes && !is_carried && !is_reply)
 		rig_deliver(&rig, frame);
 	return passes;
@@ -131,9 +130,8 @@ static void run_whole(struct talk t)
 
 static void sweep(void)
 {
-	static uint64_t n_sweeps;
 	replay();
-	flow_cache_begin_iteration(rig.cache, mono_from_us(clock_us(CLOCK_MONOTONIC) + ++n_sweeps * CACHE_SWEEP_US), NULL);
+	rig_advance(&rig, CACHE_SWEEP_US);
 	agent_cache_update(&cached.agent);
 }
 
@@ -145,7 +143,7 @@ static void begin(void)
 		fixture_init(i == 0 ? &plain : &cached, N_FLOWS);
 		fixture_share(i == 0 ? &plain : &cached);
 	}
-	rig_load(&rig, false, MACHINE, fixture_ip6(MACHINE));
+	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
 	ck_assert(steering_put(&rig.steering, STEERING_MUXES, &mux, 128) &&
 	          steering_put(&rig.steering, STEERING_VIPS, &vip, 128));
 	ck_assert(agent_cache_create(&cached.agent, &rig.steering.cache));
@@ -188,7 +186,7 @@ static void end(void)
 	printf("%u packets carried, %u left to the agent\n", totals.n_carried, totals.n_left);
 	flow_cache_destroy(rig.cache);
 	cached.agent.cache = NULL;
-	steering_fini(&rig.steering);
+	rig_unload(&rig);
 	fixture_fini(&plain);
 	fixture_fini(&cached);
 }
@@ -337,9 +335,7 @@ int main(void)
 		                           the_worker_gets_the_packets_that_find_the_ring_of_reports_full,
 		                           random_conversations_end_alike_whenever_the_worker_reads_its_reports,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };
-	if (!netns_enter())
-		return SKIPPED_EXIT;
-	const int status = suite_run("first packets, IPv4", tests, sizeof tests / sizeof *tests);
+	const int status = builds_run_suite("first packets, IPv4", tests, sizeof tests / sizeof *tests);
 	is_ip6 = true;
-	return suite_run("first packets, IPv6", tests, sizeof tests / sizeof *tests) | status;
+	return builds_run_suite("first packets, IPv6", tests, sizeof tests / sizeof *tests) | status;
 }

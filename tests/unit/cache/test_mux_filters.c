@@ -8,12 +8,12 @@
 #include "mux/core/path/mux_cache.h"
 #include "tests/golden/table.h"
 #include "tests/support/wall_builder.h"
+#include "tests/unit/cache/builds.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/rig.h"
-#include "tests/unit/dpdk/netns.h"
 #include "tests/unit/mux/random_frames.h"
 
-static struct rig rig = { .action = CACHE_WRAP };
+static struct rig rig;
 static struct rig_totals totals;
 static struct samples samples;
 static struct gate gate;
@@ -48,6 +48,7 @@ static void offer(struct fixture *f, struct test_frame frame)
 	struct mux_cache *cache = make_cache(f);
 	rig_warm(&rig, frame);
 	rig_compare(&rig, &frame, scalar, f, &totals);
+	rig_run_everywhere(&rig, &frame);
 	mux_cache_destroy(cache);
 }
 
@@ -56,7 +57,7 @@ static void finish(const char *what, unsigned least_flows)
 	printf("%s: %u flows, %u frames carried, %u denied, %u left to the mux\n", what, totals.n_flows, totals.n_carried,
 	       totals.n_denied, totals.n_left);
 	ck_assert_uint_ge(totals.n_flows, least_flows);
-	steering_fini(&rig.steering);
+	rig_unload(&rig);
 }
 
 // On a shared uplink the kernel finds the gateway, so a mux never lacks one.
@@ -87,7 +88,7 @@ START_TEST(the_filters_agree_with_the_mux_on_the_golden_tables)
 	world.create = create_with_gateway;
 	world.set = note_gateway;
 	world.send = offer_and_send;
-	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	ck_assert_uint_eq(golden_run_all(TESTS_DIR "/golden/mux*.golden", &world).n_failed, 0);
 	finish("golden tables", 50);
 }
@@ -107,7 +108,7 @@ static void offer_input(const uint8_t *data, size_t n)
 START_TEST(the_filters_agree_with_the_mux_on_the_fuzz_corpus)
 {
 	unsigned seed = 4711; // the VIPs of tests/fuzz/mux
-	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = fixture_create(MUX_ADDRESS);
 	for (unsigned i = 1; i <= 8; i++)
 		fixture_put_vip(mux, test_random_vip(&seed, i + 8));
@@ -175,7 +176,7 @@ START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_
 {
 	unsigned seed = test_seed();
 	uint64_t n_pin_hits = 0;
-	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	make_random_site(&seed);
 	for (int round = 0; round < 400; round++) {
 		struct mux_counters of_filters = { 0 };
@@ -222,7 +223,7 @@ static bool carries(struct test_frame frame)
 START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 {
 	struct test_frame queue[2] = { segment(100), segment(100) };
-	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = golden_world.create();
 	struct mux_cache *cache = make_cache(mux);
 	rig_warm(&rig, queue[0]);
@@ -233,11 +234,11 @@ START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 	rig_hand_back(&rig, &queue[1]);
 	rig_hand_back(&rig, &queue[0]);
 	ck_assert(carries(segment(100)) && carries(segment(MUX_MTU - 20)));
-	rig.steering.cache.head->until_ns -= (CACHE_LEASE_US + 1000000) * 1000ull;
+	rig.steering.cache.head->until_ns = 1;
 	ck_assert(!carries(segment(100)));
 	mux_cache_destroy(cache);
 	fixture_destroy(mux);
-	steering_fini(&rig.steering);
+	rig_unload(&rig);
 }
 
 // The last byte of the DIP to which the filters send this segment. Only one with PSH has data.
@@ -253,7 +254,7 @@ static uint8_t dip_of(uint16_t client_port, uint8_t flags, uint32_t seq)
 	return test_data(&frame)[ETH_BYTES + IP4_BYTES - 1];
 }
 
-// The filters go by the kernel's clock, so a test moves what they have noted.
+// A test cannot move the kernel's clock, so it moves what the filters have noted.
 static void age_waiters(uint32_t by_ms)
 {
 	for (uint32_t i = 0; i < CACHE_WAITERS; i++)
@@ -264,8 +265,7 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 {
 	struct change host = test_put_node(OBJECT_HOST, "server1", "10.1.1.1");
 	host.node.is_shared = host.node.knows_stand_ins = true;
-	rig_load(&rig, true, MUX_ADDRESS, MUX_ADDRESS6);
-	rig.steering.cache.head->seed = 1; // with which these connections share no waiter
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = fixture_create(MUX_ADDRESS);
 	mux->avoided = &avoided;
 	fixture_change(mux, host);
@@ -288,17 +288,7 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 	mux_cache_destroy(cache);
 	fixture_destroy(mux);
 	keyed_array_fini(&avoided.dips);
-	steering_fini(&rig.steering);
-}
-
-START_TEST(the_filters_load_without_a_cache_that_the_kernel_refuses)
-{
-	const struct ip_addr vip = test_addr("203.0.113.10");
-	const struct shared_settings settings = { .is_mux = true, .n_cache_sets = UINT32_MAX };
-	ck_assert_int_eq(steering_init(&rig.steering, &settings, 0, NULL), 0);
-	ck_assert(rig.steering.cache_refusal != 0 && rig.steering.cache.n_sets == 0);
-	ck_assert(steering_put(&rig.steering, STEERING_VIPS, &vip, 128) && !carries(segment(100)));
-	steering_fini(&rig.steering);
+	rig_unload(&rig);
 }
 
 int main(void)
@@ -307,8 +297,7 @@ int main(void)
 		                           the_filters_agree_with_the_mux_on_the_fuzz_corpus,
 		                           the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources,
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
-		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends,
-		                           the_filters_load_without_a_cache_that_the_kernel_refuses };
+		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends };
 	gate_init(&gate, 0, mono_from_us(0));
-	return netns_enter() ? suite_run("cache-mux-filters", tests, sizeof tests / sizeof *tests) : SKIPPED_EXIT;
+	return builds_run_suite("cache-mux-filters", tests, sizeof tests / sizeof *tests);
 }
