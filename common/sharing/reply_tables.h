@@ -11,7 +11,7 @@
 #include "common/bpf/maps.h"
 
 #define REPLY_TABLES_SMALL_SETTLED 32768u
-#define REPLY_TABLES_SMALL_DATAGRAMS 16384u
+#define REPLY_TABLES_SMALL_DATAGRAMS 131072u // as many as the large table has by default
 #define REPLY_TABLES_ALIASED_FLOWS 65536u
 #define REPLY_TABLES_GROW_AT 4096 // entries; the rest of a small table must last until the next check
 

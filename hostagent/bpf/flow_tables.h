@@ -14,17 +14,19 @@ struct flow_map { // the loader sets the sizes
 	__type(value, struct shared_flow);
 };
 
-// It evicts nothing. If it is full before the large table exists, connections stay in `loose` for that moment.
-struct {
+// A small table takes memory only as it fills, and evicts nothing. If it is full before the large table exists, further
+// flows go to `loose`.
+struct small_map {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__uint(max_entries, 1);
 	__type(key, struct shared_tuple);
 	__type(value, struct shared_flow);
-} settled SEC(".maps");
+};
 
+struct small_map settled SEC(".maps");
+struct small_map datagrams SEC(".maps"); // all protocols but TCP
 struct flow_map loose SEC(".maps");
-struct flow_map datagrams SEC(".maps"); // all protocols but TCP
 struct flow_map fragments SEC(".maps"); // of replies; the key has the datagram's identification as its protocol
 
 struct {
@@ -40,6 +42,13 @@ struct {
 	__type(key, __u32);
 	__type(value, __s32); // the entries that the filters have added to a small table, less those that they have deleted
 } small_counts SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u32); // datagram flows have gone to `loose`, so lookups must try it
+} has_spilled SEC(".maps");
 
 // How many datagram flows have begun at the ports of one bin.
 struct port_rate {
@@ -57,7 +66,7 @@ struct {
 
 static __always_inline void *small_table(__u32 table)
 {
-	return table == SHARED_SETTLED ? (void *)&settled : (void *)&datagrams;
+	return table == SHARED_SETTLED ? &settled : &datagrams;
 }
 
 static __always_inline void count_small(__u32 table, __s32 change)
@@ -81,6 +90,14 @@ static __always_inline struct shared_flow *large_lookup(__u32 table, const struc
 	return bpf_map_lookup_elem(large, t);
 }
 
+static __always_inline bool may_have_spilled(__u32 table)
+{
+	if (table != SHARED_DATAGRAMS)
+		return false;
+	const __u32 *is_true = bpf_map_lookup_elem(&has_spilled, &(__u32){ 0 });
+	return is_true != NULL && *is_true;
+}
+
 static __always_inline struct shared_flow *table_lookup(__u32 table, const struct shared_tuple *t)
 {
 	struct shared_flow *flow = NULL;
@@ -90,6 +107,8 @@ static __always_inline struct shared_flow *table_lookup(__u32 table, const struc
 		flow = large_lookup(table, t);
 	if (flow == NULL)
 		flow = bpf_map_lookup_elem(small_table(table), t);
+	if (flow == NULL && may_have_spilled(table))
+		flow = bpf_map_lookup_elem(&loose, t);
 	return flow;
 }
 
@@ -108,16 +127,28 @@ static __always_inline bool is_busy_port(__be16 port)
 	return r->n > settings.n_calm_per_s || r->was_busy;
 }
 
+static __always_inline void small_put(__u32 table, const struct shared_tuple *t, const struct shared_flow *flow)
+{
+	if (bpf_map_update_elem(small_table(table), t, flow, BPF_NOEXIST) == 0) {
+		count_small(table, 1);
+		return;
+	}
+	if (bpf_map_update_elem(small_table(table), t, flow, BPF_EXIST) == 0)
+		return;
+	if (table == SHARED_SETTLED) // the connection is in `loose` already
+		return;
+	bpf_map_update_elem(&has_spilled, &(__u32){ 0 }, &(__u32){ true }, BPF_ANY);
+	bpf_map_update_elem(&loose, t, flow, BPF_ANY);
+}
+
 static __always_inline void table_put(__u32 table, const struct shared_tuple *t, struct shared_flow flow)
 {
 	const bool is_busy = table == SHARED_DATAGRAMS && is_busy_port(t->local_port);
 	void *large = large_table(is_busy ? SHARED_BUSY : table);
 	if (large != NULL)
 		bpf_map_update_elem(large, t, &flow, BPF_ANY);
-	else if (bpf_map_update_elem(small_table(table), t, &flow, BPF_NOEXIST) == 0)
-		count_small(table, 1);
 	else
-		bpf_map_update_elem(small_table(table), t, &flow, BPF_EXIST);
+		small_put(table, t, &flow);
 }
 
 static __always_inline void large_delete(__u32 table, const struct shared_tuple *t)
@@ -134,4 +165,6 @@ static __always_inline void table_delete(__u32 table, const struct shared_tuple 
 	large_delete(table, t);
 	if (table == SHARED_DATAGRAMS)
 		large_delete(SHARED_BUSY, t);
+	if (may_have_spilled(table))
+		bpf_map_delete_elem(&loose, t);
 }

@@ -16,7 +16,7 @@ VIP, PORT = "192.0.2.240", 9000
 WINDOW_S = 4
 WAKE_UPS_PER_S = 220  # 100 are for hellos. A slow machine only has fewer
 AGENT_MB = 60
-FLOWS = 17000  # more than the flow table and the filters' table for datagrams hold at first
+FLOWS = 17000  # more than the flow table holds at first
 
 
 def sum_of(pattern, paths):
@@ -68,12 +68,11 @@ class Footprint(unittest.TestCase):
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
         service = self.socket(self.server, "", PORT)
         clients = [self.socket(self.segment.client, "", 10000 + i) for i in range(FLOWS)]
-        for i, client in enumerate(clients):
+        for client in clients:
             client.sendto(b"?", (VIP, PORT))
             service.sendto(*service.recvfrom(1))
             self.assertEqual(client.recvfrom(1), (b"?", (VIP, PORT)))
-            if i == FLOWS // 2:  # the memory does not show this, since the flow table grows too
-                eventually(lambda: len(self.agent_maps()) == n_maps + 2, "the filters get their large tables for calm and busy ports")
         for client in clients:  # the server speaks first, so an entry that was lost is not made anew
             service.sendto(b"!", (self.segment.client.address, client.getsockname()[1]))
             self.assertEqual(client.recvfrom(1), (b"!", (VIP, PORT)))
+        eventually(lambda: len(self.agent_maps()) == n_maps + 2, "the filters get their large tables for calm and busy ports")
