@@ -8,6 +8,7 @@ def _declaring(test_class):
     return declare
 
 
+steady = _declaring("steady")  # for a method whose TestCase has another class
 sharp = _declaring("sharp")  # tests a failure detector or a bound on time: runs alone, with the timers of production
 lengthy = _declaring("lengthy")  # steady, but too long for every tests/run
 in_ci = _declaring("ci")  # the same, and left out of the group `lab` and of the noisy suites. tests/suites/gate.py says which of both CI runs
@@ -22,6 +23,12 @@ def elects(test):
     return test
 
 
+def on_shared_uplink(test):
+    """The test's muxes and agents share the uplinks of servers, so it can hold a promise of the README about servers."""
+    test.has_shared_uplink = True
+    return test
+
+
 def _declared(test, name, otherwise):
     method = getattr(test, test.id().rpartition(".")[2], None)
     return getattr(method, name, getattr(test, name, otherwise))
@@ -33,3 +40,7 @@ def class_of(test):
 
 def may_elect(test):
     return _declared(test, "elects", False)
+
+
+def has_shared_uplink(test):
+    return _declared(test, "has_shared_uplink", False)

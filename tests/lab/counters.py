@@ -1,5 +1,8 @@
 """The names of counters that tests look at: the only place where they stand."""
 
+CACHED = "cached_packets"
+CACHE_ENTRIES = "cache_entries"
+
 MUX_RECEIVED = "rx_packets"
 MUX_SENT = "tx_packets"
 MUX_FORWARDED = "forwarded_packets"

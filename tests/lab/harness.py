@@ -1,6 +1,6 @@
 """What lab tests are written with: a lab, things to do in it, and waiting for an event.
 
-Tests share a lab of default size, because bringing one up costs more than most tests. After each test the lab is repaired (programs
+Tests share a lab, because bringing one up costs more than most tests. After each test the lab is repaired (programs
 started, partitions healed), and must be whole again: a test whose lab does not recover has failed.
 
 Connections stay for minutes, as flows and as sockets in TIME_WAIT, so every test has VIPs and client addresses of its own. A port that a test binds is
@@ -140,6 +140,9 @@ class Lab:
         lab.require()
         return {node.name: cli.node_status(lab, node) for node in lab.topo.nodes.values()}
 
+    def node(self, name):
+        return lifecycle.Lab(self.prefix).node(name)
+
     def start(self, node, program=None):
         lab = lifecycle.Lab(self.prefix)
         lab.start(lab.node(node), program)
@@ -148,9 +151,9 @@ class Lab:
         lab = lifecycle.Lab(self.prefix)
         lab.kill(lab.node(node), signal.Signals[f"SIG{number}"], program)
 
-    def restart(self, node):
-        self.kill(node)
-        self.start(node)
+    def restart(self, node, program=None):
+        self.kill(node, program=program)
+        self.start(node, program)
 
     def configure(self, node, program="mux", **fields):
         """Changes fields of a program's configuration file, and starts it anew. repair() takes that back."""
@@ -340,10 +343,11 @@ class Lab:
     def routes(self, vip, router="router1"):
         """The muxes that a router sends a VIP's packets to."""
         words = self.exec(router, "ip", "-6" if ":" in vip else "-4", "route", "show", vip).stdout.split()
-        return sorted(f"mux{int(words[i + 1].replace(':', '.').rpartition('.')[2]) - 30}" for i, word in enumerate(words) if word == "via")
+        numbers = [int(words[i + 1].replace(":", ".").rpartition(".")[2]) for i, word in enumerate(words) if word == "via"]
+        return sorted(f"server{n - 200}" if n > 200 else f"mux{n - 30}" for n in numbers)
 
     def all_muxes(self):
-        return [node for node in self.status() if node.startswith("mux")]
+        return [node for node in self.status() if node.startswith(("mux", "server"))]
 
     def wait_announced(self, vip, muxes=None, router="router1"):
         want = sorted(muxes if muxes is not None else self.all_muxes())
@@ -446,13 +450,17 @@ def manager_at(api):
 
 
 def dip(vm):
-    """"vm2-1" -> "10.1.2.11"."""
+    """"vm2-1" -> "10.1.2.11". A server is its own DIP."""
+    if vm.startswith("server"):
+        return f"10.0.0.{200 + int(vm.removeprefix('server'))}"
     h, n = vm.removeprefix("vm").split("-")
     return f"10.1.{h}.{10 + int(n)}"
 
 
 def dip6(vm):
     """"vm2-1" -> "2001:db8:1:2::11"."""
+    if vm.startswith("server"):
+        return f"{topology.FABRIC6}::{200 + int(vm.removeprefix('server'))}"
     h, n = vm.removeprefix("vm").split("-")
     return f"2001:db8:1:{h}::{10 + int(n)}"
 
@@ -490,14 +498,16 @@ class Labs:
     n_failed_ups = 0
 
     @classmethod
-    def get_shared(cls, has_gateway=False):
+    def get_shared(cls, has_gateway, sizes):
         """The shared lab, whole, as recover() has left it; the first test, and the next one after a lab that did not recover, get a new one."""
-        if cls.shared is not None:
+        if cls.shared is not None and cls.shared.sizes == sizes:
             return cls.shared
+        cls.drop_shared()
+        cls.gone.clear()
         if cls.n_failed_ups >= 2:
             raise AssertionError("the shared lab has failed to come up twice")
         cls.n_failed_ups += 1
-        cls.shared = Lab(PREFIX, has_gateway).up()
+        cls.shared = Lab(PREFIX, has_gateway, **sizes).up()
         eventually(cls.shared.is_well, "the new lab is whole")
         cls.term = cls.shared.term
         cls.n_failed_ups = 0
@@ -558,10 +568,11 @@ class LabTest(unittest.TestCase):
     """A test in the shared lab, with VIPs and client addresses of its own."""
 
     has_gateway = False  # the same for all tests of a process
+    sizes = {}  # options of `lab up`. The shared lab is replaced if it has others
     last_byte = itertools.cycle(range(10, 250))
 
     def setUp(self):
-        self.lab = Labs.get_shared(self.has_gateway)
+        self.lab = Labs.get_shared(self.has_gateway, self.sizes)
         self.addCleanup(Labs.recover, self)  # comes last
         last_byte = next(self.last_byte)
         self.vip = f"203.0.113.{last_byte}"

@@ -4,8 +4,9 @@ import itertools
 
 import counters
 from classes import lengthy
+from data_paths import VMS
 from harness import dip, endpoint, eventually
-from test_survival import VMS, SurvivalTest
+from test_survival import SurvivalTest
 
 
 @lengthy

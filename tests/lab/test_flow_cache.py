@@ -217,14 +217,6 @@ class Promises(CacheTest):
         self.assertRegex(child.communicate()[0], r"(?m)^150 packets in ")  # each question at the mux and the agent, each answer at the agent
         self.wait_cached(ends)
 
-    def test_a_connection_keeps_its_backend_when_the_backends_and_the_mux_change(self):
-        kept = [self.wait_cached(self.connect(vip)) for vip in self.vips]
-        for mux in (ONE, TWO, ONE):
-            self.publish(dips=TWO, mux=mux)
-            for ends in kept:
-                self.talk(ends, 50)
-                self.assert_carries(ends, 1 << 20)
-
     def test_a_released_program_carries_nothing(self):
         ends = self.wait_cached(self.datagram_ends(self.vips[0]))
         self.stop_all()

@@ -5,33 +5,17 @@ import re
 from harness import TOOLS, LabTest, dip, dip6, document, endpoint, eventually
 
 PEER_PORT = 7301
-UDP_PORT = 5311
 
 
 class Ip6Test(LabTest):
     def apply6(self, *endpoints, wait=True):
         self.apply(*endpoints, vip=self.vip6, wait=wait)
 
-    def in_client(self, *argv, check=True, timeout_s=60):
-        return self.lab.exec("client1", *argv, check=check, timeout_s=timeout_s)
-
     def count(self, node, match, hook="prerouting"):
         return self.watch(node, match, family="ip6", hook=hook)
 
 
 class Balancing(Ip6Test):
-    def test_connections_spread_over_the_dips(self):
-        weights = {"vm1-1": 1, "vm2-1": 1, "vm3-1": 2}
-        self.apply6(endpoint(weights, family=6))
-        outcome = self.lab.http(self.vip6, connections=300)
-        self.assert_answers(outcome, weights, 300)
-        self.assert_spread(outcome["answers"], weights)
-
-    def test_a_vm_sees_the_clients_own_address(self):
-        self.apply6(endpoint(["vm2-2"], family=6))
-        said = self.in_client("curl", "-sS", "--max-time", "10", f"http://[{self.vip6}]/whoami").stdout.split()
-        self.assertEqual((said[0], said[1].rpartition(":")[0]), ("vm2-2", self.client6))
-
     def test_a_download_survives_a_mux(self):
         self.apply6(endpoint(["vm1-1", "vm2-1", "vm3-1"], family=6))
         downloads = [self.lab.start_download(self.vip6) for _ in range(6)]
@@ -52,44 +36,6 @@ class Balancing(Ip6Test):
         done = self.lab.anantactl("vip", "apply", "-f", "-", stdin=str(document(self.vip6, endpoint(["vm1-1"]))).replace("'", '"'), check=False)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("family", done.stderr)
-
-
-class Icmp6(Ip6Test):
-    def test_a_vip_answers_pings_of_any_size(self):
-        self.apply6(endpoint(["vm1-1"], family=6))
-        for size in (56, 1400, 1452, 3000, 8000):
-            with self.subTest(size):
-                said = self.in_client("ping", "-6", "-n", "-c", "5", "-i", "0.2", "-W", "2", "-s", str(size), self.vip6, check=False).stdout
-                self.assertIn("5 received", said)
-
-    def test_traceroutes_end_at_the_vip(self):
-        self.apply6(endpoint(["vm1-1"], family=6))
-        for kind in ("-I", "-U", "-T"):
-            with self.subTest(kind):
-                said = self.in_client("traceroute", "-6", "-n", kind, *(("-p", "80") if kind == "-T" else ()), "-q", "1", "-w", "1", "-m", "6",
-                                      self.vip6).stdout
-                self.assertEqual(said.splitlines()[-1].split()[1], self.vip6, said)
-
-    def test_downloads_pass_paths_of_1400_and_1280(self):
-        self.apply6(endpoint(["vm1-1", "vm2-1"], family=6))
-        for mtu in (1400, 1280):
-            with self.subTest(mtu):
-                for node, interface in (("router1", "eth1"), ("client1", "eth0")):
-                    self.lab.exec(node, "ip", "link", "set", interface, "mtu", mtu)
-                    self.addCleanup(lambda node=node, interface=interface: self.lab.exec(node, "ip", "link", "set", interface, "mtu", 1500))
-                self.assertEqual(self.lab.checksum_of(self.lab.start_download(self.vip6, path="/big")), self.lab.big_checksum())
-
-    def test_large_datagrams_come_and_go_in_fragments(self):
-        self.lab.serve("vm2-1", "udp-echo", UDP_PORT, "vm2-1")
-        self.apply6(endpoint(["vm2-1"], port=UDP_PORT, dip_port=UDP_PORT, protocol="udp", family=6))
-        script = ("import socket\n"
-                  "s = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM); s.settimeout(5)\n"
-                  "for size in (100, 1452, 1453, 2000, 8000, 60000):\n"
-                  "    data = bytes(i * 7 & 255 for i in range(size))\n"
-                  f"    s.sendto(data, ('{self.vip6}', {UDP_PORT})); got = s.recv(65536)\n"
-                  "    assert got == b'vm2-1 ' + data, size\n"
-                  "print('whole')\n")
-        self.assertEqual(self.in_client("python3", "-c", script).stdout.strip(), "whole")
 
 
 class Snat6(Ip6Test):

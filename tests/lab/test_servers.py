@@ -7,7 +7,7 @@ import signal
 import unittest
 
 import test_survival
-from classes import in_ci, long_tier
+from classes import in_ci, long_tier, on_shared_uplink
 from harness import TOOLS, Labs, document, eventually, in_url, lifecycle
 
 SERVERS = ["server1", "server2", "server3"]
@@ -59,6 +59,7 @@ class Inside:
 
 
 @in_ci
+@on_shared_uplink
 class Servers(unittest.TestCase):
     numbers = itertools.count(10)
     lab = None  # the first test brings it up
@@ -116,13 +117,9 @@ class Servers(unittest.TestCase):
             for node, seen in (("client1", CLIENT[family]), ("server2", address("server2", family)), ("server1", STAND_IN[family])):
                 self.assertEqual(self.get(node, vip, "/whoami").rpartition(":")[0], f"server1 {seen}")
 
-    def test_large_transfers_and_datagrams_arrive_whole(self):
-        self.lab.serve("server1", "tcp-echo", self.port)
+    def test_fragments_pass_the_closed_walls(self):
         self.lab.serve("server1", "udp-echo", self.port, "server1")
-        self.publish(["server1"], self.port, ("tcp", "udp"))
-        for vip, node in itertools.product(self.vips.values(), ("client1", "server1", "server2")):
-            with self.subTest(vip=vip, node=node):
-                self.assert_echo(self.on(node), vip)
+        self.publish(["server1"], self.port, ("udp",))
         for vip in self.vips.values():
             self.assertEqual(self.lab.tool("client1", "ask", f"{vip}:80", 10, 1400, 5000)["names"], ["server1"] * 3)
 

@@ -10,11 +10,12 @@ import signal
 import time
 
 import counters
-from classes import elects, lengthy
-from harness import TOOLS, LabTest, dip, document, endpoint, eventually
+from classes import elects, lengthy, steady
+from data_paths import TrafficTest, on_each_path
+from harness import TOOLS, dip, document, endpoint, eventually
 
 PORT = 9000
-VMS = ["vm1-1", "vm1-2", "vm2-1", "vm2-2", "vm3-1", "vm3-2"]
+AGENT = "ananta-agent"
 CONNECTIONS = 500
 UDP_FLOWS = 50
 
@@ -37,63 +38,66 @@ class Load:
         return json.loads(self.child.communicate(timeout=60)[0])
 
 
-class SurvivalTest(LabTest):
-    # A VM's port of each test's own: to an agent, a client's port that it remembers from one VIP is not free for another VIP and the same port of a VM.
+class SurvivalTest(TrafficTest):
+    # Each test has its own port at the backends, because an agent remembers a client's port towards a DIP's port, whatever the VIP was.
     dip_ports = itertools.count(9100)
     has_udp = True
 
-    # UDP flows of a host that is gone go to other VMs, and TCP connections of one that is dead are given up. An agent that is started anew is back in
+    # UDP flows of a host that is gone go to other backends, and TCP connections of one that is dead are given up. An agent that is started anew is back in
     # half a second, but not always on a machine with so much to do.
     health = {"host_gone_ms": 10000, "host_dead_s": 0}
 
     def setUp(self):
         super().setUp()
+        self.hosts = list(self.path.hosts.values())  # of each backend
         self.servers = {}
         self.dip_port = next(self.dip_ports)
         self.lab.apply_settings(health=self.health)
 
-    def serve(self, vms=VMS, *more):
-        for vm in vms:
-            self.servers[vm] = self.lab.spawn(vm, "python3", f"{TOOLS}/long_lived.py", "serve", self.dip_port, vm, *more)
-        for vm, child in self.servers.items():
-            self.assertEqual(child.stdout.readline(), "ready\n", f"{vm} serves")
+    def serve(self, backends, *more):
+        for backend in backends:
+            self.servers[backend] = self.lab.spawn(backend, "python3", f"{TOOLS}/long_lived.py", "serve", self.dip_port, backend, *more)
+        for backend, child in self.servers.items():
+            self.assertEqual(child.stdout.readline(), "ready\n", f"{backend} serves")
 
-    def endpoints(self, vms):
-        return [endpoint(vms, port=PORT, dip_port=self.dip_port), endpoint(vms, port=PORT, dip_port=self.dip_port, protocol="udp", name="udp")]
+    def endpoints(self, backends):
+        return [endpoint(backends, port=PORT, dip_port=self.dip_port), endpoint(backends, port=PORT, dip_port=self.dip_port, protocol="udp", name="udp")]
 
-    def use(self, vms):
-        """Servers in all VMs; the VIP has these, and is announced."""
-        self.serve()
-        self.apply(*self.endpoints(vms))
+    def use(self, backends):
+        """Servers in all backends; the VIP has these, and is announced."""
+        self.serve(self.backends)
+        self.apply(*self.endpoints(backends))
 
-    def change(self, vms):
+    def change(self, backends):
         """The VIP has these DIPs from now on."""
-        self.lab.apply(document(self.vip, *self.endpoints(vms)))
+        self.lab.apply(document(self.vip, *self.endpoints(backends)))
 
     def load(self, connections, udp_flows=0, *more):
         load = Load(self.lab, self.vip, connections, udp_flows, *more)
         self.assertEqual(sum(load.tcp.values()), connections, "all connections opened")
-        self.assertEqual(sum(load.udp.values()), udp_flows, "all UDP flows have a VM")
+        self.assertEqual(sum(load.udp.values()), udp_flows, "all UDP flows have a backend")
+        self.wait_in_kernel(n_packets=2 * sum(load.tcp.values()))
         return load
 
     def newcomers(self, n=60):
-        """Which VMs new connections, and new UDP flows, go to."""
+        """Which backends new connections, and new UDP flows, go to."""
         said = self.lab.exec("client1", "python3", f"{TOOLS}/long_lived.py", "run", f"{self.vip}:{PORT}", "--connections", n,
                              "--udp-flows", n if self.has_udp else 0, "--seconds", 0, "--reset").stdout
         outcome = json.loads(said.splitlines()[-1])
         self.assertEqual((outcome["opened"], outcome["broken"]), (n, {}), outcome)
         return set(outcome["by_vm"]) | set(outcome["udp"]["by_vm"])
 
-    def wait_newcomers(self, vms):
-        """Until muxes and agents have heard of a change: new ones go to these VMs and no others."""
+    def wait_newcomers(self, backends):
+        """Until muxes and agents have heard of a change: new ones go to these backends and no others."""
         def are_right():
             got = self.newcomers()
-            self.assertEqual(got, set(vms))
+            self.assertEqual(got, set(backends))
             return True
 
-        eventually(are_right, f"new connections go to {sorted(vms)}")
+        eventually(are_right, f"new connections go to {sorted(backends)}")
 
     def assert_unbroken(self, load):
+        self.wait_in_kernel(n_packets=2 * sum(load.tcp.values()))
         outcome = load.end()
         self.assertEqual(outcome["broken"], {}, outcome)
         self.assertEqual(outcome["finished"], outcome["opened"])
@@ -103,93 +107,116 @@ class SurvivalTest(LabTest):
         return outcome
 
     def assert_servers_saw_no_harm(self):
-        for vm, child in self.servers.items():
+        for backend, child in self.servers.items():
             child.send_signal(signal.SIGTERM)
             said = json.loads(child.communicate(timeout=30)[0])
-            self.assertEqual((said["broken"], said["wrong_bytes"]), ({}, 0), vm)
+            self.assertEqual((said["broken"], said["wrong_bytes"]), ({}, 0), backend)
 
     def sum_of(self, kind, counter):
-        nodes = [node for node in self.lab.status() if node.startswith(kind)]
+        nodes = self.muxes if kind == "mux" else set(self.hosts)
         return sum(self.lab.counters(kind, node)[counter] for node in nodes)
 
-    def row(self, vm):
-        return next(row for row in self.lab.ask("dip", "list") if row["dip"] == dip(vm))
+    def row(self, backend):
+        return next(row for row in self.lab.ask("dip", "list") if row["dip"] == dip(backend))
 
 
 @lengthy
+@on_each_path
 class Changes(SurvivalTest):
     def test_connections_of_a_removed_dip_go_on_and_new_ones_go_elsewhere(self):
-        self.use(VMS[:4])
+        self.use(self.backends[:4])
         load = self.load(80, 40)
-        self.assertEqual(set(load.tcp), set(VMS[:4]))
-        self.change(VMS[1:4])
-        self.wait_newcomers(VMS[1:4])
-        self.change([VMS[5]])
-        self.wait_newcomers([VMS[5]])
+        self.assertEqual(set(load.tcp), set(self.backends[:4]))
+        self.change(self.backends[1:4])
+        self.wait_newcomers(self.backends[1:4])
+        self.change([self.backends[5]])
+        self.wait_newcomers([self.backends[5]])
         outcome = self.assert_unbroken(load)
         self.assertEqual(outcome["by_vm"], load.tcp)
         self.assert_servers_saw_no_harm()
 
     def test_more_changes_than_a_history_has_generations_break_nothing(self):
         """Both ends are silent meanwhile, so that no pin finds their connections."""
-        self.serve(VMS[:3], "--patience", 600)
-        self.apply(*self.endpoints(VMS[:3]))
+        self.serve(self.backends[:3], "--patience", 600)
+        self.apply(*self.endpoints(self.backends[:3]))
         load = self.load(40, 0, "--patience", 600)
         for child in (load.child, *self.servers.values()):
             child.send_signal(signal.SIGSTOP)
         for n in range(1, 67):
-            said = self.lab.apply(document(self.vip, endpoint({VMS[4]: n, VMS[5]: 10}, port=PORT, dip_port=self.dip_port)))
+            said = self.lab.apply(document(self.vip, endpoint({self.backends[4]: n, self.backends[5]: 10}, port=PORT, dip_port=self.dip_port)))
         self.assertEqual(said.stderr, "")
         merged = self.lab.ask("vip", "show", self.vip)["status"]["endpoints"][0]["merged"]
-        self.assertLessEqual({dip(vm) for vm in VMS[:3]}, {owner["dip"] for owner in merged})
+        self.assertLessEqual({dip(backend) for backend in self.backends[:3]}, {owner["dip"] for owner in merged})
         for child in (load.child, *self.servers.values()):
             child.send_signal(signal.SIGCONT)
         self.assertEqual(self.assert_unbroken(load)["by_vm"], load.tcp)
 
     def test_a_dip_that_flaps_breaks_nothing(self):
-        self.use(VMS)
+        self.use(self.backends)
         load = self.load(120, 30)
         for _ in range(8):
-            self.change(VMS[1:])
-            self.change(VMS)
-        self.wait_newcomers(VMS)
+            self.change(self.backends[1:])
+            self.change(self.backends)
+        self.wait_newcomers(self.backends)
         self.assert_unbroken(load)
         self.assert_servers_saw_no_harm()
+
+    def test_connections_of_both_families_keep_their_backend_when_the_backends_and_the_mux_change(self):
+        first, second = self.backends[:2]
+        self.lab.serve(first, "tcp-echo", self.dip_port)
+        self.apply_both([first], dip_port=self.dip_port)
+        self.route_through(self.muxes[0])
+        clients = [self.connect("client1", vip, 80) for vip in self.vips.values()]
+
+        def exchange():
+            for client, data in itertools.product(clients, [b"!"] * 50 + [random.randbytes(1 << 16)] * 16):
+                client.sendall(data)
+                with client.makefile("rb") as stream:
+                    self.assertTrue(stream.read(len(data)) == data)
+
+        self.wait_in_kernel(exchange)
+        for family, vip in self.vips.items():
+            self.put(document(vip, endpoint([second], dip_port=self.dip_port, family=family)))
+        for index in (0, 1, 0):
+            self.route_through(self.muxes[index])
+            self.wait_in_kernel(exchange)
 
     def test_weights_change(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(120, 30)
-        self.change({VMS[0]: 1, VMS[1]: 10, VMS[2]: 100})
-        self.change({VMS[0]: 100, VMS[1]: 1, VMS[2]: 10})
-        self.wait_newcomers(VMS[:3])
+        self.change({self.backends[0]: 1, self.backends[1]: 10, self.backends[2]: 100})
+        self.change({self.backends[0]: 100, self.backends[1]: 1, self.backends[2]: 10})
+        self.wait_newcomers(self.backends[:3])
         self.assert_unbroken(load)
         self.assert_servers_saw_no_harm()
 
+    @steady
     def test_a_mux_dies_in_the_second_in_which_a_dip_is_added(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(200, 30)
-        at_once([lambda: self.lab.kill("mux1"), lambda: self.change(VMS[:4])])
-        self.lab.wait_announced(self.vip, ["mux2"])
-        self.wait_newcomers(VMS[:4])
-        at_once([lambda: self.lab.start("mux1"), lambda: self.change(VMS[1:5])])
+        at_once([lambda: self.lab.kill(self.muxes[0]), lambda: self.change(self.backends[:4])])
+        self.lab.wait_announced(self.vip, self.muxes[1:])
+        self.wait_newcomers(self.backends[:4])
+        at_once([lambda: self.lab.start(self.muxes[0]), lambda: self.change(self.backends[1:5])])
         self.lab.wait_announced(self.vip)
-        self.wait_newcomers(VMS[1:5])
+        self.wait_newcomers(self.backends[1:5])
         self.assert_unbroken(load)
         self.assert_servers_saw_no_harm()
 
     def test_an_agent_that_restarts_while_its_dips_are_removed(self):
-        self.use(VMS)
+        self.use(self.backends)
         load = self.load(120, 30)
-        self.lab.kill("host1")
-        self.change(VMS[2:])
-        self.lab.start("host1")
-        self.wait_newcomers(VMS[2:])
-        self.assertGreater(self.lab.counters("host", "host1")[counters.AGENT_FLOWS_RESTORED], 0)
+        self.lab.kill(self.hosts[0], program=AGENT)
+        self.change(self.backends[2:])
+        self.lab.start(self.hosts[0], AGENT)
+        self.wait_newcomers(self.backends[2:])
+        self.assertGreater(self.lab.counters("host", self.hosts[0])[counters.AGENT_FLOWS_RESTORED], 0)
         self.assert_unbroken(load)
         self.assert_servers_saw_no_harm()
 
 
 @lengthy
+@on_each_path
 class Draining(SurvivalTest):
     """Without UDP, whose flows an agent remembers for five minutes; and of what other tests left it has to know nothing any more."""
 
@@ -197,70 +224,75 @@ class Draining(SurvivalTest):
 
     def setUp(self):
         super().setUp()
-        self.lab.kill("host1")
-        for path in pathlib.Path(f"{self.lab.directory}/host1/state").glob("flows*"):
+        self.lab.kill(self.hosts[0], program=AGENT)
+        for path in pathlib.Path(self.lab.directory, self.hosts[0]).glob("*state/flows*"):
             path.unlink()
-        self.lab.start("host1")
+        self.lab.start(self.hosts[0], AGENT)
         self.lab.repair()
 
-    def drain(self, vm, *more, **how):
-        return self.lab.anantactl("dip", "drain", dip(vm), *more, **how)
+    def endpoints(self, backends):
+        return super().endpoints(backends)[:1]
+
+    def drain(self, backend, *more, **how):
+        return self.lab.anantactl("dip", "drain", dip(backend), *more, **how)
 
     def test_a_drained_dip_gets_no_new_connections_and_keeps_those_that_it_has(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(60, 0, "--reset")
-        self.drain(VMS[0])
-        self.wait_newcomers(VMS[1:3])
-        row = self.row(VMS[0])
+        self.drain(self.backends[0])
+        self.wait_newcomers(self.backends[1:3])
+        row = self.row(self.backends[0])
         self.assertEqual(row["state"], "draining")
-        self.assertGreaterEqual(row["flows"], load.tcp[VMS[0]])
+        self.assertGreaterEqual(row["flows"], load.tcp[self.backends[0]])
         self.assertEqual([drain["vip"] for drain in row["drains"]], [None])
         shown = self.lab.ask("vip", "show", self.vip)["status"]
-        self.assertEqual([row["dip"] for row in shown["drained"]], [dip(VMS[0])])
+        self.assertEqual([row["dip"] for row in shown["drained"]], [dip(self.backends[0])])
         self.assertEqual({len(e["generations"]) for e in shown["endpoints"]}, {2})
         self.assert_unbroken(load)
-        eventually(lambda: self.row(VMS[0])["flows"] == 0, "none is left")
-        self.lab.anantactl("dip", "undrain", dip(VMS[0]))
-        self.wait_newcomers(VMS[:3])
-        self.assertEqual(self.row(VMS[0])["state"], "attached")
+        eventually(lambda: self.row(self.backends[0])["flows"] == 0, "none is left")
+        self.lab.anantactl("dip", "undrain", dip(self.backends[0]))
+        self.wait_newcomers(self.backends[:3])
+        self.assertEqual(self.row(self.backends[0])["state"], "attached")
 
     def test_waiting_ends_when_the_last_connection_has_ended(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(30, 0, "--reset")
-        waiting = self.lab.spawn("mgr1", "anantactl", "-o", "json", "dip", "drain", dip(VMS[0]), "--vip", self.vip, "--wait")
-        eventually(lambda: self.row(VMS[0])["state"] == "draining", "it is drained")
+        waiting = self.lab.spawn("mgr1", "anantactl", "-o", "json", "dip", "drain", dip(self.backends[0]), "--vip", self.vip, "--wait")
+        eventually(lambda: self.row(self.backends[0])["state"] == "draining", "it is drained")
         self.assertIsNone(waiting.poll(), "connections are left")
         self.assert_unbroken(load)
         said = json.loads(waiting.communicate(timeout=120)[0])
         self.assertEqual((waiting.returncode, said["end"], said["left"]), (0, "empty", 0))
 
     def test_waiting_gives_up_in_time(self):
-        self.use(VMS[:2])
+        self.use(self.backends[:2])
         load = self.load(20)
-        done = self.drain(VMS[0], "--wait", "--timeout", 1, check=False)
+        done = self.drain(self.backends[0], "--wait", "--timeout", 1, check=False)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("stays drained", done.stderr)
-        self.assertEqual(self.row(VMS[0])["state"], "draining")
+        self.assertEqual(self.row(self.backends[0])["state"], "draining")
         self.assert_unbroken(load)
 
     def test_the_last_dip_is_not_drained(self):
-        self.use(VMS[:2])
-        self.drain(VMS[0])
-        done = self.drain(VMS[1], check=False)
+        self.use(self.backends[:2])
+        self.drain(self.backends[0])
+        done = self.drain(self.backends[1], check=False)
         self.assertEqual(done.returncode, 1)
-        self.assertIn(dip(VMS[1]), done.stderr)
-        self.wait_newcomers(VMS[1:2])
+        self.assertIn(dip(self.backends[1]), done.stderr)
+        self.wait_newcomers(self.backends[1:2])
+        self.wait_in_kernel(self.newcomers)
 
 
 @lengthy
+@on_each_path
 class Pins(SurvivalTest):
     def test_detours_stop_once_the_muxes_have_pins(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(120, 30)
         before = self.sum_of("host", counters.AGENT_CHAIN_FORWARDED)
-        self.change(VMS)
-        self.wait_newcomers(VMS)
-        eventually(lambda: all(self.lab.counters("mux", mux)[counters.MUX_PINS_TAKEN] > 0 for mux in self.lab.all_muxes()), "both muxes have pins")
+        self.change(self.backends)
+        self.wait_newcomers(self.backends)
+        eventually(lambda: all(self.lab.counters("mux", mux)[counters.MUX_PINS_TAKEN] > 0 for mux in self.muxes), "all muxes have pins")
 
         def detours_have_stopped():
             n = self.sum_of("host", counters.AGENT_CHAIN_FORWARDED)
@@ -273,30 +305,31 @@ class Pins(SurvivalTest):
         self.assert_unbroken(load)
 
     def test_a_mux_that_lost_its_pins_gets_them_again(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(120)
-        self.change(VMS)
-        self.wait_newcomers(VMS)
-        self.lab.kill("mux1")
-        self.lab.wait_announced(self.vip, ["mux2"])
-        self.lab.start("mux1")
+        self.change(self.backends)
+        self.wait_newcomers(self.backends)
+        self.lab.kill(self.muxes[0])
+        self.lab.wait_announced(self.vip, self.muxes[1:])
+        self.lab.start(self.muxes[0])
         self.lab.wait_announced(self.vip)
-        eventually(lambda: self.lab.counters("mux", "mux1")[counters.MUX_PINS_TAKEN] > 0, "mux1 has pins again")
+        eventually(lambda: self.lab.counters("mux", self.muxes[0])[counters.MUX_PINS_TAKEN] > 0, "the mux has pins again")
         self.assert_unbroken(load)
 
     def test_pins_of_strangers_are_refused(self):
-        self.use(VMS[:3])
+        self.use(self.backends[:3])
         load = self.load(40)
-        self.change(VMS)
-        self.wait_newcomers(VMS)
+        self.change(self.backends)
+        self.wait_newcomers(self.backends)
         cluster = self.lab.ask("cluster", "status")["cluster_id"]
-        self.lab.apply_settings(health=self.health, walls={"infrastructure": "open"})  # so that the VM's get there
-        for node, source in (("client1", self.client), (VMS[0], dip(VMS[0])), ("host2", "10.0.0.102")):
+        self.lab.apply_settings(health=self.health, walls={"infrastructure": "open"})  # so that a VM's pins get there
+        mux, host = self.lab.node(self.muxes[0]), self.lab.node(self.hosts[2])
+        for node, source in (("client1", self.client), (self.backends[1], dip(self.backends[1])), (host.name, host.address)):
             with self.subTest(node):
                 self.assert_counted(counters.MUX_DROP_PIN_FORGED,
-                                    lambda node=node, source=source: self.send(node, "pin", source, "10.0.0.31", cluster, self.vip, PORT, dip(VMS[1])))
+                                    lambda: self.send(node, "pin", source, mux.address, cluster, self.vip, PORT, dip(self.backends[1])))
                 self.assert_counted(counters.MUX_DROP_PIN_MALFORMED,
-                                    lambda node=node, source=source: self.send(node, "udp", source, "10.0.0.31", 7402))
+                                    lambda: self.send(node, "udp", source, mux.address, 7402))
         self.assert_unbroken(load)
         self.assert_servers_saw_no_harm()
 
@@ -304,9 +337,9 @@ class Pins(SurvivalTest):
         self.lab.exec(node, "python3", f"{TOOLS}/raw_send.py", *words, "--count", 5)
 
     def assert_counted(self, counter, action):
-        before = self.lab.counters("mux", "mux1")[counter]
+        before = self.lab.counters("mux", self.muxes[0])[counter]
         action()
-        eventually(lambda: self.lab.counters("mux", "mux1")[counter] >= before + 5, f"{counter} has grown by 5")
+        eventually(lambda: self.lab.counters("mux", self.muxes[0])[counter] >= before + 5, f"{counter} has grown by 5")
 
 
 def at_once(actions):
@@ -317,42 +350,45 @@ def at_once(actions):
 
 
 @lengthy
+@on_each_path
 class Trouble(SurvivalTest):
     """500 connections, and in a minute what a data centre sees in a bad year."""
 
     def setUp(self):
         super().setUp()
-        self.weights = dict.fromkeys(VMS, 1)
+        self.weights = dict.fromkeys(self.backends, 1)
         self.dead_managers = []
 
     # --- what is done to the lab
 
-    def reconfigure(self, **changes):
-        """vm1_1=0 removes, vm1_1=3 adds or gives this weight."""
-        for name, weight in changes.items():
-            vm = name.replace("_", "-")
-            self.weights.pop(vm, None)
+    def reconfigure(self, changes):
+        """Gives the backends with these indexes new weights. 0 removes one."""
+        for index, weight in changes.items():
+            self.weights.pop(self.backends[index], None)
             if weight:
-                self.weights[vm] = weight
+                self.weights[self.backends[index]] = weight
         self.retry(lambda: self.change(self.weights))
+
+    def restart_agent(self, index):
+        self.lab.restart(self.hosts[index], AGENT)
 
     def retry(self, action):
         """While there is no leader a command may be refused; it can be repeated."""
         eventually(lambda: action() or True, "a command is accepted")
 
-    def drain(self, vm):
-        self.retry(lambda: self.lab.anantactl("dip", "drain", dip(vm), "--vip", self.vip))
+    def drain(self, backend):
+        self.retry(lambda: self.lab.anantactl("dip", "drain", dip(backend), "--vip", self.vip))
 
-    def undrain(self, vm):
+    def undrain(self, backend):
         def is_undrained():
-            self.lab.anantactl("dip", "undrain", dip(vm), "--vip", self.vip, check=False)
-            return self.row(vm)["drains"] == []
+            self.lab.anantactl("dip", "undrain", dip(backend), "--vip", self.vip, check=False)
+            return self.row(backend)["drains"] == []
 
-        eventually(is_undrained, f"{vm} is undrained")
+        eventually(is_undrained, f"{backend} is undrained")
 
     def kill_mux(self, mux):
         """Only when the others announce: that all muxes are dead is not what this is about."""
-        others = set(self.lab.all_muxes()) - {mux}
+        others = set(self.muxes) - {mux}
         eventually(lambda: others <= set(self.lab.routes(self.vip)), f"{others} announce")
         self.lab.kill(mux)
 
@@ -368,21 +404,21 @@ class Trouble(SurvivalTest):
     def rounds(self):
         """Each is done at once; the next comes a few seconds later."""
         return [
-            [lambda: self.reconfigure(vm1_1=0)],
-            [lambda: self.kill_mux("mux1"), lambda: self.drain("vm2-1")],
-            [lambda: self.lab.start("mux1"), lambda: self.reconfigure(vm1_1=1)],
-            [lambda: self.lab.restart("host2"), lambda: self.undrain("vm2-1")],
-            [self.kill_leader, lambda: self.reconfigure(vm3_1=0)],
-            [self.start_managers, lambda: self.lab.restart("host1"), lambda: self.lab.restart("host3")],
-            [lambda: self.kill_mux("mux2"), lambda: self.reconfigure(vm3_1=1, vm1_1=3)],
-            [lambda: self.lab.start("mux2"), lambda: self.drain("vm3-2")],
+            [lambda: self.reconfigure({0: 0})],
+            [lambda: self.kill_mux(self.muxes[0]), lambda: self.drain(self.backends[2])],
+            [lambda: self.lab.start(self.muxes[0]), lambda: self.reconfigure({0: 1})],
+            [lambda: self.restart_agent(2), lambda: self.undrain(self.backends[2])],
+            [self.kill_leader, lambda: self.reconfigure({4: 0})],
+            [self.start_managers, lambda: self.restart_agent(0), lambda: self.restart_agent(4)],
+            [lambda: self.kill_mux(self.muxes[1]), lambda: self.reconfigure({4: 1, 0: 3})],
+            [lambda: self.lab.start(self.muxes[1]), lambda: self.drain(self.backends[5])],
             [lambda: self.lab.wait_announced(self.vip)],
-            [lambda: self.kill_mux("mux1"), lambda: self.lab.restart("host1"), self.kill_leader, lambda: self.reconfigure(vm2_2=0, vm1_1=1)],
-            [lambda: self.lab.start("mux1"), self.start_managers, lambda: self.undrain("vm3-2")],
-            [lambda: self.lab.restart("host2"), lambda: self.reconfigure(vm2_2=1, vm1_2=0)],
-            [lambda: self.lab.wait_announced(self.vip), lambda: self.reconfigure(vm1_2=1)],
-            [lambda: self.kill_mux("mux2"), lambda: self.lab.restart("host3"), lambda: self.drain("vm1-1")],
-            [lambda: self.lab.start("mux2"), lambda: self.undrain("vm1-1")],
+            [lambda: self.kill_mux(self.muxes[0]), lambda: self.restart_agent(0), self.kill_leader, lambda: self.reconfigure({3: 0, 0: 1})],
+            [lambda: self.lab.start(self.muxes[0]), self.start_managers, lambda: self.undrain(self.backends[5])],
+            [lambda: self.restart_agent(2), lambda: self.reconfigure({3: 1, 1: 0})],
+            [lambda: self.lab.wait_announced(self.vip), lambda: self.reconfigure({1: 1})],
+            [lambda: self.kill_mux(self.muxes[1]), lambda: self.restart_agent(4), lambda: self.drain(self.backends[0])],
+            [lambda: self.lab.start(self.muxes[1]), lambda: self.undrain(self.backends[0])],
         ]
 
     @elects
@@ -397,7 +433,7 @@ class Trouble(SurvivalTest):
         trouble_s = time.monotonic() - began
         self.lab.repair()
         self.lab.wait_announced(self.vip)
-        self.wait_newcomers(VMS)
+        self.wait_newcomers(self.backends)
         outcome = self.assert_unbroken(load)
         self.assertEqual((outcome["finished"], outcome["by_vm"]), (CONNECTIONS, load.tcp))
         self.assert_servers_saw_no_harm()

@@ -13,10 +13,7 @@ from suites.processes import REPOSITORY
 
 # Of these suites, the gate has only the README's promises and the tests that are listed.
 ONLY = {
-    "lab-lengthy": (
-        "lab test_failures.test_a_download_survives_the_restart_of_its_agent",
-        "lab test_sharing.test_clients_anywhere_are_served",
-    ),
+    "lab-lengthy": ("lab test_failures.test_a_download_survives_the_restart_of_its_agent",),
     "lab-sharp": (
         "lab test_failures.",
         "lab test_leaf_spine.",

@@ -2,6 +2,7 @@
 
 A job is a large file, or some small ones, and its tests run in the order of their names. So the same tests come before a test in every run, and a
 filter that names the job's files repeats that. Tests that run alone are one job. A test with `has_own_lab` is a job by itself.
+The tests of one `variant`, which is a data path, share a job.
 """
 
 import dataclasses
@@ -27,11 +28,16 @@ PROGRAMS = ["ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta
 BYTES_A_LAB = 16000  # of test files. A lab takes as long to make as some tests to run, and a long file takes long.
 
 
+def variant_of(test):
+    return getattr(test, "variant", "")
+
+
 def name_of(test, profile):
     """The sentence that its method's name is. The profile is named where it is not that of the test's class."""
     package, _, module = type(test).__module__.rpartition(".")
     where = package or ("lab" if profile in ("steady", "sharp") else f"lab ({profile})")
-    return f"{where} {module}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
+    name = f"{where} {module}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
+    return f"{name}, on {variant_of(test)}" if variant_of(test) else name
 
 
 def flatten(suite):
@@ -81,17 +87,19 @@ class LabSuite:
         """`where` tells these jobs from others of the same files."""
         apart = [test for test in tests if getattr(test, "has_own_lab", False)]
         groups = []  # [bytes, files, tests]
-        for module, of_file in itertools.groupby((test for test in tests if test not in apart), lambda test: type(test).__module__):
+        for module, of_file in itertools.groupby((test for test in tests if test not in apart and not variant_of(test)), lambda test: type(test).__module__):
             n_bytes = os.path.getsize(sys.modules[module].__file__)
             group = next((group for group in groups if group[0] + n_bytes <= BYTES_A_LAB), None)
             if group is None:
                 groups.append(group := [0, [], []])
             group[:] = group[0] + n_bytes, [*group[1], module.removeprefix("test_")], [*group[2], *of_file]
         jobs = [self._job(f"lab {'+'.join(files)} ({where})", of_files, profile, LAB, n_bytes) for n_bytes, files, of_files in groups]
+        for variant in sorted(set(map(variant_of, tests)) - {""}):
+            jobs.append(self._job(f"lab on {variant} ({where})", [test for test in tests if variant_of(test) == variant], profile, LAB, math.inf))
         return jobs + [self._job(name_of(test, profile), [test], profile, LAB, BYTES_A_LAB) for test in apart]
 
     def alone(self, tests, profile):
-        return [self._job(f"lab tests alone ({profile})", tests, profile, ALONE, 0)] if tests else []
+        return [self._job(f"lab tests alone ({profile})", sorted(tests, key=variant_of), profile, ALONE, 0)] if tests else []
 
     def together(self, name, tests, kind, provide, proxy=""):
         """One job for tests that share a costly lab. It is long, so it comes first in its lane.
