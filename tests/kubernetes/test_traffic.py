@@ -6,7 +6,7 @@ import itertools
 import json
 import time
 
-from classes import long_tier
+from classes import long_tier, on_shared_uplink
 from harness import CHI_SQUARE_LIMIT, chi_square, eventually
 from kubernetes import traffic
 from kubernetes.case import KubernetesTest, give_nodes
@@ -45,6 +45,7 @@ class Paths(KubernetesTest):
                     self.check_address(vip, fields["externalTrafficPolicy"], [pods[0], pods[2], nodes[0], nodes[2]])
         self.wait_for_health(nodes, "healthy")
 
+    @on_shared_uplink
     def test_servers_with_nftables_serve_clients_pods_and_nodes(self):
         self.check_all(SERVERS, "nftables")
 

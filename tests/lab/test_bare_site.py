@@ -12,7 +12,7 @@ import time
 import unittest
 
 from bare_machines import PACKAGES, POOL, ROOT, Segment
-from classes import in_ci, long_tier
+from classes import in_ci, long_tier, on_shared_uplink
 from harness import TOOLS, eventually
 from machine import PORTABLE, kernel_state
 
@@ -78,6 +78,7 @@ class Held(contextlib.ExitStack):
         report(f"{when}: 0 of {self.by_server.total()} connections broke; longest pause {self.longest_wait_s:.2f} s")
 
 
+@on_shared_uplink
 class BareSite(unittest.TestCase):
     maxDiff = None
 

@@ -15,7 +15,7 @@ import time
 import unittest
 
 from bare_machines import POOL, Segment
-from classes import long_tier, sharp
+from classes import long_tier, on_shared_uplink, sharp
 from harness import TOOLS, eventually
 from test_bare_site import Held, curl, report
 
@@ -94,6 +94,7 @@ def reports_loss(done, lost):
     return done.returncode != 0 and "all is well" not in said and any(server.name in said or server.address in said for server in lost)
 
 
+@on_shared_uplink
 class Failover(unittest.TestCase):
     maxDiff = None
     rows = []

@@ -5,7 +5,7 @@ import time
 import unittest
 
 from bare_machines import NGINX, Segment
-from classes import in_ci
+from classes import in_ci, on_shared_uplink
 from guide import blocks
 from harness import eventually
 from test_bare_site import Held, curl, report
@@ -18,6 +18,7 @@ SESSIONS = 10
 
 
 @in_ci
+@on_shared_uplink
 class Moving(unittest.TestCase):
     def setUp(self):
         self.segment = self.enterContext(Segment())

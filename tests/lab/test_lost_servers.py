@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 from bare_machines import POOL, Segment
-from classes import in_ci, long_tier
+from classes import in_ci, long_tier, on_shared_uplink
 from guide import commands_of, section
 from harness import eventually
 from test_bare_site import VIP6, Held, wait_for_answers
@@ -44,6 +44,7 @@ def manager_exit_code(server):
     return server.systemctl("show", "--value", "--property=ExecMainStatus", "ananta-manager").stdout.strip()
 
 
+@on_shared_uplink
 class Site(unittest.TestCase):
     def setUp(self):
         self.segment = self.enterContext(Segment())

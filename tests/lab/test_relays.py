@@ -3,7 +3,7 @@
 import unittest
 
 from bare_machines import NGINX, POOL, Segment
-from classes import in_ci
+from classes import in_ci, on_shared_uplink
 from guide import blocks
 from harness import eventually
 from test_bare_site import Held, curl
@@ -14,6 +14,7 @@ CONNECTIONS = 100
 
 
 @in_ci
+@on_shared_uplink
 class Relays(unittest.TestCase):
     def setUp(self):
         self.segment = self.enterContext(Segment())

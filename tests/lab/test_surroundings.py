@@ -12,7 +12,7 @@ import re
 import signal
 import unittest
 
-from classes import every_pair, in_ci
+from classes import every_pair, in_ci, on_shared_uplink
 from harness import STEADY_DEADLINE_S, Labs, document, eventually, lifecycle
 from promises import SHORT, TRAFFIC, Clients
 from surroundings import PORTS, ROWS, SERVERS, STATUS, Site
@@ -24,6 +24,7 @@ PATIENCE_S = SURVEY_S or STEADY_DEADLINE_S
 NODE_PROGRAMS = ("ananta-mux", "ananta-agent")
 
 
+@on_shared_uplink
 class Surroundings(unittest.TestCase):
     has_own_lab = True  # so the runner may spread these tests over its jobs
 

@@ -20,6 +20,7 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 sys.path[:0] = [os.path.dirname(HERE), os.path.join(os.path.dirname(HERE), "lab"), os.path.join(HERE, "..", "..", ".ci")]
 
 import classes  # noqa: E402  (found through the line above)
+import data_paths  # noqa: E402
 import harness  # noqa: E402
 import runner  # noqa: E402
 import sentences  # noqa: E402
@@ -365,10 +366,32 @@ class LongTier(unittest.TestCase):
 class Readme(unittest.TestCase):
     """tests/readme-promises.txt names the tests of each promise."""
 
+    EXCUSES = ("none: ", "limit: ", "no uplink: ")
+    ABOUT_SERVERS = re.compile(r"\b([Ss]ervers?|BPF|Kubernetes)\b")
+
     def setUp(self):
         self.root = pathlib.Path(HERE).parents[1]
         self.readme = (self.root / "README.md").read_text(encoding="utf-8").partition("## Documentation")[0]
         self.promises = gate.read_promises()
+
+    def lab_tests_of_ci(self):
+        for folder, top in (("lab", "lab"), ("kubernetes", "")):
+            for test in flatten(unittest.TestLoader().discover(str(self.root / "tests" / folder), top_level_dir=str(self.root / "tests" / top))):
+                if classes.class_of(test) not in ("long", "pairs") and not gate.version_of(test):
+                    yield test
+
+    def excuses_for(self, quote):
+        """The words with which this promise can do without a test on a shared uplink."""
+        excuses = ("limit: ",) if quote in self.readme.partition("## Limits")[2] else ()
+        sentences = [sentence for sentence in re.split(r"(?<=\.) |\n", self.readme) if quote in sentence]
+        if not any(map(self.ABOUT_SERVERS.search, sentences)):
+            excuses += ("none: ", "no uplink: ")
+        return excuses
+
+    def test_each_promise_about_servers_names_a_test_on_a_shared_uplink(self):
+        shared = [gate.name_of(test) for test in self.lab_tests_of_ci() if classes.has_shared_uplink(test)]
+        without = [quote for quote, lines in self.promises.items() if not any(name.startswith(tuple(lines)) for name in shared)]
+        self.assertEqual([quote for quote in without if not any(line.startswith(self.excuses_for(quote)) for line in self.promises[quote])], [])
 
     def test_each_line_of_prose_has_a_promise_and_each_promise_is_in_the_readme(self):
         prose = re.sub(r"(?s)```.*?```|<!--.*?-->|[^\n]*\n\| --- [^\n]*", "", self.readme)
@@ -381,12 +404,8 @@ class Readme(unittest.TestCase):
         run_by_ci |= {f"sim {' '.join(options)}" for _, expected, options in sim.lines() if expected == "whole"}
         for path in self.root.glob("tests/unit/**/CMakeLists.txt"):
             run_by_ci |= {f"program test-{name}" for name in re.findall(r"ananta_test\((\S+)", path.read_text(encoding="utf-8"))}
-        loader = unittest.TestLoader()
-        for folder, top in (("lab", "lab"), ("kubernetes", "")):
-            for test in flatten(loader.discover(str(self.root / "tests" / folder), top_level_dir=str(self.root / "tests" / top))):
-                if classes.class_of(test) not in ("long", "pairs") and not gate.version_of(test):
-                    run_by_ci.add(f"{folder} {type(test).__module__.rpartition('.')[2]}.{test.id().rpartition('.')[2]}")
-        named = [test for tests in self.promises.values() for test in tests if not test.startswith("none: ")]
+        run_by_ci |= set(map(gate.name_of, self.lab_tests_of_ci()))
+        named = [test for tests in self.promises.values() for test in tests if not test.startswith(self.EXCUSES)]
         self.assertEqual([test for test in named if not any(other.startswith(test) for other in run_by_ci)], [])
 
 
@@ -443,6 +462,11 @@ class Plans(unittest.TestCase):
         first = self.plan("ci --seed 1")
         self.assertEqual(self.plan("ci --seed 2"), first)
         self.assertLess(self.plan(""), first)
+
+    def test_a_plain_run_has_each_file_of_traffic_tests_on_each_path(self):
+        with unittest.mock.patch.object(gate, "name_of", lambda test: f"{type(test).__module__} {getattr(test, 'path', '')}"):
+            names = self.plan("lab-steady")
+        self.assertLessEqual({f"test_{file} {path}" for file in ("balancing", "survival", "udp", "packets") for path in data_paths.PATHS}, names)
 
     def test_the_long_tier_has_all_that_the_gate_leaves_out(self):
         left_out = self.plan("ci", is_gate=False) - self.plan("ci")
