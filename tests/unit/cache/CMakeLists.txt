@@ -2,7 +2,7 @@ ananta_test(flow-cache PURE SOURCES test_flow_cache.c DEPENDS cache packet test_
 ananta_test(cache-mux PURE SOURCES test_mux_cache.c DEPENDS mux_fixture)
 ananta_test(cache-agent PURE SOURCES test_agent_cache.c DEPENDS agent_fixture)
 add_compile_definitions(TESTS_DIR="${CMAKE_SOURCE_DIR}/tests")
-ananta_library(cache_rig SOURCES rig.c DEPENDS native_filters cache packet test_support)
+ananta_library(cache_rig SOURCES rig.c DEPENDS native_filters cache packet test_support test_vips)
 ananta_optimise_under_asan(cache_rig)
 
 # builds.h explains the two programs.
