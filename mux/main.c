@@ -206,7 +206,7 @@ static int start_workers(struct program *p, struct error *err)
 		shared_uplink_route(&p->workers.loops[0]->worker.neighbors, &p->workers.loops[0]->worker.neighbors6);
 	else
 		workers_watch_gateways(&p->workers);
-	if (shared_uplink_cache(p->shared) != NULL && p->config.max_pps == 0) // that limit counts each packet
+	if (p->shared != NULL)
 		code = workers_use_cache(&p->workers, shared_uplink_cache(p->shared), err);
 	return code != 0 ? code : workers_start(&p->workers, p->eal.workers, err);
 }
