@@ -37,6 +37,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/burst/known.c
   core/path/burst/syn.c
   core/path/cache/agent_cache.c
+  core/path/cache/agent_punts.c
   core/path/cache/reports.c
   core/path/cache/services.c
   core/path/commit/commit.c

@@ -24,7 +24,7 @@ ananta_library(metrics_text SOURCES api/metrics/metrics.c DEPENDS io)
 add_subdirectory(http)
 folder_library(client DEPENDS io manager_core)
 folder_library(documents EXCEPT "yaml_source|yaml_tree" DEPENDS manager_client manager_core manager_yaml)
-folder_library(api EXCEPT metrics DEPENDS manager_audit manager_documents metrics_text packet tls)
+folder_library(api EXCEPT metrics DEPENDS cache manager_audit manager_documents metrics_text packet tls)
 folder_library(cli EXCEPT anantactl DEPENDS kube_decode kube_secret kube_sync manager_api manager_config metrics_page sharing_inspect PkgConfig::ZLIB)
 
 ananta_program(anantactl SOURCES cli/shell/anantactl.c DEPENDS manager_cli)

@@ -7,6 +7,7 @@ endif()
 ananta_pure_library(mux_core SOURCES
   ${stages}
   core/counters.c
+  core/punts.c
   core/hosts/avoidance.c
   core/hosts/path_loss.c
   core/hosts/path_probes.c

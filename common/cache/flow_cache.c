@@ -26,6 +26,7 @@ struct note {
 struct heat {
 	uint8_t tag;
 	int8_t n;
+	uint8_t refusal; // enum punt_reason of its last trial
 };
 
 // An entry's place is its set times CACHE_WAYS, plus its way.
@@ -182,12 +183,24 @@ static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 	return found == c->capture->conditions;
 }
 
-static bool run_trial(struct flow_cache *c, struct cache_trial *t)
+static enum punt_reason run_trial(struct flow_cache *c, struct cache_trial *t)
 {
 	t->cells = &c->cells;
-	const bool is_accepted = c->program.decide(c->program.user, t);
+	const enum punt_reason refusal = c->program.decide(c->program.user, t);
 	c->totals.n_without_room += t->lacks_cells;
-	return is_accepted && (c->capture == NULL || !is_captured(c, &t->entry));
+	if (refusal == PUNT_NONE && c->capture != NULL && is_captured(c, &t->entry))
+		return PUNT_CAPTURE;
+	return refusal;
+}
+
+static uint32_t heat_slot_of(uint64_t hash)
+{
+	return (hash >> 32) % HEAT_SLOTS;
+}
+
+static uint8_t heat_tag_of(uint64_t hash)
+{
+	return (uint8_t)(hash >> 24);
 }
 
 static void prepare(const struct flow_cache *c)
@@ -292,37 +305,83 @@ static void free_entry(struct flow_cache *c, uint32_t place)
 	c->totals.n_used--;
 }
 
+// Opens the entry of a trial, or remembers why there is none. Returns whether there is one.
+static bool conclude_trial(struct flow_cache *c, const struct cache_trial *t, enum punt_reason refusal)
+{
+	const uint64_t hash = hash_of(c, &t->entry.key);
+	if (refusal == PUNT_NONE && !open_entry(c, t))
+		refusal = PUNT_CACHE_FULL;
+	c->heat[heat_slot_of(hash)] = (struct heat){ .tag = heat_tag_of(hash), .refusal = (uint8_t)refusal };
+	return refusal == PUNT_NONE;
+}
+
 static void repeat_trial(struct flow_cache *c, uint32_t place)
 {
 	const struct cache_entry *e = entry_at(c, place);
 	struct cache_trial trial = { .entry.key = e->key, .before = e };
-	const bool is_accepted = run_trial(c, &trial);
-	if (is_accepted && memcmp(&trial.entry, e, offsetof(struct cache_entry, version)) == 0) {
+	const enum punt_reason refusal = run_trial(c, &trial);
+	if (refusal == PUNT_NONE && memcmp(&trial.entry, e, offsetof(struct cache_entry, version)) == 0) {
 		c->notes[place].cookie = trial.cookie;
 		return;
 	}
 	close_entry(c, place);
-	if (is_accepted)
-		(void)open_entry(c, &trial);
+	(void)conclude_trial(c, &trial, refusal);
 }
 
 // ---- Frames ----
 
 // The ticket lies in the source of a frame from the wire, and in the destination of one from the machine. One that
 // finds no room is lost. The flow's next packet then comes here, too, and brings another one.
-static void take_ticket(struct flow_cache *c, uint8_t *frame, enum cache_action action)
+// Returns the ticket's reason, or PUNT_NONE if the frame has no ticket.
+static enum punt_reason take_ticket(struct flow_cache *c, uint8_t *frame, enum cache_action action)
 {
 	static const struct mac next_hop = { { SHARED_NEXT_HOP } };
 	uint8_t *mac = action == CACHE_REPLY ? frame : frame + MAC_BYTES;
 	struct cache_ticket ticket;
 	memcpy(&ticket, mac, sizeof ticket);
 	if (ticket.mark != CACHE_TICKET_MARK)
-		return;
+		return PUNT_NONE;
 	memcpy(mac, &next_hop, sizeof next_hop);
 	if (c->n_tickets > 0 && c->tickets[c->n_tickets - 1].lane == ticket.lane)
 		c->n_tickets--;
 	if (c->n_tickets < CACHE_TICKETS_MAX)
 		c->tickets[c->n_tickets++] = ticket;
+	if (!ticket.has_reason || ticket.reason == PUNT_NONE || ticket.reason >= PUNT_OF_FILTERS_END)
+		return PUNT_RESTART; // the filters are of another version
+	return ticket.reason;
+}
+
+static bool is_neighbor_discovery(const uint8_t *frame, uint32_t n_bytes, const struct capture_headers *h)
+{
+	if (h->n != 1 || h->ends[0].protocol != IP_PROTO_ICMP6 || h->l4_offset >= n_bytes)
+		return false;
+	return frame[h->l4_offset] == ICMP6_NEIGHBOR_SOLICITATION || frame[h->l4_offset] == ICMP6_NEIGHBOR_ADVERTISEMENT;
+}
+
+static bool has_ip6(const struct capture_ends *e)
+{
+	return cache_addr_is_ip6((const uint64_t[]){ load64(e->dst), load64(e->dst + sizeof(uint64_t)) });
+}
+
+// Why no entry could ever carry this frame.
+static enum punt_reason classify_keyless(const uint8_t *frame, uint32_t n_bytes, const struct capture_headers *h,
+                                         enum cache_action action)
+{
+	if (frame_ether_type(frame) == be16_from(ETHER_ARP))
+		return PUNT_NEIGHBOR;
+	if (h->n == 0)
+		return PUNT_HEADER;
+	const bool is_tunnelled = action == CACHE_UNWRAP && h->n > 1 && capture_tunnel(h) != NULL;
+	const struct capture_ends *packet = &h->ends[is_tunnelled ? 1 : 0];
+	if (packet->is_fragment)
+		return PUNT_FRAGMENT;
+	if (is_neighbor_discovery(frame, n_bytes, h))
+		return PUNT_NEIGHBOR;
+	if (packet->protocol != IP_PROTO_TCP && packet->protocol != IP_PROTO_UDP)
+		return PUNT_PROTOCOL;
+	if (has_ip6(packet) != has_ip6(&h->ends[0]))
+		return PUNT_OTHER_FAMILY;
+	return PUNT_HEADER;
 }
 
 static bool begins_or_ends(const uint8_t *frame, uint32_t n_bytes, const struct capture_headers *h)
@@ -334,8 +393,8 @@ static bool begins_or_ends(const uint8_t *frame, uint32_t n_bytes, const struct 
 
 static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t hash, bool starts_over)
 {
-	struct heat *heat = &c->heat[(hash >> 32) % HEAT_SLOTS];
-	const uint8_t tag = (uint8_t)(hash >> 24);
+	struct heat *heat = &c->heat[heat_slot_of(hash)];
+	const uint8_t tag = heat_tag_of(hash);
 	if (heat->tag != tag) {
 		// If a rival always won the slot, two flows that take turns would both stay cold.
 		if (starts_over || (heat->n > 0 && (cache_mix(hash, c->n_rivals++) >> 32) % RIVAL_ODDS != 0))
@@ -351,7 +410,8 @@ static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t has
 			return;
 		if (c->totals.n_used == 0) // sweeps rest meanwhile
 			prepare(c);
-		heat->n = run_trial(c, &trial) && open_entry(c, &trial) ? 0 : -REFUSED_PACKETS;
+		if (!conclude_trial(c, &trial, run_trial(c, &trial)))
+			heat->n = -REFUSED_PACKETS;
 	}
 }
 
@@ -373,20 +433,24 @@ static void on_packet_to_port(struct flow_cache *c, const struct cache_key *key)
 	on_packet(c, &of_port, false);
 }
 
-void flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
+struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
 {
-	struct capture_headers h;
-	struct cache_key key;
+	struct punt p = { .reason = PUNT_HEADER };
 	if (n_bytes < ETH_BYTES)
-		return;
-	take_ticket(c, frame, action);
-	capture_read_headers(frame, n_bytes, &h);
-	if (!key_of(frame, &h, action, &key))
-		return;
+		return p;
+	const enum punt_reason of_ticket = take_ticket(c, frame, action);
+	capture_read_headers(frame, n_bytes, &p.headers);
+	if (!key_of(frame, &p.headers, action, &p.key)) {
+		p.reason = classify_keyless(frame, n_bytes, &p.headers, action);
+		return p;
+	}
+	if (of_ticket != PUNT_NONE)
+		p.reason = of_ticket;
 	if (action != CACHE_REPLY)
-		on_packet_to_port(c, &key);
+		on_packet_to_port(c, &p.key);
 	if (action != CACHE_WRAP)
-		on_packet(c, &key, begins_or_ends(frame, n_bytes, &h));
+		on_packet(c, &p.key, begins_or_ends(frame, n_bytes, &p.headers));
+	return p;
 }
 
 // Most flows end after a packet or two, so the first one does not count towards an entry of their own.
@@ -411,6 +475,50 @@ void flow_cache_recall(struct flow_cache *c, const struct cache_key *key)
 	struct cache_lane *lane = &c->memory.board->lanes[cache_lane_of(hash)];
 	__atomic_store_n(&lane->tag, (uint16_t)hash, __ATOMIC_RELAXED);
 	__atomic_store_n(&lane->last, (uint16_t)(__atomic_load_n(&lane->last, __ATOMIC_RELAXED) + 1), __ATOMIC_RELAXED);
+}
+
+// ---- The causes of punts ----
+
+// Why this key has no entry. PUNT_NONE: it has one.
+static enum punt_reason find_refusal(const struct flow_cache *c, const struct cache_key *key)
+{
+	const uint64_t hash = hash_of(c, key);
+	const struct heat *heat = &c->heat[heat_slot_of(hash)];
+	if (find(c, hash, key) != NO_PLACE)
+		return PUNT_NONE;
+	if (heat->tag != heat_tag_of(hash) || heat->refusal == PUNT_NONE)
+		return PUNT_NO_ENTRY;
+	return heat->refusal;
+}
+
+// As board_begin_kept, which keeps a client by its address or by its port.
+static bool is_kept_for_capture(const struct flow_cache *c, const struct cache_key *key)
+{
+	const struct cache_key source = { .src = { key->src[0], key->src[1] }, .ports = (uint16_t)key->ports };
+	return c->capture != NULL && find_conditions(c, &source, source.dst, source.ports) != 0;
+}
+
+enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt_reason reason,
+                                           const struct cache_key *of_client)
+{
+	if (reason != PUNT_NO_ENTRY && reason != PUNT_FLOW_STATE && reason != PUNT_CLIENT)
+		return reason;
+	const struct cache_key of_port = cache_port_key(of_client);
+	const enum punt_reason refusal = find_refusal(c, &of_port);
+	if (refusal != PUNT_NONE)
+		return refusal;
+	if (is_kept_for_capture(c, of_client))
+		return PUNT_CAPTURE;
+	return board_keeps(c->memory.board, of_client) ? PUNT_CLIENT : reason;
+}
+
+enum punt_reason flow_cache_refine_by_flow(const struct flow_cache *c, enum punt_reason reason,
+                                           const struct cache_key *key)
+{
+	if (reason != PUNT_NO_ENTRY && reason != PUNT_FLOW_STATE)
+		return reason;
+	const enum punt_reason refusal = find_refusal(c, key);
+	return refusal != PUNT_NONE ? refusal : reason;
 }
 
 // ---- Time and changes ----

@@ -54,8 +54,8 @@ struct cache_traffic {
 };
 
 struct cache_program {
-	// False: the program needs to see these packets. It changes nothing but the trial.
-	bool (*decide)(void *user, struct cache_trial *trial);
+	// Returns why the program needs to see these packets, or PUNT_NONE. It changes nothing but the trial.
+	enum punt_reason (*decide)(void *user, struct cache_trial *trial);
 	void (*count)(void *user, const struct cache_traffic *traffic);
 	// Brings the board up to date, and adds to the clients that stay with the program. It precedes each round of
 	// trials.
@@ -75,11 +75,25 @@ struct cache_board *flow_cache_board(const struct flow_cache *c);
 // it can be NULL.
 void flow_cache_begin_iteration(struct flow_cache *c, struct mono_time now, const struct capture_filter *capture);
 
-// The worker has received a frame, and is about to process it. If the frame has a ticket, it gets a MAC address again.
-void flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
+// A frame that the filters have left to the program.
+struct punt {
+	enum punt_reason reason; // by its headers or its ticket; never PUNT_NONE
+	struct capture_headers headers;
+	struct cache_key key; // of its flow, if it has one
+};
 
-// The same for a packet that an agent's filters have reported.
+// The worker has received a frame, and is about to process it. If the frame has a ticket, it gets a MAC address again.
+struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
+
+// An agent's filters have reported a packet.
 void flow_cache_on_report(struct flow_cache *c, const struct cache_report *report);
+
+// The filters see only that an entry or a grant is missing. These two replace such a reason with its cause, for a
+// packet that needs a port entry and for one that needs an entry of its flow. They return other reasons unchanged.
+enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt_reason reason,
+                                           const struct cache_key *of_client);
+enum punt_reason flow_cache_refine_by_flow(const struct flow_cache *c, enum punt_reason reason,
+                                           const struct cache_key *key);
 
 // All frames so far have left the worker, so the filters may carry the next packets of their flows.
 void flow_cache_on_sent(struct flow_cache *c);

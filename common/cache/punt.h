@@ -6,12 +6,12 @@
 // clang-format off
 #define PUNT_REASONS_OF_FILTERS(X) \
 	X(RESTART, "restart", "the filters belong to an earlier process, or have not heard from the program for a minute") \
-	X(NO_ENTRY, "no_entry", "the flow cache has no entry for this port") \
+	X(NO_ENTRY, "warming_up", "the port or the outbound flow has had too few packets for an entry in the flow cache") \
 	X(FRAGMENT, "fragment", "the packet is a fragment") \
 	X(HEADER, "header", "a header is malformed, or has unusual options") \
 	X(TOO_BIG, "too_big", "the packet exceeds the MTU") \
 	X(LARGE_FRAME, "large_frame", "the kernel cannot segment this large frame correctly") \
-	X(CLIENT, "client", "the program must see this client, for example for a capture, or because it runs on this machine") \
+	X(CLIENT, "client", "the program must see this client, for example because it runs on this machine") \
 	X(ORDER, "order", "an earlier packet of the flow is still with the program") \
 	X(NEW_FLOW, "new_flow", "the program must decide whether a flow may begin, for example under a limit of SYNs") \
 	X(PIN, "pin", "the mux must look for the flow's pin, or move it") \
@@ -25,11 +25,32 @@
 	X(BACKLOG, "backlog", "the agent has not yet read the filters' reports of earlier packets") \
 	X(KERNEL_ERROR, "kernel_error", "the kernel could not add or remove the tunnel's header")
 
+// The reasons that a worker finds: why it has made no entry, and why a frame has no ticket. Nodes report their counts
+// by number, so a new reason goes to the end here, too.
+#define PUNT_REASONS_OF_WORKERS(X) \
+	X(CACHE_OFF, "cache_off", "`uplink.cache_entries` is 0, or the kernel has refused the flow cache") \
+	X(MAX_PPS, "max_pps", "the mux has `max_pps`, and must count each packet") \
+	X(CACHE_FULL, "cache_full", "the flow cache has no room; raise `uplink.cache_entries`") \
+	X(RATE_LIMIT, "rate_limit", "the VIP has a limit of packets or bits, or the DIP has an egress limit") \
+	X(CAPTURE, "capture", "a running capture may need the packet") \
+	X(NO_ENDPOINT, "no_endpoint", "the node has no endpoint and no lease for this port") \
+	X(NO_BACKEND, "no_backend", "the endpoint has no usable DIP") \
+	X(SPECIAL_FLOW, "special_flow", "the outbound flow needs more than translation, or is not established") \
+	X(PROTOCOL, "protocol", "the packet is neither TCP nor UDP, for example a ping") \
+	X(VM, "vm", "the packet belongs to a VM, and the kernel carries only the machine's own flows") \
+	X(NEIGHBOR, "neighbor", "the frame is ARP or Neighbor Discovery") \
+	X(CONTROL, "control", "the packet is one of Ananta's own probes, health checks or messages")
+
+#define PUNT_REASONS(X) PUNT_REASONS_OF_FILTERS(X) PUNT_REASONS_OF_WORKERS(X)
+
 enum punt_reason {
 	PUNT_NONE, // the filters carry the packet
 #define X(id, name, text) PUNT_##id,
 	PUNT_REASONS_OF_FILTERS(X)
+	PUNT_OF_FILTERS_END,
+	PUNT_OF_FILTERS_MAX = 31,
+	PUNT_REASONS_OF_WORKERS(X)
 #undef X
-	PUNT_OF_FILTERS_END
+	PUNT_END
 };
 // clang-format on

@@ -1,6 +1,7 @@
 // The calls of data_plane.h that read the workers' state, or ask them.
 #include <string.h>
 
+#include "hostagent/core/path/cache/agent_punts.h"
 #include "hostagent/dpdk/data_plane_parts.h"
 #include "hostagent/dpdk/explain.h"
 
@@ -99,9 +100,23 @@ static void append_worker(struct counter_list *list, const struct loop *l)
 	append(list, AGENT_worker_busy_percent, worker, busy_time_percent(&l->busy));
 }
 
+static void append_punts(struct counter_list *list, const struct data_plane *dp)
+{
+	const struct loop *l = dp->loops[HOST_SHARD];
+	uint64_t n_received = counter_read(&l->agent.counters.rx_packets);
+	if (dp->config != NULL && dp->config->machine_port != AGENT_NO_PORT)
+		n_received += counter_read(&l->vms[dp->config->machine_port].rx_packets);
+	const struct punt_counts punts = agent_punts_total(&l->agent, n_received);
+	for (uint32_t reason = 0; reason < PUNT_END; reason++)
+		if (punt_reason_name(reason) != NULL)
+			append(list, AGENT_punts, punt_reason_name(reason), punts.packets[reason]);
+}
+
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
 	struct counter_list list = { ret_values, max, read_sums(dp, ret_values, max) };
+	if (dp->loops[HOST_SHARD]->agent.punts != NULL)
+		append_punts(&list, dp);
 	for (uint32_t i = 0; dp->n_shards > 1 && i < dp->n_shards; i++)
 		append_worker(&list, dp->loops[i]);
 	for (uint16_t i = 0; i < dp->vms.n; i++)

@@ -89,6 +89,8 @@ static int init_agent(struct data_plane *dp, const struct data_plane_config *con
 	l->growth.is_on = memory->flows.n_usable < memory->flows.capacity;
 	if (shard == HOST_SHARD && config->cache != NULL && !agent_cache_create(&l->agent, config->cache))
 		return ERR_NO_MEMORY;
+	if (node->uplink_is_shared && !agent_punts_create(&l->agent))
+		return ERR_NO_MEMORY;
 	l->growth.n_usable6 = memory->flows.lacks_room6 ? 0 : memory->flows.n_usable;
 	dp->has_room6 &= !memory->flows.lacks_room6;
 	l->agent.snat = memory->snat;
@@ -258,6 +260,7 @@ static void destroy_loop(struct loop *l)
 	agent_fragments_destroy(l->agent.fragments);
 	fastpath_destroy(l->agent.fastpath);
 	flow_cache_destroy(l->agent.cache);
+	memory_free(l->agent.punts);
 	memory_free(l->agent.meters);
 	dpdk_poller_fini(&l->poller);
 	memory_free(l);

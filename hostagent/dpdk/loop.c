@@ -233,7 +233,7 @@ static void show_cache(struct loop *l, struct rte_mbuf *const *frames, uint16_t 
 {
 	l->n_reports += reports_replay(&l->agent);
 	for (uint16_t i = 0; i < n; i++)
-		flow_cache_on_frame(l->agent.cache, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action);
+		agent_punts_on_frame(&l->agent, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action, frame_packets(frames[i]));
 }
 
 // Under overload, the gateways' answers may be lost, but their traffic still shows that they are there.
@@ -391,6 +391,7 @@ static void update_cache(struct loop *l)
 {
 	if (l->backlog.n_buffers == 0)
 		flow_cache_on_sent(l->agent.cache);
+	agent_punts_flush(&l->agent);
 	agent_cache_update(&l->agent);
 }
 

@@ -8,7 +8,7 @@
 #include "hostagent/io/walls_status.h"
 
 #define FASTPATH_VIPS_SHOWN 256u // those beyond have no counters
-#define COUNTERS_MAX (256 + 8 * AGENT_WORKERS_MAX + 3 * AGENT_PORTS_MAX)
+#define COUNTERS_MAX (256 + PUNT_REASONS_MAX + 8 * AGENT_WORKERS_MAX + 3 * AGENT_PORTS_MAX)
 
 static void fill_dips(const struct control *c, const struct agent_config *config, struct node_status *status)
 {

@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/cache/agent_punts.h"
 #include "hostagent/core/path/conntrack/metering.h"
 
 #define METERS_TOGETHER 512u // in one errand, so that packets do not wait for long
@@ -12,6 +13,9 @@ struct reading {
 	bool wants_early; // an older leader would make findings of them
 	uint32_t last; // the number of the meter that was read last
 	bool is_done;
+	struct ip_addr vip; // whose punts are summed
+	bool counts_punts;
+	struct punt_counts punts;
 	uint32_t n;
 	union {
 		void *items;
@@ -20,14 +24,28 @@ struct reading {
 	};
 };
 
-static bool read_one(const struct agent *a, uint16_t number, const struct reading *r)
+static void read_punts(const struct agent *a, uint16_t number, struct reading *r)
+{
+	const struct punt_counts punts = agent_punts_of_meter(a, number);
+	struct traffic_row *row = &r->rows[r->n];
+	row->n_cached = punts.packets[PUNT_NONE];
+	row->n_punted = punt_counts_punted(&punts);
+	if (ip_addr_equal(&row->key.vip, &r->vip))
+		punt_counts_add(&r->punts, &punts);
+}
+
+static bool read_one(const struct agent *a, uint16_t number, struct reading *r)
 {
 	if (agent_config_shard_of(a->config, a->meters->items[number].key.dip) != a->shard.index)
 		return false; // the DIP has left it behind
 	if (r->wants_failures)
 		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]) &&
 		       (r->wants_early || !r->failures[r->n].is_early);
-	return meters_read(a->meters, number, a->config, &r->rows[r->n]);
+	if (!meters_read(a->meters, number, a->config, &r->rows[r->n]))
+		return false;
+	if (a->punts != NULL)
+		read_punts(a, number, r);
+	return true;
 }
 
 static void read_some(struct agent *a, void *arg)
@@ -37,6 +55,7 @@ static void read_some(struct agent *a, void *arg)
 	for (uint32_t i = 0; i < METERS_TOGETHER && r->last < end; i++)
 		r->n += read_one(a, (uint16_t)++r->last, r);
 	r->is_done = r->last >= end;
+	r->counts_punts = a->punts != NULL;
 }
 
 static int read_all(struct data_plane *dp, struct reading *r)
@@ -74,9 +93,13 @@ void traffic_control_tend(struct traffic_control *t, uint32_t schema)
 
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status)
 {
-	struct reading r = { 0 };
-	if (status->traffic_ask != NULL && read_all(t->dp, &r) == 0)
-		status->traffic = traffic_page_select(status->traffic_ask, r.rows, r.n);
+	struct reading r = { .vip = status->arrivals_of };
+	if (status->traffic_ask == NULL || read_all(t->dp, &r) != 0)
+		return;
+	status->traffic = traffic_page_select(status->traffic_ask, r.rows, r.n);
+	status->arrivals.vip = r.vip;
+	status->arrivals.counts_punts = r.counts_punts;
+	status->arrivals.punts = r.punts;
 }
 
 static void read_sample(struct agent *a, void *sample)

@@ -115,6 +115,8 @@ int traffic_fetch_rest(struct client *c, const struct node_list *nodes, struct t
 			cursors[n] = (struct host_cursor){ .host = &nodes->items[i] };
 			if (nodes->items[i].role == ROLE_AGENT)
 				read_page(r, &cursors[n], &nodes->items[i].traffic);
+			if (nodes->items[i].role == ROLE_AGENT && r->on_host != NULL)
+				r->on_host(&nodes->items[i], r->user);
 			n += cursors[n].has_more;
 		}
 		code = read_further_pages(c, r, cursors, n, err);
@@ -146,6 +148,8 @@ int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_
 		                           .is_paged = true,
 		                           .traffic = r->ask };
 	which.traffic.page = 1;
+	if (r->on_host != NULL)
+		which.arrivals_of = r->ask.vips[0];
 	if (!client_totals(c).judges_traffic)
 		return 0;
 	if (of == NULL)

@@ -17,6 +17,8 @@ struct traffic_reader {
 	struct traffic_ask ask; // its page is ignored
 	bool wants_snat_refusals; // as TRAFFIC_LIMITED of the rows of SNAT. It takes the hosts' full status
 	void (*on_row)(const struct traffic_row *row, const char *host, void *user); // once for each host and key
+	// Gets each host once, with the `arrivals` of the first VIP of `ask`. NULL is fine.
+	void (*on_host)(const struct node_status *host, void *user);
 	void *user;
 	uint32_t n_silent; // a result: hosts that did not answer, or are of 0.2.0
 };

@@ -63,4 +63,11 @@ struct vip_sums {
 	struct vip_refused refused;
 };
 
+// The packets that came for the VIP, whether they were forwarded or refused.
+static inline uint64_t vip_sums_offered(const struct vip_sums *s)
+{
+	const uint64_t n_refused = s->refused.over_share + s->refused.over_limits + s->refused.denied;
+	return s->endpoints.packets + s->snat.packets + s->icmp_errors_steered + n_refused;
+}
+
 struct vip_sums vip_counts_sum(const struct vip_counts *c, uint32_t slot);

@@ -337,9 +337,10 @@ static void hear_gateways(struct loop *l, const struct rx_batch *g)
 
 static void show_cache(struct loop *l, const struct rx_batch *g)
 {
+	for (uint32_t i = 0; i < g->n_own; i++)
+		mux_cache_on_frame(l->cache, rte_pktmbuf_mtod(g->own[i], uint8_t *), g->own[i]->data_len);
 	for (uint32_t i = 0; i < g->n_rest; i++)
-		flow_cache_on_frame(mux_cache_flows(l->cache), rte_pktmbuf_mtod(g->rest[i], uint8_t *), g->rest[i]->data_len,
-		                    CACHE_WRAP);
+		mux_cache_on_frame(l->cache, rte_pktmbuf_mtod(g->rest[i], uint8_t *), g->rest[i]->data_len);
 }
 
 // The tables go when the program stops, and the entries must then stay as they are.

@@ -107,6 +107,7 @@ void workers_fini(struct workers *w)
 		memory_free(w->loops[i]);
 	}
 	memory_free(w->pin_ring);
+	memory_free(w->punts);
 	dpdk_rcu_fini(&w->rcu);
 	*w = (struct workers){ 0 };
 }
@@ -133,10 +134,20 @@ void workers_watch_gateways(struct workers *w)
 int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err)
 {
 	struct loop *l = w->loops[0];
+	w->punts = memory_array(1, sizeof *w->punts);
+	if (w->punts == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (memory == NULL || l->budget.per_s != 0) {
+		w->punts->of_all = memory == NULL ? PUNT_CACHE_OFF : PUNT_MAX_PPS;
+		return 0;
+	}
 	if (memory->pins != NULL)
 		loop_move_pins(l, memory->pins);
 	l->cache = mux_cache_create(memory, &l->worker, l->samples);
-	return l->cache != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the flow cache");
+	if (l->cache == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory for the flow cache");
+	mux_cache_count_punts(l->cache, w->punts);
+	return 0;
 }
 
 int workers_start(struct workers *w, const unsigned *lcores, struct error *err)

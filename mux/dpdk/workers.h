@@ -63,6 +63,7 @@ struct workers {
 	struct gateway_set gateways;
 	struct dpdk_errands errands; // of the control thread to the first worker
 	_Atomic(struct segment_port *) segment; // NULL: there are no segment VIPs
+	struct mux_punts *punts; // NULL: the uplink is not shared
 };
 
 struct workers_config {
@@ -85,7 +86,8 @@ void workers_add_gateway(struct workers *w, const struct ip_addr *gateway);
 // Before the start: they are to be watched.
 void workers_watch_gateways(struct workers *w);
 
-// Gives the only worker a flow cache, before the start and after its gateways. ERR_NO_MEMORY.
+// On a shared uplink, before the start and after the gateways: the only worker gets a flow cache, and counts punts.
+// It gets no cache if `memory` is NULL, or if it has max_pps, which counts each packet. ERR_NO_MEMORY.
 NODISCARD int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err);
 
 // Each on an lcore of the EAL. ERR_IO.

@@ -7,9 +7,9 @@
 #include "common/model/counters/counter_info.h"
 
 #define WORKER_COUNTERS 6 // of each, where there are several
-#define BASE_COUNTERS_MAX (112 + DROP_REASON_COUNT + WORKER_COUNTERS * MUX_WORKERS_MAX)
+#define BASE_COUNTERS_MAX (112 + DROP_REASON_COUNT + PUNT_END + WORKER_COUNTERS * MUX_WORKERS_MAX)
 #define STATUS_VIPS_BYTES (MESSAGE_MAX_BYTES - 128 * 1024) // the room in a message beside the mux's own
-#define VIP_COUNTERS 8 // of one VIP, at most
+#define VIP_COUNTERS 10 // of one VIP, at most
 
 uint64_t mux_counters_vip_packets(const struct mux_counters *c)
 {
@@ -54,6 +54,15 @@ static void put_refused(struct node_status *s, const struct vip_refused *base, c
 		put_of(s, MUX_vip_access_denied, vip, now->denied - base->denied);
 }
 
+static void put_vip_punts(struct node_status *s, struct punt_counts punts, const char *vip)
+{
+	const uint64_t n_punted = punt_counts_punted(&punts);
+	if (punts.packets[PUNT_NONE] == 0 && n_punted == 0)
+		return;
+	put_of(s, MUX_vip_kernel_packets, vip, punts.packets[PUNT_NONE]);
+	put_of(s, MUX_vip_punts, vip, n_punted);
+}
+
 static void put_vip(const struct status_facts *f, struct node_status *s, const struct vip_config *config)
 {
 	char vip[IP_ADDR_TEXT_BYTES];
@@ -67,6 +76,9 @@ static void put_vip(const struct status_facts *f, struct node_status *s, const s
 	put_of(s, MUX_vip_bytes, vip, now.endpoints.bytes - base->endpoints.bytes);
 	put_of(s, MUX_vip_icmp_errors_steered, vip, now.icmp_errors_steered - base->icmp_errors_steered);
 	put_refused(s, &base->refused, &now.refused, vip);
+	const uint64_t n_offered = vip_sums_offered(&now) - vip_sums_offered(base);
+	if (f->workers->punts != NULL)
+		put_vip_punts(s, mux_punts_of_vip(f->workers->punts, slot, n_offered), vip);
 	if (config->n_snat_dips == 0)
 		return;
 	put_of(s, MUX_vip_snat_packets, vip, now.snat.packets - base->snat.packets);
@@ -173,6 +185,13 @@ static void fill_segment_counters(const struct segment *ip4, const struct segmen
 	put(s, MUX_segment_announcements, ip4->counters.announcements + ip6->counters.announcements);
 }
 
+static void put_punts(struct node_status *s, struct punt_counts punts)
+{
+	for (uint32_t reason = 0; reason < PUNT_END; reason++)
+		if (punt_reason_name(reason) != NULL)
+			put_of(s, MUX_punts, punt_reason_name(reason), punts.packets[reason]);
+}
+
 static void fill_mux_counters(const struct status_facts *f, struct node_status *s)
 {
 	const struct mux_counters counters = workers_counters(f->workers);
@@ -206,6 +225,8 @@ static void fill_mux_counters(const struct status_facts *f, struct node_status *
 	fill_segment_counters(&f->segments[0], &f->segments[1], s);
 	for (int i = DROP_NONE + 1; i < DROP_REASON_COUNT; i++)
 		put_of(s, MUX_drops, drop_reason_name((enum drop_reason)i), counters.drops[i]);
+	if (f->workers->punts != NULL)
+		put_punts(s, mux_punts_total(f->workers->punts, counters.rx_packets));
 }
 
 void status_fill(struct node_status *s, const struct status_facts *f)

@@ -60,6 +60,15 @@ static uint32_t list_talkers(const struct telemetry *t, enum talker_order order,
 	return n;
 }
 
+static void fill_punts(const struct telemetry *t, struct vip_arrivals *a)
+{
+	const struct mux_punts *punts = t->parts.workers->punts;
+	const uint32_t slot = vip_slots_lookup(t->parts.slots, &a->vip);
+	a->counts_punts = punts != NULL;
+	if (punts != NULL && slot != VIP_SLOT_NONE)
+		a->punts = mux_punts_of_vip(punts, slot, a->n_packets);
+}
+
 void telemetry_fill(const struct telemetry *t, struct node_status *s)
 {
 	s->talkers = memory_array(LOAD_TALKERS_MAX, sizeof *s->talkers);
@@ -72,6 +81,7 @@ void telemetry_fill(const struct telemetry *t, struct node_status *s)
 	const uint32_t n =
 		talkers_list_unused(&t->talkers, vips, t->parts.slots, t->parts.store, &s->arrivals_of, s->unused);
 	s->arrivals = talkers_arrivals(&t->talkers, vips, t->parts.slots, &s->arrivals_of, now_of_clock());
+	fill_punts(t, &s->arrivals);
 	s->arrivals.has_more_unused = n > UNUSED_VIPS_MAX;
 	s->n_unused = n - s->arrivals.has_more_unused;
 }
@@ -79,6 +89,8 @@ void telemetry_fill(const struct telemetry *t, struct node_status *s)
 void telemetry_begin_vip(struct telemetry *t, uint32_t slot)
 {
 	talkers_begin_vip(&t->talkers, &t->parts.workers->vips, slot);
+	if (t->parts.workers->punts != NULL)
+		mux_punts_begin_vip(t->parts.workers->punts, slot);
 }
 
 // ---- overload ----

@@ -81,6 +81,11 @@ def drop_reasons(source):
         yield [f"`drop_{name}`", text]
 
 
+def punt_reasons(source):
+    for name, text in sorted(re.findall(r'X\(\w+, "(\w+)", "([^"]*)"\)', source.code.split("#define PUNT_REASONS_OF_FILTERS(X)")[1].split("enum ")[0])):
+        yield [f"`{name}`", text]
+
+
 def gateway_counters(source):
     for name, text in re.findall(r'{ "(ananta_gateway_\w+)", [^,]+, "([^"]*)" }', source.code):
         yield [f"`{name}`", text]
@@ -99,6 +104,7 @@ def condition_rows(source: Source, table: str, row_macro: str) -> list[list[str]
 
 
 TABLES = {"request rates": request_rates, "concurrent requests": concurrent_requests, "drop reasons": drop_reasons, "gateway counters": gateway_counters,
+          "punt reasons": punt_reasons,
           "state events": lambda source: condition_rows(source, "STATE_EVENTS", "X"),
           "leader events": lambda source: condition_rows(source, "LEADER_EVENTS", "X"),
           "troubles": lambda source: sorted(condition_rows(source, "FAULTS", "TROUBLE"))}

@@ -17,8 +17,19 @@ static const struct form {
 	{ "queue_", "queue_", "queue", 1 },
 };
 
-static const char drops[] = "drops"; // its texts have the label, the reason, at the end
-static const char drop_text[] = "drop_";
+// The texts of these counters end with their label, which is a reason.
+static const struct reason_form {
+	const char *name;
+	const char *text;
+} reason_forms[] = { { "drops", "drop_" }, { "punts", "punt_" } };
+
+static const struct reason_form *find_reason_form(const struct counter *c)
+{
+	for (size_t i = 0; i < sizeof reason_forms / sizeof *reason_forms; i++)
+		if (strcmp(c->name, reason_forms[i].name) == 0)
+			return &reason_forms[i];
+	return NULL;
+}
 
 static const struct form *find_form(const struct counter *c)
 {
@@ -33,7 +44,9 @@ const char *counter_label_name(const struct counter *c)
 	const struct form *f = find_form(c);
 	if (c->label[0] == '\0')
 		return NULL;
-	return f != NULL ? f->label : strcmp(c->name, drops) == 0 ? "reason" : NULL;
+	if (f != NULL)
+		return f->label;
+	return find_reason_form(c) != NULL ? "reason" : NULL;
 }
 
 const char *counter_format(const struct counter *c, char buf[COUNTER_TEXT_BYTES])
@@ -42,7 +55,7 @@ const char *counter_format(const struct counter *c, char buf[COUNTER_TEXT_BYTES]
 	if (counter_label_name(c) == NULL)
 		(void)text_copy(buf, COUNTER_TEXT_BYTES, c->name);
 	else if (f == NULL)
-		(void)text_format(buf, COUNTER_TEXT_BYTES, "%s%s", drop_text, c->label);
+		(void)text_format(buf, COUNTER_TEXT_BYTES, "%s%s", find_reason_form(c)->text, c->label);
 	else
 		(void)text_format(buf, COUNTER_TEXT_BYTES, "%s%s_%s", f->text, c->label, c->name + strlen(f->name));
 	return buf;
@@ -63,9 +76,12 @@ static const char *find_end(const char *label, int n_last_words)
 void counter_parse(const char *text, struct counter *c)
 {
 	c->label[0] = '\0';
-	if (strncmp(text, drop_text, strlen(drop_text)) == 0 && text[strlen(drop_text)] != '\0') {
-		(void)text_copy(c->name, sizeof c->name, drops);
-		(void)text_format(c->label, sizeof c->label, "%s", text + strlen(drop_text));
+	for (size_t i = 0; i < sizeof reason_forms / sizeof *reason_forms; i++) {
+		const struct reason_form *f = &reason_forms[i];
+		if (strncmp(text, f->text, strlen(f->text)) != 0 || text[strlen(f->text)] == '\0')
+			continue;
+		(void)text_copy(c->name, sizeof c->name, f->name);
+		(void)text_format(c->label, sizeof c->label, "%s", text + strlen(f->text));
 		return;
 	}
 	for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {

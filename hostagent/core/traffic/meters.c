@@ -3,6 +3,7 @@
 #include "common/base/check.h"
 #include "common/base/counter.h"
 #include "common/base/memory.h"
+#include "common/model/load.h"
 
 struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes)
 {
@@ -22,7 +23,7 @@ static void forget_wholes(struct meters *m)
 
 void meters_clear(struct meters *m)
 {
-	*m = (struct meters){ .capacity = m->capacity, .volumes = m->volumes };
+	*m = (struct meters){ .capacity = m->capacity, .volumes = m->volumes, .punts = m->punts };
 	forget_wholes(m);
 }
 
@@ -60,6 +61,8 @@ static void restart(struct meters *m, uint16_t number, const struct ground *grou
 	meter->handover = ground != NULL ? ground->handover : 0;
 	for (uint32_t direction = 0; direction < 2; direction++)
 		m->volumes->of[number][direction].packets = m->volumes->of[number][direction].bytes = 0;
+	if (m->punts != NULL)
+		m->punts[number] = (struct punt_counts){ 0 };
 }
 
 uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter_key key)

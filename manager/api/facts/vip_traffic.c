@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/clock.h"
+#include "manager/api/facts/kernel_share.h"
 #include "manager/client/traffic_fetch.h"
 
 struct row_list {
@@ -11,6 +12,7 @@ struct row_list {
 	uint32_t capacity;
 	struct traffic_row *items;
 	struct traffic_choice choice;
+	struct kernel_share at_hosts;
 	bool is_short; // of memory
 };
 
@@ -23,6 +25,12 @@ static void keep_row(const struct traffic_row *row, const char *host, void *user
 		return;
 	list->items = items;
 	items[list->n++] = *row;
+}
+
+static void keep_host(const struct node_status *host, void *user)
+{
+	struct row_list *list = user;
+	kernel_share_add(&list->at_hosts, host);
 }
 
 static bool take_place(struct traffic_choice *c, const struct traffic_row *row)
@@ -151,6 +159,17 @@ static json_t *make_traffic(const struct api_call *call, const struct vip_config
 	                 (int)n_silent, "muxes", "over_limits", (json_int_t)n_over_limits, "denied", (json_int_t)n_denied);
 }
 
+static void put_kernel(json_t *traffic, const struct node_list *muxes, const struct kernel_share *at_hosts)
+{
+	struct kernel_share at_muxes = { 0 };
+	for (uint32_t i = 0; i < muxes->n; i++)
+		kernel_share_add(&at_muxes, &muxes->items[i]);
+	if (at_muxes.n_nodes + at_hosts->n_nodes == 0)
+		return;
+	json_t *kernel = json_pack("{s:o*, s:o*}", "muxes", kernel_share_make(&at_muxes), "hosts", kernel_share_make(at_hosts));
+	json_object_set_new(traffic, "kernel", kernel);
+}
+
 static json_t *make_totals(const struct row_list *rows)
 {
 	struct traffic_counts inbound = { 0 };
@@ -170,7 +189,7 @@ int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct 
 	struct row_list rows = { .choice = choice };
 	struct traffic_reader reader = { .ask = { .n_vips = 1, .vips = &addr },
 		                             .wants_snat_refusals = vip->n_snat_dips > 0,
-		                             .on_row = keep_row,
+		                             .on_row = keep_row, .on_host = keep_host,
 		                             .user = &rows };
 	put(status, "sampled_ms", clock_ms(CLOCK_REALTIME));
 	int code = traffic_fetch_rows(call->client, &call->state, &reader, &call->err);
@@ -178,6 +197,7 @@ int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct 
 		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0) {
 		json_object_set_new(status, "traffic", make_traffic(call, vip, &rows, reader.n_silent));
+		put_kernel(json_object_get(status, "traffic"), &call->nodes, &rows.at_hosts);
 		json_object_set_new(status, "totals", make_totals(&rows));
 	}
 	memory_free(rows.items);

@@ -98,6 +98,10 @@ void traffic_metrics_add_row(const struct traffic_row *row, const char *host, vo
 		                  { "dip", ip_addr_format(&key->dip, dip) },
 		                  { "host", host } } };
 	add_counts(&s, key->kind, &row->counts);
+	if (row->n_cached == 0 && row->n_punted == 0)
+		return;
+	add(&s, METRIC_DIP_KERNEL_PACKETS, NULL, row->n_cached);
+	add(&s, METRIC_DIP_PUNTS, NULL, row->n_punted);
 }
 
 void traffic_metrics_finish(const struct traffic_metrics *t, const struct traffic_findings *findings)

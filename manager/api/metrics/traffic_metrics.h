@@ -9,7 +9,7 @@
 #include "manager/api/metrics/metrics.h"
 
 #define TRAFFIC_METRICS_ROWS_MAX 10000
-#define TRAFFIC_METRICS_ROW_SERIES 28 // at most
+#define TRAFFIC_METRICS_ROW_SERIES 30 // at most
 
 struct traffic_metrics {
 	struct metrics *metrics;

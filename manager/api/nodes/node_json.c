@@ -4,6 +4,7 @@
 
 #include "manager/api/facts/host_nodes.h"
 #include "manager/api/facts/host_reach.h"
+#include "manager/api/facts/kernel_share.h"
 #include "manager/api/facts/segment_view.h"
 #include "manager/api/facts/vm_address.h"
 
@@ -201,6 +202,9 @@ json_t *node_json_make(const struct store *state, const struct node_status *node
 	json_object_set_new(document, "program_version", json_string(node->program_version));
 	json_object_set_new(document, "packets", make_sum(node, "rx_packets"));
 	json_object_set_new(document, "drops", make_sum(node, "drops"));
+	json_t *kernel = counters != NODE_COUNTERS_NONE ? kernel_share_make_of_node(node) : NULL;
+	if (kernel != NULL)
+		json_object_set_new(document, "kernel", kernel);
 	json_object_set_new(document, "sampled_ms", node_make_sampled(node));
 	if (counters != NODE_COUNTERS_NONE && node->role == ROLE_AGENT)
 		put_workers(document, node);

@@ -20,6 +20,7 @@ static const struct shape shapes[] = {
 	  "troubles: [NodeTrouble], uplinks?: [NodeUplink], gateways?: [NodeGateway], "
 	  "program_version: string, counters?: {*: integer}, "
 	  "packets: integer|null (Received since its start; null if it does not answer), drops: integer|null, "
+	  "kernel?: KernelShare, "
 	  "sampled_ms: integer|null (The node's clock when it read its counters, in milliseconds since 1970)}",
 	  "What muxes and hosts have in common." },
 	{ "MuxSession",

@@ -153,10 +153,15 @@ static const struct shape shapes[] = {
 	{ "VipEndpointCounts", "{name: string, protocol: string, port: integer, ...VipInbound, dips: [VipDipCounts]}",
 	  "The traffic of an endpoint." },
 	{ "VipFinding", "{what: string, object: string, text: string, since: time|null}", "Why clients fail." },
+	{ "KernelShare",
+	  "{packets: integer, carried: integer, punts: [{reason: string, packets: integer, text: string}], nodes: integer, "
+	  "nodes_omitted: integer (Those that have no shared uplink, are too old, or do not answer)}",
+	  "The packets that the kernel has carried on shared uplinks, and why it left the others to the programs." },
 	{ "VipTraffic",
 	  "{failing: [VipFinding], notes: [VipFinding], endpoints: [VipEndpointCounts], snat: [{dip: address, "
 	  "...VipVolume, refused: integer}], vm: [{dip: address, ...VipPackets}], "
-	  "hosts_missing: integer, muxes: {over_limits: integer, denied: integer}, no_packets: boolean}",
+	  "hosts_missing: integer, muxes: {over_limits: integer, denied: integer}, no_packets: boolean, "
+	  "kernel?: {muxes?: KernelShare, hosts?: KernelShare}}",
 	  "The counters of a VIP." },
 	{ 0 },
 };

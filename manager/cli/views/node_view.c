@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "manager/cli/views/kernel_view.h"
 #include "manager/documents/json_values.h"
 
 #define ADDRESSES_BYTES (2 * IP_ADDR_TEXT_BYTES + 1)
@@ -164,6 +165,7 @@ void node_view_print(const json_t *node)
 	printf("version  %" PRIu64 "\n", json_get_number(node, "version"));
 	if (is_mux(node))
 		print_mux_facts(node);
+	kernel_view_print(stdout, json_object_get(node, "kernel"), NULL);
 	printf("program  %s\n\n", json_get_text(node, "program_version"));
 	print_section("TROUBLE=what SINCE ~ABOUT=object ~CAUSE", json_object_get(node, "troubles"));
 	print_section(

@@ -2,6 +2,7 @@
 
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/table.h"
+#include "manager/cli/views/kernel_view.h"
 #include "manager/documents/json_values.h"
 
 #define VOLUME_TITLES "<PACKETS-IN <PACKETS-OUT <BYTES-IN <BYTES-OUT"
@@ -45,6 +46,16 @@ static void print_findings(const char *title, const json_t *list)
 		       member_names_in_field(json_array_get(list, i), "text"));
 }
 
+static void print_kernel(const json_t *kernel)
+{
+	const json_t *muxes = json_object_get(kernel, "muxes");
+	const json_t *hosts = json_object_get(kernel, "hosts");
+	if (json_get_number(muxes, "packets") + json_get_number(hosts, "packets") > 0)
+		putchar('\n');
+	kernel_view_print(stdout, muxes, "muxes");
+	kernel_view_print(stdout, hosts, "hosts");
+}
+
 static bool has_volume(const json_t *counts)
 {
 	return (json_get_number(counts, "begun") | json_get_number(counts, "open") | json_get_number(counts, "packets_in") |
@@ -73,6 +84,7 @@ void traffic_view_print(const json_t *status)
 	print_table("@VM=dip " VOLUME_TITLES, json_object_get(traffic, "vm"));
 	if (n_missing > 0)
 		printf("the counts of %lld host%s are missing\n", n_missing, n_missing == 1 ? "" : "s");
+	print_kernel(json_object_get(traffic, "kernel"));
 	if (n_over_limits != 0 || n_denied != 0)
 		printf("\ndropped  at the muxes: %lld packets by its limits, %lld by access lists\n", n_over_limits, n_denied);
 	print_findings("failing", json_object_get(traffic, "failing"));

@@ -3,8 +3,7 @@
 static struct talker_note note_of(const struct vip_sums *s)
 {
 	return (struct talker_note){
-		.packets = s->endpoints.packets + s->snat.packets + s->icmp_errors_steered + s->refused.over_share +
-		           s->refused.over_limits + s->refused.denied,
+		.packets = vip_sums_offered(s),
 		.bytes = s->endpoints.bytes + s->snat.bytes + s->refused.bytes,
 	};
 }

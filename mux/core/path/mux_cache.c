@@ -6,6 +6,7 @@
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/gate.h"
 #include "mux/core/path/snat_path.h"
+#include "mux/core/path/vip_ping.h"
 #include "mux/core/tables/family.h"
 
 _Static_assert(sizeof(struct cache_pins) == sizeof(struct pin_set) &&
@@ -23,6 +24,7 @@ struct mux_cache {
 	struct flow_cache *flows;
 	struct mux_worker *worker;
 	struct samples *samples;
+	struct mux_punts *punts; // NULL: they are not counted
 	uint64_t n_unsampled; // packets that no sample stands for yet
 	const struct store *store; // only during mux_cache_on_change, like the next one
 	const struct avoided *avoided;
@@ -128,40 +130,42 @@ static void await_agent(const struct mux_cache *c, struct cache_trial *t)
 	}
 }
 
-static bool decide_endpoint(const struct mux_cache *c, struct cache_trial *t, const struct vip_entry *endpoint)
+static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_trial *t, const struct vip_entry *endpoint)
 {
 	const bool is_tcp = t->entry.key.protocol == IP_PROTO_TCP;
 	if (vip_entry_has_nobody(endpoint) || (vip_entry_is_refusing(endpoint) && !is_tcp))
-		return false;
+		return PUNT_NO_BACKEND;
 	t->entry.may_open &= !vip_entry_is_refusing(endpoint);
 	t->entry.table = copy_table(t->cells, c->worker->tables, endpoint);
 	t->lacks_cells = t->entry.table == 0;
 	if (is_tcp && t->before != NULL)
 		await_agent(c, t);
-	return !t->lacks_cells;
+	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
 // ---- What the cache asks ----
 
-static bool decide(void *user, struct cache_trial *t)
+static enum punt_reason decide(void *user, struct cache_trial *t)
 {
 	const struct mux_cache *c = user;
 	const struct mux_settings *settings = &c->worker->settings;
 	const struct mux_tables *tables = c->worker->tables;
 	struct cache_entry *e = &t->entry;
 	if (tables == NULL)
-		return false;
+		return PUNT_RESTART;
 	const struct parsed p = packet_of(tables, &e->key);
 	const struct vip_entry *vip = vip_lookup(tables, p.dst, 0, 0);
-	if (vip == NULL || (p.is_ip6 ? !settings->has_address6 : settings->address == 0))
-		return false;
+	if (vip == NULL)
+		return PUNT_NO_ENDPOINT;
+	if (p.is_ip6 ? !settings->has_address6 : settings->address == 0)
+		return PUNT_OTHER_FAMILY;
 	const struct policy_limits *limits = gate_find_limits(tables, vip->slot);
 	const struct access_list *list = gate_find_list(tables, &p);
 	if (limits != NULL && (limits->packet != 0 || limits->bits != 0))
-		return false;
+		return PUNT_RATE_LIMIT;
 	if (list != NULL && (e->list = cells_put_list(t->cells, list)) == 0) {
 		t->lacks_cells = true;
-		return false;
+		return PUNT_CACHE_FULL;
 	}
 	e->ports = e->key.ports;
 	e->mtu = (uint16_t)(settings->mtu - (p.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES));
@@ -173,9 +177,9 @@ static bool decide(void *user, struct cache_trial *t)
 	t->cookie.traits = addr_ref_is_none(vip->vm) ? IS_LEASED : IS_WHOLE;
 	const struct addr_ref dip = t->cookie.traits == IS_WHOLE ? vip->vm : lessee_of(vip, p.dst_port);
 	if (addr_ref_is_none(dip))
-		return false;
+		return PUNT_NO_ENDPOINT;
 	put_way(tables, dip, e->addr);
-	return cache_addr_is_ip6(e->addr) == p.is_ip6;
+	return cache_addr_is_ip6(e->addr) == p.is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
 }
 
 static void count(void *user, const struct cache_traffic *t)
@@ -194,6 +198,7 @@ static void count(void *user, const struct cache_traffic *t)
 	c->worker->vips->refused[t->cookie.flow].bytes += n->denied_bytes;
 	counters->drops[DROP_ACCESS_DENIED] += n->denied;
 	counters->cached_packets += packets;
+	counters->cache_denied += n->denied;
 	counters->rx_packets += packets + n->denied;
 	counters->rx_bytes += in_bytes + n->denied_bytes + (uint64_t)n->denied * ETH_BYTES;
 	counters->forwarded_packets += packets;
@@ -206,6 +211,8 @@ static void count(void *user, const struct cache_traffic *t)
 	counters->history_packets += n->with_history;
 	counters->pin_hits += n->pinned;
 	c->n_unsampled += packets + n->denied;
+	if (c->punts != NULL)
+		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += packets + n->denied;
 }
 
 static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6)
@@ -267,6 +274,44 @@ void mux_cache_destroy(struct mux_cache *c)
 struct flow_cache *mux_cache_flows(const struct mux_cache *c)
 {
 	return c->flows;
+}
+
+void mux_cache_count_punts(struct mux_cache *c, struct mux_punts *punts)
+{
+	c->punts = punts;
+}
+
+static const struct vip_entry *find_destination(const struct mux_tables *t, const struct capture_ends *packet)
+{
+	struct cache_key key = { 0 };
+	memcpy(key.dst, packet->dst, sizeof key.dst);
+	return vip_lookup(t, packet_of(t, &key).dst, 0, 0);
+}
+
+static bool is_control(const struct mux_worker *w, const struct punt *p, const uint8_t *frame, uint32_t n_bytes)
+{
+	const struct mux_settings *s = &w->settings;
+	const uint8_t *dst = p->headers.ends[0].dst;
+	if (memcmp(dst, ip_addr_from_v4(s->address).bytes, IP6_ADDR_BYTES) == 0)
+		return true;
+	if (s->has_address6 && memcmp(dst, s->address6, IP6_ADDR_BYTES) == 0)
+		return true;
+	return p->reason == PUNT_PROTOCOL && vip_ping_is_ours(w->tables, frame, n_bytes);
+}
+
+void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes)
+{
+	const struct mux_tables *tables = c->worker->tables;
+	const struct punt p = flow_cache_on_frame(c->flows, frame, n_bytes, CACHE_WRAP);
+	enum punt_reason reason = flow_cache_refine_by_port(c->flows, p.reason, &p.key);
+	if (reason != PUNT_NEIGHBOR && is_control(c->worker, &p, frame, n_bytes))
+		reason = PUNT_CONTROL;
+	c->punts->total.packets[reason]++;
+	if (punt_is_overhead(reason) || tables == NULL)
+		return;
+	const struct vip_entry *vip = find_destination(tables, &p.headers.ends[0]);
+	if (vip != NULL)
+		c->punts->vips[vip->slot].packets[reason]++;
 }
 
 bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)

@@ -8,6 +8,7 @@
 #include "common/cache/flow_cache.h"
 #include "mux/core/overload/samples.h"
 #include "mux/core/path/pipeline.h"
+#include "mux/core/punts.h"
 #include "mux/core/tables/stand_ins.h"
 
 struct mux_cache;
@@ -17,6 +18,12 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 void mux_cache_destroy(struct mux_cache *c); // NULL is fine
 
 struct flow_cache *mux_cache_flows(const struct mux_cache *c);
+
+// From now on, the cache also counts there. It borrows `punts`.
+void mux_cache_count_punts(struct mux_cache *c, struct mux_punts *punts);
+
+// Calls flow_cache_on_frame for one packet, and counts its punt. It must follow mux_cache_count_punts.
+void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes);
 
 // Has the port of this packet an entry that holds for its client?
 bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q);

@@ -18,13 +18,13 @@ static struct {
 	uint64_t n_packets;
 } program;
 
-static bool decide(void *user, struct cache_trial *t)
+static enum punt_reason decide(void *user, struct cache_trial *t)
 {
 	program.n_trials++;
 	memcpy(t->entry.addr, t->entry.key.src, sizeof t->entry.addr);
 	((uint8_t *)t->entry.addr)[15] = program.vip;
 	t->entry.ports = t->entry.key.ports;
-	return program.vip != 0;
+	return program.vip != 0 ? PUNT_NONE : PUNT_SPECIAL_FLOW;
 }
 
 static void count(void *user, const struct cache_traffic *t)

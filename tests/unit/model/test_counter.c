@@ -20,6 +20,7 @@ START_TEST(a_text_has_the_label_in_its_place)
 		const char *label;
 	} rows[] = {
 		{ "rx_packets", "rx_packets", NULL, "" },
+		{ "punt_rate_limit", "punts", "reason", "rate_limit" },
 		{ "drop_not_a_vip", "drops", "reason", "not_a_vip" },
 		{ "vip_203.0.113.10_packets", "vip_packets", "vip", "203.0.113.10" },
 		{ "vip_" LONGEST "_icmp_errors_steered", "vip_icmp_errors_steered", "vip", LONGEST },

@@ -30,15 +30,17 @@ static bool decide_flow(const struct agent *a, struct cache_trial *t)
 	return true;
 }
 
-static bool decide(void *user, struct cache_trial *t)
+static enum punt_reason decide(void *user, struct cache_trial *t)
 {
 	const struct agent *a = user;
 	if (!reports_can_be_read(a))
-		return false;
+		return PUNT_RESTART;
 	if (t->entry.key.action != CACHE_UNWRAP && a->config->has_egress_limits &&
 	    egress_is_limited(a, &(struct agent_packet){ .port = a->config->machine_port }, 1))
-		return false;
-	return t->entry.key.action == CACHE_SERVE ? services_decide(a, t) : decide_flow(a, t);
+		return PUNT_RATE_LIMIT;
+	if (t->entry.key.action == CACHE_SERVE)
+		return services_decide(a, t) ? PUNT_NONE : PUNT_NO_ENDPOINT;
+	return decide_flow(a, t) ? PUNT_NONE : PUNT_SPECIAL_FLOW;
 }
 
 static void count(void *user, const struct cache_traffic *t)

@@ -8,6 +8,7 @@
 // Threads: the worker of the host's shard.
 #pragma once
 
+#include "hostagent/core/path/cache/agent_punts.h"
 #include "hostagent/core/path/cache/reports.h"
 #include "hostagent/core/path/cache/services.h"
 

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/cache/reports.h"
 
+#include "common/cache/punt_counts.h"
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/commit/commit.h"
 #include "hostagent/core/path/conntrack/flows.h"
@@ -106,6 +107,8 @@ void reports_count(struct agent *a, const struct cache_key *key, uint16_t meter,
 	counter_add(is_reply ? &c->outbound_bytes : &c->inbound_bytes, n_bytes);
 	a->volumes.of[meter][direction].packets += n_packets;
 	a->volumes.of[meter][direction].bytes += n_bytes;
+	if (a->punts != NULL)
+		a->meters->punts[meter].packets[PUNT_NONE] += n_packets;
 }
 
 // ---- Replaying ----

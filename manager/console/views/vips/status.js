@@ -138,5 +138,6 @@ function floatingIp(status) {
 export function statusTab(_vip, status) {
   const events = recentEvents(5, () => (status.data ? { vip: status.data.vip } : null));
   return () => loaded(status, (data) =>
-    [notices(data), floatingIp(data), data.endpoints.length > 0 && figures(data), charts(data), endpoints(data), events()]);
+    [notices(data), floatingIp(data), data.endpoints.length > 0 && figures(data), charts(data), endpoints(data),
+      kernelCard(data.traffic?.kernel?.muxes, "muxes"), kernelCard(data.traffic?.kernel?.hosts, "hosts"), events()]);
 }

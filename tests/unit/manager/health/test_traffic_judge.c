@@ -319,7 +319,7 @@ START_TEST(the_metrics_of_dips_end_at_their_limit)
 	struct traffic_row row = { .key.vip = beyond->vip };
 	ck_assert_uint_eq(traffic_page_select(&t.ask, &row, 1).n_rows, 0);
 	for (uint32_t i = 0; i <= TRAFFIC_METRICS_ROWS_MAX; i++)
-		traffic_metrics_add_row(&(struct traffic_row){ .key = failure(i, 0, 0).key }, "host1", &t);
+		traffic_metrics_add_row(&(struct traffic_row){ .key = failure(i, 0, 0).key, .n_punted = 1 }, "host1", &t);
 	FILE *out = open_memstream(&text, &n_text);
 	ck_assert_int_eq(metrics_write(t.metrics, out), 0);
 	fclose(out);

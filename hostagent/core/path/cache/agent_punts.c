@@ -1,0 +1,178 @@
+#include "hostagent/core/path/cache/agent_punts.h"
+
+#include "common/base/memory.h"
+#include "common/packet/signed/path_probe.h"
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering_begin.h"
+#include "hostagent/core/path/packet/frame.h"
+
+enum { NOTES_MAX = 2 * AGENT_BURST }; // a burst from the uplink, and one from the machine
+
+struct punt_note {
+	struct punt punt;
+	enum flow_direction direction;
+	uint32_t n_packets;
+};
+
+struct agent_punts {
+	struct punt_counts total;
+	uint16_t meter_of_reply; // of the last one with ports. The machine sends a datagram's fragments in a row
+	uint32_t n_notes;
+	struct punt_note notes[NOTES_MAX];
+	struct punt_counts of_meters[];
+};
+
+bool agent_punts_create(struct agent *a)
+{
+	const size_t n_meters = a->cache != NULL ? a->meters->capacity + 1 : 0;
+	a->punts = memory_array(1, sizeof *a->punts + n_meters * sizeof *a->punts->of_meters);
+	if (a->punts == NULL)
+		return false;
+	if (a->cache != NULL)
+		a->meters->punts = a->punts->of_meters;
+	return true;
+}
+
+// ---- A packet's flow and meter ----
+
+static struct ip_addr addr_of(const uint8_t *bytes)
+{
+	struct ip_addr addr;
+	memcpy(addr.bytes, bytes, sizeof addr.bytes);
+	return addr;
+}
+
+static struct addr_ref ref_of(const struct agent *a, const uint8_t *bytes)
+{
+	const struct ip_addr addr = addr_of(bytes);
+	return ip_addr_is_v4(&addr) ? arp_addr_ref(ip_addr_to_v4(&addr)) : agent_lookup_handle(a, bytes);
+}
+
+static const uint8_t *remote_of(const struct capture_ends *packet, enum flow_direction direction)
+{
+	return direction == FLOW_INBOUND ? packet->src : packet->dst;
+}
+
+static const struct flow_entry *find_flow(const struct agent *a, const struct capture_ends *packet,
+                                          enum flow_direction direction)
+{
+	const bool is_inbound = direction == FLOW_INBOUND;
+	const struct ip_addr remote = addr_of(remote_of(packet, direction));
+	const bool is_ip6 = !ip_addr_is_v4(&remote);
+	const struct addr_ref far = is_ip6 ? flow_table_addr_hash(&a->flows, remote.bytes) : ref_of(a, remote.bytes);
+	const struct addr_ref src = is_inbound ? far : ref_of(a, packet->src);
+	const struct addr_ref dst = is_inbound ? ref_of(a, packet->dst) : far;
+	struct flow_key key = flow_key_make(src, dst, packet->src_port, packet->dst_port, packet->protocol, direction);
+	key.remote6 = is_ip6 ? remote.bytes : NULL;
+	return flow_of_key(a, key);
+}
+
+static uint16_t find_meter_without_flow(struct agent *a, const struct capture_ends *packet,
+                                        enum flow_direction direction)
+{
+	if (direction == FLOW_REPLY)
+		return packet->is_fragment ? a->punts->meter_of_reply : METER_NONE;
+	const struct addr_ref vip = ref_of(a, packet->dst);
+	const struct addr_ref dip = agent_machine_dip(a, addr_ref_is_ip6(vip));
+	if (packet->is_fragment)
+		return metering_meter_of_fragment(a, vip, dip);
+	return meters_lookup(a->meters, metering_endpoint_key(a, vip, packet->dst_port, packet->protocol, dip));
+}
+
+// ---- Reasons ----
+
+static bool is_machine(const struct agent *a, const uint8_t *addr)
+{
+	return agent_config_is_machine(a->config, ref_of(a, addr));
+}
+
+// A mux's path probe, or the machine's answer to a health check.
+static bool is_control(const struct agent *a, const struct capture_ends *packet, enum flow_direction direction)
+{
+	if (direction == FLOW_INBOUND)
+		return packet->protocol == IP_PROTO_UDP && packet->dst_port == be16_from(PATH_PORT) &&
+		       agent_config_lookup_dip(a->config, ref_of(a, packet->dst)) != AGENT_NO_PORT;
+	return memcmp(packet->dst, ip_addr_from_v4(a->settings.probe_address).bytes, IP6_ADDR_BYTES) == 0 ||
+	       memcmp(packet->dst, a->settings.probe_address6, IP6_ADDR_BYTES) == 0;
+}
+
+static enum punt_reason refine_reason(const struct agent *a, const struct punt_note *note,
+                                      const struct capture_ends *packet, const struct flow_entry *flow)
+{
+	const struct punt *p = &note->punt;
+	if (agent_config_lookup_dip(a->config, ref_of(a, remote_of(packet, note->direction))) != AGENT_NO_PORT)
+		return PUNT_CLIENT;
+	if (flow != NULL && flow_entry_is_balanced(flow)) {
+		const struct cache_key of_client = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
+		return flow_cache_refine_by_port(a->cache, p->reason, &of_client);
+	}
+	if (flow == NULL && note->direction == FLOW_INBOUND)
+		return flow_cache_refine_by_port(a->cache, p->reason, &p->key);
+	return flow_cache_refine_by_flow(a->cache, p->reason, &p->key);
+}
+
+// Leaves `meter` alone unless the packet is the machine's traffic with a VIP.
+static enum punt_reason classify_note(struct agent *a, const struct punt_note *note, uint16_t *meter)
+{
+	const struct punt *p = &note->punt;
+	const struct capture_ends *packet = capture_inner(&p->headers);
+	if (packet == NULL || p->reason == PUNT_NEIGHBOR)
+		return p->reason;
+	if (a->config == NULL)
+		return PUNT_RESTART;
+	if (is_control(a, packet, note->direction))
+		return PUNT_CONTROL;
+	if (note->direction == FLOW_INBOUND && !is_machine(a, p->headers.ends[0].dst))
+		return PUNT_VM;
+	const struct flow_entry *flow = packet->is_fragment ? NULL : find_flow(a, packet, note->direction);
+	*meter = flow != NULL ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction);
+	if (note->direction == FLOW_REPLY)
+		a->punts->meter_of_reply = *meter;
+	return refine_reason(a, note, packet, flow);
+}
+
+// ---- Counting ----
+
+void agent_punts_flush(struct agent *a)
+{
+	struct agent_punts *punts = a->punts;
+	for (const struct punt_note *note = punts->notes; note < punts->notes + punts->n_notes; note++) {
+		uint16_t meter = METER_NONE;
+		const enum punt_reason reason = classify_note(a, note, &meter);
+		counter_add(&punts->total.packets[reason], note->n_packets);
+		punts->of_meters[meter].packets[reason] += note->n_packets;
+	}
+	punts->n_notes = 0;
+}
+
+void agent_punts_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action,
+                          uint32_t n_packets)
+{
+	if (a->punts->n_notes == NOTES_MAX)
+		agent_punts_flush(a);
+	struct punt_note *note = &a->punts->notes[a->punts->n_notes++];
+	note->punt = flow_cache_on_frame(a->cache, frame, n_bytes, action);
+	note->direction = action == CACHE_REPLY ? FLOW_REPLY : FLOW_INBOUND;
+	note->n_packets = n_packets;
+}
+
+struct punt_counts agent_punts_total(const struct agent *a, uint64_t n_received)
+{
+	struct punt_counts c = { 0 };
+	for (uint32_t reason = 0; reason < PUNT_END; reason++)
+		c.packets[reason] = counter_read(&a->punts->total.packets[reason]);
+	if (a->cache == NULL)
+		c.packets[PUNT_CACHE_OFF] = n_received;
+	return c;
+}
+
+struct punt_counts agent_punts_of_meter(const struct agent *a, uint16_t meter)
+{
+	const uint64_t n_packets = a->volumes.of[meter][FLOW_INBOUND].packets + a->volumes.of[meter][FLOW_REPLY].packets;
+	const struct meter_key *key = &a->meters->items[meter].key;
+	if (key->kind == TRAFFIC_OF_WHOLE || !agent_config_is_machine(a->config, key->dip))
+		return (struct punt_counts){ .packets[PUNT_VM] = n_packets };
+	if (a->cache == NULL)
+		return (struct punt_counts){ .packets[PUNT_CACHE_OFF] = n_packets };
+	return a->punts->of_meters[meter];
+}

@@ -1,0 +1,21 @@
+// The share of packets that the kernel carries on shared uplinks, and the reasons for the rest, as a KernelShare.
+// Pure functions.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/wire/message.h"
+
+// Of one VIP, at its muxes or at its hosts. It begins zeroed.
+struct kernel_share {
+	struct punt_counts counts;
+	uint32_t n_nodes;
+	uint32_t n_omitted; // nodes that have no shared uplink, are of 0.5.0, or do not answer
+};
+
+// The node was asked for the VIP's arrivals.
+void kernel_share_add(struct kernel_share *s, const struct node_status *node);
+
+// Both return NULL if no node counts its punts.
+json_t *kernel_share_make(const struct kernel_share *s);
+json_t *kernel_share_make_of_node(const struct node_status *node); // by its counters

@@ -1,0 +1,23 @@
+// The punts of a mux on a shared uplink (common/cache/punt.h), in total and for each VIP.
+//
+// Memory: 512 bytes for each VIP that has had packets, and as much again if its slot had another VIP before. The other
+// pages are never written.
+// Threads: the only worker counts with plain stores (path/mux_cache.h). The control thread calls these functions.
+#pragma once
+
+#include "common/cache/punt_counts.h"
+#include "mux/core/tables/vip_slots.h"
+
+struct mux_punts {
+	enum punt_reason of_all; // why the mux has no cache; PUNT_NONE: it has one, and the worker counts
+	struct punt_counts total; // without the kernel's share, which struct mux_counters has
+	struct punt_counts vips[VIP_SLOTS_MAX];
+	struct punt_counts bases[VIP_SLOTS_MAX]; // what earlier VIPs of the slot had counted
+};
+
+// The slot is another VIP's from now on.
+void mux_punts_begin_vip(struct mux_punts *p, uint32_t slot);
+
+// Without a cache, all the `n_received` packets of the mux or the VIP have the same reason.
+struct punt_counts mux_punts_total(const struct mux_punts *p, uint64_t n_received);
+struct punt_counts mux_punts_of_vip(const struct mux_punts *p, uint32_t slot, uint64_t n_received);
