@@ -233,7 +233,8 @@ static void show_cache(struct loop *l, struct rte_mbuf *const *frames, uint16_t 
 {
 	l->n_reports += reports_replay(&l->agent);
 	for (uint16_t i = 0; i < n; i++)
-		agent_punts_on_frame(&l->agent, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action, frame_packets(frames[i]));
+		agent_punts_on_frame(&l->agent, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action,
+		                     frame_packets(frames[i]));
 }
 
 // Under overload, the gateways' answers may be lost, but their traffic still shows that they are there.

@@ -166,7 +166,8 @@ static void put_kernel(json_t *traffic, const struct node_list *muxes, const str
 		kernel_share_add(&at_muxes, &muxes->items[i]);
 	if (at_muxes.n_nodes + at_hosts->n_nodes == 0)
 		return;
-	json_t *kernel = json_pack("{s:o*, s:o*}", "muxes", kernel_share_make(&at_muxes), "hosts", kernel_share_make(at_hosts));
+	json_t *kernel =
+		json_pack("{s:o*, s:o*}", "muxes", kernel_share_make(&at_muxes), "hosts", kernel_share_make(at_hosts));
 	json_object_set_new(traffic, "kernel", kernel);
 }
 
@@ -189,7 +190,8 @@ int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct 
 	struct row_list rows = { .choice = choice };
 	struct traffic_reader reader = { .ask = { .n_vips = 1, .vips = &addr },
 		                             .wants_snat_refusals = vip->n_snat_dips > 0,
-		                             .on_row = keep_row, .on_host = keep_host,
+		                             .on_row = keep_row,
+		                             .on_host = keep_host,
 		                             .user = &rows };
 	put(status, "sampled_ms", clock_ms(CLOCK_REALTIME));
 	int code = traffic_fetch_rows(call->client, &call->state, &reader, &call->err);

@@ -31,8 +31,8 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(DIP_OPEN, OF_DIP, "open_connections", NULL, "Open connections or flows.") \
 	X(DIP_PACKETS, OF_DIP, "packets_total", "direction", "Packets to the DIP (in) and from it (out).") \
 	X(DIP_BYTES, OF_DIP, "bytes_total", "direction", "Bytes of those IP packets.") \
-	X(DIP_KERNEL_PACKETS, OF_DIP, "kernel_packets_total", NULL, "Packets of both directions that the kernel carried on a shared uplink.") \
-	X(DIP_PUNTS, OF_DIP, "punts_total", NULL, "Packets of both directions that the kernel left to the agent on a shared uplink.") \
+	X(DIP_KERNEL_PACKETS, OF_DIP, "kernel_packets_total", NULL, "Packets that the kernel carried, in and out.") \
+	X(DIP_PUNTS, OF_DIP, "punts_total", NULL, "Packets that the kernel left to the agent on a shared uplink.") \
 	X(DIP_HANDSHAKE, OF_DIP, "handshake_seconds", "le", "Time from the first SYN to the client's ACK, or to a flow's first answer.") \
 	X(VIP_FAILING, OF_VIP, "failing", "cause", "Endpoints whose clients fail for this cause. Absent while none do.") \
 	X(MANAGER_UP, OF_MANAGER, "up", NULL, "1 if the manager answers.") \

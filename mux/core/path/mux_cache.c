@@ -130,7 +130,8 @@ static void await_agent(const struct mux_cache *c, struct cache_trial *t)
 	}
 }
 
-static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_trial *t, const struct vip_entry *endpoint)
+static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_trial *t,
+                                        const struct vip_entry *endpoint)
 {
 	const bool is_tcp = t->entry.key.protocol == IP_PROTO_TCP;
 	if (vip_entry_has_nobody(endpoint) || (vip_entry_is_refusing(endpoint) && !is_tcp))

@@ -43,6 +43,18 @@ static inline void test_cache_show(struct flow_cache *c, struct test_frame frame
 		flow_cache_on_frame(c, test_data(&frame), frame.len, action);
 }
 
+// Returns the frame as the filters would punt it. PUNT_NONE gives it no ticket.
+static inline struct test_frame test_cache_ticket(struct test_frame frame, enum cache_action action,
+                                                  enum punt_reason reason)
+{
+	const struct cache_ticket ticket = { .mark = CACHE_TICKET_MARK,
+		                                 .has_reason = true,
+		                                 .reason = reason & PUNT_OF_FILTERS_MAX };
+	if (reason != PUNT_NONE)
+		memcpy(test_data(&frame) + (action == CACHE_REPLY ? 0 : MAC_BYTES), &ticket, sizeof ticket);
+	return frame;
+}
+
 // Shows the frame often enough for a trial, even if the last one has failed. Returns whether the cache has gained an
 // entry with this action.
 static inline bool test_cache_warm(struct flow_cache *c, struct test_frame frame, enum cache_action action)

@@ -81,6 +81,7 @@ static void begin(void)
 	fixture_share(&f);
 	memory = test_cache_memory(64);
 	ck_assert(agent_cache_create(&f.agent, &memory));
+	ck_assert(agent_punts_create(&f.agent));
 	pass(1);
 }
 
@@ -98,7 +99,9 @@ static void end(void)
 	flow_cache_destroy(f.agent.cache);
 	f.agent.cache = NULL;
 	test_cache_memory_free(&memory);
+	struct agent_punts *punts = f.agent.punts;
 	fixture_fini(&f);
+	memory_free(punts);
 }
 
 static uint32_t change(struct change c)
@@ -208,6 +211,59 @@ START_TEST(an_egress_limit_keeps_the_replies_with_the_agent)
 	end();
 }
 
+// The worker gets and processes a frame that stands for so many packets.
+static void punt(struct test_frame frame, enum cache_action action, enum punt_reason of_ticket, uint32_t n_packets)
+{
+	struct test_frame with_ticket = test_cache_ticket(frame, action, of_ticket);
+	agent_punts_on_frame(&f.agent, test_data(&with_ticket), with_ticket.len, action, n_packets);
+	if (action == CACHE_REPLY)
+		(void)fixture_outbound(&f, MACHINE_PORT, &frame);
+	else
+		(void)fixture_inbound(&f, &frame);
+	agent_punts_flush(&f.agent);
+}
+
+static void assert_punts_of_endpoint(struct punt_counts wanted)
+{
+	const struct punt_counts counts = agent_punts_of_meter(&f.agent, 1);
+	for (uint32_t reason = 0; reason < PUNT_END; reason++)
+		ck_assert_msg(counts.packets[reason] == wanted.packets[reason], "reason %u has another count", reason);
+}
+
+START_TEST(punts_of_both_directions_count_for_their_endpoint_in_packets)
+{
+	begin();
+	punt(request(TCP_SYN), CACHE_UNWRAP, PUNT_NO_ENTRY, 1);
+	punt(reply(TCP_SYN | TCP_ACK), CACHE_REPLY, PUNT_FLOW_STATE, 1);
+	punt(request(TCP_ACK), CACHE_UNWRAP, PUNT_LARGE_FRAME, 40);
+	ck_assert_uint_eq(warm(), 2);
+	test_cache_carry(test_cache_entry(&memory, CACHE_REPLY), 500);
+	struct change policy = test_put_policy(addr(MACHINE), "shop", "");
+	policy.policy->egress_pps = 1000;
+	(void)change(policy);
+	punt(reply(TCP_ACK), CACHE_REPLY, PUNT_NO_ENTRY, 7);
+	assert_punts_of_endpoint((struct punt_counts){
+		{ [PUNT_NONE] = 500, [PUNT_NO_ENTRY] = 2, [PUNT_LARGE_FRAME] = 40, [PUNT_RATE_LIMIT] = 7 } });
+	const struct punt_counts total = agent_punts_total(&f.agent, 0);
+	ck_assert_uint_eq(f.agent.counters.cached_packets + punt_counts_punted(&total), 549);
+	end();
+}
+
+START_TEST(frames_for_vms_count_for_no_endpoint_of_the_machine_however_many_wait)
+{
+	enum { N_FRAMES = 5 * AGENT_BURST };
+	begin_cached();
+	const struct test_tuple to_vip = { .src = addr(CLIENT), .dst = addr(VIP), .src_port = 40000, .dst_port = 80 };
+	const struct test_frame inner = packet(&to_vip, TCP_ACK);
+	struct test_frame frame = fixture_encapsulate(addr("10.0.0.31"), addr("10.1.1.2"), &inner);
+	for (int i = 0; i < N_FRAMES; i++)
+		agent_punts_on_frame(&f.agent, test_data(&frame), frame.len, CACHE_UNWRAP, 1);
+	agent_punts_flush(&f.agent);
+	ck_assert_uint_eq(agent_punts_total(&f.agent, 0).packets[PUNT_VM], N_FRAMES);
+	assert_punts_of_endpoint((struct punt_counts){ 0 });
+	end();
+}
+
 START_TEST(a_machine_that_is_its_own_client_is_not_cached)
 {
 	client = MACHINE;
@@ -299,6 +355,8 @@ int main(void)
 		only_an_established_connection_is_cached_and_any_end_closes_both_entries,
 		the_first_answer_and_the_doubts_about_a_udp_flow_reach_the_agent,
 		cached_packets_count_for_their_endpoint_and_keep_their_flow_alive,
+		punts_of_both_directions_count_for_their_endpoint_in_packets,
+		frames_for_vms_count_for_no_endpoint_of_the_machine_however_many_wait,
 		the_question_about_an_idle_connection_gets_its_answer,
 		a_change_closes_the_entries_of_a_flow_before_the_flow_itself_ends,
 		an_egress_limit_keeps_the_replies_with_the_agent,

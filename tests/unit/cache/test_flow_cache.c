@@ -139,6 +139,28 @@ START_TEST(the_filters_take_over_only_after_the_last_ticket_has_left)
 	end();
 }
 
+START_TEST(a_ticket_of_another_version_counts_as_a_restart)
+{
+	begin(N_ENTRIES);
+	struct test_frame f = test_cache_ticket(segment(0, TCP_ACK), CACHE_REPLY, PUNT_OF_FILTERS_MAX);
+	ck_assert_int_eq(flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).reason, PUNT_RESTART);
+	memcpy(test_data(&f), (const uint16_t[]){ CACHE_TICKET_MARK, 5, 1 }, MAC_BYTES); // of 0.5.0
+	ck_assert_int_eq(flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).reason, PUNT_RESTART);
+	end();
+}
+
+START_TEST(a_flow_without_room_has_that_as_its_reason)
+{
+	begin(CACHE_WAYS);
+	uint32_t flow = 0;
+	while (warm(flow))
+		flow++;
+	struct test_frame f = test_cache_ticket(segment(flow, TCP_ACK), CACHE_REPLY, PUNT_NO_ENTRY);
+	const struct punt p = flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY);
+	ck_assert_int_eq(flow_cache_refine_by_flow(cache, p.reason, &p.key), PUNT_CACHE_FULL);
+	end();
+}
+
 START_TEST(a_syn_a_fin_and_a_rst_each_close_the_entry_and_lose_no_count)
 {
 	static const uint8_t flags[] = { TCP_SYN, TCP_FIN | TCP_ACK, TCP_RST };
@@ -260,6 +282,7 @@ START_TEST(one_prefix_too_many_keeps_all_clients_with_the_program)
 
 SUITE_MAIN("flow-cache", a_short_connection_gets_no_entry_even_if_its_port_comes_back,
            flows_that_take_turns_all_get_entries_beside_a_syn_flood, a_refused_flow_is_seldom_tried_again,
+           a_ticket_of_another_version_counts_as_a_restart, a_flow_without_room_has_that_as_its_reason,
            the_filters_take_over_only_after_the_last_ticket_has_left,
            a_syn_a_fin_and_a_rst_each_close_the_entry_and_lose_no_count,
            an_entry_lasts_while_packets_come_and_for_a_minute_after,

@@ -2,6 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "mux/core/path/mux_cache.h"
+#include "mux/core/path/vip_ping.h"
 #include "tests/support/wall_builder.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/mux/fixture.h"
@@ -14,6 +15,7 @@ static struct fixture *f;
 static struct cache_memory memory;
 static struct mux_cache *cache;
 static struct samples samples;
+static struct mux_punts *punts;
 static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
 	                              .reports = KEYED_ARRAY(struct backend_report, key) };
 
@@ -25,11 +27,14 @@ static void begin(void)
 	f->worker.tables = f->tables;
 	memory = test_cache_memory(64);
 	cache = mux_cache_create(&memory, &f->worker, &samples);
+	punts = memory_array(1, sizeof *punts);
+	mux_cache_count_punts(cache, punts);
 }
 
 static void end(void)
 {
 	mux_cache_destroy(cache);
+	memory_free(punts);
 	test_cache_memory_free(&memory);
 	keyed_array_fini(&avoided.dips);
 	fixture_destroy(f);
@@ -254,7 +259,98 @@ START_TEST(a_connection_stays_with_no_dead_or_removed_server_and_no_other_host)
 	end();
 }
 
-SUITE_MAIN("mux-cache", cached_packets_count_as_the_workers_own_would, a_change_redirects_or_closes_an_entry_at_once,
-           the_end_of_a_lease_closes_its_entries, the_filters_get_lists_and_the_worker_keeps_what_a_limit_counts,
+// ---- Punts ----
+
+// The worker gets and processes the frame. Returns the reason that it has counted.
+static enum punt_reason punt(struct test_frame frame, enum punt_reason of_ticket)
+{
+	const struct punt_counts before = punts->total;
+	frame = test_cache_ticket(frame, CACHE_WRAP, of_ticket);
+	mux_cache_on_frame(cache, test_data(&frame), frame.len);
+	(void)fixture_send(f, &frame);
+	for (enum punt_reason reason = PUNT_NONE; reason < PUNT_END; reason++)
+		if (punts->total.packets[reason] != before.packets[reason])
+			return reason;
+	return PUNT_NONE;
+}
+
+static struct punt_counts punts_of_vip(void)
+{
+	return mux_punts_of_vip(punts, vip_slots_of(&f->pair.slots, &f->store, 0), 0);
+}
+
+static void begin_capture(const struct capture_filter *filter)
+{
+	flow_cache_begin_iteration(mux_cache_flows(cache), f->worker.now, filter);
+	mux_cache_on_change(cache, NULL, NULL);
+}
+
+START_TEST(a_missing_entry_counts_by_its_cause_from_the_first_packet_after_a_change)
+{
+	struct capture_filter of_client = { .conditions = CAPTURE_CLIENT };
+	memcpy(of_client.client, test_addr(CLIENT).bytes, sizeof of_client.client);
+	begin();
+	ck_assert_int_eq(punt(segment(80), PUNT_NO_ENTRY), PUNT_NO_ENTRY);
+	ck_assert(warm(80) && !warm(81));
+	ck_assert_int_eq(punt(segment(81), PUNT_NO_ENTRY), PUNT_NO_ENDPOINT);
+	ck_assert_int_eq(punt(segment(80), PUNT_ORDER), PUNT_ORDER);
+	ck_assert_int_eq(punt(segment(80), PUNT_CLIENT), PUNT_CLIENT);
+	begin_capture(&of_client);
+	ck_assert_int_eq(punt(segment(80), PUNT_CLIENT), PUNT_CAPTURE);
+	const struct capture_filter of_all = { 0 };
+	begin_capture(&of_all);
+	ck_assert_int_eq(punt(segment(80), PUNT_NO_ENTRY), PUNT_CAPTURE);
+	begin_capture(NULL);
+	ck_assert(!stays_with((struct vip_limits){ .pps = 100000 }, NULL));
+	ck_assert_int_eq(punt(segment(80), PUNT_NO_ENTRY), PUNT_RATE_LIMIT);
+	end();
+}
+
+START_TEST(the_muxes_own_pings_count_for_no_vip_and_those_of_clients_do)
+{
+	const struct test_tuple to_vip = { .src = CLIENT, .dst = VIP };
+	const struct path_note ping = { .addr = pin_addr_from_ip4(test_ip4(VIP)) };
+	struct test_frame own = segment(80);
+	begin();
+	own.len = vip_ping_write(&f->worker, f->tables, &ping, test_data(&own));
+	ck_assert_int_eq(punt(own, PUNT_NONE), PUNT_CONTROL);
+	ck_assert_int_eq(punt(test_icmp(&to_vip, ICMP_ECHO, 0, 1, 1, NULL, 8), PUNT_NONE), PUNT_PROTOCOL);
+	const struct punt_counts counts = punts_of_vip();
+	ck_assert_uint_eq(punt_counts_punted(&counts), 1);
+	end();
+}
+
+// Each byte of the headers takes each value, and each frame is also cut off there.
+START_TEST(carried_denied_and_punted_packets_add_up_to_those_received)
+{
+	begin();
+	ck_assert(warm(80));
+	test_cache_carry(entry(), 30);
+	entry()->counts.denied = 4;
+	pass_us(CACHE_SWEEP_US);
+	for (uint32_t at = 0; at < ETH_BYTES + IP4_BYTES + sizeof(struct tcp_header); at++) {
+		struct test_frame frame = segment(80);
+		for (uint32_t value = 0; value <= UINT8_MAX; value++) {
+			test_data(&frame)[at] = (uint8_t)value;
+			ck_assert_ptr_nonnull(punt_reason_name(punt(frame, value % (PUNT_OF_FILTERS_MAX + 1))));
+		}
+		frame.len = at;
+		ck_assert_ptr_nonnull(punt_reason_name(punt(frame, PUNT_NONE)));
+	}
+	const struct mux_counters *c = &f->worker.counters;
+	ck_assert_uint_eq(c->cached_packets + c->cache_denied + punt_counts_punted(&punts->total), c->rx_packets);
+	ck_assert(punts->total.packets[PUNT_NEIGHBOR] > 0 && punts_of_vip().packets[PUNT_FRAGMENT] > 0);
+	ck_assert_uint_eq(punts_of_vip().packets[PUNT_NONE], 34);
+	mux_punts_begin_vip(punts, vip_slots_of(&f->pair.slots, &f->store, 0));
+	const struct punt_counts of_next_vip = punts_of_vip();
+	ck_assert_uint_eq(of_next_vip.packets[PUNT_NONE] + punt_counts_punted(&of_next_vip), 0);
+	end();
+}
+
+SUITE_MAIN("mux-cache", a_missing_entry_counts_by_its_cause_from_the_first_packet_after_a_change,
+           the_muxes_own_pings_count_for_no_vip_and_those_of_clients_do,
+           carried_denied_and_punted_packets_add_up_to_those_received, cached_packets_count_as_the_workers_own_would,
+           a_change_redirects_or_closes_an_entry_at_once, the_end_of_a_lease_closes_its_entries,
+           the_filters_get_lists_and_the_worker_keeps_what_a_limit_counts,
            an_entry_remembers_the_connections_of_a_silent_server_until_it_answers,
            a_connection_stays_with_no_dead_or_removed_server_and_no_other_host)

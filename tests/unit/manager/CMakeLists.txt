@@ -90,6 +90,7 @@ ananta_test(manager-protections PURE SOURCES state/test_protections.c DEPENDS te
 ananta_test(manager-settings-json PURE SOURCES cli/test_settings_json.c DEPENDS manager_cli)
 ananta_test(manager-check PURE SOURCES cli/test_check.c DEPENDS test_objects test_support manager_cli)
 ananta_test(manager-host-reach PURE SOURCES cli/test_host_reach.c DEPENDS test_objects manager_cli)
+ananta_test(manager-kernel-share PURE SOURCES cli/test_kernel_share.c DEPENDS manager_cli)
 ananta_test(manager-announcing PURE SOURCES cli/test_announcing.c DEPENDS manager_cli test_vips)
 ananta_test(manager-findings PURE SOURCES cli/test_findings.c DEPENDS test_objects manager_cli)
 ananta_test(manager-long-lists PURE SOURCES cli/test_long_lists.c DEPENDS test_objects manager_audit manager_cli)

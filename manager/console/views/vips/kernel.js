@@ -13,7 +13,7 @@ function percent(part, all) {
   return `${Math.round(value)} %`;
 }
 
-/** @param {SHARE | undefined} share @param {"muxes" | "hosts"} nodes */
+/** @param {import("../../data/api.js").Shapes["KernelShare"] | undefined} share @param {"muxes" | "hosts"} nodes */
 export function kernelCard(share, nodes) {
   if (!share?.packets) return null;
   const where = share.nodes_omitted ? `${share.nodes} of ${share.nodes + share.nodes_omitted} ${nodes}` : `the ${nodes}`;

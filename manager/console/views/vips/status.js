@@ -16,6 +16,7 @@ import { recentEvents } from "../events/events.js";
 import { link } from "../links.js";
 import { causeOf } from "../nodes/dips.js";
 import { endpoints, isReached } from "./endpoints.js";
+import { kernelCard } from "./kernel.js";
 
 /** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
 

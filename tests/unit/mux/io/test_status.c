@@ -147,5 +147,20 @@ START_TEST(pages_have_the_first_vips_and_all_others_that_had_packets)
 }
 END_TEST
 
-SUITE_MAIN("mux status", as_many_vips_as_fit_into_a_message_are_there_as_a_whole,
+START_TEST(a_page_has_room_for_the_punts_of_all_its_vips)
+{
+	set_up("2001:1db8:1111:2222:3333:4444:5555:%x");
+	ck_assert_uint_eq(count_in_pages("punts") + count_in_pages("vip_punts"), 0);
+	workers.punts = memory_array(1, sizeof *workers.punts);
+	memset(workers.punts->vips, 0xff, N_VIPS * sizeof *workers.punts->vips);
+	ck_assert_uint_eq(count_in_pages("vip_punts"), N_VIPS);
+	ck_assert_uint_gt(count_in_pages("punts"), 0);
+	memory_free(workers.punts);
+	workers.punts = NULL;
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("mux status", a_page_has_room_for_the_punts_of_all_its_vips,
+           as_many_vips_as_fit_into_a_message_are_there_as_a_whole,
            pages_have_the_first_vips_and_all_others_that_had_packets)
