@@ -5,7 +5,7 @@
 // another version's filters, so a new reason goes to the end.
 // clang-format off
 #define PUNT_REASONS_OF_FILTERS(X) \
-	X(RESTART, "restart", "the filters belong to an earlier process, or have not heard from the program for a minute") \
+	X(RESTART, "restart", "the program is starting, or the filters belong to another version") \
 	X(NO_ENTRY, "warming_up", "the port or the outbound flow has had too few packets for an entry in the flow cache") \
 	X(FRAGMENT, "fragment", "the packet is a fragment") \
 	X(HEADER, "header", "a header is malformed, or has unusual options") \
@@ -21,7 +21,7 @@
 	X(CONGESTION, "congestion", "the tunnel has a congestion mark, which the agent passes on") \
 	X(FIREWALL, "firewall", "the security groups do not list this client") \
 	X(OTHER_OWNER, "other_owner", "another backend may have this flow") \
-	X(FLOW_STATE, "flow_state", "the packet changes its flow's state, or is the flow's first since the configuration changed") \
+	X(FLOW_STATE, "flow_state", "the packet changes its flow's state, or the agent must check the flow after a change") \
 	X(BACKLOG, "backlog", "the agent has not yet read the filters' reports of earlier packets") \
 	X(KERNEL_ERROR, "kernel_error", "the kernel could not add or remove the tunnel's header")
 

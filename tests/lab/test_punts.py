@@ -49,8 +49,9 @@ class Punts(CacheTest):
             self.change(vip, limits={"pps": 1_000_000_000})
             self.assert_carries(stream, 1 << 20)
             self.wait_reason(vip, "rate_limit", muxes=(1 << 20) // 1500)
-        self.assert_all_explained()
         self.check_views(self.vips[0])
+        self.check_denial(self.vips[1])
+        self.assert_all_explained()
         self.check_without_cache(self.vips[0])
 
     def check_unusual_packets(self, vip):
@@ -73,6 +74,12 @@ class Punts(CacheTest):
         child.send_signal(signal.SIGINT)
         child.communicate()
         self.wait_cached(stream)
+
+    def check_denial(self, vip):
+        self.change(vip)
+        ends = self.wait_cached(self.datagram_ends(vip))
+        self.change(vip, deny=["::/0"])
+        self.assert_dropped(ends, "mux", "cache_denied")
 
     def check_views(self, vip):
         self.assertRegex(self.lab.anantactl("vip", "show", vip).stdout, r"(?m)^kernel +carried [1-9].* at the muxes; the rest: rate_limit .*\n.* at the hosts")

@@ -238,14 +238,18 @@ START_TEST(punts_of_both_directions_count_for_their_endpoint_in_packets)
 	punt(request(TCP_ACK), CACHE_UNWRAP, PUNT_LARGE_FRAME, 40);
 	ck_assert_uint_eq(warm(), 2);
 	test_cache_carry(test_cache_entry(&memory, CACHE_REPLY), 500);
+	punt(reply(TCP_ACK), CACHE_REPLY, PUNT_NO_ENTRY, 1);
 	struct change policy = test_put_policy(addr(MACHINE), "shop", "");
 	policy.policy->egress_pps = 1000;
 	(void)change(policy);
 	punt(reply(TCP_ACK), CACHE_REPLY, PUNT_NO_ENTRY, 7);
-	assert_punts_of_endpoint((struct punt_counts){
-		{ [PUNT_NONE] = 500, [PUNT_NO_ENTRY] = 2, [PUNT_LARGE_FRAME] = 40, [PUNT_RATE_LIMIT] = 7 } });
+	assert_punts_of_endpoint((struct punt_counts){ { [PUNT_NONE] = 500,
+	                                                 [PUNT_NO_ENTRY] = 2,
+	                                                 [PUNT_FLOW_STATE] = 1,
+	                                                 [PUNT_LARGE_FRAME] = 40,
+	                                                 [PUNT_RATE_LIMIT] = 7 } });
 	const struct punt_counts total = agent_punts_total(&f.agent, 0);
-	ck_assert_uint_eq(f.agent.counters.cached_packets + punt_counts_punted(&total), 549);
+	ck_assert_uint_eq(f.agent.counters.cached_packets + punt_counts_punted(&total), 550);
 	end();
 }
 
