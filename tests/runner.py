@@ -17,6 +17,7 @@ from suites.report import Report  # noqa: E402
 from suites.schedule import Schedule  # noqa: E402
 
 INSTALL = f"{REPOSITORY}/deploy/install-deps"
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 SEED = 1  # the same for every commit, so that only a change of the code changes a result
 HELP = f"""
 --list shows each SUITE with its purpose and its time. These groups stand for several:
@@ -104,7 +105,14 @@ def open_ledger(args):
     return book
 
 
+def ignore_signals():
+    """A second Ctrl-C must not keep labs standing. A command that starts meanwhile would inherit SIG_IGN, and miss its own signal."""
+    for number in SIGNALS:
+        signal.signal(number, lambda *_: None)
+
+
 def interrupted(*_):
+    ignore_signals()
     raise KeyboardInterrupt
 
 
@@ -143,8 +151,7 @@ def main():
     book = open_ledger(args) if args.is_long else None
     args.seed = book.seed if book else args.seed or SEED
     os.environ.update(ANANTA_TEST_SEED=str(args.seed), OPENSSL_CONF="/dev/null")  # the machine's own may choose other algorithms
-    signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    for number in signals:  # SIGINT, too: who is started in the background ignores it
+    for number in SIGNALS:  # SIGINT, too: who is started in the background ignores it
         signal.signal(number, interrupted)
     runner = Runner(args, report)
     is_over = threading.Event()
@@ -157,11 +164,11 @@ def main():
         else:
             runner.run(set(args.suites))
     except (KeyboardInterrupt, SystemExit) as error:
-        for number in signals:  # a second Ctrl-C does not keep labs standing
-            signal.signal(number, signal.SIG_IGN)
         report.note(str(error) or "interrupted")
-        RUNNING.interrupt()
         code = 130 if isinstance(error, KeyboardInterrupt) else 2
+    finally:  # also if the output is gone, so that printing fails
+        ignore_signals()
+        RUNNING.interrupt()
     is_over.set()
     progress.join()
     if code == 0 and report.passed + report.failed + report.skipped == 0 and not (book and book.tests):

@@ -252,6 +252,9 @@ def print_table(rows):
 
 
 def _interrupted(number, _):
+    lifecycle.uninterrupted()  # a hang-up often comes twice, and so does Ctrl-C
+    if number == signal.SIGINT:
+        raise KeyboardInterrupt
     raise SystemExit(128 + number)
 
 
@@ -260,6 +263,8 @@ def main(argv):
     if args.name is None:
         args.name = "demo" if args.command == "demo" else os.environ.get("ANANTA_LAB") or "lab"
     # As exceptions, so that an interrupted `up` takes away what it has made.
+    if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
+        signal.signal(signal.SIGINT, _interrupted)
     signal.signal(signal.SIGTERM, _interrupted)
     signal.signal(signal.SIGHUP, _interrupted)
     processes.allow_many_descriptors()

@@ -545,7 +545,6 @@ def run(lab, keeps_lab):
         print(paint("31", f"\nThe demo failed: {error}"), file=sys.stderr)
         return 1
     finally:
-        story.close()
         if not keep:
             lifecycle.uninterrupted()
-            lab.down()
+            lab.down()  # which also ends the story's processes

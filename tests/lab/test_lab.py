@@ -4,13 +4,23 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import tempfile
+import time
 import unittest
 
-from classes import lengthy, sharp
-from harness import LAB, STATE_ROOT, Labs, LabTest, document, endpoint, eventually
+from classes import lengthy, long_tier, sharp
+from harness import LAB, REPOSITORY, STATE_ROOT, Lab, Labs, LabTest, document, endpoint, eventually
 
 NETNS_DIR = "/run/netns"
+# tests/run without its build, and without the lock that the outer run holds.
+RUNNER = """
+import sys, runner, suites.lab
+runner.INSTALL = "true"
+runner.Schedule.build = suites.lab.lock_labs = lambda *_: True
+runner.tiers.programs_of = lambda _: runner.os.environ["ANANTA_BIN"]
+sys.exit(runner.main())
+"""
 
 
 def processes_of(prefix):
@@ -79,6 +89,40 @@ class LabItself(unittest.TestCase):
         up.send_signal(signal.SIGTERM)
         self.assertNotEqual(up.wait(timeout=30), 0)
         self.assert_nothing_left(lab.prefix)
+
+    def assert_interruptions_leave_nothing(self, lab, argv, is_under_way, **more):
+        """Its output is gone, as after a hang-up or with `| tee`, and the signal comes again and again."""
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            with self.subTest(number.name), subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True, **more) as child:
+                try:
+                    eventually(is_under_way, "the lab is in use", 180)
+                    child.stdout.close()
+                    deadline = time.monotonic() + 120
+                    while child.poll() is None and time.monotonic() < deadline:
+                        os.killpg(child.pid, number)
+                        time.sleep(0.002)
+                    self.assertTrue(child.returncode)
+                    self.assert_nothing_left(lab.prefix)
+                finally:
+                    child.kill()
+                    lab.down()
+
+    @long_tier
+    def test_an_interrupted_demo_leaves_nothing_behind(self):
+        lab = Labs.make("m")
+
+        def is_watching_a_mux():
+            return os.path.exists(f"{lab.directory}/web.json") and "watch" in lab.exec("fabric", "nft", "list", "tables").stdout
+
+        self.assert_interruptions_leave_nothing(lab, [LAB, "demo", "--name", lab.prefix], is_watching_a_mux)
+
+    @long_tier
+    def test_an_interrupted_run_of_tests_leaves_nothing_behind(self):
+        prefix = f"i{os.getpid():06x}"
+        lab = Lab(f"{prefix}0")
+        self.assert_interruptions_leave_nothing(lab, [sys.executable, "-Bc", RUNNER, "lab-steady", "silent connection.*says so$"],
+                                                lambda: os.path.exists(lab.big_file()) and lab.ask("vip", "list"),
+                                                cwd=f"{REPOSITORY}/tests", env={**os.environ, "ANANTA_TEST_LAB": prefix})
 
     def test_a_second_up_of_the_same_name_changes_nothing(self):
         lab = Labs.make("s", hosts=1, vms=1)
