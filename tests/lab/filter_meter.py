@@ -46,7 +46,7 @@ class FilterMeter:
         self.lab = lab
         self.servers = lab.all_muxes()
         self.before = None  # the counters after the warm-up
-        self.has_proof = False
+        self.needs_proof = False
 
     def read(self):
         """{(kind, node, counter): value}"""
@@ -58,7 +58,9 @@ class FilterMeter:
         assert self.before is None, "a test creates its VIPs at once"
         endpoints = [(one["vip"], endpoint) for one in documents for endpoint in one.get("endpoints", [])]
         hosts = {address: node.name for node in map(self.lab.node, self.servers) for address in (node.address, node.address6)}
-        entries = collections.Counter(("host", hosts[row["dip"]], counters.CACHE_ENTRIES) for _, endpoint in endpoints for row in endpoint["dips"])
+        # With affinity, the one client reaches only one backend.
+        dips = [row["dip"] for _, endpoint in endpoints if endpoint.get("affinity") != "client" for row in endpoint["dips"]]
+        entries = collections.Counter(("host", hosts[dip], counters.CACHE_ENTRIES) for dip in dips)
         entries.update({("mux", server, counters.CACHE_ENTRIES): len(endpoints) for server in self.servers})
         self.before = self.read()
 
@@ -68,6 +70,7 @@ class FilterMeter:
             return True
 
         eventually(are_open, "the filters have their entries")
+        self.needs_proof = True
 
     def _send_round(self, endpoints):
         """Returns when its packets are counted, so that they cannot pass for the test's."""
@@ -102,7 +105,7 @@ class FilterMeter:
     def assert_carried(self):
         """All traffic since the warm-up, unless wait_carrying() has given the proof. The filters' counts arrive later than the workers'."""
         assert self.before is not None, "the test has created no VIP"
-        if not self.has_proof:
+        if self.needs_proof:
             eventually(lambda: self._check(self.read() - self.before), "the filters have carried the test's packets")
 
     def wait_carrying(self, send, n_packets):
@@ -122,4 +125,5 @@ class FilterMeter:
             before = now
             return self._check(grown)
 
-        self.has_proof = eventually(is_carried, "the filters carry the traffic")
+        self.needs_proof = False
+        eventually(is_carried, "the filters carry the traffic")
