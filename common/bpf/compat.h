@@ -2,6 +2,12 @@
 // falls back on it. Both builds decide alike, and have the same names for their programs and maps.
 #pragma once
 
+// The verifier accepts only loads at a constant offset from the context. This tells clang 18 and later, if it precedes
+// the definition.
+#if defined(__bpf__) && __has_attribute(preserve_static_offset)
+struct __attribute__((preserve_static_offset)) __sk_buff;
+#endif
+
 #include <linux/bpf.h>
 #include <stdint.h>
 
@@ -22,7 +28,7 @@
 #define SET_BY_LOADER
 #endif
 
-// Given C, clang may keep a pointer to this field in a register, and the verifier refuses a load through that.
+// Given C, an older clang may keep a pointer to this field in a register, and the verifier refuses a load through that.
 static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 {
 #ifdef __bpf__

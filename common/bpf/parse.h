@@ -2,7 +2,6 @@
 // unshared.
 #pragma once
 
-#include <linux/bpf.h>
 #include <linux/if_ether.h>
 #include <linux/in.h>
 #include <linux/ip.h>
@@ -11,7 +10,6 @@
 #include <stddef.h>
 
 #include <bpf/bpf_endian.h>
-#include <bpf/bpf_helpers.h>
 
 #include "common/bpf/compat.h"
 #include "common/bpf/maps.h"
