@@ -151,11 +151,13 @@ void services_keep_clients(const struct agent *a, struct cache_kept kept[2])
 
 // ---- Grants ----
 
-// The flow of a frame that has been translated for the machine, or NULL.
+// The flow of a frame that has been translated for the machine, or NULL. The burst path does not fill in
+// the family and the origin of io->in, so only the frame tells.
 static const struct flow_entry *find_delivered(const struct agent *a, const struct agent_packet *io)
 {
 	struct parsed ip;
-	if (frame_parse(io->frame, io->len, ETH_BYTES, io->in.ip.is_ip6, &ip) != DROP_NONE || !packet_has_ports(&ip))
+	const bool is_ip6 = frame_ether_type(io->frame) == be16_from(ETHER_IP6);
+	if (frame_parse(io->frame, io->len, ETH_BYTES, is_ip6, &ip) != DROP_NONE || !packet_has_ports(&ip))
 		return NULL;
 	if (ip.is_ip6)
 		parsed_handle_inbound(a, io->frame, &ip);
@@ -166,7 +168,7 @@ static const struct flow_entry *find_delivered(const struct agent *a, const stru
 
 void services_on_delivered(struct agent *a, const struct agent_packet *io)
 {
-	const struct flow_entry *flow = io->in.origin == FROM_MUX ? find_delivered(a, io) : NULL;
+	const struct flow_entry *flow = find_delivered(a, io);
 	if (flow == NULL || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
 	    flow_entry_has_fastpath(flow) || flow_entry_is_guess(flow))
 		return;
