@@ -1,5 +1,7 @@
 // common/io/netlink against a real kernel, in a private network namespace.
 #include <check.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -255,6 +257,38 @@ START_TEST(all_of_many_listening_sockets_are_listed)
 }
 END_TEST
 
+// With TCP_DEFER_ACCEPT, only data ends the handshake. The listener has both families.
+START_TEST(a_connection_is_listed_until_its_handshake_ends)
+{
+	const struct tcp_socket expected = { addr("127.0.0.2"), addr("127.0.0.1"), htons(80), htons(81) };
+	const struct sockaddr_in6 any = { .sin6_family = AF_INET6, .sin6_port = htons(80) };
+	const struct sockaddr_in from = { .sin_family = AF_INET, .sin_port = htons(81), .sin_addr = { htonl(0x7f000001) } };
+	const struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(80), .sin_addr = { htonl(0x7f000002) } };
+	const int listener = socket(AF_INET6, SOCK_STREAM, 0);
+	const int client = socket(AF_INET, SOCK_STREAM, 0);
+	struct tcp_sockets all;
+	struct error err;
+	netns_run("ip link set lo up");
+	ck_assert_int_eq(setsockopt(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){ 600 }, sizeof(int)), 0);
+	ck_assert_int_eq(bind(listener, (const struct sockaddr *)&any, sizeof any), 0);
+	ck_assert_int_eq(listen(listener, 1), 0);
+	ck_assert_int_eq(bind(client, (const struct sockaddr *)&from, sizeof from), 0);
+	ck_assert_int_eq(connect(client, (const struct sockaddr *)&to, sizeof to), 0);
+	ck_assert_msg(netlink_list_unacknowledged(&all, &err) == 0, "%s", err.text);
+	ck_assert_uint_eq(all.n, 1);
+	ck_assert_mem_eq(all.items, &expected, sizeof expected);
+	memory_free(all.items);
+
+	ck_assert_int_eq(write(client, "x", 1), 1);
+	const int server = accept(listener, NULL, NULL);
+	ck_assert_msg(netlink_list_unacknowledged(&all, &err) == 0, "%s", err.text);
+	ck_assert_uint_eq(all.n, 0);
+	close(server);
+	close(client);
+	close(listener);
+}
+END_TEST
+
 int main(void)
 {
 	if (!netns_enter())
@@ -271,6 +305,7 @@ int main(void)
 	tcase_add_test(tc, a_tun_whose_name_is_taken_is_refused);
 	tcase_add_test(tc, an_address_by_which_others_reach_the_interface_is_found);
 	tcase_add_test(tc, all_of_many_listening_sockets_are_listed);
+	tcase_add_test(tc, a_connection_is_listed_until_its_handshake_ends);
 	suite_add_tcase(suite, tc);
 	SRunner *runner = srunner_create(suite);
 	srunner_set_fork_status(runner, CK_NOFORK);
