@@ -3,6 +3,7 @@
 
 #include "common/base/check.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
@@ -187,6 +188,8 @@ static void hang_mux(struct sim *s, uint32_t amount_s)
 // Would every VIP go on well without this host?
 static bool host_is_spare(const struct sim *s, uint32_t host)
 {
+	if (sim_has_filters(s) && host < s->options.n_muxes)
+		return false;
 	for (uint32_t i = 0; i < s->options.n_dips; i++)
 		if (s->vms[i].host == host && s->vms[i].is_in && !can_spare(s, i))
 			return false;
@@ -201,6 +204,7 @@ static void kill_hosts(struct sim *s, uint32_t n, bool is_told)
 		if (!s->hosts[host].is_alive || !host_is_spare(s, host))
 			continue;
 		host_kill(s, host);
+		machine_lose_power(s, host);
 		if (is_told) {
 			put_off(s, LATER_HOST_OUT, host, s->now_us + HOST_OUT_US);
 			continue;
@@ -214,13 +218,8 @@ static void restart_agents(struct sim *s, uint32_t n, bool keeps_flows)
 {
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t host = (uint32_t)random_below(&s->trouble, s->options.n_hosts);
-		struct sim_host *h = &s->hosts[host];
-		if (!h->is_alive || h->down_until_us > s->now_us)
-			continue;
-		h->down_until_us = s->now_us + RESTART_US;
-		h->keeps_flows = keeps_flows;
-		managers_unsubscribe(s, node_of_host(s, host));
-		sim_at(s, h->down_until_us, EVENT_NODE, node_of_host(s, host));
+		if (host_is_up(s, host))
+			host_stop_agent(s, host, s->now_us + RESTART_US, keeps_flows);
 	}
 }
 
@@ -335,6 +334,8 @@ static void act(struct sim *s, const struct churn_item *item)
 	case CHURN_POWER:
 	case CHURN_PARTITION:
 	case CHURN_ONE_WAY:
+	case CHURN_AGENT_AWAY:
+	case CHURN_MUX_AWAY:
 	case CHURN_PROBE_FAILS: failover_act(s, item); break;
 	case CHURN_ACTIONS: break;
 	}

@@ -15,7 +15,6 @@
 #define VM_PORTS 40000
 
 static const struct mac client_mac = { { 2, 0, 0, 0, 0, 4 } };
-static const struct mac router_mac = { { 2, 0, 0, 0, 0, 1 } };
 
 static void update_timer(struct sim *s, uint32_t connection);
 
@@ -229,7 +228,7 @@ static void write_and_send(struct sim *s, uint32_t connection, const struct data
 	const struct connection *c = &s->connections[connection];
 	struct sim_packet *p = packet_take(s);
 	if (!c->is_outbound) {
-		packet_write(p, d, content, &router_mac, &client_mac);
+		packet_write(s, p, d, content, &router_mac, &client_mac);
 		network_from_client(s, p, connection);
 		return;
 	}
@@ -237,7 +236,7 @@ static void write_and_send(struct sim *s, uint32_t connection, const struct data
 	p->outbound = connection;
 	if (c->is_inner)
 		inner_on_sent(s, p);
-	packet_write(p, d, content, &gateway_mac, &mac);
+	packet_write(s, p, d, content, &gateway_mac, &mac);
 	host_from_vm(s, c->vm, p);
 }
 
@@ -550,8 +549,7 @@ void client_on_packet(struct sim *s, struct sim_packet *p)
 {
 	struct datagram d;
 	bool is_whole = packet_read(packet_frame(p), p->len, &d);
-	uint32_t connection =
-		connection_of(load32(packet_frame(p) + ETH_BYTES + 16), load16(packet_frame(p) + ETH_BYTES + IP4_BYTES + 2));
+	uint32_t connection = packet_connection(p);
 	struct connection *c = &s->connections[connection];
 	bool is_ours = connection < s->n_begun && is_whole && d.src == vip_address(c->vip) && d.protocol == c->protocol;
 	if (!is_ours && connection < s->n_begun)

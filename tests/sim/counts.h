@@ -34,7 +34,8 @@ enum cause {
 	X(EXPLAINED,                                                                                                          \
 	  "explained_wrongly") /* a packet went another way than a mux or an agent had said when it was asked */              \
 	X(NETWORK, "crossed_networks") /* a VM got a packet of another network, or with a wrong address */                    \
-	X(STUCK, "snat_stuck") /* something waits still, or differs from the managers' state, when all is quiet */
+	X(STUCK, "snat_stuck") /* something waits still, or differs from the managers' state, when all is quiet */            \
+	X(OWN_ADDRESS, "own_address") /* with --filters: a reply left with the address of its server instead of the VIP */
 
 enum violation {
 #define X(name, text) VIOLATION_##name,
@@ -103,6 +104,16 @@ struct sim_stats {
 	uint64_t beside_flood; // to other VIPs meanwhile,
 	uint64_t crowded_out; // and those that overloaded muxes dropped
 	uint64_t explained; // packets about which muxes and agents were asked before they went
+	uint64_t mux_carried; // these exist only with --filters, and report.c explains them
+	uint64_t mux_handed_over;
+	uint64_t agent_carried;
+	uint64_t agent_handed_over;
+	uint64_t carried_without_mux;
+	uint64_t carried_without_agent;
+	uint64_t detours_carried;
+	uint64_t overtaken;
+	uint64_t reports_fetched;
+	uint64_t entries_emptied;
 	uint64_t violations[VIOLATION_COUNT];
 	uint64_t events;
 };

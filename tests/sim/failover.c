@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
 #include "mux/core/hosts/avoidance.h"
+#include "tests/sim/machine.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
@@ -19,6 +20,7 @@ struct server {
 	bool is_apart; // on the side of the partition that has no leader
 	uint64_t off_until_us; // 0: it has power
 	uint64_t mux_starts_us; // 0: it is not about to
+	uint64_t agent_starts_us; // likewise
 	uint64_t away_since_us; // from the leader; 0: it is not
 	uint64_t avoided_until_us;
 };
@@ -111,7 +113,27 @@ static void cut_power(struct sim *s, uint64_t until_us)
 	s->failover->servers[i].off_until_us = until_us;
 	host_kill(s, i);
 	if (i < s->options.n_muxes && s->muxes[i].is_alive)
-		mux_lose_power(s, i);
+		mux_stop(s, i);
+	machine_lose_power(s, i);
+}
+
+static void stop_agent(struct sim *s, uint64_t until_us)
+{
+	const uint32_t i = any_server(s);
+	if (!host_is_up(s, i) || !has_companion(s, i))
+		return;
+	s->failover->servers[i].agent_starts_us = until_us;
+	host_stop_agent(s, i, until_us, true);
+}
+
+static void stop_mux(struct sim *s, uint64_t until_us)
+{
+	const uint32_t i = any_server(s) % s->options.n_muxes;
+	if (!mux_is_up(s, i) || !s->muxes[i].has_tables)
+		return;
+	s->failover->servers[i].mux_starts_us = until_us;
+	s->muxes[i].is_restarting = true;
+	mux_stop(s, i);
 }
 
 static void split(struct sim *s, uint64_t until_us)
@@ -161,6 +183,10 @@ void failover_act(struct sim *s, const struct churn_item *item)
 		split(s, until_us);
 	else if (item->action == CHURN_ONE_WAY)
 		lose_one_way(s, until_us);
+	else if (item->action == CHURN_AGENT_AWAY)
+		stop_agent(s, until_us);
+	else if (item->action == CHURN_MUX_AWAY)
+		stop_mux(s, until_us);
 	else
 		fail_probe(s, until_us);
 }
@@ -188,6 +214,7 @@ static void heal(struct sim *s)
 static void boot(struct sim *s, uint32_t i)
 {
 	struct server *server = &s->failover->servers[i];
+	(void)is_due(s, &server->agent_starts_us);
 	if (is_due(s, &server->off_until_us)) {
 		host_boot(s, i);
 		if (i < s->options.n_muxes)
@@ -204,7 +231,7 @@ static void mark(struct sim *s, uint32_t i)
 	struct server *server = &s->failover->servers[i];
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, s->hosts[i].name);
 	const struct store_mark *gone = store_lookup_mark(&s->state.store, &key);
-	const bool is_away = server->is_apart || server->off_until_us != 0;
+	const bool is_away = server->is_apart || server->off_until_us != 0 || server->agent_starts_us != 0;
 	if (!managers_lead(s)) {
 		server->away_since_us = gone != NULL || is_away ? s->now_us : 0; // the next leader counts anew
 		return;
@@ -232,6 +259,11 @@ static bool agent_has_leader(struct sim *s, uint32_t host)
 	return managers_lead(s) && subscriber_of(s, node_of_host(s, host))->is_connected;
 }
 
+static struct addr_ref ref_of(const struct sim *s, be32 number)
+{
+	return s->options.is_ip6 ? addr_handles_give(s->handles, sim_addr(s, number).bytes) : addr_ref_of_ip4(number);
+}
+
 // The VM goes on serving, as one does whose operator has made its probe fail.
 static void report_failing(struct sim *s)
 {
@@ -244,8 +276,8 @@ static void report_failing(struct sim *s)
 		return;
 	f->reported_us = s->now_us;
 	struct snat_order order = { .kind = SNAT_ORDER_FAILING,
-		                        .vip = addr_ref_of_ip4(vip_address(vm->vip)),
-		                        .dip = addr_ref_of_ip4(dip_address(s, f->failing_vm)),
+		                        .vip = ref_of(s, vip_address(vm->vip)),
+		                        .dip = ref_of(s, dip_address(s, f->failing_vm)),
 		                        .first_port = VIP_TCP_PORT,
 		                        .protocol = IP_PROTO_TCP };
 	agent_set_now(host_agent(s, vm->host), sim_now(s));
@@ -295,6 +327,9 @@ bool failover_was_avoided(const struct sim *s, uint32_t vm, uint64_t since_us)
 static bool is_calm(const struct sim *s, const struct connection *c)
 {
 	const uint64_t calm_us = c->protocol == IP_PROTO_TCP ? TCP_ANSWERED_US : UDP_ANSWERED_US;
+	for (uint32_t i = 0; i < s->options.n_muxes; i++)
+		if (s->muxes[i].is_restarting) // it loses the packets that its filters do not carry
+			return false;
 	return s->options.loss == 0 && c->asked_us >= s->event_us + calm_us;
 }
 

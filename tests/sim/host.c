@@ -4,10 +4,13 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/sharing/shared_uplink.h"
 #include "hostagent/core/path/agent.h"
+#include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/network/port.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
@@ -24,15 +27,17 @@ struct host_core {
 	struct fastpath *fastpath; // NULL: in a run without connections between VMs
 };
 
-static const struct mac host_mac = { { 2, 0, 0, 0, 0, 3 } };
-static const struct mac gateway_mac = { { 2, 0, 0, 0, 0, 1 } };
-
 static void init_agent(struct sim *s, struct sim_host *h)
 {
 	struct host_core *core = h->core;
-	struct agent_settings settings = { .uplink_mac = host_mac, .address = h->address, .mss = 1440, .mtu = 1500 };
+	struct agent_settings settings = { .uplink_mac = host_mac, .mss = 1440, .mtu = 1500 };
 	struct ip_addr gateway = ip_addr_from_v4(be32_from(GATEWAY));
-	struct arp_info arp = { .operation = ARP_REPLY, .sender_mac = gateway_mac, .sender_ip = be32_from(GATEWAY) };
+	struct arp_info arp = { .operation = ARP_REPLY, .sender_mac = router_mac, .sender_ip = be32_from(GATEWAY) };
+	if (s->options.is_ip6)
+		memcpy(settings.address6, sim_addr(s, h->address).bytes, sizeof settings.address6);
+	else
+		settings.address = h->address;
+	flow_cache_destroy(core->agent.cache);
 	agent_init(&core->agent, &settings, &gateway, 1);
 	neighbor_table_on_arp(&core->agent.neighbors, &arp, sim_now(s));
 	memset(core->agent.port_is_open, true, sizeof core->agent.port_is_open);
@@ -50,7 +55,51 @@ static void init_agent(struct sim *s, struct sim_host *h)
 static void make_flow_table(struct sim *s, struct sim_host *h)
 {
 	uint64_t seed = hash_mix64(s->options.seed ^ (uint64_t)h->address << 8);
-	flow_table_init(&h->core->agent.flows, h->core->block, h->core->capacity, seed, FLOW_OWNER, NULL, sim_now(s));
+	flow_table_init(&h->core->agent.flows, h->core->block, h->core->capacity, seed, FLOW_OWNER, s->handles, sim_now(s));
+}
+
+// These two enclose all work of the worker, as in loop_turn of hostagent/dpdk/loop.c.
+static void begin_iteration(const struct sim *s, struct agent *a)
+{
+	if (a->cache == NULL)
+		return;
+	agent_set_now(a, sim_now(s));
+	flow_cache_begin_iteration(a->cache, sim_now(s), NULL);
+	(void)reports_replay(a);
+}
+
+static void end_iteration(struct agent *a)
+{
+	if (a->cache == NULL)
+		return;
+	flow_cache_on_sent(a->cache);
+	agent_cache_update(a);
+}
+
+// The worker has a new configuration.
+static void steer(struct sim *s, uint32_t host)
+{
+	struct host_core *core = s->hosts[host].core;
+	agent_config_set_machine_mac(core->config, &host_mac);
+	filters_follow_store(machine_filters(s, host, NATIVE_AGENT), &s->hosts[host].store);
+	begin_iteration(s, &core->agent);
+	if (core->agent.cache != NULL)
+		flow_cache_review(core->agent.cache);
+	end_iteration(&core->agent);
+}
+
+// A new process takes over from the filters of the last one.
+static void share_uplink(struct sim *s, uint32_t host)
+{
+	struct agent *a = host_agent(s, host);
+	struct filters *f = filters_load(s, host, NATIVE_AGENT);
+	filters_inherit(f, &a->flows, machine_filters(s, host, NATIVE_AGENT));
+	shared_uplink_route(&a->neighbors, &a->neighbors6);
+	if (filters_cache(f) != NULL)
+		CHECK(agent_cache_create(a, filters_cache(f)));
+	machine_attach(s, f);
+	if (a->config != NULL)
+		steer(s, host);
 }
 
 // VMs that migrate gather on some hosts, and leave copies of their flows on others.
@@ -75,6 +124,8 @@ void host_start(struct sim *s, uint32_t host)
 	store_init(&h->store);
 	init_agent(s, h);
 	make_flow_table(s, h);
+	if (sim_has_filters(s))
+		share_uplink(s, host);
 	if (sim_has_snat(s))
 		agent_side_create(s, host);
 	managers_subscribe(s, node_of_host(s, host));
@@ -87,6 +138,7 @@ void host_free(struct sim *s, uint32_t host)
 	if (h->core == NULL)
 		return;
 	agent_side_destroy(s, host);
+	flow_cache_destroy(h->core->agent.cache);
 	agent_config_destroy(h->core->config);
 	fastpath_destroy(h->core->fastpath);
 	memory_free(h->core->block);
@@ -114,6 +166,14 @@ void host_collect(struct sim *s, uint32_t host)
 	agent_side_collect(s, host);
 }
 
+void host_stop_agent(struct sim *s, uint32_t host, uint64_t until_us, bool keeps_flows)
+{
+	s->hosts[host].down_until_us = until_us;
+	s->hosts[host].keeps_flows = keeps_flows;
+	managers_unsubscribe(s, node_of_host(s, host));
+	sim_at(s, until_us, EVENT_NODE, node_of_host(s, host));
+}
+
 // A new process of the agent: its configuration and its flows are what the one before it left.
 void host_restart(struct sim *s, uint32_t host, bool keeps_flows)
 {
@@ -123,12 +183,14 @@ void host_restart(struct sim *s, uint32_t host, bool keeps_flows)
 	host_collect(s, host);
 	init_agent(s, h);
 	if (keeps_flows) {
-		CHECK(flow_table_attach(&flows, core->block, flow_table_bytes(core->capacity), core->capacity, FLOW_OWNER, NULL,
-		                        sim_now(s), NULL) == 0);
+		CHECK(flow_table_attach(&flows, core->block, flow_table_bytes(core->capacity), core->capacity, FLOW_OWNER,
+		                        s->handles, sim_now(s), NULL) == 0);
 		agent_use_flows(&core->agent, &flows);
 	} else {
 		make_flow_table(s, h);
 	}
+	if (sim_has_filters(s))
+		share_uplink(s, host);
 	agent_side_restart(s, host);
 	migrate_on_restart(s, host);
 	managers_subscribe(s, node_of_host(s, host));
@@ -171,6 +233,8 @@ void host_use_store(struct sim *s, uint32_t host)
 		agent_snat_order(&h->core->agent, &gone);
 	agent_config_destroy(h->core->config);
 	h->core->config = config;
+	if (sim_has_filters(s))
+		steer(s, host);
 }
 
 bool host_is_up(const struct sim *s, uint32_t host)
@@ -214,6 +278,14 @@ static void to_vm(struct sim *s, uint32_t host, struct sim_packet *p, struct age
 		vm_on_packet(s, vm, p);
 }
 
+static void to_kernel(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
+{
+	struct agent *a = host_agent(s, host);
+	if (ap->verdict == AGENT_TO_VM && a->cache != NULL)
+		services_on_delivered(a, ap);
+	machine_from_worker(s, host, ap->verdict == AGENT_TO_VM ? LINK_SELF : LINK_AGENT, p);
+}
+
 void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
 {
 	p->offset = (uint16_t)(ap->frame - p->bytes);
@@ -222,12 +294,14 @@ void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const stru
 	if (ap->verdict == AGENT_TO_UPLINK && is_opener &&
 	    (is_server(load32(ap->frame + ETH_BYTES + 16)) || s->connections[p->outbound].is_inner))
 		truth_on_leaving(s, p);
-	if (ap->verdict == AGENT_TO_UPLINK)
-		network_by_address(s, p);
-	else if (ap->verdict == AGENT_TO_VM)
-		to_vm(s, host, p, *ap);
-	else
+	if (ap->verdict != AGENT_TO_UPLINK && ap->verdict != AGENT_TO_VM)
 		packet_give_back(s, p);
+	else if (sim_has_filters(s))
+		to_kernel(s, host, p, ap);
+	else if (ap->verdict == AGENT_TO_UPLINK)
+		network_by_address(s, p);
+	else
+		to_vm(s, host, p, *ap);
 }
 
 static void note_detour(struct sim *s, struct sim_packet *p, uint32_t connection, const struct agent_packet *ap)
@@ -239,8 +313,8 @@ static void note_detour(struct sim *s, struct sim_packet *p, uint32_t connection
 		s->stats.detours_moved += c->was_moved;
 	}
 	p->is_detoured = true;
-	TRACE(s, connection, "    sent on to DIP %u, mark %04x", dip_number(s, load32(ap->frame + ETH_BYTES + 16)),
-	      be16_to(load16(ap->frame + ETH_BYTES + 4)));
+	TRACE(s, connection, "    sent on to DIP %u, mark %04x", dip_number(s, header_dst(ap->frame + ETH_BYTES)),
+	      header_mark(ap->frame + ETH_BYTES));
 }
 
 static void note_verdict(struct sim *s, struct sim_packet *p, uint32_t host, uint32_t connection,
@@ -308,9 +382,7 @@ void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 		lose(s, p);
 		return;
 	}
-	const uint8_t *inner = packet_frame(p) + ETH_BYTES + IP4_BYTES;
-	uint32_t connection =
-		p->outbound != NONE ? p->outbound : connection_of(load32(inner + 12), load16(inner + IP4_BYTES));
+	uint32_t connection = p->outbound != NONE ? p->outbound : packet_connection(p);
 	if (!host_is_up(s, host)) {
 		TRACE(s, connection, "    host %u is not there", host);
 		lose(s, p);
@@ -318,6 +390,7 @@ void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 	}
 	struct agent *a = &h->core->agent;
 	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len };
+	ap.in.origin = FROM_VM; // the real loop leaves the values of an earlier packet there
 	uint64_t adopted = a->counters.flows_adopted;
 	memcpy(ap.frame, host_mac.bytes, MAC_BYTES);
 	agent_set_now(a, sim_now(s));
@@ -330,19 +403,9 @@ void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 	host_forward(s, host, p, &ap);
 }
 
-void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
+static void from_port(struct sim *s, uint32_t host, uint16_t port, struct sim_packet *p)
 {
-	uint32_t host = s->vms[vm].host;
 	struct host_core *core = s->hosts[host].core;
-	uint16_t port = AGENT_NO_PORT;
-	if (host_is_up(s, host) && core->config != NULL)
-		port = agent_config_lookup_dip(core->config, addr_ref_of_ip4(dip_address(s, vm)));
-	if (port == AGENT_NO_PORT && !s->vms[vm].is_paused)
-		migrate_on_frame(s, vm);
-	if (port == AGENT_NO_PORT || s->vms[vm].is_paused) {
-		lose(s, p);
-		return;
-	}
 	agent_set_now(&core->agent, sim_now(s));
 	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len, .port = port };
 	if (network_port_from_vm(core->config, port, ap.frame, ap.len) != DROP_NONE) {
@@ -357,6 +420,51 @@ void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
 	agent_outbound(&core->agent, &ap, 1);
 	explained_check_agent(s, &ap);
 	host_forward(s, host, p, &ap);
+}
+
+void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
+{
+	uint32_t host = s->vms[vm].host;
+	struct host_core *core = s->hosts[host].core;
+	uint16_t port = AGENT_NO_PORT;
+	if (sim_has_filters(s)) {
+		machine_from_socket(s, host, p);
+		return;
+	}
+	if (host_is_up(s, host) && core->config != NULL)
+		port = agent_config_lookup_dip(core->config, addr_ref_of_ip4(dip_address(s, vm)));
+	if (port == AGENT_NO_PORT && !s->vms[vm].is_paused)
+		migrate_on_frame(s, vm);
+	if (port == AGENT_NO_PORT || s->vms[vm].is_paused) {
+		lose(s, p);
+		return;
+	}
+	from_port(s, host, port, p);
+}
+
+// The reports come first, since the frame's flow may have begun in the filters.
+static struct sim_packet *receive(struct sim *s, uint32_t host, enum link link, enum cache_action action)
+{
+	struct agent *a = host_agent(s, host);
+	struct sim_packet *p = machine_receive(s, host, link);
+	if (p != NULL && a->cache != NULL) {
+		(void)reports_replay(a);
+		flow_cache_on_frame(a->cache, packet_frame(p), p->len, action);
+	}
+	return p;
+}
+
+void host_on_wake(struct sim *s, uint32_t host)
+{
+	struct agent *a = host_agent(s, host);
+	struct sim_packet *p;
+	begin_iteration(s, a);
+	while ((p = receive(s, host, LINK_AGENT, CACHE_UNWRAP)) != NULL)
+		host_on_packet(s, host, p);
+	while ((p = receive(s, host, LINK_SELF, CACHE_REPLY)) != NULL)
+		from_port(s, host, a->config->machine_port, p);
+	end_iteration(a);
+	plan_flush(s, host);
 }
 
 // ---- Pins ----
@@ -395,7 +503,7 @@ void host_on_flush(struct sim *s, uint32_t host)
 	uint32_t n = agent_pins_begin(a, sim_wall_us(s) + (uint64_t)h->clock_us);
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t n_bytes = agent_pins_write(a, i, frame);
-		uint32_t mux = be32_to(load32(frame + ETH_BYTES + 16)) - MUX_BASE;
+		uint32_t mux = be32_to(header_dst(frame + ETH_BYTES)) - be32_to(s->muxes[0].address);
 		if (sim_is_sabotaged(s, "damaged-pins"))
 			frame[n_bytes - 1] ^= 1;
 		if (!failover_is_cut(s, host, mux))
@@ -404,10 +512,27 @@ void host_on_flush(struct sim *s, uint32_t host)
 	renew_pins(s, host);
 }
 
+// ---- Time ----
+
+// Reports wake no worker, so they can wait for a whole tick, which is as long as its longest sleep.
+static void poll_filters(struct sim *s, struct agent *a, struct filters *f)
+{
+	CHECK(reply_tables_grow(&f->steering.replies, NULL) == 0);
+	begin_iteration(s, a);
+	if (a->cache != NULL)
+		filters_empty_by_chance(f, a->cache);
+	end_iteration(a);
+}
+
 void host_on_tick(struct sim *s, uint32_t host)
 {
+	struct filters *f = machine_filters(s, host, NATIVE_AGENT);
+	if (filters_cache(f) != NULL && sim_is_sabotaged(s, "never-away"))
+		filters_cache(f)->head->until_ns = (s->now_us + CACHE_LEASE_US) * 1000;
 	if (!host_is_up(s, host))
 		return;
+	if (f != NULL)
+		poll_filters(s, host_agent(s, host), f);
 	while (agent_review_flows(host_agent(s, host)))
 		;
 	agent_set_now(host_agent(s, host), sim_now(s));

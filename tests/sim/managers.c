@@ -92,9 +92,10 @@ static void apply(struct sim *s, struct state_command *command)
 
 static struct change put_node(const struct sim *s, enum object_kind kind, const char *name, be32 address)
 {
-	struct change c = { .key = object_key_of_name(kind, name), .node = { .addr = ip_addr_from_v4(address) } };
+	struct change c = { .key = object_key_of_name(kind, name), .node = { .addr = sim_addr(s, address) } };
 	CHECK(text_copy(c.node.name, sizeof c.node.name, name));
 	c.node.answers_probes = kind == OBJECT_HOST;
+	c.node.is_shared = sim_has_filters(s);
 	c.node.knows_stand_ins = true;
 	c.node.routes_follow = kind == OBJECT_HOST && sim_has_networks(s);
 	return c;
@@ -102,7 +103,7 @@ static struct change put_node(const struct sim *s, enum object_kind kind, const 
 
 static struct change put_dip(const struct sim *s, uint32_t dip)
 {
-	struct ip_addr addr = ip_addr_from_v4(dip_address(s, dip));
+	struct ip_addr addr = sim_addr(s, dip_address(s, dip));
 	struct change c = { .key = object_key_of_addr(OBJECT_DIP, &addr), .dip = { .dip = addr } };
 	CHECK(text_copy(c.dip.host, sizeof c.dip.host, s->hosts[s->vms[dip].host].name));
 	text_format(c.dip.vm, sizeof c.dip.vm, "vm%u", dip);
@@ -117,12 +118,13 @@ static void fill_endpoint(const struct sim *s, uint32_t vip, struct endpoint *e,
                           uint16_t dip_port)
 {
 	*e = (struct endpoint){ .protocol = protocol, .port = port };
+	e->affinity = s->options.has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE;
 	CHECK(text_copy(e->name, sizeof e->name, protocol == IP_PROTO_TCP ? "web" : "dns"));
 	e->dips = memory_array(s->options.n_dips / s->options.n_vips + 1, sizeof *e->dips);
 	CHECK(e->dips != NULL);
 	for (uint32_t i = vip; i < s->options.n_dips; i += s->options.n_vips)
 		if (s->vms[i].is_in)
-			e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = ip_addr_from_v4(dip_address(s, i)),
+			e->dips[e->n_dips++] = (struct endpoint_dip){ .dip = sim_addr(s, dip_address(s, i)),
 				                                          .port = dip_port,
 				                                          .weight = s->vms[i].weight };
 }
@@ -139,7 +141,7 @@ static void fill_snat(const struct sim *s, uint32_t vip, struct vip_config *v)
 	CHECK(v->snat_dips != NULL);
 	for (uint32_t i = 0; sim_has_snat(s) && i < s->options.n_dips; i++)
 		if (s->vms[i].vip == vip || (spills_over(s, i) && networks_next_vip(s, s->vms[i].vip) == vip))
-			v->snat_dips[v->n_snat_dips++] = ip_addr_from_v4(dip_address(s, i));
+			v->snat_dips[v->n_snat_dips++] = sim_addr(s, dip_address(s, i));
 	if (v->n_snat_dips > 0)
 		v->snat = (struct snat_policy){ .range_size = SNAT_RANGE_PORTS,
 			                            .first_port = (uint16_t)(65536 - s->options.snat_ports),
@@ -152,7 +154,7 @@ static struct change put_vip(const struct sim *s, uint32_t vip, bool is_private)
 {
 	struct vip_config *v = memory_array(1, sizeof *v);
 	CHECK(v != NULL);
-	v->vip = ip_addr_from_v4(is_private ? private_vip_dip(s, vip) : vip_address(vip));
+	v->vip = sim_addr(s, is_private ? private_vip_dip(s, vip) : vip_address(vip));
 	v->is_private = is_private;
 	networks_fill_vip(s, vip, v);
 	v->drain_s = s->options.drain_s;
@@ -175,9 +177,9 @@ static void append_vip(const struct sim *s, uint32_t vip, struct state_command *
 
 static void append_drains(const struct sim *s, uint32_t vip, struct state_command *command)
 {
-	struct ip_addr vip_addr = ip_addr_from_v4(vip_address(vip));
+	struct ip_addr vip_addr = sim_addr(s, vip_address(vip));
 	for (uint32_t i = vip; i < s->options.n_dips; i += s->options.n_vips) {
-		struct ip_addr dip = ip_addr_from_v4(dip_address(s, i));
+		struct ip_addr dip = sim_addr(s, dip_address(s, i));
 		bool is_drained = store_lookup_drain(&s->state.store, &dip, &vip_addr) != NULL;
 		bool wants = s->vms[i].is_in && s->vms[i].is_drained;
 		if (is_drained != wants)
@@ -196,7 +198,7 @@ void managers_put_vip(struct sim *s, uint32_t vip)
 void managers_detach(struct sim *s, uint32_t dip)
 {
 	struct state_command command = { 0 };
-	struct ip_addr addr = ip_addr_from_v4(dip_address(s, dip));
+	struct ip_addr addr = sim_addr(s, dip_address(s, dip));
 	append(&command, (struct change){ .key = object_key_of_addr(OBJECT_DIP, &addr), .is_delete = true });
 	apply(s, &command);
 }
@@ -279,10 +281,10 @@ static struct change put_settings(const struct sim *s)
 	c.settings.snat_quarantine_s = sim_is_sabotaged(s, "no-quarantine") ? 0 : s->options.quarantine_s;
 	c.settings.n_fastpath = s->options.inner_percent > 0;
 	c.settings.fastpath_is_on = !sim_is_sabotaged(s, "no-fastpath");
-	c.settings.fastpath[0] = (struct ip_prefix){ .addr = ip_addr_from_v4(vip_address(0)), .bits = 15 };
+	c.settings.fastpath[0] = (struct ip_prefix){ .addr = sim_addr(s, vip_address(0)), .bits = 15 };
 	if (sim_is_sabotaged(s, "no-nat"))
 		c.settings.no_snat[c.settings.n_no_snat++] =
-			(struct ip_prefix){ .addr = ip_addr_from_v4(server_address(0)), .bits = 24 };
+			(struct ip_prefix){ .addr = sim_addr(s, server_address(0)), .bits = 24 };
 	if (sim_has_networks(s))
 		networks_add_prefixes(&c.settings);
 	CHECK(cluster_settings_validate(&c.settings, NULL) == 0);
@@ -293,6 +295,8 @@ static uint32_t choose_schema(const struct sim *s)
 {
 	if (sim_is_sabotaged(s, "no-merging"))
 		return SCHEMA_OWNERS;
+	if (sim_has_filters(s))
+		return SCHEMA_KNOWN;
 	if (sim_has_networks(s))
 		return SCHEMA_STAYS;
 	return sim_has_snat(s) && !sim_is_sabotaged(s, "ordered-requests") ? SCHEMA_STAYS : SCHEMA_SCALE;
@@ -317,7 +321,7 @@ void managers_start(struct sim *s)
 		append(&command, put_node(s, OBJECT_MUX, s->muxes[i].name, s->muxes[i].address));
 	for (uint32_t i = 0; i < s->options.n_hosts; i++)
 		append(&command, put_node(s, OBJECT_HOST, s->hosts[i].name, s->hosts[i].address));
-	for (uint32_t i = 0; i < s->options.n_dips; i++)
+	for (uint32_t i = 0; !sim_has_filters(s) && i < s->options.n_dips; i++) // the managers derive a machine's DIP
 		append(&command, put_dip(s, i));
 	for (uint32_t i = 0; i < s->options.n_vips; i++)
 		append_vip(s, i, &command);
@@ -543,11 +547,27 @@ void managers_back(struct sim *s)
 
 // ---- The truth, for the report ----
 
+static uint64_t hash_connection(const struct sim *s, uint32_t connection, be16 vip_port)
+{
+	const struct store *store = &s->state.store;
+	const struct flow_hash_key key = flow_hash_key_of(store->cluster.hash_seed, store_has_keyed_hash6(store));
+	struct datagram d = { .src = connection_address(connection), .dst = vip_address(s->connections[connection].vip) };
+	if (!s->options.has_affinity) {
+		d.src_port = connection_port(connection);
+		d.dst_port = vip_port;
+		d.protocol = s->connections[connection].protocol;
+	}
+	if (s->options.is_ip6)
+		return flow_hash_ip6(sim_addr(s, d.src).bytes, sim_addr(s, d.dst).bytes, d.src_port, d.dst_port, d.protocol,
+		                     &key);
+	return flow_hash_v4(d.src, d.dst, d.src_port, d.dst_port, d.protocol, store->cluster.hash_seed);
+}
+
 bool managers_knows_owner(struct sim *s, uint32_t connection)
 {
 	const struct connection *c = &s->connections[connection];
-	struct ip_addr vip = ip_addr_from_v4(vip_address(c->vip));
-	struct ip_addr dip = ip_addr_from_v4(dip_address(s, c->vm));
+	struct ip_addr vip = sim_addr(s, vip_address(c->vip));
+	struct ip_addr dip = sim_addr(s, dip_address(s, c->vm));
 	const struct vip_history *v = store_lookup_history(&s->state.store, &vip);
 	bool is_tcp = c->protocol == IP_PROTO_TCP;
 	be16 port = be16_from(is_tcp ? VIP_TCP_PORT : VIP_UDP_PORT);
@@ -555,8 +575,7 @@ bool managers_knows_owner(struct sim *s, uint32_t connection)
 	struct owner_history owners;
 	if (h == NULL || owner_history_build(v, h, &owners) != 0)
 		return true;
-	uint64_t hash = flow_hash_v4(connection_address(connection), vip_address(c->vip), connection_port(connection), port,
-	                             c->protocol, s->state.store.cluster.hash_seed);
+	uint64_t hash = hash_connection(s, connection, port);
 	const uint16_t *of = owner_history_of(&owners, hash);
 	bool is_owner = false;
 	for (uint32_t i = 0; i < OWNERS_MAX && of[i] != OWNER_NONE; i++)

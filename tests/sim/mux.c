@@ -1,5 +1,6 @@
 // A mux of the simulation: the real tables and pipeline, fed one frame at a time.
 #include "mux/core/hosts/avoidance.h"
+#include "mux/core/path/mux_cache.h"
 #include "mux/core/path/pipeline.h"
 #include "mux/core/tables/tables_pair.h"
 
@@ -8,9 +9,11 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/packet/checksum.h"
+#include "common/sharing/shared_uplink.h"
 #include "hostagent/core/path/agent.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/machine.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
 
@@ -26,14 +29,15 @@ struct mux_core {
 	struct path_notes reports;
 	struct mux_limits *limits; // NULL: it can do all that comes
 	uint16_t *chosen; // of MODE_FLOW_TABLE: connection -> DIP + 1
+	struct addr_handles *handles; // NULL without --ip6
+	struct filters *filters; // NULL without --filters. The machine gets them with the first tables
+	struct mux_cache *cache; // NULL: they have none
+	struct samples samples;
 };
-
-static const struct mac mux_mac = { { 2, 0, 0, 0, 0, 2 } };
-static const struct mac gateway_mac = { { 2, 0, 0, 0, 0, 1 } };
 
 static void learn_gateway(struct neighbor_table *t, uint64_t now_us)
 {
-	struct arp_info arp = { .operation = ARP_REPLY, .sender_mac = gateway_mac, .sender_ip = be32_from(GATEWAY) };
+	struct arp_info arp = { .operation = ARP_REPLY, .sender_mac = router_mac, .sender_ip = be32_from(GATEWAY) };
 	CHECK(neighbor_table_insert(t, be32_from(GATEWAY)));
 	neighbor_table_on_arp(t, &arp, mono_from_us(now_us));
 }
@@ -49,10 +53,53 @@ static void make_pins(struct sim *s, struct mux_core *core)
 	core->worker.pins = &core->pins;
 }
 
+static void share_uplink(struct sim *s, uint32_t mux)
+{
+	struct mux_core *core = s->muxes[mux].core;
+	core->filters = filters_load(s, mux, NATIVE_MUX);
+	core->avoidance.avoided.own = sim_addr(s, s->muxes[mux].address);
+	shared_uplink_route(&core->worker.neighbors, &core->worker.neighbors6);
+	const struct cache_memory *memory = filters_cache(core->filters);
+	if (memory == NULL)
+		return;
+	core->pins.sets = (struct pin_set *)memory->pins;
+	core->cache = mux_cache_create(memory, &core->worker, &core->samples);
+	CHECK(core->cache != NULL);
+}
+
+// These two enclose all work of the worker, as in loop_turn of mux/dpdk/loop.c.
+static void begin_iteration(const struct sim *s, struct mux_core *core)
+{
+	if (core->cache == NULL)
+		return;
+	core->worker.tables = core->tables.live;
+	flow_cache_begin_iteration(mux_cache_flows(core->cache), sim_now(s), NULL);
+}
+
+static void end_iteration(struct mux_core *core)
+{
+	if (core->cache == NULL)
+		return;
+	flow_cache_on_sent(mux_cache_flows(core->cache));
+	if (core->worker.tables != NULL)
+		mux_cache_update(core->cache);
+}
+
+static struct mux_settings make_settings(const struct sim *s, struct sim_mux *m)
+{
+	struct mux_settings settings = {
+		.mac = host_mac, .mtu = 1600, .has_address6 = s->options.is_ip6, .handles = m->core->handles
+	};
+	if (s->options.is_ip6)
+		memcpy(settings.address6, sim_addr(s, m->address).bytes, sizeof settings.address6);
+	else
+		settings.address = m->address;
+	return settings;
+}
+
 static void make_core(struct sim *s, uint32_t mux)
 {
 	struct sim_mux *m = &s->muxes[mux];
-	struct mux_settings settings = { .mac = mux_mac, .address = m->address, .mtu = 1600 };
 	struct mux_core *core = memory_aligned(64, sizeof *core);
 	CHECK(core != NULL);
 	m->core = core;
@@ -61,18 +108,23 @@ static void make_core(struct sim *s, uint32_t mux)
 	m->back_us = 0;
 	m->hangs_until_us = 0;
 	m->is_fenced = false;
+	m->is_restarting = false;
 	m->excused_version = 0;
 	m->subscriber.have_lease_version = 0;
 	core->vips = memory_aligned(64, sizeof *core->vips);
 	CHECK(core->vips != NULL);
 	tables_pair_init(&core->tables);
+	core->handles = s->options.is_ip6 ? addr_handles_create() : NULL;
+	const struct mux_settings settings = make_settings(s, m);
 	mux_worker_init(&core->worker, &settings, core->vips, sim_now(s));
 	learn_gateway(&core->worker.neighbors, s->now_us);
 	make_pins(s, core);
-	path_probes_init(&core->paths, true, false, sim_now(s));
+	path_probes_init(&core->paths, !s->options.is_ip6, s->options.is_ip6, sim_now(s));
 	avoidance_init(&core->avoidance);
 	core->worker.backend_reports = sim_is_sabotaged(s, "no-reports") ? NULL : &core->reports;
 	core->limits = overload_limits_create(s);
+	if (sim_has_filters(s))
+		share_uplink(s, mux);
 	if (s->options.mode == MODE_FLOW_TABLE) {
 		core->chosen = memory_array(s->options.n_connections, sizeof *core->chosen);
 		CHECK(core->chosen != NULL);
@@ -90,7 +142,11 @@ void mux_free(struct sim *s, uint32_t mux)
 {
 	struct sim_mux *m = &s->muxes[mux];
 	struct mux_core *core = m->core;
+	mux_cache_destroy(core->cache);
+	if (core->filters != machine_filters(s, mux, NATIVE_MUX))
+		filters_free(core->filters);
 	tables_pair_fini(&core->tables);
+	addr_handles_destroy(core->handles);
 	path_probes_fini(&core->paths);
 	avoidance_fini(&core->avoidance);
 	memory_free(core->vips);
@@ -111,7 +167,7 @@ void mux_collect(struct sim *s, uint32_t mux)
 	s->stats.pins_refused += c->drops[DROP_PIN_MALFORMED] + c->drops[DROP_PIN_FORGED] + c->drops[DROP_PIN_REPLAYED];
 }
 
-void mux_lose_power(struct sim *s, uint32_t mux)
+void mux_stop(struct sim *s, uint32_t mux)
 {
 	struct sim_mux *m = &s->muxes[mux];
 	mux_collect(s, mux);
@@ -125,14 +181,27 @@ void mux_lose_power(struct sim *s, uint32_t mux)
 
 void mux_kill(struct sim *s, uint32_t mux)
 {
-	mux_lose_power(s, mux);
+	mux_stop(s, mux);
 	store_fini(&s->muxes[mux].store);
+	store_init(&s->muxes[mux].store);
 }
 
-static void use_objects(struct sim_mux *m, const struct distribution_update *u, const struct tables_change *change)
+static void review_cache(const struct sim *s, struct sim_mux *m)
+{
+	begin_iteration(s, m->core);
+	if (sim_is_sabotaged(s, "no-staying"))
+		mux_cache_on_change(m->core->cache, NULL, NULL);
+	else
+		mux_cache_on_change(m->core->cache, &m->store, &m->core->avoidance.avoided);
+	end_iteration(m->core);
+}
+
+static void use_objects(struct sim *s, struct sim_mux *m, const struct distribution_update *u,
+                        const struct tables_change *change)
 {
 	const struct tables_update update = { .store = &m->store,
 		                                  .change = change,
+		                                  .handles = m->core->handles,
 		                                  .leases = &u->leases,
 		                                  .replaces_leases = u->replaces_leases,
 		                                  .avoided = &m->core->avoidance.avoided };
@@ -141,15 +210,25 @@ static void use_objects(struct sim_mux *m, const struct distribution_update *u, 
 	tables_pair_turn(&m->core->tables, &update);
 	CHECK(path_probes_change(&m->core->paths, &m->store, change) == 0);
 	avoidance_on_change(&m->core->avoidance, &m->store, change);
+	if (m->core->cache != NULL)
+		review_cache(s, m);
+	if (m->core->filters != NULL) {
+		filters_follow_store(m->core->filters, &m->store);
+		machine_attach(s, m->core->filters);
+	}
 }
 
 void mux_boot(struct sim *s, uint32_t mux)
 {
 	struct sim_mux *m = &s->muxes[mux];
 	struct tables_change change;
+	if (sim_has_filters(s) && !m->store.has_cluster) { // it was killed before its server lost power
+		mux_start(s, mux);
+		return;
+	}
 	make_core(s, mux);
 	tables_change_begin(&change, true);
-	use_objects(m, &(struct distribution_update){ 0 }, &change);
+	use_objects(s, m, &(struct distribution_update){ 0 }, &change);
 	m->has_tables = true;
 	network_mux_changed(s);
 	managers_subscribe(s, mux);
@@ -163,7 +242,7 @@ void mux_on_update(struct sim *s, uint32_t mux, struct distribution_update *u)
 	CHECK(tables_change_init(&change, &m->store, &u->changes, is_snapshot) == 0);
 	CHECK(store_apply_update(&m->store, &u->changes, is_snapshot, u->to_version) == 0);
 	if (is_snapshot || u->changes.n > 0 || u->replaces_leases)
-		use_objects(m, u, &change);
+		use_objects(s, m, u, &change);
 	else
 		(void)snat_maps_apply(&m->core->tables.snat, &u->leases);
 	tables_change_fini(&change);
@@ -214,23 +293,23 @@ static void note_target(struct sim *s, uint32_t mux, uint32_t connection, const 
 	struct connection *c = &s->connections[connection];
 	c->target = dip;
 	TRACE(s, connection, "mux %u sends it to DIP %u (%s)", mux, dip,
-	      inner[9] == IP_PROTO_TCP ? trace_flags(inner[IP4_BYTES + 13]) : "udp");
+	      header_protocol(inner) == IP_PROTO_TCP ? trace_flags(header_payload(inner)[13]) : "udp");
 	if (c->state != CONN_LIVE || c->vm == dip || c->was_moved)
 		return;
 	c->was_moved = true;
 	s->stats.moved++;
 }
 
-static bool mux_is_up(const struct sim *s, const struct sim_mux *m)
+bool mux_is_up(const struct sim *s, uint32_t mux)
 {
-	return m->is_alive && m->hangs_until_us <= s->now_us;
+	return s->muxes[mux].is_alive && s->muxes[mux].hangs_until_us <= s->now_us;
 }
 
 // ---- Probes ----
 
 static void probe(struct sim *s, uint32_t mux, const struct path_note *note)
 {
-	const uint32_t host = be32_to(pin_addr_to_ip4(&note->addr)) - HOST_BASE;
+	const uint32_t host = be32_to(pin_addr_to_ip4(&note->addr)) - be32_to(s->hosts[0].address);
 	if (!host_is_up(s, host) || failover_is_cut(s, mux, host))
 		return;
 	if (note->asks_pins) {
@@ -247,7 +326,12 @@ void mux_on_tick(struct sim *s, uint32_t mux)
 	struct sim_mux *m = &s->muxes[mux];
 	struct mux_core *core = m->core;
 	struct path_note notes[PATH_NOTES_MAX];
-	if (!mux_is_up(s, m) || !m->has_tables || s->options.mode != MODE_ANANTA || sim_is_sabotaged(s, "no-avoidance") ||
+	if (mux_is_up(s, mux) && core->cache != NULL) {
+		begin_iteration(s, core);
+		filters_empty_by_chance(core->filters, mux_cache_flows(core->cache));
+		end_iteration(core);
+	}
+	if (!mux_is_up(s, mux) || !m->has_tables || s->options.mode != MODE_ANANTA || sim_is_sabotaged(s, "no-avoidance") ||
 	    sim_is_sabotaged(s, "no-silence"))
 		return;
 	while (path_notes_take(&core->answers, notes))
@@ -263,7 +347,7 @@ void mux_on_tick(struct sim *s, uint32_t mux)
 	struct tables_change change;
 	tables_change_begin(&change, false);
 	CHECK(avoidance_collect(&core->avoidance, &m->store, &change) == 0);
-	use_objects(m, &(struct distribution_update){ 0 }, &change);
+	use_objects(s, m, &(struct distribution_update){ 0 }, &change);
 	tables_change_fini(&change);
 }
 
@@ -271,7 +355,7 @@ void mux_on_tick(struct sim *s, uint32_t mux)
 
 static void run_pipeline(struct sim *s, struct mux_core *core, struct mux_frame *frame)
 {
-	memcpy(frame->data, mux_mac.bytes, MAC_BYTES);
+	memcpy(frame->data, host_mac.bytes, MAC_BYTES);
 	core->worker.now = sim_now(s);
 	core->worker.now_real_us = sim_wall_us(s);
 	mux_pipeline_one(&core->worker, core->tables.live, frame);
@@ -289,13 +373,13 @@ static void note_steered(struct sim *s, uint32_t mux, uint32_t connection, const
 	truth_on_steered(s, mux, connection, load32(ip + 16), be16_to(load16(ip + IP4_BYTES + 2)), dip);
 }
 
-static void note_sent(struct sim *s, uint32_t mux, const struct mux_frame *frame)
+void mux_note_sent(struct sim *s, uint32_t mux, uint8_t *frame)
 {
-	const uint8_t *inner = frame->data + ETH_BYTES + IP4_BYTES;
-	uint32_t connection = connection_of(load32(inner + 12), load16(inner + IP4_BYTES));
-	if (s->muxes[mux].core->chosen != NULL)
-		ask_flow_table(s, s->muxes[mux].core, connection, frame->data, inner);
-	note_target(s, mux, connection, inner, dip_number(s, load32(frame->data + ETH_BYTES + 16)));
+	const uint8_t *inner = header_payload(frame + ETH_BYTES);
+	uint32_t connection = connection_of(header_src(inner), load16(header_payload(inner)));
+	if (s->options.mode == MODE_FLOW_TABLE)
+		ask_flow_table(s, s->muxes[mux].core, connection, frame, inner);
+	note_target(s, mux, connection, inner, dip_number(s, header_dst(frame + ETH_BYTES)));
 }
 
 // Of a VM that calls a VIP: which DIP it was sent to.
@@ -310,7 +394,7 @@ static void note_called(struct sim *s, uint32_t mux, uint32_t connection, const 
 void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p)
 {
 	struct sim_mux *m = &s->muxes[mux];
-	if (!mux_is_up(s, m)) {
+	if (!mux_is_up(s, mux)) {
 		s->stats.lost++;
 		packet_give_back(s, p);
 		return;
@@ -335,8 +419,23 @@ void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p)
 	p->offset = (uint16_t)(frame.data - p->bytes);
 	p->len = (uint16_t)frame.len;
 	if (p->outbound == NONE && !p->is_message)
-		note_sent(s, mux, &frame);
-	network_by_address(s, p);
+		mux_note_sent(s, mux, frame.data);
+	if (sim_has_filters(s))
+		machine_from_worker(s, mux, LINK_MUX, p);
+	else
+		network_by_address(s, p);
+}
+
+void mux_on_wake(struct sim *s, uint32_t mux)
+{
+	struct mux_core *core = s->muxes[mux].core;
+	begin_iteration(s, core);
+	for (struct sim_packet *p; (p = machine_receive(s, mux, LINK_MUX)) != NULL;) {
+		if (core->cache != NULL)
+			flow_cache_on_frame(mux_cache_flows(core->cache), packet_frame(p), p->len, CACHE_WRAP);
+		mux_on_packet(s, mux, p);
+	}
+	end_iteration(core);
 }
 
 void mux_on_pins(struct sim *s, uint32_t pin_frame)
@@ -344,10 +443,13 @@ void mux_on_pins(struct sim *s, uint32_t pin_frame)
 	struct pin_frame *f = &s->pin_frames[pin_frame];
 	struct sim_mux *m = &s->muxes[f->mux];
 	struct mux_frame frame = { .data = f->bytes, .len = f->n_bytes };
-	if (mux_is_up(s, m))
+	if (mux_is_up(s, f->mux)) {
+		begin_iteration(s, m->core);
 		run_pipeline(s, m->core, &frame);
-	else
+		end_iteration(m->core);
+	} else {
 		s->stats.lost++;
+	}
 	f->next_free = s->free_pin_frame;
 	s->free_pin_frame = pin_frame;
 }

@@ -58,8 +58,9 @@ static void route(struct sim *s, struct sim_packet *p, uint32_t router, uint32_t
 		lose(s, p);
 		return;
 	}
+	const uint8_t *l4 = header_payload(ip);
 	uint64_t hash =
-		flow_hash_v4(load32(ip + 12), load32(ip + 16), load16(ip + 20), load16(ip + 22), ip[9], r->hash_seed);
+		flow_hash_v4(header_src(ip), header_dst(ip), load16(l4), load16(l4 + 2), header_protocol(ip), r->hash_seed);
 	send_over_link(s, p, AT_MUX, r->next_hops[hash % r->n_next_hops], delay_us);
 }
 
@@ -78,7 +79,7 @@ void network_to_muxes(struct sim *s, struct sim_packet *p)
 void network_by_address(struct sim *s, struct sim_packet *p)
 {
 	const uint8_t *ip = packet_frame(p) + ETH_BYTES;
-	uint32_t dst = be32_to(load32(ip + 16));
+	uint32_t dst = be32_to(header_dst(ip));
 	if (p->is_detoured && sim_is_sabotaged(s, "lost-chain")) {
 		lose(s, p);
 		return;
@@ -90,7 +91,7 @@ void network_by_address(struct sim *s, struct sim_packet *p)
 		network_to(s, p, AT_HOST, s->vms[vm].routed);
 	else if (dst - HOST_BASE < s->options.n_hosts)
 		network_to(s, p, AT_HOST, dst - HOST_BASE);
-	else if (dst - CLIENT_BASE < 1u << 22)
+	else if (is_client(be32_from(dst)))
 		network_to(s, p, AT_CLIENT, 0);
 	else if (dst - VIP_BASE < s->options.n_vips || is_private_vip_dip(s, be32_from(dst)))
 		network_to_muxes(s, p);
@@ -132,6 +133,8 @@ void network_pins(struct sim *s, uint32_t mux, const uint8_t *frame, uint32_t n_
 static bool mux_announces(const struct sim *s, uint32_t mux)
 {
 	const struct sim_mux *m = &s->muxes[mux];
+	if (m->is_restarting)
+		return true;
 	return m->is_alive && m->has_tables && !m->is_fenced && m->hangs_until_us <= s->now_us;
 }
 

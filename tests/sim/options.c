@@ -10,6 +10,10 @@ static const char *const mode_names[] = {
 	[MODE_ANANTA] = "ananta", [MODE_MAGLEV] = "maglev", [MODE_FLOW_TABLE] = "flow-table"
 };
 
+static const char *const filters_names[] = {
+	[FILTERS_ON] = "on", [FILTERS_OFF] = "off", [FILTERS_EMPTIED] = "emptied"
+};
+
 static const char *const action_names[CHURN_ACTIONS] = {
 	[CHURN_MUX_KILL] = "mux-kill",
 	[CHURN_MUX_HANG] = "mux-hang",
@@ -35,6 +39,8 @@ static const char *const action_names[CHURN_ACTIONS] = {
 	[CHURN_PARTITION] = "partition",
 	[CHURN_ONE_WAY] = "one-way",
 	[CHURN_PROBE_FAILS] = "probe-fails",
+	[CHURN_AGENT_AWAY] = "agent-away",
+	[CHURN_MUX_AWAY] = "mux-away",
 };
 
 static const struct {
@@ -62,6 +68,7 @@ static const struct {
 	          "detach=2@13+7,late=3@29+15" },
 	{ "site", "power=9@47+3,partition=8@47+19,one-way=8@47+33,mux-kill=1@13+12" },
 	{ "leaderless", "leader=100000@100000+1,power=12@31+3,partition=9@43+19,one-way=8@37+33,probe-fails=7@23+10" },
+	{ "restarts", "agent-away=1@26+3,agent-away=4@26+13,mux-away=2@11+8" },
 	{ "fastpath", "mux-kill=1@13+5,agent-restart=10%@7+3,dips=5%@9+5,host-kill=1@19+8,keys@3+2,"
 	              "leader=2@23+9,link=10%@11+4" },
 };
@@ -138,6 +145,14 @@ bool churn_parse(const char *text, struct sim_options *o, const char **ret_probl
 	return true;
 }
 
+bool plan_has(const struct sim_options *o, enum churn_action action)
+{
+	for (uint32_t i = 0; i < o->n_churn; i++)
+		if (o->churn[i].action == action)
+			return true;
+	return false;
+}
+
 // ---- The command line ----
 
 static const char help[] =
@@ -172,7 +187,14 @@ static const char help[] =
 	"  --delay US, --client-delay US, --jitter US  of links [100, 5000, 50]\n"
 	"  --loss P, --duplicate P, --reorder P        probabilities on each link, from 0 to below 1 [0]\n"
 	"\n"
+	"Servers with shared uplinks:\n"
+	"  --filters MODE       each host is its own DIP, mux i runs on host i, and frames pass the tc filters.\n"
+	"                       on; off: without a flow cache; emptied: each cache is emptied about every 5 s\n"
+	"  --worker-delay US    the longest wait of a frame for its worker [1000]\n"
+	"  --ip6                all addresses are IPv6\n"
+	"\n"
 	"Connections:\n"
+	"  --affinity           endpoints have client affinity; each client opens 256 connections\n"
 	"  --connections N      their number [20000]\n"
 	"  --seconds S          the period in which they start [60]\n"
 	"  --lifetime MIN:MAX   in seconds; short ones are more frequent [0.5:25]\n"
@@ -209,6 +231,8 @@ static const char help[] =
 	"  partition=S          up to half of the servers reach neither the others nor the leader\n"
 	"  one-way=S            the packets from one server to another are lost\n"
 	"  probe-fails=S        a VM's probe fails, which matters while its agent has no leader\n"
+	"  agent-away=S         an agent restarts with its flow table, and its filters go on meanwhile\n"
+	"  mux-away=S           a mux restarts with its saved state, and routers go on sending to its filters\n"
 	"  flood=N              one VIP gets N SYNs a second from distinct addresses, for half a period\n"
 	"\n"
 	"--sabotage NAME (tests/sim/seeds.txt has the expected results):\n"
@@ -235,6 +259,10 @@ static const char help[] =
 	"  forged-offers        messages between agents are corrupt, so connections stay with the muxes\n"
 	"  no-fastpath          Fastpath is off, for comparison\n"
 	"  slow-muxes           the path through muxes takes 50 ms more\n"
+	"  no-restore           a new agent's filters do not learn the connections of its flow table\n"
+	"  no-fetch             a new agent does not fetch the unread reports\n"
+	"  no-staying           the muxes' filters keep no connection at a server whose agent is away\n"
+	"  never-away           an agent's filters never notice that it is away\n"
 	"  no-shares            overloaded muxes drop packets of any VIP\n"
 	"\n"
 	"Exit code: 0, or 1 after a broken connection or a violation, or 2 for wrong usage.\n"
@@ -302,6 +330,15 @@ static enum sim_mode parse_mode(const char *text)
 	return MODE_ANANTA;
 }
 
+static enum sim_filters parse_filters(const char *text)
+{
+	for (enum sim_filters mode = FILTERS_ON; mode <= FILTERS_EMPTIED; mode++)
+		if (strcmp(filters_names[mode], text) == 0)
+			return mode;
+	die("filters", text);
+	return FILTERS_NONE;
+}
+
 static void parse_churn(const char *text, struct sim_options *o)
 {
 	const char *problem;
@@ -313,6 +350,10 @@ static void parse_churn(const char *text, struct sim_options *o)
 enum option_id {
 	OPT_SEED = 1,
 	OPT_MODE,
+	OPT_FILTERS,
+	OPT_WORKER_DELAY,
+	OPT_IP6,
+	OPT_AFFINITY,
 	OPT_MUXES,
 	OPT_HOSTS,
 	OPT_DIPS,
@@ -357,6 +398,10 @@ enum option_id {
 static const struct option table[] = {
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "mode", required_argument, NULL, OPT_MODE },
+	{ "filters", required_argument, NULL, OPT_FILTERS },
+	{ "worker-delay", required_argument, NULL, OPT_WORKER_DELAY },
+	{ "ip6", no_argument, NULL, OPT_IP6 },
+	{ "affinity", no_argument, NULL, OPT_AFFINITY },
 	{ "muxes", required_argument, NULL, OPT_MUXES },
 	{ "hosts", required_argument, NULL, OPT_HOSTS },
 	{ "dips", required_argument, NULL, OPT_DIPS },
@@ -440,6 +485,7 @@ static bool take_link(struct sim_options *o, int id, const char *text)
 	case OPT_MAX_PINS: o->max_pins = number("max-pins", text, 0, 1u << 24); return true;
 	case OPT_DELAY: o->delay_us = number("delay", text, 1, 10000000); return true;
 	case OPT_CLIENT_DELAY: o->client_delay_us = number("client-delay", text, 1, 10000000); return true;
+	case OPT_WORKER_DELAY: o->worker_delay_us = number("worker-delay", text, 1, 10000000); return true;
 	case OPT_JITTER: o->jitter_us = number("jitter", text, 0, 10000000); return true;
 	case OPT_LOSS: o->loss = chance("loss", text); return true;
 	case OPT_DUPLICATE: o->duplicate = chance("duplicate", text); return true;
@@ -454,6 +500,9 @@ static void take_option(struct sim_options *o, int id, const char *text)
 		return;
 	switch (id) {
 	case OPT_MODE: o->mode = parse_mode(text); break;
+	case OPT_FILTERS: o->filters = parse_filters(text); break;
+	case OPT_IP6: o->is_ip6 = true; break;
+	case OPT_AFFINITY: o->has_affinity = true; break;
 	case OPT_CHURN: parse_churn(text, o); break;
 	case OPT_EXPLAIN: o->explain = number("explain", text, 1, UINT32_MAX); break;
 	case OPT_TRACE: o->n_trace = number("trace", text, 0, 1000); break;
@@ -474,13 +523,30 @@ static void check_networks(const struct sim_options *o)
 	exit(2);
 }
 
+// NULL: the options go together.
+static const char *find_conflict(const struct sim_options *o)
+{
+	if (o->filters == FILTERS_NONE)
+		return o->is_ip6 ? "--ip6 needs --filters" : NULL;
+	if (o->n_dips != o->n_hosts)
+		return "--filters: each host is one DIP, so leave out --dips";
+	if (o->n_muxes > o->n_hosts)
+		return "--filters: each mux needs a host";
+	if (o->snat_percent > 0 || o->n_networks > 0)
+		return "--filters: --snat and --networks need VMs";
+	if (plan_has(o, CHURN_MIGRATE) || plan_has(o, CHURN_DETACH) || plan_has(o, CHURN_HOST_KILL))
+		return "--filters: migrate, detach and host-kill need VMs";
+	if (o->mode != MODE_ANANTA || o->explain > 0 || o->max_pps > 0 || plan_has(o, CHURN_FLOOD))
+		return "--filters: --mode, --explain, --max-pps and flood need dedicated uplinks";
+	return NULL;
+}
+
 void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 {
 	*ret_options = (struct sim_options){
 		.seed = 1,
 		.n_muxes = 8,
 		.n_hosts = 20,
-		.n_dips = 80,
 		.n_routers = 2,
 		.n_connections = 20000,
 		.udp_percent = 10,
@@ -499,19 +565,28 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 		.delay_us = 100,
 		.client_delay_us = 5000,
 		.jitter_us = 50,
+		.worker_delay_us = 1000,
 		.drain_s = 3600,
 		.max_pins = 262144,
 		.follow = UINT32_MAX,
 		.churn_text = "none",
 		.sabotage = "",
 	};
+	optind = 0; // a test parses several command lines
 	for (int id; (id = getopt_long(argc, argv, "", table, NULL)) != -1;)
 		take_option(ret_options, id, optarg);
 	if (optind != argc) {
 		fprintf(stderr, "ananta-sim: %s: not an option\n%s", argv[optind], see_help);
 		exit(2);
 	}
+	if (ret_options->n_dips == 0)
+		ret_options->n_dips = ret_options->filters == FILTERS_NONE ? 80 : ret_options->n_hosts;
 	if (ret_options->n_vips == 0)
 		ret_options->n_vips = ret_options->n_dips < 20 ? 1 : ret_options->n_dips / 20;
 	check_networks(ret_options);
+	const char *conflict = find_conflict(ret_options);
+	if (conflict != NULL) {
+		fprintf(stderr, "ananta-sim: %s\n%s", conflict, see_help);
+		exit(2);
+	}
 }

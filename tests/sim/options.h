@@ -11,6 +11,13 @@ enum sim_mode {
 	MODE_FLOW_TABLE, // as maglev, and each mux remembers which DIP it chose for a flow, as in the Ananta paper
 };
 
+enum sim_filters {
+	FILTERS_NONE, // dedicated uplinks, and VMs
+	FILTERS_ON, // servers with shared uplinks (machine.h)
+	FILTERS_OFF, // the same without a flow cache, so the filters only steer
+	FILTERS_EMPTIED, // the same with caches that lose their entries at random times
+};
+
 enum churn_action {
 	CHURN_MUX_KILL, // `amount` muxes; they come back, empty, after half a period
 	CHURN_MUX_HANG, // one mux stands still for `amount` seconds
@@ -32,11 +39,13 @@ enum churn_action {
 	CHURN_MIGRATE, // so many VMs move to other hosts while they run
 	CHURN_SCALE, // so many DIPs get a weight from 1 to 100, each VIP's in a command at once
 	CHURN_ROLL, // so many DIPs leave their VIPs for others that are out, likewise; their VMs run on
-	// These four last `amount` seconds (failover.h).
+	// The rest last `amount` seconds (failover.h).
 	CHURN_POWER, // a server is off, and then boots with its saved state
 	CHURN_PARTITION, // up to half of the servers reach neither the others nor the leader
 	CHURN_ONE_WAY, // packets from one server to another are lost
 	CHURN_PROBE_FAILS, // of one VM
+	CHURN_AGENT_AWAY, // an agent restarts with its flow table
+	CHURN_MUX_AWAY, // a mux restarts with its saved state, and routers go on sending to it
 	CHURN_ACTIONS
 };
 
@@ -53,6 +62,10 @@ struct churn_item {
 struct sim_options {
 	uint64_t seed;
 	enum sim_mode mode;
+	enum sim_filters filters;
+	bool is_ip6;
+	bool has_affinity;
+	uint32_t worker_delay_us; // from a frame in its ring until a worker wakes, at most
 	uint32_t n_muxes;
 	uint32_t n_hosts;
 	uint32_t n_dips;
@@ -101,5 +114,7 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options);
 
 // "mux-kill=1@10+5,dips=10%@10+5", or the name of a built-in plan. False: it is none, *ret_problem says where.
 bool churn_parse(const char *text, struct sim_options *o, const char **ret_problem);
+
+bool plan_has(const struct sim_options *o, enum churn_action action);
 
 const char *sim_mode_name(enum sim_mode mode);

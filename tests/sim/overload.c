@@ -77,7 +77,6 @@ void flood_begin(struct sim *s, uint32_t pps, uint64_t period_us)
 
 void flood_on_turn(struct sim *s)
 {
-	static const struct mac router_mac = { { 2, 0, 0, 0, 0, 1 } };
 	struct flood *f = &s->flood;
 	for (; f->n_sent < (s->now_us - f->began_us) * f->pps / 1000000; f->n_sent++) {
 		uint64_t drawn = random_next(&f->dice);
@@ -89,7 +88,7 @@ void flood_on_turn(struct sim *s)
 			                  .tcp = { .flags = TCP_SYN, .seq = (uint32_t)(drawn >> 32) } };
 		struct sim_packet *p = packet_take(s);
 		p->is_message = p->is_flood = true;
-		packet_write(p, &d, NULL, &router_mac, &router_mac);
+		packet_write(s, p, &d, NULL, &router_mac, &router_mac);
 		network_from_client(s, p, (uint32_t)drawn);
 		s->stats.flood++;
 	}

@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "common/packet/checksum.h"
 #include "common/packet/encap.h"
+#include "common/packet/ethernet.h"
 #include "tests/sim/sim.h"
 
 static void grow(struct sim *s)
@@ -46,10 +47,22 @@ struct sim_packet *packet_copy(struct sim *s, const struct sim_packet *p)
 	return copy;
 }
 
-// The checksum of TCP or UDP with its pseudo header, of a segment whose field holds what it holds; 0xffff folded: right.
-static uint16_t sum_transport(const struct ip4_header *ip, const uint8_t *l4, uint32_t n_bytes)
+uint32_t packet_connection(struct sim_packet *p)
 {
-	uint32_t sum = checksum_add(&ip->src, 8, 0) + be16_from(ip->protocol) + be16_from((uint16_t)n_bytes);
+	const uint8_t *ip = packet_frame(p) + ETH_BYTES;
+	if (header_is_tunnel(ip))
+		ip = header_payload(ip);
+	if (is_client(header_dst(ip)))
+		return connection_of(header_dst(ip), load16(header_payload(ip) + 2));
+	return connection_of(header_src(ip), load16(header_payload(ip)));
+}
+
+// The checksum of TCP or UDP with its pseudo header, of a segment whose field holds what it holds; 0xffff folded: right.
+static uint16_t sum_transport(const uint8_t *ip, const uint8_t *l4, uint32_t n_bytes)
+{
+	const uint32_t n_addrs = header_is_ip6(ip) ? 2 * IP6_ADDR_BYTES : 8; // both headers end with the addresses
+	uint32_t sum =
+		checksum_add(l4 - n_addrs, n_addrs, 0) + be16_from(header_protocol(ip)) + be16_from((uint16_t)n_bytes);
 	return checksum_fold(checksum_add(l4, n_bytes, sum));
 }
 
@@ -74,33 +87,51 @@ static uint32_t write_udp(uint8_t *l4, const struct datagram *d, uint32_t n_data
 	return sizeof(struct udp_header);
 }
 
-void packet_write(struct sim_packet *p, const struct datagram *d, const struct content *content, const struct mac *dst,
-                  const struct mac *src)
+static void write_ip4(struct ip4_header *ip, const struct datagram *d, uint32_t n_bytes)
 {
-	p->offset = PACKET_HEADROOM;
-	uint8_t *frame = packet_frame(p);
-	uint8_t *l4 = frame + ETH_BYTES + IP4_BYTES;
-	bool is_tcp = d->protocol == IP_PROTO_TCP;
-	uint32_t n_data = content == NULL ? 0 : sizeof *content;
-	uint32_t n_header = is_tcp ? write_tcp(l4, d) : write_udp(l4, d, n_data);
-	if (content != NULL)
-		memcpy(l4 + n_header, content, n_data);
-	struct ip4_header *ip = (struct ip4_header *)(frame + ETH_BYTES);
 	*ip = (struct ip4_header){ .version_ihl = 0x45,
-		                       .total_length = be16_from((uint16_t)(IP4_BYTES + n_header + n_data)),
+		                       .total_length = be16_from((uint16_t)(IP4_BYTES + n_bytes)),
 		                       .fragment = be16_from(IP4_DONT_FRAGMENT),
 		                       .ttl = 64,
 		                       .protocol = d->protocol,
 		                       .src = d->src,
 		                       .dst = d->dst };
 	ip->checksum = checksum_compute(ip, IP4_BYTES);
+}
+
+static void write_ip6(struct ip6_header *ip, const struct datagram *d, uint32_t n_bytes)
+{
+	*ip = (struct ip6_header){ .version_class_label = ip6_begin(0, 0),
+		                       .payload_length = be16_from((uint16_t)n_bytes),
+		                       .next_header = d->protocol,
+		                       .hop_limit = 64 };
+	memcpy(ip->src, ip_of_number(d->src, true).bytes, sizeof ip->src);
+	memcpy(ip->dst, ip_of_number(d->dst, true).bytes, sizeof ip->dst);
+}
+
+void packet_write(const struct sim *s, struct sim_packet *p, const struct datagram *d, const struct content *content,
+                  const struct mac *dst, const struct mac *src)
+{
+	p->offset = PACKET_HEADROOM;
+	uint8_t *frame = packet_frame(p);
+	uint8_t *ip = frame + ETH_BYTES;
+	uint8_t *l4 = ip + (s->options.is_ip6 ? IP6_BYTES : IP4_BYTES);
+	bool is_tcp = d->protocol == IP_PROTO_TCP;
+	uint32_t n_data = content == NULL ? 0 : sizeof *content;
+	uint32_t n_header = is_tcp ? write_tcp(l4, d) : write_udp(l4, d, n_data);
+	if (content != NULL)
+		memcpy(l4 + n_header, content, n_data);
+	if (s->options.is_ip6)
+		write_ip6((struct ip6_header *)ip, d, n_header + n_data);
+	else
+		write_ip4((struct ip4_header *)ip, d, n_header + n_data);
 	be16 checksum = (be16)~sum_transport(ip, l4, n_header + n_data);
 	if (is_tcp)
 		((struct tcp_header *)l4)->checksum = checksum;
 	else
 		((struct udp_header *)l4)->checksum = checksum == 0 ? 0xffff : checksum;
-	eth_write_ip4(frame, dst, src);
-	p->len = (uint16_t)(ETH_BYTES + IP4_BYTES + n_header + n_data);
+	eth_put(frame, dst, src, s->options.is_ip6);
+	p->len = (uint16_t)(ETH_BYTES + header_bytes(ip) + n_header + n_data);
 }
 
 static uint32_t content_check(const struct content *c)
@@ -127,18 +158,22 @@ static bool read_tcp(const uint8_t *l4, uint32_t n_bytes, struct datagram *d)
 
 bool packet_read(uint8_t *frame, uint32_t len, struct datagram *d)
 {
-	struct ip4_header *ip = (struct ip4_header *)(frame + ETH_BYTES);
-	uint8_t *l4 = frame + ETH_BYTES + IP4_BYTES;
-	uint32_t n_bytes = len - ETH_BYTES - IP4_BYTES;
-	bool is_tcp = ip->protocol == IP_PROTO_TCP;
+	uint8_t *ip = frame + ETH_BYTES;
+	uint8_t *l4 = ip + header_bytes(ip);
+	uint32_t n_bytes = len - ETH_BYTES - header_bytes(ip);
+	bool is_tcp = header_protocol(ip) == IP_PROTO_TCP;
 	uint32_t n_header = is_tcp ? sizeof(struct tcp_header) : sizeof(struct udp_header);
-	if (len < ETH_BYTES + IP4_BYTES + n_header || be16_to(ip->total_length) != len - ETH_BYTES)
+	if (len < ETH_BYTES + header_bytes(ip) + n_header || header_packet_bytes(ip) != len - ETH_BYTES)
 		return false;
-	if (checksum_fold(checksum_add(ip, IP4_BYTES, 0)) != 0xffff || sum_transport(ip, l4, n_bytes) != 0xffff)
+	if (!header_is_ip6(ip) && checksum_fold(checksum_add(ip, IP4_BYTES, 0)) != 0xffff)
 		return false;
-	*d = (struct datagram){
-		.src = ip->src, .dst = ip->dst, .src_port = load16(l4), .dst_port = load16(l4 + 2), .protocol = ip->protocol
-	};
+	if (sum_transport(ip, l4, n_bytes) != 0xffff)
+		return false;
+	*d = (struct datagram){ .src = header_src(ip),
+		                    .dst = header_dst(ip),
+		                    .src_port = load16(l4),
+		                    .dst_port = load16(l4 + 2),
+		                    .protocol = header_protocol(ip) };
 	if (is_tcp && !read_tcp(l4, n_bytes, d))
 		return false;
 	if (n_bytes == n_header)

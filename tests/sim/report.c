@@ -88,6 +88,42 @@ uint64_t report_violations(const struct sim *s)
 	X(agent_drops, "packets dropped by agents")                                               \
 	X(events, "events")
 
+#define FILTER_COUNTS(X)                                                                \
+	X(mux_carried, "packets that the muxes' filters carried")                           \
+	X(mux_handed_over, "packets that they left to a worker, even to one that was away") \
+	X(agent_carried, "packets that the agents' filters carried, in either direction")   \
+	X(agent_handed_over, "packets that they left to a worker, at each hop of a detour") \
+	X(carried_without_mux, "packets that filters carried while their mux was away")     \
+	X(carried_without_agent, "packets that filters carried while their agent was away") \
+	X(detours_carried, "packets that an agent's filters took from another agent")       \
+	X(overtaken, "packets in a worker's ring that a later one of their flow overtook")  \
+	X(reports_fetched, "reports that new agents fetched from earlier filters")          \
+	X(entries_emptied, "entries that --filters emptied closed")
+
+static double percent_of_both(uint64_t part, uint64_t rest)
+{
+	return part == 0 ? 0 : 100 * (double)part / (double)(part + rest);
+}
+
+static void print_filters_json(const struct sim_stats *n, FILE *out)
+{
+#define X(name, text) fprintf(out, "\"%s\": %lu, ", #name, (unsigned long)n->name);
+	FILTER_COUNTS(X)
+#undef X
+	fprintf(out, "\"mux_carried_percent\": %.2f, ", percent_of_both(n->mux_carried, n->mux_handed_over));
+	fprintf(out, "\"agent_carried_percent\": %.2f, ", percent_of_both(n->agent_carried, n->agent_handed_over));
+}
+
+static void print_filters_text(const struct sim_stats *n, FILE *out)
+{
+#define X(name, text) fprintf(out, "%12lu  %s: %s\n", (unsigned long)n->name, #name, text);
+	FILTER_COUNTS(X)
+#undef X
+	fprintf(out, "%12.2f  %% carried by the muxes' filters\n", percent_of_both(n->mux_carried, n->mux_handed_over));
+	fprintf(out, "%12.2f  %% carried by the agents' filters\n",
+	        percent_of_both(n->agent_carried, n->agent_handed_over));
+}
+
 static double detours_per_moved(const struct sim *s)
 {
 	return s->stats.moved == 0 ? 0 : (double)s->stats.detours_moved / (double)s->stats.moved;
@@ -109,10 +145,13 @@ static void print_json(const struct sim *s, FILE *out)
 		fprintf(out, "%s\"%s\": %lu", i == 0 ? "" : ", ", cause_names[i], (unsigned long)s->stats.broken[i]);
 	fprintf(out, "}, \"violations\": %lu, ", (unsigned long)report_violations(s));
 	for (uint32_t i = 0; i < VIOLATION_COUNT; i++)
-		fprintf(out, "\"%s\": %lu, ", violation_names[i], (unsigned long)s->stats.violations[i]);
+		if (i != VIOLATION_OWN_ADDRESS || sim_has_filters(s))
+			fprintf(out, "\"%s\": %lu, ", violation_names[i], (unsigned long)s->stats.violations[i]);
 #define X(name, text) fprintf(out, "\"%s\": %lu, ", #name, (unsigned long)s->stats.name);
 	COUNTS(X)
 #undef X
+	if (sim_has_filters(s))
+		print_filters_json(&s->stats, out);
 	fprintf(out, "\"detours_per_moved\": %.3f, \"virtual_seconds\": %.3f, \"first_broken\": [", detours_per_moved(s),
 	        virtual_seconds(s));
 	for (uint32_t i = 0; i < s->n_broken_ids && i < 10; i++)
@@ -137,6 +176,8 @@ static void print_text(const struct sim *s, FILE *out)
 #define X(name, text) fprintf(out, "%12lu  %s: %s\n", (unsigned long)s->stats.name, #name, text);
 	COUNTS(X)
 #undef X
+	if (sim_has_filters(s))
+		print_filters_text(&s->stats, out);
 	fprintf(out, "%12.3f  detours of each connection that moved\n%12.3f  virtual seconds\n", detours_per_moved(s),
 	        virtual_seconds(s));
 	if (s->n_broken_ids > 0) {

@@ -65,10 +65,9 @@ struct datagram server_datagram(const struct half *h)
 void server_send(struct sim *s, uint32_t connection, const struct datagram *d, const struct content *content)
 {
 	static const struct mac server_mac = { { 2, 0, 0, 0, 0, 5 } };
-	static const struct mac router_mac = { { 2, 0, 0, 0, 0, 1 } };
 	struct sim_packet *p = packet_take(s);
 	p->outbound = connection;
-	packet_write(p, d, content, &router_mac, &server_mac);
+	packet_write(s, p, d, content, &router_mac, &server_mac);
 	network_from_client(s, p, connection);
 }
 

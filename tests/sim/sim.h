@@ -11,6 +11,7 @@
 //   network.c   links and routers;                packets.c  frames in flight
 //   client.c    connections from the side that opens them: clients, or VMs of outbound ones
 //   vm.c        from the side that answers: VMs, or servers outside (server.c)
+//   machine.c   the kernel of a server with a shared uplink;   filters.c  a program's filters in it
 //   inner.c     what must hold of connections between VMs, with Fastpath
 //   networks.c  the addresses of VMs, and private networks
 //   overload.c  floods, and what a mux can do;   churn.c     the trouble;   report.c  what is said at the end;   trace.c  what happened to one connection
@@ -24,6 +25,7 @@
 #include "manager/core/state/cluster_state.h"
 #include "manager/core/distribution/distribution.h"
 #include "tests/sim/counts.h"
+#include "tests/sim/ip.h"
 #include "tests/sim/options.h"
 #include "tests/sim/queue.h"
 #include "tests/sim/random.h"
@@ -51,6 +53,7 @@ enum event_kind {
 	EVENT_STEP, // of the leader: time alone brings something to do
 	EVENT_FLOOD, // each ms of one
 	EVENT_MOVE, // of a live migration
+	EVENT_WAKE, // of a node: its worker reads the frames that the filters have handed over
 };
 
 #define EVENT_INDEX_BITS 27
@@ -65,6 +68,7 @@ enum place { AT_MUX, AT_HOST, AT_CLIENT, AT_SERVER };
 struct sim_packet {
 	uint32_t idx; // of itself
 	uint32_t next_free;
+	struct sim_packet *next_in_ring;
 	uint32_t to_idx;
 	uint8_t to; // enum place
 	uint16_t offset; // of the frame in bytes[]
@@ -76,7 +80,7 @@ struct sim_packet {
 	uint32_t outbound; // the connection that it truly is of, when a VM opened that; NONE
 	uint32_t answerer; // of an inner connection: the VM that was called, and sent it; NONE
 	uint32_t n_sent; // of an inner one: the how manieth of its direction; 0: an agent made it
-	uint8_t bytes[PACKET_HEADROOM + 86 + 28]; // an agent writes names behind what it sends on
+	uint8_t bytes[PACKET_HEADROOM + 256]; // an agent writes names behind what it sends on
 };
 
 #define PACKET_CHUNK 4096
@@ -181,6 +185,7 @@ struct sim_mux {
 	bool is_alive;
 	bool has_tables; // it announces its VIPs, unless it is fenced
 	bool is_fenced;
+	bool is_restarting; // its process is away, and routers go on sending to its server
 	uint64_t excused_version; // leases up to this one a leader has given without it
 	uint64_t hangs_until_us;
 	uint64_t back_us; // when it comes back after it died; 0: it lives, or stays away
@@ -202,7 +207,7 @@ struct sim_host {
 	struct agent_side *snat; // NULL: in a run without outbound connections
 };
 
-#define PIN_FRAME_BYTES (ETH_BYTES + IP4_BYTES + 8 + PIN_MESSAGE_BYTES_MAX)
+#define PIN_FRAME_BYTES (ETH_BYTES + IP6_BYTES + 8 + PIN_MESSAGE_BYTES_MAX)
 
 struct pin_frame { // on its way
 	uint32_t mux;
@@ -262,6 +267,7 @@ struct sim {
 	struct random net;
 	struct random config_delays;
 	struct random trouble;
+	struct random kernels;
 	struct addr_handles *handles; // of all agents: one process
 	struct packet_pool packets;
 
@@ -284,6 +290,7 @@ struct sim {
 
 	struct sim_mux *muxes;
 	struct sim_host *hosts;
+	struct machine *machines;
 	struct sim_vm *vms;
 	struct sim_router *routers;
 
@@ -325,6 +332,14 @@ struct sim {
 #define VM_TCP_PORT 8080
 #define VM_UDP_PORT 5353
 
+static const struct mac router_mac = { { 2, 0, 0, 0, 0, 1 } };
+static const struct mac host_mac = { { 2, 0, 0, 0, 0, 3 } };
+
+static inline struct ip_addr sim_addr(const struct sim *s, be32 number)
+{
+	return ip_of_number(number, s->options.is_ip6);
+}
+
 static inline be32 connection_address(uint32_t connection)
 {
 	return be32_from(CLIENT_BASE + (connection >> 8));
@@ -359,6 +374,11 @@ static inline struct mac vm_mac(uint32_t vm)
 static inline uint32_t connection_answerer(const struct connection *c)
 {
 	return c->is_inner ? c->called : c->vm;
+}
+
+static inline bool is_client(be32 address)
+{
+	return be32_to(address) - CLIENT_BASE < 1u << 22;
 }
 
 static inline bool is_server(be32 address)
@@ -408,6 +428,11 @@ static inline bool sim_has_snat(const struct sim *s)
 	return s->options.snat_percent > 0;
 }
 
+static inline bool sim_has_filters(const struct sim *s)
+{
+	return s->options.filters != FILTERS_NONE;
+}
+
 // Nodes, muxes first and then hosts, as events name them.
 static inline uint32_t node_of_host(const struct sim *s, uint32_t host)
 {
@@ -427,7 +452,10 @@ static inline uint8_t *packet_frame(struct sim_packet *p)
 	return p->bytes + p->offset;
 }
 
-// The addresses, ports and transport bytes of a whole IPv4 packet in a frame, as ends see it.
+// The connection of a packet from or to a client outside. It may be in a tunnel.
+uint32_t packet_connection(struct sim_packet *p);
+
+// The addresses, ports and transport bytes of a whole IP packet in a frame, as ends see it.
 struct datagram {
 	be32 src;
 	be32 dst;
@@ -450,8 +478,8 @@ struct content {
 _Static_assert(sizeof(struct content) == TCP_SEGMENT_BYTES, "a segment is one content");
 
 // Writes a frame with right checksums; content NULL: no data.
-void packet_write(struct sim_packet *p, const struct datagram *d, const struct content *content, const struct mac *dst,
-                  const struct mac *src);
+void packet_write(const struct sim *s, struct sim_packet *p, const struct datagram *d, const struct content *content,
+                  const struct mac *dst, const struct mac *src);
 
 // False: damaged (length, checksums, or the content's own check).
 bool packet_read(uint8_t *frame, uint32_t len, struct datagram *ret_datagram);
@@ -495,8 +523,11 @@ bool managers_knows_owner(struct sim *s, uint32_t connection); // is its VM in i
 // mux.c
 void mux_start(struct sim *s, uint32_t mux);
 void mux_kill(struct sim *s, uint32_t mux);
-void mux_lose_power(struct sim *s, uint32_t mux); // it keeps its store, as in its state_dir
+void mux_stop(struct sim *s, uint32_t mux); // it keeps its store, as in its state_dir
 void mux_boot(struct sim *s, uint32_t mux);
+bool mux_is_up(const struct sim *s, uint32_t mux);
+void mux_on_wake(struct sim *s, uint32_t mux);
+void mux_note_sent(struct sim *s, uint32_t mux, uint8_t *frame); // a client's packet, in its tunnel
 void mux_on_tick(struct sim *s, uint32_t mux);
 void mux_on_update(struct sim *s, uint32_t mux, struct distribution_update *u); // takes the changes into its store
 void mux_on_fence(struct sim *s, uint32_t mux, bool is_fenced);
@@ -516,6 +547,7 @@ void flood_on_turn(struct sim *s);
 
 // host.c
 void host_start(struct sim *s, uint32_t host);
+void host_stop_agent(struct sim *s, uint32_t host, uint64_t until_us, bool keeps_flows);
 void host_restart(struct sim *s, uint32_t host, bool keeps_flows);
 void host_kill(struct sim *s, uint32_t host);
 void host_boot(struct sim *s, uint32_t host); // after host_kill, with its VMs and its store
@@ -527,6 +559,7 @@ void host_forward(struct sim *s, uint32_t host, struct sim_packet *p,
 void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p);
 void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p);
 void host_send_messages(struct sim *s, uint32_t host); // of its agent, about Fastpath
+void host_on_wake(struct sim *s, uint32_t host);
 void host_on_flush(struct sim *s, uint32_t host);
 void host_on_tick(struct sim *s, uint32_t host);
 void host_free(struct sim *s, uint32_t host);
@@ -547,6 +580,7 @@ void client_on_reply(struct sim *s, uint32_t vm, struct sim_packet *p); // to a 
 void vm_on_packet(struct sim *s, uint32_t vm, struct sim_packet *p);
 void vm_on_event(struct sim *s, uint32_t half);
 void vm_forget(struct sim *s, uint32_t vm); // it died, or is detached
+uint32_t half_find(const struct sim *s, uint32_t connection, uint32_t vm); // or NONE
 uint32_t half_new(struct sim *s, uint32_t connection, uint32_t vm);
 void half_free(struct sim *s, uint32_t half);
 void half_on_segment(struct sim *s, uint32_t half, const struct datagram *d);

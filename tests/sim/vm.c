@@ -13,7 +13,7 @@ static void update_timer(struct sim *s, uint32_t half);
 
 // ---- Halves ----
 
-static uint32_t find_half(const struct sim *s, uint32_t connection, uint32_t vm)
+uint32_t half_find(const struct sim *s, uint32_t connection, uint32_t vm)
 {
 	uint32_t i = s->connections[connection].first_half;
 	while (i != NONE && s->halves[i].vm != vm)
@@ -75,7 +75,7 @@ static void write_and_send(struct sim *s, uint32_t connection, uint32_t vm, cons
 		p->answerer = vm;
 		inner_on_sent(s, p);
 	}
-	packet_write(p, d, content, &gateway, &mac);
+	packet_write(s, p, d, content, &gateway, &mac);
 	host_from_vm(s, vm, p);
 }
 
@@ -205,7 +205,7 @@ static void on_tcp(struct sim *s, uint32_t connection, uint32_t vm, const struct
 {
 	TRACE(s, connection, "        VM %u gets %s seq %u ack %u, %u bytes", vm, trace_flags(d->tcp.flags), d->tcp.seq,
 	      d->tcp.ack, d->tcp.n_bytes);
-	uint32_t half = find_half(s, connection, vm);
+	uint32_t half = half_find(s, connection, vm);
 	if (half != NONE) {
 		half_on_segment(s, half, d);
 	} else if (tcp_flags_begin(d->tcp.flags)) {
@@ -254,8 +254,7 @@ void vm_on_packet(struct sim *s, uint32_t vm, struct sim_packet *p)
 	if (is_call)
 		inner_on_arrival(s, p);
 	else
-		connection =
-			connection_of(load32(packet_frame(p) + ETH_BYTES + 12), load16(packet_frame(p) + ETH_BYTES + IP4_BYTES));
+		connection = packet_connection(p);
 	CHECK(connection < s->n_begun);
 	bool is_ours = is_whole && d.dst_port == be16_from(d.protocol == IP_PROTO_TCP ? VM_TCP_PORT : VM_UDP_PORT);
 	if (!is_ours)

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/snat.h"
 
@@ -16,14 +17,6 @@
 bool sim_is_sabotaged(const struct sim *s, const char *what)
 {
 	return strcmp(s->options.sabotage, what) == 0;
-}
-
-static bool plan_has(const struct sim_options *o, enum churn_action action)
-{
-	for (uint32_t i = 0; i < o->n_churn; i++)
-		if (o->churn[i].action == action)
-			return true;
-	return false;
 }
 
 static void make_vms(struct sim *s)
@@ -41,13 +34,14 @@ static void make_vms(struct sim *s)
 
 static void make_nodes(struct sim *s)
 {
+	const bool is_on_host = failover_is_in_plan(s) || sim_has_filters(s);
 	for (uint32_t i = 0; i < s->options.n_muxes; i++) {
-		text_format(s->muxes[i].name, NAME_BYTES, failover_is_in_plan(s) ? "host%u" : "mux%u", i);
-		s->muxes[i].address = be32_from(MUX_BASE + i);
+		text_format(s->muxes[i].name, NAME_BYTES, is_on_host ? "host%u" : "mux%u", i);
+		s->muxes[i].address = be32_from((sim_has_filters(s) ? DIP_BASE : MUX_BASE) + i);
 	}
 	for (uint32_t i = 0; i < s->options.n_hosts; i++) {
 		text_format(s->hosts[i].name, NAME_BYTES, "host%u", i);
-		s->hosts[i].address = be32_from(HOST_BASE + i);
+		s->hosts[i].address = be32_from((sim_has_filters(s) ? DIP_BASE : HOST_BASE) + i);
 		s->hosts[i].clock_us = (int64_t)random_below(&s->trouble, 2 * CLOCK_SKEW_US) - (int64_t)CLOCK_SKEW_US;
 	}
 	for (uint32_t i = 0; i < s->options.n_routers; i++)
@@ -70,6 +64,7 @@ struct sim *sim_create(const struct sim_options *options, const uint32_t *follow
 	s->net = random_make(options->seed, 1);
 	s->config_delays = random_make(options->seed, 2);
 	s->trouble = random_make(options->seed, 3);
+	s->kernels = random_make(options->seed, 20);
 	s->packets.free_head = NONE;
 	s->free_half = NONE;
 	s->free_pin_frame = NONE;
@@ -87,6 +82,7 @@ struct sim *sim_create(const struct sim_options *options, const uint32_t *follow
 	explained_create(s);
 	migrate_create(s);
 	failover_create(s);
+	machines_create(s);
 	make_vms(s);
 	make_nodes(s);
 	if (sim_has_snat(s)) {
@@ -124,6 +120,7 @@ void sim_destroy(struct sim *s)
 		managers_unsubscribe(s, node_of_host(s, i));
 		host_free(s, i);
 	}
+	machines_destroy(s);
 	cluster_state_fini(&s->state);
 	event_queue_fini(&s->queue);
 	for (uint32_t i = 0; i < s->packets.n_chunks; i++)
@@ -146,6 +143,10 @@ static void on_packet(struct sim *s, uint32_t packet)
 {
 	struct sim_packet *p = packet_at(s, packet);
 	s->stats.packets++;
+	if (sim_has_filters(s) && p->to != AT_CLIENT) {
+		machine_from_wire(s, p->to_idx, p);
+		return;
+	}
 	switch ((enum place)p->to) {
 	case AT_MUX: mux_on_packet(s, p->to_idx, p); break;
 	case AT_HOST: host_on_packet(s, p->to_idx, p); break;
@@ -163,7 +164,10 @@ static void on_node(struct sim *s, uint32_t node)
 		return;
 	}
 	struct sim_mux *m = &s->muxes[node];
-	if (!m->is_alive && m->back_us == s->now_us)
+	const bool is_back = !m->is_alive && m->back_us == s->now_us;
+	if (is_back && sim_has_filters(s) && !s->hosts[node].is_alive)
+		m->back_us = 0; // it starts when its server boots
+	else if (is_back)
 		mux_start(s, node);
 	else if (m->is_alive)
 		network_mux_changed(s);
@@ -236,6 +240,7 @@ static void on_event(struct sim *s, enum event_kind kind, uint32_t idx)
 	case EVENT_BATCH: leader_on_batch(s, idx); break;
 	case EVENT_STEP: leader_on_step(s); break;
 	case EVENT_FLOOD: flood_on_turn(s); break;
+	case EVENT_WAKE: machine_on_wake(s, idx); break;
 	case EVENT_MOVE: migrate_on_event(s, idx); break;
 	}
 }

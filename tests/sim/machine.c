@@ -1,0 +1,296 @@
+#include "tests/sim/machine.h"
+
+#include <linux/pkt_cls.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/model/shared_names.h"
+#include "hostagent/core/chain/chain.h"
+#include "tests/sim/snat.h"
+
+_Static_assert(SHARED_PRIORITY(true, false) < SHARED_PRIORITY(false, false),
+               "the mux's filter is the first at ingress");
+_Static_assert(SHARED_PRIORITY(false, true) < SHARED_PRIORITY(true, true), "and the agent's at egress");
+
+enum { N_ROLES = 2, REDIRECTS_MAX = 8 };
+
+struct ring {
+	struct sim_packet *first;
+	struct sim_packet *last;
+};
+
+struct machine {
+	struct filters *filters[N_ROLES];
+	bool is_waking[N_ROLES];
+	struct ring rings[LINK_SELF + 1];
+};
+
+// A packet on its way through the kernel.
+struct transit {
+	struct sim *sim;
+	uint32_t server;
+	uint32_t connection;
+	struct sim_packet *packet;
+	struct native_frame frame;
+};
+
+static void lose(struct sim *s, struct sim_packet *p)
+{
+	s->stats.lost++;
+	packet_give_back(s, p);
+}
+
+static enum native_role role_of(enum link link)
+{
+	return link == LINK_MUX ? NATIVE_MUX : NATIVE_AGENT;
+}
+
+// ---- Rings ----
+
+static bool has_worker(const struct sim *s, uint32_t server, enum link link)
+{
+	return link == LINK_MUX ? mux_is_up(s, server) : host_is_up(s, server);
+}
+
+static void wake(struct sim *s, uint32_t server, enum native_role role)
+{
+	struct machine *m = &s->machines[server];
+	const uint32_t node = role == NATIVE_MUX ? server : node_of_host(s, server);
+	if (m->is_waking[role])
+		return;
+	m->is_waking[role] = true;
+	sim_at(s, s->now_us + 1 + random_below(&s->kernels, s->options.worker_delay_us), EVENT_WAKE, node);
+}
+
+static void enqueue(const struct transit *t, enum link link)
+{
+	struct sim *s = t->sim;
+	struct ring *ring = &s->machines[t->server].rings[link];
+	if (link == LINK_MUX)
+		s->stats.mux_handed_over++;
+	else
+		s->stats.agent_handed_over++;
+	TRACE(s, t->connection, "    server %u hands it to its %s", t->server, link == LINK_MUX ? "mux" : "agent");
+	if (!has_worker(s, t->server, link)) {
+		TRACE(s, t->connection, "    which is away");
+		lose(s, t->packet);
+		return;
+	}
+	t->packet->next_in_ring = NULL;
+	if (ring->first == NULL)
+		ring->first = t->packet;
+	else
+		ring->last->next_in_ring = t->packet;
+	ring->last = t->packet;
+	wake(s, t->server, role_of(link));
+}
+
+struct sim_packet *machine_receive(struct sim *s, uint32_t server, enum link link)
+{
+	struct ring *ring = &s->machines[server].rings[link];
+	struct sim_packet *p = ring->first;
+	if (p != NULL)
+		ring->first = p->next_in_ring;
+	return p;
+}
+
+static void lose_rings(struct sim *s, uint32_t server, enum native_role role)
+{
+	for (enum link link = LINK_MUX; link <= LINK_SELF; link++)
+		while (role_of(link) == role && s->machines[server].rings[link].first != NULL)
+			lose(s, machine_receive(s, server, link));
+}
+
+void machine_on_wake(struct sim *s, uint32_t node)
+{
+	const enum link link = node < s->options.n_muxes ? LINK_MUX : LINK_AGENT;
+	const uint32_t server = link == LINK_MUX ? node : node - s->options.n_muxes;
+	s->machines[server].is_waking[role_of(link)] = false;
+	if (!has_worker(s, server, link))
+		lose_rings(s, server, role_of(link));
+	else if (link == LINK_MUX)
+		mux_on_wake(s, server);
+	else
+		host_on_wake(s, server);
+}
+
+// ---- Filters ----
+
+// A filter has done the work of the worker behind this link.
+static void count_carried(const struct transit *t, enum link link, bool was_detour)
+{
+	struct sim *s = t->sim;
+	for (struct sim_packet *p = s->machines[t->server].rings[link].first; p != NULL; p = p->next_in_ring)
+		s->stats.overtaken += packet_connection(p) == t->connection;
+	TRACE(s, t->connection, "    the %s filter of server %u carries it", link == LINK_MUX ? "mux's" : "agent's",
+	      t->server);
+	const bool is_away = !has_worker(s, t->server, link);
+	if (link == LINK_MUX) {
+		s->stats.mux_carried++;
+		s->stats.carried_without_mux += is_away;
+		mux_note_sent(s, t->server, t->frame.data);
+	} else {
+		s->stats.agent_carried++;
+		s->stats.carried_without_agent += is_away;
+		s->stats.detours_carried += was_detour;
+	}
+}
+
+// A filter has carried a packet if it has changed its source, by translation or by adding or removing a tunnel.
+static int run_on_uplink(struct transit *t, enum link link, enum steering_filter filter)
+{
+	struct filters *f = machine_filters(t->sim, t->server, role_of(link));
+	if (f == NULL)
+		return TC_ACT_UNSPEC;
+	const uint8_t *ip = t->frame.data + ETH_BYTES;
+	const be32 source = header_src(ip);
+	const bool is_detour = header_is_tunnel(ip) && (header_mark(ip) & CHAIN_MARK) != 0;
+	const int verdict = filters_run(f, filter, &t->frame);
+	t->packet->len = (uint16_t)t->frame.skb.len;
+	if (header_src(ip) != source)
+		count_carried(t, link, is_detour);
+	return verdict;
+}
+
+static int run_ingress(struct transit *t)
+{
+	t->frame.skb.ingress_ifindex = LINK_UPLINK;
+	const int verdict = run_on_uplink(t, LINK_MUX, STEERING_INGRESS);
+	return verdict != TC_ACT_UNSPEC ? verdict : run_on_uplink(t, LINK_AGENT, STEERING_INGRESS);
+}
+
+static int run_egress(struct transit *t)
+{
+	const int verdict = run_on_uplink(t, LINK_SELF, STEERING_EGRESS);
+	return verdict != TC_ACT_UNSPEC ? verdict : run_on_uplink(t, LINK_MUX, STEERING_EGRESS);
+}
+
+static int run_hook(struct transit *t, struct native_target hook)
+{
+	t->frame.skb.ifindex = hook.ifindex;
+	if (hook.is_routed) {
+		memcpy(t->frame.data, &router_mac, MAC_BYTES);
+		memcpy(t->frame.data + MAC_BYTES, &host_mac, MAC_BYTES);
+	}
+	if (hook.ifindex == LINK_UPLINK)
+		return hook.is_ingress ? run_ingress(t) : run_egress(t);
+	struct filters *f = machine_filters(t->sim, t->server, role_of(hook.ifindex));
+	if (hook.ifindex == LINK_SELF)
+		return filters_run(f, hook.is_ingress ? STEERING_DELIVER : STEERING_REPLY, &t->frame);
+	return hook.is_ingress ? filters_run(f, STEERING_SEND, &t->frame) : TC_ACT_OK;
+}
+
+// ---- Where a packet ends up ----
+
+// The machine forwards nothing, and has no tunnels of its own.
+static void to_socket(const struct transit *t)
+{
+	const uint8_t *ip = t->frame.data + ETH_BYTES;
+	if (t->packet->len > ETH_BYTES + header_packet_bytes(ip)) // Linux ignores the rest, such as the names of a chain
+		t->packet->len = (uint16_t)(ETH_BYTES + header_packet_bytes(ip));
+	if (header_dst(ip) == t->sim->hosts[t->server].address && !header_is_tunnel(ip)) {
+		vm_on_packet(t->sim, t->server, t->packet);
+		return;
+	}
+	TRACE(t->sim, t->connection, "    no filter of server %u takes it", t->server);
+	lose(t->sim, t->packet);
+}
+
+static void to_wire(const struct transit *t)
+{
+	struct sim *s = t->sim;
+	const uint8_t *ip = t->frame.data + ETH_BYTES;
+	if (header_src(ip) == s->hosts[t->server].address && !header_is_tunnel(ip)) {
+		TRACE(s, t->connection, "    it leaves with the address of server %u", t->server);
+		truth_violated(s, VIOLATION_OWN_ADDRESS, "a reply of connection %u left with the address of server %u",
+		               t->connection, t->server);
+		lose(s, t->packet);
+		return;
+	}
+	t->packet->to_idx = t->server; // the sender, for links that are cut
+	network_by_address(s, t->packet);
+}
+
+static void pass_hooks(struct sim *s, uint32_t server, struct sim_packet *p, struct native_target hook)
+{
+	struct transit t = { .sim = s, .server = server, .connection = packet_connection(p), .packet = p };
+	CHECK(t.connection < s->n_begun);
+	t.frame.data = packet_frame(p);
+	t.frame.capacity = (uint32_t)sizeof p->bytes - p->offset;
+	t.frame.skb.len = p->len;
+	t.frame.skb.ingress_ifindex = hook.is_ingress ? hook.ifindex : 0;
+	int verdict = run_hook(&t, hook);
+	for (uint32_t n = 0; verdict == TC_ACT_REDIRECT; n++) {
+		CHECK(n < REDIRECTS_MAX);
+		hook = t.frame.target;
+		verdict = run_hook(&t, hook);
+	}
+	if (verdict == TC_ACT_SHOT)
+		lose(s, p);
+	else if (hook.is_ingress)
+		to_socket(&t);
+	else if (hook.ifindex == LINK_UPLINK)
+		to_wire(&t);
+	else
+		enqueue(&t, hook.ifindex);
+}
+
+void machine_from_wire(struct sim *s, uint32_t server, struct sim_packet *p)
+{
+	memcpy(packet_frame(p), &host_mac, MAC_BYTES);
+	memcpy(packet_frame(p) + MAC_BYTES, &router_mac, MAC_BYTES);
+	pass_hooks(s, server, p, (struct native_target){ .ifindex = LINK_UPLINK, .is_ingress = true });
+}
+
+void machine_from_socket(struct sim *s, uint32_t server, struct sim_packet *p)
+{
+	pass_hooks(s, server, p, (struct native_target){ .ifindex = LINK_UPLINK, .is_routed = true });
+}
+
+void machine_from_worker(struct sim *s, uint32_t server, enum link link, struct sim_packet *p)
+{
+	pass_hooks(s, server, p, (struct native_target){ .ifindex = link, .is_ingress = true });
+}
+
+// ---- Life ----
+
+static void detach(struct sim *s, uint32_t server, enum native_role role)
+{
+	lose_rings(s, server, role);
+	filters_free(s->machines[server].filters[role]);
+	s->machines[server].filters[role] = NULL;
+}
+
+void machine_attach(struct sim *s, struct filters *f)
+{
+	if (machine_filters(s, f->server, f->role) == f)
+		return;
+	detach(s, f->server, f->role);
+	s->machines[f->server].filters[f->role] = f;
+}
+
+struct filters *machine_filters(const struct sim *s, uint32_t server, enum native_role role)
+{
+	return sim_has_filters(s) ? s->machines[server].filters[role] : NULL;
+}
+
+void machine_lose_power(struct sim *s, uint32_t server)
+{
+	if (!sim_has_filters(s))
+		return;
+	detach(s, server, NATIVE_MUX);
+	detach(s, server, NATIVE_AGENT);
+}
+
+void machines_create(struct sim *s)
+{
+	s->machines = memory_array(s->options.n_hosts, sizeof *s->machines);
+	CHECK(s->machines != NULL);
+}
+
+void machines_destroy(struct sim *s)
+{
+	for (uint32_t i = 0; i < s->options.n_hosts; i++)
+		machine_lose_power(s, i);
+	memory_free(s->machines);
+}
