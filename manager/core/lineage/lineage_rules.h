@@ -8,6 +8,7 @@
 struct side {
 	const struct replica_info *self;
 	bool leads;
+	bool has_vips; // only replies say so, and requests do not
 	uint64_t cluster_id; // 0: it has no state
 	uint64_t term;
 	uint64_t last_manager;

@@ -59,6 +59,7 @@ static void describe_self(const struct server *s, struct cluster_reply *ret_repl
 static struct side side_of(const struct cluster_reply *r)
 {
 	struct side side = { .leads = r->is_leader,
+		                 .has_vips = counter_value(r->counters, r->n_counters, "used_vips", 0) > 0,
 		                 .cluster_id = r->cluster_id,
 		                 .term = r->term,
 		                 .last_manager = r->last_manager,
@@ -192,6 +193,12 @@ static void note_rival(struct server *s, const struct side *own, const struct si
 		remember_side(s, other);
 }
 
+// A cluster without VIPs can still take a backup of this site, and every restore begins with such a cluster.
+static bool is_other_site(const struct side *own, const struct side *other)
+{
+	return own->leads && other->leads && own->cluster_id != other->cluster_id && other->has_vips;
+}
+
 static void evaluate(struct server *s, const struct side *own, const struct side *other, bool is_trusted)
 {
 	const enum rivalry rivalry = lineage_compare(own, other);
@@ -199,8 +206,8 @@ static void evaluate(struct server *s, const struct side *own, const struct side
 		yield_to(s, own, other);
 	else if (rivalry != RIVALRY_NONE)
 		note_rival(s, own, other, rivalry, is_trusted);
-	else if (own->leads && other->leads && own->cluster_id != other->cluster_id)
-		forget_address(s, other->self->api); // the machine belongs to another site now
+	else if (is_other_site(own, other))
+		forget_address(s, other->self->api);
 	else
 		rival_table_remove(&s->rivals->rivals, other->self->api);
 	// A follower knows where its leader is.
