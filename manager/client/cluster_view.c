@@ -137,6 +137,33 @@ const struct replica_view *cluster_view_hidden_leader(const struct cluster_view 
 	return NULL;
 }
 
+// A leader that is removing itself has no address in its own list, and is not separate from anybody.
+static bool lacks_address_of(const struct cluster_reply *side, const struct cluster_reply *other)
+{
+	for (const struct replica_info *m = other->replicas; m < other->replicas + other->n_replicas; m++)
+		if (m->id == other->id && m->api[0] != '\0')
+			return !cluster_reply_has_member_at(side, m->api);
+	return false;
+}
+
+static bool keeps_leading(const struct cluster_reply *reply)
+{
+	return reply->is_leader && !reply->is_yielding && reply->cluster_id != 0;
+}
+
+const struct replica_view *cluster_view_separate_leader(const struct cluster_view *v, const struct cluster_reply *own)
+{
+	if (!keeps_leading(own))
+		return NULL;
+	for (const struct replica_view *r = v->items; r < v->items + v->n; r++) {
+		if (!r->has_answered || !keeps_leading(&r->reply) || r->reply.cluster_id != own->cluster_id)
+			continue;
+		if (lacks_address_of(own, &r->reply) && lacks_address_of(&r->reply, own))
+			return r;
+	}
+	return NULL;
+}
+
 // A caller learns nothing, not even the addresses, unless a manager has accepted the token and the leader has not refused it.
 // A follower never refuses a token, because it may lag.
 static int check_bearer(const struct cluster_view *v, struct error *err)
@@ -179,6 +206,14 @@ const struct cluster_reply *cluster_view_best(const struct cluster_view *v)
 		if (v->items[i].has_answered && v->items[i].reply.version >= best->version)
 			best = &v->items[i].reply;
 	return best;
+}
+
+bool cluster_reply_has_member_at(const struct cluster_reply *reply, const char *api)
+{
+	for (uint32_t i = 0; i < reply->n_replicas; i++)
+		if (strcmp(reply->replicas[i].api, api) == 0)
+			return true;
+	return false;
 }
 
 uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *text, uint64_t otherwise)

@@ -28,8 +28,14 @@ const struct replica_view *cluster_view_leader(const struct cluster_view *v);
 // The leader that an answering manager follows, if that leader has not answered itself. Else NULL.
 const struct replica_view *cluster_view_hidden_leader(const struct cluster_view *v);
 
+// Another leader of this leader's cluster, if neither has a member at the other's address. Else NULL.
+// The two may never meet, so that only a client of both can see the split.
+const struct replica_view *cluster_view_separate_leader(const struct cluster_view *v, const struct cluster_reply *own);
+
 // Who knows best what the cluster's version is: the leader, or whoever has come furthest.
 const struct cluster_reply *cluster_view_best(const struct cluster_view *v);
+
+bool cluster_reply_has_member_at(const struct cluster_reply *reply, const char *api);
 
 // The value of a counter, by its text; `otherwise`: it is not among them.
 uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *text, uint64_t otherwise);

@@ -208,6 +208,20 @@ static int report_rival(const struct replica_view *own, const struct rival *r, s
 	                    own->info.api, r->api);
 }
 
+static int report_separate_leader(const struct cluster_view *view, struct findings *f)
+{
+	const struct replica_view *own = cluster_view_leader(view);
+	if (own == NULL)
+		return 0;
+	const struct replica_view *other = cluster_view_separate_leader(view, &own->reply);
+	if (other == NULL)
+		return 0;
+	return findings_add(f, FAULT_SITE_SPLIT, 0, "site", "cluster status",
+	                    "two leaders have different histories. Choose the side that stays with "
+	                    "`anantactl cluster keep %s --managers %s` or `anantactl cluster keep %s --managers %s`",
+	                    own->info.api, other->info.api, other->info.api, own->info.api);
+}
+
 // Both sides may have answered, and one of them is enough. Of the other side, its leaders are named, and all
 // managers that cannot be asked whether they lead.
 static int report_split(const struct cluster_view *view, struct findings *f)
@@ -217,7 +231,7 @@ static int report_split(const struct cluster_view *view, struct findings *f)
 		if (r->has_answered && r->reply.n_rivals > 0 && (own == NULL || r->reply.is_leader))
 			own = r;
 	if (own == NULL)
-		return 0;
+		return report_separate_leader(view, f);
 	const uint32_t n_before = f->n;
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < own->reply.n_rivals; i++)

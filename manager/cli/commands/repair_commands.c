@@ -73,14 +73,6 @@ static int describe(const struct cli *cli, const char *api, struct cluster_reply
 	return has_state ? 0 : error_set(err, ERR_CONFLICT, "the manager at %s has no history of its own", api);
 }
 
-static bool has_member_at(const struct cluster_reply *side, const char *api)
-{
-	for (uint32_t i = 0; i < side->n_replicas; i++)
-		if (strcmp(side->replicas[i].api, api) == 0)
-			return true;
-	return false;
-}
-
 static int find_keeper(const struct cli *cli, struct decision *d, struct error *err)
 {
 	if (describe(cli, d->keeper, &d->kept, err) != 0)
@@ -90,6 +82,22 @@ static int find_keeper(const struct cli *cli, struct decision *d, struct error *
 		if (d->kept.replicas[i].id == wanted && d->kept.replicas[i].api[0] != '\0')
 			memcpy(d->keeper, d->kept.replicas[i].api, sizeof d->keeper);
 	return wanted != d->kept.id ? describe(cli, d->keeper, &d->kept, err) : 0;
+}
+
+// The managers that this command was given may belong to a side that the keeper has never met.
+static int find_separate_leader(const struct cli *cli, struct decision *d, struct error *err)
+{
+	static struct cluster_view view;
+	const struct client_config managers = cli_managers(cli);
+	if (cluster_view_ask(&managers, false, &view, err) != 0)
+		return err->code;
+	const struct replica_view *other = cluster_view_separate_leader(&view, &d->kept);
+	if (other == NULL)
+		return 0;
+	struct rival *r = &d->kept.rivals[d->kept.n_rivals++];
+	*r = (struct rival){ .id = other->reply.id, .leads = true };
+	memcpy(r->api, other->info.api, sizeof r->api);
+	return 0;
 }
 
 static void print_side(const char *verb, const char *api, const struct cluster_reply *side)
@@ -111,7 +119,7 @@ static void find_others(const struct cli *cli, struct decision *d)
 		}
 		print_side("yields", r->api, &other);
 		for (const struct replica_info *m = other.replicas; m < other.replicas + other.n_replicas; m++)
-			if (!has_member_at(&d->kept, m->api))
+			if (!cluster_reply_has_member_at(&d->kept, m->api))
 				lineage_remember(&d->others, m->id, m->api);
 	}
 }
@@ -216,6 +224,8 @@ enum status repair_keep_history(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	if (find_keeper(cli, &d, &err) != 0)
+		return cli_report(&err);
+	if (d.kept.n_rivals == 0 && find_separate_leader(cli, &d, &err) != 0)
 		return cli_report(&err);
 	d.yielded = json_array();
 	if (d.kept.n_rivals > 0)

@@ -915,6 +915,30 @@ START_TEST(a_split_names_the_other_side_and_the_command_that_decides)
 }
 END_TEST
 
+START_TEST(two_leaders_of_one_cluster_are_a_split_if_neither_lists_the_other)
+{
+	enum { SEPARATE, JUST_REPLACED, YIELDING, OTHER_SITE, N_CASES };
+	for (int i = 0; i < N_CASES; i++) {
+		begin_site();
+		struct replica_view *own = &managers.items[0];
+		own->reply.id = own->info.id;
+		own->reply.n_replicas = 1;
+		own->reply.cluster_id = 7;
+		own->reply.replicas[0] = own->info;
+		struct replica_view *other = &managers.items[managers.n++];
+		*other = (struct replica_view){ .info = { 4, "10.0.0.14:7400" }, .has_answered = true, .reply = own->reply };
+		other->reply.id = 4;
+		other->reply.replicas[0] = other->info;
+		other->reply.replicas[1] = own->info;
+		other->reply.n_replicas = i == JUST_REPLACED ? 2 : 1;
+		other->reply.is_yielding = i == YIELDING;
+		other->reply.cluster_id += i == OTHER_SITE;
+		(void)end_site();
+		CHECK_PAGE("`anantactl cluster keep 10.0.0.14:7400 --managers 10.0.0.11:7400`", i == SEPARATE);
+	}
+}
+END_TEST
+
 START_TEST(a_full_list_of_troubles_says_that_there_may_be_more)
 {
 	struct trouble all[TROUBLES_MAX];
@@ -933,6 +957,7 @@ SUITE_MAIN("findings", a_dead_server_is_one_finding_with_one_repair,
            a_closed_port_never_suggests_replacing_a_server_that_runs,
            a_site_that_is_one_fault_away_from_loss_is_not_called_well,
            a_split_names_the_other_side_and_the_command_that_decides,
+           two_leaders_of_one_cluster_are_a_split_if_neither_lists_the_other,
            the_survivor_of_two_servers_names_the_command_that_fits_the_loss,
            the_leader_and_status_read_one_verdict_on_a_vip,
            a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed,
