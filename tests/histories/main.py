@@ -1,6 +1,7 @@
 """A site has one history, and every repair can be repeated. Real managers and the real anantactl show both on the virtual clock.
 
   tests/histories/run model [--count N] [--seed N]             random histories (model.py)
+  tests/histories/run splits [NAME...]                         fixed histories that end in rare splits (splits.py)
   tests/histories/run repeats [--sample] [--seed N] [NAME...]     interrupted repairs (repeats.py)
   tests/histories/run clocks [--sample] [--seed N] [NAME...]      wrong clocks, expired CAs, and eleven years (clocks.py)
 
@@ -18,10 +19,12 @@ import traceback
 import clocks
 import model
 import repeats
+import splits
 from machines import World, Wrong
 
 N_MACHINES = 5
 FAILURES_MAX = 5
+NAMES = {"model": (), "splits": splits.STORIES, "repeats": repeats.REPAIRS, "clocks": clocks.STORIES}
 
 
 def keep_evidence(world, name):
@@ -48,8 +51,8 @@ def run_case(world, name, case):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/histories/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("kind", choices=("model", "repeats", "clocks"))
-    parser.add_argument("names", nargs="*", help=f"of repairs: {', '.join(repeats.REPAIRS)}. Of clocks: {', '.join(clocks.STORIES)}")
+    parser.add_argument("kind", choices=NAMES)
+    parser.add_argument("names", nargs="*", help=" ".join(f"Of {kind}: {', '.join(names)}." for kind, names in NAMES.items() if names))
     parser.add_argument("--seed", type=int, default=int(os.environ.get("ANANTA_TEST_SEED", "1")))
     parser.add_argument("--count", type=int, default=10, help="of histories, with the seeds from --seed on")
     parser.add_argument("--sample", action="store_true", help="run only one case of each repair, or of three stories. The seed chooses them")
@@ -57,7 +60,7 @@ def main():
     parser.add_argument("--steps", type=int, nargs=2, default=(1, 1), metavar=("FIRST", "STRIDE"), help="interrupt only at these")
     parser.add_argument("--verbose", action="store_true", help="print each step")
     args = parser.parse_intermixed_args()
-    if unknown := set(args.names) - set(clocks.STORIES if args.kind == "clocks" else repeats.REPAIRS):
+    if unknown := set(args.names) - set(NAMES[args.kind]):
         parser.error(f"{args.kind} has no {min(unknown)}")
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Python's own handler waits on the real clock
     counts = collections.Counter()
@@ -65,6 +68,8 @@ def main():
     world.is_verbose = args.verbose
     if args.kind == "model":
         cases = model.cases(world, range(args.seed, args.seed + args.count), counts)
+    elif args.kind == "splits":
+        cases = splits.cases(world, args.names, counts)
     elif args.kind == "clocks":
         cases = clocks.cases(world, args.names, args.sample, args.seed)
     elif args.sample:

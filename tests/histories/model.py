@@ -1,25 +1,24 @@
 """A random history of a site: losses of power and of disks, partitions, and repairs on any side of them.
 
 After each healing the site must have one leader, or `status` must fail on each side and name another. The command that it prints must end the split.
+Only contacts.py can excuse a side's silence, and only in a few histories. Such a split must be repaired like any other.
 An acknowledged change may be missing only if a command has warned of that, or if a manager that yielded has saved it.
 """
 
 import collections
 import functools
-import itertools
 import json
 import random
 import re
 import shutil
+import time
 
+from contacts import Contacts
 from machines import DATA, ROLES, SAFE, Wrong, empty, eventually, sleep
 
 MEETING_S = 8  # for elections, and for the managers to find each other
 SPLIT_S = 30
-
-
-class KnownLimit(Exception):
-    """The history has reached a limit that docs/internals/histories.md states, and is counted under its name."""
+EXCUSED = "history with an excused split"
 
 
 def is_in_log(vip, folder):
@@ -27,18 +26,14 @@ def is_in_log(vip, folder):
     return any(mark in path.read_bytes() for path in folder.glob("*-*"))
 
 
-def knows(leader, machine):
-    return machine.api.encode() in (leader.root / DATA / "lineage").read_bytes()
-
-
-def are_strangers(leaders):
-    return not any(knows(leader, other) for leader, other in itertools.permutations(leaders, 2))
-
-
-def is_isolated(leader, others, world):
-    """It has no other side's address, none has its own, and all machines that could introduce them are down."""
-    shared = {machine for machine in world.machines if knows(leader, machine) and any(knows(other, machine) for other in others)}
-    return all(are_strangers([leader, other]) for other in others) and bool(shared) and not shared & set(world.running())
+def read_report(machine, leaders, *options):
+    """Does `status` there fail and name another leader? Also returns the `cluster keep` commands that it prints."""
+    done = machine.run("anantactl", "-o", "json", "--timeout", "2", "status", *options)
+    if done.code == 0:
+        return False, []
+    texts = " ".join(f["text"] for f in (done.json() or {}).get("findings", ()) if f["what"] == "site-split")
+    commands = [(machine, *words.split()) for words in re.findall(r"`anantactl cluster keep ([^`]+)`", texts)]
+    return bool(commands) and any(other.api in texts for other in leaders if other is not machine), commands
 
 
 class History:
@@ -54,9 +49,8 @@ class History:
         self.left_with = collections.defaultdict(set)  # by a removed server's name: those that its remover had, and that it need not save
         self.lost_managers = set()  # their addresses
         self.half_joined = set()  # the names of machines whose `join` failed, and which therefore may never have started a mux
-        self.has_expelled = False
-        self.has_reset = False
-        self.backups = []
+        self.contacts = Contacts(())
+        self.excuses = set()
         self.is_parted = False
 
     def choose(self, machines):
@@ -64,6 +58,11 @@ class History:
 
     def managers(self):
         return [machine for machine in self.world.running() if machine.has_manager()]
+
+    def leader_for(self, machine):
+        """The only leader that a command on this machine can reach, or None."""
+        leaders = [m for m in self.managers() if m.side == machine.side and m.leads()]
+        return leaders[0] if len(leaders) == 1 else None
 
     def changes_on(self, machine):
         return {vip for vip in self.acknowledged if is_in_log(vip, machine.root / DATA)}
@@ -90,9 +89,9 @@ class History:
 
     def back_up(self, machine=None):
         machine = machine or self.choose(self.managers())
-        path = f"{SAFE}/{len(self.backups)}.ananta"
+        path = f"{SAFE}/{len(self.contacts.backups)}.ananta"
         if machine and self.count("backup", machine.ctl("cluster", "backup", path, "--timeout", "2")):
-            self.backups.append(path)
+            self.contacts.back_up(path, self.leader_for(machine))
 
     # ---- faults ----
 
@@ -100,13 +99,17 @@ class History:
         self.counts[what] += 1
         self.world.tell(f"{what}: {machine.name}")
 
-    def destroy(self, what, machine):
-        """Switches a machine off before its manager's data is deleted, and notes what goes with that data."""
+    def note_loss(self, what, machine):
+        """Notes what goes with a manager's data, before that is deleted."""
         self.fault(what, machine)
         self.read_saved_files(machine)
-        machine.power_off()
         self.destroyed |= self.changes_on(machine)
         self.lost_managers.add(machine.api)
+        self.contacts.erase(machine)
+
+    def destroy(self, what, machine):
+        machine.power_off()
+        self.note_loss(what, machine)
 
     def lose_power(self):
         if machine := self.choose(self.world.running()):
@@ -130,8 +133,8 @@ class History:
             empty(machine.root / DATA)
             machine.power_on()
 
-    def lose_machine(self):
-        if machine := self.choose(self.world.running()):
+    def lose_machine(self, machine=None):
+        if machine := machine or self.choose(self.world.running()):
             self.destroy("loss of a machine", machine)
             machine.wipe()
 
@@ -139,16 +142,19 @@ class History:
         servers = self.world.running()
         self.random.shuffle(servers)
         n_sides = 3 if self.random.random() < 0.15 else 2
-        for machine in self.world.machines:
-            machine.plug(servers.index(machine) % n_sides if machine in servers else self.random.randrange(n_sides))
+        self.part_into([servers.index(m) % n_sides if m in servers else self.random.randrange(n_sides) for m in self.world.machines])
+
+    def part_into(self, sides):
+        for machine, side in zip(self.world.machines, sides):
+            machine.plug(side)
         self.is_parted = True
         self.counts["partition"] += 1
-        self.world.tell("partition: " + " | ".join(" ".join(m.name for m in self.world.machines if m.side == side) for side in range(n_sides)))
+        self.world.tell("partition: " + " | ".join(" ".join(m.name for m in self.world.machines if m.side == side) for side in sorted(set(sides))))
 
     # ---- repairs ----
 
     def note_warning(self, done):
-        if re.search(r"loses any change|loses the changes", done.err):
+        if "loses any change" in done.err:
             self.warned_of |= self.acknowledged
 
     def recover(self, machine=None):
@@ -156,6 +162,7 @@ class History:
         if machine is None:
             return False
         done = machine.ctl("cluster", "recover", "--yes", "--timeout", "10")
+        self.contacts.repair(machine)
         self.note_warning(done)
         return self.count("cluster recover", done) and self.change(machine)
 
@@ -163,6 +170,7 @@ class History:
         blank = self.choose([machine for machine in self.world.machines if machine.is_blank()])
         if blank:
             self.half_joined.discard(blank.name)
+            self.contacts.erase(blank)
             blank.power_off()
             blank.side = side
             blank.power_on()
@@ -175,6 +183,7 @@ class History:
 
     def take_out(self, machine, verb, name, *options):
         done = machine.ctl("server", verb, name, "--yes", "--timeout", "3", *options)
+        self.contacts.repair(machine)
         self.note_warning(done)
         if self.count(f"server {verb}", done):
             self.left_with[name] |= self.changes_on(machine)
@@ -191,93 +200,127 @@ class History:
             return
         done = self.take_out(machine, "replace", name, "-o", "json", *ROLES)
         if done.code == 0 and (blank := self.take_blank(machine.side)):
-            if not self.count("join", self.world.join(blank, done.json())):
+            if self.count("join", self.world.join(blank, done.json())):
+                self.contacts.join(blank, self.leader_for(blank))
+            else:
                 self.half_joined.add(blank.name)
 
-    def expel(self):
-        machine = self.choose(self.managers())
-        if machine and (name := self.choose_lost(machine)):
+    def expel(self, machine=None, name=None):
+        machine = machine or self.choose(self.managers())
+        if machine and (name := name or self.choose_lost(machine)):
             self.take_out(machine, "expel", name, "--force", "--authority", f"{SAFE}/authority")
-            self.has_expelled = True
+            self.contacts.expel(m for m in self.managers() if m.side == machine.side)
 
-    def restore(self, machine=None):
+    def restore_with(self, machine, command, *options):
+        backup = self.choose(list(self.contacts.backups))
+        self.contacts.repair(machine)
+        if not self.count(command, machine.ctl(*command.split(), backup, *options)):
+            return False
+        self.warned_of |= self.acknowledged  # going back to the backup is what the command is for
+        if machine.leads():  # otherwise the backup went to another machine's manager
+            self.contacts.restore(machine, backup)
+        return True
+
+    def restore(self, machine=None, name=None):
         machine = machine or self.take_blank(self.choose([m.side for m in self.world.machines]))
         if machine is None:
             return False
-        name = self.random.choice((machine.name, "server1"))
-        done = machine.ctl("init", "--yes", "--restore", self.choose(self.backups), "--authority", f"{SAFE}/authority", "--address", machine.address,
-                           "--name", name, "--timeout", "10", *ROLES)
-        if self.count("init --restore", done):
-            self.warned_of |= self.acknowledged  # going back to the backup is what the command is for
-        return done.code == 0 and self.change(machine)
+        name = name or self.random.choice((machine.name, "server1"))
+        options = ("--name", name, "--yes", "--authority", f"{SAFE}/authority", "--address", machine.address, "--timeout", "10", *ROLES)
+        return self.restore_with(machine, "init --restore", *options) and self.change(machine)
 
     def restore_in_place(self):
-        machine = self.choose([m for m in self.managers() if not (m.root / DATA / "metadata1").exists()])
-        if machine and self.count("cluster restore", machine.ctl("cluster", "restore", self.choose(self.backups), "--timeout", "3")):
-            self.warned_of |= self.acknowledged
+        if machine := self.choose([m for m in self.managers() if not (m.root / DATA / "metadata1").exists()]):
+            self.restore_with(machine, "cluster restore", "--timeout", "3")
 
     def rejoin(self):
         if machine := self.choose([m for m in self.managers() if (m.manager() or {}).get("member") not in ("yes", "standby")]):
-            self.count("rejoin", machine.ctl("rejoin", "--yes", "--timeout", "10"))
+            self.contacts.erase(machine)
+            if self.count("rejoin", machine.ctl("rejoin", "--yes", "--timeout", "10")):
+                self.contacts.join(machine, self.leader_for(machine))
 
     # ---- healing ----
 
-    def check_split(self, leaders):
-        """Returns the commands that all sides print, or None while one of them does not.
+    def excuse_silence(self, leader, leaders):
+        excuse = self.contacts.excuse(leader, leaders, self.managers())
+        if excuse is None:
+            raise Wrong(f"{', '.join(m.name for m in leaders)} lead, and after {SPLIT_S} s status on {leader.name} names no other")
+        self.world.tell(f"{leader.name} need not report the split: {excuse}")
+        if not self.excuses:
+            self.counts[EXCUSED] += 1
+        if excuse not in self.excuses:
+            self.counts[f"{EXCUSED}: {excuse}"] += 1
+        self.excuses.add(excuse)
 
-        After an expulsion, a side hears nothing of one that it distrusts and whose address it has never known, so one report is enough.
-        """
-        commands = []
-        is_silent = is_untrusted = False
-        for machine in leaders:
-            done = machine.run("anantactl", "-o", "json", "--timeout", "2", "status")
-            texts = " ".join(f["text"] for f in (done.json() or {}).get("findings", ()) if f["what"] == "site-split")
-            if done.code == 0 or not any(other.api in texts for other in leaders if other is not machine):
-                is_silent = True
-                continue
-            is_untrusted |= self.has_expelled and "refuses the other's certificate" in texts
-            commands += [(machine, api) for api in re.findall(r"`anantactl cluster keep (\S+)`", texts)]
-        self.counts["split after an expulsion that only one side reports"] += is_silent and is_untrusted
-        return commands if is_untrusted or not is_silent else None
+    def await_reports(self):
+        """Returns the leaders and the commands that they print. Even a side with an excuse gets the full time."""
+        end = time.monotonic() + SPLIT_S
+        while len(leaders := self.world.leaders()) > 1:
+            reports = {leader: read_report(leader, leaders) for leader in leaders}
+            silent = [leader for leader, (names_other, _) in reports.items() if not names_other]
+            if not silent or time.monotonic() > end:
+                for leader in silent:
+                    self.excuse_silence(leader, leaders)
+                return leaders, [command for _, commands in reports.values() for command in commands]
+            sleep(0.5)
+        return leaders, []
 
-    def await_decisions(self):
-        def look():
-            leaders = self.world.leaders()
-            return [None] if len(leaders) <= 1 else self.check_split(leaders)
+    def name_both(self, leader, other):
+        """The operator supplies the addresses that the sides lack. Returns the commands that `status` then prints."""
+        names_other, commands = read_report(leader, [other], "--managers", f"{leader.api},{other.api}")
+        if not names_other and not self.contacts.may_distrust(leader, other):
+            raise Wrong(f"status asks both {leader.name} and {other.name}, and reports no split")
+        return commands
 
-        try:
-            return eventually(look, "there is one leader, or status names another on each side", SPLIT_S)
-        except Wrong:
-            reports = [machine.run("anantactl", "--timeout", "2", "status").out for machine in self.world.leaders()]
-            if self.has_expelled and any("refuses the other's certificate" in report for report in reports):
-                raise KnownLimit("split after an expulsion in which status names only managers that have yielded") from None
-            leaders = set(self.world.leaders())
-            if self.has_reset and are_strangers(leaders):
-                raise KnownLimit("split between sides that knew only an untrusted machine, and not each other") from None
-            if any(is_isolated(leader, leaders - {leader}, self.world) for leader in leaders):
-                raise KnownLimit("split with a side that knows only machines that are down") from None
-            raise
+    def machine_at(self, api):
+        return next(m for m in self.world.machines if m.api == api)
+
+    def keep(self, leaders, machine, api, *options):
+        """Returns the machine that the command tells the operator to reset, if any."""
+        done = machine.ctl("cluster", "keep", api, *options, "--yes", "--timeout", "2")
+        keeper = self.machine_at(api)
+        if done.code == 0 and len(leaders) == 2 and keeper in leaders:  # a third side could still prevail
+            eventually(keeper.leads, f"{keeper.name} leads after `cluster keep`")
+        if self.count("cluster keep", done) or "`anantactl reset`" not in done.err:
+            return None
+        untrusted = self.machine_at(re.search(r"the manager at (\S+) does not yield", done.err)[1])
+        if not self.contacts.may_distrust(machine, untrusted):
+            raise Wrong(f"{untrusted.name} does not yield to {machine.name}, although neither has taken part in an expulsion")
+        return untrusted
+
+    def reset(self, machine):
+        self.note_loss("reset of an untrusted machine", machine)
+        machine.must_ctl("reset", "--yes", "--timeout", "3")
+        machine.power_off()
+        machine.wipe()
+
+    def check_served(self, served, leader):
+        """No earlier warning covers a change that a side still served during the split."""
+        for machine in self.world.machines:
+            self.read_saved_files(machine)
+        kept = self.saved | (leader.vips() or set())
+        for machine, vips in served.items():
+            if lost := (vips & self.acknowledged) - kept:
+                raise Wrong(f"{machine.name} served {min(lost)} during the split, and the repair has neither kept nor saved it")
 
     def end_split(self):
+        served = collections.defaultdict(set)
         for _ in range(2 * len(self.world.machines)):
-            decision = self.random.choice(self.await_decisions())
-            if decision is None:
+            leaders, commands = self.await_reports()
+            if len(leaders) <= 1:
+                if served and leaders:
+                    self.check_served(served, leaders[0])
                 return
-            machine, api = decision
             self.counts["split that an operator decides"] += 1
-            done = machine.ctl("cluster", "keep", api, "--yes", "--timeout", "2")
-            self.note_warning(done)
-            if not self.count("cluster keep", done) and "`anantactl reset`" in done.err:
-                self.reset(re.search(r"the manager at (\S+) does not yield", done.err)[1])
+            for leader in leaders:
+                served[leader] |= leader.vips() or set()
+            commands = commands or self.name_both(*leaders[:2])
+            untrusted = self.keep(leaders, *self.random.choice(commands)) if commands else leaders[1]
+            if untrusted:
+                self.reset(untrusted)
+                served.pop(untrusted, None)
             sleep(MEETING_S / 2)
         raise Wrong("`cluster keep` does not end the split")
-
-    def reset(self, api):
-        """The sides have expelled each other, so no certificate is good on both."""
-        machine = next(m for m in self.world.machines if m.api == api)
-        self.destroy("wiping an untrusted machine", machine)
-        machine.wipe()
-        self.has_reset = True
 
     def heal(self):
         self.world.tell("the network is whole")
@@ -336,7 +379,7 @@ class History:
     def may_be_stranded(self, machine):
         """An expulsion locks out the machines that it cannot reach, and a lost manager cannot show its muxes the way."""
         files = [machine.root / "etc/ananta/mux.json", *machine.root.glob("etc/ananta/mux-tls/managers")]
-        return self.has_expelled or any(api in path.read_text() for api in self.lost_managers for path in files)
+        return self.contacts.has_expelled or any(api in path.read_text() for api in self.lost_managers for path in files)
 
     def check_muxes(self, leader, vips):
         def follows_or_is_reported(machine):
@@ -362,17 +405,18 @@ class History:
         sleep(self.random.choice((0, 0, 0.3, 2)))
 
     def run(self):
-        try:
-            self.play()
-        except KnownLimit as limit:
-            self.counts[str(limit)] += 1
-
-    def play(self):
-        first, *_ = self.world.begin(self.random.choice((1, 2, 2, 2, 3, 3, 3)))
-        eventually(lambda: self.change(first), "the new site takes a change")
-        self.back_up(first)
+        self.begin(self.random.choice((1, 2, 2, 2, 3, 3, 3)))
         for _ in range(self.random.randint(4, 10)):
             self.step()
+        self.finish()
+
+    def begin(self, n_servers):
+        founders = self.world.begin(n_servers)
+        self.contacts = Contacts(founders)
+        eventually(lambda: self.change(founders[0]), "the new site takes a change")
+        self.back_up(founders[0])
+
+    def finish(self):
         for machine in self.world.machines:
             if not machine.is_on and not machine.is_blank():
                 self.fault("boot", machine)
@@ -387,6 +431,14 @@ class History:
             raise Wrong("the site had one leader, and has another number of them at the end")
 
 
+def check_ceiling(n_histories, counts):
+    ceiling = 2 + n_histories // 50
+    if counts[EXCUSED] > ceiling:
+        raise Wrong(f"{counts[EXCUSED]} of {n_histories} histories have an excused split, and at most {ceiling} may")
+
+
 def cases(world, seeds, counts: collections.Counter):
     for seed in seeds:
         yield f"history {seed}", History(world, seed, counts).run
+    world.story = []
+    yield "the ceiling on excuses", functools.partial(check_ceiling, len(seeds), counts)

@@ -14,6 +14,7 @@ import threading
 import time
 
 PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-kubernetes", "ananta-gateway")  # what the lab runs
+HISTORIES = "tests/histories/run"  # becomes unshare
 LAB_TIMEOUT_S = 900
 ONE_LAB = threading.Lock()  # its tests measure times
 # A unit program has its own network, processes, /tmp and /run: the same one runs in other copies at the same time, and nothing outlives it.
@@ -28,9 +29,13 @@ cd "$1"
 "$0" && exit 0 || exit $?"""]
 
 
+def targets_of(lab):
+    return ("histories",) if lab.startswith("splits ") else PROGRAMS
+
+
 def stop(child):
     """unshare ignores SIGTERM, and takes its child along when it is killed. A lab must get the time to take itself away."""
-    child.send_signal(signal.SIGKILL if child.args[0] == ALONE[0] else signal.SIGTERM)
+    child.send_signal(signal.SIGKILL if child.args[0] in (ALONE[0], HISTORIES) else signal.SIGTERM)
 
 
 class Children:
@@ -89,13 +94,13 @@ class Slot:
                 if os.path.relpath(path, self.tree) not in wanted:
                     os.remove(path)
 
-    def build(self, programs, has_lab):
+    def build(self, programs, labs):
         """What was wrong; "" when nothing was."""
         if not os.path.exists(os.path.join(self.directory, "build.ninja")):
             code, said = self.children.run(["nice", "-n", "19", "cmake", "--preset", "release"], self.tree)
             if code != 0:
                 return said
-        targets = [*programs, *(PROGRAMS if has_lab else ())]
+        targets = [*programs, *{target for lab in labs for target in targets_of(lab)}]
         code, said = self.children.run(["nice", "-n", "19", "ninja", f"-j{self.jobs}", "-C", self.directory, *targets], self.tree)
         return "" if code == 0 else "\n".join(re.findall(r".*\berror\b.*", said, re.I) or said.splitlines()[-20:])
 
@@ -103,7 +108,7 @@ class Slot:
         """Changes when the test, or a program that it may run, does."""
         digest = hashlib.sha1(test.encode())
         names = sorted(name for name in os.listdir(f"{self.directory}/bin") if name == test or not name.startswith("test-"))
-        folders = [] if test.startswith("test-") else [f"{self.tree}/tests/lab", f"{self.tree}/tests/kubernetes", f"{self.tree}/deploy/lab"]
+        folders = [] if test.startswith("test-") else [f"{self.tree}/{at}" for at in ("tests/lab", "tests/kubernetes", "tests/histories", "deploy/lab")]
         paths = [f"{self.directory}/bin/{name}" for name in names]
         for folder in folders:
             paths += sorted(os.path.join(at, name) for at, _, names in os.walk(folder) for name in names)
@@ -133,8 +138,11 @@ class Slot:
         return "" if code == 0 else f"exit code {code}: {said.strip()[-300:]}"
 
     def _run_lab(self, pattern):
+        programs = f"{self.directory}/bin"
+        argv = [sys.executable, f"{self.tree}/tests/mutate/lab.py", programs, pattern]
+        if pattern.startswith("splits "):
+            argv = [HISTORIES, *pattern.split()]
         with ONE_LAB:
-            code, said = self.children.run([sys.executable, f"{self.tree}/tests/mutate/lab.py", f"{self.directory}/bin", pattern], self.tree,
-                                           LAB_TIMEOUT_S)
-        failed = re.search(r"^FAIL +(.*)", said, re.M)
+            code, said = self.children.run(argv, self.tree, LAB_TIMEOUT_S, env={**os.environ, "ANANTA_BIN": programs})
+        failed = re.search(r"^(?:FAIL|WRONG:) +(.*)", said, re.M)
         return "" if code == 0 else failed.group(1) if failed else f"exit code {code}: {said.strip()[-300:]}"
