@@ -14,6 +14,7 @@
 #include "common/io/log.h"
 #include "common/io/pages.h"
 #include "common/io/program.h"
+#include "common/io/readiness.h"
 #include "common/io/reload.h"
 #include "common/io/system_calls.h"
 #include "common/sharing/clean_up.h"
@@ -41,6 +42,7 @@ struct program {
 	uv_loop_t loop;
 	struct program_signals signals;
 	struct reload reload;
+	struct readiness readiness;
 };
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -50,6 +52,7 @@ static void on_signal(uv_signal_t *handle, int number)
 	agent_watchdog_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
 	if (program_restarts_unchanged())
 		data_plane_keep_opening(p->dp);
+	readiness_stop(&p->readiness);
 	reload_stop(&p->reload);
 	program_close_signals(&p->signals);
 	failover_watch_destroy(p->failover_watch);
@@ -202,7 +205,7 @@ static int run(struct program *p, const char *path)
 	if (code == 0) {
 		reload_start(&p->reload, &p->loop, &(struct reload_hooks){ .apply = reload_peers, .user = p });
 		log_info("started", "host=%s version=%s", p->config.node.name, ANANTA_VERSION);
-		program_tell_ready();
+		readiness_start(&p->readiness, &p->loop, control_check_start, p->control);
 	} else {
 		program_close_signals(&p->signals);
 	}

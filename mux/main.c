@@ -14,6 +14,7 @@
 #include "common/io/log.h"
 #include "common/io/pages.h"
 #include "common/io/program.h"
+#include "common/io/readiness.h"
 #include "common/io/reload.h"
 #include "common/io/system_calls.h"
 #include "common/sharing/clean_up.h"
@@ -46,6 +47,7 @@ struct program {
 	uv_loop_t uv;
 	struct program_signals signals;
 	struct reload reload;
+	struct readiness readiness;
 	uv_timer_t linger;
 	bool is_stopping;
 };
@@ -83,6 +85,7 @@ static void on_signal(uv_signal_t *handle, int number)
 		return;
 	}
 	p->is_stopping = true;
+	readiness_stop(&p->readiness);
 	log_info("stopping", "signal=%d drain_ms=%u linger_ms=%d", number, p->config.drain_on_stop_ms, LINGER_MS);
 	control_drain(p->control, p->config.drain_on_stop_ms, on_drained, p);
 }
@@ -317,7 +320,7 @@ static int run(struct program *p, const char *path)
 		p->linger.data = p;
 		reload_start(&p->reload, &p->uv, &(struct reload_hooks){ reload_peers, on_reloaded, p });
 		log_info("started", "mux=%s version=%s", p->config.node.name, ANANTA_VERSION);
-		program_tell_ready();
+		readiness_start(&p->readiness, &p->uv, control_check_start, p->control);
 	} else {
 		watchdog_process_stop(p->watchdog);
 	}

@@ -322,6 +322,18 @@ bool session_watch_is_isolated(const struct session_watch *w)
 	return w->is_isolated;
 }
 
+bool session_watch_is_starting(const struct session_watch *w)
+{
+	if (w == NULL || is_grace_over(w))
+		return false;
+	if (w->n == 0) // an operator's BIRD may have no session, or its socket elsewhere
+		return w->parts.bgp->mode == BGP_WRITTEN || (!w->has_answered && w->pipe_state != PIPE_CLOSED);
+	for (uint32_t i = 0; i < w->n; i++)
+		if (!w->sessions[i].is_up || w->sessions[i].bfd == BFD_DOWN)
+			return true;
+	return false;
+}
+
 void session_watch_fill(const struct session_watch *w, struct node_status *status)
 {
 	status->sessions = memory_copy(w->sessions, w->n * sizeof *w->sessions);

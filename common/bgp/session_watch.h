@@ -34,5 +34,8 @@ void session_watch_destroy(struct session_watch *w); // NULL is fine
 // Does no router hear of the mux's routes? False while that is not known.
 bool session_watch_is_isolated(const struct session_watch *w);
 
+// True until all sessions are up, with their BFD, but for at most SESSION_WATCH_GRACE_MS. NULL is fine.
+bool session_watch_is_starting(const struct session_watch *w);
+
 // Into the status's memory; none when memory is short.
 void session_watch_fill(const struct session_watch *w, struct node_status *status);

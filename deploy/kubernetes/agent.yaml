@@ -55,6 +55,7 @@ spec:
           command: [ananta-kubernetes, run, /var/lib/ananta-node/agent.json, ananta-agent, --config]
           env:
             - { name: ANANTA_SYSCTL_NET, value: /host/proc/sys/net }
+            - { name: ANANTA_READY_FILE, value: /run/dpdk/ready }
           readinessProbe:
             exec: { command: [anantactl, kubernetes, ready, /run/ananta, --skip-joined] }
             periodSeconds: 5

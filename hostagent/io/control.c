@@ -24,6 +24,7 @@
 #define ASK_MUXES_AGAIN_MS 30000 // at the longest: all hosts may be asking
 #define ASK_MUXES_MEMBERS_MS 4000 // instead of both, on a host with members that has lost its leader
 #define BOOT_WAIT_MS 2500 // for a leader, before the boot state is used. The server's mux waits a little longer
+#define ALONE_MS 3000 // after which the start is complete even without a configuration
 
 // ---- Configuration ----
 
@@ -369,6 +370,8 @@ static void on_tend(uv_timer_t *timer)
 	mac_learner_tend(&c->macs, &c->store);
 	announcer_tend(&c->announcer, c->dp);
 	link_watch_drain(&c->links); // opening a port changes its interface
+	if (!is_more && data_plane_get_config(c->dp) != NULL)
+		c->has_served = true;
 	c->tends_soon = is_more;
 	uv_timer_start(timer, on_tend, is_more ? 0 : periodic_delay_ms(uv_now(c->loop), TEND_MS), 0);
 }
@@ -565,7 +568,6 @@ static bool load_last(struct control *c)
 		return false;
 	if (control_has_used_boot_state(c)) // its connections cannot wait
 		return use_saved(c, &c->for_boot);
-	uv_update_time(c->loop); // the start of the data plane has taken a while
 	uv_timer_start(&c->boot_wait, on_boot_wait, BOOT_WAIT_MS, 0);
 	return true;
 }
@@ -746,6 +748,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 		                   .shared = shared,
 		                   .handles = handles,
 		                   .loop = loop };
+	uv_update_time(loop); // the start of the data plane must not count against the timeouts
+	c->began_ms = uv_now(loop);
 	c->troubles.link = &c->link;
 	c->traffic.dp = dp;
 	c->sweeper.handles = handles;
@@ -813,6 +817,19 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	uv_timer_start(&c->tend, on_tend, 0, 0);
 	*ret_control = c;
 	return 0;
+}
+
+const char *control_check_start(void *control)
+{
+	const struct control *c = control;
+	if (data_plane_get_config(c->dp) == NULL) {
+		const bool is_coming = c->snat.is_up || uv_is_active((const uv_handle_t *)&c->boot_wait);
+		if (is_coming || uv_now(c->loop) - c->began_ms < ALONE_MS)
+			return "its configuration";
+	} else if (!c->has_served) {
+		return "its ports";
+	}
+	return session_watch_is_starting(c->announcer.sessions) ? "its BGP sessions" : NULL;
 }
 
 static void on_handle_closed(uv_handle_t *handle)

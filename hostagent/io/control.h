@@ -28,6 +28,9 @@ NODISCARD int control_create(uv_loop_t *loop, const struct agent_file_config *co
                              struct data_plane *dp, struct shared_uplink *shared, struct addr_handles *handles,
                              struct control **ret_control, struct error *err);
 
+// The check of common/io/readiness.h.
+const char *control_check_start(void *control);
+
 // Closes everything; the memory goes with the loop's next turns. The data plane stays as it is.
 void control_destroy(struct control *c);
 

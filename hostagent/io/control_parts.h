@@ -73,6 +73,8 @@ struct control {
 	struct capture_node *capture;
 	uv_timer_t tend;
 	bool tends_soon;
+	uint64_t began_ms; // of the loop
+	bool has_served; // it has opened the ports of a configuration, and set their routes
 	struct link_watch links;
 	uv_timer_t orders;
 	uv_poll_t reports;

@@ -697,6 +697,7 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 	c->parts = *parts;
 	c->loop = loop;
 	c->troubles.link = &c->link;
+	uv_update_time(loop); // the start of the data plane must not count against the timeouts
 	int code = watch_load(c, err);
 	if (code == 0)
 		code = watch_hosts(c, err);
@@ -733,6 +734,21 @@ int control_create(uv_loop_t *loop, const struct control_parts *parts, struct co
 	uv_timer_start(&c->ask_muxes, on_ask_muxes, ASK_MUXES_MS, 0);
 	*ret_control = c;
 	return 0;
+}
+
+const char *control_check_start(void *control)
+{
+	const struct control *c = control;
+	const bool has_config = c->announcement.has_config;
+	if (uv_is_active((const uv_handle_t *)&c->alone) || c->updater.file != NULL)
+		return "its configuration";
+	if (!has_config && c->has_leader)
+		return "the leader's state";
+	if (has_config && c->announcement.awaits_gateway)
+		return "its gateways";
+	if (has_config && vip_announcer_is_busy(c->announcer))
+		return "its routes";
+	return session_watch_is_starting(c->sessions) ? "its BGP sessions" : NULL;
 }
 
 void control_drain(struct control *c, uint32_t timeout_ms, control_drained_fn on_drained, void *user)

@@ -34,6 +34,9 @@ struct control_parts { // borrowed; they outlive the control
 NODISCARD int control_create(uv_loop_t *loop, const struct control_parts *parts, struct control **ret_control,
                              struct error *err);
 
+// The check of common/io/readiness.h.
+const char *control_check_start(void *control);
+
 typedef void (*control_drained_fn)(void *user);
 
 // The program is to end: asks routers to send elsewhere, and calls back once, when no packet comes any more or after timeout_ms

@@ -141,6 +141,21 @@ class Run(unittest.TestCase):
             self.assertEqual(pod.wait(), 0)
         self.expect("new stops")
 
+    def test_a_pod_is_ready_if_it_stands_by_but_not_because_its_program_runs(self):
+        variable = {"ANANTA_READY_FILE": str(self.directory / "ready")}
+
+        def probe():
+            return subprocess.run([f"{BUILD}/bin/ananta-kubernetes", "run", "--ready"], env={**os.environ, **variable}, check=False).returncode
+
+        pod = self.start("old", **variable)
+        eventually(lambda: probe() == 0, "the pod stands by")
+        pod.terminate()
+        pod.wait()
+        self.write({})
+        self.start("new", **variable)
+        self.expect("new starts with {}")
+        self.assertEqual(probe(), 1)
+
     def test_a_failed_start_can_wait_for_another_configuration(self):
         self.write({"id": 1})
         self.start("broken", ANANTA_AWAIT_REPAIR="1")

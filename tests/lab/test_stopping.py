@@ -9,7 +9,6 @@ import unittest
 from bare_machines import POOL, Segment
 from classes import long_tier
 from harness import DEADLINE_S, eventually
-from test_bare_site import curl
 from test_sharing import socket_in
 
 VIP = "192.0.2.240"
@@ -66,8 +65,6 @@ class Stopping(unittest.TestCase):
         self.assertEqual(self.ask(session), "server1")
 
         self.first.systemctl("enable", "--now", *UNITS)
-        # systemd does not wait until the mux has its VIPs. Until then the address is the machine's, whose kernel would reset `kept`.
-        eventually(lambda: curl(self.segment.remote, VIP) == "server1", "the VIP serves its port again")
         self.assertEqual([self.ask(session), self.ask(kept)], ["server1"] * 2)
 
         self.first.write("/etc/ananta/mux.json", "broken")
@@ -77,3 +74,22 @@ class Stopping(unittest.TestCase):
         self.first.systemctl("stop", "ananta-mux")
         self.assertIsNone(self.mux_filter())
         self.assertEqual(self.ask(session), "server1")
+
+    def test_a_start_without_managers_returns_once_the_saved_vips_are_served(self):
+        """The machine has the VIP's address, so its kernel refuses the port until the mux has loaded its saved state."""
+        self.first.anantactl("init", "--pool", POOL)
+        self.first.anantactl("vip", "create", "web", "--address", VIP, "--port", "80", "--to", "server1:8080")
+        self.assertEqual(self.ask(self.connect()), "server1")
+        self.first.systemctl("stop", "ananta-manager")
+        self.first.systemctl("stop", *UNITS)
+        self.first.ip(f"address add {VIP}/24 dev eth0")
+        self.assertRaises(ConnectionRefusedError, self.connect)
+        self.first.systemctl("start", *UNITS)
+        self.assertEqual(self.ask(self.connect()), "server1")
+
+    def test_a_start_needs_neither_managers_nor_saved_state(self):
+        self.first.anantactl("init", "--pool", POOL)
+        self.first.systemctl("stop", "ananta-manager", *UNITS)
+        self.first.run("rm", "/var/lib/ananta/mux/config", "/run/ananta/config", "/etc/ananta/agent-tls/boot-state")
+        self.first.systemctl("start", *UNITS)
+        self.assertIsNone(self.mux_filter())

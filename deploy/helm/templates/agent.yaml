@@ -40,6 +40,7 @@ spec:
           command: [ananta-kubernetes, run, {{ $files }}/agent.json, ananta-agent, --config]
           env:
             - { name: ANANTA_SYSCTL_NET, value: /host/proc/sys/net }
+            - { name: ANANTA_READY_FILE, value: /run/dpdk/ready }
             {{- with .Values.agent.config }}
             - {{ include "ananta.fields" . }}
             {{- end }}

@@ -53,6 +53,7 @@ spec:
           command: [ananta-kubernetes, run, /etc/ananta/mux.json, ananta-mux, --config]
           env:
             - { name: ANANTA_SYSCTL_NET, value: /host/proc/sys/net }
+            - { name: ANANTA_READY_FILE, value: /run/dpdk/ready }
             {{- with .Values.bgp.passwordSecret }}
             - name: BGP_PASSWORD
               valueFrom: { secretKeyRef: { name: {{ quote . }}, key: password } }
@@ -61,6 +62,10 @@ spec:
             - {{ include "ananta.fields" . }}
             - { name: ANANTA_FIELDS_FILE, value: /run/bird/mux.json } # they may hold passwords
             {{- end }}
+          readinessProbe:
+            exec: { command: [ananta-kubernetes, run, --ready] }
+            periodSeconds: 5
+            timeoutSeconds: 5
           # No limits: a throttled mux drops packets.
           resources: {{- toYaml .Values.mux.resources | nindent 12 }}
           {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}

@@ -14,6 +14,7 @@
 #include "common/io/json_reader.h"
 #include "common/io/manager_list.h"
 #include "common/io/pod.h"
+#include "common/io/readiness.h"
 #include "common/io/store_file.h"
 #include "common/model/shared_names.h"
 #include "common/model/typed_addr.h"
@@ -420,6 +421,8 @@ static enum status ready(struct cli *cli, const char *run_dir)
 		return conclude(cli, &n, "skipped", &err);
 	if (find_paths(&n, run_dir, run_dir, &err) == 0 && count_attached(&n, &n_attached, &err) == 0 && n_attached == 0)
 		error_set(&err, ERR_UNAVAILABLE, "the agent does not serve the node's address yet; its log says why");
+	if (err.code == 0 && !readiness_of_pod()) // the answer may be that of the previous pod's agent
+		error_set(&err, ERR_UNAVAILABLE, "this pod's agent is still starting");
 	return conclude(cli, &n, "ready", &err);
 }
 

@@ -19,6 +19,7 @@
 #include "common/io/log.h"
 #include "common/io/pod.h"
 #include "common/io/program.h"
+#include "common/io/readiness.h"
 #include "common/model/limits.h"
 #include "manager/kubernetes/pods/pods.h"
 #include "manager/kubernetes/pods/usage.h"
@@ -28,11 +29,12 @@
 enum { LOOK_MS = 250, HANDOVER_MS = 5, HEALTHY_MS = 10000, REPAIR_MS = 30000, EXIT_REMOVED = 3 };
 
 static const char usage[] =
-	"usage: " NAME " FILE COMMAND...\n"
+	"usage: " NAME " FILE COMMAND... | --ready\n"
 	"In a pod: runs COMMAND FILE while the file exists, and restarts it when the file changes.\n"
 	"The fields of the JSON object in ANANTA_FIELDS replace those of the file, in a copy\n"
 	"that lies beside it, or at ANANTA_FIELDS_FILE.\n"
-	"With ANANTA_AWAIT_REPAIR, a failed start waits 30 s for another file before it ends the container.\n";
+	"With ANANTA_AWAIT_REPAIR, a failed start waits 30 s for another file before it ends the container.\n"
+	"With ANANTA_READY_FILE, --ready fails until the mux or agent has completed a start, or stands by.\n";
 
 struct runner {
 	const char *file;
@@ -81,6 +83,8 @@ static bool await_lock(struct runner *r)
 			r->is_new = false;
 			return true;
 		}
+		if (!has_file)
+			readiness_set_pod(true); // a node without this role must not hold a rollout up
 		pause_for(r, r->is_new && has_file ? HANDOVER_MS : LOOK_MS);
 	}
 	return false;
@@ -199,8 +203,12 @@ int kube_run_main(int argc, char **argv)
 {
 	static struct runner r;
 	struct error err = { 0 };
+	if (argc == 2 && strcmp(argv[1], "--ready") == 0)
+		return readiness_of_pod() ? EXIT_SUCCESS : EXIT_FAILURE;
 	if (argc < 3 || argv[1][0] == '-')
 		return kube_print_usage(argc, argv, usage);
+	// Only here: Kubernetes would delete an old pod that became unready, which then could not take the lock back.
+	readiness_set_pod(false);
 	char *file = argv[1];
 	r = (struct runner){ .file = file, .argv = argv + 1, .is_new = true };
 	if (read_fields(&r, &err) != 0 || open_lock(file, POD_LOCK_SUFFIX, &r.lock, &err) != 0 ||

@@ -383,7 +383,9 @@ START_TEST(the_last_configuration_is_used_while_no_manager_answers)
 	start_control();
 	ck_assert_ptr_nonnull(w.dp.config); // before the loop has turned once
 	ck_assert_uint_eq(w.dp.config->n_dips, 2);
+	ck_assert_str_eq(control_check_start(w.control), "its ports");
 	RUN_UNTIL(w.dp.n_tended > 0);
+	ck_assert_ptr_null(control_check_start(w.control));
 	tear_down();
 }
 END_TEST
@@ -1236,7 +1238,32 @@ START_TEST(a_state_dir_on_disk_attaches_no_vm_after_a_reboot)
 }
 END_TEST
 
-SUITE_MAIN("agent control", another_machine_with_the_hosts_address_is_a_trouble_that_names_both,
+START_TEST(the_start_is_complete_only_with_a_configuration_and_its_ports)
+{
+	set_up();
+	start_manager();
+	start_control();
+	ck_assert_str_eq(control_check_start(w.control), "its configuration");
+	RUN_UNTIL(control_check_start(w.control) == NULL);
+	ck_assert_ptr_nonnull(w.dp.config);
+	ck_assert_uint_gt(w.dp.n_tended, 0);
+	tear_down();
+}
+END_TEST
+
+START_TEST(the_start_completes_without_managers_and_saved_state)
+{
+	set_up();
+	start_control();
+	RUN_UNTIL(control_check_start(w.control) == NULL);
+	ck_assert_ptr_null(w.dp.config);
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("agent control", the_start_is_complete_only_with_a_configuration_and_its_ports,
+           the_start_completes_without_managers_and_saved_state,
+           another_machine_with_the_hosts_address_is_a_trouble_that_names_both,
            an_update_becomes_the_data_planes_configuration_and_is_kept, an_update_that_changes_nothing_is_not_saved,
            the_last_configuration_is_used_while_no_manager_answers,
            an_agent_that_has_work_serves_whatever_is_wrong_with_its_certificate,

@@ -1362,8 +1362,31 @@ START_TEST(of_a_dip_only_address_host_and_via_are_kept_and_saved)
 }
 END_TEST
 
+START_TEST(the_start_is_complete_only_with_the_vips)
+{
+	set_up();
+	ck_assert_str_eq(control_check_start(w.control), "its configuration");
+	send_snapshot();
+	ck_assert_ptr_null(control_check_start(w.control));
+	ck_assert_uint_eq(fake.n_vips, 2);
+	tear_down();
+}
+END_TEST
+
+START_TEST(the_start_completes_without_managers_and_saved_state)
+{
+	set_up_world();
+	start_control();
+	const uint64_t began_ms = uv_now(&w.loop);
+	RUN_UNTIL(control_check_start(w.control) == NULL);
+	ck_assert_uint_ge(uv_now(&w.loop) - began_ms, CONTROL_ALONE_MS);
+	tear_down();
+}
+END_TEST
+
 SUITE_MAIN(
-	"mux control", vips_are_withdrawn_while_no_gateway_answers, vips_do_not_mind_gateways_that_they_do_not_need,
+	"mux control", the_start_is_complete_only_with_the_vips, the_start_completes_without_managers_and_saved_state,
+	vips_are_withdrawn_while_no_gateway_answers, vips_do_not_mind_gateways_that_they_do_not_need,
 	nothing_is_announced_before_a_gateway_has_answered, outer_sources_are_used_when_every_agent_knows_them_and_as_long,
 	a_mux_that_starts_without_managers_serves_as_it_did,
 	a_mux_that_starts_without_managers_finds_those_that_came_since_it_was_configured,

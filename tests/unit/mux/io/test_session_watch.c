@@ -250,7 +250,26 @@ START_TEST(a_notification_outlasts_birds_retries_but_not_the_next_session)
 }
 END_TEST
 
-SUITE_MAIN("session watch", a_notification_outlasts_birds_retries_but_not_the_next_session,
+START_TEST(a_start_waits_for_the_sessions_but_not_for_ever)
+{
+	set_up(BGP_WRITTEN);
+	ck_assert(session_watch_is_starting(w.watch));
+	start_bird(DOWN);
+	RUN_UNTIL(w.n_asked == 2);
+	ck_assert(session_watch_is_starting(w.watch));
+	w.answer = UP;
+	RUN_UNTIL(w.n_asked == 4);
+	ck_assert(!session_watch_is_starting(w.watch));
+	w.answer = DOWN;
+	RUN_UNTIL(w.n_asked == SESSION_WATCH_GRACE_MS / SESSION_WATCH_MS + 2);
+	ck_assert(!session_watch_is_starting(w.watch));
+	end_bird();
+	tear_down();
+}
+END_TEST
+
+SUITE_MAIN("session watch", a_start_waits_for_the_sessions_but_not_for_ever,
+           a_notification_outlasts_birds_retries_but_not_the_next_session,
            bfd_has_some_seconds_to_follow_its_bgp_session, the_hint_of_the_furthest_attempt_is_kept_for_a_while,
            a_peer_that_is_added_has_some_seconds_to_come, a_session_that_was_up_is_missed_at_once_and_back_when_it_is,
            a_bird_that_ends_or_hangs_is_missed, what_was_never_up_has_some_seconds_to_come)

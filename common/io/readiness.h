@@ -1,0 +1,28 @@
+// Reports a mux or an agent as ready once its start is complete: to systemd, and to a pod's probe.
+//
+// A program never fails for lack of managers or routers, so each wait has a timeout, and the whole has one, too.
+// Threads: the control thread.
+#pragma once
+
+#include <stdbool.h>
+#include <uv.h>
+
+#define READINESS_TIMEOUT_MS 20000 // systemd, `init` and `join` wait longer
+
+// Names what the program still waits for. NULL: nothing.
+typedef const char *readiness_check(void *user);
+
+struct readiness {
+	uv_timer_t timer;
+	uint64_t began_ms;
+	readiness_check *check;
+	void *user;
+};
+
+void readiness_start(struct readiness *r, uv_loop_t *loop, readiness_check *check, void *user);
+void readiness_stop(struct readiness *r);
+
+// In a pod, the file that ANANTA_READY_FILE names exists once the container is ready. Without that variable, the first
+// function does nothing and the second returns true.
+void readiness_set_pod(bool is_ready);
+bool readiness_of_pod(void);
