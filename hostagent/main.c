@@ -49,7 +49,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
-	agent_watchdog_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
+	session_guard_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
 	if (program_restarts_unchanged())
 		data_plane_keep_opening(p->dp);
 	readiness_stop(&p->readiness);
@@ -123,7 +123,7 @@ static int start_data_plane(struct program *p, struct error *err)
 		struct watchdog_page *page = watchdog_process_page(p->watchdog);
 		page->n_workers = config.n_workers;
 		config.iterations = &page->threads[WATCHDOG_WORKER];
-		config.bgp_book = p->config.bgp_book = agent_watchdog_guard_sessions(p->watchdog, c);
+		config.bgp_book = p->config.bgp_book = session_guard_begin(p->watchdog, &c->node, &c->bgp);
 	}
 	steered_restore_flows(shared_uplink_steering(p->shared), &c->node, &config.shards[HOST_SHARD].flows);
 	card_choose_driver(&p->config.node, 1);
@@ -184,7 +184,7 @@ static int reload_peers(json_t *running, json_t *fresh, void *user, struct error
 {
 	struct program *p = user;
 	const int code = bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
-	agent_watchdog_set_peers(p->watchdog, &p->config);
+	session_guard_set_peers(p->watchdog, &p->config.bgp);
 	return code;
 }
 

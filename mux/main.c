@@ -59,7 +59,7 @@ static void leave(struct program *p)
 	uv_close((uv_handle_t *)&p->linger, NULL);
 	failover_watch_destroy(p->failover_watch);
 	control_destroy(p->control);
-	watchdog_process_stop(p->watchdog);
+	session_guard_stop(p->watchdog);
 }
 
 static void on_lingered(uv_timer_t *timer)
@@ -171,6 +171,19 @@ static void share_machine(struct loop *l)
 	pages_trim(l->pins.sets, l->n_pin_bytes);
 }
 
+static void connect_watchdog(struct program *p)
+{
+	struct watchdog_page *page = watchdog_process_page(p->watchdog);
+	struct bgp_book *book = session_guard_begin(p->watchdog, &p->config.node, &p->config.bgp);
+	if (p->ports.links != NULL)
+		link_ports_record_bgp(p->ports.links, book);
+	else
+		p->workers.bgp_book = book;
+	page->n_workers = p->workers.n;
+	for (uint32_t i = 0; i < p->workers.n; i++)
+		p->workers.loops[i]->iterations = &page->threads[WATCHDOG_WORKER + i];
+}
+
 static int start_workers(struct program *p, struct error *err)
 {
 	const struct node_config *node = &p->config.node;
@@ -193,16 +206,8 @@ static int start_workers(struct program *p, struct error *err)
 		if (node->uplink_is_shared)
 			share_machine(p->workers.loops[i]);
 	}
-	if (p->watchdog != NULL) {
-		struct mux_watchdog_page *page = mux_watchdog_page(p->watchdog);
-		page->common.n_workers = p->workers.n;
-		if (node->n_links == 0) // it does not know the MACs of routed links, and so sends nothing there
-			(void)text_copy(page->interface, sizeof page->interface, node->uplink_interface);
-		page->vlan = node->uplink_vlan;
-		p->workers.bfd = &page->bfd;
-		for (uint32_t i = 0; i < p->workers.n; i++)
-			p->workers.loops[i]->iterations = &page->common.threads[WATCHDOG_WORKER + i];
-	}
+	if (p->watchdog != NULL)
+		connect_watchdog(p);
 	for (uint32_t i = 0; i < node->n_gateways; i++)
 		workers_add_gateway(&p->workers, &node->gateways[i]);
 	if (node->uplink_is_shared)
@@ -282,7 +287,9 @@ static void stop(struct program *p)
 static int reload_peers(json_t *running, json_t *fresh, void *user, struct error *err)
 {
 	struct program *p = user;
-	return bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
+	const int code = bgp_config_reload(&p->config.bgp, &p->config.node, &p->config.routes, running, fresh, err);
+	session_guard_set_peers(p->watchdog, &p->config.bgp);
+	return code;
 }
 
 static void rename_peers(void *user)

@@ -7,8 +7,9 @@
 
 enum { BGP_PORT = 179, BGP_MARKER_BYTES = 16, BGP_HEADER_BYTES = 19 };
 enum { BGP_OPEN = 1, BGP_UPDATE = 2, BGP_NOTIFICATION = 3, BGP_KEEPALIVE = 4 };
-enum { BGP_CEASE = 6, BGP_CEASE_SHUTDOWN = 2 }; // RFC 4486
-enum { BFD_MULTIHOP_PORT = 4784, BFD_STATE_ADMIN_DOWN = 0, BFD_DIAG_ADMIN_DOWN = 7 };
+enum { BGP_CEASE = 6, BGP_CEASE_SHUTDOWN = 2, BGP_CEASE_RESET = 4 }; // RFC 4486
+enum { BFD_MULTIHOP_PORT = 4784, BFD_STATE_ADMIN_DOWN = 0, BFD_STATE_DOWN = 1, BFD_LASTING_FLAGS = 0x0f };
+enum { BFD_VERSION_1 = 1 << 5, BFD_DIAG_PATH_DOWN = 5, BFD_DIAG_ADMIN_DOWN = 7 };
 enum { OPEN_FIXED_BYTES = 29, OPEN_CAPABILITIES = 2, CAPABILITY_RESTART = 64, RESTART_FORWARDING = 0x80 };
 enum { SEALED_BYTES_MAX = 512 }; // of a TCP segment that this module writes or changes
 enum { ADMIN_DOWN_DELAY_US = 100000 };
@@ -272,7 +273,7 @@ static void set_forwarding_state(const struct bgp_book *book, const struct bgp_r
 	uint8_t *data = frame + p->l4_off + tcp_header_length(tcp);
 	uint32_t at = OPEN_FIXED_BYTES;
 	uint32_t end = l4_length(p) - tcp_header_length(tcp);
-	if (message_type(data, end) != BGP_OPEN || l4_length(p) > SEALED_BYTES_MAX)
+	if (book->md5 == NULL || message_type(data, end) != BGP_OPEN || l4_length(p) > SEALED_BYTES_MAX)
 		return;
 	const char *password = find_password(book, r);
 	if (is_signed(tcp) != (password != NULL))
@@ -308,6 +309,17 @@ static void write_entry(struct bgp_entry *e, const struct bgp_record *r)
 	atomic_fetch_add_explicit(&e->n_changes, 1, memory_order_acq_rel);
 }
 
+// On a device of DPDK, the frames that end the sessions come through the tap.
+static bool passes_when_closed(const uint8_t *frame, const struct parsed *p, bool is_passive)
+{
+	if (is_bfd(p))
+		return bfd_of(frame)->version_diag == (BFD_VERSION_1 | BFD_DIAG_PATH_DOWN);
+	if (!is_passive)
+		return (p->tcp_flags & TCP_RST) != 0;
+	const uint32_t header_bytes = tcp_header_length(tcp_of(frame));
+	return message_type(frame + p->l4_off + header_bytes, l4_length(p) - header_bytes) == BGP_NOTIFICATION;
+}
+
 bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, uint32_t link, struct mono_time now)
 {
 	struct parsed p;
@@ -316,8 +328,8 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 	if (is_bfd(&p) && bfd_of(frame)->state_flags >> 6 == BFD_STATE_ADMIN_DOWN) // the watchdog's, sent through the tap
 		return true;
 	const bool is_passive = atomic_load_explicit(&book->is_passive, memory_order_relaxed);
-	if (!is_passive && atomic_load_explicit(&book->is_closed, memory_order_relaxed))
-		return (p.tcp_flags & TCP_RST) != 0;
+	if (atomic_load_explicit(&book->is_closed, memory_order_relaxed))
+		return passes_when_closed(frame, &p, is_passive);
 	struct bgp_record r = { .router = { [10] = 0xff, [11] = 0xff }, .link = link };
 	if (p.is_ip6)
 		memcpy(r.router, parsed_dst6(frame, &p), IP6_ADDR_BYTES);
@@ -331,6 +343,10 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 	const bool passes = is_bfd(&p) ? record_bfd(&r, frame, now) : record_tcp(&r, frame, &p, now);
 	if (r.used_at.us == 0 && r.opened[0] == 0 && r.bfd.n_bytes == 0) // answers to a port scan must evict no router
 		return true;
+	if (is_passive && r.has_ended) { // the router has seen the end
+		r.tcp.n_bytes = 0;
+		r.has_ended = false;
+	}
 	r.used_at = now;
 	write_entry(e, &r);
 	return passes || is_passive;
@@ -356,14 +372,12 @@ void bgp_book_on_received(struct bgp_book *book, const uint8_t *frame, uint32_t 
 bool bgp_book_read(const struct bgp_book *book, uint32_t index, struct bgp_record *ret_record)
 {
 	const struct bgp_entry *e = &book->entries[index];
-	if (atomic_load_explicit(&book->is_passive, memory_order_relaxed))
-		return false;
 	for (uint32_t i = 0; i < READ_ATTEMPTS; i++) {
 		const uint32_t before = atomic_load_explicit(&e->n_changes, memory_order_acquire);
 		*ret_record = e->record;
 		atomic_thread_fence(memory_order_acquire);
 		if (before % 2 == 0 && before == atomic_load_explicit(&e->n_changes, memory_order_relaxed))
-			return ret_record->tcp.n_bytes > 0;
+			return ret_record->tcp.n_bytes > 0 || ret_record->bfd.n_bytes > 0;
 	}
 	return false;
 }
@@ -380,7 +394,7 @@ struct mono_time bgp_record_deadline(const struct bgp_book *book, const struct b
 	return mono_is_before(by_bfd, by_bgp) ? by_bfd : by_bgp;
 }
 
-// ---- The frames of a graceful restart ----
+// ---- The frames that end a session ----
 
 static void set_ip_length(struct bgp_frame *f)
 {
@@ -395,32 +409,60 @@ static void set_ip_length(struct bgp_frame *f)
 	ip->checksum = checksum_compute(ip, IP4_BYTES);
 }
 
-// It keeps BIRD's IP header, and so the TTL that GTSM asks for.
-static void write_reset(const struct bgp_record *r, be32 seq, const char *password, bgp_md5 *md5, struct bgp_frame *f)
+// Writes the headers. It keeps BIRD's IP header, and so the TTL that GTSM asks for.
+static void begin_segment(const struct bgp_record *r, be32 seq, uint8_t flags, bool has_password, struct bgp_frame *f)
 {
 	*f = r->tcp;
 	struct tcp_header *tcp = (struct tcp_header *)(f->bytes + l4_offset(f->bytes));
-	*tcp = (struct tcp_header){
-		.src_port = tcp->src_port, .dst_port = tcp->dst_port, .seq = seq, .data_offset = 0x50, .flags = TCP_RST
-	};
-	if (password != NULL) {
+	tcp->seq = seq;
+	tcp->flags = flags;
+	tcp->data_offset = 0x50;
+	if (has_password) {
 		memcpy(tcp + 1, md5_option, sizeof md5_option);
 		f->n_bytes += (uint32_t)sizeof md5_option + BGP_MD5_BYTES;
 		tcp->data_offset = 0xa0;
 	}
+}
+
+static void write_reset(const struct bgp_record *r, be32 seq, const char *password, bgp_md5 *md5, struct bgp_frame *f)
+{
+	begin_segment(r, seq, TCP_RST, password != NULL, f);
+	((struct tcp_header *)(f->bytes + l4_offset(f->bytes)))->ack = 0;
 	set_ip_length(f);
 	seal_segment(f->bytes, f->n_bytes, password, md5);
 }
 
-uint64_t bgp_record_write_admin_down(const struct bgp_record *r, struct bgp_frame *f)
+void bgp_record_write_cease(const struct bgp_book *book, const struct bgp_record *r, bgp_md5 *md5, struct bgp_frame *f)
+{
+	static const uint8_t cease[] = { 0, BGP_HEADER_BYTES + 2, BGP_NOTIFICATION, BGP_CEASE, BGP_CEASE_RESET };
+	const char *password = find_password(book, r);
+	begin_segment(r, be32_from(r->next_seq), TCP_ACK | TCP_PSH, password != NULL, f);
+	memset(f->bytes + f->n_bytes, 0xff, BGP_MARKER_BYTES);
+	memcpy(f->bytes + f->n_bytes + BGP_MARKER_BYTES, cease, sizeof cease);
+	f->n_bytes += BGP_MARKER_BYTES + (uint32_t)sizeof cease;
+	set_ip_length(f);
+	seal_segment(f->bytes, f->n_bytes, password, md5);
+}
+
+static void write_bfd(const struct bgp_record *r, uint8_t state, uint8_t diag, struct bgp_frame *f)
 {
 	*f = r->bfd;
 	struct udp_header *udp = (struct udp_header *)(f->bytes + l4_offset(f->bytes));
 	struct bfd_packet *bfd = (struct bfd_packet *)(udp + 1);
-	bfd->version_diag = 1 << 5 | BFD_DIAG_ADMIN_DOWN;
-	bfd->state_flags = BFD_STATE_ADMIN_DOWN << 6;
+	bfd->version_diag = BFD_VERSION_1 | diag;
+	bfd->state_flags = (uint8_t)(state << 6 | (bfd->state_flags & BFD_LASTING_FLAGS));
 	udp->checksum = 0;
 	udp->checksum = l4_checksum(f->bytes, f->n_bytes, IP_PROTO_UDP);
+}
+
+void bgp_record_write_down(const struct bgp_record *r, struct bgp_frame *f)
+{
+	write_bfd(r, BFD_STATE_DOWN, BFD_DIAG_PATH_DOWN, f);
+}
+
+uint64_t bgp_record_write_admin_down(const struct bgp_record *r, struct bgp_frame *f)
+{
+	write_bfd(r, BFD_STATE_ADMIN_DOWN, BFD_DIAG_ADMIN_DOWN, f);
 	return bfd_interval_us(r) < ADMIN_DOWN_DELAY_US ? bfd_interval_us(r) : ADMIN_DOWN_DELAY_US;
 }
 

@@ -1,4 +1,4 @@
-// A record of a host's BGP and BFD sessions, from which its watchdog can start a graceful restart (RFC 4724).
+// A record of a node's BGP and BFD sessions, from which its watchdog can start a graceful restart (RFC 4724), or end them.
 //
 // A router keeps a peer's routes if the TCP connection ends without a NOTIFICATION, and before BFD or the hold timer
 // expires. A BIRD that hangs, or whose agent is away, cannot end it in time. So the worker records the packets that it
@@ -13,7 +13,7 @@
 #include "common/packet/parse.h"
 
 #define BGP_BOOK_ROUTERS 16
-#define BGP_FRAME_BYTES (ETH_BYTES + IP6_BYTES + 40)
+#define BGP_FRAME_BYTES (ETH_BYTES + IP6_BYTES + 40 + 21) // a signed NOTIFICATION
 #define BGP_OPENINGS 4
 #define BGP_RESTART_FRAMES 3
 #define BGP_KEY_BYTES 81
@@ -42,15 +42,15 @@ struct bgp_record {
 typedef void bgp_md5(const uint8_t *bytes, uint32_t n, const char *password, uint8_t ret_digest[BGP_MD5_BYTES]);
 
 struct bgp_book {
-	bgp_md5 *md5; // valid only in the worker's process
+	bgp_md5 *md5; // valid only in the worker's process. NULL: no OPEN is changed
 	struct bgp_key {
 		uint8_t router[IP6_ADDR_BYTES];
 		char password[BGP_KEY_BYTES];
 	} keys[BGP_BOOK_ROUTERS];
 	uint32_t keepalive_s;
 	uint32_t hold_s;
-	atomic_bool is_passive; // it records, but drops nothing and shows no session
-	atomic_bool is_closed; // the agent is stopping, so BIRD must not reach the routers any more
+	atomic_bool is_passive; // no graceful restart: it records, but drops nothing until it is closed
+	atomic_bool is_closed; // the program is starting or stopping, so BIRD must not reach the routers
 	struct bgp_entry {
 		_Atomic uint32_t n_changes; // odd during a change
 		struct bgp_record record;
@@ -65,10 +65,10 @@ bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, ui
 // Takes any frame for the host itself.
 void bgp_book_on_received(struct bgp_book *book, const uint8_t *frame, uint32_t len);
 
-// False: the entry has no established session, or the worker has stopped in the middle of a change.
+// False: the entry has neither a BGP nor a BFD session that is up, or the worker has stopped while it changed it.
 bool bgp_book_read(const struct bgp_book *book, uint32_t index, struct bgp_record *ret_record);
 
-// When the graceful restart must begin, unless another packet is sent first.
+// For a record with BGP: when the graceful restart must begin, unless another packet is sent first.
 struct mono_time bgp_record_deadline(const struct bgp_book *book, const struct bgp_record *r);
 
 // Writes the TCP resets that begin a graceful restart, and repeats the BFD packet. Returns the number of frames.
@@ -78,3 +78,7 @@ uint32_t bgp_record_write_restart(const struct bgp_book *book, const struct bgp_
 // For a record with BFD: writes the AdminDown that must follow those frames, and returns its delay in microseconds.
 // BIRD keeps the routes only if BFD ends this way. FRR takes it for a failure, and so must see the reset first.
 uint64_t bgp_record_write_admin_down(const struct bgp_record *r, struct bgp_frame *f);
+
+// These end a record's BGP session and its BFD session without a graceful restart.
+void bgp_record_write_cease(const struct bgp_book *book, const struct bgp_record *r, bgp_md5 *md5, struct bgp_frame *f);
+void bgp_record_write_down(const struct bgp_record *r, struct bgp_frame *f);

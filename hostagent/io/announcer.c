@@ -175,7 +175,7 @@ static void apply_defaults(struct announcer *a)
 	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
 	a->wanted.omits_unused_prefixes = is_older;
 	if (a->config->bgp_book != NULL)
-		atomic_store(&a->config->bgp_book->is_passive, is_older);
+		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0);
 }
 
 static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
@@ -220,6 +220,13 @@ void announcer_tend(struct announcer *a, const struct data_plane *dp)
 	struct error err = { 0 };
 	if ((a->netlink != NULL || a->groups != NULL) && announce(a, dp, false, &err) != 0)
 		log_error("routes-failed", "text=\"%s\"", err.text);
+}
+
+void announcer_allow_sessions(const struct announcer *a, bool has_all_routes)
+{
+	struct bgp_book *book = a->config->bgp_book;
+	if (book != NULL && (has_all_routes || a->wanted.restart_s == 0))
+		atomic_store(&book->is_closed, false);
 }
 
 int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err)

@@ -4,7 +4,7 @@
 // With proxy_arp, the host joins the multicast groups of the same addresses instead, or as well.
 //
 // The host's prefixes replace the routes that they cover (hostagent/core/host_routes.h). The kernel's routes hang on a
-// tun of this process, and end with it, but the routers keep theirs for a while (agent_watchdog.h).
+// tun of this process, and end with it, but the routers keep theirs for a while (session_guard.h).
 // Threads: the control thread.
 #pragma once
 
@@ -39,6 +39,10 @@ void announcer_fini(struct announcer *a);
 
 // Brings the routes in line with the data plane. What fails is tried again by the next call.
 void announcer_tend(struct announcer *a, const struct data_plane *dp);
+
+// Lets BIRD reach the routers after the start. A graceful restart waits for all routes, since a router flushes those
+// that a new session does not begin with.
+void announcer_allow_sessions(const struct announcer *a, bool has_all_routes);
 
 // The same with "bgp", but it compares with the kernel's table even if the data plane has not changed.
 NODISCARD int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err);

@@ -33,7 +33,7 @@ struct agent_file_config {
 	struct ip_addr probe_address6; // likewise of DIPs of IPv6
 	struct bgp_file_config bgp;
 	struct routes_config routes; // with `bgp`
-	struct bgp_book *bgp_book; // once agent_watchdog_guard_sessions has made it; else NULL
+	struct bgp_book *bgp_book; // once session_guard_begin has made it; else NULL
 };
 
 // Reads and checks a whole file. ERR_INVALID or ERR_IO with the file, the field and what is right.

@@ -369,6 +369,7 @@ static void on_tend(uv_timer_t *timer)
 	sweep_handles(c);
 	mac_learner_tend(&c->macs, &c->store);
 	announcer_tend(&c->announcer, c->dp);
+	announcer_allow_sessions(&c->announcer, !is_more);
 	link_watch_drain(&c->links); // opening a port changes its interface
 	if (!is_more && data_plane_get_config(c->dp) != NULL)
 		c->has_served = true;

@@ -39,7 +39,6 @@ ananta_test(mux-loop REAL SOURCES dpdk/test_loop.c ../dpdk/ring_port.c DEPENDS m
 ananta_test(mux-gate PURE SOURCES path/test_gate.c DEPENDS mux_fixture)
 ananta_test(mux-talkers PURE SOURCES overload/test_talkers.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-refusal PURE SOURCES path/test_refusal.c DEPENDS mux_fixture)
-ananta_test(mux-bfd-down PURE SOURCES routes/test_bfd_down.c DEPENDS mux_core test_support)
 ananta_test(mux-side-buffers REAL SOURCES dpdk/test_side_buffers.c DEPENDS mux_fixture mux_dpdk)
 ananta_test(mux-exchange REAL SOURCES dpdk/test_exchange.c DEPENDS mux_fixture Threads::Threads)
 ananta_test(mux-contract PURE SOURCES test_contract.c DEPENDS mux_fixture)

@@ -1,4 +1,4 @@
-// When a host's watchdog starts a graceful restart, and with which frames.
+// When a node's watchdog ends its sessions, and with which frames.
 #include "tests/support/suite.h"
 
 #include <string.h>
@@ -67,7 +67,7 @@ static void establish(const char *own, const char *router)
 static uint64_t deadline_ms(void)
 {
 	struct bgp_record r;
-	return bgp_book_read(&book, 0, &r) ? bgp_record_deadline(&book, &r).us / 1000 : 0;
+	return bgp_book_read(&book, 0, &r) && r.tcp.n_bytes > 0 ? bgp_record_deadline(&book, &r).us / 1000 : 0;
 }
 
 START_TEST(the_restart_comes_before_the_routers_bfd_expires)
@@ -184,6 +184,30 @@ static void check_frames(const char *password, uint8_t n_signed_bytes)
 	ck_assert_uint_eq(frames[2].bytes[p.l4_off + 9], ADMIN_DOWN);
 }
 
+static void check_cease(const char *own, const char *router, const char *password)
+{
+	struct bgp_frame f;
+	struct bgp_record r;
+	struct parsed p;
+	establish(own, router);
+	book.is_passive = book.is_closed = true;
+	ck_assert(bgp_book_read(&book, 0, &r));
+	memcpy(book.keys[0].router, r.router, sizeof r.router);
+	snprintf(book.keys[0].password, BGP_KEY_BYTES, "%s", password);
+	bgp_record_write_cease(&book, &r, fake_md5, &f);
+	ck_assert(test_checksums_ok(f.bytes, f.n_bytes, NULL));
+	ck_assert_int_eq(test_parse(f.bytes, f.n_bytes, &p), DROP_NONE);
+	ck_assert_uint_eq(be32_to(load32(f.bytes + p.l4_off + 4)), seq);
+	ck_assert_uint_eq(f.n_bytes - p.l4_off, password[0] != '\0' ? 61 : 41);
+	ck_assert_mem_eq(f.bytes + f.n_bytes - 6, "\xff\0\x15\3\6\4", 6);
+	ck_assert(bgp_book_on_sending(&book, f.bytes, f.n_bytes, 0, mono_from_us(1)));
+	bgp_record_write_down(&r, &f);
+	ck_assert(test_checksums_ok(f.bytes, f.n_bytes, NULL));
+	ck_assert_mem_eq(f.bytes + p.l4_off + 8, "\x25\x40\3\x18\0\0\0\1\0\0\0\2", 12);
+	ck_assert(bgp_book_on_sending(&book, f.bytes, f.n_bytes, 0, mono_from_us(1)));
+	ck_assert(!send_message(OPEN, "") && !send_bfd(DOWN)); // they would begin the next stale session
+}
+
 START_TEST(a_restart_is_two_resets_and_an_admin_down)
 {
 	establish("10.0.0.2", "10.0.0.1");
@@ -230,7 +254,38 @@ START_TEST(bfd_pauses_after_a_missed_deadline)
 }
 END_TEST
 
-SUITE_MAIN("BGP book", bfd_pauses_after_a_missed_deadline, an_open_says_that_forwarding_went_on_if_it_can_be_signed,
+START_TEST(without_graceful_restart_the_end_is_a_cease_and_a_down)
+{
+	check_cease("10.0.0.2", "10.0.0.1", "");
+	check_cease("10.0.0.2", "10.0.0.1", "secret");
+	check_cease("fd00::2", "fd00::1", "");
+	check_cease("fd00::2", "fd00::1", "secret");
+}
+END_TEST
+
+START_TEST(without_graceful_restart_only_sessions_that_are_up_are_recorded)
+{
+	struct bgp_record r;
+	establish("10.0.0.2", "10.0.0.1");
+	book.is_passive = true;
+	ck_assert(send_message(NOTIFICATION, "\6\2") && send_bfd(DOWN));
+	ck_assert(!bgp_book_read(&book, 0, &r));
+	ck_assert(send_bfd(UP));
+	ck_assert(bgp_book_read(&book, 0, &r) && r.tcp.n_bytes == 0);
+}
+END_TEST
+
+START_TEST(a_record_that_is_being_written_is_not_read)
+{
+	establish("10.0.0.2", "10.0.0.1");
+	book.entries[0].n_changes++;
+	ck_assert_uint_eq(deadline_ms(), 0);
+}
+END_TEST
+
+SUITE_MAIN("BGP book", without_graceful_restart_the_end_is_a_cease_and_a_down,
+           without_graceful_restart_only_sessions_that_are_up_are_recorded, a_record_that_is_being_written_is_not_read,
+           bfd_pauses_after_a_missed_deadline, an_open_says_that_forwarding_went_on_if_it_can_be_signed,
            the_restart_comes_before_the_routers_bfd_expires, without_bfd_only_a_new_message_postpones_the_restart,
            a_shutdown_of_bird_becomes_a_restart, any_other_notification_reaches_the_router,
            other_connections_do_not_disturb_the_session, sixteen_routers_fit_and_only_a_session_evicts_one,

@@ -6,6 +6,7 @@
 #include "common/dpdk/eal.h"
 #include "common/packet/capture/tap.h"
 #include "common/packet/signed/path_probe.h"
+#include "common/packet/bgp_book.h"
 #include "mux/dpdk/workers.h"
 #include "tests/support/suite.h"
 #include "tests/unit/dpdk/ring_port.h"
@@ -138,6 +139,7 @@ static struct test_frame bfd(bool is_in, bool is_up)
 	const struct test_tuple out = {
 		.src = MUX_ADDRESS, .dst = ROUTER, .src_port = 49152, .dst_port = 3784, .ttl = 255
 	};
+	enum { BFD_CONTROL_BYTES = 24 };
 	const uint8_t control[BFD_CONTROL_BYTES] = {
 		0x20, is_up ? 0xc0 : 0x40, 3, BFD_CONTROL_BYTES, 0, 0, 0, 1, 0, 0, 0, 2
 	};
@@ -423,19 +425,19 @@ END_TEST
 
 START_TEST(what_bfd_says_last_is_noted_for_whoever_survives_the_mux)
 {
-	struct bfd_book book = { 0 };
-	struct bfd_frame down_frames[BFD_ROUTERS_MAX];
+	struct bgp_book book = { .is_passive = true };
+	struct bgp_record record;
 	f = fixture_create(MUX_ADDRESS);
 	start(1, (struct loop_config){ 0 });
-	w.bfd = &book;
+	w.bgp_book = &book;
 	const struct test_frame up = bfd(false, true);
 	const struct test_frame down = bfd(false, false);
 	ring_port_put(to_tap, pool, &up);
 	pass(1);
-	ck_assert_uint_eq(bfd_book_make_down(&book, down_frames), 1);
+	ck_assert(bgp_book_read(&book, 0, &record));
 	ring_port_put(to_tap, pool, &down);
 	pass(1);
-	ck_assert_uint_eq(bfd_book_make_down(&book, down_frames), 0);
+	ck_assert(!bgp_book_read(&book, 0, &record));
 }
 END_TEST
 

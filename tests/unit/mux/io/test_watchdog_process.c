@@ -23,6 +23,8 @@
 #define LIMIT_MS "300"
 #define LOOPS_OF_A_LIFE 20 // of 50 ms: three times the limit
 #define TOO_LONG_MS 20000
+#define BFD_CONTROL_BYTES 24
+#define BFD_FRAME_BYTES (ETH_BYTES + IP4_BYTES + 8 + BFD_CONTROL_BYTES)
 
 extern char **environ;
 
@@ -133,17 +135,18 @@ static void on_talk(uv_timer_t *timer)
 }
 
 // What BIRD said last to its router: the session is up (RFC 5880 section 4.1).
-static void note_session(struct bfd_book *book)
+static void note_session(struct bgp_book *book)
 {
 	static const uint8_t control[BFD_CONTROL_BYTES] = { 0x20, 3 << 6, 3, BFD_CONTROL_BYTES, 1, 2, 3, 4, 5, 6, 7, 8 };
 	struct test_tuple t = { .src = "10.0.0.31", .dst = "10.0.0.1", .src_port = 49152, .dst_port = 3784 };
 	struct test_frame f = test_udp(&t, control, sizeof control);
-	bfd_book_note(book, test_data(&f), f.len);
+	(void)bgp_book_on_sending(book, test_data(&f), f.len, 0, mono_from_us(1));
 }
 
 static int play(const char *role)
 {
 	static struct played p;
+	static struct node_config node;
 	p.role = role;
 	uv_loop_init(&p.loop);
 	uv_timer_init(&p.loop, &p.worker);
@@ -152,8 +155,8 @@ static int play(const char *role)
 	const char *uplink = strcmp(role, "has-router") == 0 ? "lo" : "";
 	if (watchdog_process_create(&mux_watchdog, "mux1", (uint32_t)atoi(LIMIT_MS), &p.watchdog, NULL) != 0)
 		return EXIT_FAILURE;
-	strcpy(mux_watchdog_page(p.watchdog)->interface, uplink);
-	note_session(&mux_watchdog_page(p.watchdog)->bfd);
+	strcpy(node.uplink_interface, uplink);
+	note_session(session_guard_begin(p.watchdog, &node, &(struct bgp_file_config){ 0 }));
 	if (watchdog_process_start(p.watchdog, &p.loop, NULL) != 0)
 		return EXIT_FAILURE;
 	uv_timer_start(&p.worker, on_worker, 0, 50);

@@ -1,0 +1,42 @@
+// Ends a node's BGP and BFD sessions at its routers when the program stops or dies. BIRD cannot, since its packets
+// pass through the program. A router would otherwise keep the old sessions, refuse the new ones, and drop the routes
+// when a timer expires, long after the restart.
+//
+// A host with graceful restart starts one, also when BIRD ends or hangs. Any other node sends a Cease and a BFD Down.
+// The frames come from common/packet/bgp_book.h, which lies in the watchdog's page.
+// Threads: the control thread, and the watchdog's process.
+#pragma once
+
+#include "common/bgp/bgp_config.h"
+#include "common/io/watchdog_process.h"
+#include "common/packet/bgp_book.h"
+
+struct session_guard_page {
+	struct watchdog_page common;
+	_Alignas(64) struct bgp_book book;
+	bool guards_sessions;
+	char interfaces[NODE_LINKS][NODE_INTERFACE_BYTES];
+	struct ip_addr aliases[NODE_LINKS]; // by which BIRD knows the router of an unnumbered link; else unspecified
+	uint16_t vlan;
+	struct bgp_config bgp;
+};
+
+// Returns the book for the worker to fill. NULL: this node's sessions are not guarded.
+// If BIRD offers graceful restart, the book is closed, and the caller opens it once the routes are set.
+struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct node_config *node,
+                                     const struct bgp_file_config *bgp);
+
+// Passes on the passwords after a reload. A NULL watchdog is fine.
+void session_guard_set_peers(struct watchdog_process *w, const struct bgp_file_config *bgp);
+
+// Ends the watchdog and the sessions, within 0.1 s. For a graceful restart, the routes must still exist. NULL is fine.
+void session_guard_stop(struct watchdog_process *w);
+
+// The routers whose sessions were ended without a graceful restart.
+struct ended_sessions {
+	uint32_t n_routers;
+	uint32_t n_reached; // the kernel has taken a frame for them
+};
+
+// In the watchdog: watches the program until it is dead, and then ends its sessions.
+struct ended_sessions session_guard_watch(const struct watchdog_program *program, const struct watchdog_page *page);
