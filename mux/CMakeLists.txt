@@ -44,7 +44,6 @@ ananta_pure_library(mux_core SOURCES
   core/pins/pins.c
   core/routes/announcement.c
   core/routes/vip_probes.c
-  core/routes/bfd_down.c
   core/segment/claims.c
   core/segment/election.c
   core/segment/hello.c

@@ -7,6 +7,7 @@
 #include "common/dpdk/ip_parts.h"
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
+#include "common/dpdk/record_bgp.h"
 #include "common/io/clock.h"
 #include "common/packet/bgp_book.h"
 #include "hostagent/core/path/cache/agent_cache.h"
@@ -294,20 +295,6 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 	loop_submit_fragments(l);
 	l->sender = 0;
 	return n;
-}
-
-// Returns how many frames are left.
-static uint16_t record_bgp(struct bgp_book *book, struct rte_mbuf **mbufs, uint16_t n)
-{
-	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));
-	uint16_t n_left = 0;
-	for (uint16_t i = 0; i < n; i++) {
-		if (bgp_book_on_sending(book, rte_pktmbuf_mtod(mbufs[i], uint8_t *), mbufs[i]->data_len, 0, now))
-			mbufs[n_left++] = mbufs[i];
-		else
-			rte_pktmbuf_free(mbufs[i]);
-	}
-	return n_left;
 }
 
 // The host's own packets leave as they are, but for probes of the VMs.

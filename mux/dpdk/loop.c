@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/port_io.h"
+#include "common/dpdk/record_bgp.h"
 #include "common/io/clock.h"
 #include "common/io/pages.h"
 #include "mux/core/path/host_probe.h"
@@ -389,8 +390,8 @@ static uint32_t turn_tap(struct loop *l)
 		for (uint16_t i = 0; i < l->n_own; i++)
 			gateway_set_on_sent(&l->all->gateways, &l->gateways, rte_pktmbuf_mtod(l->own[i], uint8_t *),
 			                    l->own[i]->data_len);
-		for (uint16_t i = 0; l->all->bfd != NULL && i < l->n_own; i++)
-			bfd_book_note(l->all->bfd, rte_pktmbuf_mtod(l->own[i], uint8_t *), l->own[i]->data_len);
+		if (l->n_own > 0 && l->all->bgp_book != NULL)
+			l->n_own = record_bgp(l->all->bgp_book, l->own, l->n_own);
 	}
 	uint32_t n = l->n_own;
 	send_own(l);

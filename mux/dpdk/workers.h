@@ -24,7 +24,6 @@
 #include "common/packet/gateway_set.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
-#include "mux/core/routes/bfd_down.h"
 #include "mux/core/segment/segment_ring.h"
 #include "mux/core/tables/next_hops.h"
 #include "mux/dpdk/loop.h"
@@ -51,7 +50,7 @@ struct workers {
 	uint16_t tap;
 	struct rte_mempool *pool;
 	struct tick_clock clock;
-	struct bfd_book *bfd; // where BFD packets of the node are noted; NULL: nowhere. Set before the start
+	struct bgp_book *bgp_book; // records the node's sessions; may be NULL. Set before the start
 	_Atomic uint64_t rx_missed; // as workers_read_uplink has found it
 	atomic_bool spreads_sources; // over encap_sources of the settings: the control thread says when
 	struct next_hops next_hops;
