@@ -90,6 +90,6 @@ class Stopping(unittest.TestCase):
     def test_a_start_needs_neither_managers_nor_saved_state(self):
         self.first.anantactl("init", "--pool", POOL)
         self.first.systemctl("stop", "ananta-manager", *UNITS)
-        self.first.run("rm", "/var/lib/ananta/mux/config", "/run/ananta/config", "/etc/ananta/agent-tls/boot-state")
+        self.first.run("rm", "/var/lib/ananta/mux/config", "/run/ananta/agent/config", "/etc/ananta/agent-tls/boot-state")
         self.first.systemctl("start", *UNITS)
-        self.assertIsNone(self.mux_filter())
+        eventually(lambda: "there is no saved state" in self.first.journal("--unit", "ananta-mux"), "the mux has started with nothing")
