@@ -42,13 +42,6 @@ static bool send_frame(const struct session_guard *g, uint32_t link, const struc
 
 // ---- Graceful restarts ----
 
-static bool read_restartable(const struct bgp_book *book, uint32_t index, struct bgp_record *ret_record)
-{
-	if (atomic_load(&book->is_passive) || !bgp_book_read(book, index, ret_record))
-		return false;
-	return ret_record->tcp.n_bytes > 0;
-}
-
 static void restart_session(struct session_guard *g, uint32_t index, const struct bgp_record *r, const char *cause)
 {
 	const struct bgp_peer *peer = find_peer(g->page, r);
@@ -94,9 +87,16 @@ static uint64_t send_admin_downs(struct session_guard *g)
 static void restart_all(struct session_guard *g, const char *cause)
 {
 	struct bgp_record r;
-	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++)
-		if (read_restartable(&g->page->book, i, &r))
+	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++) {
+		if (!bgp_book_read(&g->page->book, i, &r))
+			continue;
+		if (r.tcp.n_bytes > 0) {
 			restart_session(g, i, &r, cause);
+		} else if (find_peer(g->page, &r) != NULL) { // only BFD has come up so far
+			g->restarts[i].link = r.link;
+			(void)bgp_record_write_admin_down(&r, &g->restarts[i].admin_down);
+		}
+	}
 	for (uint64_t wait_us; (wait_us = send_admin_downs(g)) != UINT64_MAX;)
 		usleep((useconds_t)wait_us);
 }
@@ -106,8 +106,10 @@ static uint64_t restart_overdue(struct mono_time now, void *user)
 	struct session_guard *g = user;
 	uint64_t wait_us = UINT64_MAX;
 	struct bgp_record r;
+	if (atomic_load(&g->page->book.is_passive))
+		return wait_us;
 	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++) {
-		if (!read_restartable(&g->page->book, i, &r))
+		if (!bgp_book_read(&g->page->book, i, &r) || r.tcp.n_bytes == 0)
 			continue;
 		const struct mono_time deadline = bgp_record_deadline(&g->page->book, &r);
 		if (mono_is_before(now, deadline))
@@ -181,10 +183,9 @@ struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct no
 			page->aliases[i] = node->links[i].gateways[true];
 	}
 	page->book.is_passive = bgp->bgp.restart_s == 0 || !bgp->names_restart_s;
-	if (bgp->bgp.restart_s > 0) {
+	page->book.is_closed = bgp->is_host;
+	if (bgp->bgp.restart_s > 0)
 		page->book.md5 = tcp_md5_compute;
-		page->book.is_closed = true;
-	}
 	page->book.keepalive_s = bgp->bgp.keepalive_s;
 	page->book.hold_s = bgp->bgp.hold_s;
 	session_guard_set_peers(w, bgp);

@@ -22,7 +22,7 @@ struct session_guard_page {
 };
 
 // Returns the book for the worker to fill. NULL: this node's sessions are not guarded.
-// If BIRD offers graceful restart, the book is closed, and the caller opens it once the routes are set.
+// A host's book is closed at first, and its agent opens it once the routes are set.
 struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct node_config *node,
                                      const struct bgp_file_config *bgp);
 

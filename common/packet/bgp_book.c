@@ -169,7 +169,7 @@ static bool record_bfd(struct bgp_record *r, const uint8_t *frame, struct mono_t
 		return false;
 	r->bfd.n_bytes = 0;
 	r->bfd_at = now;
-	if (bfd_is_up(bfd_of(frame)) && !r->has_ended) // or the pause would begin again
+	if (bfd_of(frame)->state_flags >> 6 > BFD_STATE_DOWN && !r->has_ended) // or the pause would begin again
 		keep_frame(&r->bfd, frame, sizeof(struct udp_header) + sizeof(struct bfd_packet));
 	else
 		r->router_rx_us = 0; // FRR asks for a longer interval until its session is up
@@ -360,6 +360,8 @@ void bgp_book_on_received(struct bgp_book *book, const uint8_t *frame, uint32_t 
 	const struct bfd_packet *bfd = bfd_of(frame);
 	for (struct bgp_entry *e = book->entries; e < book->entries + BGP_BOOK_ROUTERS; e++) {
 		if (e->record.bfd.n_bytes == 0 || bfd_of(e->record.bfd.bytes)->discriminators[0] != bfd->discriminators[1])
+			continue;
+		if (!bfd_is_up(bfd_of(e->record.bfd.bytes)))
 			continue;
 		struct bgp_record r = e->record;
 		r.router_rx_us = be32_to(bfd->required_rx_us);

@@ -1,4 +1,4 @@
-// A record of a node's BGP and BFD sessions, from which its watchdog can start a graceful restart (RFC 4724), or end them.
+// A record of a node's BGP and BFD sessions, with which its watchdog ends them or starts a graceful restart (RFC 4724).
 //
 // A router keeps a peer's routes if the TCP connection ends without a NOTIFICATION, and before BFD or the hold timer
 // expires. A BIRD that hangs, or whose agent is away, cannot end it in time. So the worker records the packets that it
@@ -33,7 +33,7 @@ struct bgp_record {
 	uint32_t next_seq;
 	struct mono_time tcp_at;
 	bool has_ended; // BIRD has shut down, crashed or missed its deadline
-	struct bgp_frame bfd; // the latest packet, if it said Up
+	struct bgp_frame bfd; // the latest packet, if it said Init or Up: either brings the router's end up
 	struct mono_time bfd_at;
 	uint32_t router_rx_us; // the BFD interval that the router has asked for
 };

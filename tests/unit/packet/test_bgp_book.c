@@ -7,7 +7,7 @@
 #include "tests/support/packet_builder.h"
 
 enum { OPEN = 1, UPDATE, NOTIFICATION, KEEPALIVE };
-enum { ADMIN_DOWN = 0, DOWN = 1, UP = 3 };
+enum { ADMIN_DOWN = 0, DOWN = 1, INIT = 2, UP = 3 };
 
 static struct bgp_book book;
 static struct test_tuple tuple;
@@ -270,7 +270,7 @@ START_TEST(without_graceful_restart_only_sessions_that_are_up_are_recorded)
 	book.is_passive = true;
 	ck_assert(send_message(NOTIFICATION, "\6\2") && send_bfd(DOWN));
 	ck_assert(!bgp_book_read(&book, 0, &r));
-	ck_assert(send_bfd(UP));
+	ck_assert(send_bfd(INIT)); // the router's end goes up
 	ck_assert(bgp_book_read(&book, 0, &r) && r.tcp.n_bytes == 0);
 }
 END_TEST
