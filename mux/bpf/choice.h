@@ -43,6 +43,14 @@ static __always_inline const struct cache_dip *find_dip(__u32 table, __u32 index
 	return (const struct cache_dip *)find_cell(table + 1 + index);
 }
 
+static __always_inline __u32 mark_of_table(__u32 table)
+{
+	const union cache_cell *head = find_cell(table);
+	if (head == NULL)
+		return 0;
+	return head->table.mark;
+}
+
 // In an unsettled endpoint, a SYN takes its pin along to the bucket's owner.
 static __always_inline bool moves_pin(const struct cache_table *table, const struct visit *v)
 {

@@ -41,8 +41,10 @@ static __always_inline enum punt_reason find_way(const struct cache_entry *e, co
 	*ret_way = (struct way){ .to = addr_of_words(e->addr) };
 	if (e->table == 0) // the port has only one DIP
 		return PUNT_NONE;
-	if (e->earlier_table != 0 && stays_with_server(e->earlier_table, e->awaited, v, p->is_ip6))
+	if (e->earlier_table != 0 && stays_with_server(e->earlier_table, e->awaited, v, p->is_ip6)) {
+		ret_way->mark = mark_of_table(e->table); // a live agent must look for the connection at the stand-ins
 		return PUNT_NONE;
+	}
 	return choose_dip(e->table, v, p->is_ip6, ret_way);
 }
 

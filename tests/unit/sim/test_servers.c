@@ -81,10 +81,19 @@ START_TEST(the_filters_carry_connections_while_their_programs_restart)
 	const struct sim_stats n = assert_whole(RESTARTS, "--filters on");
 	const struct sim_stats not_staying = assert_whole(RESTARTS, "--filters on --sabotage no-staying");
 	const struct sim_stats never_away = assert_whole(RESTARTS, "--filters on --sabotage never-away");
+	(void)assert_whole(RESTARTS, "--filters off"); // the workers have neither rule
 	ck_assert_uint_gt(n.carried_without_mux, 0);
 	ck_assert_uint_gt(n.carried_without_agent, 0);
 	ck_assert_uint_gt(not_staying.detours, 2 * n.detours);
 	ck_assert_uint_gt(never_away.lost, n.lost);
+}
+
+// A mux that only misses a server's answers takes its agent for restarting. Its filters then send that agent packets of
+// connections which began at a stand-in, unless they have a pin.
+START_TEST(a_live_agent_does_not_reset_the_connections_of_its_stand_in)
+{
+	const char *cut = THREE " --udp 0 --seed 2 --lifetime 20:60 --churn one-way=25@30+3";
+	ck_assert_uint_gt(assert_whole(cut, "--filters on --max-pins 0").stood_in, 0);
 }
 
 // Lost acknowledgements leave sockets that repeat their SYN-ACK or FIN.
@@ -120,4 +129,5 @@ SUITE_MAIN("sim-servers", the_filters_carry_nine_packets_in_ten_while_muxes_and_
            udp_flows_and_clients_with_affinity_survive_changes_of_the_dips,
            the_filters_carry_connections_while_their_programs_restart,
            no_reply_leaves_with_the_servers_address_after_a_restart, a_run_fails_if_a_new_agent_forgets_connections,
-           no_packet_overtakes_one_that_waits_for_a_slow_worker, the_same_options_give_the_same_run)
+           no_packet_overtakes_one_that_waits_for_a_slow_worker,
+           a_live_agent_does_not_reset_the_connections_of_its_stand_in, the_same_options_give_the_same_run)
