@@ -288,9 +288,21 @@ class History:
             raise Wrong(f"{untrusted.name} does not yield to {machine.name}, although neither has taken part in an expulsion")
         return untrusted
 
+    def remove_missing_managers(self, machine):
+        """`reset` demands that if the machine's side would lose its majority."""
+        members = [row for row in machine.ask("cluster", "status")["replicas"] if row["member"] != "no"]
+        missing = [row["id"] for row in members if row["role"] not in ("leader", "follower")]
+        if not missing:
+            raise Wrong(f"`reset` fails on {machine.name}, although all its managers answer")
+        self.contacts.repair(machine)
+        for number in missing:
+            machine.must_ctl("cluster", "remove", number)
+
     def reset(self, machine):
         self.note_loss("reset of an untrusted machine", machine)
-        machine.must_ctl("reset", "--yes", "--timeout", "3")
+        if machine.ctl("reset", "--yes", "--timeout", "3").code != 0:
+            self.remove_missing_managers(machine)
+            machine.must_ctl("reset", "--yes", "--timeout", "3")
         machine.power_off()
         machine.wipe()
 

@@ -19,6 +19,8 @@ def no_contact(history, first, second, third, *_):
     history.lose_machine(first)
     restore(history, second)
     restore(history, third)
+    if second.must_ctl("cluster", "keep", second.api, "--managers", first.api, "-o", "json").json()["result"] != "unchanged":
+        raise Wrong("`cluster keep` takes a manager that does not answer for a rival")
 
 
 def introduced(history, first, second, third, fourth, _):
@@ -47,6 +49,18 @@ def distrusted_copy(history, first, second, third, *_):
     history.part_into([0, 0, 1, 0, 0])
     restore(history, third)
     history.expel(first, second.name)
+
+
+def distrusted_original(history, first, second, third, *_):
+    """The side that must be reset still lists a lost manager."""
+    history.begin(2)
+    restore(history, third)
+    history.lose_machine(second)
+    history.expel(third, second.name)
+    leaders, _ = history.await_reports()
+    if history.keep(leaders, third, third.api) is not first:
+        raise Wrong("`cluster keep` does not advise the reset of the original")
+    history.reset(first)
 
 
 def found_at_former_address(history, first, second):
@@ -84,6 +98,7 @@ STORIES = {
     "introduced": (introduced, set()),
     "expelled": (expelled, set()),
     "distrusted-copy": (distrusted_copy, {DISTRUST}),
+    "distrusted-original": (distrusted_original, set()),
     "reused-address": (reused_address, set()),
     "other-site": (other_site, set()),
 }
