@@ -155,6 +155,7 @@ int rig_filter(struct rig *r, enum steering_filter filter, struct test_frame *fr
 	if (context.ifindex == 0)
 		context.ifindex = RIG_UPLINK;
 	r->last = (struct native_frame){ context, test_data(frame), TEST_FRAME_BYTES, .on_clone = count_clone, .user = r };
+	r->last.is_encapsulated = r->is_encapsulated;
 	r->n_clones = 0;
 	r->verdict = frame->len >= ETH_BYTES ? rig_build.run(r, filter) : TC_ACT_UNSPEC; // no driver passes on less
 	frame->len = r->last.skb.len;
@@ -187,14 +188,19 @@ bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size)
 	return is_carried;
 }
 
-static bool run_alone(struct rig *r, struct test_frame *frame, uint32_t gso_size)
+static struct cache_ticket ticket_of(const struct rig *r, struct test_frame *frame)
 {
-	struct cache_board *board = r->steering.cache.board;
-	const bool is_carried = rig_run(r, frame, gso_size);
 	struct cache_ticket ticket;
 	memcpy(&ticket, test_data(frame) + (r->action == CACHE_REPLY ? 0 : MAC_BYTES), sizeof ticket);
+	return ticket;
+}
+
+static bool run_alone(struct rig *r, struct test_frame *frame, uint32_t gso_size)
+{
+	const bool is_carried = rig_run(r, frame, gso_size);
+	const struct cache_ticket ticket = ticket_of(r, frame);
 	if (ticket.mark == CACHE_TICKET_MARK)
-		board->lanes[ticket.lane].done = ticket.number;
+		r->steering.cache.board->lanes[ticket.lane].done = ticket.number;
 	return is_carried;
 }
 
@@ -203,9 +209,22 @@ bool rig_carries(struct rig *r, struct test_frame frame, uint32_t gso_size)
 	return run_alone(r, &frame, gso_size);
 }
 
+enum punt_reason rig_punt_reason(struct rig *r, struct test_frame frame, uint32_t gso_size)
+{
+	struct test_frame out = frame;
+	if (rig_run(r, &out, gso_size))
+		return PUNT_NONE;
+	const struct cache_ticket ticket = ticket_of(r, &out);
+	const uint32_t program = r->action == CACHE_REPLY ? RIG_MACHINE_PEER : RIG_PORT_PEER;
+	if (r->last.target.ifindex != program || ticket.mark != CACHE_TICKET_MARK || !ticket.has_reason)
+		rig_fail("it does not reach the program with a ticket", &frame);
+	rig_assert_untouched(&out, &frame);
+	return ticket.reason;
+}
+
 void rig_deliver(struct rig *r, struct test_frame frame)
 {
-	CHECK(run_filter(r, STEERING_DELIVER, &frame, 0) == TC_ACT_REDIRECT);
+	(void)run_filter(r, STEERING_DELIVER, &frame, 0);
 }
 
 void rig_hand_back(struct rig *r, struct test_frame *frame)

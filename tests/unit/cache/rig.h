@@ -11,6 +11,9 @@
 enum { RIG_PINS = 600, RIG_FLOWS = 4096 };
 enum { RIG_UPLINK = 1, RIG_PORT_PEER = 102, RIG_MACHINE_PEER, RIG_OTHER_LINK }; // interfaces
 
+// Values of tc_index (common/bpf/hooks.h). Released filters on the same machine read them, so they must never change.
+enum { RIG_HANDED_OVER = 0xa7a0, RIG_DELIVERED, RIG_SENT, RIG_HAS_ALIAS = 0xa7c0 };
+
 #define RIG_HAIRPIN "169.254.7.7"
 #define RIG_HAIRPIN6 "fd00::7:7"
 
@@ -20,6 +23,7 @@ struct rig {
 	struct native_machine machine;
 	struct flow_cache *cache; // the test's
 	enum cache_action action;
+	bool is_encapsulated; // as in a native_frame, for the next frames
 	// Of the last frame. Only the native build tells its target, its tc_index and its clones.
 	struct native_frame last;
 	int verdict;
@@ -76,6 +80,9 @@ bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size);
 
 // The same for a frame that overtakes no other: its ticket counts as done at once.
 bool rig_carries(struct rig *r, struct test_frame frame, uint32_t gso_size);
+
+// Returns the reason in the frame's ticket, or PUNT_NONE if the filters carry it. The worker keeps that ticket.
+enum punt_reason rig_punt_reason(struct rig *r, struct test_frame frame, uint32_t gso_size);
 
 // Passes a frame that the agent's worker delivers to the machine.
 void rig_deliver(struct rig *r, struct test_frame frame);

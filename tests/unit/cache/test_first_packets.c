@@ -5,15 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "hostagent/core/path/cache/agent_cache.h"
+#include "tests/unit/cache/agent_rig.h"
 #include "tests/unit/cache/builds.h"
-#include "tests/unit/cache/memory.h"
-#include "tests/unit/cache/rig.h"
-#include "tests/unit/hostagent/fixture.h"
-
-#define VIP "203.0.113.70"
-#define MACHINE "10.0.0.21"
-#define MUX "10.0.0.31"
 
 enum { N_CLIENTS = 40, N_FLOWS = 16384 };
 
@@ -66,49 +59,19 @@ static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint
 	return is_reply ? f : fixture_encapsulate(addr(MUX), addr(MACHINE), &f);
 }
 
-// True: it has passed, and *frame is what has left the agent.
-static bool process(struct agent_fixture *f, struct test_frame *frame, bool is_reply)
-{
-	memcpy(test_data(frame), is_reply ? &FIXTURE_GATEWAY_MAC : &f->agent.settings.uplink_mac, MAC_BYTES);
-	if (is_reply)
-		memcpy(test_data(frame) + MAC_BYTES, &f->config->ports[f->config->machine_port].mac, MAC_BYTES);
-	const struct agent_packet p =
-		is_reply ? fixture_outbound(f, f->config->machine_port, frame) : fixture_inbound(f, frame);
-	if (f == &cached && p.verdict == AGENT_TO_VM)
-		services_on_delivered(&f->agent, &p);
-	frame->offset = (uint32_t)(p.frame - frame->buf);
-	frame->len = p.len;
-	return is_reply ? p.verdict == AGENT_TO_UPLINK : p.verdict == AGENT_TO_VM && p.port == f->config->machine_port;
-}
-
-// The fixtures have a clock of their own, so the kernel's times mean nothing to them.
-static void replay(void)
-{
-	struct cache_board *board = rig.steering.cache.board;
-	for (uint64_t i = board->n_read; i < board->n_reported; i++)
-		board->reports[i % CACHE_REPORTS].time_ns = 0;
-	(void)reports_replay(&cached.agent);
-}
-
 // The way of a frame through the filters and, if they leave it, through the worker's loop. Returns whether it passes.
 static bool send_to_both(struct test_frame frame, bool is_reply)
 {
 	struct test_frame original = frame;
 	struct test_frame of_plain = frame;
-	const bool passes = process(&plain, &of_plain, is_reply);
+	const bool passes = agent_rig_process(&plain, &of_plain, is_reply);
 	rig.action = is_reply ? CACHE_REPLY : CACHE_UNWRAP;
 	const bool is_carried = rig_run(&rig, &frame, 0);
 	++*(is_carried ? &totals.n_carried : &totals.n_left);
-	if (!is_carried) {
-		replay();
-		rig_hand_back(&rig, &frame);
-	}
-	if (passes != (is_carried || process(&cached, &frame, is_reply)))
+	if (passes != (is_carried || agent_rig_receive(&rig, &cached, &frame, is_reply)))
 		rig_fail("only one agent passes", &original);
 	if (passes)
 		rig_assert_equal(&of_plain, &frame, &original);
-	if (passes && !is_carried && !is_reply)
-		rig_deliver(&rig, frame);
 	return passes;
 }
 
@@ -128,40 +91,27 @@ static void run_whole(struct talk t)
 		continue;
 }
 
-static void sweep(void)
-{
-	replay();
-	rig_advance(&rig, CACHE_SWEEP_US);
-	agent_cache_update(&cached.agent);
-}
-
 static void begin(void)
 {
-	const struct ip_addr mux = test_addr(addr(MUX));
-	const struct ip_addr vip = test_addr(addr(VIP));
 	for (int i = 0; i < 2; i++) {
 		fixture_init(i == 0 ? &plain : &cached, N_FLOWS);
 		fixture_share(i == 0 ? &plain : &cached);
 	}
 	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
-	ck_assert(steering_put(&rig.steering, STEERING_MUXES, &mux, 128) &&
-	          steering_put(&rig.steering, STEERING_VIPS, &vip, 128));
-	ck_assert(agent_cache_create(&cached.agent, &rig.steering.cache));
-	rig.cache = cached.agent.cache;
-	sweep();
+	agent_rig_start(&rig, &cached);
 	totals = (struct rig_totals){ 0 };
 }
 
 static void pass_second(void)
 {
-	sweep();
+	agent_rig_sweep(&rig, &cached);
 	fixture_pass(&plain, 1);
 	fixture_pass(&cached, 1);
 }
 
 static void assert_alike(void)
 {
-	sweep();
+	agent_rig_sweep(&rig, &cached);
 	const struct agent_counters *a = &plain.agent.counters;
 	const struct agent_counters *b = &cached.agent.counters;
 	ck_assert_uint_eq(plain.agent.flows.n_flows, cached.agent.flows.n_flows);
@@ -184,8 +134,7 @@ static void end(void)
 {
 	assert_alike();
 	printf("%u packets carried, %u left to the agent\n", totals.n_carried, totals.n_left);
-	flow_cache_destroy(rig.cache);
-	cached.agent.cache = NULL;
+	agent_rig_stop(&rig, &cached);
 	rig_unload(&rig);
 	fixture_fini(&plain);
 	fixture_fini(&cached);
@@ -211,7 +160,7 @@ START_TEST(short_connections_questions_and_floods_never_reach_the_worker)
 		run_whole((struct talk){ 2, port, IP_PROTO_TCP, .script = "Ss" });
 		run_whole((struct talk){ 3, port, IP_PROTO_UDP, .script = "Dd" });
 	}
-	replay();
+	agent_rig_replay(&rig, &cached);
 	ck_assert(totals.n_left == 0 && cached.agent.counters.cache_opened == 400);
 	end();
 }
@@ -262,7 +211,7 @@ START_TEST(the_worker_gets_the_packets_that_find_the_ring_of_reports_full)
 {
 	begin();
 	warm_both_ports();
-	replay();
+	agent_rig_replay(&rig, &cached);
 	for (uint16_t port = 1; totals.n_left == 0; port++)
 		run_whole((struct talk){ 1, port, IP_PROTO_UDP, .script = "Dd" });
 	ck_assert_uint_eq(cached.agent.counters.cache_opened, (CACHE_REPORTS - CACHE_REPORTS_SPARE) / 2);
@@ -295,7 +244,7 @@ START_TEST(random_conversations_end_alike_whenever_the_worker_reads_its_reports)
 		if (!step(t))
 			t->script = NULL;
 		if (pick(&seed, 50) == 0)
-			replay();
+			agent_rig_replay(&rig, &cached);
 		if (pick(&seed, 2000) == 0)
 			flow_cache_review(rig.cache);
 		if (i % 1000 == 0) {
@@ -309,7 +258,7 @@ START_TEST(random_conversations_end_alike_whenever_the_worker_reads_its_reports)
 
 static bool scalar(struct test_frame *frame, void *user)
 {
-	return process(&plain, frame, false);
+	return agent_rig_process(&plain, frame, false);
 }
 
 START_TEST(the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would)

@@ -3,51 +3,19 @@
 
 #include <stdio.h>
 
-#include "mux/core/path/encap_sources.h"
-#include "mux/core/path/gate.h"
-#include "mux/core/path/mux_cache.h"
 #include "tests/golden/table.h"
-#include "tests/support/wall_builder.h"
 #include "tests/unit/cache/builds.h"
-#include "tests/unit/cache/memory.h"
-#include "tests/unit/cache/rig.h"
-#include "tests/unit/mux/random_frames.h"
+#include "tests/unit/cache/mux_rig.h"
 
 static struct rig rig;
 static struct rig_totals totals;
-static struct samples samples;
-static struct gate gate;
 static struct fixture *mux;
-static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
-	                              .reports = KEYED_ARRAY(struct backend_report, key) };
-
-static bool scalar(struct test_frame *frame, void *user)
-{
-	struct fixture *f = user;
-	struct mux_frame m = { .data = test_data(frame), .len = frame->len };
-	memcpy(m.data, &MUX_MAC, MAC_BYTES);
-	if (gate_ask(&gate, &f->worker, f->tables, m.data, m.len) != DROP_NONE)
-		return false;
-	mux_pipeline_one(&f->worker, f->tables, &m);
-	frame->offset = (uint32_t)(m.data - frame->buf);
-	frame->len = m.len;
-	return m.verdict == MUX_TO_UPLINK;
-}
-
-static struct mux_cache *make_cache(struct fixture *f)
-{
-	f->worker.tables = f->tables;
-	rig_clear(&rig);
-	struct mux_cache *cache = mux_cache_create(&rig.steering.cache, &f->worker, &samples);
-	rig.cache = mux_cache_flows(cache);
-	return cache;
-}
 
 static void offer(struct fixture *f, struct test_frame frame)
 {
-	struct mux_cache *cache = make_cache(f);
+	struct mux_cache *cache = mux_rig_start(&rig, f);
 	rig_warm(&rig, frame);
-	rig_compare(&rig, &frame, scalar, f, &totals);
+	rig_compare(&rig, &frame, mux_rig_process, f, &totals);
 	rig_run_everywhere(&rig, &frame);
 	mux_cache_destroy(cache);
 }
@@ -119,48 +87,6 @@ START_TEST(the_filters_agree_with_the_mux_on_the_fuzz_corpus)
 	finish("fuzz corpus", 50);
 }
 
-// Denies one of the few clients, and many short runs of the others.
-static void add_lists(struct vip_config *vip, unsigned *seed)
-{
-	char prefix[64];
-	const bool is_ip6 = !ip_addr_is_v4(&vip->vip);
-	for (unsigned i = 0; i < 16; i++) {
-		ck_assert(text_format(prefix, sizeof prefix, is_ip6 ? "2001:db8:c::%x/%u" : "198.51.100.%u/%u", 4 + 16 * i,
-		                      (is_ip6 ? 126 : 30) + pick(seed, 3)));
-		test_add_access(&vip->endpoints[0], prefix, false);
-	}
-}
-
-static void avoid(struct ip_addr dip)
-{
-	struct avoided_dip *a = keyed_array_put(&avoided.dips, &dip);
-	a->reach[REACH_FOR_TCP] = a->reach[REACH_FOR_OTHERS] = REACH_LOST;
-}
-
-static void make_random_site(unsigned *seed)
-{
-	const struct ip_prefix sources[] = { { test_addr("10.0.4.0"), 28 }, { test_addr("2001:db8:4::"), 124 } };
-	struct change host = test_put_node(OBJECT_HOST, "host1", RANDOM_HOST);
-	host.node.knows_stand_ins = true;
-	mux = fixture_create(MUX_ADDRESS);
-	mux->avoided = &avoided;
-	memory_free(mux->pins.sets);
-	pins_init(&mux->pins, RIG_PINS, rig.steering.cache.pins);
-	ck_assert_uint_eq(mux->pins.n_sets, rig.steering.cache.n_pin_sets);
-	encap_sources_init(&mux->worker.settings.encap_sources, sources, 2, mux->worker.settings.address);
-	fixture_change(mux, host);
-	for (unsigned i = 0; i < 2 * N_VIPS; i++) {
-		struct vip_config *vip = (i < N_VIPS ? test_random_vip : test_random_vip6)(seed, i % N_VIPS + 1);
-		if (i % 3 == 0)
-			add_lists(vip, seed);
-		if (i % 5 == 0)
-			avoid(vip->endpoints[0].dips[0].dip);
-		fixture_change(mux, test_put_valid_vip(vip));
-		if (i % 2 == 0)
-			fixture_put_history(mux, test_random_history(seed, store_lookup_vip(&mux->store, &vip->vip)));
-	}
-}
-
 // Most random frames are for ports that no endpoint has.
 static struct test_frame frame_to_endpoint(unsigned *seed)
 {
@@ -177,19 +103,20 @@ START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_
 	unsigned seed = test_seed();
 	uint64_t n_pin_hits = 0;
 	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
-	make_random_site(&seed);
+	mux = mux_rig_create(&rig);
+	mux_rig_add_random_site(mux, &seed);
 	for (int round = 0; round < 400; round++) {
 		struct mux_counters of_filters = { 0 };
 		struct test_frame pins = random_pins(mux, &seed);
 		(void)fixture_send(mux, &pins);
 		mux->worker.spreads_sources = round % 2 == 0;
-		struct mux_cache *cache = make_cache(mux);
+		struct mux_cache *cache = mux_rig_start(&rig, mux);
 		mux_cache_update(cache);
 		for (int i = 0; i < 100; i++) {
 			const struct test_frame frame = i % 10 == 0 ? random_frame(&seed, 30) : frame_to_endpoint(&seed);
 			rig_warm(&rig, frame);
 			const struct mux_counters before = mux->worker.counters;
-			if (!rig_compare_one(&rig, frame, scalar, mux, &totals))
+			if (!rig_compare_one(&rig, frame, mux_rig_process, mux, &totals))
 				continue;
 			of_filters.pin_hits += mux->worker.counters.pin_hits - before.pin_hits;
 			of_filters.history_packets += mux->worker.counters.history_packets - before.history_packets;
@@ -203,9 +130,7 @@ START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_
 		mux_cache_destroy(cache);
 	}
 	ck_assert(totals.n_carried > 1000 && totals.n_denied > 10 && n_pin_hits > 0);
-	mux->pins.sets = NULL;
-	fixture_destroy(mux);
-	keyed_array_fini(&avoided.dips);
+	mux_rig_destroy(mux);
 	finish("random site", 0);
 }
 
@@ -225,7 +150,7 @@ START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 	struct test_frame queue[2] = { segment(100), segment(100) };
 	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = golden_world.create();
-	struct mux_cache *cache = make_cache(mux);
+	struct mux_cache *cache = mux_rig_start(&rig, mux);
 	rig_warm(&rig, queue[0]);
 	struct test_frame too_long = segment(MUX_MTU - 19);
 	ck_assert(!rig_run(&rig, &too_long, 0) && !rig_run(&rig, &queue[1], 0));
@@ -266,17 +191,16 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 	struct change host = test_put_node(OBJECT_HOST, "server1", "10.1.1.1");
 	host.node.is_shared = host.node.knows_stand_ins = true;
 	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
-	mux = fixture_create(MUX_ADDRESS);
-	mux->avoided = &avoided;
+	mux = mux_rig_create(&rig);
 	fixture_change(mux, host);
 	fixture_change(mux, test_put_dip("10.1.1.1", "server1", "eth"));
 	fixture_put_vip(mux, test_letters_vip("203.0.113.10", "a"));
-	struct mux_cache *cache = make_cache(mux);
+	struct mux_cache *cache = mux_rig_start(&rig, mux);
 	rig_warm(&rig, segment(100));
-	avoid(test_letter('a'));
+	mux_rig_avoid(test_letter('a'));
 	fixture_put_vip(mux, test_letters_vip("203.0.113.10", "a b"));
 	mux->worker.tables = mux->tables;
-	mux_cache_on_change(cache, &mux->store, &avoided);
+	mux_cache_on_change(cache, &mux->store, mux->avoided);
 	for (uint32_t seq = 100; seq < 200; seq += 10) {
 		ck_assert(dip_of(1, TCP_ACK, seq) == 1 && dip_of(2, TCP_ACK, seq) == 1);
 		age_waiters(200);
@@ -286,8 +210,7 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 	ck_assert(dip_of(3, TCP_SYN, 1) == 2 && dip_of(3, TCP_ACK, 2) == 2);
 	ck_assert(dip_of(1, TCP_ACK | TCP_PSH, 190) == 2 && dip_of(1, TCP_ACK, 200) == 2 && dip_of(2, TCP_ACK, 200) == 1);
 	mux_cache_destroy(cache);
-	fixture_destroy(mux);
-	keyed_array_fini(&avoided.dips);
+	mux_rig_destroy(mux);
 	rig_unload(&rig);
 }
 
@@ -298,6 +221,5 @@ int main(void)
 		                           the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources,
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
 		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends };
-	gate_init(&gate, 0, mono_from_us(0));
 	return builds_run_suite("cache-mux-filters", tests, sizeof tests / sizeof *tests);
 }
