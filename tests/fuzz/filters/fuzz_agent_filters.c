@@ -1,0 +1,187 @@
+// Any frames through an agent's filters and its worker, between changes of its cache and its machine (steps.h). The
+// scalar path must agree with each frame that the cache carries. The filters may change another IP packet only for a
+// hairpin or an alias, and must keep its checksums right.
+#include "common/packet/signed/path_probe.h"
+#include "tests/fuzz/filters/steps.h"
+#include "tests/fuzz/hostagent/saved.h"
+#include "tests/fuzz/reached.h"
+#include "tests/unit/cache/agent_rig.h"
+#include "tests/unit/cache/memory.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+enum step_action { WARM = STEERING_FILTERS, SWEEP, WAIT, REVIEW, ADD_TABLES, SET_FLAGS, CHANGE_MACHINE, ACTIONS };
+
+#define AS_IS_VIP "203.0.113.71"
+#define DENIED "198.51.100.3"
+#define VM "10.1.1.11"
+
+static const struct step_site site = {
+	.addresses = { { MACHINE, "2001:db8::10:0:0:21" },
+	               { MUX, "2001:db8::10:0:0:31" },
+	               { "198.51.100.1", "2001:db8::198:51:100:1" },
+	               { DENIED, "2001:db8::198:51:100:3" },
+	               { VIP, "2001:db8::203:0:113:70" },
+	               { AS_IS_VIP, "2001:db8::203:0:113:71" },
+	               { VM, "2001:db8::10:1:1:11" },
+	               { "10.1.2.11", "2001:db8::10:1:2:11" }, // another host's VM
+	               { "10.244.0.5", "fd00:244::5" }, // a pod
+	               { RIG_HAIRPIN, RIG_HAIRPIN6 },
+	               { FIXTURE_PROBE_ADDRESS, FIXTURE_PROBE_ADDRESS6 },
+	               { "224.0.0.1", "ff02::1" } },
+	.ports = { 80, 8080, 53, 5353, 40000, 40001, 0, PATH_PORT },
+};
+
+static struct rig rig;
+static struct agent_fixture agent;
+
+static bool is_from_machine(const struct step *step)
+{
+	return step->choices.action == STEERING_EGRESS || step->choices.action == STEERING_OTHER_EGRESS;
+}
+
+// The worker never sees an alias.
+static bool may_have_alias(const struct step *step)
+{
+	return is_from_machine(step) && rig.steering.replies.aliases_fd != 0;
+}
+
+static bool may_change(struct step *step)
+{
+	const uint16_t type = be16_to(frame_ether_type(test_data(&step->frame)));
+	if (type == ETHER_ARP)
+		return step->choices.action == STEERING_EGRESS;
+	if (type == CACHE_REQUEST_TYPE)
+		return step->choices.action == STEERING_SEND;
+	return rig.verdict == TC_ACT_OK || may_have_alias(step);
+}
+
+// The scalar path gets the frame in the place of its report, and a large frame as one packet.
+static void compare_carried(struct step *step, struct test_frame *out)
+{
+	struct test_frame of_scalar = step->frame;
+	struct cache_board *board = rig.steering.cache.board;
+	board_release_reports(board, board_count_reports(board));
+	agent.agent.uplink_mtu = step->context.gso_size != 0 ? TEST_FRAME_BYTES : STEP_MTU;
+	if (!agent_rig_process(&agent, &of_scalar, is_from_machine(step)))
+		rig_fail("only the filters forward", &step->frame);
+	agent.agent.uplink_mtu = STEP_MTU;
+	rig_assert_equal(&of_scalar, out, &step->frame);
+	if (is_from_machine(step))
+		REACHED("a reply that is carried");
+	else if (step->context.gso_size != 0)
+		REACHED("a large frame that is unwrapped");
+}
+
+static void run_frame(struct step *step)
+{
+	const uint64_t n_carried = rig_count_carried(&rig);
+	struct test_frame out = step_run(step, &rig);
+	if (step->is_well_formed && !test_checksums_ok(test_data(&out), out.len, NULL))
+		rig_fail("the filters have broken a checksum", &step->frame);
+	if (rig.last.skb.tc_index == RIG_HAS_ALIAS && step->context.tc_index != RIG_HAS_ALIAS)
+		REACHED("a reply that gets its alias back");
+	if (rig_count_carried(&rig) != n_carried) {
+		step_check_segments(step, &out);
+		if (!step->choices.skips_worker && !may_have_alias(step))
+			compare_carried(step, &out);
+		agent_rig_replay(&rig, &agent);
+		return;
+	}
+	if (!may_change(step))
+		rig_assert_untouched(&out, &step->frame);
+	const uint32_t to = rig.last.target.ifindex;
+	if (!step->choices.skips_worker && (to == RIG_PORT_PEER || to == RIG_MACHINE_PEER))
+		(void)agent_rig_receive(&rig, &agent, &out, to == RIG_MACHINE_PEER);
+}
+
+static void add_tables(bool is_for_aliases)
+{
+	struct reply_tables *tables = &rig.steering.replies;
+	if (is_for_aliases) {
+		CHECK(reply_tables_expect_aliases(tables, NULL) == 0);
+		return;
+	}
+	for (int i = 0; i < SHARED_TABLES; i++)
+		tables->n_restored[i] = REPLY_TABLES_GROW_AT;
+	CHECK(reply_tables_grow(tables, NULL) == 0);
+}
+
+static void run_step(struct step *step)
+{
+	const struct step_choices *c = &step->choices;
+	step->choices.action %= ACTIONS;
+	switch (c->action) {
+	case WARM:
+		test_cache_show(rig.cache, step->frame, c->tunnel != 0 ? CACHE_UNWRAP : CACHE_REPLY, CACHE_HOT_PACKETS);
+		break;
+	case SWEEP: agent_rig_sweep(&rig, &agent); break;
+	case WAIT: rig.machine.now_ns += c->size * 250000000ull; break;
+	case REVIEW: flow_cache_review(rig.cache); break;
+	case ADD_TABLES: add_tables(c->flags % 2); break;
+	case SET_FLAGS:
+		steering_set_alone(&rig.steering, c->flags & 1);
+		rig_update_map(&rig, "ignores_source", &(uint32_t){ 0 }, &(uint32_t){ c->flags & 2 });
+		break;
+	case CHANGE_MACHINE: step_change_machine(step, &site, &rig); break;
+	default: run_frame(step); break;
+	}
+}
+
+static const char *of_family(const char *ip4, bool is_ip6)
+{
+	return is_ip6 ? fixture_ip6(ip4) : ip4;
+}
+
+static void add_as_is_vip(bool is_ip6)
+{
+	struct vip_config *vip = test_empty_vip(of_family(AS_IS_VIP, is_ip6));
+	test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, of_family(MACHINE, is_ip6), 80)->as_is = true;
+	test_add_endpoint(vip, IP_PROTO_UDP, 53, 0, of_family(MACHINE, is_ip6), 53)->as_is = true;
+	// These share their backend's ports with the other VIP.
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 8080, 0, of_family(MACHINE, is_ip6), 8080);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 5353, 0, of_family(MACHINE, is_ip6), 5353);
+	fixture_change(&agent, test_put_valid_vip(vip));
+	const char *const owners[] = { is_ip6 ? "2001:db8::10:1:2:11 2001:db8::10:0:0:21" : "10.1.2.11 " MACHINE,
+		                           of_family(MACHINE, is_ip6), NULL };
+	fixture_change(&agent, fixture_two_histories(of_family(AS_IS_VIP, is_ip6), owners, owners));
+}
+
+static void create_agent(void)
+{
+	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
+	saved_begin();
+	fixture_init(&agent, 1024);
+	fixture_share(&agent);
+	fixture_change(&agent, fixture_cluster());
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		add_as_is_vip(is_ip6);
+		fixture_add_access(&agent, of_family(VIP, is_ip6), 80, of_family(DENIED, is_ip6), false);
+	}
+	agent.agent.uplink_mtu = STEP_MTU;
+	saved_end();
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	static struct agent_fixture as_new;
+	struct steps steps = { &site, data, size, 0 };
+	if (as_new.host == NULL) {
+		create_agent();
+		as_new = agent;
+	}
+	saved_restore();
+	agent = as_new;
+	rig_reset(&rig);
+	agent_rig_start(&rig, &agent);
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		rig_put(&rig, STEERING_VIPS, of_family(AS_IS_VIP, is_ip6));
+		rig_put(&rig, STEERING_ADDRESSES, of_family(VM, is_ip6));
+		rig_put(&rig, STEERING_ADDRESSES, of_family("10.1.1.12", is_ip6));
+	}
+	for (struct step step; steps_next(&steps, &step);)
+		run_step(&step);
+	fixture_check_meters(&agent.agent);
+	agent_rig_stop(&rig, &agent);
+	return 0;
+}
