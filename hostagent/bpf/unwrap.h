@@ -186,6 +186,8 @@ SUBPROGRAM int cache_unwrap(struct __sk_buff *skb, struct packet *p, int is_from
 	union ip_start outer;
 	if (p == NULL || p->protocol != encap_protocol(p->is_ip6))
 		return false;
+	if (p->is_ip6 != addr_is_ip6(&p->src) || p->is_ip6 != addr_is_ip6(&p->dst)) // mapped, and so no mux's tunnel
+		return false;
 	if (!LOAD(skb, ETH_BYTES, &outer) || !is_plain(&outer, p, ETH_BYTES))
 		return false;
 	if (!parse_ip(skb, ETH_BYTES + ip_bytes(p), (int)p->is_ip6, p))

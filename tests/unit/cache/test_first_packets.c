@@ -276,6 +276,19 @@ START_TEST(the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would)
 	end();
 }
 
+START_TEST(a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine)
+{
+	begin();
+	warm_both_ports();
+	for (int is_dst = 0; is_ip6 && is_dst < 2; is_dst++) {
+		struct test_frame f = make(&(struct talk){ 1, 1000, .protocol = IP_PROTO_TCP }, false, TCP_SYN, 0);
+		struct ip6_header *outer = (struct ip6_header *)(test_data(&f) + ETH_BYTES);
+		memcpy(is_dst ? outer->dst : outer->src, test_addr(is_dst ? MACHINE : MUX).bytes, IP6_ADDR_BYTES);
+		ck_assert(!send_to_both(f, false));
+	}
+	end();
+}
+
 int main(void)
 {
 	const TTest *const tests[] = { short_connections_questions_and_floods_never_reach_the_worker,
@@ -283,6 +296,7 @@ int main(void)
 		                           a_datagram_that_an_earlier_owner_may_know_opens_no_flow,
 		                           the_worker_gets_the_packets_that_find_the_ring_of_reports_full,
 		                           random_conversations_end_alike_whenever_the_worker_reads_its_reports,
+		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };
 	const int status = builds_run_suite("first packets, IPv4", tests, sizeof tests / sizeof *tests);
 	is_ip6 = true;
