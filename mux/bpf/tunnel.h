@@ -13,6 +13,9 @@ static __always_inline struct shared_addr choose_source(const struct visit *v, _
 	const __u64 n = s->n;
 	if (n == 0)
 		return of_family(settings.own, is_ip6);
+	const struct shared_addr client = addr_of_words(v->key.src);
+	if (is_own(&client)) // encap_sources_spread keeps an outer source that equals the inner one
+		return client;
 	__u32 choice = 0;
 #pragma unroll
 	for (int bit = 0; bit < CACHE_SOURCE_BITS; bit++) {

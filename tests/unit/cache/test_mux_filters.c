@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "mux/core/path/encap_sources.h"
 #include "tests/golden/table.h"
 #include "tests/unit/cache/builds.h"
 #include "tests/unit/cache/mux_rig.h"
@@ -166,6 +167,20 @@ START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 	rig_unload(&rig);
 }
 
+START_TEST(the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_packets)
+{
+	const struct ip_prefix sources = { test_addr("10.0.4.0"), 28 };
+	const struct test_tuple t = { .src = MUX_ADDRESS, .dst = "203.0.113.10", .src_port = 40000, .dst_port = 80 };
+	const struct test_frame frame = test_tcp(&t, TCP_ACK, NULL, 0);
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	mux = golden_world.create();
+	encap_sources_init(&mux->worker.settings.encap_sources, &sources, 1, mux->worker.settings.address);
+	mux->worker.spreads_sources = true;
+	offer(mux, frame);
+	fixture_destroy(mux);
+	finish("own packets", 1);
+}
+
 // The last byte of the DIP to which the filters send this segment. Only one with PSH has data.
 static uint8_t dip_of(uint16_t client_port, uint8_t flags, uint32_t seq)
 {
@@ -219,6 +234,7 @@ int main(void)
 	const TTest *const tests[] = { the_filters_agree_with_the_mux_on_the_golden_tables,
 		                           the_filters_agree_with_the_mux_on_the_fuzz_corpus,
 		                           the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources,
+		                           the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_packets,
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
 		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends };
 	return builds_run_suite("cache-mux-filters", tests, sizeof tests / sizeof *tests);
