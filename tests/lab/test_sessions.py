@@ -101,3 +101,13 @@ class Sessions(unittest.TestCase):
             pipe.unlink()
         wait_session(self.lab, "host1")
         self.assertTrue(self.has_route())
+
+
+@long_tier
+class RoutedLinks(unittest.TestCase):
+    def test_the_watchdog_of_a_mux_reaches_both_routers(self) -> None:
+        lab = Labs.make("e", managers=1, muxes=1, hosts=1, vms=1).up("--driver", "auto", "--leaf-spine", "unnumbered")
+        self.addCleanup(lab.down)
+        eventually(lambda: lab.birdc("mux1", "show", "bfd", "sessions").count(" Up ") == 2, "BFD is up")
+        lab.kill("mux1")
+        eventually(lambda: "routers_told=2 of=2" in lab.log("mux1"), "the watchdog sends on both links")

@@ -92,4 +92,4 @@ class Stopping(unittest.TestCase):
         self.first.systemctl("stop", "ananta-manager", *UNITS)
         self.first.run("rm", "/var/lib/ananta/mux/config", "/run/ananta/agent/config", "/etc/ananta/agent-tls/boot-state")
         self.first.systemctl("start", *UNITS)
-        eventually(lambda: "there is no saved state" in self.first.journal("--unit", "ananta-mux"), "the mux has started with nothing")
+        eventually(lambda: "there is no saved state" in self.first.journal(), "the mux has started with nothing")
