@@ -2,6 +2,7 @@
 // scalar path must agree with each frame that the cache carries. The filters may change another IP packet only for a
 // hairpin or an alias, and must keep its checksums right.
 #include "common/packet/signed/path_probe.h"
+#include "hostagent/core/chain/mark.h"
 #include "tests/fuzz/filters/steps.h"
 #include "tests/fuzz/hostagent/saved.h"
 #include "tests/fuzz/reached.h"
@@ -14,6 +15,7 @@ enum step_action { WARM = STEERING_FILTERS, SWEEP, WAIT, REVIEW, ADD_TABLES, SET
 
 #define AS_IS_VIP "203.0.113.71"
 #define DENIED "198.51.100.3"
+#define EARLIER_OWNER "10.1.2.11"
 #define VM "10.1.1.11"
 
 static const struct step_site site = {
@@ -24,7 +26,7 @@ static const struct step_site site = {
 	               { VIP, "2001:db8::203:0:113:70" },
 	               { AS_IS_VIP, "2001:db8::203:0:113:71" },
 	               { VM, "2001:db8::10:1:1:11" },
-	               { "10.1.2.11", "2001:db8::10:1:2:11" }, // another host's VM
+	               { EARLIER_OWNER, "2001:db8::10:1:2:11" }, // another host's VM
 	               { "10.244.0.5", "fd00:244::5" }, // a pod
 	               { RIG_HAIRPIN, RIG_HAIRPIN6 },
 	               { FIXTURE_PROBE_ADDRESS, FIXTURE_PROBE_ADDRESS6 },
@@ -34,6 +36,8 @@ static const struct step_site site = {
 
 static struct rig rig;
 static struct agent_fixture agent;
+static bool may_have_forgotten; // the filters may lack a flow that the worker still has
+static bool has_diverged; // in a known way, so the worker is no oracle for the rest of the input
 
 static bool is_from_machine(const struct step *step)
 {
@@ -56,6 +60,34 @@ static bool may_change(struct step *step)
 	return rig.verdict == TC_ACT_OK || may_have_alias(step);
 }
 
+// ---- Known differences: the filters track connections by themselves (docs/internals/flow-cache.md) ----
+
+// The filters forget a tuple that the machine uses directly. Such a packet passes them, and the worker never sees it.
+// They then give the tuple to a flow of another VIP, for which the worker would choose another client port.
+static bool takes_forgotten_tuple(struct test_frame *of_scalar, struct test_frame *out)
+{
+	const uint32_t port = ETH_BYTES + (test_is_ip6(out) ? IP6_BYTES : IP4_BYTES);
+	return may_have_forgotten && load16(test_data(of_scalar) + port) != load16(test_data(out) + port);
+}
+
+// After a handshake that was reset or had no SYN-ACK, the worker asks the earlier owners about a segment. The filters
+// go by what the machine has sent. While the worker is away, they also do so for a segment that has taken a detour.
+static bool asks_about_segment(struct test_frame *in, struct test_frame *of_scalar, struct test_frame *out)
+{
+	struct parsed p;
+	struct capture_headers h;
+	CHECK(test_parse(test_data(out), out->len, &p) == DROP_NONE);
+	if (p.protocol != IP_PROTO_TCP || (p.tcp_flags & TCP_SYN) != 0)
+		return false;
+	if (chain_is_detour(load16(test_data(in) + ETH_BYTES + (p.is_ip6 ? 2 : 4))))
+		return true;
+	capture_read_headers(test_data(of_scalar), of_scalar->len, &h);
+	const struct ip_addr owner = test_addr(p.is_ip6 ? fixture_ip6(EARLIER_OWNER) : EARLIER_OWNER);
+	return capture_tunnel(&h) != NULL && memcmp(h.ends[0].dst, &owner, sizeof owner) == 0;
+}
+
+// ---- Steps ----
+
 // The scalar path gets the frame in the place of its report, and a large frame as one packet.
 static void compare_carried(struct step *step, struct test_frame *out)
 {
@@ -63,9 +95,16 @@ static void compare_carried(struct step *step, struct test_frame *out)
 	struct cache_board *board = rig.steering.cache.board;
 	board_release_reports(board, board_count_reports(board));
 	agent.agent.uplink_mtu = step->context.gso_size != 0 ? TEST_FRAME_BYTES : STEP_MTU;
-	if (!agent_rig_process(&agent, &of_scalar, is_from_machine(step)))
-		rig_fail("only the filters forward", &step->frame);
+	const bool passes = agent_rig_process(&agent, &of_scalar, is_from_machine(step));
 	agent.agent.uplink_mtu = STEP_MTU;
+	if (!is_from_machine(step) && passes)
+		has_diverged = takes_forgotten_tuple(&of_scalar, out);
+	else if (!is_from_machine(step))
+		has_diverged = asks_about_segment(&step->frame, &of_scalar, out);
+	if (has_diverged)
+		return;
+	if (!passes)
+		rig_fail("only the filters forward", &step->frame);
 	rig_assert_equal(&of_scalar, out, &step->frame);
 	if (is_from_machine(step))
 		REACHED("a reply that is carried");
@@ -83,11 +122,12 @@ static void run_frame(struct step *step)
 		REACHED("a reply that gets its alias back");
 	if (rig_count_carried(&rig) != n_carried) {
 		step_check_segments(step, &out);
-		if (!step->choices.skips_worker && !may_have_alias(step))
+		if (!step->choices.skips_worker && !may_have_alias(step) && !has_diverged)
 			compare_carried(step, &out);
 		agent_rig_replay(&rig, &agent);
 		return;
 	}
+	may_have_forgotten |= rig.verdict == TC_ACT_UNSPEC;
 	if (!may_change(step))
 		rig_assert_untouched(&out, &step->frame);
 	const uint32_t to = rig.last.target.ifindex;
@@ -142,7 +182,7 @@ static void add_as_is_vip(bool is_ip6)
 	(void)test_add_endpoint(vip, IP_PROTO_TCP, 8080, 0, of_family(MACHINE, is_ip6), 8080);
 	(void)test_add_endpoint(vip, IP_PROTO_UDP, 5353, 0, of_family(MACHINE, is_ip6), 5353);
 	fixture_change(&agent, test_put_valid_vip(vip));
-	const char *const owners[] = { is_ip6 ? "2001:db8::10:1:2:11 2001:db8::10:0:0:21" : "10.1.2.11 " MACHINE,
+	const char *const owners[] = { is_ip6 ? "2001:db8::10:1:2:11 2001:db8::10:0:0:21" : EARLIER_OWNER " " MACHINE,
 		                           of_family(MACHINE, is_ip6), NULL };
 	fixture_change(&agent, fixture_two_histories(of_family(AS_IS_VIP, is_ip6), owners, owners));
 }
@@ -172,6 +212,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	saved_restore();
 	agent = as_new;
+	may_have_forgotten = has_diverged = false;
 	rig_reset(&rig);
 	agent_rig_start(&rig, &agent);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
