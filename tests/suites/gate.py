@@ -54,7 +54,7 @@ SANITIZED_PROGRAMS = {f"test-{name}" for name in """
     base json-reader values model model-network wire-txn wire-known-bytes tls packet packet6 packet-answers fragments fragments6 segments nd
     golden-mux mux-pipeline mux-pipeline6 mux-gate-burst mux-pins cache-mux
     golden-agent agent-config agent-inbound agent-outbound agent-snat agent-snat-paths agent-chained agent-fragmented agent-ip6 agent-members
-    agent-moves agent-probes agent-tcp cache-agent
+    agent-moves agent-probes agent-tcp cache-agent cache-agent-punts filter-redirects
     manager-state manager-generations manager-rights manager-marks manager-moves manager-vip-json
     manager-site-plan api-access-rules kubernetes-decode kubernetes-mapping kubernetes-sync
 """.split()}
