@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import tempfile
@@ -55,6 +56,13 @@ class Values(unittest.TestCase):
         self.assertLess({("default_class", "True"), ("pool_namespaces", "{'a': ['shop']}")}, {(k, str(v)) for k, v in field(text, "kubernetes.json").items()})
         self.assertEqual(field(text, "peers")["bgp"],
                          {"as": 4200000000, "file": "/run/bird/bird.conf", "peers": [{"name": "router1", "address": "10.0.0.1", "as": 65000}]})
+
+    def test_only_an_image_of_this_version_gets_the_probe_of_the_mux(self):
+        own = re.search(r"image: localhost/(\S+)", render(POOL).stdout)[1]
+        for image, has_probe in (("", True), (f"registry.example/{own}", True), ("registry.example/ananta:0.5.0", False)):
+            text = render(f"{POOL},image={image}").stdout
+            self.assertIn("ananta-mux", text)
+            self.assertEqual("run, --ready" in text, has_probe, image)
 
     def test_spaces_separate_the_addresses_of_a_pool(self):
         self.assertEqual(field(render("pool=192.0.2.240/28 192.0.2.1 - 192.0.2.9").stdout, "site.json")["apply"]["pools"],

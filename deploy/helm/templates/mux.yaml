@@ -62,10 +62,13 @@ spec:
             - {{ include "ananta.fields" . }}
             - { name: ANANTA_FIELDS_FILE, value: /run/bird/mux.json } # they may hold passwords
             {{- end }}
+          {{- /* Images before 0.6.0 lack this command, and only the tag shows an image's version. */}}
+          {{- if contains (print ":" .Chart.AppVersion) (include "ananta.image" .) }}
           readinessProbe:
             exec: { command: [ananta-kubernetes, run, --ready] }
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- end }}
           # No limits: a throttled mux drops packets.
           resources: {{- toYaml .Values.mux.resources | nindent 12 }}
           {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}
