@@ -5,64 +5,84 @@ import json
 import pathlib
 import signal
 
-from classes import in_ci
-from harness import eventually
+from classes import long_tier
+from data_paths import TrafficTest, on_each_path, only_with_servers, punted
+from harness import document, endpoint, eventually
 from test_flow_cache import CacheTest
 from test_sharing import PROGRAMS
 
 
-@in_ci
+def reasons(lab, vip, nodes):
+    kernel = lab.ask("vip", "show", vip, "--verbose")["status"]["traffic"].get("kernel", {})
+    return collections.Counter({punt["reason"]: punt["packets"] for punt in kernel.get(nodes, {}).get("punts", [])})
+
+
+def wait_reason(lab, vip, reason, **least):
+    for nodes, n in least.items():
+        eventually(lambda: reasons(lab, vip, nodes)[reason] >= n, f"the {nodes} count {n} packets of {vip} as {reason}")
+
+
+def count_unexplained(counters):
+    received = sum(n for name, n in counters.items() if name.endswith("rx_packets"))  # from the uplink, and from the machine
+    n_punted = sum(n for name, n in counters.items() if name.startswith("punt_"))
+    return received - counters["cached_packets"] - counters.get("cache_denied", 0) - n_punted
+
+
+def assert_all_explained(lab, server="server1"):
+    """A node's counters are not of one instant, so a probe can fall between two of them."""
+    for kind in ("mux", "host"):
+        eventually(lambda: count_unexplained(lab.counters(kind, server)) == 0, f"the {kind} {server} has carried, denied or punted each packet")
+
+
+@on_each_path
+class Sums(TrafficTest):
+    @only_with_servers("only filters punt")
+    @punted("a limit sees each packet")
+    def test_a_limit_and_a_ping_show_as_reasons_and_no_packet_lacks_one(self):
+        self.put(document(self.vip, endpoint(self.backends[:1])) | {"limits": {"pps": 1_000_000}})
+        self.lab.wait_announced(self.vip)
+        self.route_through(self.muxes[0])
+        for _ in range(20):
+            self.connect("client1", self.vip, 80)
+        self.lab.exec("client1", "ping", "-c", "1", self.vip)
+        wait_reason(self.lab, self.vip, "rate_limit", muxes=20)
+        self.assertEqual(reasons(self.lab, self.vip, "muxes")["protocol"], 1)
+        for server in self.muxes:  # with the traffic of the lab's earlier tests
+            assert_all_explained(self.lab, server)
+
+
+@long_tier
 class Punts(CacheTest):
-    def traffic(self, vip):
-        return self.lab.ask("vip", "show", vip, "--verbose")["status"]["traffic"]
-
-    def reasons(self, vip, nodes):
-        share = self.traffic(vip).get("kernel", {}).get(nodes, {})
-        return collections.Counter({punt["reason"]: punt["packets"] for punt in share.get("punts", [])})
-
-    def wait_reason(self, vip, reason, **least):
-        for nodes, n in least.items():
-            eventually(lambda: self.reasons(vip, nodes)[reason] >= n, f"the {nodes} count {n} packets of {vip} as {reason}")
-
-    def count_unexplained(self, kind):
-        counters = self.lab.counters(kind, "server1")
-        received = sum(n for name, n in counters.items() if name.endswith("rx_packets"))  # from the uplink, and from the machine
-        punted = sum(n for name, n in counters.items() if name.startswith("punt_"))
-        return received - counters["cached_packets"] - counters.get("cache_denied", 0) - punted
-
-    def assert_all_explained(self):
-        """A node's counters are not of one instant, so a probe can fall between two of them."""
-        for kind in ("mux", "host"):
-            eventually(lambda: self.count_unexplained(kind) == 0, f"the {kind} has carried, denied or punted each packet")
-
     def test_each_packet_is_carried_or_has_its_reason(self):
         self.addCleanup(self.lab.reap)
         self.listen()
         self.publish()
         eventually(lambda: self.lab.counters("host", "server1")["punt_control"], "a mux probes the agent")
+        for kind in ("mux", "host"):
+            self.assertEqual(self.lab.ask(kind, "show", "server1")["kernel"]["punts"], [])
         for vip in self.vips:
-            self.assertEqual(self.reasons(vip, "muxes") + self.reasons(vip, "hosts"), {})
+            self.assertEqual(reasons(self.lab, vip, "muxes") + reasons(self.lab, vip, "hosts"), {})
             stream = self.wait_cached(self.connect(vip))
             self.assert_carries(stream, 1 << 20)
             self.check_unusual_packets(vip)
             self.check_capture(vip, stream)
             self.change(vip, limits={"pps": 1_000_000_000})
             self.assert_carries(stream, 1 << 20)
-            self.wait_reason(vip, "rate_limit", muxes=(1 << 20) // 1500)
+            wait_reason(self.lab, vip, "rate_limit", muxes=(1 << 20) // 1500)
         self.check_views(self.vips[0])
         self.check_denial(self.vips[1])
-        self.assert_all_explained()
+        assert_all_explained(self.lab)
         self.check_without_cache(self.vips[0])
 
     def check_unusual_packets(self, vip):
         self.lab.exec("client1", "ping", "-c", "1", vip)
-        self.assertEqual(self.reasons(vip, "muxes")["protocol"], 1)
+        self.assertEqual(reasons(self.lab, vip, "muxes")["protocol"], 1)
         client, server = self.wait_cached(self.datagram_ends(vip))
         server.send(bytes(4000))
         self.assertEqual(len(client.recv(5000)), 4000)
-        self.wait_reason(vip, "fragment", hosts=3)
+        wait_reason(self.lab, vip, "fragment", hosts=3)
         client.send(bytes(4000))
-        self.wait_reason(vip, "fragment", muxes=3)
+        wait_reason(self.lab, vip, "fragment", muxes=3)
         server.close()
 
     def check_capture(self, vip, stream):
@@ -70,7 +90,7 @@ class Punts(CacheTest):
         child = self.lab.spawn("mgr1", "sh", "-c", f"exec anantactl capture --vip {vip} --seconds 300 {trace} 2>&1")
         self.assertRegex(child.stdout.readline(), "^capturing at")
         self.assert_carries(stream, 100 * 1500)  # in large frames
-        self.wait_reason(vip, "capture", muxes=100, hosts=200)
+        wait_reason(self.lab, vip, "capture", muxes=100, hosts=200)
         child.send_signal(signal.SIGINT)
         child.communicate()
         self.wait_cached(stream)
@@ -98,6 +118,6 @@ class Punts(CacheTest):
         for program in PROGRAMS:
             self.start(program)
         self.talk(self.connect(vip), 10)
-        self.wait_reason(vip, "max_pps", muxes=10)
-        self.wait_reason(vip, "cache_off", hosts=20)
-        self.assert_all_explained()
+        wait_reason(self.lab, vip, "max_pps", muxes=10)
+        wait_reason(self.lab, vip, "cache_off", hosts=20)
+        assert_all_explained(self.lab)

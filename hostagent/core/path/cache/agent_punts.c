@@ -82,17 +82,34 @@ static uint16_t find_meter_without_flow(struct agent *a, const struct capture_en
 
 // ---- Reasons ----
 
+static bool has_machine(const struct agent *a)
+{
+	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT;
+}
+
 static bool is_machine(const struct agent *a, const uint8_t *addr)
 {
 	return agent_config_is_machine(a->config, ref_of(a, addr));
+}
+
+static bool is_local_dip(const struct agent *a, const uint8_t *addr)
+{
+	return agent_config_lookup_dip(a->config, ref_of(a, addr)) != AGENT_NO_PORT;
+}
+
+// The muxes may probe an agent before it has a configuration.
+static bool is_path_probe(const struct agent *a, const struct capture_ends *packet)
+{
+	if (packet->protocol != IP_PROTO_UDP || packet->dst_port != be16_from(PATH_PORT))
+		return false;
+	return !has_machine(a) || is_local_dip(a, packet->dst);
 }
 
 // A mux's path probe, or the machine's answer to a health check.
 static bool is_control(const struct agent *a, const struct capture_ends *packet, enum flow_direction direction)
 {
 	if (direction == FLOW_INBOUND)
-		return packet->protocol == IP_PROTO_UDP && packet->dst_port == be16_from(PATH_PORT) &&
-		       agent_config_lookup_dip(a->config, ref_of(a, packet->dst)) != AGENT_NO_PORT;
+		return is_path_probe(a, packet);
 	return memcmp(packet->dst, ip_addr_from_v4(a->settings.probe_address).bytes, IP6_ADDR_BYTES) == 0 ||
 	       memcmp(packet->dst, a->settings.probe_address6, IP6_ADDR_BYTES) == 0;
 }
@@ -101,7 +118,7 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
                                       const struct capture_ends *packet, const struct flow_entry *flow)
 {
 	const struct punt *p = &note->punt;
-	if (agent_config_lookup_dip(a->config, ref_of(a, remote_of(packet, note->direction))) != AGENT_NO_PORT)
+	if (is_local_dip(a, remote_of(packet, note->direction)))
 		return PUNT_CLIENT;
 	if (flow != NULL && flow_entry_is_balanced(flow)) {
 		const struct cache_key of_client = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
@@ -122,10 +139,10 @@ static enum punt_reason classify_note(struct agent *a, const struct punt_note *n
 	const struct capture_ends *packet = capture_inner(&p->headers);
 	if (packet == NULL || p->reason == PUNT_NEIGHBOR)
 		return p->reason;
-	if (a->config == NULL)
-		return PUNT_RESTART;
 	if (is_control(a, packet, note->direction))
 		return PUNT_CONTROL;
+	if (a->config == NULL)
+		return PUNT_RESTART;
 	if (note->direction == FLOW_INBOUND && !is_machine(a, p->headers.ends[0].dst))
 		return PUNT_VM;
 	const struct flow_entry *flow = packet->is_fragment ? NULL : find_flow(a, packet, note->direction);

@@ -1,27 +1,19 @@
 // The share of a VIP's packets that the kernel carries on shared uplinks, and the reasons for the rest.
 
 import { h } from "../../base/dom.js";
-import { capital, count } from "../../base/format.js";
+import { capital, count, percent } from "../../base/format.js";
 import { card, prose } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
-
-/** 0 % means none, and 100 % means all. @param {number} part @param {number} all */
-function percent(part, all) {
-  const value = (100 * part) / all;
-  if (part > 0 && value < 1) return "<1 %";
-  if (part < all && value > 99) return ">99 %";
-  return `${Math.round(value)} %`;
-}
 
 /** @param {import("../../data/api.js").Shapes["KernelShare"] | undefined} share @param {"muxes" | "hosts"} nodes */
 export function kernelCard(share, nodes) {
   if (!share?.packets) return null;
   const where = share.nodes_omitted ? `${share.nodes} of ${share.nodes + share.nodes_omitted} ${nodes}` : `the ${nodes}`;
-  return card(`The kernel carried ${percent(share.carried, share.packets)} of the packets at ${where}`, null,
+  return card(`The kernel carried ${percent(share.carried / share.packets)} of the packets at ${where}`, null,
     share.punts.length > 0 && table(`Punts at the ${nodes}`, share.punts, ({ reason }) => reason, [
       ["Why not the rest", ({ reason }) => h("code", {}, reason)],
       ["Cause", ({ text }) => prose(capital(text)), "minor"],
       ["Packets", ({ packets }) => count(packets), "number"],
-      ["Share", ({ packets }) => percent(packets, share.packets), "number"],
+      ["Share", ({ packets }) => percent(packets / share.packets), "number"],
     ]));
 }
