@@ -77,7 +77,7 @@ static void put_vip(const struct status_facts *f, struct node_status *s, const s
 	put_of(s, MUX_vip_icmp_errors_steered, vip, now.icmp_errors_steered - base->icmp_errors_steered);
 	put_refused(s, &base->refused, &now.refused, vip);
 	const uint64_t n_offered = vip_sums_offered(&now) - vip_sums_offered(base);
-	if (f->workers->punts != NULL)
+	if (f->workers->punts != NULL && s->vip_page > 0) // without pages, they would displace other VIPs
 		put_vip_punts(s, mux_punts_of_vip(f->workers->punts, slot, n_offered), vip);
 	if (config->n_snat_dips == 0)
 		return;

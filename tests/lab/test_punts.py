@@ -23,7 +23,7 @@ def wait_reason(lab, vip, reason, **least):
 
 
 def count_unexplained(counters):
-    received = sum(n for name, n in counters.items() if name.endswith("rx_packets"))  # from the uplink, and from the machine
+    received = sum(n for name, n in counters.items() if name in ("rx_packets", "vm_ananta-self_rx_packets"))
     n_punted = sum(n for name, n in counters.items() if name.startswith("punt_"))
     return received - counters["cached_packets"] - counters.get("cache_denied", 0) - n_punted
 

@@ -259,10 +259,10 @@ START_TEST(the_longest_vips_have_samples_of_their_own)
 	check_line("ananta_mux_vip_icmp_errors_steered_total{mux=\"mux1\",vip=\"" V24 "\"} 202");
 	check_line("ananta_mux_vip_packets_total{mux=\"mux1\",vip=\"" V38 "\"} 300");
 	check_line("ananta_mux_vip_bytes_total{mux=\"mux1\",vip=\"" V38 "\"} 301");
-	check_line("ananta_mux_vip_snat_packets_total{mux=\"mux1\",vip=\"" V39 "\"} 406");
-	check_line("ananta_mux_vip_snat_bytes_total{mux=\"mux1\",vip=\"" V39_TOO "\"} 507");
-	check_line("ananta_host_direct_packets_total{host=\"host1\",vip=\"" V39 "\"} 408");
-	check_line("ananta_host_direct_bytes_total{host=\"host1\",vip=\"" V39_TOO "\"} 509");
+	check_line("ananta_mux_vip_snat_packets_total{mux=\"mux1\",vip=\"" V39 "\"} 408");
+	check_line("ananta_mux_vip_snat_bytes_total{mux=\"mux1\",vip=\"" V39_TOO "\"} 509");
+	check_line("ananta_host_direct_packets_total{host=\"host1\",vip=\"" V39 "\"} 410");
+	check_line("ananta_host_direct_bytes_total{host=\"host1\",vip=\"" V39_TOO "\"} 511");
 	check_line("ananta_host_interface_rx_packets_total{host=\"host1\",interface=\"vnet_0\"} 5");
 	played_end();
 }
@@ -336,7 +336,7 @@ START_TEST(other_views_have_the_names_of_0_1_0)
 	run("ctl mux show mux1 -o json");
 	check_text("\"rx_packets\": 0,\n");
 	check_text("\"worker_1_rx_packets\": ");
-	check_text("\"vip_" V39 "_snat_packets\": 406,\n");
+	check_text("\"vip_" V39 "_snat_packets\": 408,\n");
 	played_end();
 }
 END_TEST

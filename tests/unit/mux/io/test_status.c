@@ -155,6 +155,9 @@ START_TEST(a_page_has_room_for_the_punts_of_all_its_vips)
 	memset(workers.punts->vips, 0xff, N_VIPS * sizeof *workers.punts->vips);
 	ck_assert_uint_eq(count_in_pages("vip_punts"), N_VIPS);
 	ck_assert_uint_gt(count_in_pages("punts"), 0);
+	struct message unpaged = send_status(0);
+	ck_assert_uint_eq(count(&unpaged, "vip_punts"), 0);
+	message_fini(&unpaged);
 	memory_free(workers.punts);
 	workers.punts = NULL;
 	tear_down();
