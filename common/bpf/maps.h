@@ -51,7 +51,7 @@ struct shared_flow {
 	__u32 awaited_ack; // of the machine's SYN or FIN
 	__u16 phase; // enum shared_phase
 	__u16 is_guess; // its SYN was not seen
-	__u64 grant; // by which the flow cache carries it; 0: it has none
+	__u64 permit; // by which the flow cache carries it; 0: it has none
 };
 
 // The keys of hostagent/bpf/aliases.h are tuples with one of these in their protocol.

@@ -26,7 +26,7 @@ enum fragment { WHOLE, FIRST_FRAGMENT, LATER_FRAGMENT };
 enum flow_match {
 	NOT_LOOKED_UP,
 	NEW_TUPLE,
-	NOT_GRANTED,
+	NOT_PERMITTED,
 	GOES_ON,
 	MAY_BE_OTHER, // the packet may belong to a connection with the same tuple at another backend
 };
@@ -58,7 +58,7 @@ struct packet {
 		};
 	} l4;
 	__u32 match; // enum flow_match
-	__u64 grant; // of its flow, at an agent (common/cache/layout.h); 0: it has none
+	__u64 permit; // of its flow, at an agent (common/cache/layout.h); 0: it has none
 };
 
 struct segment {

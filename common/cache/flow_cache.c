@@ -149,9 +149,9 @@ const struct cache_entry *flow_cache_find(const struct flow_cache *c, const stru
 	return place != NO_PLACE ? entry_at(c, place) : NULL;
 }
 
-uint64_t flow_cache_grant(const struct flow_cache *c, const struct cache_entry *e)
+uint64_t flow_cache_permit(const struct flow_cache *c, const struct cache_entry *e)
 {
-	return cache_grant(find(c, hash_of(c, &e->key), &e->key), e->version);
+	return cache_permit(find(c, hash_of(c, &e->key), &e->key), e->version);
 }
 
 // ---- Trials ----
@@ -213,9 +213,9 @@ static void prepare(const struct flow_cache *c)
 
 // ---- The life of an entry ----
 
-static void renew_lease(const struct flow_cache *c)
+static void renew_deadline(const struct flow_cache *c)
 {
-	const uint64_t until_ns = (c->now.us + CACHE_LEASE_US) * 1000 - c->memory.board->monotonic_offset_ns;
+	const uint64_t until_ns = (c->now.us + CACHE_DEADLINE_US) * 1000 - c->memory.board->monotonic_offset_ns;
 	__atomic_store_n(&c->memory.head->until_ns, until_ns, __ATOMIC_RELAXED);
 }
 
@@ -252,7 +252,7 @@ static bool open_entry(struct flow_cache *c, const struct cache_trial *t)
 	c->totals.n_used++;
 	c->totals.n_open++;
 	count_in_lane(c, &t->entry.key, 1);
-	renew_lease(c);
+	renew_deadline(c);
 	__atomic_store_n(tag_at(c, place), cache_tag_of(hash), __ATOMIC_RELEASE);
 	return true;
 }
@@ -557,7 +557,7 @@ bool flow_cache_sweep(struct flow_cache *c)
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1))
 		sweep_entry(c, place);
 	cells_sweep(&c->cells);
-	renew_lease(c);
+	renew_deadline(c);
 	return true;
 }
 

@@ -67,7 +67,7 @@ struct flow_cache;
 
 // NULL: memory is short. `memory` has no entries yet, and outlives the cache.
 struct flow_cache *flow_cache_create(const struct cache_memory *memory, const struct cache_program *program);
-void flow_cache_destroy(struct flow_cache *c); // NULL is fine; the filters go on until the lease ends
+void flow_cache_destroy(struct flow_cache *c); // NULL is fine; the filters go on until its deadline
 
 struct cache_board *flow_cache_board(const struct flow_cache *c);
 
@@ -88,7 +88,7 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 // An agent's filters have reported a packet.
 void flow_cache_on_report(struct flow_cache *c, const struct cache_report *report);
 
-// The filters see only that an entry or a grant is missing. These two replace such a reason with its cause, for a
+// The filters see only that an entry or a permit is missing. These two replace such a reason with its cause, for a
 // packet that needs a port entry and for one that needs an entry of its flow. They return other reasons unchanged.
 enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt_reason reason,
                                            const struct cache_key *of_client);
@@ -102,21 +102,21 @@ void flow_cache_on_sent(struct flow_cache *c);
 // and returns true then.
 bool flow_cache_sweep(struct flow_cache *c);
 
-// Repeats the trials of all entries, or of those whose cookie has one of these traits. Their grants end.
+// Repeats the trials of all entries, or of those whose cookie has one of these traits. Their permits end.
 void flow_cache_review(struct flow_cache *c);
 void flow_cache_review_some(struct flow_cache *c, uint16_t traits);
 
 // A key without an entry is fine.
 void flow_cache_close(struct flow_cache *c, const struct cache_key *key);
 
-// The next packet of this flow comes to the worker, and ends the flow's grant. That may fail if it takes long to come.
+// The next packet of this flow comes to the worker, and ends the flow's permit. That may fail if it takes long to come.
 void flow_cache_recall(struct flow_cache *c, const struct cache_key *key);
 
 // NULL: there is none.
 const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key);
 
-// The grant of a CACHE_SERVE entry.
-uint64_t flow_cache_grant(const struct flow_cache *c, const struct cache_entry *e);
+// The permit of a CACHE_SERVE entry.
+uint64_t flow_cache_permit(const struct flow_cache *c, const struct cache_entry *e);
 
 struct cache_totals {
 	uint32_t n_open; // entries

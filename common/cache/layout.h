@@ -10,7 +10,7 @@
 // A program on a shared uplink sends to this MAC address what the kernel is to route. It never appears on the wire.
 #define SHARED_NEXT_HOP 0x02, 0x41, 0x6e, 0x61, 0x6e, 0x74
 
-#define CACHE_LEASE_US 60000000u // for which the filters go on without a worker
+#define CACHE_DEADLINE_US 60000000u // for which the filters go on without a worker
 
 enum { CACHE_WAYS = 8 };
 enum { CACHE_FREE, CACHE_CLOSED, CACHE_FIRST_TAG };
@@ -60,7 +60,7 @@ struct cache_entry {
 	// While the agent of the server `addr` may be restarting: the table from before, and that DIP as pins name it.
 	uint32_t earlier_table;
 	uint32_t awaited;
-	// The worker changes this whenever it takes back what it has granted (cache_grant).
+	// The worker changes this whenever it takes back what it has permitted (cache_permit).
 	uint32_t version;
 	struct cache_counts counts; // the filters write these
 };
@@ -70,7 +70,7 @@ struct cache_set {
 	struct cache_entry entries[CACHE_WAYS];
 };
 
-// Other versions write zeros over it to end the lease, so it must keep its size.
+// Other versions write zeros over it to stop the cache, so it must keep its size.
 struct cache_head {
 	uint64_t until_ns; // CLOCK_MONOTONIC. The worker keeps this ahead, and the filters carry nothing after it
 	uint64_t forwards_until_ns; // the filters keep this ahead while the machine forwards delivered packets
@@ -287,16 +287,16 @@ static inline struct cache_key cache_port_key(const struct cache_key *k)
 		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
 }
 
-// A *grant* lets the filters carry one flow by a CACHE_SERVE entry. They keep it beside the flow's tuple, and the
+// A *permit* lets the filters carry one flow by a CACHE_SERVE entry. They keep it beside the flow's tuple, and the
 // worker sends it as the source MAC of a packet that it delivers. No real source MAC has the lowest bit.
 enum { CACHE_PLACE_BITS = 20, CACHE_VERSION_BITS = 27 };
 
-static inline uint64_t cache_grant(uint32_t place, uint32_t version)
+static inline uint64_t cache_permit(uint32_t place, uint32_t version)
 {
 	return ((uint64_t)(version % (1u << CACHE_VERSION_BITS)) << CACHE_PLACE_BITS | place) << 1 | 1;
 }
 
-static inline uint32_t cache_place_of_grant(uint64_t grant)
+static inline uint32_t cache_place_of_permit(uint64_t permit)
 {
-	return (uint32_t)(grant >> 1) % (1u << CACHE_PLACE_BITS);
+	return (uint32_t)(permit >> 1) % (1u << CACHE_PLACE_BITS);
 }

@@ -244,7 +244,7 @@ int ananta_deliver(struct __sk_buff *skb)
 		bpf_skb_change_type(skb, PACKET_HOST);
 		return TC_ACT_OK;
 	}
-	p.grant = cache_read_grant(skb, &p);
+	p.permit = cache_read_permit(skb, &p);
 	return deliver(skb, &p);
 }
 

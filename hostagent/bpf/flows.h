@@ -12,7 +12,7 @@
 
 enum { EARLY_BYTES_MAX = 65535 }; // that a server sends before the handshake ends (RFC 7413)
 
-#define SAME_GRANT 2ull // in the place of a packet's grant: its flow keeps the one that it has
+#define SAME_PERMIT 2ull // in the place of a packet's permit: its flow keeps the one that it has
 
 static __always_inline __u8 echo_type(const struct packet *p, bool is_reply)
 {
@@ -57,7 +57,7 @@ static __always_inline void put(struct flow_map *map, const struct shared_tuple 
 static __always_inline void loosen(const struct shared_tuple *t, const struct shared_flow *flow,
                                    enum shared_phase phase)
 {
-	put(&loose, t, (struct shared_flow){ flow->awaited_ack, phase, flow->is_guess, flow->grant });
+	put(&loose, t, (struct shared_flow){ flow->awaited_ack, phase, flow->is_guess, flow->permit });
 	table_delete(SHARED_SETTLED, t);
 }
 
@@ -79,10 +79,10 @@ static __always_inline bool ends_handshake(const struct shared_flow *flow, __u32
 	return flow->phase == SHARED_SYN_SENT && ack - flow->awaited_ack <= EARLY_BYTES_MAX;
 }
 
-static __always_inline void renew_grant(struct shared_flow *flow, const struct packet *p)
+static __always_inline void renew_permit(struct shared_flow *flow, const struct packet *p)
 {
-	if (p->grant != SAME_GRANT && p->grant != flow->grant)
-		flow->grant = p->grant;
+	if (p->permit != SAME_PERMIT && p->permit != flow->permit)
+		flow->permit = p->permit;
 }
 
 static __always_inline void on_delivered_tcp(struct __sk_buff *skb, const struct packet *p,
@@ -98,20 +98,20 @@ static __always_inline void on_delivered_tcp(struct __sk_buff *skb, const struct
 	if (is_syn(&s)) {
 		if (has_open_socket(skb, p))
 			return;
-		put(&loose, t, (struct shared_flow){ .grant = p->grant });
+		put(&loose, t, (struct shared_flow){ .permit = p->permit });
 		if (is_settled)
 			table_delete(SHARED_SETTLED, t);
 		return;
 	}
 	if (flow != NULL)
-		renew_grant(flow, p);
+		renew_permit(flow, p);
 	if ((s.flags & TCP_RST) != 0) {
 		if (flow != NULL && is_settled) // if the machine ignores the RST, its next packet settles the connection again
 			loosen(t, flow, SHARED_OPEN);
 	} else if (flow == NULL) {
 		put(&loose, t, (struct shared_flow){ .is_guess = true });
 	} else if (ends_handshake(flow, bpf_ntohl(s.ack))) {
-		table_put(SHARED_SETTLED, t, (struct shared_flow){ .is_guess = flow->is_guess, .grant = flow->grant });
+		table_put(SHARED_SETTLED, t, (struct shared_flow){ .is_guess = flow->is_guess, .permit = flow->permit });
 	} else if (flow->phase == SHARED_FIN_SENT && bpf_ntohl(s.ack) == flow->awaited_ack) {
 		loosen(t, flow, SHARED_CLOSED);
 	}
@@ -125,9 +125,9 @@ static __always_inline void on_delivered_datagram(const struct packet *p, const 
 	if (p->match != NEW_TUPLE)
 		flow = table_lookup(SHARED_DATAGRAMS, t);
 	if (flow != NULL)
-		renew_grant(flow, p);
+		renew_permit(flow, p);
 	else
-		table_put(SHARED_DATAGRAMS, t, (struct shared_flow){ .grant = p->grant });
+		table_put(SHARED_DATAGRAMS, t, (struct shared_flow){ .permit = p->permit });
 }
 
 // The agent delivers this packet to the machine.
@@ -143,20 +143,20 @@ static __always_inline void flows_on_delivered(struct __sk_buff *skb, const stru
 }
 
 // What the tables know about a client's packet with this acknowledgement. Returns an enum flow_match.
-SUBPROGRAM int flows_match(const struct shared_tuple *tuple, __u64 grant, __u32 ack, int ends_grant)
+SUBPROGRAM int flows_match(const struct shared_tuple *tuple, __u64 permit, __u32 ack, int ends_permit)
 {
 	bool is_settled = true;
 	if (tuple == NULL)
-		return NOT_GRANTED;
+		return NOT_PERMITTED;
 	const struct shared_tuple t = *tuple; // older kernels take keys only from the stack
 	struct shared_flow *flow =
 		t.protocol == IPPROTO_TCP ? lookup_tcp(&t, &is_settled) : table_lookup(SHARED_DATAGRAMS, &t);
 	if (flow == NULL)
 		return NEW_TUPLE;
-	if (ends_grant)
-		flow->grant = 0;
-	if (flow->grant != grant)
-		return NOT_GRANTED;
+	if (ends_permit)
+		flow->permit = 0;
+	if (flow->permit != permit)
+		return NOT_PERMITTED;
 	if (is_settled || ends_handshake(flow, ack))
 		return GOES_ON;
 	if (flow->phase == SHARED_CLOSED && ack == flow->awaited_ack) // a late packet of this connection
@@ -196,7 +196,7 @@ static __always_inline bool on_sent_tcp(struct __sk_buff *skb, struct packet *p,
 		forget_tcp(t);
 		return false;
 	}
-	p->grant = flow->grant;
+	p->permit = flow->permit;
 	if (flow->phase == SHARED_CLOSED)
 		return true;
 	if ((s.flags & (TCP_SYN | TCP_FIN)) != 0) {
@@ -228,11 +228,12 @@ static __always_inline bool answers_delivery(struct __sk_buff *skb, struct packe
 	const struct shared_flow *flow = table_lookup(SHARED_DATAGRAMS, &t);
 	if (flow == NULL)
 		return false;
-	p->grant = flow->grant;
+	p->permit = flow->permit;
 	return true;
 }
 
-// The machine sends this packet. True: it belongs to a connection that the agent has delivered, and `p` gets its grant.
+// The machine sends this packet. True: it belongs to a connection that the agent has delivered, and `p` gets its
+// permit.
 SUBPROGRAM int flows_on_sent(struct __sk_buff *skb, struct packet *p)
 {
 	if (p == NULL)

@@ -4,23 +4,23 @@
 #include "hostagent/bpf/serve.h"
 
 // A closed entry keeps its version, so its tag counts, too.
-static __always_inline const struct cache_entry *find_granter(__u64 grant)
+static __always_inline const struct cache_entry *find_entry_of_permit(__u64 permit)
 {
-	const __u32 place = cache_place_of_grant(grant);
+	const __u32 place = cache_place_of_permit(permit);
 	const struct cache_set *set = find_set(place / CACHE_WAYS);
 	if (set == NULL || *(const volatile __u16 *)&set->tags[place % CACHE_WAYS] < CACHE_FIRST_TAG)
 		return NULL;
 	const struct cache_entry *e = &set->entries[place % CACHE_WAYS];
-	if (cache_grant(place, e->version) != grant)
+	if (cache_permit(place, e->version) != permit)
 		return NULL;
 	return e;
 }
 
 static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v)
 {
-	if (p->grant == 0)
+	if (p->permit == 0)
 		return PUNT_NO_ENTRY;
-	const struct cache_entry *e = find_granter(p->grant);
+	const struct cache_entry *e = find_entry_of_permit(p->permit);
 	if (e == NULL)
 		return PUNT_FLOW_STATE;
 	const int mss = read_mss(skb, p, v);
@@ -29,7 +29,7 @@ static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, str
 		return reason;
 	if (must_wait(v)) {
 		const struct shared_tuple t = { p->src, p->dst, p->l4.src_port, p->l4.dst_port, p->protocol };
-		flows_match(&t, 0, 0, true); // ends the flow's grant
+		flows_match(&t, 0, 0, true); // ends the flow's permit
 		return PUNT_ORDER;
 	}
 	translate_by(skb, p, e->key.dst, join_ports(e->key.ports >> 16, p->l4.dst_port), true);

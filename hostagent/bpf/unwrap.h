@@ -16,7 +16,7 @@ static inline bool agent_takes(const struct shared_addr *addr)
 }
 
 #define FORWARDING_NS 60000000000ull // for which a machine counts as one that forwards
-#define AWAY_NS 600000000ull // a worker renews its lease at least twice in this time
+#define AWAY_NS 600000000ull // a worker renews the deadline at least twice in this time
 
 // A large frame stays marked as a tunnel after cache_unwrap. The machine's own stack and its virtual interfaces do not
 // mind, but a NIC that segments tunnels would. So the agent keeps large frames while the machine forwards delivered
@@ -41,7 +41,7 @@ static __always_inline bool may_be_forwarded(void)
 static __always_inline bool is_agent_away(void)
 {
 	const struct cache_head *head = find_head();
-	return head != NULL && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_LEASE_US * 1000ull;
+	return head != NULL && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_DEADLINE_US * 1000ull;
 }
 
 static __always_inline bool unwrap(struct __sk_buff *skb, struct packet *p, const struct cache_entry *e, __u32 ports)
@@ -74,7 +74,7 @@ static __always_inline enum punt_reason check_opening(const struct cache_entry *
 	return PUNT_NONE;
 }
 
-// The flows of a client that the worker wants to see never get a grant.
+// The flows of a client that the worker wants to see never get a permit.
 static __always_inline bool needs_worker(const struct packet *p)
 {
 	return is_kept(p) || agent_takes(&p->src);
@@ -90,11 +90,11 @@ SUBPROGRAM enum punt_reason unwrap_by_port(struct __sk_buff *skb, struct packet 
 		return PUNT_NO_ENTRY;
 	const struct shared_tuple t = { addr_of_words(e->addr), p->src, e->ports >> 16, p->l4.src_port, p->protocol };
 	const bool waits = must_wait(v);
-	p->grant = cache_grant(place, e->version);
-	p->match = flows_match(&t, p->grant, v->ack, waits);
+	p->permit = cache_permit(place, e->version);
+	p->match = flows_match(&t, p->permit, v->ack, waits);
 	if (waits)
 		return PUNT_ORDER;
-	if (p->match == NOT_GRANTED)
+	if (p->match == NOT_PERMITTED)
 		return needs_worker(p) ? PUNT_CLIENT : PUNT_FLOW_STATE;
 
 	const bool opens = p->match == NEW_TUPLE || (v->flags & TCP_SYN) != 0;
@@ -127,7 +127,7 @@ static __always_inline enum punt_reason unwrap_by_flow(struct __sk_buff *skb, st
 		return reason;
 	if (!unwrap(skb, p, e, e->ports))
 		return PUNT_KERNEL_ERROR;
-	p->grant = SAME_GRANT;
+	p->permit = SAME_PERMIT;
 	count_carried(skb, e, v);
 	return PUNT_NONE;
 }
@@ -203,17 +203,17 @@ SUBPROGRAM int cache_unwrap(struct __sk_buff *skb, struct packet *p, int is_from
 	return false;
 }
 
-// Returns the grant with which the worker delivers a packet, or 0.
-static __always_inline __u64 cache_read_grant(struct __sk_buff *skb, const struct packet *p)
+// Returns the permit with which the worker delivers a packet, or 0.
+static __always_inline __u64 cache_read_permit(struct __sk_buff *skb, const struct packet *p)
 {
-	__u64 grant = 0;
+	__u64 permit = 0;
 	if (!has_cache())
 		return 0;
-	if (bpf_skb_load_bytes(skb, offsetof(struct ethernet, src), &grant, MAC_BYTES) != 0)
+	if (bpf_skb_load_bytes(skb, offsetof(struct ethernet, src), &permit, MAC_BYTES) != 0)
 		return 0;
-	if ((grant & 1) == 0) // it is a real MAC address
+	if ((permit & 1) == 0) // it is a real MAC address
 		return 0;
 	if (needs_worker(p))
 		return 0;
-	return grant;
+	return permit;
 }

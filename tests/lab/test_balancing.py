@@ -141,6 +141,6 @@ class Clients(TrafficTest):
         for client in ("client1", self.backends[1]):
             self.wait_in_kernel(lambda: self.assert_served(client, lambda family: self.address(client, family)))
 
-    @punted("only the agent's worker gives a server's own calls their stand-in address")
+    @punted("only the agent's worker gives a server's own calls their hairpin address")
     def test_a_backend_is_served_by_itself(self):
         self.assert_served(self.backends[0], STAND_IN.get if self.path.has_filters else self.vips.get)

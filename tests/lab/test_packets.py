@@ -86,7 +86,7 @@ class Fragments(PacketTest):
         self.assert_fragments_and_errors_arrive(clients)
 
     @only_with_servers("a VM that reaches itself gets neither, as docs/guides/endpoints.md says")
-    @punted("only the agent's worker gives a server's own calls their stand-in address")
+    @punted("only the agent's worker gives a server's own calls their hairpin address")
     def test_a_backend_gets_fragments_and_errors_from_itself(self):
         self.assert_fragments_and_errors_arrive(self.connect_to_echo(self.backends[2]))
 

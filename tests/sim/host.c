@@ -528,7 +528,7 @@ void host_on_tick(struct sim *s, uint32_t host)
 {
 	struct filters *f = machine_filters(s, host, NATIVE_AGENT);
 	if (filters_cache(f) != NULL && sim_is_sabotaged(s, "never-away"))
-		filters_cache(f)->head->until_ns = (s->now_us + CACHE_LEASE_US) * 1000;
+		filters_cache(f)->head->until_ns = (s->now_us + CACHE_DEADLINE_US) * 1000;
 	if (!host_is_up(s, host))
 		return;
 	if (f != NULL)

@@ -338,7 +338,7 @@ static bool opens_after_detour(uint16_t bits)
 }
 
 // The worker's loop does not clear a struct agent_packet, which may have held a reply of the other family.
-START_TEST(a_packet_of_the_burst_path_gets_a_grant)
+START_TEST(a_packet_of_the_burst_path_gets_a_permit)
 {
 	begin_cached();
 	struct test_frame frame = request(TCP_ACK);
@@ -348,8 +348,8 @@ START_TEST(a_packet_of_the_burst_path_gets_a_grant)
 	agent_inbound(&f.agent, &p, 1);
 	ck_assert_int_eq(p.verdict, AGENT_TO_VM);
 	services_on_delivered(&f.agent, &p);
-	const uint64_t grant = flow_cache_grant(f.agent.cache, test_cache_entry(&memory, CACHE_SERVE));
-	ck_assert_mem_eq(p.frame + MAC_BYTES, &grant, MAC_BYTES);
+	const uint64_t permit = flow_cache_permit(f.agent.cache, test_cache_entry(&memory, CACHE_SERVE));
+	ck_assert_mem_eq(p.frame + MAC_BYTES, &permit, MAC_BYTES);
 	end();
 }
 
@@ -373,7 +373,7 @@ int main(void)
 {
 	const TTest *const tests[] = {
 		only_an_established_connection_is_cached_and_any_end_closes_both_entries,
-		a_packet_of_the_burst_path_gets_a_grant,
+		a_packet_of_the_burst_path_gets_a_permit,
 		the_first_answer_and_the_doubts_about_a_udp_flow_reach_the_agent,
 		cached_packets_count_for_their_endpoint_and_keep_their_flow_alive,
 		punts_of_both_directions_count_for_their_endpoint_in_packets,

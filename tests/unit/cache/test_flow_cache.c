@@ -94,7 +94,7 @@ START_TEST(a_short_connection_gets_no_entry_even_if_its_port_comes_back)
 	ck_assert_uint_eq(program.n_trials, 0);
 	test_cache_show(cache, segment(0, TCP_ACK), CACHE_REPLY, 1);
 	ck_assert_uint_eq(n_open(), 1);
-	ck_assert_uint_eq(memory.head->until_ns, (now.us + CACHE_LEASE_US) * 1000);
+	ck_assert_uint_eq(memory.head->until_ns, (now.us + CACHE_DEADLINE_US) * 1000);
 	end();
 }
 
@@ -187,20 +187,20 @@ START_TEST(an_entry_lasts_while_packets_come_and_for_a_minute_after)
 	sweep(CACHE_IDLE_US / CACHE_SWEEP_US - 1);
 	test_cache_carry(entry(), 1);
 	sweep(CACHE_IDLE_US / CACHE_SWEEP_US);
-	ck_assert(n_open() == 1 && memory.head->until_ns == (now.us + CACHE_LEASE_US) * 1000);
+	ck_assert(n_open() == 1 && memory.head->until_ns == (now.us + CACHE_DEADLINE_US) * 1000);
 	sweep(1);
 	ck_assert_uint_eq(n_open(), 0);
 	end();
 }
 
-START_TEST(a_review_ends_all_grants_and_replaces_what_has_changed)
+START_TEST(a_review_ends_all_permits_and_replaces_what_has_changed)
 {
 	begin(N_ENTRIES);
 	ck_assert(warm(0));
 	const struct cache_entry *first = entry();
-	const uint64_t grant = flow_cache_grant(cache, first);
+	const uint64_t permit = flow_cache_permit(cache, first);
 	flow_cache_review(cache);
-	ck_assert(entry() == first && flow_cache_grant(cache, first) != grant);
+	ck_assert(entry() == first && flow_cache_permit(cache, first) != permit);
 	program.vip = 2;
 	flow_cache_review_some(cache, 1);
 	ck_assert_ptr_eq(entry(), first);
@@ -286,7 +286,7 @@ SUITE_MAIN("flow-cache", a_short_connection_gets_no_entry_even_if_its_port_comes
            the_filters_take_over_only_after_the_last_ticket_has_left,
            a_syn_a_fin_and_a_rst_each_close_the_entry_and_lose_no_count,
            an_entry_lasts_while_packets_come_and_for_a_minute_after,
-           a_review_ends_all_grants_and_replaces_what_has_changed, a_capture_takes_only_its_own_flows_from_the_kernel,
+           a_review_ends_all_permits_and_replaces_what_has_changed, a_capture_takes_only_its_own_flows_from_the_kernel,
            floods_evict_nothing_and_leave_room_for_another_vip,
            a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept,
            one_prefix_too_many_keeps_all_clients_with_the_program)

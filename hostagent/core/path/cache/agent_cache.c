@@ -18,9 +18,9 @@ static bool decide_flow(const struct agent *a, struct cache_trial *t)
 {
 	struct cache_entry *e = &t->entry;
 	const struct cache_report middle = { .key = e->key, .l4_bytes = sizeof(struct tcp_header), .tcp_flags = TCP_ACK };
-	struct replica packet;
+	struct rebuilt_packet packet;
 	struct decision d;
-	if (!replica_enter(a, &middle, &packet) || !replica_decide(a, &packet, &d) || !only_follows(a, &packet.io.in, &d))
+	if (!rebuilt_enter(a, &middle, &packet) || !rebuilt_decide(a, &packet, &d) || !only_follows(a, &packet.io.in, &d))
 		return false;
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d.flow);
 	reports_translate(a, &tuple, (enum cache_action)e->key.action, e->addr, &e->ports);

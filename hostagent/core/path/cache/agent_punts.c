@@ -122,7 +122,7 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 		return PUNT_CLIENT;
 	if (flow != NULL && flow_entry_is_balanced(flow)) {
 		const struct cache_key of_client = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
-		// A reply does not name its port. The filters see only that its flow has no grant.
+		// A reply does not name its port. The filters see only that its flow has no permit.
 		if (note->direction == FLOW_REPLY && p->reason == PUNT_NO_ENTRY)
 			return flow_cache_refine_by_port(a->cache, PUNT_FLOW_STATE, &of_client);
 		return flow_cache_refine_by_port(a->cache, p->reason, &of_client);

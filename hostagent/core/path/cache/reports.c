@@ -17,7 +17,7 @@
 #define REPLAY_BURST 16u
 #define REPORT_AGE_MAX_US 1000000u // an older one counts as so old, or its handshake would time out before its answer
 
-// ---- The replica of a packet ----
+// ---- A packet that is rebuilt from its report ----
 
 // It has no payload, so its sequence number is the one behind the real payload. Nothing here reads checksums or
 // options.
@@ -54,7 +54,7 @@ static uint32_t write_frame(uint8_t *frame, const struct cache_report *r, bool i
 
 // A client's packet enters as if a mux had just sent it to the machine's DIP. The filters give a machine that is its
 // own client a stand-in address, which the cache does not know.
-bool replica_enter(const struct agent *a, const struct cache_report *r, struct replica *ret_packet)
+bool rebuilt_enter(const struct agent *a, const struct cache_report *r, struct rebuilt_packet *ret_packet)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	const bool is_ip6 = cache_addr_is_ip6(r->key.dst);
@@ -72,7 +72,7 @@ bool replica_enter(const struct agent *a, const struct cache_report *r, struct r
 	       (p->origin == FROM_VM || !agent_config_is_machine(a->config, packet_sender(a, p)));
 }
 
-bool replica_decide(const struct agent *a, const struct replica *packet, struct decision *ret_decision)
+bool rebuilt_decide(const struct agent *a, const struct rebuilt_packet *packet, struct decision *ret_decision)
 {
 	const struct packet *p = &packet->io.in;
 	struct decision *d = ret_decision;
@@ -143,11 +143,12 @@ static bool agrees(const struct agent *a, const struct cache_report *r, const st
 }
 
 // Returns the packet's flow. NULL: it has none, and the filters must leave it to the worker.
-static const struct flow_entry *follow(struct agent *a, const struct cache_report *r, const struct replica *packet)
+static const struct flow_entry *follow(struct agent *a, const struct cache_report *r,
+                                       const struct rebuilt_packet *packet)
 {
 	struct decision d;
 	const bool opens = (r->traits & CACHE_OPENED) != 0 && plan_opening(a, r, &packet->io.in, &d);
-	if (!opens && !(replica_decide(a, packet, &d) && agrees(a, r, &d)))
+	if (!opens && !(rebuilt_decide(a, packet, &d) && agrees(a, r, &d)))
 		return NULL;
 	const bool is_first_answer =
 		d.flow != NULL && flow_entry_state(d.flow) == FLOW_UDP_IN && r->key.action == CACHE_REPLY;
@@ -163,7 +164,7 @@ static const struct flow_entry *follow(struct agent *a, const struct cache_repor
 }
 
 // Each packet has its own time, so that a handshake takes as long as it did. `packet` is NULL if it could not enter.
-static void replay(struct agent *a, const struct cache_report *r, const struct replica *packet)
+static void replay(struct agent *a, const struct cache_report *r, const struct rebuilt_packet *packet)
 {
 	const struct mono_time now = a->now;
 	const uint64_t age_us = r->time_ns != 0 ? mono_elapsed_us(mono_from_us(r->time_ns / 1000), now) : 0;
@@ -180,12 +181,12 @@ static void replay(struct agent *a, const struct cache_report *r, const struct r
 // A whole burst enters first, so that it waits for the flow table's memory only once.
 static void replay_burst(struct agent *a, struct cache_board *board, uint32_t n)
 {
-	struct replica packets[REPLAY_BURST];
+	struct rebuilt_packet packets[REPLAY_BURST];
 	bool has_entered[REPLAY_BURST];
 	for (uint32_t i = 0; i < n; i++) {
 		const struct cache_report *r = board_report(board, i);
 		struct packet *p = &packets[i].io.in;
-		has_entered[i] = replica_enter(a, r, &packets[i]);
+		has_entered[i] = rebuilt_enter(a, r, &packets[i]);
 		if (!has_entered[i] || (r->traits & CACHE_OPENED) == 0)
 			continue;
 		p->target = target_find(a, p, p->dip);

@@ -20,16 +20,16 @@ static inline bool reports_can_be_read(const struct agent *a)
 
 // ---- Its steps, which trials take, too ----
 
-struct replica {
+struct rebuilt_packet {
 	struct agent_packet io;
 	uint8_t frame[AGENT_HEADERS_BYTES];
 };
 
 // Makes the packet, and lets it enter. False: the filters should never carry such a packet.
-bool replica_enter(const struct agent *a, const struct cache_report *r, struct replica *ret_packet);
+bool rebuilt_enter(const struct agent *a, const struct cache_report *r, struct rebuilt_packet *ret_packet);
 
 // False: it would not be translated, or would go another way than between the wire and the machine.
-bool replica_decide(const struct agent *a, const struct replica *packet, struct decision *ret_decision);
+bool rebuilt_decide(const struct agent *a, const struct rebuilt_packet *packet, struct decision *ret_decision);
 
 // The address and the ports that the packets of a flow get, as in a struct cache_entry.
 void reports_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,

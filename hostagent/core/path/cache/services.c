@@ -149,7 +149,7 @@ void services_keep_clients(const struct agent *a, struct cache_kept kept[2])
 		keep_prefixes(kept, &a->config->fastpath_peers);
 }
 
-// ---- Grants ----
+// ---- Permits ----
 
 // The flow of a frame that has been translated for the machine, or NULL. The burst path does not fill in
 // the family and the origin of io->in, so only the frame tells.
@@ -181,6 +181,6 @@ void services_on_delivered(struct agent *a, const struct agent_packet *io)
 	    (memcmp(e->addr, e->key.dst, sizeof e->addr) == 0) != flow_entry_is_as_is(flow) ||
 	    flow_review_would_end(a, flow))
 		return;
-	const uint64_t grant = flow_cache_grant(a->cache, e);
-	memcpy(io->frame + MAC_BYTES, &grant, MAC_BYTES);
+	const uint64_t permit = flow_cache_permit(a->cache, e);
+	memcpy(io->frame + MAC_BYTES, &permit, MAC_BYTES);
 }

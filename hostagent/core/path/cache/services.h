@@ -1,12 +1,12 @@
-// The port entries of the machine's endpoints. By one of them the filters carry each flow that has its *grant*:
+// The port entries of the machine's endpoints. By one of them the filters carry each flow that has its *permit*:
 //
 //   they open a flow themselves          if the stages would open it for any usual client, without asking anyone
-//   the worker grants any other flow     with a packet that it delivers, if the flow is translated as the entry says
+//   the worker permits any other flow     with a packet that it delivers, if the flow is translated as the entry says
 //
 // After a change of an endpoint's DIPs, a new datagram flow must first be looked for at the earlier owners of its
 // bucket.
 // That ends once they have said that they are vacant (chain/chain.h).
-// Every change of the configuration ends all grants, so the next packet of each flow meets the new rules.
+// Every change of the configuration ends all permits, so the next packet of each flow meets the new rules.
 // Threads: the worker of the host's shard.
 #pragma once
 
@@ -19,7 +19,7 @@ bool services_decide(const struct agent *a, struct cache_trial *t);
 // Adds the clients whose flows need more than translation.
 void services_keep_clients(const struct agent *a, struct cache_kept kept[2]);
 
-// Gives a frame that the worker delivers to the machine the grant for its flow, if there is one.
+// Gives a frame that the worker delivers to the machine the permit for its flow, if there is one.
 void services_on_delivered(struct agent *a, const struct agent_packet *io);
 
 static inline uint16_t services_machine_mtu(const struct agent *a)
