@@ -122,7 +122,9 @@ static void run_frame(struct step *step)
 		REACHED("a reply that gets its alias back");
 	if (rig_count_carried(&rig) != n_carried) {
 		step_check_segments(step, &out);
-		if (!step->choices.skips_worker && !may_have_alias(step) && !has_diverged)
+		const bool is_replayed =
+			step->choices.skips_worker && !may_have_forgotten; // a replay would hide that difference
+		if (!is_replayed && !may_have_alias(step) && !has_diverged)
 			compare_carried(step, &out);
 		agent_rig_replay(&rig, &agent);
 		return;

@@ -86,6 +86,18 @@ static void forget_pinned_owner(void)
 	fixture_put_history(mux, test_history(VIP, "d, b"));
 }
 
+static void avoid_owner(void)
+{
+	struct change host = test_put_node(OBJECT_HOST, "host1", RANDOM_HOST);
+	struct test_frame frame = frame_of(&(struct row){ 0 });
+	host.node.knows_stand_ins = true;
+	fixture_change(mux, host);
+	put_vip("a b", (struct vip_limits){ 0 });
+	const struct mux_frame sent = fixture_send(mux, &frame);
+	mux_rig_avoid(ip_addr_from_v4(outer_dst(&sent)));
+	fixture_rebuild(mux);
+}
+
 static void tunnel_over_ip6(void)
 {
 	fixture_put_via(mux, "10.1.1.2", "2001:db8::2");
@@ -119,6 +131,8 @@ static const struct row rows[] = {
 	{ "an ACK under that limit", PUNT_NONE, .prepare = limit_syns },
 	{ "a pin", PUNT_NONE, .prepare = pin_to_earlier_owner },
 	{ "a stale pin", PUNT_PIN, .prepare = forget_pinned_owner },
+	{ "a request for a pin", PUNT_NONE, .prepare = avoid_owner },
+	{ "a large frame with that request", PUNT_LARGE_FRAME, avoid_owner, .n_payload = 200, .gso_size = 100 },
 	{ "a via of IPv6", PUNT_OTHER_FAMILY, .prepare = tunnel_over_ip6 },
 	{ "a second tunnel", PUNT_KERNEL_ERROR, .prepare = arrive_from_tunnel },
 };

@@ -252,6 +252,27 @@ START_TEST(a_syn_from_a_dead_end_counts_only_when_it_is_repeated)
 	}
 }
 
+static uint32_t find_socket(void *user, const struct shared_tuple *flow)
+{
+	return flow->local_port == be16_from(80) ? *(const uint32_t *)user : 0;
+}
+
+START_TEST(a_delivered_syn_takes_no_tuple_from_an_open_socket)
+{
+	const struct test_tuple to = { addr(CLIENT), addr(MACHINE), 999, .dst_port = 80 };
+	const struct test_tuple back = { to.dst, to.src, 80, .dst_port = 999 };
+	const struct test_frame syn = test_tcp(&to, TCP_SYN, NULL, 0);
+	const struct test_frame reply = outgoing(test_tcp(&back, TCP_ACK, NULL, 0));
+	static uint32_t state = BPF_TCP_ESTABLISHED;
+	agent.machine.find_socket = find_socket;
+	agent.machine.user = &state;
+	rig_deliver(&agent, syn);
+	ck_assert_uint_eq(target_of(&agent, STEERING_EGRESS, reply), 0);
+	state = BPF_TCP_TIME_WAIT;
+	rig_deliver(&agent, syn);
+	ck_assert_uint_eq(target_of(&agent, STEERING_EGRESS, reply), RIG_MACHINE_PEER);
+}
+
 START_TEST(the_agent_takes_a_shared_source_only_from_the_machine_itself)
 {
 	const struct __sk_buff from_wire = { .ingress_ifindex = RIG_UPLINK };
@@ -368,6 +389,7 @@ static int run_family(const char *name)
 		a_mark_ends_when_its_packet_turns_round,
 		a_client_behind_another_interface_is_served_there,
 		a_syn_from_a_dead_end_counts_only_when_it_is_repeated,
+		a_delivered_syn_takes_no_tuple_from_an_open_socket,
 		the_agent_takes_a_shared_source_only_from_the_machine_itself,
 		later_fragments_of_a_reply_follow_the_first_one,
 		the_machine_sees_itself_as_a_client_under_the_hairpin_address,
