@@ -161,6 +161,7 @@ static void fill_ring(void)
 static void forward_delivered_packet(void)
 {
 	struct test_frame f = packet_of(&(struct row){ 0 });
+	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
 	(void)rig_filter(&rig, STEERING_EGRESS, &f, (struct __sk_buff){ .tc_index = RIG_HANDED_OVER });
 }
 

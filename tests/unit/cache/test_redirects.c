@@ -75,6 +75,7 @@ static struct test_frame neighbor_message(const char *about, bool is_answer)
 static int run_with(struct rig *r, enum steering_filter filter, struct test_frame frame, struct __sk_buff context)
 {
 	out = frame;
+	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
 	return rig_filter(r, filter, &out, context);
 }
 
