@@ -256,6 +256,13 @@ static void lose(struct sim *s, struct sim_packet *p)
 
 // ---- Packets ----
 
+// The real loop does not clear ap->in, so the agent must write each of those fields before it reads it.
+static void begin_packet(struct agent_packet *ap, struct sim_packet *p, uint16_t port)
+{
+	*ap = (struct agent_packet){ .frame = packet_frame(p), .len = p->len, .port = port };
+	memset(&ap->in, 1, sizeof ap->in);
+}
+
 // The VM at the port; or, where that is broken on purpose, its neighbour, which is in the next network.
 static uint32_t vm_of(struct sim *s, uint32_t host, const struct sim_packet *p, uint16_t port)
 {
@@ -389,8 +396,8 @@ void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 		return;
 	}
 	struct agent *a = &h->core->agent;
-	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len };
-	ap.in.origin = FROM_VM; // the real loop leaves the values of an earlier packet there
+	struct agent_packet ap;
+	begin_packet(&ap, p, 0);
 	uint64_t adopted = a->counters.flows_adopted;
 	memcpy(ap.frame, host_mac.bytes, MAC_BYTES);
 	agent_set_now(a, sim_now(s));
@@ -407,7 +414,8 @@ static void from_port(struct sim *s, uint32_t host, uint16_t port, struct sim_pa
 {
 	struct host_core *core = s->hosts[host].core;
 	agent_set_now(&core->agent, sim_now(s));
-	struct agent_packet ap = { .frame = packet_frame(p), .len = p->len, .port = port };
+	struct agent_packet ap;
+	begin_packet(&ap, p, port);
 	if (network_port_from_vm(core->config, port, ap.frame, ap.len) != DROP_NONE) {
 		packet_give_back(s, p);
 		return;

@@ -18,6 +18,8 @@
 #include "tests/sim/snat.h"
 
 struct mux_core {
+	struct path_notes answers;
+	struct path_notes reports;
 	struct mux_worker worker;
 	struct pins pins;
 	void *pins_memory;
@@ -25,8 +27,6 @@ struct mux_core {
 	struct tables_pair tables;
 	struct path_probes paths;
 	struct avoidance avoidance;
-	struct path_notes answers;
-	struct path_notes reports;
 	struct mux_limits *limits; // NULL: it can do all that comes
 	uint16_t *chosen; // of MODE_FLOW_TABLE: connection -> DIP + 1
 	struct addr_handles *handles; // NULL without --ip6

@@ -1,7 +1,7 @@
 """The simulator's runs, in three suites.
 
 sim         every eighth line of tests/sim/seeds.txt, and that a seed gives the same bytes again
-sim-rest    the other lines
+sim-rest    the other lines, and all with --filters, of which test-sim-servers has small versions
 sim-long    the lines in which nothing may break, each with a new seed
 """
 
@@ -32,7 +32,7 @@ def lines_of(suite, seed):
         if suite == "sim-long" and expected == "whole":
             at = options.index("--seed") + 1
             yield number, expected, [*options[:at], str(seed + number), *options[at + 1:]]
-        elif suite == ("sim" if i % QUICK_EVERY == 0 else "sim-rest"):
+        elif suite == ("sim" if i % QUICK_EVERY == 0 and "--filters" not in options else "sim-rest"):
             yield number, expected, options
 
 
@@ -67,11 +67,11 @@ def problem_of(expected, code, said):
     if name == "breaks" and code == 0:
         return "nothing broke, and nobody would have noticed\n" + said
     if name not in ("whole", "breaks"):
-        count = name.rstrip(">!")
+        count, _, least = name.rstrip("!").partition(">")
         value = run_of[count] if count in run_of else run_of["causes"][count]
         if name.endswith("!"):
             return "" if value > 0 else f"{count} is 0: nobody would have noticed\n{said}"
-        is_right = code == 0 and (value < float(bound) if bound else value > 0)
+        is_right = code == 0 and (value < float(bound) if bound else value > float(least or 0))
         return "" if is_right else f"{name} is {value}\n{said}"
     return ""
 
