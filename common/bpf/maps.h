@@ -45,7 +45,13 @@ enum shared_table { SHARED_SETTLED, SHARED_DATAGRAMS, SHARED_BUSY, SHARED_TABLES
 
 enum { SHARED_PORT_BINS = 1021 };
 
-enum shared_phase { SHARED_OPEN, SHARED_SYN_SENT, SHARED_FIN_SENT, SHARED_CLOSED };
+enum shared_phase {
+	SHARED_OPEN,
+	SHARED_SYN_SENT,
+	SHARED_FIN_SENT,
+	SHARED_CLOSED,
+	SHARED_DIRECT, // the machine uses the tuple itself. The worker may still have its flow, so the cache opens no other
+};
 
 struct shared_flow {
 	__u32 awaited_ack; // of the machine's SYN or FIN

@@ -151,20 +151,11 @@ static __always_inline void table_put(__u32 table, const struct shared_tuple *t,
 		small_put(table, t, &flow);
 }
 
-static __always_inline void large_delete(__u32 table, const struct shared_tuple *t)
+static __always_inline void delete_settled(const struct shared_tuple *t)
 {
-	void *large = large_table(table);
+	void *large = large_table(SHARED_SETTLED);
+	if (bpf_map_delete_elem(&settled, t) == 0)
+		count_small(SHARED_SETTLED, -1);
 	if (large != NULL)
 		bpf_map_delete_elem(large, t);
-}
-
-static __always_inline void table_delete(__u32 table, const struct shared_tuple *t)
-{
-	if (bpf_map_delete_elem(small_table(table), t) == 0)
-		count_small(table, -1);
-	large_delete(table, t);
-	if (table == SHARED_DATAGRAMS)
-		large_delete(SHARED_BUSY, t);
-	if (may_have_spilled(table))
-		bpf_map_delete_elem(&loose, t);
 }

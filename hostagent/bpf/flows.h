@@ -40,13 +40,25 @@ static __always_inline bool tuple_of(const struct packet *p, bool is_reply, stru
 	return p->l4.type == echo_type(p, is_reply);
 }
 
-static __always_inline struct shared_flow *lookup_tcp(const struct shared_tuple *t, bool *is_settled)
+static __always_inline struct shared_flow *lookup_any_tcp(const struct shared_tuple *t, bool *is_settled)
 {
 	struct shared_flow *flow = table_lookup(SHARED_SETTLED, t);
 	*is_settled = flow != NULL;
 	if (flow != NULL)
 		return flow;
 	return bpf_map_lookup_elem(&loose, t);
+}
+
+static __always_inline struct shared_flow *unless_direct(struct shared_flow *flow)
+{
+	if (flow == NULL || flow->phase == SHARED_DIRECT)
+		return NULL;
+	return flow;
+}
+
+static __always_inline struct shared_flow *lookup_tcp(const struct shared_tuple *t, bool *is_settled)
+{
+	return unless_direct(lookup_any_tcp(t, is_settled));
 }
 
 static __always_inline void put(struct flow_map *map, const struct shared_tuple *t, struct shared_flow flow)
@@ -58,13 +70,13 @@ static __always_inline void loosen(const struct shared_tuple *t, const struct sh
                                    enum shared_phase phase)
 {
 	put(&loose, t, (struct shared_flow){ flow->awaited_ack, phase, flow->is_guess, flow->permit });
-	table_delete(SHARED_SETTLED, t);
+	delete_settled(t);
 }
 
-static __always_inline void forget_tcp(const struct shared_tuple *t)
+static __always_inline void mark_direct(const struct shared_tuple *t)
 {
-	bpf_map_delete_elem(&loose, t);
-	table_delete(SHARED_SETTLED, t);
+	put(&loose, t, (struct shared_flow){ .phase = SHARED_DIRECT });
+	delete_settled(t);
 }
 
 // A client can use one port both for a VIP and for the machine's own address. The connection that the machine has open
@@ -100,7 +112,7 @@ static __always_inline void on_delivered_tcp(struct __sk_buff *skb, const struct
 			return;
 		put(&loose, t, (struct shared_flow){ .permit = p->permit });
 		if (is_settled)
-			table_delete(SHARED_SETTLED, t);
+			delete_settled(t);
 		return;
 	}
 	if (flow != NULL)
@@ -124,10 +136,13 @@ static __always_inline void on_delivered_datagram(const struct packet *p, const 
 		return;
 	if (p->match != NEW_TUPLE)
 		flow = table_lookup(SHARED_DATAGRAMS, t);
-	if (flow != NULL)
-		renew_permit(flow, p);
+	const struct shared_flow fresh = { .permit = p->permit };
+	if (flow == NULL)
+		table_put(SHARED_DATAGRAMS, t, fresh);
+	else if (flow->phase == SHARED_DIRECT)
+		*flow = fresh;
 	else
-		table_put(SHARED_DATAGRAMS, t, (struct shared_flow){ .permit = p->permit });
+		renew_permit(flow, p);
 }
 
 // The agent delivers this packet to the machine.
@@ -150,7 +165,7 @@ SUBPROGRAM int flows_match(const struct shared_tuple *tuple, __u64 permit, __u32
 		return NOT_PERMITTED;
 	const struct shared_tuple t = *tuple; // older kernels take keys only from the stack
 	struct shared_flow *flow =
-		t.protocol == IPPROTO_TCP ? lookup_tcp(&t, &is_settled) : table_lookup(SHARED_DATAGRAMS, &t);
+		t.protocol == IPPROTO_TCP ? lookup_any_tcp(&t, &is_settled) : table_lookup(SHARED_DATAGRAMS, &t);
 	if (flow == NULL)
 		return NEW_TUPLE;
 	if (ends_permit)
@@ -173,8 +188,9 @@ static __noinline void flows_on_direct(struct __sk_buff *skb, const struct packe
 	if (!tuple_of(p, false, &t))
 		return;
 	if (p->protocol != IPPROTO_TCP) {
-		if (table_lookup(SHARED_DATAGRAMS, &t) != NULL) // a lookup takes no lock
-			table_delete(SHARED_DATAGRAMS, &t);
+		struct shared_flow *of_datagrams = unless_direct(table_lookup(SHARED_DATAGRAMS, &t));
+		if (of_datagrams != NULL)
+			*of_datagrams = (struct shared_flow){ .phase = SHARED_DIRECT };
 		return;
 	}
 	const struct shared_flow *flow = lookup_tcp(&t, &is_settled);
@@ -182,7 +198,7 @@ static __noinline void flows_on_direct(struct __sk_buff *skb, const struct packe
 		return;
 	const bool is_stale = is_syn(&s) ? !has_open_socket(skb, p) : flow->is_guess;
 	if (is_stale)
-		forget_tcp(&t);
+		mark_direct(&t);
 }
 
 static __always_inline bool on_sent_tcp(struct __sk_buff *skb, struct packet *p, const struct shared_tuple *t)
@@ -193,7 +209,7 @@ static __always_inline bool on_sent_tcp(struct __sk_buff *skb, struct packet *p,
 	if (flow == NULL || !LOAD(skb, p->l4_off, &s))
 		return false;
 	if (is_syn(&s)) {
-		forget_tcp(t);
+		mark_direct(t);
 		return false;
 	}
 	p->permit = flow->permit;
@@ -225,7 +241,7 @@ static __always_inline bool answers_delivery(struct __sk_buff *skb, struct packe
 		return lookup_tcp(&t, &is_settled) != NULL;
 	if (t.protocol == IPPROTO_TCP)
 		return on_sent_tcp(skb, p, &t);
-	const struct shared_flow *flow = table_lookup(SHARED_DATAGRAMS, &t);
+	const struct shared_flow *flow = unless_direct(table_lookup(SHARED_DATAGRAMS, &t));
 	if (flow == NULL)
 		return false;
 	p->permit = flow->permit;

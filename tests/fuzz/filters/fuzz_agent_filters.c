@@ -36,7 +36,6 @@ static const struct step_site site = {
 
 static struct rig rig;
 static struct agent_fixture agent;
-static bool may_have_forgotten; // the filters may lack a flow that the worker still has
 static bool has_diverged; // in a known way, so the worker is no oracle for the rest of the input
 
 static bool is_from_machine(const struct step *step)
@@ -60,15 +59,7 @@ static bool may_change(struct step *step)
 	return rig.verdict == TC_ACT_OK || may_have_alias(step);
 }
 
-// ---- Known differences: the filters track connections by themselves (docs/internals/flow-cache.md) ----
-
-// The filters forget a tuple that the machine uses directly. Such a packet passes them, and the worker never sees it.
-// They then give the tuple to a flow of another VIP, for which the worker would choose another client port.
-static bool takes_forgotten_tuple(struct test_frame *of_scalar, struct test_frame *out)
-{
-	const uint32_t port = ETH_BYTES + (test_is_ip6(out) ? IP6_BYTES : IP4_BYTES);
-	return may_have_forgotten && load16(test_data(of_scalar) + port) != load16(test_data(out) + port);
-}
+// ---- A known difference: the filters track connections by themselves (docs/internals/flow-cache.md) ----
 
 // After a handshake that was reset or had no SYN-ACK, the worker asks the earlier owners about a segment. The filters
 // go by what the machine has sent. While the worker is away, they also do so for a segment that has taken a detour.
@@ -97,9 +88,7 @@ static void compare_carried(struct step *step, struct test_frame *out)
 	agent.agent.uplink_mtu = step->context.gso_size != 0 ? TEST_FRAME_BYTES : STEP_MTU;
 	const bool passes = agent_rig_process(&agent, &of_scalar, is_from_machine(step));
 	agent.agent.uplink_mtu = STEP_MTU;
-	if (!is_from_machine(step) && passes)
-		has_diverged = takes_forgotten_tuple(&of_scalar, out);
-	else if (!is_from_machine(step))
+	if (!is_from_machine(step) && !passes)
 		has_diverged = asks_about_segment(&step->frame, &of_scalar, out);
 	if (has_diverged)
 		return;
@@ -122,14 +111,11 @@ static void run_frame(struct step *step)
 		REACHED("a reply that gets its alias back");
 	if (rig_count_carried(&rig) != n_carried) {
 		step_check_segments(step, &out);
-		const bool is_replayed =
-			step->choices.skips_worker && !may_have_forgotten; // a replay would hide that difference
-		if (!is_replayed && !may_have_alias(step) && !has_diverged)
+		if (!step->choices.skips_worker && !may_have_alias(step) && !has_diverged)
 			compare_carried(step, &out);
 		agent_rig_replay(&rig, &agent);
 		return;
 	}
-	may_have_forgotten |= rig.verdict == TC_ACT_UNSPEC;
 	if (!may_change(step))
 		rig_assert_untouched(&out, &step->frame);
 	const uint32_t to = rig.last.target.ifindex;
@@ -214,7 +200,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	saved_restore();
 	agent = as_new;
-	may_have_forgotten = has_diverged = false;
+	has_diverged = false;
 	rig_reset(&rig);
 	agent_rig_start(&rig, &agent);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {

@@ -130,14 +130,19 @@ static void assert_alike(void)
 	fixture_check_meters(&cached.agent);
 }
 
-static void end(void)
+static void end_without_comparing(void)
 {
-	assert_alike();
 	printf("%u packets carried, %u left to the agent\n", totals.n_carried, totals.n_left);
 	agent_rig_stop(&rig, &cached);
 	rig_unload(&rig);
 	fixture_fini(&plain);
 	fixture_fini(&cached);
+}
+
+static void end(void)
+{
+	assert_alike();
+	end_without_comparing();
 }
 
 static void warm_both_ports(void)
@@ -289,6 +294,24 @@ START_TEST(a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the
 	end();
 }
 
+// The worker still has the first flow, so another VIP's flow to the same backend port needs another client port.
+START_TEST(only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly)
+{
+	begin();
+	warm_both_ports();
+	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
+		struct talk t = { .client = 1, .port = 1000, .protocol = is_tcp ? IP_PROTO_TCP : IP_PROTO_UDP };
+		struct test_frame translated = make(&t, false, TCP_SYN, 0);
+		rig.action = CACHE_UNWRAP;
+		ck_assert(rig_run(&rig, &translated, 0));
+		ck_assert(!rig_run(&rig, &translated, 0) && rig.verdict == TC_ACT_UNSPEC);
+		ck_assert(!rig_carries(&rig, make(&t, false, TCP_SYN, 0), 0) && rig.verdict == TC_ACT_REDIRECT);
+		rig.action = CACHE_REPLY;
+		ck_assert(!rig_carries(&rig, make(&t, true, TCP_SYN | TCP_ACK, 0), 0) && rig.verdict == TC_ACT_UNSPEC);
+	}
+	end_without_comparing();
+}
+
 int main(void)
 {
 	const TTest *const tests[] = { short_connections_questions_and_floods_never_reach_the_worker,
@@ -297,6 +320,7 @@ int main(void)
 		                           the_worker_gets_the_packets_that_find_the_ring_of_reports_full,
 		                           random_conversations_end_alike_whenever_the_worker_reads_its_reports,
 		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
+		                           only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };
 	const int status = builds_run_suite("first packets, IPv4", tests, sizeof tests / sizeof *tests);
 	is_ip6 = true;
