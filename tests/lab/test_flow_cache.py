@@ -282,7 +282,13 @@ class FirstPackets(CacheTest):
             self.wait_counted(lambda: self.visit(vip, 20), mux="server2")
 
     def test_an_upgrade_from_0_4_0_and_the_way_back_keep_connections(self):
-        old, new = build("0.4.0"), f"{BUILD}/bin"
+        self.upgrade_and_return("0.4.0")
+
+    def test_an_upgrade_from_0_5_0_and_the_way_back_keep_connections(self):
+        self.upgrade_and_return("0.5.0")
+
+    def upgrade_and_return(self, release):
+        old, new = build(release), f"{BUILD}/bin"
         self.processes = {}
         self.stop_all()
         for program in PROGRAMS:
@@ -296,6 +302,7 @@ class FirstPackets(CacheTest):
                 self.replace(program, binaries, by)
                 for ends in kept:
                     self.talk(ends)
+                self.wait_cached(kept[0])
 
 
 @long_tier
