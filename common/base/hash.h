@@ -5,6 +5,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "common/base/bytes.h"
+
 // The finalizer of MurmurHash3 (64 bit): every input bit changes every output bit with probability near 1/2.
 static inline uint64_t hash_mix64(uint64_t x)
 {
@@ -21,14 +23,13 @@ static inline uint64_t hash_bytes(const void *data, size_t n, uint64_t seed)
 {
 	const uint8_t *p = (const uint8_t *)data;
 	uint64_t h = hash_mix64(seed ^ (n * 0x9e3779b97f4a7c15ULL));
-	while (n > 0) {
+	for (; n >= 8; n -= 8, p += 8)
+		h = hash_mix64(h ^ load64(p)) + 0x9e3779b97f4a7c15ULL;
+	if (n > 0) {
 		uint64_t word = 0;
-		size_t take = n < 8 ? n : 8;
-		for (size_t i = 0; i < take; i++)
+		for (size_t i = 0; i < n; i++)
 			word |= (uint64_t)p[i] << (8 * i);
 		h = hash_mix64(h ^ word) + 0x9e3779b97f4a7c15ULL;
-		p += take;
-		n -= take;
 	}
 	return hash_mix64(h);
 }
