@@ -29,6 +29,7 @@ static int on_info_attr(const struct nlattr *attr, void *data)
 {
 	struct netlink_link *link = data;
 	link->is_bridge |= is_kind(attr, "bridge");
+	link->is_veth |= is_kind(attr, "veth");
 	link->is_tun |= is_kind(attr, "tun");
 	return MNL_CB_OK;
 }

@@ -30,6 +30,7 @@ struct netlink_link {
 	bool is_ethernet;
 	bool is_loopback;
 	bool is_bridge;
+	bool is_veth;
 	bool is_tun; // or a tap
 	bool is_up; // by configuration (IFF_UP)
 	bool has_carrier; // IFF_RUNNING

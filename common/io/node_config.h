@@ -64,6 +64,7 @@ struct node_config {
 	const char
 		*shared_port; // the veth that stands for a shared uplink, once shared_uplink_create has made it; else NULL
 	uint32_t uplink_cache_entries; // of a shared uplink's flow cache; 0: it has none
+	bool uplink_xdp; // a mux runs that cache in the driver, if it can (common/sharing/xdp.h)
 	uint8_t shared_mac[6]; // of the machine's interface, likewise
 	uint64_t segment_mac; // as in struct node_info, likewise
 	bool routes_by_bgp; // of an agent: the packets of its VMs may pass a router

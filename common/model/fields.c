@@ -371,6 +371,9 @@ const struct record vip_record = { "a VIP", RECORD(vip_fields), complete_vip };
 static const struct field_word walls[] = {
 	{ "default", WALL_DEFAULT }, { "closed", WALL_CLOSED }, { "open", WALL_OPEN }, { NULL, 0 }
 };
+static const struct field_word spreads[] = {
+	{ "default", SPREAD_DEFAULT }, { "on", SPREAD_ON }, { "off", SPREAD_OFF }, { 0 }
+};
 static const struct field_word hashes6[] = {
 	{ "default", HASH6_DEFAULT }, { "keyed", HASH6_KEYED }, { "plain", HASH6_PLAIN }, { NULL, 0 }
 };
@@ -418,6 +421,11 @@ static const struct field settings_fields[] = {
 	  "0.1.0", .group = "health" },
 	{ "withdraw_percent", NUMBER(cluster_settings, mux_withdraw_percent), 0, 100, 50, "%", "25",
 	  "the largest share of all muxes that managers take out of service at a time", "0.1.0", .group = "mux" },
+	{ "spread", .type = FIELD_WORD, AT(cluster_settings, spread), .words = spreads, .group = "mux", .example = "\"on\"",
+	  .since = "0.6.0", .feature = FEATURE_IGNORABLE,
+	  .otherwise = "`default`: on, but off in a cluster that began before 0.6.0",
+	  .text = "`on`: a mux on a shared uplink spreads its tunnels over 16 link-local sources, where probes show that "
+	          "they reach every host" },
 	{ "restore_s", NUMBER(cluster_settings, overload_restore_s), 1, DAY_S, 60, "s", "300",
 	  "the initial duration of an automatic diversion or black hole", "0.1.0", .group = "overload" },
 	{ "enabled", .type = FIELD_FLAG, AS(NULL, cluster_settings, fastpath_is_on), .standard = true, .group = "fastpath",

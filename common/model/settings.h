@@ -22,6 +22,7 @@
 enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_closed says what holds
 enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
 enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
+enum spread_setting { SPREAD_DEFAULT, SPREAD_ON, SPREAD_OFF }; // common/model/objects/spreading.h
 // The numbers are stored. common/model/objects/compatibility.h explains the values.
 enum compatibility_setting {
 	COMPATIBILITY_DEFAULT,
@@ -71,6 +72,7 @@ struct cluster_settings {
 	bool announces_on_segment; // VIPs whose documents do not say how
 	uint8_t ownership; // enum ownership_setting
 	uint8_t ip6_hash; // enum hash6_setting
+	uint8_t spread; // enum spread_setting
 	uint8_t compatibility; // enum compatibility_setting
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted

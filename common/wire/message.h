@@ -188,6 +188,8 @@ struct node_status {
 	uint32_t n_unused;
 	struct ip_addr *unused; // likewise: VIPs for clients that have had no packet, ascending from arrivals_of
 	struct path_sum reach; // of a host: what muxes say of it; from the leader
+	char spreading[16]; // of a mux: a word of common/model/objects/spreading.h; "" before 0.6.0
+	char spreading_host[NAME_BYTES]; // the first host that prevents it, or ""
 	uint32_t n_paths;
 	struct host_path *paths; // of a mux: up to PATHS_SHOWN_MAX hosts that it does not reach, the worst first
 	uint32_t n_troubles;

@@ -710,6 +710,8 @@ ROWS(status) = {
 	{ LIST(FIELD_LIST, node_status, gateways), .most = UPLINK_GATEWAYS_MAX, .record = &gateway_status_record },
 	{ TEXT(node_status, refusal) },
 	{ TEXT(node_status, move_obstacle) },
+	{ TEXT(node_status, spreading) },
+	{ TEXT(node_status, spreading_host) },
 	{ LIST(FIELD_LIST, node_status, groups), .most = GROUPS_REPORTED_MAX, .record = &group_refusals_record },
 	{ LIST(FIELD_LIST, node_status, refused), .most = REFUSALS_KEPT, .record = &refusal_record },
 	{ FLAG(node_status, is_report) },

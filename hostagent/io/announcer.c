@@ -171,7 +171,7 @@ static void join_groups(struct announcer *a, const struct host_address *list, ui
 // The routers of an older cluster may refuse prepends, and stale routes are not safe without them.
 static void apply_defaults(struct announcer *a)
 {
-	const bool is_older = !a->config->bgp.names_restart_s && !a->store->cluster.began_graceful;
+	const bool is_older = !a->config->bgp.names_restart_s && !a->store->cluster.began_with_0_6_0;
 	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
 	a->wanted.omits_unused_prefixes = is_older;
 	if (a->config->bgp_book != NULL)

@@ -185,6 +185,10 @@
 	  "mux, host", \
 	  "the kernel has refused the [flow cache](../internals/flow-cache.md) of its shared uplink, so forwarding takes " \
 	  "more CPU time") \
+	TROUBLE(NO_XDP, "no-xdp", WARN, OTHERS, \
+	  "remove the cause, or take `uplink.xdp` out of the mux's configuration: docs/guides/xdp.md", "mux", \
+	  "it has `uplink.xdp`, but [cannot use XDP](../guides/xdp.md#when-the-mux-falls-back-to-tc), so its tc filter " \
+	  "carries the packets") \
 	TROUBLE(FLOWS_REFUSED, "flows-refused", WARN, HOSTS, \
 	  "raise `max_flows` or `max_dip_flows` in the agent's configuration, or add backends on other hosts", "host", \
 	  "its [flow table](flows.md#when-the-table-fills) has refused new flows in the last minute") \

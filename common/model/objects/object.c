@@ -207,7 +207,7 @@ static const struct field cluster_fields[] = {
 	{ .type = FIELD_FLAG, AT(cluster_info, is_compatible), .feature = FEATURE_COMPATIBILITY },
 	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_3_0), .feature = FEATURE_RELEASE_0_3_0 },
 	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_4_0), .feature = FEATURE_RELEASE_0_4_0 },
-	{ .type = FIELD_FLAG, AT(cluster_info, began_graceful), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(cluster_info, began_with_0_6_0), .feature = FEATURE_IGNORABLE },
 };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 

@@ -72,7 +72,7 @@ struct cluster_info {
 	bool is_compatible; // likewise for settings.compatibility (common/model/objects/compatibility.h)
 	bool keeps_0_3_0; // the same for the behaviour of 0.3.0
 	bool keeps_0_4_0; // and of 0.4.0
-	bool began_graceful; // hosts have a bgp.restart_s by default, since 0.6.0 or later has founded the cluster
+	bool began_with_0_6_0; // or later. It decides the defaults of mux.spread and of a host's bgp.restart_s
 };
 
 // From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.

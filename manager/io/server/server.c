@@ -124,7 +124,7 @@ static int append_identity(const struct store *store, const struct formation_out
 	cluster.cluster.is_compatible = o->is_compatible && o->schema >= SCHEMA_STAYS;
 	cluster.cluster.keeps_0_3_0 = o->keeps_0_3_0 && o->schema >= SCHEMA_SEAMS;
 	cluster.cluster.keeps_0_4_0 = o->keeps_0_4_0 && o->schema >= SCHEMA_NAMES;
-	cluster.cluster.began_graceful =
+	cluster.cluster.began_with_0_6_0 =
 		o->schema >= SCHEMA_NAMES && !o->is_compatible && !o->keeps_0_3_0 && !o->keeps_0_4_0;
 	keys.keys = keys_service_make(!store->has_cluster && cluster.cluster.began_owned);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
