@@ -96,7 +96,7 @@ ananta_pure_library(model SOURCES
   model/walls/dip_policy.c
   model/walls/security_group.c
   DEPENDS base)
-ananta_pure_library(cache SOURCES cache/board.c cache/cells.c cache/flow_cache.c cache/punt_counts.c DEPENDS packet model)
+ananta_pure_library(cache SOURCES cache/board.c cache/cells.c cache/counters.c cache/flow_cache.c cache/punt_counts.c DEPENDS packet model)
 
 add_subdirectory(tls)
 add_subdirectory(wire)

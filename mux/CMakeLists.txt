@@ -13,6 +13,7 @@ ananta_pure_library(mux_core SOURCES
   core/hosts/path_probes.c
   core/overload/fair_share.c
   core/overload/heavy_sources.c
+  core/overload/kernel_samples.c
   core/overload/limit_watch.c
   core/overload/overload.c
   core/overload/talkers.c

@@ -1,34 +1,157 @@
 #include "common/cache/cells.h"
 
-#include <stdlib.h>
 #include <string.h>
+
+#include "common/base/memory.h"
 
 _Static_assert(sizeof(union cache_cell) == CELL_ROOTS * sizeof(uint32_t), "the roots of a list lie side by side");
 
-uint32_t cells_find(struct cells *c, uint64_t id)
+bool cells_init(struct cells *c, union cache_cell *items, uint32_t n)
 {
-	for (struct cell_block *b = c->blocks; b < c->blocks + c->n_blocks; b++)
-		if (b->id == id) {
-			b->is_kept = true;
-			return b->first;
-		}
-	return 0;
+	c->items = items;
+	c->n = n;
+	c->n_too_many = UINT32_MAX;
+	c->next_line = 1; // cell 0 means "none"
+	c->used_lines = memory_array(n / CELLS_PER_LINE / 64 + 1, sizeof *c->used_lines);
+	return c->used_lines != NULL;
 }
 
-// It takes the first gap that is large enough.
-static uint32_t add_block(struct cells *c, uint64_t id, uint32_t n)
+void cells_fini(struct cells *c)
 {
-	uint32_t first = 1;
-	uint32_t i = 0;
-	for (; i < c->n_blocks && c->blocks[i].first - first < n; i++)
-		first = c->blocks[i].first + c->blocks[i].n;
-	if (c->n_blocks == CELL_BLOCKS_MAX || n > (c->n - c->n_used) / 2 || n > c->n - first)
+	memory_free(c->used_lines);
+}
+
+// ---- Room ----
+
+static uint32_t lines_for(uint32_t n_cells)
+{
+	return (n_cells + CELLS_PER_LINE - 1) / CELLS_PER_LINE;
+}
+
+// The first line from this one on that is used, or that is free. At least `end`: there is none before that.
+static uint32_t find_line(const struct cells *c, uint32_t line, uint32_t end, bool is_used)
+{
+	for (; line < end; line += 64 - line % 64) {
+		const uint64_t word = c->used_lines[line / 64];
+		const uint64_t bits = (is_used ? word : ~word) >> line % 64;
+		if (bits != 0)
+			return line + (uint32_t)__builtin_ctzll(bits);
+	}
+	return end;
+}
+
+// 0: there is none from this line on.
+static uint32_t find_gap(const struct cells *c, uint32_t line, uint32_t n_lines)
+{
+	const uint32_t end = c->n / CELLS_PER_LINE;
+	for (;;) {
+		const uint32_t gap = find_line(c, line, end, false);
+		if (gap + n_lines > end)
+			return 0;
+		line = find_line(c, gap, gap + n_lines, true);
+		if (line >= gap + n_lines)
+			return gap;
+	}
+}
+
+static void flip_lines(struct cells *c, uint32_t first, uint32_t n_lines)
+{
+	for (uint32_t line = first; line < first + n_lines; line++)
+		c->used_lines[line / 64] ^= 1ull << line % 64;
+}
+
+uint32_t cells_allocate(struct cells *c, uint32_t n)
+{
+	const uint32_t n_lines = lines_for(n);
+	if (n > (c->n - c->n_used) / 2 || n >= c->n_too_many)
 		return 0;
-	memmove(&c->blocks[i + 1], &c->blocks[i], (c->n_blocks++ - i) * sizeof *c->blocks);
-	c->blocks[i] = (struct cell_block){ id, first, n, true };
-	c->n_used += n;
+	uint32_t line = find_gap(c, c->next_line, n_lines);
+	if (line == 0)
+		line = find_gap(c, 1, n_lines);
+	if (line == 0) {
+		c->n_too_many = n;
+		return 0;
+	}
+	const uint32_t first = line * CELLS_PER_LINE;
+	flip_lines(c, line, n_lines);
+	c->next_line = line + n_lines;
+	c->n_used += n_lines * CELLS_PER_LINE;
+	memset(&c->items[first], 0, n * sizeof *c->items);
 	return first;
 }
+
+// The next search begins at the lowest new gap, which keeps the upper cells free for large blocks.
+void cells_free(struct cells *c, uint32_t first, uint32_t n)
+{
+	const uint32_t line = first / CELLS_PER_LINE;
+	flip_lines(c, line, lines_for(n));
+	c->n_used -= lines_for(n) * CELLS_PER_LINE;
+	c->n_too_many = UINT32_MAX;
+	if (line < c->next_line)
+		c->next_line = line;
+}
+
+// ---- Blocks ----
+
+static struct cache_block *header_of(const struct cells *c, uint32_t block)
+{
+	return &c->items[block - 1].block;
+}
+
+static uint32_t chain_of(uint64_t id)
+{
+	return (id >> 32) % CELL_CHAINS;
+}
+
+uint32_t cells_find(const struct cells *c, uint64_t id)
+{
+	uint32_t block = c->chains[chain_of(id)];
+	while (block != 0 && header_of(c, block)->id != id)
+		block = header_of(c, block)->next;
+	return block;
+}
+
+static uint32_t add_block(struct cells *c, uint64_t id, uint32_t n)
+{
+	const uint32_t header = cells_allocate(c, 1 + n);
+	uint32_t *chain = &c->chains[chain_of(id)];
+	if (header == 0)
+		return 0;
+	c->items[header].block = (struct cache_block){ id, 1 + n, .n_holders = 1, .next = *chain, .older = c->newest };
+	*chain = c->newest = header + 1;
+	return header + 1;
+}
+
+void cells_hold(struct cells *c, uint32_t block)
+{
+	if (block != 0)
+		header_of(c, block)->n_holders++;
+}
+
+void cells_release(struct cells *c, uint32_t block)
+{
+	if (block == 0)
+		return;
+	struct cache_block *header = header_of(c, block);
+	if (--header->n_holders != 0)
+		return;
+	uint32_t *link = &c->chains[chain_of(header->id)];
+	while (*link != block)
+		link = &header_of(c, *link)->next;
+	*link = header->next;
+	cells_free(c, block - 1, header->n_cells);
+}
+
+void cells_sweep(struct cells *c)
+{
+	while (c->newest != 0) {
+		const uint32_t block = c->newest;
+		c->newest = header_of(c, block)->older;
+		cells_release(c, block);
+	}
+}
+
+// ---- Copies ----
 
 uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table)
 {
@@ -53,29 +176,4 @@ uint32_t cells_put_list(struct cells *c, const struct access_list *list)
 			(struct cache_node){ node->has_node, node->allows, node->first_node };
 	}
 	return first;
-}
-
-static int compare_first(const void *first, const void *block)
-{
-	return (int)(*(const uint32_t *)first - ((const struct cell_block *)block)->first);
-}
-
-void cells_keep(struct cells *c, uint32_t first)
-{
-	struct cell_block *b = first != 0 ? bsearch(&first, c->blocks, c->n_blocks, sizeof *b, compare_first) : NULL;
-	if (b != NULL)
-		b->is_kept = true;
-}
-
-void cells_sweep(struct cells *c)
-{
-	uint32_t n_kept = 0;
-	for (uint32_t i = 0; i < c->n_blocks; i++) {
-		const struct cell_block b = c->blocks[i];
-		if (b.is_kept)
-			c->blocks[n_kept++] = (struct cell_block){ b.id, b.first, b.n, false };
-		else
-			c->n_used -= b.n;
-	}
-	c->n_blocks = n_kept;
 }

@@ -1,33 +1,37 @@
-// The cells of the flow cache (layout.h), in which the filters find copies of bucket tables and access lists.
+// The cells of the flow cache (layout.h), in which the filters find counters, and copies of tables, lists and limits.
 //
-// Each copy is a block of cells with an id that stands for its content, so entries share it. A block is never changed,
-// and ends with the first sweep in which no entry has kept it. A new block gets at most half of the free cells.
+// Each copy is a block of cells with an id that stands for its content, so entries share it. A block is never changed.
+// It lasts until the next sweep, and then for as long as an entry holds it. No request gets more than half of the free
+// cells.
 // Pure. Threads: one worker.
 #pragma once
 
 #include "common/model/access_list.h"
 #include "common/cache/layout.h"
 
-#define CELL_BLOCKS_MAX 1024u
+enum { CELL_CHAINS = 16384 };
 
-struct cell_block {
-	uint64_t id;
-	uint32_t first;
-	uint32_t n;
-	bool is_kept;
-};
-
-// All 0 at first, but for `items` and `n`.
 struct cells {
 	union cache_cell *items;
 	uint32_t n;
 	uint32_t n_used;
-	uint32_t n_blocks;
-	struct cell_block blocks[CELL_BLOCKS_MAX]; // by their first cells
+	uint32_t n_too_many; // no gap has so many cells
+	uint32_t next_line; // at which the search for a gap begins
+	uint32_t newest; // the last block since the last sweep
+	uint64_t *used_lines; // a bit for each
+	uint32_t chains[CELL_CHAINS]; // of blocks, by their ids
 };
 
-// These keep the block for this sweep, and return its first cell. 0: there is no such block, or no room for it.
-uint32_t cells_find(struct cells *c, uint64_t id);
+// `c` is zeroed. False: out of memory.
+bool cells_init(struct cells *c, union cache_cell *items, uint32_t n);
+void cells_fini(struct cells *c);
+
+// Returns the first of n zeroed cells, which share no cache line with others. 0: there is no room.
+uint32_t cells_allocate(struct cells *c, uint32_t n);
+void cells_free(struct cells *c, uint32_t first, uint32_t n);
+
+// These return a block's first cell. 0: there is no such block, or no room for it.
+uint32_t cells_find(const struct cells *c, uint64_t id);
 uint32_t cells_put_list(struct cells *c, const struct access_list *list);
 uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table); // the caller fills DIPs and owners
 
@@ -41,5 +45,8 @@ static inline uint16_t *cells_owner(const struct cells *c, uint32_t table, uint3
 	return &c->items[table + 1 + c->items[table].table.n_dips + bucket / CELL_OWNERS].owners[bucket % CELL_OWNERS];
 }
 
-void cells_keep(struct cells *c, uint32_t first); // 0 is fine
+// A block of 0 is fine.
+void cells_hold(struct cells *c, uint32_t block);
+void cells_release(struct cells *c, uint32_t block);
+
 void cells_sweep(struct cells *c);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/cache/counters.h"
 #include "common/packet/parse.h"
 
 enum {
@@ -15,8 +16,12 @@ enum {
 
 // What only the worker knows of an entry.
 struct note {
-	struct cache_counts counted;
+	struct cache_counters counted;
+	uint32_t counters; // as in the entry, which the sweep of an idle one need not read
+	uint32_t n_packets; // that the filters have counted since the last sweep
 	struct cache_cookie cookie;
+	bool is_rated; // n_packets has been read. A copy that the running sweep has made only seems to be quiet
+	bool is_volatile;
 	bool has_packets; // the worker has seen some since the last sweep
 	uint16_t n_quiet_sweeps; // since the last packet, or since it was closed
 	uint16_t owner;
@@ -46,6 +51,8 @@ struct flow_cache {
 	uint32_t n_owned[CACHE_OWNERS];
 	struct heat heat[HEAT_SLOTS];
 	struct cells cells;
+	struct counters counters;
+	uint64_t n_packets; // as in a note
 	struct note *notes; // by place
 	uint64_t used[]; // a bit for each place that is not free, so that a sweep touches only those
 };
@@ -54,22 +61,26 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 {
 	const size_t n_places = (size_t)memory->n_sets * CACHE_WAYS;
 	struct flow_cache *c = memory_array(1, sizeof *c + (n_places / 64 + 1) * sizeof *c->used);
-	if (c == NULL || (c->notes = memory_array(n_places, sizeof *c->notes)) == NULL) {
-		memory_free(c);
+	if (c == NULL)
+		return NULL;
+	c->notes = memory_array(n_places, sizeof *c->notes);
+	if (c->notes == NULL || !cells_init(&c->cells, memory->cells, memory->n_cells)) {
+		flow_cache_destroy(c);
 		return NULL;
 	}
 	c->memory = *memory;
 	c->program = *program;
-	c->cells.items = memory->cells;
-	c->cells.n = memory->n_cells;
+	c->counters = (struct counters){ .cells = &c->cells, .n_cpus = memory->n_cpus };
 	c->memory.board->is_listening = true;
 	return c;
 }
 
 void flow_cache_destroy(struct flow_cache *c)
 {
-	if (c != NULL)
-		memory_free(c->notes);
+	if (c == NULL)
+		return;
+	cells_fini(&c->cells);
+	memory_free(c->notes);
 	memory_free(c);
 }
 
@@ -234,19 +245,30 @@ static void count_in_lane(struct flow_cache *c, const struct cache_key *key, int
 	c->totals.n_of_flows += (uint32_t)change;
 }
 
+static void for_each_block(struct flow_cache *c, const struct cache_entry *e, void (*visit)(struct cells *, uint32_t))
+{
+	visit(&c->cells, e->table);
+	visit(&c->cells, e->earlier_table);
+	visit(&c->cells, e->list);
+}
+
 // A VIP gets another entry only while it has fewer than are free, so a flood always leaves room for the other VIPs.
-static bool open_entry(struct flow_cache *c, const struct cache_trial *t)
+static bool open_entry(struct flow_cache *c, const struct cache_trial *t, bool is_per_cpu)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
 	const uint16_t owner = owner_of(c, &t->entry);
 	const uint32_t place = find(c, hash, NULL);
-	if (place == NO_PLACE || c->n_owned[owner] >= c->memory.n_sets * CACHE_WAYS - c->totals.n_used) {
-		c->totals.n_without_room++;
+	if (place == NO_PLACE || c->n_owned[owner] >= c->memory.n_sets * CACHE_WAYS - c->totals.n_used)
 		return false;
-	}
+	const uint32_t counters = t->wants_counters ? counters_allocate(&c->counters, is_per_cpu) : 0;
+	if (t->wants_counters && counters == 0)
+		return false;
 	*entry_at(c, place) = t->entry;
 	entry_at(c, place)->version = ++c->version;
-	c->notes[place] = (struct note){ .cookie = t->cookie, .owner = owner };
+	entry_at(c, place)->counters = counters;
+	for_each_block(c, &t->entry, cells_hold);
+	c->notes[place] =
+		(struct note){ .counters = counters, .cookie = t->cookie, .is_volatile = t->is_volatile, .owner = owner };
 	c->used[place / 64] |= 1ull << place % 64;
 	c->n_owned[owner]++;
 	c->totals.n_used++;
@@ -257,36 +279,41 @@ static bool open_entry(struct flow_cache *c, const struct cache_trial *t)
 	return true;
 }
 
-// Tells the program of the packets since the last time. False: there were none.
-static bool count_traffic(struct flow_cache *c, uint32_t place)
+static struct cache_counters read_counts(const struct flow_cache *c, uint32_t place)
 {
-	const struct cache_entry *e = entry_at(c, place);
+	if (c->notes[place].counters != 0)
+		return counters_read(&c->counters, c->notes[place].counters);
+	return (struct cache_counters){ .counts = *(const volatile struct cache_counts *)&entry_at(c, place)->counts };
+}
+
+// Tells the program of the packets since the last time.
+static void count_traffic(struct flow_cache *c, uint32_t place)
+{
 	struct note *n = &c->notes[place];
-	const struct cache_counts now = *(const volatile struct cache_counts *)&e->counts;
-	const struct cache_counts then = n->counted;
-	if (memcmp(&now, &then, sizeof now) == 0)
-		return false;
+	const struct cache_counters now = read_counts(c, place);
+	if (memcmp(&now, &n->counted, sizeof now) == 0)
+		return;
+	const struct cache_counters added = counters_subtract(now, &n->counted);
+	const uint64_t n_packets = counters_offered(&added);
 	n->counted = now;
-	const struct cache_traffic traffic = { .key = &e->key,
+	n->n_packets += (uint32_t)n_packets;
+	c->n_packets += n_packets;
+	const struct cache_traffic traffic = { .key = &entry_at(c, place)->key,
 		                                   .cookie = n->cookie,
-		                                   .counts = { .bytes = now.bytes - then.bytes,
-		                                               .denied_bytes = now.denied_bytes - then.denied_bytes,
-		                                               .packets = now.packets - then.packets,
-		                                               .denied = now.denied - then.denied,
-		                                               .with_history = now.with_history - then.with_history,
-		                                               .pinned = now.pinned - then.pinned },
+		                                   .counts = added.counts,
+		                                   .of_limits = added.of_limits,
 		                                   .is_open = *tag_at(c, place) != CACHE_CLOSED };
 	c->program.count(c->program.user, &traffic);
-	return true;
 }
 
 static void close_entry(struct flow_cache *c, uint32_t place)
 {
 	__atomic_store_n(tag_at(c, place), CACHE_CLOSED, __ATOMIC_SEQ_CST);
 	c->totals.n_open--;
+	counters_retire(&c->counters, c->notes[place].counters);
 	count_in_lane(c, &entry_at(c, place)->key, -1);
 	c->notes[place].n_quiet_sweeps = 0;
-	(void)count_traffic(c, place);
+	count_traffic(c, place);
 }
 
 void flow_cache_close(struct flow_cache *c, const struct cache_key *key)
@@ -298,19 +325,30 @@ void flow_cache_close(struct flow_cache *c, const struct cache_key *key)
 
 static void free_entry(struct flow_cache *c, uint32_t place)
 {
-	(void)count_traffic(c, place);
+	counters_free(&c->counters, c->notes[place].counters);
+	for_each_block(c, entry_at(c, place), cells_release);
 	*tag_at(c, place) = CACHE_FREE;
 	c->used[place / 64] &= ~(1ull << place % 64);
 	c->n_owned[c->notes[place].owner]--;
 	c->totals.n_used--;
 }
 
+// Shared counters take less room, and a sweep moves them once the entry is busy.
+static bool open_with_any_counters(struct flow_cache *c, const struct cache_trial *t)
+{
+	if (t->wants_counters && counters_want_per_cpu(&c->counters, 0, 0) && open_entry(c, t, true))
+		return true;
+	return open_entry(c, t, false);
+}
+
 // Opens the entry of a trial, or remembers why there is none. Returns whether there is one.
 static bool conclude_trial(struct flow_cache *c, const struct cache_trial *t, enum punt_reason refusal)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
-	if (refusal == PUNT_NONE && !open_entry(c, t))
+	if (refusal == PUNT_NONE && !open_with_any_counters(c, t)) {
+		c->totals.n_without_room++;
 		refusal = PUNT_CACHE_FULL;
+	}
 	c->heat[heat_slot_of(hash)] = (struct heat){ .tag = heat_tag_of(hash), .refusal = (uint8_t)refusal };
 	return refusal == PUNT_NONE;
 }
@@ -322,10 +360,25 @@ static void repeat_trial(struct flow_cache *c, uint32_t place)
 	const enum punt_reason refusal = run_trial(c, &trial);
 	if (refusal == PUNT_NONE && memcmp(&trial.entry, e, offsetof(struct cache_entry, version)) == 0) {
 		c->notes[place].cookie = trial.cookie;
+		c->notes[place].is_volatile = trial.is_volatile;
 		return;
 	}
+	(void)conclude_trial(c, &trial, refusal); // first, so that the filters always find an entry
 	close_entry(c, place);
-	(void)conclude_trial(c, &trial, refusal);
+}
+
+// An entry never changes, so a copy with the other kind of counters replaces it.
+static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packets)
+{
+	const struct note *n = &c->notes[place];
+	const bool is_per_cpu = counters_want_per_cpu(&c->counters, n->counters, n_packets);
+	if (is_per_cpu == ((n->counters & CACHE_PER_CPU) != 0))
+		return;
+	const struct cache_trial copy = {
+		.entry = *entry_at(c, place), .cookie = n->cookie, .is_volatile = n->is_volatile, .wants_counters = true
+	};
+	if (open_entry(c, &copy, is_per_cpu))
+		close_entry(c, place);
 }
 
 // ---- Frames ----
@@ -532,19 +585,29 @@ void flow_cache_begin_iteration(struct flow_cache *c, struct mono_time now, cons
 static void sweep_entry(struct flow_cache *c, uint32_t place)
 {
 	struct note *n = &c->notes[place];
-	cells_keep(&c->cells, entry_at(c, place)->table);
-	cells_keep(&c->cells, entry_at(c, place)->earlier_table);
-	cells_keep(&c->cells, entry_at(c, place)->list);
+	const uint32_t n_packets = n->n_packets;
+	const bool is_busy = n_packets != 0 || n->has_packets;
 	if (*tag_at(c, place) == CACHE_CLOSED) {
 		if (++n->n_quiet_sweeps >= CLOSED_SWEEPS)
 			free_entry(c, place);
-	} else if (count_traffic(c, place) || n->has_packets) {
-		n->has_packets = false;
-		n->n_quiet_sweeps = 0;
-		if (*tag_at(c, place) != CACHE_CLOSED) // the program may have closed it while counting
-			repeat_trial(c, place);
-	} else if (++n->n_quiet_sweeps >= IDLE_SWEEPS) {
+		return;
+	}
+	n->n_packets = 0;
+	n->has_packets = false;
+	n->n_quiet_sweeps = is_busy ? 0 : n->n_quiet_sweeps + 1;
+	if (n->n_quiet_sweeps >= IDLE_SWEEPS)
 		close_entry(c, place);
+	else if (is_busy && n->is_volatile)
+		repeat_trial(c, place);
+	if (n->counters != 0 && n->is_rated && *tag_at(c, place) != CACHE_CLOSED)
+		move_counters(c, place, n_packets);
+}
+
+void flow_cache_count(struct flow_cache *c)
+{
+	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
+		count_traffic(c, place);
+		c->notes[place].is_rated = true;
 	}
 }
 
@@ -554,6 +617,9 @@ bool flow_cache_sweep(struct flow_cache *c)
 		return false;
 	c->swept = c->now;
 	prepare(c);
+	flow_cache_count(c);
+	c->counters.n_packets = c->n_packets;
+	c->n_packets = 0;
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1))
 		sweep_entry(c, place);
 	cells_sweep(&c->cells);

@@ -29,6 +29,8 @@ struct cache_memory {
 	uint32_t n_cells;
 	struct cache_pins *pins; // of a mux; NULL: it has none
 	uint32_t n_pin_sets;
+	struct cache_cpu *cpus; // of a mux (mux_layout.h)
+	uint32_t n_cpus;
 };
 
 // What the program wants to remember of an entry.
@@ -44,12 +46,15 @@ struct cache_trial {
 	struct cache_cookie cookie;
 	struct cells *cells;
 	bool lacks_cells; // the program sets it if that is why it refuses
+	bool is_volatile; // the result can change without a review, so each sweep with packets repeats the trial
+	bool wants_counters; // the filters count in the entry's `counters`
 };
 
 struct cache_traffic {
 	const struct cache_key *key;
 	struct cache_cookie cookie;
 	struct cache_counts counts;
+	const uint32_t *of_limits; // by enum cache_limit_count
 	bool is_open; // otherwise the flow may be ending, or gone
 };
 
@@ -98,8 +103,11 @@ enum punt_reason flow_cache_refine_by_flow(const struct flow_cache *c, enum punt
 // All frames so far have left the worker, so the filters may carry the next packets of their flows.
 void flow_cache_on_sent(struct flow_cache *c);
 
-// Counts what the filters have carried, and repeats the trials of those entries. It does that once in CACHE_SWEEP_US,
-// and returns true then.
+// Counts what the filters have carried.
+void flow_cache_count(struct flow_cache *c);
+
+// Does that, too, closes idle entries and repeats volatile trials. It works once in CACHE_SWEEP_US, and returns true
+// then.
 bool flow_cache_sweep(struct flow_cache *c);
 
 // Repeats the trials of all entries, or of those whose cookie has one of these traits. Their permits end.

@@ -38,11 +38,30 @@ struct cache_key {
 // Bytes are those of the packets without their tunnels. The counts wrap around.
 struct cache_counts {
 	uint64_t bytes;
-	uint64_t denied_bytes;
+	uint64_t denied_bytes; // also of packets above a limit
 	uint32_t packets;
 	uint32_t denied; // by the list
 	uint32_t with_history; // of `packets`: those whose bucket had other owners
 	uint32_t pinned; // and of these, those that followed a pin
+};
+
+// The packets that a mux's limits have dropped, and the signs of mux/core/path/limit_signs.h.
+enum cache_limit_count {
+	CACHE_OVER_SYN,
+	CACHE_OVER_PPS,
+	CACHE_OVER_BPS,
+	CACHE_OVER_SHARE,
+	CACHE_MID_STREAM,
+	CACHE_SYNS,
+	CACHE_SYNS_RETRIED,
+	CACHE_SYNS_IN_A_ROW,
+	CACHE_LIMIT_COUNTS
+};
+
+// One cache line, in two cells (counters.h).
+struct cache_counters {
+	struct cache_counts counts;
+	uint32_t of_limits[CACHE_LIMIT_COUNTS];
 };
 
 struct cache_entry {
@@ -62,7 +81,8 @@ struct cache_entry {
 	uint32_t awaited;
 	// The worker changes this whenever it takes back what it has permitted (cache_permit).
 	uint32_t version;
-	struct cache_counts counts; // the filters write these
+	uint32_t counters; // their first cell, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
+	struct cache_counts counts;
 };
 
 struct cache_set {
@@ -77,9 +97,26 @@ struct cache_head {
 	uint64_t seed;
 };
 
-// ---- Cells: copies of bucket tables and access lists (cells.h) ----
+// ---- Cells: counters, and copies of bucket tables and access lists (cells.h) ----
 
-enum { CELL_OWNERS = 16, CELL_ROOTS = 8 };
+enum { CELL_OWNERS = 16, CELL_ROOTS = 8, CELLS_PER_LINE = 2 };
+enum { CACHE_PER_CPU = 1 };
+
+// `ref` is an entry's `counters`.
+static inline uint32_t cache_counters_cell(uint32_t ref, uint32_t cpu)
+{
+	const uint32_t is_per_cpu = ref & CACHE_PER_CPU;
+	return ref - is_per_cpu + is_per_cpu * cpu * CELLS_PER_LINE;
+}
+
+// It precedes each copy, and only the worker reads it.
+struct cache_block {
+	uint64_t id;
+	uint32_t n_cells; // with this one
+	uint32_t n_holders;
+	uint32_t next; // in its chain
+	uint32_t older; // among the blocks since the last sweep
+};
 
 // The cells of its DIPs follow it, and then those of its owners. A mux's owners are as in endpoint_table.h. An agent's
 // table has no DIPs, and an owner is 1 if a flow of that bucket cannot be anywhere else.
@@ -109,6 +146,9 @@ struct cache_node {
 };
 
 union cache_cell {
+	struct cache_counts counts;
+	uint32_t of_limits[CACHE_LIMIT_COUNTS];
+	struct cache_block block;
 	struct cache_table table;
 	struct cache_dip dip;
 	uint16_t owners[CELL_OWNERS];
@@ -195,7 +235,7 @@ struct cache_sources {
 enum { CACHE_REPORTS = 8192, CACHE_REPORTS_SPARE = 1024 }; // so many CPUs may find room at once
 enum { CACHE_OPENED = 1, CACHE_CLAMPED = 2 };
 
-// A packet that the filters have carried. A mux's filters report only samples, of which the key alone counts.
+// A packet that the filters have carried.
 struct cache_report {
 	struct cache_key key;
 	uint64_t addr[2]; // as in an entry, like the next one

@@ -2,12 +2,11 @@
 #pragma once
 
 #include "common/bpf/clients.h"
-#include "common/bpf/reports.h"
 #include "common/bpf/tickets.h"
+#include "mux/bpf/counts.h"
 #include "mux/bpf/restarts.h"
+#include "mux/bpf/samples.h"
 #include "mux/bpf/tunnel.h"
-
-enum { SAMPLE_ODDS = 16 };
 
 enum wrap_outcome { LEFT_TO_MUX, WRAPPED, DENIED };
 
@@ -17,21 +16,12 @@ static __always_inline enum wrap_outcome punt(struct __sk_buff *skb, const struc
 	return LEFT_TO_MUX;
 }
 
-static __always_inline void sample(struct __sk_buff *skb, const struct packet *p, const struct visit *v)
-{
-	if (skb->gso_size == 0 && bpf_get_prandom_u32() % SAMPLE_ODDS != 0)
-		return;
-	if (can_report())
-		report(skb, p, v, 0);
-}
-
 static __always_inline enum wrap_outcome deny(struct __sk_buff *skb, struct cache_entry *e, const struct packet *p,
                                               const struct visit *v)
 {
 	const __u32 n = packets_of(skb, v);
-	__sync_fetch_and_add(&e->counts.denied, n);
-	__sync_fetch_and_add(&e->counts.denied_bytes, bytes_of(v, n));
-	sample(skb, p, v);
+	count_denied(e, n, bytes_of(v, n));
+	sample_packet(&v->key, n);
 	return DENIED;
 }
 
@@ -92,12 +82,9 @@ SUBPROGRAM enum wrap_outcome cache_wrap(struct __sk_buff *skb, struct packet *p)
 	if (reason != PUNT_NONE)
 		return punt(skb, &v, reason);
 
-	const __u32 n = count_carried(skb, e, &v);
-	if (way.had_others)
-		__sync_fetch_and_add(&e->counts.with_history, n);
-	if (way.is_pinned)
-		__sync_fetch_and_add(&e->counts.pinned, n);
-	sample(skb, p, &v);
+	const __u32 n = packets_of(skb, &v);
+	count_forwarded(e, n, bytes_of(&v, n), way.had_others, way.is_pinned);
+	sample_packet(&v.key, n);
 	p->dst = way.to;
 	return WRAPPED;
 }

@@ -81,6 +81,11 @@ __u32 bpf_get_prandom_u32(void)
 	return (__u32)hash_mix64(++running->machine->random);
 }
 
+__u32 bpf_get_smp_processor_id(void)
+{
+	return running->machine->cpu;
+}
+
 // ---- Sockets ----
 
 static struct shared_tuple flow_of(const struct bpf_sock_tuple *t, uint32_t size, uint32_t protocol)

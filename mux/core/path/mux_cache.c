@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/model/history.h"
 #include "common/model/objects/machine.h"
+#include "mux/core/overload/kernel_samples.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/gate.h"
 #include "mux/core/path/snat_path.h"
@@ -18,14 +19,12 @@ _Static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can ch
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
 enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1 };
 
-enum { SAMPLES_PER_SWEEP = 256 };
-
 struct mux_cache {
 	struct flow_cache *flows;
 	struct mux_worker *worker;
 	struct samples *samples;
 	struct mux_punts *punts; // NULL: they are not counted
-	uint64_t n_unsampled; // packets that no sample stands for yet
+	struct kernel_samples kernel_samples;
 	const struct store *store; // only during mux_cache_on_change, like the next one
 	const struct avoided *avoided;
 };
@@ -171,6 +170,7 @@ static enum punt_reason decide(void *user, struct cache_trial *t)
 	e->ports = e->key.ports;
 	e->mtu = (uint16_t)(settings->mtu - (p.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES));
 	e->may_open = limits == NULL || limits->syn == 0;
+	t->wants_counters = true;
 	t->cookie.flow = vip->slot;
 	const struct vip_entry *endpoint = vip_lookup(tables, p.dst, p.dst_port, p.protocol);
 	if (endpoint != NULL)
@@ -211,7 +211,7 @@ static void count(void *user, const struct cache_traffic *t)
 	counters->whole_packets += (traits & IS_WHOLE) != 0 ? packets : 0;
 	counters->history_packets += n->with_history;
 	counters->pin_hits += n->pinned;
-	c->n_unsampled += packets + n->denied;
+	c->kernel_samples.n_packets += packets + n->denied;
 	if (c->punts != NULL)
 		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += packets + n->denied;
 }
@@ -256,8 +256,12 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 {
 	struct mux_cache *c = memory_copy(&(struct mux_cache){ .worker = w, .samples = samples }, sizeof *c);
 	const struct cache_program program = { decide, count, prepare, c };
-	if (c == NULL || (c->flows = flow_cache_create(memory, &program)) == NULL) {
-		memory_free(c);
+	if (c == NULL)
+		return NULL;
+	c->flows = flow_cache_create(memory, &program);
+	if (c->flows == NULL ||
+	    !kernel_samples_init(&c->kernel_samples, memory->cpus, memory->n_cpus, memory->head->seed)) {
+		mux_cache_destroy(c);
 		return NULL;
 	}
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
@@ -267,8 +271,10 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 
 void mux_cache_destroy(struct mux_cache *c)
 {
-	if (c != NULL)
-		flow_cache_destroy(c->flows);
+	if (c == NULL)
+		return;
+	flow_cache_destroy(c->flows);
+	kernel_samples_fini(&c->kernel_samples);
 	memory_free(c);
 }
 
@@ -326,28 +332,13 @@ bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)
 	return flow_cache_find(c->flows, &of_port) != NULL && !board_keeps(flow_cache_board(c->flows), &key);
 }
 
-// The filters report packets at random, and these share all packets that were counted since the last ones.
-static void take_samples(struct mux_cache *c)
-{
-	struct cache_board *board = flow_cache_board(c->flows);
-	const uint32_t n_reports = board_count_reports(board);
-	const uint32_t n = n_reports < SAMPLES_PER_SWEEP ? n_reports : SAMPLES_PER_SWEEP;
-	for (uint32_t i = 0; i < n; i++) {
-		const struct cache_key *key = &board_report(board, i * n_reports / n)->key;
-		const uint64_t share = c->n_unsampled / (n - i);
-		samples_put_counted(c->samples, &(struct sample){ addr_of(key->dst), addr_of(key->src), share });
-		c->n_unsampled -= share;
-	}
-	board_release_reports(board, n_reports);
-}
-
 void mux_cache_update(struct mux_cache *c)
 {
 	struct cache_board *board = flow_cache_board(c->flows);
 	if (board->has_pins != (c->worker->pins != NULL && c->worker->pins->n_pins > 0))
 		board->has_pins = !board->has_pins;
 	if (flow_cache_sweep(c->flows))
-		take_samples(c);
+		kernel_samples_collect(&c->kernel_samples, c->samples);
 	c->worker->counters.cache_entries = flow_cache_totals(c->flows)->n_open;
 	c->worker->counters.cache_full = flow_cache_totals(c->flows)->n_without_room;
 }

@@ -6,6 +6,7 @@ ananta_library(cache_rig SOURCES rig.c DEPENDS native_filters cache packet test_
 ananta_optimise_under_asan(cache_rig)
 ananta_library(mux_rig SOURCES mux_rig.c ../mux/random_frames.c DEPENDS cache_rig mux_fixture)
 ananta_library(agent_rig SOURCES agent_rig.c DEPENDS cache_rig agent_fixture)
+ananta_test(cache-mux-load PURE SOURCES test_mux_load.c DEPENDS mux_rig)
 ananta_test(cache-mux-punts PURE SOURCES test_mux_punts.c DEPENDS mux_rig)
 ananta_test(cache-agent-punts PURE SOURCES test_agent_punts.c DEPENDS agent_rig)
 ananta_test(filter-redirects PURE SOURCES test_redirects.c DEPENDS agent_rig)

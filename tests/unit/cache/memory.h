@@ -4,9 +4,10 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/cache/flow_cache.h"
+#include "common/cache/mux_layout.h"
 #include "tests/support/packet_builder.h"
 
-enum { TEST_CACHE_CELLS = 8192 };
+enum { TEST_CACHE_CELLS = 8192, TEST_CACHE_CPUS = 2 };
 
 static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 {
@@ -16,7 +17,9 @@ static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 		                          .n_sets = n_sets,
 		                          .board = memory_aligned(_Alignof(struct cache_board), sizeof(struct cache_board)),
 		                          .cells = memory_array(TEST_CACHE_CELLS, sizeof(union cache_cell)),
-		                          .n_cells = TEST_CACHE_CELLS };
+		                          .n_cells = TEST_CACHE_CELLS,
+		                          .cpus = memory_aligned(64, TEST_CACHE_CPUS * sizeof(struct cache_cpu)),
+		                          .n_cpus = TEST_CACHE_CPUS };
 }
 
 static inline void test_cache_memory_free(struct cache_memory *m)
@@ -25,6 +28,7 @@ static inline void test_cache_memory_free(struct cache_memory *m)
 	memory_free(m->sets);
 	memory_free(m->board);
 	memory_free(m->cells);
+	memory_free(m->cpus);
 }
 
 // The first open entry with this action; NULL: there is none.
@@ -64,6 +68,12 @@ static inline bool test_cache_warm(struct flow_cache *c, struct test_frame frame
 	const uint32_t before = *n;
 	test_cache_show(c, frame, action, 8 * CACHE_HOT_PACKETS);
 	return *n > before;
+}
+
+static inline struct cache_counts *test_cache_counts(const struct cache_memory *m, const struct cache_entry *e,
+                                                     uint32_t cpu)
+{
+	return &m->cells[cache_counters_cell(e->counters, cpu)].counts;
 }
 
 // The filters have carried so many packets of 100 bytes.

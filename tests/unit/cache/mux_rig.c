@@ -7,7 +7,7 @@
 #include "mux/core/path/gate.h"
 #include "tests/support/wall_builder.h"
 
-static struct samples samples;
+struct samples mux_rig_samples;
 static struct gate gate;
 static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
 	                              .reports = KEYED_ARRAY(struct backend_report, key) };
@@ -72,7 +72,7 @@ struct mux_cache *mux_rig_start(struct rig *r, struct fixture *f)
 		gate_init(&gate, 0, mono_from_us(0));
 	f->worker.tables = f->tables;
 	rig_clear(r);
-	struct mux_cache *cache = mux_cache_create(&r->steering.cache, &f->worker, &samples);
+	struct mux_cache *cache = mux_cache_create(&r->steering.cache, &f->worker, &mux_rig_samples);
 	r->cache = mux_cache_flows(cache);
 	return cache;
 }

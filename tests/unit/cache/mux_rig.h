@@ -5,6 +5,8 @@
 #include "tests/unit/cache/rig.h"
 #include "tests/unit/mux/random_frames.h"
 
+extern struct samples mux_rig_samples;
+
 // A mux without VIPs, which keeps its pins in the filters' memory.
 struct fixture *mux_rig_create(struct rig *r);
 void mux_rig_destroy(struct fixture *f);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/cache/counters.h"
 #include "common/packet/capture/headers.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/cache/memory.h"
@@ -120,13 +121,19 @@ void rig_warm(struct rig *r, struct test_frame frame)
 
 // ---- Running ----
 
-// A mux's reports are only samples.
 uint64_t rig_count_carried(const struct rig *r)
 {
 	const struct cache_memory *m = &r->steering.cache;
-	uint64_t n = m->n_sets != 0 && r->action != CACHE_WRAP ? m->board->n_reported : 0;
-	for (uint32_t i = 0; i < m->n_sets * CACHE_WAYS; i++)
-		n += m->sets[i / CACHE_WAYS].entries[i % CACHE_WAYS].counts.packets;
+	uint64_t n = m->n_sets != 0 ? m->board->n_reported : 0;
+	static struct cells cells;
+	const struct counters counters = { .cells = &cells, .n_cpus = m->n_cpus };
+	cells.items = m->cells;
+	for (uint32_t i = 0; i < m->n_sets * CACHE_WAYS; i++) {
+		const struct cache_entry *e = &m->sets[i / CACHE_WAYS].entries[i % CACHE_WAYS];
+		n += e->counts.packets;
+		if (e->counters != 0 && m->sets[i / CACHE_WAYS].tags[i % CACHE_WAYS] != CACHE_FREE)
+			n += counters_read(&counters, e->counters).counts.packets;
+	}
 	return n;
 }
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/cache/counters.h"
 #include "tests/unit/cache/memory.h"
 
 enum { N_ENTRIES = 1024 };
@@ -14,6 +15,8 @@ static const struct capture_filter *capture;
 
 static struct {
 	uint8_t vip; // the last byte of the new source; 0: it refuses
+	bool is_volatile;
+	bool wants_counters;
 	uint32_t n_trials;
 	uint64_t n_packets;
 } program;
@@ -21,6 +24,8 @@ static struct {
 static enum punt_reason decide(void *user, struct cache_trial *t)
 {
 	program.n_trials++;
+	t->is_volatile = program.is_volatile;
+	t->wants_counters = program.wants_counters;
 	memcpy(t->entry.addr, t->entry.key.src, sizeof t->entry.addr);
 	((uint8_t *)t->entry.addr)[15] = program.vip;
 	t->entry.ports = t->entry.key.ports;
@@ -206,10 +211,61 @@ START_TEST(a_review_ends_all_permits_and_replaces_what_has_changed)
 	ck_assert_ptr_eq(entry(), first);
 	flow_cache_review(cache);
 	ck_assert(n_open() == 1 && entry() != first && ((const uint8_t *)entry()->addr)[15] == 2);
+	end();
+}
+
+START_TEST(a_sweep_repeats_only_the_volatile_trials_of_busy_entries)
+{
+	begin(N_ENTRIES);
+	ck_assert(warm(0));
+	test_cache_carry(entry(), 1);
+	sweep(1);
+	ck_assert_uint_eq(program.n_trials, 1);
+	program.is_volatile = true;
+	flow_cache_review(cache);
 	program.vip = 0;
+	sweep(1);
+	ck_assert_uint_eq(n_open(), 1);
 	test_cache_carry(entry(), 1);
 	sweep(1);
 	ck_assert_uint_eq(n_open(), 0);
+	end();
+}
+
+static const struct cache_entry *entry_of(uint32_t flow)
+{
+	struct test_frame f = segment(flow, TCP_ACK);
+	const struct punt p = flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY);
+	return flow_cache_find(cache, &p.key);
+}
+
+START_TEST(with_256_cpus_the_busy_entries_count_per_cpu_and_no_count_is_lost)
+{
+	enum { N_CPUS = 256, N_FLOWS = 3000, N_BUSY = 200 };
+	uint64_t n_sent = 0;
+	begin(65536);
+	flow_cache_destroy(cache);
+	memory_free(memory.cells);
+	memory.n_cpus = N_CPUS;
+	memory.n_cells = 3 * COUNTERS_LINES_MAX;
+	memory.cells = memory_array(memory.n_cells, sizeof *memory.cells);
+	cache = flow_cache_create(&memory, &(struct cache_program){ decide, count, prepare, NULL });
+	program.wants_counters = true;
+	for (uint32_t i = 0; i < N_FLOWS; i++)
+		ck_assert(warm(i));
+	for (uint32_t first = 0; first < N_FLOWS; first += N_BUSY) {
+		const struct cache_entry *found = entry_of(first);
+		for (uint32_t i = 0; i < N_BUSY * N_CPUS; i++, n_sent += 10)
+			test_cache_counts(&memory, entry_of(first + i / N_CPUS), i % N_CPUS)->packets += 10;
+		sweep(1);
+		test_cache_counts(&memory, found, 7)->packets++; // a filter had found the entry before the sweep
+		n_sent++;
+		for (uint32_t i = 0; i < N_BUSY; i++)
+			ck_assert((entry_of(first + i)->counters & CACHE_PER_CPU) != 0);
+	}
+	sweep(2);
+	ck_assert_uint_eq(program.n_packets, n_sent);
+	ck_assert_uint_eq(flow_cache_totals(cache)->n_open, N_FLOWS);
 	end();
 }
 
@@ -251,17 +307,21 @@ START_TEST(floods_evict_nothing_and_leave_room_for_another_vip)
 START_TEST(a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept)
 {
 	static union cache_cell items[100];
-	static struct cells cells = { .items = items, .n = 100 };
-	const struct cache_table of_50 = { .n_buckets = 49 * CELL_OWNERS };
-	ck_assert_uint_eq(cells_add_table(&cells, 1, (struct cache_table){ .n_buckets = 49 * CELL_OWNERS + 1 }), 0);
+	static struct cells cells;
+	const struct cache_table of_50 = { .n_buckets = 48 * CELL_OWNERS };
+	ck_assert(cells_init(&cells, items, 100));
+	ck_assert_uint_eq(cells_add_table(&cells, 1, (struct cache_table){ .n_buckets = 48 * CELL_OWNERS + 1 }), 0);
 	const uint32_t first = cells_add_table(&cells, 1, of_50);
 	ck_assert(first != 0 && cells_add_table(&cells, 2, of_50) == 0);
-	ck_assert_uint_eq(cells_add_table(&cells, 3, (struct cache_table){ .n_dips = 24 }), first + 50);
+	ck_assert_uint_eq(cells_add_table(&cells, 3, (struct cache_table){ .n_buckets = 22 * CELL_OWNERS }), first + 50);
+	cells_hold(&cells, first + 50);
 	cells_sweep(&cells);
-	cells_keep(&cells, first + 50);
-	cells_sweep(&cells);
-	ck_assert(cells_find(&cells, 1) == 0 && cells_find(&cells, 3) == first + 50 && cells.n_used == 25);
+	ck_assert(cells_find(&cells, 1) == 0 && cells_find(&cells, 3) == first + 50 && cells.n_used == 24);
 	ck_assert_uint_eq(cells_add_table(&cells, 4, (struct cache_table){ .n_dips = 30 }), first);
+	cells_release(&cells, first + 50);
+	cells_sweep(&cells);
+	ck_assert_uint_eq(cells.n_used, 0);
+	cells_fini(&cells);
 }
 
 START_TEST(one_prefix_too_many_keeps_all_clients_with_the_program)
@@ -280,7 +340,9 @@ START_TEST(one_prefix_too_many_keeps_all_clients_with_the_program)
 	end();
 }
 
-SUITE_MAIN("flow-cache", a_short_connection_gets_no_entry_even_if_its_port_comes_back,
+SUITE_MAIN("flow-cache", a_sweep_repeats_only_the_volatile_trials_of_busy_entries,
+           with_256_cpus_the_busy_entries_count_per_cpu_and_no_count_is_lost,
+           a_short_connection_gets_no_entry_even_if_its_port_comes_back,
            flows_that_take_turns_all_get_entries_beside_a_syn_flood, a_refused_flow_is_seldom_tried_again,
            a_ticket_of_another_version_counts_as_a_restart, a_flow_without_room_has_that_as_its_reason,
            the_filters_take_over_only_after_the_last_ticket_has_left,

@@ -56,6 +56,18 @@ static struct cache_entry *entry(void)
 	return test_cache_entry(&memory, CACHE_WRAP);
 }
 
+static struct cache_counts *kernel_counts(void)
+{
+	return test_cache_counts(&memory, entry(), 1);
+}
+
+// The filters have carried so many packets of 100 bytes.
+static void carry(uint32_t n_packets)
+{
+	kernel_counts()->packets += n_packets;
+	kernel_counts()->bytes += 100ull * n_packets;
+}
+
 static bool leads_to(char letter)
 {
 	const struct ip_addr dip = test_letter(letter);
@@ -131,11 +143,8 @@ static void assert_counts_alike(uint16_t port)
 	memset(&f->worker.counters, 0, sizeof f->worker.counters);
 	memset(&f->vips, 0, sizeof f->vips);
 	ck_assert(warm(port));
-	test_cache_carry(entry(), 3);
-	entry()->counts.with_history = entry()->counts.pinned = (uint32_t)wanted.pin_hits;
-	struct cache_report sample = { .key = entry()->key };
-	memcpy(sample.key.src, test_addr(CLIENT).bytes, sizeof sample.key.src);
-	board_add_report(memory.board, &sample);
+	carry(3);
+	kernel_counts()->with_history = kernel_counts()->pinned = (uint32_t)wanted.pin_hits;
 	pass_us(CACHE_SWEEP_US);
 	const struct vip_sums of_cache = vip_counts_sum(&counts, slot);
 	ck_assert_mem_eq(&f->worker.counters, &wanted, sizeof wanted);
@@ -145,7 +154,6 @@ static void assert_counts_alike(uint16_t port)
 
 START_TEST(cached_packets_count_as_the_workers_own_would)
 {
-	struct sample sample;
 	begin();
 	put_snat();
 	assert_counts_alike(80);
@@ -153,7 +161,6 @@ START_TEST(cached_packets_count_as_the_workers_own_would)
 	change_to_b();
 	pin_to('a');
 	assert_counts_alike(80);
-	ck_assert(samples_take(&samples, &sample) && sample.n == 3 && ip_addr_to_v4(&sample.src) == test_ip4(CLIENT));
 	end();
 }
 
@@ -234,7 +241,7 @@ START_TEST(an_entry_remembers_the_connections_of_a_silent_server_until_it_answer
 	begin_with_silent_host(true);
 	ck_assert(awaits_a() && leads_to('b'));
 	for (int i = 0; i < 5; i++) {
-		test_cache_carry(entry(), 1);
+		carry(1);
 		pass_us(CACHE_SWEEP_US);
 	}
 	const struct cells cells = { .items = memory.cells };
@@ -325,8 +332,8 @@ START_TEST(carried_denied_and_punted_packets_add_up_to_those_received)
 {
 	begin();
 	ck_assert(warm(80));
-	test_cache_carry(entry(), 30);
-	entry()->counts.denied = 4;
+	carry(30);
+	kernel_counts()->denied = 4;
 	pass_us(CACHE_SWEEP_US);
 	for (uint32_t at = 0; at < ETH_BYTES + IP4_BYTES + sizeof(struct tcp_header); at++) {
 		struct test_frame frame = segment(80);

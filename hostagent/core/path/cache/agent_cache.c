@@ -33,6 +33,7 @@ static bool decide_flow(const struct agent *a, struct cache_trial *t)
 static enum punt_reason decide(void *user, struct cache_trial *t)
 {
 	const struct agent *a = user;
+	t->is_volatile = true;
 	if (!reports_can_be_read(a))
 		return PUNT_RESTART;
 	if (t->entry.key.action != CACHE_UNWRAP && a->config->has_egress_limits &&
