@@ -372,7 +372,7 @@ static const struct field_word walls[] = {
 	{ "default", WALL_DEFAULT }, { "closed", WALL_CLOSED }, { "open", WALL_OPEN }, { NULL, 0 }
 };
 static const struct field_word spreads[] = {
-	{ "default", SPREAD_DEFAULT }, { "on", SPREAD_ON }, { "off", SPREAD_OFF }, { 0 }
+	{ "default", SPREAD_DEFAULT }, { "on", SPREAD_ON }, { "off", SPREAD_OFF }, { NULL, 0 }
 };
 static const struct field_word hashes6[] = {
 	{ "default", HASH6_DEFAULT }, { "keyed", HASH6_KEYED }, { "plain", HASH6_PLAIN }, { NULL, 0 }
@@ -422,7 +422,7 @@ static const struct field settings_fields[] = {
 	{ "withdraw_percent", NUMBER(cluster_settings, mux_withdraw_percent), 0, 100, 50, "%", "25",
 	  "the largest share of all muxes that managers take out of service at a time", "0.1.0", .group = "mux" },
 	{ "spread", .type = FIELD_WORD, AT(cluster_settings, spread), .words = spreads, .group = "mux", .example = "\"on\"",
-	  .since = "0.6.0", .feature = FEATURE_IGNORABLE,
+	  .since = "0.6.0", .feature = FEATURE_SPREAD,
 	  .otherwise = "`default`: on, but off in a cluster that began before 0.6.0",
 	  .text = "`on`: a mux on a shared uplink spreads its tunnels over 16 link-local sources, where probes show that "
 	          "they reach every host" },

@@ -25,6 +25,7 @@ enum feature_gate {
 	  "announce: all programs must support \"segment\" beside vm.direct") \
 	X(DHCP_RENEWAL, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`dhcp.renew_s`", \
 	  "dhcp.renew_s: all programs must support it") \
+	X(SPREAD, SCHEMA_NAMES, 0, RAISES, "`mux.spread`", "mux.spread: all managers must support it") \
 	X(HOLDER, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "the value `holder` of `serve`", \
 	  "serve: all programs must support this value") \
 	X(WIDE_ROUTES, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "routes that contain a subnet of their network", \
