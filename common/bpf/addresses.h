@@ -1,7 +1,7 @@
 // The sets of addresses that the program keeps for its filters (common/sharing/steering.h).
 #pragma once
 
-#include "common/bpf/parse.h"
+#include "common/bpf/summary.h"
 
 struct prefix_map { // the value repeats the key, so that the loader sees which prefix has matched
 	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
@@ -18,6 +18,10 @@ struct prefix_map sources SEC(".maps"); // VIPs with snat.as_is: the agent takes
 
 static __always_inline bool has(struct prefix_map *map, const struct shared_addr *addr)
 {
+	if (map == &addresses && !is_filled(SHARED_ADDRESSES))
+		return false;
+	if (map == &sources && !is_filled(SHARED_SOURCES))
+		return false;
 	const struct shared_prefix key = { 128, *addr };
 	return bpf_map_lookup_elem(map, &key) != NULL;
 }

@@ -35,6 +35,8 @@ SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *a
 static __always_inline bool border_refuses_packet(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_addr target;
+	if (!is_filled(SHARED_NETWORKS))
+		return false;
 	const bool has_target = is_advertisement(p) && LOAD(skb, p->l4_off + ICMP_BYTES, &target);
 	if (has_target && border_refuses(skb, &target))
 		return true;

@@ -75,7 +75,7 @@ static __always_inline struct cache_entry *entry_at(__u32 place)
 // load-acquire before Linux 6.15, so the entry's address depends on the tag, which orders the loads just as well.
 static __always_inline __u32 way_behind_tag(__u32 way, __u64 difference)
 {
-	asm volatile("" : "+r"(difference)); // hides from the compiler that it is 0
+	OPAQUE(difference); // it is 0
 	return (way + difference) % CACHE_WAYS;
 }
 

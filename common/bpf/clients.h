@@ -6,11 +6,21 @@
 
 enum { LIST_DEPTH_MAX = 128 / ACCESS_STRIDE };
 
-// Does the program want to see this client, whatever a port entry says?
-SUBPROGRAM int is_kept(const struct packet *p)
+// It takes no pointer, so that Linux 5.10 checks the loop only once.
+__noinline int is_among_kept(__u64 src_start, __u64 src_end, __u32 src_port, __u32 is_ip6)
 {
 	const struct cache_board *board = find_board();
-	if (p == NULL || board == NULL)
+	const uint64_t src[2] = { src_start, src_end };
+	if (board == NULL)
+		return true;
+	return cache_keeps(is_ip6 ? &board->kept[1] : &board->kept[0], src, src_port);
+}
+
+// Does the program want to see this client, whatever a port entry says?
+static __always_inline bool is_kept(const struct packet *p)
+{
+	const struct cache_board *board = find_board();
+	if (board == NULL)
 		return true;
 	if (p->l4.src_port == 0) // Fastpath's messages use it
 		return true;
@@ -19,7 +29,9 @@ SUBPROGRAM int is_kept(const struct packet *p)
 	const struct cache_kept *kept = p->is_ip6 ? &board->kept[1] : &board->kept[0];
 	uint64_t src[2];
 	__builtin_memcpy(src, &p->src, sizeof src);
-	return cache_keeps(kept, src, p->l4.src_port);
+	if (!kept->first_bytes[cache_first_byte(src, p->is_ip6)])
+		return p->l4.src_port == kept->port;
+	return is_among_kept(src[0], src[1], p->l4.src_port, p->is_ip6);
 }
 
 // The bits of an address that the walk has not used yet, from the highest one on.

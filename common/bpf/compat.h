@@ -6,6 +6,7 @@
 // the definition.
 #if defined(__bpf__) && __has_attribute(preserve_static_offset)
 struct __attribute__((preserve_static_offset)) __sk_buff;
+struct __attribute__((preserve_static_offset)) xdp_md;
 #endif
 
 #include <linux/bpf.h>
@@ -40,15 +41,26 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 #endif
 }
 
-// CLOCK_MONOTONIC, exact to a tick. The cheaper helper needs Linux 5.11.
-static __always_inline __u64 coarse_now_ns(void)
-{
-#ifdef FOR_LINUX_5_10
-	return bpf_ktime_get_ns();
+// Hides a value's origin from the compiler, which then uses the very register that the verifier has seen checked.
+#define OPAQUE(variable) asm volatile("" : "+r"(variable))
+
+// A context has pointers in fields of 32 bits, and BPF reads a frame at any alignment. Ordinary C can do neither.
+#ifdef __bpf__
+#define CONTEXT_POINTER(context, field)                                                   \
+	({                                                                                    \
+		__u8 *pointer_;                                                                   \
+		asm volatile("%0 = *(u32 *)(%1 + %2)"                                             \
+		             : "=r"(pointer_)                                                     \
+		             : "r"(context), "i"(__builtin_offsetof(typeof(*(context)), field))); \
+		pointer_;                                                                         \
+	})
+#define ANY_ALIGNMENT(bytes) ((__u64 *)(bytes))
+#define ALIGNED_BYTES(bytes, spare, n) (bytes)
 #else
-	return bpf_ktime_get_coarse_ns();
+#define CONTEXT_POINTER(context, field) helper_frame_##field(context)
+#define ANY_ALIGNMENT(bytes) (bytes)
+#define ALIGNED_BYTES(bytes, spare, n) __builtin_memcpy(spare, bytes, n)
 #endif
-}
 
 // fetch_and_increment is atomic, and store_release makes all earlier stores visible first. The instructions for them
 // need Linux 5.12, or 5.18 on arm64, so a lock takes their place.

@@ -25,9 +25,27 @@ struct shared_settings {
 	__u32 n_cache_sets; // 0: there is no flow cache
 	__u32 n_pin_sets; // of a mux
 	__u32 n_calm_per_s; // of an agent: a port that gets more new datagram flows is a busy one
+	__u32 uses_xdp; // of a mux
+	__u32 has_partial_checksums; // XDP may get packets whose sender has left the checksum to a NIC
 	struct shared_addr own[2]; // IPv4, IPv6
 	struct shared_addr hairpin[2]; // the source that the machine sees when it is its own client
 	__u16 mac[3];
+};
+
+// The maps that are empty on most machines.
+enum shared_optional_map {
+	SHARED_ADDRESSES,
+	SHARED_SOURCES,
+	SHARED_NETWORKS,
+	SHARED_ROUTES,
+	SHARED_OVERLAPS,
+	SHARED_OPTIONAL_MAPS
+};
+
+struct shared_summary {
+	__u8 is_filled[SHARED_OPTIONAL_MAPS];
+	__u8 has_single_paths; // no next hop on the uplink depends on a packet's source
+	__u16 hop_generation; // changes whenever a next hop may have changed
 };
 
 // A connection as the machine sees it. An echo has its identifier as remote port, and other protocols without ports

@@ -1,5 +1,4 @@
-// Reads a frame for the filters. It copies headers to the stack, so that the machine's own packets are never pulled or
-// unshared.
+// Parses a frame's headers for the filters.
 #pragma once
 
 #include <linux/if_ether.h>
@@ -11,7 +10,8 @@
 
 #include <bpf/bpf_endian.h>
 
-#include "common/bpf/compat.h"
+#include "common/bpf/clock.h"
+#include "common/bpf/frame.h"
 #include "common/bpf/maps.h"
 #include "common/packet/icmp_error.h"
 
@@ -37,13 +37,12 @@ struct ethernet {
 };
 
 struct packet {
-	struct shared_addr src;
+	_Alignas(8) struct shared_addr src;
 	struct shared_addr dst;
 	__u32 is_ip6;
 	__u32 protocol;
 	__u32 l4_off;
 	__u32 fragment; // enum fragment
-	__u32 fragment_id;
 	union { // all 0 if the packet does not have these bytes
 		struct {
 			__be16 src_port;
@@ -57,6 +56,7 @@ struct packet {
 			__be16 echo_sequence;
 		};
 	} l4;
+	__u32 fragment_id;
 	__u32 match; // enum flow_match
 	__u64 permit; // of its flow, at an agent (common/cache/layout.h); 0: it has none
 };
@@ -69,8 +69,6 @@ struct segment {
 	__u8 flags;
 };
 
-#define LOAD(skb, off, into) (bpf_skb_load_bytes(skb, off, into, sizeof *(into)) == 0)
-
 static __always_inline bool has_type(const struct __sk_buff *skb, __u16 ether_type)
 {
 	return protocol_of(skb) == bpf_htons(ether_type);
@@ -81,6 +79,13 @@ static __always_inline struct shared_addr addr_of_ip4(__be32 addr)
 	return (struct shared_addr){ { 0, 0, bpf_htonl(0xffff), addr } };
 }
 
+// In two stores, since a CPU stalls when it loads a word that it has just stored in halves.
+static __always_inline void put_ip4(struct shared_addr *aligned, __be32 addr)
+{
+	const __u64 words[2] = { 0, (__u64)addr << 32 | bpf_htonl(0xffff) };
+	__builtin_memcpy(ANY_ALIGNMENT(aligned), words, sizeof words);
+}
+
 static __always_inline bool addr_is_ip6(const struct shared_addr *a)
 {
 	return (a->words[0] | a->words[1]) != 0 || a->words[2] != bpf_htonl(0xffff);
@@ -88,8 +93,9 @@ static __always_inline bool addr_is_ip6(const struct shared_addr *a)
 
 static __always_inline bool addr_equal(const struct shared_addr *a, const volatile struct shared_addr *b)
 {
-	return ((a->words[0] ^ b->words[0]) | (a->words[1] ^ b->words[1]) | (a->words[2] ^ b->words[2]) |
-	        (a->words[3] ^ b->words[3])) == 0;
+	if (a->words[3] != b->words[3])
+		return false;
+	return ((a->words[0] ^ b->words[0]) | (a->words[1] ^ b->words[1]) | (a->words[2] ^ b->words[2])) == 0;
 }
 
 static __always_inline bool mac_equal(const __u16 *a, const volatile __u16 *b)
@@ -97,75 +103,104 @@ static __always_inline bool mac_equal(const __u16 *a, const volatile __u16 *b)
 	return ((a[0] ^ b[0]) | (a[1] ^ b[1]) | (a[2] ^ b[2])) == 0;
 }
 
-static __always_inline bool load_ip4(struct __sk_buff *skb, __u32 off, struct packet *p)
+static __always_inline void load_l4(struct frame f, __u32 off, struct packet *p)
 {
-	struct iphdr ip;
-	if (!LOAD(skb, off, &ip))
+	__u64 spare;
+	const __u64 *l4 = HEADER(f, off, &spare);
+	if (l4 != NULL)
+		__builtin_memcpy(&p->l4, l4, sizeof p->l4);
+}
+
+static __always_inline bool load_ip4(struct frame f, __u32 off, struct packet *p)
+{
+	struct iphdr spare;
+	const struct iphdr *ip = HEADER(f, off, &spare);
+	if (ip == NULL)
 		return false;
-	p->src = addr_of_ip4(ip.saddr);
-	p->dst = addr_of_ip4(ip.daddr);
-	p->protocol = ip.protocol;
-	p->l4_off = off + ip.ihl * 4;
-	p->fragment_id = (__u32)ip.protocol << 16 | ip.id;
-	if ((ip.frag_off & bpf_htons(IP4_OFFSET_MASK)) != 0)
+	put_ip4(&p->src, ip->saddr);
+	put_ip4(&p->dst, ip->daddr);
+	p->protocol = ip->protocol;
+	p->l4_off = off + ip->ihl * 4;
+	p->fragment_id = (__u32)ip->protocol << 16 | ip->id;
+	if ((ip->frag_off & bpf_htons(IP4_OFFSET_MASK)) != 0) {
 		p->fragment = LATER_FRAGMENT;
-	else if ((ip.frag_off & bpf_htons(IP4_MORE_FRAGMENTS)) != 0)
+		return true;
+	}
+	if ((ip->frag_off & bpf_htons(IP4_MORE_FRAGMENTS)) != 0)
 		p->fragment = FIRST_FRAGMENT;
+	load_l4(f, p->l4_off, p);
 	return true;
 }
 
-static __always_inline bool load_ip6(struct __sk_buff *skb, __u32 off, struct packet *p)
+struct extension_header {
+	__u8 next;
+	__u8 length;
+	__be16 fragment_offset;
+	__u32 fragment_id;
+};
+
+static __always_inline bool has_options6(const struct packet *p)
 {
-	struct ipv6hdr ip;
-	struct {
-		__u8 next;
-		__u8 length;
-		__be16 fragment_offset;
-		__u32 fragment_id;
-	} extension;
-	if (!LOAD(skb, off, &ip))
-		return false;
-	__builtin_memcpy(&p->src, &ip.saddr, sizeof p->src);
-	__builtin_memcpy(&p->dst, &ip.daddr, sizeof p->dst);
-	p->protocol = ip.nexthdr;
-	p->l4_off = off + sizeof ip;
-#pragma unroll
-	for (int i = 0; i < EXTENSIONS_MAX; i++) {
-		if (p->protocol != IPPROTO_HOPOPTS && p->protocol != IPPROTO_DSTOPTS)
-			break;
-		if (!LOAD(skb, p->l4_off, &extension))
-			break;
-		p->protocol = extension.next;
-		p->l4_off += (extension.length + 1) * 8;
-	}
-	if (p->protocol == IPPROTO_FRAGMENT && LOAD(skb, p->l4_off, &extension)) {
-		p->protocol = extension.next;
-		p->l4_off += sizeof extension;
-		p->fragment = (extension.fragment_offset & bpf_htons(IP6_OFFSET_MASK)) != 0 ? LATER_FRAGMENT : FIRST_FRAGMENT;
-		p->fragment_id = extension.fragment_id;
-	}
-	return true;
+	return p->protocol == IPPROTO_HOPOPTS || p->protocol == IPPROTO_DSTOPTS;
 }
 
-SUBPROGRAM int parse_ip(struct __sk_buff *skb, __u32 off, int is_ip6, struct packet *p)
+// It always copies, which leaves the verifier fewer paths.
+SUBPROGRAM int skip_extensions(struct __sk_buff *skb, struct packet *p)
 {
+	struct extension_header h;
 	if (p == NULL)
 		return false;
-	*p = (struct packet){ .is_ip6 = is_ip6 };
-	const bool has_header = is_ip6 ? load_ip6(skb, off, p) : load_ip4(skb, off, p);
-	if (!has_header)
-		return false;
+#pragma unroll
+	for (int i = 0; i < EXTENSIONS_MAX; i++) {
+		if (!has_options6(p) || bpf_skb_load_bytes(skb, p->l4_off, &h, sizeof h) != 0)
+			break;
+		p->protocol = h.next;
+		p->l4_off += (h.length + 1) * 8;
+	}
+	if (p->protocol == IPPROTO_FRAGMENT && bpf_skb_load_bytes(skb, p->l4_off, &h, sizeof h) == 0) {
+		p->protocol = h.next;
+		p->l4_off += sizeof h;
+		p->fragment = (h.fragment_offset & bpf_htons(IP6_OFFSET_MASK)) != 0 ? LATER_FRAGMENT : FIRST_FRAGMENT;
+		p->fragment_id = h.fragment_id;
+	}
 	if (p->fragment != LATER_FRAGMENT)
-		(void)LOAD(skb, p->l4_off, &p->l4);
+		bpf_skb_load_bytes(skb, p->l4_off, &p->l4, sizeof p->l4);
 	return true;
+}
+
+// XDP leaves extension headers to tc.
+static __always_inline bool load_ip6(struct frame f, __u32 off, struct packet *p)
+{
+	_Alignas(8) struct ipv6hdr spare;
+	const struct ipv6hdr *ip = HEADER(f, off, &spare);
+	if (ip == NULL)
+		return false;
+	__builtin_memcpy(&p->src, ANY_ALIGNMENT(&ip->saddr), sizeof p->src);
+	__builtin_memcpy(&p->dst, ANY_ALIGNMENT(&ip->daddr), sizeof p->dst);
+	p->protocol = ip->nexthdr;
+	p->l4_off = off + sizeof *ip;
+	if (has_options6(p) || p->protocol == IPPROTO_FRAGMENT)
+		return !f.is_xdp && skip_extensions(f.skb, p);
+	load_l4(f, off + sizeof *ip, p);
+	return true;
+}
+
+static __always_inline bool parse_packet(struct frame f, __u32 off, bool is_ip6, struct packet *p)
+{
+	*p = (struct packet){ .is_ip6 = is_ip6 };
+	return is_ip6 ? load_ip6(f, off, p) : load_ip4(f, off, p);
+}
+
+static __always_inline bool parse_ip(struct __sk_buff *skb, __u32 off, int is_ip6, struct packet *p)
+{
+	return parse_packet(TC_FRAME(skb), off, is_ip6, p);
 }
 
 static __always_inline bool parse_frame(struct __sk_buff *skb, struct packet *p)
 {
-	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
-	if (!is_ip6 && !has_type(skb, ETH_P_IP))
-		return false;
-	return parse_ip(skb, ETH_BYTES, is_ip6, p);
+	if (has_type(skb, ETH_P_IP))
+		return parse_ip(skb, ETH_BYTES, false, p);
+	return has_type(skb, ETH_P_IPV6) && parse_ip(skb, ETH_BYTES, true, p);
 }
 
 static __always_inline bool is_icmp_error(const struct packet *p)

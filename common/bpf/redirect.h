@@ -22,17 +22,16 @@ static __always_inline int to_machine(struct __sk_buff *skb)
 }
 
 // The kernel also accepts a priority tag, and the MAC address of a bond's member. The program accepts neither.
-__noinline int make_plain(struct __sk_buff *skb)
+static __always_inline void make_plain(struct __sk_buff *skb)
 {
 	struct ethernet e;
 	const __u16 mac[3] = { settings.mac[0], settings.mac[1], settings.mac[2] };
 	if (skb->vlan_present)
 		bpf_skb_vlan_pop(skb);
 	if (skb->ingress_ifindex == 0 || skb->pkt_type != PACKET_HOST)
-		return 0;
+		return;
 	if (LOAD(skb, 0, &e) && !mac_equal(e.dst, mac))
 		bpf_skb_store_bytes(skb, 0, mac, sizeof mac, 0);
-	return 0;
 }
 
 static __always_inline void copy_to_program(struct __sk_buff *skb)

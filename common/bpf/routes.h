@@ -1,7 +1,7 @@
 // The copy of the machine's routes (common/sharing/route_choice.h). It is empty while they all use the uplink.
 #pragma once
 
-#include "common/bpf/parse.h"
+#include "common/bpf/summary.h"
 
 enum { FAMILY_IP4 = 2, FAMILY_IP6 = 10 }; // AF_INET and AF_INET6, which only the C library's headers define
 
@@ -29,6 +29,8 @@ static __always_inline bool routes_ignore_source(void)
 
 static __always_inline const struct shared_route *routes_lookup(const struct shared_addr *remote)
 {
+	if (!is_filled(SHARED_ROUTES))
+		return NULL;
 	const struct shared_prefix key = { 128, *remote };
 	return bpf_map_lookup_elem(&routes, &key);
 }

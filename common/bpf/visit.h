@@ -67,46 +67,59 @@ static __always_inline bool is_plain(const union ip_start *ip, const struct pack
 	return p->fragment == WHOLE && p->l4_off == off + ip_bytes(p);
 }
 
-static __always_inline bool measure_l4(struct __sk_buff *skb, const struct packet *p, struct visit *v)
+static __always_inline bool measure_l4(struct frame f, const struct packet *p, struct visit *v)
 {
-	struct segment s;
+	struct segment spare;
 	if (p->protocol == IPPROTO_UDP) {
 		const __be16 checksum = p->l4.echo_sequence; // they lie in the same place
 		v->header_bytes = ip_bytes(p) + UDP_BYTES;
 		return checksum != 0 || !p->is_ip6;
 	}
-	if (!LOAD(skb, p->l4_off, &s))
+	const struct segment *s = HEADER(f, p->l4_off, &spare);
+	if (s == NULL)
 		return false;
-	const __u32 tcp_bytes = (s.data_offset >> 4) * 4;
+	const __u32 tcp_bytes = (s->data_offset >> 4) * 4;
 	v->header_bytes = ip_bytes(p) + tcp_bytes;
-	v->seq = bpf_ntohl(s.seq);
-	v->ack = bpf_ntohl(s.ack);
-	v->flags = s.flags;
+	v->seq = bpf_ntohl(s->seq);
+	v->ack = bpf_ntohl(s->ack);
+	v->flags = s->flags;
 	return tcp_bytes >= TCP_BYTES;
 }
 
-// Fills in the rest of the visit, for the packet that begins at `off`.
-SUBPROGRAM enum punt_reason measure(struct __sk_buff *skb, const struct packet *p, __u32 off, struct visit *v)
+// Under XDP, these are only the bytes of the first buffer.
+static __always_inline __u32 frame_bytes(struct frame f)
 {
-	union ip_start ip;
-	if (p == NULL || v == NULL)
-		return PUNT_HEADER;
+	return f.is_xdp ? (__u32)(first_buffer_end(f) - frame_start(f)) : f.skb->len;
+}
+
+// Fills in the rest of the visit, for the packet that begins at `off`.
+static __always_inline enum punt_reason measure_packet(struct frame f, const struct packet *p, __u32 off,
+                                                       struct visit *v)
+{
+	union ip_start spare;
 	if (p->fragment != WHOLE)
 		return PUNT_FRAGMENT;
-	if (!LOAD(skb, off, &ip) || !is_plain(&ip, p, off))
+	const union ip_start *ip = HEADER(f, off, &spare);
+	if (ip == NULL || !is_plain(ip, p, off))
 		return PUNT_HEADER;
-	v->total = total_of(&ip, p);
-	v->tos = ip_tos(ip.bytes);
-	if (!measure_l4(skb, p, v))
+	v->total = total_of(ip, p);
+	v->tos = ip_tos(ip->bytes);
+	if (!measure_l4(f, p, v))
 		return PUNT_HEADER;
 	if (v->total < v->header_bytes)
 		return PUNT_HEADER;
-	const __u32 padding_max = skb->gso_size != 0 ? 0 : PADDING_MAX;
-	if (skb->len - off - v->total > padding_max)
+	const __u32 padding_max = segment_bytes(f) != 0 ? 0 : PADDING_MAX;
+	if (frame_bytes(f) - off - v->total > padding_max)
 		return PUNT_HEADER;
 	if (v->total > UINT16_MAX - IP6_BYTES) // no tunnel has room for it
 		return PUNT_LARGE_FRAME;
 	return PUNT_NONE;
+}
+
+static __always_inline enum punt_reason measure(struct __sk_buff *skb, const struct packet *p, __u32 off,
+                                                struct visit *v)
+{
+	return measure_packet(TC_FRAME(skb), p, off, v);
 }
 
 static __always_inline bool is_large_udp(const struct __sk_buff *skb, const struct packet *p)

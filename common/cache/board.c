@@ -50,12 +50,22 @@ void board_begin_kept(struct cache_kept ret_kept[2], const struct capture_filter
 		ret_kept[0].port = ret_kept[1].port = capture->port;
 }
 
+static bool may_begin_with(const struct cache_kept *kept, bool is_ip6, uint32_t byte)
+{
+	for (const struct cache_prefix *p = kept->prefixes; p < kept->prefixes + kept->n; p++)
+		if ((byte & cache_first_byte(p->mask, is_ip6)) == cache_first_byte(p->addr, is_ip6))
+			return true;
+	return false;
+}
+
 // Prefixes that stay in their places hold throughout, and the martians always do.
 void board_put_kept(struct cache_board *b, const struct cache_kept kept[2])
 {
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		struct cache_kept *k = &b->kept[is_ip6];
 		memcpy(k->prefixes, kept[is_ip6].prefixes, kept[is_ip6].n * sizeof *k->prefixes);
+		for (uint32_t byte = 0; byte < sizeof k->first_bytes; byte++)
+			k->first_bytes[byte] = may_begin_with(&kept[is_ip6], is_ip6, byte);
 		k->port = kept[is_ip6].port;
 		__atomic_store_n(&k->n, kept[is_ip6].n, __ATOMIC_RELEASE);
 	}

@@ -210,8 +210,14 @@ struct cache_prefix {
 struct cache_kept {
 	uint32_t n;
 	uint32_t port; // and those with this source port
+	uint8_t first_bytes[256]; // 0: no prefix has an address that begins with this byte. Only the board's copy has them
 	struct cache_prefix prefixes[CACHE_KEPT_MAX];
 };
+
+static inline uint8_t cache_first_byte(const uint64_t addr[2], uint32_t is_ip6)
+{
+	return (uint8_t)(is_ip6 ? addr[0] : addr[1] >> 32);
+}
 
 static inline int cache_keeps(const struct cache_kept *kept, const uint64_t src[2], uint16_t src_port)
 {
@@ -289,11 +295,20 @@ static inline uint64_t cache_mix(uint64_t hash, uint64_t word)
 	return (hash ^ hash >> 32) * 0xff51afd7ed558ccdull;
 }
 
+static inline uint64_t cache_absorb(uint64_t hash, uint64_t word)
+{
+	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
+	return hash ^ hash >> 32;
+}
+
+// The destination comes first, so that the keys of a flow and of its port share that work.
 static inline uint64_t cache_hash(const struct cache_key *k, uint64_t seed)
 {
 	const uint64_t rest = k->ports | (uint64_t)k->protocol << 32 | (uint64_t)k->action << 48;
-	const uint64_t of_src = cache_mix(cache_mix(seed, k->src[0]), k->src[1]);
-	return cache_mix(cache_mix(cache_mix(of_src, k->dst[0]), k->dst[1]), rest);
+	uint64_t hash = cache_absorb(cache_absorb(seed, k->dst[0]), k->dst[1]);
+	if ((k->src[0] | k->src[1]) != 0)
+		hash = cache_absorb(cache_absorb(hash, k->src[0]), k->src[1]);
+	return cache_mix(hash, rest);
 }
 
 static inline uint32_t cache_set_of(uint64_t hash, uint32_t n_sets)

@@ -222,6 +222,8 @@ static int write_copy(struct other_links *o, const struct route_copy *copy, stru
 	for (uint32_t i = 0; i < o->n_keys; i++)
 		if (!has_key(copy, &o->keys[i]))
 			(void)bpf_map_delete_elem(fd, &o->keys[i]);
+	if (!steering_note_filled(o->steering, SHARED_ROUTES))
+		cause = errno;
 	const uint32_t ignores_source = !o->has_too_many_routes && route_choice_ignores_source(&o->facts);
 	if (bpf_map_update_elem(bpf_object__find_map_fd_by_name(o->steering->object, "ignores_source"), &(uint32_t){ 0 },
 	                        &ignores_source, BPF_ANY) != 0)

@@ -3,7 +3,7 @@
 #include "mux/bpf/overlaps.h"
 #include "mux/bpf/wrap.h"
 
-static bool mux_takes(const struct shared_addr *addr)
+static __always_inline bool mux_takes(const struct shared_addr *addr)
 {
 	if (is_own(addr))
 		return false;
@@ -44,7 +44,7 @@ int ananta_ingress(struct __sk_buff *skb)
 	if (border_refuses_packet(skb, &p))
 		return TC_ACT_SHOT;
 	if (mux_takes(&p.dst)) {
-		const enum receiver receiver = overlaps_find_receiver(skb, &p);
+		const enum receiver receiver = is_overlap(&p.dst) ? overlaps_find_receiver(skb, &p) : PROGRAM;
 		if (receiver == PROGRAM)
 			return to_mux(skb, &p);
 		if (receiver == BOTH)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/bpf/sockets.h"
+#include "common/bpf/summary.h"
 #include "mux/bpf/messages.h"
 
 enum receiver { MACHINE, PROGRAM, BOTH };
@@ -96,10 +97,15 @@ static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb,
 	return is_served(skb, &flow) ? PROGRAM : MACHINE;
 }
 
-// For a packet to a VIP. Later fragments follow the first one. Both sides get those that overtake it.
+static __always_inline bool is_overlap(const struct shared_addr *vip)
+{
+	return is_filled(SHARED_OVERLAPS) && bpf_map_lookup_elem(&overlaps, vip) != NULL;
+}
+
+// For a packet to such a VIP. Later fragments follow the first one. Both sides get those that overtake it.
 static __noinline enum receiver overlaps_find_receiver(struct __sk_buff *skb, const struct packet *p)
 {
-	if (bpf_map_lookup_elem(&overlaps, &p->dst) == NULL || is_path_ping(skb, p))
+	if (is_path_ping(skb, p))
 		return PROGRAM;
 	const struct shared_tuple datagram = { .local = p->dst, .remote = p->src, .protocol = p->fragment_id };
 	if (p->fragment == LATER_FRAGMENT) {

@@ -12,8 +12,6 @@
 	typeof(name) __real_##name, __wrap_##name; \
 	type __wrap_##name(__VA_ARGS__)
 
-enum { N_CPUS = 2 }; // the sizes of LRU maps depend on it
-
 static bool is_native_fd(int fd)
 {
 	return fd >= NATIVE_FIRST_MAP_FD;
@@ -33,7 +31,7 @@ static bool is_last_object_native;
 
 DIVERT(int, libbpf_num_possible_cpus, void)
 {
-	return native_object_loading() != NULL ? N_CPUS : __real_libbpf_num_possible_cpus();
+	return native_object_loading() != NULL ? NATIVE_CPUS : __real_libbpf_num_possible_cpus();
 }
 
 DIVERT(int, bpf_object__load, struct bpf_object *object)

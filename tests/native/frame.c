@@ -42,6 +42,18 @@ static uint8_t *bytes_at(const struct __sk_buff *skb, uint32_t off, uint32_t n)
 	return running->data + off;
 }
 
+__u8 *helper_frame_data(const void *context)
+{
+	CHECK(context == &running->skb);
+	return running->data;
+}
+
+__u8 *helper_frame_data_end(const void *context)
+{
+	const uint32_t n = running->linear_bytes;
+	return helper_frame_data(context) + (n != 0 && n < running->skb.len ? n : running->skb.len);
+}
+
 long bpf_skb_load_bytes(const void *skb, __u32 off, void *to, __u32 n)
 {
 	const uint8_t *from = bytes_at(skb, off, n);

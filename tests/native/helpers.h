@@ -20,7 +20,7 @@ long helper_map_update(void *map, const void *key, const void *value, __u64 flag
 long helper_map_delete(void *map, const void *key);
 native_program_fn helper_find_program(void *map, __u32 index);
 
-__u64 bpf_ktime_get_coarse_ns(void);
+__u64 bpf_ktime_get_ns(void);
 __u64 bpf_ktime_get_boot_ns(void);
 __u64 bpf_jiffies64(void);
 __u32 bpf_get_prandom_u32(void);
@@ -31,6 +31,9 @@ struct bpf_sock *bpf_sk_lookup_udp(void *skb, struct bpf_sock_tuple *tuple, __u3
 long bpf_sk_release(void *socket);
 
 // ---- The frame (frame.c) ----
+
+__u8 *helper_frame_data(const void *context);
+__u8 *helper_frame_data_end(const void *context);
 
 long bpf_skb_load_bytes(const void *skb, __u32 off, void *to, __u32 n);
 long bpf_skb_store_bytes(struct __sk_buff *skb, __u32 off, const void *from, __u32 n, __u64 flags);

@@ -15,6 +15,7 @@ int native_run_fd(struct native_filters *f, int program_fd, struct native_frame 
 {
 	native_object_bind(f);
 	running = f;
+	native_maps_use_cpu(f->machine->cpu);
 	const int verdict = native_frame_run(frame, native_object_program(f, program_fd));
 	running = NULL;
 	CHECK(held_socket.state == 0);
@@ -61,7 +62,7 @@ native_program_fn helper_find_program(void *map, __u32 index)
 
 // ---- Time and chance ----
 
-__u64 bpf_ktime_get_coarse_ns(void)
+__u64 bpf_ktime_get_ns(void)
 {
 	return running->machine->now_ns;
 }

@@ -42,6 +42,7 @@ static struct native_map *open_maps[MAPS_MAX];
 static uint32_t first_free_fd; // no lower index is free
 static LIST_HEAD(, native_map) mappable_maps;
 static struct entry *retired;
+static uint32_t running_cpu;
 
 // Not memory_array, whose failures and sums are about the product.
 static void *allocate(size_t n_bytes)
@@ -202,9 +203,20 @@ static int update_entry(struct native_map *m, const void *key, const void *value
 
 // ---- Lifetime ----
 
+static bool is_per_cpu(const struct native_map *m)
+{
+	return m->shape.type == BPF_MAP_TYPE_PERCPU_ARRAY;
+}
+
+// As user space sees it.
+static size_t element_bytes(const struct native_map *m)
+{
+	return is_per_cpu(m) ? NATIVE_CPUS * padded(m->shape.value_bytes) : m->shape.value_bytes;
+}
+
 static size_t array_bytes(const struct native_map *m)
 {
-	return m->shape.max_entries * padded(m->shape.value_bytes);
+	return m->shape.max_entries * padded(element_bytes(m));
 }
 
 static bool is_mappable(const struct native_map *m)
@@ -214,7 +226,8 @@ static bool is_mappable(const struct native_map *m)
 
 static bool is_array(enum bpf_map_type type)
 {
-	return type == BPF_MAP_TYPE_ARRAY || type == BPF_MAP_TYPE_ARRAY_OF_MAPS || type == BPF_MAP_TYPE_PROG_ARRAY;
+	return type == BPF_MAP_TYPE_ARRAY || type == BPF_MAP_TYPE_PERCPU_ARRAY || type == BPF_MAP_TYPE_ARRAY_OF_MAPS ||
+	       type == BPF_MAP_TYPE_PROG_ARRAY;
 }
 
 static bool is_modelled(const struct native_shape *s)
@@ -322,7 +335,7 @@ bool native_map_munmap(const void *memory)
 static void *element_at(const struct native_map *m, const void *key)
 {
 	const uint32_t index = load32(key);
-	return index < m->shape.max_entries ? m->values + index * padded(m->shape.value_bytes) : NULL;
+	return index < m->shape.max_entries ? m->values + index * padded(element_bytes(m)) : NULL;
 }
 
 // A member may differ from the declared shape only in its number of entries.
@@ -350,7 +363,7 @@ static int update_element(struct native_map *m, const void *key, const void *val
 		return -EEXIST;
 	if (m->shape.type == BPF_MAP_TYPE_ARRAY_OF_MAPS)
 		return put_member(m, element, (int)load32(value));
-	memcpy(element, value, m->shape.value_bytes);
+	memcpy(element, value, element_bytes(m));
 	return 0;
 }
 
@@ -370,21 +383,29 @@ static void *find_value(struct native_map *m, const void *key, bool is_use)
 	return value_of(m, e);
 }
 
+void native_maps_use_cpu(uint32_t cpu)
+{
+	CHECK(cpu < NATIVE_CPUS);
+	running_cpu = cpu;
+}
+
 void *native_map_lookup(struct native_map *m, const void *key)
 {
 	void *value = find_value(m, key, true);
 	if (value != NULL && m->shape.type == BPF_MAP_TYPE_ARRAY_OF_MAPS)
 		return *(struct native_map **)value;
+	if (value != NULL && is_per_cpu(m))
+		return (uint8_t *)value + running_cpu * padded(m->shape.value_bytes);
 	return value;
 }
 
 int native_map_read(struct native_map *m, const void *key, void *ret_value)
 {
-	CHECK(m->values == NULL || m->shape.type == BPF_MAP_TYPE_ARRAY);
+	CHECK(m->values == NULL || m->shape.type == BPF_MAP_TYPE_ARRAY || is_per_cpu(m));
 	const void *value = find_value(m, key, false);
 	if (value == NULL)
 		return -ENOENT;
-	memcpy(ret_value, value, m->shape.value_bytes);
+	memcpy(ret_value, value, element_bytes(m));
 	return 0;
 }
 

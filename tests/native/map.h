@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 enum { NATIVE_FIRST_MAP_FD = 1 << 30 }; // above all real ones
+enum { NATIVE_CPUS = 2 };
 
 struct native_shape {
 	enum bpf_map_type type;
@@ -32,6 +33,7 @@ bool native_map_munmap(const void *memory); // false: it is other memory
 // A filter's lookup, which counts as a use. The value stays valid until native_maps_reclaim, as it does under RCU.
 void *native_map_lookup(struct native_map *m, const void *key);
 void native_maps_reclaim(void);
+void native_maps_use_cpu(uint32_t cpu); // for the lookups that follow
 
 int native_map_read(struct native_map *m, const void *key, void *ret_value); // user space's lookup
 int native_map_update(struct native_map *m, const void *key, const void *value, uint64_t flags);

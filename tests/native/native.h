@@ -3,7 +3,7 @@
 // The real steering.c and libbpf open the real BPF object, which gives the names and shapes of the maps. The linker
 // diverts only the calls that would reach the kernel (diverted.c). So all of steering.h and reply_tables.h works as
 // usual, and a process can also have filters in the real kernel.
-// There is no segmentation, no checksum offload, no netfilter and no second CPU. Threads: one in the process.
+// There is no segmentation, no checksum offload, no netfilter and no race. Threads: one in the process.
 #pragma once
 
 #include <linux/bpf.h>
@@ -35,6 +35,7 @@ struct native_frame {
 	struct __sk_buff skb;
 	uint8_t *data; // from the Ethernet header on; it stays in place when the frame grows or shrinks
 	uint32_t capacity; // a frame cannot grow beyond it
+	uint32_t linear_bytes; // a filter can read only so many in place; 0: all
 	bool is_encapsulated; // the kernel knows of a tunnel in this frame, and refuses a second one
 	struct native_target target; // of TC_ACT_REDIRECT
 	// Gets each copy of bpf_clone_redirect, and must run no filter. NULL is fine.

@@ -73,6 +73,7 @@ void rig_reset(struct rig *r)
 	reply_tables_fini(replies);
 	*replies = small;
 	native_reset(r->filters);
+	r->steering.summary = (struct shared_summary){ 0 };
 	rig_clear(r);
 	for (uint64_t i = 0; i < m->board->n_reported && i < CACHE_REPORTS; i++)
 		m->board->reports[i].number = 0;
@@ -92,6 +93,7 @@ void rig_put(struct rig *r, enum steering_set set, const char *addr)
 void rig_update_map(struct rig *r, const char *map, const void *key, const void *value)
 {
 	CHECK(bpf_map_update_elem(bpf_object__find_map_fd_by_name(r->steering.object, map), key, value, BPF_ANY) == 0);
+	CHECK(steering_note_filled(&r->steering, SHARED_ROUTES));
 }
 
 void rig_advance(struct rig *r, uint64_t us)
