@@ -1,0 +1,73 @@
+"""The part that charges the balancer alone for small packets, with many flows and VIPs."""
+
+import functools
+import os
+import random
+from dataclasses import dataclass
+from typing import Iterator
+
+from . import generator, paths, peers, rounds, threads
+from .cells import Cell
+from .family import Address, Family
+from .generator import Result, Stream
+from .options import Options
+from .testbed import testbed
+
+NANOSECONDS = rounds.Unit("ns", 1)
+PACKETS_PER_TURN = 6400
+WARM_UP_PER_VIP = 40
+N_BACKENDS = 10
+UNREACHED_LIMIT = {"limits": {"pps": 50_000_000}}
+
+
+@dataclass(frozen=True)
+class Load:
+    first_vip: int
+    n_vips: int
+    n_flows: int
+    has_limit: bool = False
+
+
+LOADS = {
+    "packet": Load(1, 1, 1000),
+    "many-flows": Load(2, 1, 100_000),
+    "limit": Load(3, 1, 1000, has_limit=True),
+    "many-vips": Load(4, 5000, 100_000),
+}
+
+
+def backends_of(family: Family, vip_number: int) -> list[Address]:
+    """Each VIP has another set."""
+    return [family.backends[i] for i in random.Random(vip_number).sample(range(1, 251), N_BACKENDS)]
+
+
+def send_turn(stream: Stream, n: int) -> int:
+    stream.send(n)
+    return generator.wait_for_arrivals([stream])
+
+
+def measure(options: Options, family: Family) -> Iterator[Cell]:
+    with testbed(options, family, options.variants) as bed, bed.fabric.entered():
+        nat = peers.add_router(bed)
+        balancers = {"nftables": paths.forwarding(nat)} | {v.name: paths.mux(bed, node, v) for v, node in zip(options.variants, bed.servers)}
+        generator.install(bed, [nat, *bed.servers])
+        for node in (nat, *bed.servers):  # the generator never sleeps, so all others must preempt it
+            node.threads.append(node.receive_in_thread("eth0", os.SCHED_FIFO))
+            bed.fabric.receive_in_thread(bed.port_name(node), os.SCHED_FIFO)
+            for worker in node.workers:
+                threads.pin(worker, os.SCHED_FIFO)
+        bed.measure_idle_workers()
+        for name, load in LOADS.items():
+            if name not in options.loads:
+                continue
+            vips = {family.vips[i]: backends_of(family, i) for i in range(load.first_vip, load.first_vip + load.n_vips)}
+            peers.nat_by_hash(nat, family, vips)
+            bed.publish(vips, ["udp"], **(UNREACHED_LIMIT if load.has_limit else {}))
+            contenders = []
+            for who, path in balancers.items():
+                result = Result.TRANSLATED if path.node is nat else Result.ENCAPSULATED
+                stream = Stream(bed, path.node, result, family.vips[load.first_vip], load.n_flows, load.n_vips)
+                with threads.pinned():
+                    stream.send(max(load.n_flows, WARM_UP_PER_VIP * load.n_vips))
+                contenders.append(rounds.Contender(who, {"balancer": path}, functools.partial(send_turn, stream, options.scaled(PACKETS_PER_TURN))))
+            yield from rounds.measure(name, family.version, NANOSECONDS, contenders, options)

@@ -1,0 +1,141 @@
+"""The part that charges the balancer and the backend for real TCP and UDP traffic."""
+
+import contextlib
+import functools
+import os
+import socket
+import subprocess
+from dataclasses import dataclass
+from typing import Callable, Iterator
+
+from . import paths, peers, rounds, switch, threads
+from .cells import Cell
+from .client import BULK_BYTES, Client, open_socket
+from .family import PORT, Address, Family
+from .node import Node
+from .options import Options, Variant
+from .rounds import Unit
+from .testbed import Testbed, testbed
+
+MICROSECONDS, MS_PER_GB = Unit("us", 1000), Unit("ms a GB", BULK_BYTES / 1000)
+CLIENT_MTU = 1500
+FIRST_QUERY_BATCHES = 1250  # an agent pays once for each page of its tables, and for adding its large maps
+
+
+@dataclass(frozen=True)
+class Load:
+    work: Callable[[Client, int], int]
+    times: int  # in a turn
+    unit: Unit
+    tunnel_offloads: str = "on"
+
+
+LOADS = {
+    "requests": Load(Client.request_in_batches, 16, MICROSECONDS),
+    "single": Load(Client.request_singly, 150, MICROSECONDS),
+    "download": Load(Client.download, 25, MS_PER_GB),
+    "upload": Load(Client.upload, 25, MS_PER_GB),
+    "cut-upload": Load(Client.upload, 25, MS_PER_GB, tunnel_offloads="off"),
+    "connections": Load(Client.connect_briefly, 4, MICROSECONDS),
+    "queries": Load(Client.query, 24, MICROSECONDS),
+}
+
+
+@dataclass(frozen=True)
+class Service:
+    name: str
+    address: Address
+    paths: dict[str, paths.Path]
+
+
+def start_backend(bed: Testbed, options: Options, node: Node, address: Address) -> None:
+    switch.connect(bed, node)
+    with node.entered(), open_socket(bed.family, socket.SOCK_STREAM) as tcp, open_socket(bed.family, socket.SOCK_DGRAM) as udp:
+        for bound in (tcp, udp):
+            bound.bind((str(address), PORT))
+            bound.setblocking(False)
+        tcp.listen(4096)
+        server = bed.stack.enter_context(subprocess.Popen([options.programs / "cost-server"], stdin=tcp.fileno(), stdout=udp.fileno()))
+    bed.stack.callback(server.kill)
+    threads.pin(server.pid, os.SCHED_BATCH)
+    node.threads.append(server.pid)
+
+
+def start_balancer(bed: Testbed, node: Node, has_xdp: bool = False) -> Address:
+    """Returns its VIP."""
+    switch.connect(bed, node, has_xdp)
+    vip = bed.family.vips[bed.nodes.index(node)]
+    bed.client.shell(f"ip route add {vip} via {node.address}")
+    return vip
+
+
+def start_direct(bed: Testbed, options: Options) -> Service:
+    backend = bed.add_machine()
+    start_backend(bed, options, backend, backend.address)
+    return Service("direct", backend.address, {"backend": paths.plain(backend)})
+
+
+def start_nftables(bed: Testbed, options: Options) -> Service:
+    balancer, backend = peers.add_router(bed), bed.add_machine()
+    vip = start_balancer(bed, balancer)
+    start_backend(bed, options, backend, backend.address)
+    peers.nat_to_backend(balancer, bed.family, vip, backend)
+    return Service("nftables", vip, {"balancer": paths.forwarding(balancer), "backend": paths.plain(backend)})
+
+
+def start_ipvs(bed: Testbed, options: Options) -> Service:
+    balancer, backend = peers.add_router(bed), bed.add_machine()
+    vip = start_balancer(bed, balancer)
+    peers.route_directly(balancer, vip, backend)
+    start_backend(bed, options, backend, vip)
+    return Service("ipvs", vip, {"balancer": paths.ipvs(balancer), "backend": paths.plain(backend)})
+
+
+def start_ananta(bed: Testbed, options: Options, balancer: Node, backend: Node) -> Iterator[Service]:
+    variant = bed.lab.variants[balancer.name]
+    vip = start_balancer(bed, balancer, variant.has_xdp)
+    start_backend(bed, options, backend, backend.address)
+    bed.publish({vip: [backend.address]}, ("tcp", "udp"))
+    mux = paths.mux(bed, balancer, variant)
+    if variant.has_xdp:  # behind XDP a veth vouches for no checksum, so the backend's time would not compare
+        yield Service(variant.name, vip, {"balancer": mux})
+        return
+    yield Service(variant.name, vip, {"balancer": mux, "backend": paths.agent(bed, backend)})
+    yield Service(f"{variant.name}-no-vip", backend.address, {"backend": paths.plain(backend)})
+
+
+def start_services(bed: Testbed, options: Options) -> Iterator[Service]:
+    switch.connect(bed, bed.client)
+    bed.client.shell(f"ip link set eth0 mtu {CLIENT_MTU}; ip route add local {bed.family.clients} dev lo; sysctl net.ipv4.ip_local_port_range='1024 65000'")
+    yield start_direct(bed, options)
+    yield start_nftables(bed, options)
+    if peers.HAS_IPVS:
+        yield start_ipvs(bed, options)
+    for balancer, backend in zip(bed.servers[::2], bed.servers[1::2]):
+        yield from start_ananta(bed, options, balancer, backend)
+
+
+def run_load(service: Service, client: Client, work: Callable[[Client, int], int], times: int) -> int:
+    try:
+        return work(client, times)
+    except OSError as error:
+        raise AssertionError(f"{work.__name__} through {service.name} has failed: {error}") from None
+
+
+def measure(options: Options, family: Family) -> Iterator[Cell]:
+    servers = [server for variant in options.variants for server in (variant, Variant(variant.name, variant.programs))]
+    with testbed(options, family, servers) as bed, bed.client.entered():
+        services = list(start_services(bed, options))
+        bed.measure_idle_workers()
+        clients = [bed.stack.enter_context(contextlib.closing(Client(family, i, service.address))) for i, service in enumerate(services)]
+        for service, client in zip(services, clients):
+            if "backend" in service.paths and service.paths["backend"].has_workers:
+                run_load(service, client, Client.query, options.scaled(FIRST_QUERY_BATCHES))
+        for name, load in LOADS.items():
+            if name not in options.loads:
+                continue
+            for node in bed.servers:
+                node.shell(f"ethtool -K eth0 {switch.tunnel_offloads(load.tunnel_offloads)}")
+            contenders = [rounds.Contender(service.name, service.paths, functools.partial(run_load, service, client, load.work, options.scaled(load.times)))
+                          for service, client in zip(services, clients)]
+            yield from rounds.measure(name, family.version, load.unit, contenders, options)
