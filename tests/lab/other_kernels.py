@@ -37,9 +37,9 @@ MOUNTS = """
 
 
 @contextlib.contextmanager
-def boot(version, root=""):
+def boot(version, root="", more_modules=()):
     """Yields a Guest, which sees the system in `root`."""
-    image = guest_image.make(guest_image.Wish(guest_image.kernel_of(version, guest_image.FULL_KERNEL), MODULES, ("ip",)))
+    image = guest_image.make(guest_image.Wish(guest_image.kernel_of(version, guest_image.FULL_KERNEL), MODULES + more_modules, ("ip",)))
     sources = {path: root + path for path in ("/usr", "/etc", "/var")} | {path: path for path in (REPOSITORY, BUILD)}
     shares = {f"share{i}": path for i, path in enumerate(sources)}
     options = ["-cpu", "Westmere", "-icount", "shift=0", "-device", "virtio-rng-pci"]
