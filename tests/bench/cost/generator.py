@@ -13,7 +13,7 @@ from .libbpf import u32
 from .node import Node
 from .testbed import Testbed
 
-STREAM = struct.Struct("Q14I132s132s128x")  # see bpf/testbed.c
+STREAM = struct.Struct("2Q14I132s132s128x")  # see bpf/testbed.c
 OFFSETS = {4: (12, 16, 10), 6: (20, 36, 46)}  # in a packet: the last words of both addresses, and the checksum that covers them
 BATCH = 64
 LEAST_ARRIVING = 0.9
@@ -61,6 +61,7 @@ class Stream:
     n_vips: int = 1
     tunnel_source: Address | None = None
     cpu: int = threads.CPUS[0]
+    frame_bytes: int = 0
     n_sent: int = 0
     n_awaited: int = 0
 
@@ -74,31 +75,36 @@ class Stream:
             size += family.header_bytes
         return size, destination_at, last_word(family.backends.network_address), last_word(family.backends.netmask)
 
-    def send(self, n: int, repeat_until_ns: int = 0) -> None:
-        """Sends at least n packets, and one more for each that arrives before that time. Call it on the stream's CPU, in the fabric's namespace."""
+    def prepare(self, count_from_ns: int = 0, repeat_until_ns: int = 0) -> None:
+        """Resets the counts."""
         number = threads.CPUS.index(self.cpu)
         family = self.bed.family
         packet = frames.smallest_datagram(family.clients[1 + number * self.n_flows], self.first_vip)
         outer = frames.in_tunnel(self.tunnel_source, self.target.address, packet) if self.tunnel_source else packet
         frame = frames.ethernet(self.bed.client.mac, self.target.mac, outer)
         offsets = [len(frame) - len(packet) + at for at in OFFSETS[family.version]]
-        self.bed.bpf.write("streams", u32(self.cpu), STREAM.pack(repeat_until_ns, 0, 0, self.n_sent, self.target.port, self.n_flows, self.n_vips, *offsets,
-                                                                 len(frame), *self._expected(len(packet)), frame, frame))
-        payload = bytes(len(frame) - FEED_HEADER_BYTES)
+        stream = STREAM.pack(count_from_ns, repeat_until_ns, 0, 0, self.n_sent, self.target.port, self.n_flows, self.n_vips, *offsets, len(frame),
+                             *self._expected(len(packet)), frame, frame)
+        self.bed.bpf.write("streams", u32(self.cpu), stream)
+        self.frame_bytes = len(frame)
+
+    def send(self, n: int) -> None:
+        """Sends at least n packets. Call it in the fabric's namespace."""
+        payload = bytes(self.frame_bytes - FEED_HEADER_BYTES)
         n_batches = math.ceil(n / BATCH)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as feed:
+        with threads.pinned(self.cpu), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as feed:
             feed.setsockopt(socket.SOL_UDP, UDP_SEGMENT, len(payload))
-            feed.connect((feed_address(number), PORT))
+            feed.connect((feed_address(threads.CPUS.index(self.cpu)), PORT))
             for _ in range(n_batches):
                 feed.send(payload * BATCH)
         self.n_awaited = n_batches * BATCH
         self.n_sent += self.n_awaited
 
     def count_repeated(self) -> int:
-        return self.bed.bpf.read("streams", u32(self.cpu), STREAM)[1]
+        return self.bed.bpf.read("streams", u32(self.cpu), STREAM)[2]
 
     def count_arrived(self) -> int:
-        return self.bed.bpf.read("streams", u32(self.cpu), STREAM)[2]
+        return self.bed.bpf.read("streams", u32(self.cpu), STREAM)[3]
 
 
 def wait_for_arrivals(streams: list[Stream]) -> int:

@@ -42,6 +42,7 @@ def backends_of(family: Family, vip_number: int) -> list[Address]:
 
 
 def send_turn(stream: Stream, n: int) -> int:
+    stream.prepare()
     stream.send(n)
     return generator.wait_for_arrivals([stream])
 
@@ -67,7 +68,7 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
             for who, path in balancers.items():
                 result = Result.TRANSLATED if path.node is nat else Result.ENCAPSULATED
                 stream = Stream(bed, path.node, result, family.vips[load.first_vip], load.n_flows, load.n_vips)
-                with threads.pinned():
-                    stream.send(max(load.n_flows, WARM_UP_PER_VIP * load.n_vips))
+                stream.prepare()
+                stream.send(max(load.n_flows, WARM_UP_PER_VIP * load.n_vips))
                 contenders.append(rounds.Contender(who, {"balancer": path}, functools.partial(send_turn, stream, options.scaled(PACKETS_PER_TURN))))
             yield from rounds.measure(name, family.version, NANOSECONDS, contenders, options)

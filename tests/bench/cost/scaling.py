@@ -5,11 +5,9 @@ much of its time in the filters. The workers share the first CPU.
 The contender `echo` has no Ananta, so it shows how well the machine and the testbed scale.
 """
 
-import concurrent.futures
 import dataclasses
 import os
 import random
-import threading
 import time
 from dataclasses import dataclass, field
 from typing import Iterator
@@ -25,7 +23,7 @@ from .testbed import Testbed, testbed
 LOADS = {"two-cpus": {}, "two-cpus-limit": packets.UNREACHED_LIMIT}  # with further fields of the mux's VIP
 FLOWS_PER_CPU = 500
 WARM_UP_PER_FLOW = 40
-TURN_NS = 30_000_000
+START_NS, TURN_NS = 15_000_000, 25_000_000
 
 
 @dataclass
@@ -42,25 +40,20 @@ class Contender:
 
 def circulate(streams: list[Stream], ns: int) -> int:
     """Returns the packets that have passed the machine in that time."""
-    barrier = threading.Barrier(len(streams))
-
-    def send(stream: Stream) -> None:
-        with threads.pinned(stream.cpu):
-            barrier.wait()
-            stream.send(generator.BATCH, repeat_until_ns=time.monotonic_ns() + ns)
-
-    end_s = time.monotonic() + ns / 1e9
-    with concurrent.futures.ThreadPoolExecutor(len(streams)) as pool:
-        list(pool.map(send, streams))
-    time.sleep(max(0, end_s - time.monotonic()))
+    begin_ns = time.monotonic_ns() + START_NS
+    for stream in streams:
+        stream.prepare(begin_ns, begin_ns + ns)
+    for stream in streams:
+        stream.send(generator.BATCH)
+    time.sleep(max(0, begin_ns + ns - time.monotonic_ns()) / 1e9)
     generator.wait_for_arrivals(streams)
     return sum(stream.count_repeated() for stream in streams)
 
 
 def warm_up(contender: Contender) -> None:
     for stream in contender.streams(2):
-        with threads.pinned(stream.cpu):
-            stream.send(WARM_UP_PER_FLOW * FLOWS_PER_CPU)
+        stream.prepare()
+        stream.send(WARM_UP_PER_FLOW * FLOWS_PER_CPU)
 
 
 def measure_load(load: str, family: Family, contenders: list[Contender], options: Options) -> Iterator[Cell]:
@@ -77,7 +70,7 @@ def measure_load(load: str, family: Family, contenders: list[Contender], options
                     n_arrived = circulate(c.streams(n_cpus), ns)
                     c.mpps[n_cpus].append(1000 * n_arrived / ns)
                     account.n_done += n_arrived
-                    busy_ns += n_cpus * ns
+                    busy_ns += n_cpus * (START_NS + ns)
         ratios = [two / one for one, two in zip(c.mpps[1], c.mpps[2]) if one > 0]
         yield Cell(load, family.version, c.side, c.name, "Mpps", c.mpps[2], ratios, account.worker_ns / busy_ns, account.verified_path_share())
 

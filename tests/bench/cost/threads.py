@@ -30,9 +30,10 @@ def pin(thread: int, policy: int, cpu: int = CPUS[0]) -> None:
 
 @contextlib.contextmanager
 def pinned(cpu: int = CPUS[0]) -> Iterator[None]:
+    cpus, policy = os.sched_getaffinity(0), os.sched_getscheduler(0)
     pin(0, os.SCHED_BATCH, cpu)
     try:
         yield
     finally:
-        os.sched_setaffinity(0, CPUS)
-        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+        os.sched_setaffinity(0, cpus)
+        os.sched_setscheduler(0, policy, os.sched_param(0))

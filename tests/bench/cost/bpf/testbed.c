@@ -52,9 +52,10 @@ SEC("xdp") int strip_skb(struct xdp_md *context)
 
 // The packets of one CPU. Names that end in _at are offsets in a frame.
 struct stream {
+	__u64 count_from_ns;
 	__u64 repeat_until_ns; // until then, the sink turns each frame into the next packet
-	__u32 n_repeated;
-	__u32 n_arrived; // after that time
+	__u32 n_repeated; // between those times
+	__u32 n_arrived; // after them
 	__u32 n_sent;
 	__u32 port;
 	__u32 n_flows;
@@ -125,8 +126,10 @@ SEC("xdp") int sink(struct xdp_md *context)
 	bpf_xdp_load_bytes(context, s->expected_at, &word, sizeof word);
 	if ((bpf_ntohl(word) & s->expected_mask) != s->expected_word)
 		return XDP_PASS;
-	if (bpf_ktime_get_ns() < s->repeat_until_ns) {
-		s->n_repeated++;
+	const __u64 now_ns = bpf_ktime_get_ns();
+	if (now_ns < s->repeat_until_ns) {
+		if (now_ns >= s->count_from_ns)
+			s->n_repeated++;
 		bpf_xdp_adjust_head(context, (int)(s->expected_bytes - s->bytes));
 		return send_next(context, s);
 	}
