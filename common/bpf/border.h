@@ -15,17 +15,22 @@ struct {
 } impostors SEC(".maps");
 
 // `addr` is the address that the frame speaks for.
+static __always_inline bool is_impostor(const struct ethernet *e, const struct shared_addr *addr)
+{
+	if (!is_filled(SHARED_NETWORKS) || !has(&networks, addr))
+		return false;
+	struct shared_addr server = { 0 };
+	__builtin_memcpy(&server, e->src, sizeof e->src);
+	return !has(&servers, &server);
+}
+
 SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *addr)
 {
 	struct ethernet e;
-	struct shared_addr server = { 0 };
-	if (addr == NULL || !has(&networks, addr))
+	if (addr == NULL || !LOAD(skb, 0, &e) || !is_impostor(&e, addr))
 		return false;
-	if (!LOAD(skb, 0, &e))
-		return false;
-	__builtin_memcpy(&server, e.src, sizeof e.src);
 	struct shared_impostors *seen = bpf_map_lookup_elem(&impostors, &(__u32){ 0 });
-	if (seen == NULL || has(&servers, &server))
+	if (seen == NULL)
 		return false;
 	__builtin_memcpy(seen->mac, e.src, sizeof e.src);
 	__sync_fetch_and_add(&seen->n_frames, 1);

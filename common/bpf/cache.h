@@ -79,17 +79,19 @@ static __always_inline __u32 way_behind_tag(__u32 way, __u64 difference)
 	return (way + difference) % CACHE_WAYS;
 }
 
-SUBPROGRAM int find_place(const struct cache_key *key, __u64 hash)
+static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 {
 	const __u32 number = cache_set_of(hash, settings.n_cache_sets);
 	const struct cache_set *set = find_set(number);
-	if (key == NULL || set == NULL)
+	if (set == NULL)
 		return NO_PLACE;
 #pragma unroll
 	for (__u32 i = 0; i < CACHE_WAYS; i++) {
 		const __u64 difference = *(const volatile __u16 *)&set->tags[i] ^ cache_tag_of(hash);
 		const __u32 way = way_behind_tag(i, difference);
-		if (difference == 0 && cache_key_equal(&set->entries[way].key, key))
+		if (difference != 0)
+			continue;
+		if (cache_key_equal(&set->entries[way].key, key))
 			return (int)(number * CACHE_WAYS + way);
 	}
 	return NO_PLACE;
@@ -105,8 +107,13 @@ SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
 }
 
 // Entries count only until a deadline, which a running worker keeps ahead.
-static __always_inline bool is_cache_expired(void)
+static __always_inline bool is_cache_expired_at(__u64 now_ns)
 {
 	const struct cache_head *head = find_head();
-	return head == NULL || head->until_ns < coarse_now_ns();
+	return head == NULL || head->until_ns < now_ns;
+}
+
+static __always_inline bool is_cache_expired(void)
+{
+	return is_cache_expired_at(coarse_now_ns());
 }

@@ -58,12 +58,12 @@ static __always_inline __u32 take_bits(struct list_walk *walk, __u32 n)
 }
 
 // Walks the copy of an access list that begins at this cell. It is the twin of access_list_descend.
-SUBPROGRAM int list_allows(__u32 at, const struct packet *p)
+__noinline int walk_list(__u32 at, __u64 high, __u64 low)
 {
 	const union cache_cell *list = find_cell(at);
-	if (p == NULL || list == NULL)
+	if (list == NULL)
 		return false;
-	struct list_walk walk = begin_walk(p);
+	struct list_walk walk = { high, low };
 	const __u32 root = take_bits(&walk, list->list.root_bits);
 	const union cache_cell *cell = find_cell(at + 1 + root / CELL_ROOTS);
 	if (cell == NULL)
@@ -79,6 +79,12 @@ SUBPROGRAM int list_allows(__u32 at, const struct packet *p)
 		next = cell->node.first_node + __builtin_popcountll(cell->node.has_node & (bit - 1));
 	}
 	return next == 1;
+}
+
+static __always_inline bool list_allows(__u32 at, const struct packet *p)
+{
+	const struct list_walk walk = begin_walk(p);
+	return walk_list(at, walk.high, walk.low);
 }
 
 static __always_inline bool is_denied(const struct cache_entry *e, const struct packet *p)

@@ -54,7 +54,12 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 		             : "r"(context), "i"(__builtin_offsetof(typeof(*(context)), field))); \
 		pointer_;                                                                         \
 	})
-#define ANY_ALIGNMENT(bytes) ((__u64 *)(bytes))
+#define ANY_ALIGNMENT(bytes)                          \
+	({                                                \
+		__u64 *words_ = (__u64 *)(bytes);             \
+		asm("" : "+r"(words_));                       \
+		(__u64 *)__builtin_assume_aligned(words_, 8); \
+	})
 #define ALIGNED_BYTES(bytes, spare, n) (bytes)
 #else
 #define CONTEXT_POINTER(context, field) helper_frame_##field(context)

@@ -42,6 +42,8 @@ enum shared_optional_map {
 	SHARED_OPTIONAL_MAPS
 };
 
+enum { SHARED_NEXT_HOPS = 4096 }; // that each CPU of a mux remembers
+
 struct shared_summary {
 	__u8 is_filled[SHARED_OPTIONAL_MAPS];
 	__u8 has_single_paths; // no next hop on the uplink depends on a packet's source

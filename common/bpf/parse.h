@@ -36,6 +36,11 @@ struct ethernet {
 	__u16 src[3];
 };
 
+struct ethernet_header {
+	struct ethernet macs;
+	__be16 type;
+};
+
 struct packet {
 	_Alignas(8) struct shared_addr src;
 	struct shared_addr dst;
@@ -83,7 +88,7 @@ static __always_inline struct shared_addr addr_of_ip4(__be32 addr)
 static __always_inline void put_ip4(struct shared_addr *aligned, __be32 addr)
 {
 	const __u64 words[2] = { 0, (__u64)addr << 32 | bpf_htonl(0xffff) };
-	__builtin_memcpy(ANY_ALIGNMENT(aligned), words, sizeof words);
+	__builtin_memcpy(__builtin_assume_aligned(aligned, 8), words, sizeof words);
 }
 
 static __always_inline bool addr_is_ip6(const struct shared_addr *a)

@@ -127,12 +127,16 @@ static __always_inline bool is_large_udp(const struct __sk_buff *skb, const stru
 	return skb->gso_size != 0 && p->protocol == IPPROTO_UDP;
 }
 
-// A large frame stands for packets of gso_size.
-static __always_inline bool fits(const struct __sk_buff *skb, const struct visit *v, __u32 mtu)
+static __always_inline bool segments_fit(const struct visit *v, __u32 gso_size, __u32 mtu)
 {
 	if (v->total <= mtu)
 		return true;
-	return skb->gso_size != 0 && v->header_bytes + skb->gso_size <= mtu;
+	return gso_size != 0 && v->header_bytes + gso_size <= mtu;
+}
+
+static __always_inline bool fits(const struct __sk_buff *skb, const struct visit *v, __u32 mtu)
+{
+	return segments_fit(v, skb->gso_size, mtu);
 }
 
 static __always_inline __u32 packets_of(const struct __sk_buff *skb, const struct visit *v)

@@ -228,6 +228,8 @@ static int write_copy(struct other_links *o, const struct route_copy *copy, stru
 	if (bpf_map_update_elem(bpf_object__find_map_fd_by_name(o->steering->object, "ignores_source"), &(uint32_t){ 0 },
 	                        &ignores_source, BPF_ANY) != 0)
 		cause = errno;
+	o->steering->summary.has_single_paths = ignores_source && !route_choice_has_multipath(&o->facts);
+	steering_renew_hops(o->steering);
 	o->n_keys = copy->n;
 	memcpy(o->keys, copy->keys, copy->n * sizeof *o->keys);
 	return cause == 0 ? 0 : error_set(err, ERR_IO, "the kernel refuses a route for the filters: %s", strerror(cause));

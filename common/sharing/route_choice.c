@@ -47,6 +47,18 @@ bool route_choice_ignores_source(const struct route_facts *f)
 	return true;
 }
 
+bool route_choice_has_multipath(const struct route_facts *f)
+{
+	for (const struct netlink_route *r = f->routes; r < f->routes + f->n_routes; r++) {
+		if (r->link_index == 0) // a nexthop object hides them
+			return true;
+		for (const struct netlink_route *other = f->routes; r->link_index == f->uplink && other < r; other++)
+			if (other->link_index == f->uplink && ip_prefix_compare(&r->dst, &other->dst) == 0)
+				return true;
+	}
+	return false;
+}
+
 bool route_choice_sample(const struct route_facts *f, const struct ip_prefix *prefix, uint32_t i,
                          struct ip_addr *ret_addr)
 {

@@ -37,6 +37,9 @@ bool route_choice_is_plain(const struct route_facts *f, const struct ip_prefix *
 // True if the next hop on the uplink depends only on a packet's destination, so that no rule can choose another.
 bool route_choice_ignores_source(const struct route_facts *f);
 
+// True if a route by the uplink may have several next hops, among which the kernel chooses by a hash.
+bool route_choice_has_multipath(const struct route_facts *f);
+
 // Makes the i-th of ROUTE_SAMPLES addresses that can stand for the prefix. False: a longer route has that one.
 bool route_choice_sample(const struct route_facts *f, const struct ip_prefix *prefix, uint32_t i,
                          struct ip_addr *ret_addr);

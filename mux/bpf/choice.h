@@ -8,11 +8,16 @@
 SHARED_MEMORY(cache_pins, struct cache_pins); // the loader sets the size
 
 struct way {
-	struct shared_addr to;
+	_Alignas(8) struct shared_addr to;
 	__u32 mark;
 	__u32 had_others;
 	__u32 is_pinned;
 };
+
+static __always_inline void set_destination(struct way *way, const uint64_t addr[2])
+{
+	__builtin_memcpy(&way->to, addr, sizeof way->to);
+}
 
 // Returns the DIP's ref, or 0. `ret_hint` gets its place in the table, as far as the pin knows.
 static __always_inline __u32 follow_pin(const struct visit *v, __u32 is_ip6, __u32 *ret_hint)
@@ -82,7 +87,7 @@ SUBPROGRAM enum punt_reason choose_dip(__u32 at, const struct visit *v, __u32 is
 			return PUNT_PIN;
 	}
 	const bool is_at_stand_in = owner / 2 >= head->table.n_pinnable;
-	way->to = addr_of_words(dip->way);
+	set_destination(way, dip->way);
 	way->is_pinned = pinned != 0;
 	way->mark = bucket_mark(head->table.mark, is_at_stand_in, way->is_pinned ? PIN_HIT : PIN_NONE);
 	if (addr_is_ip6(&way->to) != is_ip6)

@@ -1,36 +1,79 @@
-// The mux's tc filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
+// The mux's filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
 #include "common/bpf/neighbors.h"
 #include "mux/bpf/overlaps.h"
 #include "mux/bpf/wrap.h"
 
-static __always_inline bool mux_takes(const struct shared_addr *addr)
+__noinline int is_mux_address(__u64 start, __u64 end)
 {
-	if (is_own(addr))
+	const struct shared_addr addr = addr_of_words((const uint64_t[]){ start, end });
+	if (is_own(&addr))
 		return false;
-	return has(&vips, addr) || has(&addresses, addr);
+	return has(&vips, &addr) || has(&addresses, &addr);
 }
 
-// The mux gets the packet, unless its cache carries it.
-static __always_inline int to_mux(struct __sk_buff *skb, struct packet *p)
+static __always_inline bool mux_takes(const struct shared_addr *addr)
 {
-	if (skb->pkt_type != PACKET_HOST)
-		return to_program(skb);
-	make_plain(skb);
-	const enum wrap_outcome outcome = cache_wrap(skb, p);
-	if (outcome == LEFT_TO_MUX)
-		return (int)bpf_redirect(settings.port_peer, 0);
-	if (outcome == DENIED)
-		return TC_ACT_SHOT;
-	skb->tc_index = SENT;
-	return route_packet(skb, p);
+	__u64 words[2];
+	__builtin_memcpy(words, addr, sizeof words);
+	return is_mux_address(words[0], words[1]);
 }
 
 // ---- The machine's interface ----
 
+__noinline int receive_non_ip(struct __sk_buff *skb)
+{
+	return arp_ingress(skb, mux_takes);
+}
+
+static __noinline int share_nd(struct __sk_buff *skb, const struct packet *p)
+{
+	return copy_nd(skb, p, mux_takes);
+}
+
+static __always_inline int pass_to_machine(struct __sk_buff *skb, const struct packet *p)
+{
+	return is_nd(p) ? share_nd(skb, p) : NOT_OURS;
+}
+
+// For a packet to a VIP whose address the machine has, too.
+static __always_inline bool is_for_mux_alone(struct __sk_buff *skb, const struct packet *p)
+{
+	if (!mux_takes(&p->dst))
+		return false;
+	const enum receiver receiver = overlaps_find_receiver(skb, p);
+	if (receiver == BOTH)
+		copy_to_program(skb);
+	return receiver == PROGRAM;
+}
+
+// The mux gets the packets for its addresses, unless its cache carries them.
+static __always_inline int steer_packet(struct __sk_buff *skb, struct wrapping *w)
+{
+	struct packet *p = &w->packet;
+	if (skb->pkt_type != PACKET_HOST || !begin_visit(&w->visit, p, CACHE_WRAP))
+		return mux_takes(&p->dst) ? to_program(skb) : pass_to_machine(skb, p);
+	const enum wrap_outcome outcome = cache_wrap(TC_FRAME(skb), w);
+	if (outcome == LEFT && !mux_takes(&p->dst))
+		return NOT_OURS;
+	note_seen_by_tc(&w->visit, w->n_packets);
+	if (outcome == DROPPED)
+		return TC_ACT_SHOT;
+	if (outcome == LEFT) {
+		give_ticket(skb, w->visit.hash, w->reason, TICKET_FROM_WIRE);
+		return to_program(skb);
+	}
+	skb->tc_index = SENT;
+	if (outcome == ADDRESSED)
+		return (int)bpf_redirect(settings.uplink, 0);
+	p->dst = w->tunnel.way.to;
+	return route_packet(skb, p);
+}
+
 SEC("tc")
 int ananta_ingress(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct wrapping w;
+	struct packet *p = &w.packet;
 	note_activity(INGRESS);
 	forget_sending(skb);
 	if (is_delivered(skb)) {
@@ -39,41 +82,76 @@ int ananta_ingress(struct __sk_buff *skb)
 	}
 	if (is_for_others(skb))
 		return NOT_OURS;
-	if (!parse_frame(skb, &p))
-		return arp_ingress(skb, mux_takes);
-	if (border_refuses_packet(skb, &p))
+	if (!parse_frame(skb, p))
+		return receive_non_ip(skb);
+	if (border_refuses_packet(skb, p))
 		return TC_ACT_SHOT;
-	if (mux_takes(&p.dst)) {
-		const enum receiver receiver = is_overlap(&p.dst) ? overlaps_find_receiver(skb, &p) : PROGRAM;
-		if (receiver == PROGRAM)
-			return to_mux(skb, &p);
-		if (receiver == BOTH)
-			copy_to_program(skb);
+	if (is_own(&p->dst))
+		return is_control_message(skb, p) ? to_program(skb) : pass_to_machine(skb, p);
+	if (is_overlap(&p->dst) && !is_for_mux_alone(skb, p))
+		return pass_to_machine(skb, p);
+	return steer_packet(skb, &w);
+}
+
+// False: only tc can decide, since XDP knows nothing of VLANs, a bond's members or the machine's sockets.
+static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
+{
+	struct ethernet_header spare;
+	const struct ethernet_header *e = HEADER(f, 0, &spare);
+	if (e == NULL || !mac_equal(e->macs.dst, settings.mac))
+		return false;
+	if (e->type != bpf_htons(ETH_P_IP) && e->type != bpf_htons(ETH_P_IPV6))
+		return false;
+	if (!parse_packet(f, ETH_BYTES, e->type == bpf_htons(ETH_P_IPV6), p))
+		return false;
+	return !is_own(&p->dst) && !is_overlap(&p->dst) && !is_impostor(&e->macs, &p->src);
+}
+
+// It notes activity only for its own packets, so that the mux still sees when another filter takes those of tc.
+SEC("xdp")
+int ananta_xdp(struct xdp_md *xdp)
+{
+	struct wrapping w;
+	if (!parse_for_xdp(XDP_FRAME(xdp), &w.packet))
+		return XDP_PASS;
+	if (!begin_visit(&w.visit, &w.packet, CACHE_WRAP))
+		return XDP_PASS;
+	const enum wrap_outcome outcome = cache_wrap(XDP_FRAME(xdp), &w);
+	if (outcome == LEFT) {
+		if (mux_takes(&w.packet.dst))
+			note_passed_to_tc(&w.visit);
+		return XDP_PASS;
 	}
-	if (is_nd(&p))
-		return copy_nd(skb, &p, mux_takes);
-	if (is_own(&p.dst) && is_control_message(skb, &p))
-		return to_program(skb);
-	return NOT_OURS;
+	note_activity(INGRESS);
+	if (outcome == DROPPED)
+		return XDP_DROP;
+	note_activity(EGRESS);
+	__u64 *n_sent = find_xdp_count();
+	if (n_sent != NULL)
+		++*n_sent;
+	return XDP_TX;
 }
 
 SEC("tc")
 int ananta_egress(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
-	struct ethernet e;
+	struct ethernet spare;
 	note_activity(EGRESS);
 	if (is_delivered(skb)) // the machine forwards it
 		skb->tc_index = 0;
-	if (is_tagged(skb) || !LOAD(skb, 0, &e))
+	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
+	if (is_tagged(skb) || e == NULL)
 		return NOT_OURS;
-	if (is_ip4_to_wire(skb, &e))
+	if (skb->ingress_ifindex != 0 && awaits_hop())
+		learn_next_hop(skb);
+	if (is_ip4_to_wire(skb, e))
 		return NOT_OURS;
+	struct packet p = { 0 };
 	if (!parse_frame(skb, &p))
 		return arp_egress(skb, mux_takes);
 	if (is_nd(&p))
-		return copy_nd(skb, &p, mux_takes);
-	if (is_looped(&e, &p, mux_takes))
+		return share_nd(skb, &p);
+	if (is_looped(e, &p, mux_takes))
 		return to_machine(skb);
 	return NOT_OURS;
 }

@@ -85,15 +85,15 @@ SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 // An ICMP error goes where an answer to the packet that it quotes would go.
 static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb, const struct packet *p)
 {
-	struct packet quoted = { 0 };
-	struct packet flow = *p;
-	if (parse_quoted(skb, p, &quoted)) {
-		flow.src = quoted.dst;
-		flow.protocol = quoted.protocol;
-		flow.l4_off = 0; // it has no TCP header of its own
-		flow.l4.src_port = quoted.l4.dst_port;
-		flow.l4.dst_port = quoted.l4.src_port;
-	}
+	struct packet flow;
+	if (!parse_quoted(skb, p, &flow))
+		return is_served(skb, p) ? PROGRAM : MACHINE;
+	const __be16 vip_port = flow.l4.src_port;
+	flow.src = flow.dst;
+	flow.dst = p->dst;
+	flow.l4_off = 0; // it has no TCP header of its own
+	flow.l4.src_port = flow.l4.dst_port;
+	flow.l4.dst_port = vip_port;
 	return is_served(skb, &flow) ? PROGRAM : MACHINE;
 }
 
@@ -107,12 +107,12 @@ static __noinline enum receiver overlaps_find_receiver(struct __sk_buff *skb, co
 {
 	if (is_path_ping(skb, p))
 		return PROGRAM;
+	const __u32 receiver = p->fragment == LATER_FRAGMENT ? BOTH : receiver_of_datagram(skb, p);
 	const struct shared_tuple datagram = { .local = p->dst, .remote = p->src, .protocol = p->fragment_id };
 	if (p->fragment == LATER_FRAGMENT) {
 		const __u32 *known = bpf_map_lookup_elem(&receivers, &datagram);
 		return known != NULL ? *known : BOTH;
 	}
-	const __u32 receiver = receiver_of_datagram(skb, p);
 	if (p->fragment == FIRST_FRAGMENT)
 		bpf_map_update_elem(&receivers, &datagram, &receiver, BPF_ANY);
 	return receiver;

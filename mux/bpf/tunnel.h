@@ -4,77 +4,143 @@
 #include "common/bpf/addresses.h"
 #include "mux/bpf/choice.h"
 
-static __always_inline struct shared_addr choose_source(const struct visit *v, __u32 is_ip6)
+struct tunnel {
+	struct way way;
+	_Alignas(8) struct shared_addr from;
+	__u32 source_number; // counts the outer sources from 1; 0: the machine's address
+	__u32 tos;
+};
+
+// The product adds up the parities of all nibbles.
+static __always_inline __u32 parity_of(__u64 bits)
 {
-	const struct cache_board *board = find_board();
-	if (board == NULL)
-		return of_family(settings.own, is_ip6);
-	const struct cache_sources *s = is_ip6 ? &board->sources[1] : &board->sources[0];
-	const __u64 n = s->n;
-	if (n == 0)
-		return of_family(settings.own, is_ip6);
-	const struct shared_addr client = addr_of_words(v->key.src);
-	if (is_own(&client)) // encap_sources_spread keeps an outer source that equals the inner one
-		return client;
-	__u32 choice = 0;
+	const __u64 nibbles = 0x1111111111111111ull;
+	bits ^= bits >> 1;
+	bits ^= bits >> 2;
+	return (bits & nibbles) * nibbles >> 60 & 1;
+}
+
+static __always_inline __u32 hash_for_source(const struct cache_sources *s, const struct cache_key *k, bool is_ip6)
+{
+	__u32 hash = 0;
 #pragma unroll
 	for (int bit = 0; bit < CACHE_SOURCE_BITS; bit++) {
 		const uint64_t *m = s->masks[bit];
-		const __u64 bits = (v->key.src[0] & m[0]) ^ (v->key.src[1] & m[1]) ^ (v->key.dst[0] & m[2]) ^
-		                   (v->key.dst[1] & m[3]) ^ (v->key.ports & m[4]);
-		choice |= (__builtin_popcountll(bits) & 1) << bit;
+		__u64 bits = (k->src[1] & m[1]) ^ (k->dst[1] & m[3]) ^ (k->ports & m[4]);
+		if (is_ip6)
+			bits ^= (k->src[0] & m[0]) ^ (k->dst[0] & m[2]);
+		hash |= parity_of(bits) << bit;
+		OPAQUE(hash); // one bit at a time needs fewer registers
 	}
-	struct shared_addr source = addr_of_words(s->first);
-	source.words[3] |= bpf_htonl(choice & (n - 1));
-	return source;
+	return hash;
+}
+
+// False: it is the machine's address.
+SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct tunnel *t)
+{
+	const struct cache_board *board = find_board();
+	if (key == NULL || t == NULL || board == NULL)
+		return false;
+	const struct cache_sources *s = is_ip6 ? &board->sources[1] : &board->sources[0];
+	const struct shared_addr client = addr_of_words(key->src);
+	const __u64 n = s->n;
+	if (n == 0 || is_own(&client)) { // encap_sources_spread keeps an outer source that equals the inner one
+		t->from = of_family(settings.own, is_ip6);
+		t->source_number = 0;
+		return false;
+	}
+	const __u32 hash = is_ip6 ? hash_for_source(s, key, true) : hash_for_source(s, key, false);
+	const __u64 choice = hash & (n - 1);
+	const __u64 words[2] = { s->first[0], s->first[1] | choice << 56 };
+	__builtin_memcpy(&t->from, words, sizeof words);
+	t->source_number = choice + 1;
+	return true;
 }
 
 // The segments of a large frame count their Identifications up, and so lose a mark over IPv4. That only delays a search
 // until the client repeats a segment, and a pin then ends it. A request for a pin must not get lost, though.
-static __always_inline bool can_mark(const struct __sk_buff *skb, const struct packet *p, __u32 mark)
+static __always_inline bool can_mark_large_frame(const struct packet *p, __u32 mark)
 {
-	if (mark == 0)
-		return true;
-	if (skb->gso_size == 0 || p->is_ip6)
+	if (mark == 0 || p->is_ip6)
 		return true;
 	return settings.n_pin_sets != 0 && (mark & ENCAP_PASSED_PIN) == 0;
 }
 
-static __always_inline void write_outer6(struct __sk_buff *skb, const struct visit *v, struct shared_addr from,
-                                         struct shared_addr to, __u32 mark)
+static __always_inline void write_ethernet(struct ethernet_header *e, bool is_ip6, const __u16 *mac)
 {
-	_Alignas(8) __u8 outer[ENCAP6_BYTES];
-	encap_write_ip6(outer, (const __u8 *)&from, (const __u8 *)&to, v->total, true, ip6_begin(v->tos, mark));
-	bpf_skb_store_bytes(skb, ETH_BYTES, outer, sizeof outer, BPF_F_RECOMPUTE_CSUM);
+#pragma unroll
+	for (int i = 0; i < 3; i++) {
+		e->macs.dst[i] = mac[i];
+		e->macs.src[i] = settings.mac[i];
+	}
+	e->type = is_ip6 ? bpf_htons(ETH_P_IPV6) : bpf_htons(ETH_P_IP);
 }
 
-static __always_inline void write_outer4(struct __sk_buff *skb, const struct visit *v, __be32 from, __be32 to,
-                                         __u32 mark)
+static __always_inline void write_outer(struct frame f, __u8 *ip, const struct tunnel *t, bool is_ip6,
+                                        __u32 inner_bytes)
 {
-	_Alignas(8) __u8 outer[ENCAP_BYTES];
 	struct encap_template ends;
-	if (skb->gso_size != 0)
-		mark = ENCAP_COUNTED;
-	encap_template_init(&ends, from, to);
-	encap_write_ip4(outer, &ends, ip4_begin(v->tos, v->total), mark);
-	bpf_skb_store_bytes(skb, ETH_BYTES, outer, sizeof outer, 0);
+	if (is_ip6) {
+		encap_write_ip6(ip, __builtin_assume_aligned(&t->from, 8), __builtin_assume_aligned(&t->way.to, 8), inner_bytes,
+		                true, ip6_begin(t->tos, t->way.mark));
+		return;
+	}
+	encap_template_init(&ends, t->from.words[3], t->way.to.words[3]);
+	encap_write_ip4(ip, &ends, ip4_begin(t->tos, inner_bytes), segment_bytes(f) != 0 ? ENCAP_COUNTED : t->way.mark);
 }
 
-SUBPROGRAM enum punt_reason put_outer(struct __sk_buff *skb, __u32 is_ip6, const struct visit *v, const struct way *way)
+static __always_inline bool push_by_xdp(struct xdp_md *xdp, const struct tunnel *t, const bool is_ip6,
+                                        __u32 inner_bytes, const __u16 *mac)
 {
-	if (v == NULL || way == NULL)
-		return PUNT_KERNEL_ERROR;
+	const int n_bytes = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
+	if (bpf_xdp_adjust_head(xdp, -n_bytes) != 0)
+		return false;
+	__u8 *start = bytes_in_place(XDP_FRAME(xdp), 0, ETH_BYTES + n_bytes);
+	if (start == NULL)
+		return false;
+	write_ethernet((struct ethernet_header *)start, is_ip6, mac);
+	write_outer(XDP_FRAME(xdp), (__u8 *)ANY_ALIGNMENT(start + ETH_BYTES), t, is_ip6, inner_bytes);
+	return true;
+}
+
+static __always_inline bool push_by_tc(struct __sk_buff *skb, const struct tunnel *t, bool is_ip6, __u32 inner_bytes,
+                                       const __u16 *mac)
+{
+	struct {
+		__u16 padding;
+		struct ethernet_header ethernet;
+		_Alignas(8) __u8 ip[ENCAP6_BYTES];
+	} h;
+	if (mac != NULL)
+		write_ethernet(&h.ethernet, is_ip6, mac);
+	else
+		write_ethernet(&h.ethernet, is_ip6, (const __u16[3]){ 0 });
 	// The kernel must know of the tunnel in order to cut a frame or to fill in a checksum. It never forgets it, though.
 	__u64 flags = TUNNEL_ROOM_FLAGS;
-	if (skb->gso_size != 0 || !is_own(&way->to))
+	if (skb->gso_size != 0 || !is_own(&t->way.to))
 		flags |= is_ip6 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV6 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV4;
-	const int n_bytes = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
-	if (bpf_skb_adjust_room(skb, n_bytes, BPF_ADJ_ROOM_MAC, flags) != 0)
-		return PUNT_KERNEL_ERROR;
-	const struct shared_addr from = choose_source(v, is_ip6);
+	if (skb->vlan_present) // a priority tag
+		bpf_skb_vlan_pop(skb);
+	if (bpf_skb_adjust_room(skb, is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES, BPF_ADJ_ROOM_MAC, flags) != 0)
+		return false;
+	if (!is_ip6) { // the header's sum is 0, so a NIC's sum of the packet still holds
+		write_outer(TC_FRAME(skb), h.ip, t, false, inner_bytes);
+		bpf_skb_store_bytes(skb, 0, &h.ethernet, ETH_BYTES + ENCAP_BYTES, 0);
+		return true;
+	}
+	write_outer(TC_FRAME(skb), h.ip, t, true, inner_bytes);
+	bpf_skb_store_bytes(skb, 0, &h.ethernet, ETH_BYTES, 0);
+	bpf_skb_store_bytes(skb, ETH_BYTES, h.ip, ENCAP6_BYTES, BPF_F_RECOMPUTE_CSUM);
+	return true;
+}
+
+// `mac` is the next hop's, or NULL if the kernel will fill it in.
+static __always_inline bool put_outer(struct frame f, const struct tunnel *t, bool is_ip6, __u32 inner_bytes,
+                                      const __u16 *mac)
+{
+	if (!f.is_xdp)
+		return push_by_tc(f.skb, t, is_ip6, inner_bytes, mac);
 	if (is_ip6)
-		write_outer6(skb, v, from, way->to, way->mark);
-	else
-		write_outer4(skb, v, from.words[3], way->to.words[3], way->mark);
-	return PUNT_NONE;
+		return push_by_xdp(f.xdp, t, true, inner_bytes, mac);
+	return push_by_xdp(f.xdp, t, false, inner_bytes, mac);
 }

@@ -1,4 +1,5 @@
-// A mux's filter sends the plain packets of a port to their DIPs, by that port's entry in the flow cache.
+// A mux's filter sends the plain packets of a port to their DIPs, by that port's entry in the flow cache. tc and XDP
+// run the same function. Its larger steps are subprograms, since BPF has few registers and little stack.
 #pragma once
 
 #include "common/bpf/clients.h"
@@ -6,32 +7,52 @@
 #include "mux/bpf/counts.h"
 #include "mux/bpf/restarts.h"
 #include "mux/bpf/samples.h"
-#include "mux/bpf/tunnel.h"
+#include "mux/bpf/xdp_checksum.h"
+#include "mux/bpf/xdp_order.h"
 
-enum wrap_outcome { LEFT_TO_MUX, WRAPPED, DENIED };
+enum wrap_outcome {
+	LEFT, // uncounted: XDP leaves it to tc, and tc to the mux
+	DROPPED,
+	WRAPPED, // the kernel must find its next hop
+	ADDRESSED, // wrapped, and ready for the wire
+};
 
-static __always_inline enum wrap_outcome punt(struct __sk_buff *skb, const struct visit *v, enum punt_reason reason)
+// One packet's way through the cache.
+struct wrapping {
+	struct packet packet;
+	struct visit visit;
+	struct tunnel tunnel;
+	__u64 now_ns;
+	__u32 place; // of its entry
+	__u32 segment_bytes;
+	__u32 n_packets;
+	enum punt_reason reason; // of LEFT, under tc
+};
+
+static __always_inline enum wrap_outcome punt(struct wrapping *w, enum punt_reason reason)
 {
-	give_ticket(skb, v->hash, reason, TICKET_FROM_WIRE);
-	return LEFT_TO_MUX;
+	w->reason = reason;
+	return LEFT;
 }
 
-static __always_inline enum wrap_outcome deny(struct __sk_buff *skb, struct cache_entry *e, const struct packet *p,
-                                              const struct visit *v)
+// ---- Deciding, without the frame ----
+
+static __always_inline enum wrap_outcome deny(const struct cache_entry *e, const struct wrapping *w)
 {
-	const __u32 n = packets_of(skb, v);
-	count_denied(e, n, bytes_of(v, n));
-	sample_packet(&v->key, n);
-	return DENIED;
+	count_denied(e, w->n_packets, bytes_of(&w->visit, w->n_packets));
+	sample_packet(&w->visit.key, w->n_packets);
+	return DROPPED;
 }
 
 static __always_inline enum punt_reason find_way(const struct cache_entry *e, const struct packet *p,
                                                  const struct visit *v, struct way *ret_way)
 {
-	*ret_way = (struct way){ .to = addr_of_words(e->addr) };
-	if (e->table == 0) // the port has only one DIP
+	if (e->table == 0) { // the port has only one DIP
+		set_destination(ret_way, e->addr);
 		return PUNT_NONE;
+	}
 	if (e->earlier_table != 0 && stays_with_server(e->earlier_table, e->awaited, v, p->is_ip6)) {
+		set_destination(ret_way, e->addr);
 		ret_way->mark = mark_of_table(e->table); // a live agent must look for the connection at the stand-ins
 		return PUNT_NONE;
 	}
@@ -39,52 +60,90 @@ static __always_inline enum punt_reason find_way(const struct cache_entry *e, co
 }
 
 // For a packet that the entry's access list allows.
-static __always_inline enum punt_reason wrap_by_entry(struct __sk_buff *skb, const struct cache_entry *e,
-                                                      const struct packet *p, const struct visit *v,
-                                                      struct way *ret_way)
+static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *e, struct wrapping *w)
 {
+	const struct packet *p = &w->packet;
+	const struct visit *v = &w->visit;
 	if ((v->flags & TCP_SYN) != 0 && !e->may_open)
 		return PUNT_NEW_FLOW;
-	if (!fits(skb, v, e->mtu))
+	if (!segments_fit(v, w->segment_bytes, e->mtu))
 		return PUNT_TOO_BIG;
-	if (is_large_udp(skb, p))
+	if (w->segment_bytes != 0 && p->protocol == IPPROTO_UDP)
 		return PUNT_LARGE_FRAME;
 	if (must_wait(v))
 		return PUNT_ORDER;
-	const enum punt_reason reason = find_way(e, p, v, ret_way);
+	const enum punt_reason reason = find_way(e, p, v, &w->tunnel.way);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (!can_mark(skb, p, ret_way->mark))
+	if (w->segment_bytes != 0 && !can_mark_large_frame(p, w->tunnel.way.mark))
 		return PUNT_LARGE_FRAME;
-	return put_outer(skb, p->is_ip6, v, ret_way);
+	choose_source(&v->key, p->is_ip6, &w->tunnel);
+	return PUNT_NONE;
 }
 
-// p->dst becomes the destination of the packet's tunnel.
-SUBPROGRAM enum wrap_outcome cache_wrap(struct __sk_buff *skb, struct packet *p)
+// WRAPPED: the packet has its entry and its tunnel.
+SUBPROGRAM enum wrap_outcome decide_wrapping(struct wrapping *w)
 {
-	struct visit v;
-	struct way way;
-	if (p == NULL || !begin_visit(&v, p, CACHE_WRAP))
-		return LEFT_TO_MUX;
-	enum punt_reason reason = measure(skb, p, ETH_BYTES, &v);
-	if (reason != PUNT_NONE)
-		return punt(skb, &v, reason);
-	if (is_cache_expired())
-		return punt(skb, &v, PUNT_NO_ENTRY);
-	struct cache_entry *e = entry_at(find_port_place(&v.key));
-	if (e == NULL)
-		return punt(skb, &v, PUNT_NO_ENTRY);
-	if (is_kept(p))
-		return punt(skb, &v, PUNT_CLIENT);
-	if (is_denied(e, p))
-		return deny(skb, e, p, &v);
-	reason = wrap_by_entry(skb, e, p, &v, &way);
-	if (reason != PUNT_NONE)
-		return punt(skb, &v, reason);
+	if (w == NULL)
+		return LEFT;
+	w->place = find_port_place(&w->visit.key);
+	const struct cache_entry *e = entry_at(w->place);
+	if (e == NULL || is_cache_expired_at(w->now_ns))
+		return punt(w, PUNT_NO_ENTRY);
+	if (is_kept(&w->packet))
+		return punt(w, PUNT_CLIENT);
+	if (is_denied(e, &w->packet))
+		return deny(e, w);
+	w->reason = choose_tunnel(e, w);
+	return w->reason == PUNT_NONE ? WRAPPED : LEFT;
+}
 
-	const __u32 n = packets_of(skb, &v);
-	count_forwarded(e, n, bytes_of(&v, n), way.had_others, way.is_pinned);
-	sample_packet(&v.key, n);
-	p->dst = way.to;
-	return WRAPPED;
+// ---- Carrying it out ----
+
+// `hop` may be NULL under tc.
+static __always_inline enum wrap_outcome wrap_and_count(struct frame f, struct wrapping *w, const struct next_hop *hop)
+{
+	const struct way *way = &w->tunnel.way;
+	const struct cache_entry *e = entry_at(w->place);
+	if (e == NULL)
+		return punt(w, PUNT_NO_ENTRY);
+	if (!put_outer(f, &w->tunnel, w->packet.is_ip6, w->visit.total, hop != NULL ? hop->mac : NULL))
+		return punt(w, PUNT_KERNEL_ERROR);
+	count_forwarded(e, w->n_packets, bytes_of(&w->visit, w->n_packets), way->had_others, way->is_pinned);
+	sample_packet(&w->visit.key, w->n_packets);
+	return hop != NULL ? ADDRESSED : WRAPPED;
+}
+
+SUBPROGRAM enum wrap_outcome wrap_by_tc(struct __sk_buff *skb, struct wrapping *w)
+{
+	if (w == NULL)
+		return LEFT;
+	return wrap_and_count(TC_FRAME(skb), w, recall_or_await_hop(skb, &w->tunnel, w->packet.is_ip6, w->now_ns));
+}
+
+SUBPROGRAM enum wrap_outcome wrap_by_xdp(struct xdp_md *xdp, struct wrapping *w)
+{
+	if (w == NULL)
+		return LEFT;
+	const struct next_hop *hop = recall_hop_in_order(&w->visit, &w->tunnel, w->packet.is_ip6, w->now_ns);
+	if (hop == NULL || !complete_checksum(xdp, &w->packet, &w->visit))
+		return LEFT;
+	return wrap_and_count(XDP_FRAME(xdp), w, hop);
+}
+
+// After begin_visit. Only VIPs have entries, so the caller need not know whether the packet is for one.
+static __always_inline enum wrap_outcome cache_wrap(struct frame f, struct wrapping *w)
+{
+	w->reason = measure_packet(f, &w->packet, ETH_BYTES, &w->visit);
+	w->segment_bytes = segment_bytes(f);
+	w->n_packets = f.is_xdp ? 1 : packets_of(f.skb, &w->visit);
+	if (w->reason != PUNT_NONE)
+		return LEFT;
+	w->tunnel = (struct tunnel){ .tos = w->visit.tos };
+	w->now_ns = coarse_now_ns();
+	w->place = NO_PLACE;
+	const enum wrap_outcome outcome = decide_wrapping(w);
+	if (outcome != WRAPPED)
+		return outcome;
+	return f.is_xdp ? wrap_by_xdp(f.xdp, w) : wrap_by_tc(f.skb, w);
 }

@@ -17,6 +17,7 @@
 #include "mux/io/path_prober.h"
 #include "common/bgp/session_watch.h"
 #include "common/io/long_work.h"
+#include "common/sharing/hop_watch.h"
 #include "mux/io/announce_report.h"
 #include "mux/io/source_switch.h"
 #include "mux/io/status.h"
@@ -43,6 +44,7 @@ struct control {
 	struct gateway_watch *gateways;
 	struct session_watch *sessions;
 	struct kernel_watch *kernel;
+	struct hop_watch *hops;
 	struct membership_socket *membership;
 	struct {
 		uint64_t version; // the highest at which the mux was said to be no member; 0: none since it had a leader
@@ -621,6 +623,9 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .sample_uplink = shared_uplink_sample,
 		                                      .review_uplink = shared_uplink_review,
 		                                      .user = c };
+	const char *uplink = c->parts.config->node.uplink_interface;
+	if (hop_watch_create(c->loop, shared_uplink_steering(c->parts.shared), uplink, &c->hops, err) != 0)
+		return err->code;
 	return kernel_watch_create(c->loop, &parts, &c->kernel, err);
 }
 
@@ -799,6 +804,7 @@ void control_destroy(struct control *c)
 	long_work_end();
 	membership_socket_destroy(c->membership);
 	kernel_watch_destroy(c->kernel);
+	hop_watch_destroy(c->hops);
 	vip_announcer_destroy(c->announcer);
 	segment_speaker_destroy(c->speaker);
 	telemetry_destroy(c->telemetry);

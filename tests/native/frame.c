@@ -116,6 +116,22 @@ long bpf_skb_adjust_room(struct __sk_buff *skb, __s32 change, __u32 mode, __u64 
 	return grow_frame(running, change, tunnel != 0);
 }
 
+// An XDP program gets the same context as a tc filter, and reads none of its fields.
+long bpf_xdp_adjust_head(struct xdp_md *xdp, int change)
+{
+	uint8_t *data = helper_frame_data(xdp);
+	const uint32_t n = (uint32_t)-change;
+	CHECK(change < 0);
+	if (running->skb.len + n > running->capacity)
+		return -EINVAL;
+	memmove(data + n, data, running->skb.len);
+	memset(data, 0xee, n); // the kernel does not clear the room
+	running->skb.len += n;
+	if (running->linear_bytes != 0)
+		running->linear_bytes += n;
+	return 0;
+}
+
 long bpf_skb_change_type(struct __sk_buff *skb, __u32 type)
 {
 	if (skb->pkt_type > PACKET_OTHERHOST || type > PACKET_OTHERHOST)

@@ -52,7 +52,7 @@ static void compare_carried(struct step *step, struct test_frame *out)
 	}
 	rig_assert_equal(&of_scalar, out, &step->frame);
 	step_check_segments(step, out);
-	CHECK(rig.last.target.is_routed && rig.last.skb.tc_index == RIG_SENT);
+	CHECK(rig.last.target.is_routed || memcmp(test_data(out), &RIG_GATEWAY_MAC, MAC_BYTES) == 0);
 }
 
 static void check_dropped(struct step *step)
@@ -70,9 +70,14 @@ static void run_frame(struct step *step)
 	const uint64_t n_carried = rig_count_carried(&rig);
 	const uint64_t n_impostors = steering_read_impostors(&rig.steering).n_frames;
 	const uint64_t n_pin_hits = mux->worker.counters.pin_hits;
+	const unsigned n_by_xdp = rig.n_by_xdp;
 	struct test_frame out = step_run(step, &rig);
 	if (rig_count_carried(&rig) != n_carried) {
 		compare_carried(step, &out);
+		if (rig.n_by_xdp != n_by_xdp)
+			REACHED("a frame that XDP sends");
+		else
+			CHECK(rig.last.skb.tc_index == RIG_SENT);
 		if (mux->worker.counters.pin_hits != n_pin_hits)
 			REACHED("a frame that follows a pin");
 		return;
@@ -112,6 +117,7 @@ static void give_vip_to_machine(const struct step_choices *c)
 
 static void run_step(struct step *step)
 {
+	rig.path = step->choices.action < 128 ? RIG_XDP : RIG_TC;
 	step->choices.action %= ACTIONS;
 	switch (step->choices.action) {
 	case WARM: rig_warm(&rig, step->frame); break;

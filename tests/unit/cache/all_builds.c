@@ -5,6 +5,7 @@
 #include <linux/if_packet.h>
 #include <unistd.h>
 
+#include "common/base/check.h"
 #include "common/base/hash.h"
 #include "hostagent/bpf/builds.h"
 #include "mux/bpf/builds.h"
@@ -44,7 +45,7 @@ static int run_and_record(struct rig *r, enum steering_filter filter)
 		return TC_ACT_UNSPEC;
 	if (r->last.skb.pkt_type == PACKET_BROADCAST) // the kernel runs the frame on lo, which has no such address
 		r->last.skb.pkt_type = PACKET_MULTICAST;
-	const struct outcome outcome = outcome_of(r, native_run(r->filters, filter, &r->last));
+	const struct outcome outcome = outcome_of(r, rig_run_natively(r, filter));
 	ck_assert(fwrite(&outcome, sizeof outcome, 1, trace) == 1);
 	return outcome.verdict;
 }
@@ -58,26 +59,36 @@ static void use_native_build(void)
 
 // ---- The kernel ----
 
+static int run_in_kernel(struct rig *r, int program_fd)
+{
+	struct native_frame *f = &r->last;
+	const struct __sk_buff context = { .gso_size = f->skb.gso_size, .ingress_ifindex = f->skb.ingress_ifindex };
+	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = f->data, .data_size_in = f->skb.len, .data_out = f->data,
+	            .data_size_out = f->capacity);
+	if (program_fd != r->steering.xdp_fd) {
+		run.ctx_in = &context;
+		run.ctx_size_in = sizeof context;
+	}
+	CHECK(bpf_prog_test_run_opts(program_fd, &run) == 0);
+	f->skb.len = run.data_size_out;
+	return (int)run.retval;
+}
+
 static int run_and_compare(struct rig *r, enum steering_filter filter)
 {
 	char text[512];
 	uint8_t in[TEST_FRAME_BYTES];
 	struct outcome native;
-	struct native_frame *f = &r->last;
-	const struct __sk_buff context = { .gso_size = f->skb.gso_size, .ingress_ifindex = f->skb.ingress_ifindex };
-	if (is_too_short(f))
+	const uint32_t n_bytes = r->last.skb.len;
+	if (is_too_short(&r->last))
 		return TC_ACT_UNSPEC;
-	memcpy(in, f->data, f->skb.len);
-	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = in, .data_size_in = f->skb.len, .data_out = f->data,
-	            .data_size_out = f->capacity, .ctx_in = &context, .ctx_size_in = sizeof context);
-	ck_assert_int_eq(bpf_prog_test_run_opts(r->steering.filters[filter].fd, &run), 0);
-	f->skb.len = run.data_size_out;
-	const struct outcome kernel = outcome_of(r, (int)run.retval);
+	memcpy(in, r->last.data, n_bytes);
+	const struct outcome kernel = outcome_of(r, rig_follow_path(r, filter, run_in_kernel));
 	ck_assert_msg(fread(&native, sizeof native, 1, trace) == 1, "the native build has had fewer frames");
 	if (memcmp(&native, &kernel, sizeof native) != 0)
 		ck_abort_msg("filter %d: verdict %d in the kernel and %d natively, with %s bytes, for %s", filter,
 		             kernel.verdict, native.verdict, kernel.hash == native.hash ? "the same" : "different",
-		             test_format(in, run.data_size_in, text, sizeof text));
+		             test_format(in, n_bytes, text, sizeof text));
 	return kernel.verdict;
 }
 

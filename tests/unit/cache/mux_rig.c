@@ -41,6 +41,14 @@ static void add_lists(struct vip_config *vip, unsigned *seed)
 	}
 }
 
+void mux_rig_add_vip(struct fixture *f, const char *vip, const char *dip)
+{
+	struct vip_config *config = test_empty_vip(vip);
+	(void)test_add_endpoint(config, IP_PROTO_TCP, 80, 0, dip, 80);
+	(void)test_add_endpoint(config, IP_PROTO_UDP, 80, 0, dip, 80);
+	fixture_change(f, test_put_valid_vip(config));
+}
+
 void mux_rig_avoid(struct ip_addr dip)
 {
 	struct avoided_dip *a = keyed_array_put(&avoided.dips, &dip);

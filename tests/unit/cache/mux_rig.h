@@ -14,6 +14,9 @@ void mux_rig_destroy(struct fixture *f);
 // Adds the VIPs of random_frames.h, with histories, access lists, avoided DIPs and several outer sources.
 void mux_rig_add_random_site(struct fixture *f, unsigned *seed);
 
+// Adds a VIP that serves port 80 by TCP and UDP.
+void mux_rig_add_vip(struct fixture *f, const char *vip, const char *dip);
+
 // Tables that are made from now on avoid this DIP.
 void mux_rig_avoid(struct ip_addr dip);
 

@@ -23,12 +23,8 @@ static void load_natively(struct rig *r, enum native_role role, const struct sha
 	r->filters = native_load(&r->steering, role, settings, RIG_FLOWS, &r->machine);
 }
 
-static int run_natively(struct rig *r, enum steering_filter filter)
-{
-	return native_run(r->filters, filter, &r->last);
-}
-
-struct rig_build rig_build = { load_natively, run_natively };
+struct rig_build rig_build = { load_natively, rig_run_natively };
+bool rig_has_partial_checksums;
 
 static struct shared_addr shared_addr_from(const char *text)
 {
@@ -44,6 +40,8 @@ void rig_load(struct rig *r, enum native_role role, const char *own, const char 
 		.machine_peer = RIG_MACHINE_PEER,
 		.n_cache_sets = N_SETS,
 		.n_pin_sets = role == NATIVE_MUX ? RIG_PINS / CACHE_PIN_WAYS : 0,
+		.uses_xdp = role == NATIVE_MUX,
+		.has_partial_checksums = rig_has_partial_checksums,
 		.own = { shared_addr_from(own), shared_addr_from(own6) },
 		.hairpin = { shared_addr_from(RIG_HAIRPIN), shared_addr_from(RIG_HAIRPIN6) },
 	};

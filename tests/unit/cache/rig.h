@@ -17,6 +17,15 @@ enum { RIG_HANDED_OVER = 0xa7a0, RIG_DELIVERED, RIG_SENT, RIG_HAS_ALIAS = 0xa7c0
 #define RIG_HAIRPIN "169.254.7.7"
 #define RIG_HAIRPIN6 "fd00::7:7"
 
+#define RIG_GATEWAY_MAC ((struct mac){ { 2, 3, 4, 5, 6, 7 } })
+
+// What a frame for a mux's ingress filter meets.
+enum rig_path {
+	RIG_FILTER_ONLY,
+	RIG_TC, // a tunnel without a next hop then goes to RIG_GATEWAY_MAC, through the egress filter
+	RIG_XDP, // XDP comes before that. Its verdicts are given as those of tc
+};
+
 struct rig {
 	struct steering steering;
 	struct native_filters *filters; // NULL: the kernel has them
@@ -24,6 +33,9 @@ struct rig {
 	struct flow_cache *cache; // the test's
 	enum cache_action action;
 	bool is_encapsulated; // as in a native_frame, for the next frames
+	enum rig_path path; // likewise
+	struct test_frame *completed; // the next frame has a partial checksum, and a NIC behind tc makes this of it
+	unsigned n_by_xdp; // frames that XDP has sent
 	// Of the last frame. Only the native build tells its target, its tc_index and its clones.
 	struct native_frame last;
 	int verdict;
@@ -36,6 +48,13 @@ extern struct rig_build {
 	void (*load)(struct rig *r, enum native_role role, const struct shared_settings *settings);
 	int (*run)(struct rig *r, enum steering_filter filter); // on r->last
 } rig_build;
+
+// For the builds. Takes r->last along r->path. `run` returns the verdict of one program.
+typedef int (*rig_program_fn)(struct rig *r, int program_fd);
+int rig_follow_path(struct rig *r, enum steering_filter filter, rig_program_fn run);
+int rig_run_natively(struct rig *r, enum steering_filter filter);
+
+extern bool rig_has_partial_checksums; // for the next rig_load
 
 // Puts the frame through the scalar path. False: it does not leave the way that the filters would send it.
 typedef bool (*rig_scalar_fn)(struct test_frame *frame, void *user);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/packet/checksum.h"
 #include "mux/core/path/encap_sources.h"
 #include "tests/golden/table.h"
 #include "tests/unit/cache/builds.h"
@@ -11,6 +12,14 @@
 static struct rig rig;
 static struct rig_totals totals;
 static struct fixture *mux;
+static enum rig_path path;
+
+static void load_filters(void)
+{
+	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	rig.path = path;
+	totals = (struct rig_totals){ 0 };
+}
 
 static void offer(struct fixture *f, struct test_frame frame)
 {
@@ -26,6 +35,7 @@ static void finish(const char *what, unsigned least_flows)
 	printf("%s: %u flows, %u frames carried, %u denied, %u left to the mux\n", what, totals.n_flows, totals.n_carried,
 	       totals.n_denied, totals.n_left);
 	ck_assert_uint_ge(totals.n_flows, least_flows);
+	ck_assert(path != RIG_XDP || rig.n_by_xdp > totals.n_carried / 10);
 	rig_unload(&rig);
 }
 
@@ -57,7 +67,7 @@ START_TEST(the_filters_agree_with_the_mux_on_the_golden_tables)
 	world.create = create_with_gateway;
 	world.set = note_gateway;
 	world.send = offer_and_send;
-	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	load_filters();
 	ck_assert_uint_eq(golden_run_all(TESTS_DIR "/golden/mux*.golden", &world).n_failed, 0);
 	finish("golden tables", 50);
 }
@@ -77,7 +87,7 @@ static void offer_input(const uint8_t *data, size_t n)
 START_TEST(the_filters_agree_with_the_mux_on_the_fuzz_corpus)
 {
 	unsigned seed = 4711; // the VIPs of tests/fuzz/mux
-	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	load_filters();
 	mux = fixture_create(MUX_ADDRESS);
 	for (unsigned i = 1; i <= 8; i++)
 		fixture_put_vip(mux, test_random_vip(&seed, i + 8));
@@ -103,7 +113,7 @@ START_TEST(the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_
 {
 	unsigned seed = test_seed();
 	uint64_t n_pin_hits = 0;
-	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	load_filters();
 	mux = mux_rig_create(&rig);
 	mux_rig_add_random_site(mux, &seed);
 	for (int round = 0; round < 400; round++) {
@@ -149,7 +159,7 @@ static bool carries(struct test_frame frame)
 START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 {
 	struct test_frame queue[2] = { segment(100), segment(100) };
-	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	load_filters();
 	mux = golden_world.create();
 	struct mux_cache *cache = mux_rig_start(&rig, mux);
 	rig_warm(&rig, queue[0]);
@@ -172,7 +182,7 @@ START_TEST(the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_
 	const struct ip_prefix sources = { test_addr("10.0.4.0"), 28 };
 	const struct test_tuple t = { .src = MUX_ADDRESS, .dst = "203.0.113.10", .src_port = 40000, .dst_port = 80 };
 	const struct test_frame frame = test_tcp(&t, TCP_ACK, NULL, 0);
-	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	load_filters();
 	mux = golden_world.create();
 	encap_sources_init(&mux->worker.settings.encap_sources, &sources, 1, mux->worker.settings.address);
 	mux->worker.spreads_sources = true;
@@ -205,7 +215,7 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 {
 	struct change host = test_put_node(OBJECT_HOST, "server1", "10.1.1.1");
 	host.node.is_shared = host.node.knows_stand_ins = true;
-	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	load_filters();
 	mux = mux_rig_create(&rig);
 	fixture_change(mux, host);
 	fixture_change(mux, test_put_dip("10.1.1.1", "server1", "eth"));
@@ -229,6 +239,58 @@ START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_
 	rig_unload(&rig);
 }
 
+// As a sender leaves it to its NIC.
+static void make_checksum_partial(struct test_frame *f, uint8_t protocol)
+{
+	const uint32_t l4_off = ETH_BYTES + (test_is_ip6(f) ? IP6_BYTES : IP4_BYTES);
+	const uint32_t addr_bytes = test_is_ip6(f) ? 32 : 8;
+	uint8_t *l4 = test_data(f) + l4_off;
+	const uint32_t sum = checksum_add(l4 - addr_bytes, addr_bytes, be16_from((uint16_t)(f->len - l4_off + protocol)));
+	store16(l4 + (protocol == IP_PROTO_TCP ? 16 : 6), checksum_fold(sum));
+}
+
+static void send_with_partial_checksum(struct test_frame whole, uint8_t protocol)
+{
+	struct test_frame partial = whole;
+	struct test_frame out;
+	make_checksum_partial(&partial, protocol);
+	rig_warm(&rig, whole);
+	ck_assert(rig_compare_one(&rig, whole, mux_rig_process, mux, &totals));
+	out = partial;
+	rig.completed = &whole;
+	ck_assert(rig_run(&rig, &out, 0));
+	rig.completed = NULL;
+	ck_assert(mux_rig_process(&whole, mux));
+	rig_assert_equal(&whole, &out, &partial);
+}
+
+START_TEST(a_partial_checksum_leaves_complete_at_any_length)
+{
+	static const struct test_tuple flows[] = {
+		{ .src = "198.51.100.7", .dst = "203.0.113.10", .src_port = 40000, .dst_port = 80 },
+		{ .src = "2001:db8:c::7", .dst = "2001:db8::10", .src_port = 40000, .dst_port = 80 },
+	};
+	uint8_t payload[1300];
+	unsigned seed = 1;
+	for (size_t i = 0; i < sizeof payload; i++)
+		payload[i] = (uint8_t)pick(&seed, 256);
+	rig_has_partial_checksums = true;
+	load_filters();
+	rig_has_partial_checksums = false;
+	mux = mux_rig_create(&rig);
+	mux_rig_add_vip(mux, flows[0].dst, "10.1.1.1");
+	mux_rig_add_vip(mux, flows[1].dst, "2001:db8:1::1");
+	struct mux_cache *cache = mux_rig_start(&rig, mux);
+	for (uint32_t i = 0; i < 2 * sizeof payload; i++) {
+		send_with_partial_checksum(test_tcp(&flows[i % 2], TCP_ACK, payload, i / 2), IP_PROTO_TCP);
+		send_with_partial_checksum(test_udp(&flows[i % 2], payload, i / 2), IP_PROTO_UDP);
+	}
+	ck_assert(path != RIG_XDP || rig.n_by_xdp > totals.n_carried); // which counts only the complete ones
+	mux_cache_destroy(cache);
+	mux_rig_destroy(mux);
+	rig_unload(&rig);
+}
+
 int main(void)
 {
 	const TTest *const tests[] = { the_filters_agree_with_the_mux_on_the_golden_tables,
@@ -236,6 +298,12 @@ int main(void)
 		                           the_filters_agree_with_the_mux_on_histories_pins_stand_ins_lists_and_sources,
 		                           the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_packets,
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
-		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends };
-	return builds_run_suite("cache-mux-filters", tests, sizeof tests / sizeof *tests);
+		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends,
+		                           a_partial_checksum_leaves_complete_at_any_length };
+	path = RIG_TC;
+	const int code = builds_run_suite("cache-mux-filters, tc", tests, sizeof tests / sizeof *tests);
+	if (code != EXIT_SUCCESS)
+		return code;
+	path = RIG_XDP;
+	return builds_run_suite("cache-mux-filters, XDP", tests, sizeof tests / sizeof *tests);
 }

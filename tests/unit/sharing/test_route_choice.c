@@ -116,7 +116,19 @@ START_TEST(routes_to_single_containers_and_link_local_addresses_do_not_count)
 }
 END_TEST
 
-SUITE_MAIN("route_choice", packets_arrive_on_the_other_nic_only_for_a_strict_filter,
-           any_route_of_the_uplink_is_preferred_for_sending, a_tunnel_and_a_missing_route_are_dead_ends,
-           a_sample_lies_in_its_prefix_and_in_no_longer_route,
+START_TEST(only_two_next_hops_on_the_uplink_are_a_multipath)
+{
+	begin();
+	(void)add("0.0.0.0/0", UPLINK, "192.0.2.1", MAIN);
+	(void)add("0.0.0.0/0", NIC, "10.9.0.1", MAIN);
+	(void)add("10.0.0.0/8", UPLINK, "192.0.2.2", MAIN);
+	ck_assert(!route_choice_has_multipath(&facts));
+	(void)add("0.0.0.0/0", UPLINK, "192.0.2.2", MAIN);
+	ck_assert(route_choice_has_multipath(&facts));
+}
+END_TEST
+
+SUITE_MAIN("route_choice", only_two_next_hops_on_the_uplink_are_a_multipath,
+           packets_arrive_on_the_other_nic_only_for_a_strict_filter, any_route_of_the_uplink_is_preferred_for_sending,
+           a_tunnel_and_a_missing_route_are_dead_ends, a_sample_lies_in_its_prefix_and_in_no_longer_route,
            routes_to_single_containers_and_link_local_addresses_do_not_count)

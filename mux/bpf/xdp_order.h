@@ -1,0 +1,128 @@
+// Keeps a flow in order when it changes between XDP and tc. A driver holds back both the frames that XDP sends and
+// those that it passes on, until the end of its poll. So either kind could overtake the other.
+#pragma once
+
+#include "mux/bpf/next_hops.h"
+
+enum {
+	XDP_LANES = 256,
+	POLL_PACKETS = 64, // a poll has no more of them
+	POLL_GAP_US = 250, // and two of its packets are not so far apart
+	PASSED_TIMEOUT_MS = 100, // another filter may take a packet before ours sees it
+};
+
+// The flows of one CPU share these by their hash.
+struct xdp_lane {
+	__u32 sent_number; // of the last packet that XDP has sent
+	__u32 sent_us; // it was no later
+	__u32 passed_flows; // a bit for each flow among the next ones
+	__u16 n_passed; // packets on their way to tc
+	__u16 passed_ms; // since when there are any
+};
+
+struct xdp_lanes {
+	struct xdp_lane lanes[XDP_LANES];
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct xdp_lanes);
+} xdp_lanes SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u64); // that XDP has sent
+} xdp_packets SEC(".maps");
+
+static __always_inline struct xdp_lane *find_xdp_lane(const struct visit *v)
+{
+	struct xdp_lanes *all = bpf_map_lookup_elem(&xdp_lanes, &(__u32){ 0 });
+	if (all == NULL)
+		return NULL;
+	return &all->lanes[cache_lane_of(v->hash) % XDP_LANES];
+}
+
+static __always_inline __u64 *find_xdp_count(void)
+{
+	return bpf_map_lookup_elem(&xdp_packets, &(__u32){ 0 });
+}
+
+// ---- From tc to XDP: once tc has seen all packets of the flow ----
+
+static __always_inline __u32 flow_bit(const struct visit *v)
+{
+	return 1u << (v->hash >> 59);
+}
+
+static __always_inline bool has_passed_any(const struct xdp_lane *lane, __u64 now_ns)
+{
+	return lane->n_passed != 0 && (__u16)(rough_ms(now_ns) - lane->passed_ms) < PASSED_TIMEOUT_MS;
+}
+
+static __always_inline void note_passed_to_tc(const struct visit *v)
+{
+	const __u64 now_ns = coarse_now_ns();
+	struct xdp_lane *lane = find_xdp_lane(v);
+	if (lane == NULL)
+		return;
+	if (!has_passed_any(lane, now_ns))
+		*lane = (struct xdp_lane){ lane->sent_number, lane->sent_us, .passed_ms = rough_ms(now_ns) };
+	lane->n_passed++;
+	lane->passed_flows |= flow_bit(v);
+}
+
+// GRO may have merged `n` packets.
+static __always_inline void note_seen_by_tc(const struct visit *v, __u32 n)
+{
+	if (!settings.uses_xdp)
+		return;
+	struct xdp_lane *lane = find_xdp_lane(v);
+	if (lane != NULL)
+		lane->n_passed = lane->n_passed > n ? lane->n_passed - n : 0;
+}
+
+// ---- From XDP to tc, for a next hop that is due: with the flow's first packet of a poll ----
+
+static __always_inline __u32 rough_us(__u64 ns)
+{
+	return (__u32)(ns >> 10);
+}
+
+static __always_inline bool is_first_of_poll(const struct xdp_lane *lane, __u32 number, __u32 now_us)
+{
+	if (number - lane->sent_number > POLL_PACKETS)
+		return true;
+	const __u32 us_left = lane->sent_us + POLL_GAP_US - now_us;
+	return us_left > COARSE_LAG_MS * 1000 + POLL_GAP_US;
+}
+
+// NULL: the packet must go to tc.
+static __always_inline const struct next_hop *recall_hop_in_order(const struct visit *v, const struct tunnel *t,
+                                                                  bool is_ip6, __u64 now_ns)
+{
+	const struct next_hop wanted = describe_hop(t, is_ip6, now_ns);
+	struct next_hop *hop = find_next_hop(&wanted, now_ns);
+	if (hop == NULL)
+		return NULL;
+	struct xdp_lane *lane = find_xdp_lane(v);
+	const __u64 *n_sent = find_xdp_count();
+	if (lane == NULL || n_sent == NULL)
+		return NULL;
+	if (has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(v)) != 0)
+		return NULL;
+	__u32 now_us = rough_us(now_ns) + COARSE_LAG_MS * 1000;
+	if (is_hop_due(hop, now_ns)) {
+		now_us = rough_us(bpf_ktime_get_ns());
+		if (is_first_of_poll(lane, *n_sent, now_us)) {
+			suspect_hop(hop, now_ns); // the kernel may have no route any more
+			return NULL;
+		}
+	}
+	lane->sent_number = *n_sent;
+	lane->sent_us = now_us;
+	return hop;
+}
