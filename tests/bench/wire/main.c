@@ -32,14 +32,18 @@ static void print_help(void)
 	       "  --workers N   of the mux, each with a queue, 1 to %d                (1)\n"
 	       "  --seconds S   of each of the eight runs, 1 to 60                   (2)\n"
 	       "  --changes N   of the configuration, a second, in every other run   (20)\n"
-	       "  --pinned      the mux's worker on CPU 1, its control thread on CPU 0\n"
+	       "  --pinned      the workers on CPU 1 and the following, the control thread on CPU 0\n"
+	       "  --hugepages   packet buffers in hugepages, of which each program needs up to 256 MB\n"
 	       "  --mux PATH    the mux's program                                    (that of this build)\n"
 	       "  --json        print JSON\n\n"
-	       "  --compare     measure only the full rate, in turns with dpdk-testpmd swapping MAC addresses\n"
+	       "  --compare     measure only the full rate, pinned, in turns with OVS-DPDK and dpdk-testpmd\n"
+	       "                without --flows, first with 1024 flows and then with 1048576\n"
+	       "  --ovs LIST    settings of OVS, from tests/bench/wire/README.md     (the fastest)\n"
+	       "                repeat it to compare several lists\n"
 	       "  --before PATH compare another mux too, such as the last release's; up to %d\n"
 	       "  --rounds N    turns of %d ms for each program, 1 to 1000           (75)\n"
 	       "                a round of floods follows for every %d of them\n",
-	       MEMIF_QUEUES_MAX, COMPARE_MUXES_MAX - 1, COMPARE_TURN_MS, COMPARE_ROUNDS_PER_FLOOD);
+	       MEMIF_QUEUES_MAX, COMPARE_VARIANTS_MAX - 1, COMPARE_TURN_MS, COMPARE_ROUNDS_PER_FLOOD);
 }
 
 static uint32_t read_number(const char *name, uint64_t min, uint64_t max)
@@ -62,13 +66,13 @@ static uint32_t read_power(const char *name, uint64_t max)
 	exit(2);
 }
 
-static void add_before(struct options *o)
+static void add_variant(struct options *o, struct variants *variants, const char *name)
 {
-	if (o->compare.n_muxes == COMPARE_MUXES_MAX) {
-		fprintf(stderr, "wire-bench: --before: at most %d programs\n", COMPARE_MUXES_MAX - 1);
+	if (variants->n == COMPARE_VARIANTS_MAX) {
+		fprintf(stderr, "wire-bench: --%s: at most %d variants of a program\n", name, COMPARE_VARIANTS_MAX);
 		exit(2);
 	}
-	o->compare.muxes[o->compare.n_muxes++] = optarg;
+	variants->items[variants->n++] = optarg;
 	o->is_comparing = true;
 }
 
@@ -81,31 +85,35 @@ static struct options read_options(int argc, char **argv)
 		{ "pinned", no_argument, NULL, 'p' },        { "json", no_argument, NULL, 'j' },
 		{ "mux", required_argument, NULL, 'm' },     { "compare", no_argument, NULL, 'C' },
 		{ "before", required_argument, NULL, 'b' },  { "rounds", required_argument, NULL, 'r' },
+		{ "ovs", required_argument, NULL, 'o' },     { "hugepages", no_argument, NULL, 'H' },
 		{ "help", no_argument, NULL, 'h' },          { 0 },
 	};
 	struct options o = {
-		.world = { .n_vips = 16, .n_dips = 100, .n_flows = 1 << 20, .n_workers = 1 },
-		.compare = { .muxes = { ANANTA_MUX }, .n_muxes = 1, .n_rounds = 75 },
+		.world = { .n_vips = 16, .n_dips = 100, .n_workers = 1 },
+		.compare = { .muxes = { .items = { ANANTA_MUX }, .n = 1 }, .n_rounds = 75 },
 		.seconds = 2,
 		.changes_per_s = 20,
 	};
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;)
 		switch (c) {
 		case 'v': o.world.n_vips = read_power("vips", 128); break;
-		case 'd': o.world.n_dips = read_number("dips", 1, 1000); break;
-		case 'f': o.world.n_flows = read_power("flows", 1 << 24); break;
+		case 'd': o.world.n_dips = read_number("dips", 1, VERIFIER_DIPS_MAX); break;
+		case 'f': o.compare.n_flows = read_power("flows", 1 << 24); break;
 		case 'w': o.world.n_workers = read_number("workers", 1, MEMIF_QUEUES_MAX); break;
 		case 's': o.seconds = read_number("seconds", 1, 60); break;
 		case 'c': o.changes_per_s = read_number("changes", 0, 1000); break;
 		case 'p': o.world.is_pinned = true; break;
-		case 'm': o.compare.muxes[0] = optarg; break;
+		case 'm': o.compare.muxes.items[0] = optarg; break;
 		case 'C': o.is_comparing = true; break;
-		case 'b': add_before(&o); break;
+		case 'b': add_variant(&o, &o.compare.muxes, "before"); break;
+		case 'o': add_variant(&o, &o.compare.switches, "ovs"); break;
+		case 'H': o.world.has_hugepages = true; break;
 		case 'r': o.compare.n_rounds = read_number("rounds", 1, 1000); break;
 		case 'j': o.is_json = true; break;
 		case 'h': print_help(); exit(0);
 		default: exit(2);
 		}
+	o.world.is_pinned |= o.is_comparing; // OVS always pins its workers
 	return o;
 }
 
@@ -142,12 +150,12 @@ static void print_head(const struct options *o, const struct wire *w)
 	const struct world_options *x = &o->world;
 	if (o->is_json)
 		printf("{ \"vips\": %u, \"dips\": %u, \"flows\": %u, \"workers\": %u, \"tsc_ghz\": %.3f, \"runs\": [\n",
-		       x->n_vips, x->n_dips, x->n_flows, x->n_workers, w->tsc_per_us / 1000);
+		       x->n_vips, x->n_dips, w->flows.n, x->n_workers, w->tsc_per_us / 1000);
 	else
 		printf("%u VIPs of %u DIPs, %u flows, %u worker%s, TSC %.3f GHz\n\n"
 		       "                          |------------ calm windows: Mpps and us ------------| |------ all ------|\n"
 		       "   load  changes     calm     Mpps  (all)       p50      p99    p99.9       max       p99  not back\n",
-		       x->n_vips, x->n_dips, x->n_flows, x->n_workers, x->n_workers == 1 ? "" : "s", w->tsc_per_us / 1000);
+		       x->n_vips, x->n_dips, w->flows.n, x->n_workers, x->n_workers == 1 ? "" : "s", w->tsc_per_us / 1000);
 }
 
 static void run(struct world *world, struct wire *w, const struct options *o)
@@ -172,8 +180,10 @@ static void run(struct world *world, struct wire *w, const struct options *o)
 
 static void measure_latencies(struct world *world, const struct options *o)
 {
-	struct forwarder mux;
-	forwarder_start_mux(&mux, world, "mux", o->compare.muxes[0]);
+	struct forwarder mux = { .name = "mux", .n_flows = o->compare.n_flows };
+	if (mux.n_flows == 0)
+		mux.n_flows = COMPARE_MANY_FLOWS;
+	forwarder_start_mux(&mux, world, o->compare.muxes.items[0]);
 	print_head(o, &mux.wire);
 	run(world, &mux.wire, o);
 	if (o->is_json)

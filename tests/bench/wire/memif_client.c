@@ -107,7 +107,7 @@ static struct memif_ring *ring_at(const struct memif_client *c, uint32_t i)
 static uint8_t *make_ring(struct memif_client *c, uint32_t i)
 {
 	struct memif_ring *ring = ring_at(c, i);
-	const size_t frames = 2 * c->n_queues * ring_bytes() + (size_t)i * MEMIF_SLOTS * MEMIF_FRAME_BYTES;
+	const size_t frames = c->n_rings * ring_bytes() + (size_t)i * MEMIF_SLOTS * MEMIF_FRAME_BYTES;
 	ring->cookie = COOKIE;
 	ring->flags = RING_NO_INTERRUPTS;
 	for (uint32_t k = 0; k < MEMIF_SLOTS; k++)
@@ -118,7 +118,7 @@ static uint8_t *make_ring(struct memif_client *c, uint32_t i)
 
 static int make_memory(struct memif_client *c, struct error *err)
 {
-	c->n_bytes = 2 * c->n_queues * (ring_bytes() + (size_t)MEMIF_SLOTS * MEMIF_FRAME_BYTES);
+	c->n_bytes = c->n_rings * (ring_bytes() + (size_t)MEMIF_SLOTS * MEMIF_FRAME_BYTES);
 	c->memory_fd = memfd_create(NAME, MFD_ALLOW_SEALING | MFD_CLOEXEC);
 	if (c->memory_fd < 0 || fcntl(c->memory_fd, F_ADD_SEALS, F_SEAL_SHRINK) != 0 ||
 	    ftruncate(c->memory_fd, (off_t)c->n_bytes) != 0)
@@ -126,12 +126,14 @@ static int make_memory(struct memif_client *c, struct error *err)
 	c->memory = mmap(NULL, c->n_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, c->memory_fd, 0);
 	if (c->memory == MAP_FAILED)
 		return error_set(err, ERR_NO_MEMORY, "memif: no memory for %zu bytes", c->n_bytes);
+	if (c->n_rings > 2 * c->n_queues)
+		(void)make_ring(c, c->n_queues);
 	for (uint32_t i = 0; i < c->n_queues; i++) {
 		struct memif_queue *q = &c->queues[i];
 		q->out = ring_at(c, i);
 		q->out_frames = make_ring(c, i);
-		q->in = ring_at(c, c->n_queues + i);
-		q->in_frames = make_ring(c, c->n_queues + i);
+		q->in = ring_at(c, c->n_rings - c->n_queues + i);
+		q->in_frames = make_ring(c, c->n_rings - c->n_queues + i);
 	}
 	return 0;
 }
@@ -169,7 +171,7 @@ static int greet(struct memif_client *c, struct error *err)
 		code = ask(c, &init, -1, ACK, err);
 	if (code == 0)
 		code = ask(c, &region, c->memory_fd, ACK, err);
-	for (uint32_t i = 0; i < 2 * c->n_queues && code == 0; i++)
+	for (uint32_t i = 0; i < c->n_rings && code == 0; i++)
 		code = add_ring(c, i, err);
 	return code == 0 ? ask(c, &connect, -1, CONNECTED, err) : code;
 }
@@ -186,12 +188,13 @@ static int try_connect(struct memif_client *c, const char *path, struct error *e
 }
 
 // A server refuses until its port is started.
-int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_queues, uint32_t timeout_ms,
-                         struct error *err)
+int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_queues, bool has_spare_ring,
+                         uint32_t timeout_ms, struct error *err)
 {
 	int code = ERR_IO;
 	for (uint32_t ms = 0; code != 0 && ms < timeout_ms; ms += RETRY_MS) {
 		*c = (struct memif_client){ .socket = -1, .memory_fd = -1, .n_queues = n_queues };
+		c->n_rings = 2 * n_queues + has_spare_ring;
 		code = try_connect(c, path, err);
 		if (code == 0)
 			break;
@@ -205,7 +208,7 @@ int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_qu
 
 void memif_client_close(struct memif_client *c)
 {
-	for (uint32_t i = 0; i < 2 * c->n_queues; i++)
+	for (uint32_t i = 0; i < c->n_rings; i++)
 		if (c->interrupts[i] > 0)
 			close(c->interrupts[i]);
 	if (c->socket >= 0)

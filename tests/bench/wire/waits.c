@@ -10,6 +10,7 @@
 #include "common/base/text.h"
 
 #define WORKER "-worker" // DPDK 22.11 names them rte-worker-1, and 24.11 dpdk-worker1
+#define OVS_WORKER "pmd-c"
 
 // The text of a file of /proc; "" when there is none.
 static void read_text(int fd, char *buf, size_t size)
@@ -27,7 +28,7 @@ static bool is_worker(const char *task)
 	read_text(fd, name, sizeof name);
 	if (fd >= 0)
 		close(fd);
-	return strstr(name, WORKER) != NULL;
+	return strstr(name, WORKER) != NULL || strstr(name, OVS_WORKER) != NULL;
 }
 
 static void add(struct waits *w, const char *task)

@@ -9,15 +9,8 @@
 #include "common/base/memory.h"
 #include "common/packet/arp.h"
 #include "tests/bench/common/machine.h"
-#include "tests/support/packet_builder.h"
 
-#define FRAME_BYTES 60 // with the FCS, which memif has not, 64
 #define BURST 32
-#define FIRST_VIP 0xcb007100u // 203.0.113.0
-#define CLIENTS 0x20000000u
-#define AT_ADDRESSES 26 // in the frame
-#define AT_PORT 34
-#define AT_STAMP 38
 
 static double tsc_per_us(void)
 {
@@ -34,20 +27,15 @@ static double tsc_per_us(void)
 
 static void fill_slots(struct memif_queue *q)
 {
-	struct test_tuple t = { .src = "198.51.100.7", .dst = "203.0.113.0", .src_port = 40000, .dst_port = 80 };
-	struct test_frame f = test_tcp(&t, TCP_ACK, NULL, 6);
-	CHECK(f.len == FRAME_BYTES);
 	for (uint32_t i = 0; i < MEMIF_SLOTS; i++) {
-		memcpy(memif_out_frame(q, (uint16_t)i), test_data(&f), f.len);
-		q->out->slots[i].length = f.len;
+		frame_init(memif_out_frame(q, (uint16_t)i));
+		q->out->slots[i].length = FRAME_BYTES;
 	}
 }
 
-void wire_init(struct wire *w, struct memif_client *memif, const struct waits *waits, uint32_t n_vips, uint32_t n_flows)
+void wire_init(struct wire *w, struct memif_client *memif, const struct waits *waits, struct flows flows)
 {
-	*w = (struct wire){
-		.memif = memif, .waits = waits, .tsc_per_us = tsc_per_us(), .n_vips = n_vips, .n_flows = n_flows
-	};
+	*w = (struct wire){ .memif = memif, .waits = waits, .tsc_per_us = tsc_per_us(), .flows = flows };
 	w->all.ns = memory_array(WIRE_SAMPLES_MAX, sizeof *w->all.ns);
 	w->calm.ns = memory_array(WIRE_SAMPLES_MAX, sizeof *w->calm.ns);
 	CHECK(w->all.ns != NULL && w->calm.ns != NULL);
@@ -65,6 +53,7 @@ void wire_fini(struct wire *w)
 
 struct run {
 	struct wire *w;
+	struct verifier *verifier;
 	uint64_t begun; // times are of the time stamp counter
 	uint64_t paced; // since when packets are due: the beginning, or the last disturbance,
 	uint64_t n_paced; // and how many of them were sent
@@ -77,14 +66,13 @@ struct run {
 	uint32_t until_sample;
 };
 
-static void write_frame(const struct run *r, uint8_t *frame, uint64_t number, uint64_t stamp)
+static uint64_t next_stamp(const struct run *r, uint64_t now)
 {
-	const uint64_t flow = (number & (r->w->n_flows - 1)) * 0x9e3779b97f4a7c15ULL;
-	const uint32_t src = CLIENTS | (uint32_t)(flow >> 36);
-	const uint32_t dst = FIRST_VIP + (uint32_t)(number & (r->w->n_vips - 1));
-	store64(frame + AT_ADDRESSES, (uint64_t)be32_from(dst) << 32 | be32_from(src));
-	store16(frame + AT_PORT, (be16)(flow >> 20));
-	store64(frame + AT_STAMP, stamp);
+	if (r->verifier != NULL)
+		return r->w->n_sent;
+	if (r->tsc_per_packet == 0)
+		return now;
+	return r->paced + (uint64_t)((double)r->n_paced * r->tsc_per_packet);
 }
 
 static uint32_t room_of(const struct memif_queue *q)
@@ -110,9 +98,8 @@ static void send(struct run *r, struct memif_queue *q, uint64_t now)
 		return;
 	const uint16_t head = atomic_load_explicit(&q->out->head, memory_order_relaxed);
 	for (uint32_t i = 0; i < n; i++, r->n_paced++) {
-		const uint64_t stamp =
-			r->tsc_per_packet == 0 ? now : r->paced + (uint64_t)((double)r->n_paced * r->tsc_per_packet);
-		write_frame(r, memif_out_frame(q, (uint16_t)(head + i)), r->w->n_sent++, stamp);
+		const uint64_t stamp = next_stamp(r, now);
+		frame_set_flow(memif_out_frame(q, (uint16_t)(head + i)), r->w->flows, r->w->n_sent++, stamp);
 	}
 	r->n_sent += n;
 	atomic_store_explicit(&q->out->head, (uint16_t)(head + n), memory_order_release);
@@ -139,13 +126,24 @@ static void answer_arp(struct memif_queue *q, const uint8_t *frame, uint32_t len
 
 static void sample(struct run *r, const uint8_t *frame, uint64_t now)
 {
-	const uint64_t stamp = load64(frame + r->w->added_bytes + AT_STAMP);
+	const uint64_t stamp = load64(frame + r->w->added_bytes + FRAME_AT_STAMP);
 	r->until_sample = WIRE_SAMPLE;
 	if (stamp < r->begun)
 		return; // of the run before
 	const uint32_t ns = (uint32_t)((double)(now - stamp) * 1000 / r->w->tsc_per_us);
 	if (r->w->all.n < WIRE_SAMPLES_MAX)
 		r->w->all.ns[r->w->all.n++] = ns;
+}
+
+// Reads only the length of most frames, so that the sink is faster than any forwarder.
+static bool is_forwarded(struct run *r, const uint8_t *frame, uint32_t len)
+{
+	if (len == FRAME_BYTES + r->w->added_bytes && r->verifier == NULL)
+		return true;
+	if (!frame_is_forwarded(frame, len))
+		return false;
+	r->w->added_bytes = len - FRAME_BYTES;
+	return true;
 }
 
 static void receive(struct run *r, struct memif_queue *q, uint64_t now)
@@ -157,9 +155,11 @@ static void receive(struct run *r, struct memif_queue *q, uint64_t now)
 	for (; q->n_taken != end; q->n_taken++) {
 		struct memif_slot *slot = &q->in->slots[q->n_taken % MEMIF_SLOTS];
 		const uint8_t *frame = memif_in_frame(q, q->n_taken);
-		if (slot->length == FRAME_BYTES + r->w->added_bytes) {
+		if (is_forwarded(r, frame, slot->length)) {
 			r->n_received++;
-			if (--r->until_sample == 0)
+			if (r->verifier != NULL)
+				verifier_on_frame(r->verifier, frame, slot->length);
+			else if (--r->until_sample == 0)
 				sample(r, frame, now);
 		} else {
 			answer_arp(q, frame, slot->length);
@@ -286,7 +286,7 @@ void wire_run(struct wire *w, const struct wire_load *load, struct wire_figures 
 {
 	const uint32_t n = load->ms * 1000 / WIRE_WINDOW_US;
 	struct window *windows = memory_array(n, sizeof *windows);
-	struct run r = { .w = w, .begun = ticks_now(), .until_sample = WIRE_SAMPLE };
+	struct run r = { .w = w, .verifier = load->verifier, .begun = ticks_now(), .until_sample = WIRE_SAMPLE };
 	CHECK(windows != NULL);
 	for (uint32_t k = 0; k < w->memif->n_queues; k++)
 		receive(&r, &w->memif->queues[k], r.begun); // the rest of the run before

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "tests/bench/wire/memif_client.h"
+#include "tests/bench/wire/verifier.h"
 #include "tests/bench/wire/waits.h"
 
 #define WIRE_WINDOW_US 2000
@@ -33,9 +34,8 @@ struct wire {
 	struct memif_client *memif;
 	const struct waits *waits; // of the mux's workers
 	double tsc_per_us;
-	uint32_t n_vips; // a power of two
-	uint32_t n_flows; // likewise
-	uint32_t added_bytes; // the outer header of a forwarded frame; 0 unless set
+	struct flows flows;
+	uint32_t added_bytes; // the outer headers of the latest forwarded frame
 	uint64_t n_sent; // ever; the number of the next packet
 	struct wire_samples all;
 	struct wire_samples calm;
@@ -45,6 +45,7 @@ struct wire_load {
 	double pps; // 0: as many as the mux takes
 	uint32_t ms;
 	bool is_windowed; // the generator keeps at most WIRE_IN_FLIGHT packets under way for each queue
+	struct verifier *verifier; // gets each forwarded frame, unless it is NULL. No latencies are measured then
 };
 
 struct wire_latencies {
@@ -62,8 +63,7 @@ struct wire_figures {
 	struct wire_latencies all;
 };
 
-void wire_init(struct wire *w, struct memif_client *memif, const struct waits *waits, uint32_t n_vips,
-               uint32_t n_flows);
+void wire_init(struct wire *w, struct memif_client *memif, const struct waits *waits, struct flows flows);
 void wire_fini(struct wire *w);
 
 void wire_run(struct wire *w, const struct wire_load *load, struct wire_figures *ret_figures);

@@ -1,5 +1,6 @@
 #include "tests/bench/wire/world.h"
 
+#include <errno.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +48,16 @@ static void configure_vip(struct world *w, uint32_t vip, uint32_t turn)
 
 // ---- life ----
 
+// On a busy machine, the scheduler would otherwise let the generator share a worker's CPU.
+static void pin_generator(void)
+{
+	cpu_set_t cpus;
+	CPU_ZERO(&cpus);
+	CPU_SET(0, &cpus);
+	if (sched_setaffinity(0, sizeof cpus, &cpus) != 0)
+		die("CPU 0", strerror(errno));
+}
+
 void world_begin(struct world *w, const struct world_options *options)
 {
 	memset(w, 0, sizeof *w);
@@ -56,6 +67,8 @@ void world_begin(struct world *w, const struct world_options *options)
 	(void)cluster_leader(&w->cluster);
 	for (uint32_t i = 0; i < options->n_vips; i++)
 		configure_vip(w, i, 0);
+	if (options->is_pinned)
+		pin_generator();
 }
 
 void world_end(struct world *w)
