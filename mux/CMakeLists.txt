@@ -25,6 +25,7 @@ ananta_pure_library(mux_core SOURCES
   core/path/explain/mux_explain.c
   core/path/fragment_path.c
   core/path/gate.c
+  core/path/kernel_gate.c
   core/path/limit_signs.c
   core/path/member_tunnel.c
   core/path/history_path.c

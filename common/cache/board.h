@@ -7,11 +7,6 @@
 #include "common/cache/layout.h"
 #include "common/packet/capture/filter.h"
 
-static inline bool cache_addr_is_ip6(const uint64_t addr[2])
-{
-	return addr[0] != 0 || (be32)addr[1] != be32_from(0xffff);
-}
-
 // Starts the lists of both families with the martians, and with the clients that `capture` may be about. It can be
 // NULL.
 void board_begin_kept(struct cache_kept ret_kept[2], const struct capture_filter *capture);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 
 _Static_assert(sizeof(union cache_cell) == CELL_ROOTS * sizeof(uint32_t), "the roots of a list lie side by side");
@@ -159,6 +160,18 @@ uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table)
 	if (first != 0)
 		c->items[first].table = table;
 	return first;
+}
+
+uint32_t cells_put_limits(struct cells *c, const struct cache_limits *limits)
+{
+	const uint64_t id = hash_bytes(limits, sizeof *limits, 0);
+	uint32_t block = cells_find(c, id);
+	if (block != 0)
+		return memcmp(&c->items[block].limits, limits, sizeof *limits) == 0 ? block : 0;
+	block = add_block(c, id, 1);
+	if (block != 0)
+		c->items[block].limits = *limits;
+	return block;
 }
 
 uint32_t cells_put_list(struct cells *c, const struct access_list *list)

@@ -33,6 +33,7 @@ void cells_free(struct cells *c, uint32_t first, uint32_t n);
 // These return a block's first cell. 0: there is no such block, or no room for it.
 uint32_t cells_find(const struct cells *c, uint64_t id);
 uint32_t cells_put_list(struct cells *c, const struct access_list *list);
+uint32_t cells_put_limits(struct cells *c, const struct cache_limits *limits);
 uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table); // the caller fills DIPs and owners
 
 static inline struct cache_dip *cells_dip(const struct cells *c, uint32_t table, uint32_t i)

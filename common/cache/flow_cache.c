@@ -250,6 +250,7 @@ static void for_each_block(struct flow_cache *c, const struct cache_entry *e, vo
 	visit(&c->cells, e->table);
 	visit(&c->cells, e->earlier_table);
 	visit(&c->cells, e->list);
+	visit(&c->cells, e->limits);
 }
 
 // A VIP gets another entry only while it has fewer than are free, so a flood always leaves room for the other VIPs.
@@ -302,6 +303,7 @@ static void count_traffic(struct flow_cache *c, uint32_t place)
 		                                   .cookie = n->cookie,
 		                                   .counts = added.counts,
 		                                   .of_limits = added.of_limits,
+		                                   .n_offered = n_packets,
 		                                   .is_open = *tag_at(c, place) != CACHE_CLOSED };
 	c->program.count(c->program.user, &traffic);
 }

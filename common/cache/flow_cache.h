@@ -31,6 +31,8 @@ struct cache_memory {
 	uint32_t n_pin_sets;
 	struct cache_cpu *cpus; // of a mux (mux_layout.h)
 	uint32_t n_cpus;
+	struct cache_budgets *budgets; // of a mux (mux/core/overload/budgets.h)
+	uint32_t n_budget_bytes;
 };
 
 // What the program wants to remember of an entry.
@@ -55,6 +57,7 @@ struct cache_traffic {
 	struct cache_cookie cookie;
 	struct cache_counts counts;
 	const uint32_t *of_limits; // by enum cache_limit_count
+	uint64_t n_offered; // packets, whether forwarded or dropped
 	bool is_open; // otherwise the flow may be ending, or gone
 };
 

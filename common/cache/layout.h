@@ -3,6 +3,7 @@
 // of it but the reports, which it asks for with a struct cache_request.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/cache/punt.h"
@@ -34,6 +35,11 @@ struct cache_key {
 	uint16_t protocol;
 	uint16_t action; // enum cache_action
 };
+
+static inline bool cache_addr_is_ip6(const uint64_t addr[2])
+{
+	return addr[0] != 0 || (uint32_t)addr[1] != 0xffff0000u;
+}
 
 // Bytes are those of the packets without their tunnels. The counts wrap around.
 struct cache_counts {
@@ -73,9 +79,10 @@ struct cache_entry {
 	uint16_t reply_mtu; // of CACHE_SERVE, like the next one
 	uint16_t mss;
 	uint16_t may_open; // the filters also carry packets that begin a flow
-	// The first cells of a bucket table and of an access list. 0: there is none.
+	// The first cells of a bucket table, an access list and a mux's limits. 0: there is none.
 	uint32_t table;
 	uint32_t list;
+	uint32_t limits;
 	// While the agent of the server `addr` may be restarting: the table from before, and that DIP as pins name it.
 	uint32_t earlier_table;
 	uint32_t awaited;
@@ -145,7 +152,19 @@ struct cache_node {
 	uint32_t first_node;
 };
 
+// Of a VIP at a mux. The prices are those of struct policy_limits.
+struct cache_limits {
+	uint64_t syn;
+	uint64_t packet;
+	uint64_t bits;
+	uint16_t burst_ms; // 0: only the mux's max_pps applies
+	uint16_t weight; // of its fair share
+	uint16_t slot;
+	uint16_t is_service; // real clients may send to this port (mux/core/path/limit_signs.h)
+};
+
 union cache_cell {
+	struct cache_limits limits;
 	struct cache_counts counts;
 	uint32_t of_limits[CACHE_LIMIT_COUNTS];
 	struct cache_block block;

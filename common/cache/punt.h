@@ -13,7 +13,7 @@
 	X(LARGE_FRAME, "large_frame", "the kernel cannot segment this large frame correctly") \
 	X(CLIENT, "client", "the program must see this client, for example because it runs on this machine") \
 	X(ORDER, "order", "an earlier packet of the flow is still with the program") \
-	X(NEW_FLOW, "new_flow", "the program must decide whether a flow may begin, for example under a limit of SYNs") \
+	X(NEW_FLOW, "new_flow", "the program must decide whether a flow may begin") \
 	X(PIN, "pin", "the mux must look for the flow's pin, or move it") \
 	X(OTHER_FAMILY, "other_family", "the tunnel and the packet have different address families") \
 	X(NOT_FROM_MUX, "not_from_mux", "the tunnel does not come from a mux") \
@@ -29,9 +29,9 @@
 // by number, so a new reason goes to the end here, too.
 #define PUNT_REASONS_OF_WORKERS(X) \
 	X(CACHE_OFF, "cache_off", "`uplink.cache_entries` is 0, or the kernel has refused the flow cache") \
-	X(MAX_PPS, "max_pps", "the mux has `max_pps`, and must count each packet") \
+	X(MAX_PPS, "max_pps", "an older mux has `max_pps`, and must count each packet") \
 	X(CACHE_FULL, "cache_full", "the flow cache has no room; raise `uplink.cache_entries`") \
-	X(RATE_LIMIT, "rate_limit", "the VIP has a limit of packets or bits, or the DIP has an egress limit") \
+	X(RATE_LIMIT, "rate_limit", "the DIP has an egress limit") \
 	X(CAPTURE, "capture", "a running capture may need the packet") \
 	X(NO_ENDPOINT, "no_endpoint", "the node has no endpoint and no lease for this port") \
 	X(NO_BACKEND, "no_backend", "the endpoint has no usable DIP") \

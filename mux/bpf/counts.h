@@ -3,7 +3,8 @@
 
 #include "common/bpf/cache.h"
 
-// No filter interrupts another one, so a CPU's own counter needs no atomic instruction.
+// A CPU's own counter needs no atomic instruction. Only a real-time kernel lets one filter interrupt another one, and
+// may then lose a count.
 #define ADD_COUNT(ref, counter, n)               \
 	do {                                         \
 		if (((ref)&CACHE_PER_CPU) != 0)          \
@@ -41,4 +42,16 @@ static __always_inline void count_denied(const struct cache_entry *e, __u32 n_pa
 		return;
 	ADD_COUNT(ref, cell->counts.denied, n_packets);
 	ADD_COUNT(ref, cell->counts.denied_bytes, n_bytes);
+}
+
+// `which` is an enum cache_limit_count. The result means nothing, but a global function must have one.
+__noinline int count_of_limits(__u32 ref, __u32 which, __u32 n_packets, __u32 n_dropped_bytes)
+{
+	union cache_cell *first = find_counters(ref, 0);
+	union cache_cell *second = find_counters(ref, 1);
+	if (first == NULL || second == NULL)
+		return 0;
+	ADD_COUNT(ref, second->of_limits[which % CACHE_LIMIT_COUNTS], n_packets);
+	ADD_COUNT(ref, first->counts.denied_bytes, n_dropped_bytes);
+	return 0;
 }

@@ -4,6 +4,7 @@
 
 #include "common/bpf/clients.h"
 #include "common/bpf/tickets.h"
+#include "mux/bpf/budget.h"
 #include "mux/bpf/counts.h"
 #include "mux/bpf/restarts.h"
 #include "mux/bpf/samples.h"
@@ -24,6 +25,7 @@ struct wrapping {
 	struct tunnel tunnel;
 	__u64 now_ns;
 	__u32 place; // of its entry
+	struct budget budget; // of that entry, once its access list has allowed the packet
 	__u32 segment_bytes;
 	__u32 n_packets;
 	enum punt_reason reason; // of LEFT, under tc
@@ -94,8 +96,17 @@ SUBPROGRAM enum wrap_outcome decide_wrapping(struct wrapping *w)
 		return punt(w, PUNT_CLIENT);
 	if (is_denied(e, &w->packet))
 		return deny(e, w);
+	w->budget = (struct budget){ e->limits, e->counters };
 	w->reason = choose_tunnel(e, w);
 	return w->reason == PUNT_NONE ? WRAPPED : LEFT;
+}
+
+static __always_inline enum wrap_outcome apply_limits(struct wrapping *w)
+{
+	if (budget_admits(&w->budget, &w->visit, w->n_packets, &w->reason))
+		return w->reason == PUNT_NONE ? WRAPPED : LEFT;
+	sample_packet(&w->visit.key, w->n_packets);
+	return DROPPED;
 }
 
 // ---- Carrying it out ----
@@ -128,6 +139,8 @@ SUBPROGRAM enum wrap_outcome wrap_by_xdp(struct xdp_md *xdp, struct wrapping *w)
 	const struct next_hop *hop = recall_hop_in_order(&w->visit, &w->tunnel, w->packet.is_ip6, w->now_ns);
 	if (hop == NULL || !complete_checksum(xdp, &w->packet, &w->visit))
 		return LEFT;
+	if (w->budget.limits != 0 && apply_limits(w) == DROPPED) // only now, or a packet that tc gets would pay twice
+		return DROPPED;
 	return wrap_and_count(XDP_FRAME(xdp), w, hop);
 }
 
@@ -142,7 +155,10 @@ static __always_inline enum wrap_outcome cache_wrap(struct frame f, struct wrapp
 	w->tunnel = (struct tunnel){ .tos = w->visit.tos };
 	w->now_ns = coarse_now_ns();
 	w->place = NO_PLACE;
-	const enum wrap_outcome outcome = decide_wrapping(w);
+	w->budget = (struct budget){ 0 };
+	enum wrap_outcome outcome = decide_wrapping(w);
+	if (!f.is_xdp && w->budget.limits != 0)
+		outcome = apply_limits(w);
 	if (outcome != WRAPPED)
 		return outcome;
 	return f.is_xdp ? wrap_by_xdp(f.xdp, w) : wrap_by_tc(f.skb, w);

@@ -289,6 +289,11 @@ static uint32_t let_in(struct loop *l, const struct mux_tables *tables, struct r
 	return n_in;
 }
 
+static uint32_t admit_by_max_pps(struct loop *l, uint32_t n)
+{
+	return l->cache != NULL ? mux_cache_admit(l->cache, n) : packet_budget_take(&l->budget, n, l->worker.now);
+}
+
 // Takes packets for VIPs through the gate, max_pps and the pipeline. Returns how many reached the pipeline.
 // One pass parses each packet once. When many are shed, the gate goes first, so that the rest form full bursts.
 static uint32_t serve(struct loop *l, const struct mux_tables *tables, struct rte_mbuf **mbufs, uint32_t n)
@@ -297,7 +302,7 @@ static uint32_t serve(struct loop *l, const struct mux_tables *tables, struct rt
 	if (l->capture == NULL && l->budget.per_s == 0 && !overload_sheds_much(&l->gate->overload))
 		return n - process(l, gate, tables, mbufs, n);
 	const uint32_t n_in = gate == NULL ? n : let_in(l, tables, mbufs, n);
-	const uint32_t n_passing = gate_is_policing(l->gate) ? n_in : packet_budget_take(&l->budget, n_in, l->worker.now);
+	const uint32_t n_passing = gate_is_policing(l->gate) ? n_in : admit_by_max_pps(l, n_in);
 	(void)process(l, NULL, tables, mbufs, n_passing);
 	if (n_passing < n_in)
 		drop_over(l, mbufs + n_passing, n_in - n_passing);
@@ -322,7 +327,10 @@ static void end_window(struct loop *l, struct mono_time now)
 	const uint64_t n_missed = atomic_load_explicit(&l->all->rx_missed, memory_order_relaxed);
 	l->gate->seen.n_missed = n_missed - l->n_missed;
 	l->n_missed = n_missed;
-	gate_end_window(l->gate, now);
+	if (l->cache != NULL)
+		mux_cache_end_window(l->cache, now);
+	else
+		gate_end_window(l->gate, now);
 }
 
 // Whatever a gateway sends shows that it is there: own traffic, such as BFD's, and the first of the other packets.
@@ -510,6 +518,8 @@ static int run(void *arg)
 {
 	struct loop *l = arg;
 	struct workers *all = l->all;
+	// A flood that stays in the kernel wakes nobody, but needs its fair shares just as soon.
+	const uint32_t sleep_us = l->cache != NULL && l->budget.per_s != 0 ? OVERLOAD_WINDOW_US : TEND_US;
 	dpdk_poller_adopt_thread();
 	watchdog_counter_adopt(l->iterations);
 	if (l->idx == 0)
@@ -521,7 +531,7 @@ static int run(void *arg)
 		watchdog_counter_increment(l->iterations);
 		dpdk_rcu_quiescent(&all->rcu, l->idx);
 		if (dpdk_poller_linger(&l->poller) == IDLING_SLEEP)
-			dpdk_poller_wait(&l->poller, &all->rcu, l->idx, TEND_US);
+			dpdk_poller_wait(&l->poller, &all->rcu, l->idx, sleep_us);
 	}
 	dpdk_rcu_offline(&all->rcu, l->idx);
 	return 0;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "mux/dpdk/frame_uplink.h"
 
 // ---- life ----
@@ -131,19 +132,25 @@ void workers_watch_gateways(struct workers *w)
 	l->gateways = gateway_list_of_segment(&l->worker.neighbors, &l->worker.neighbors6);
 }
 
+static uint64_t read_monotonic_ns(const void *user)
+{
+	return clock_us(CLOCK_MONOTONIC) * 1000;
+}
+
 int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err)
 {
 	struct loop *l = w->loops[0];
 	w->punts = memory_array(1, sizeof *w->punts);
 	if (w->punts == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (memory == NULL || l->budget.per_s != 0) {
-		w->punts->of_all = memory == NULL ? PUNT_CACHE_OFF : PUNT_MAX_PPS;
+	if (memory == NULL) {
+		w->punts->of_all = PUNT_CACHE_OFF;
 		return 0;
 	}
 	if (memory->pins != NULL)
 		loop_move_pins(l, memory->pins);
-	l->cache = mux_cache_create(memory, &l->worker, l->samples);
+	l->cache =
+		mux_cache_create(memory, &l->worker, l->samples, l->gate, (struct gate_clock){ .read_ns = read_monotonic_ns });
 	if (l->cache == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the flow cache");
 	mux_cache_count_punts(l->cache, w->punts);

@@ -86,7 +86,7 @@ void workers_add_gateway(struct workers *w, const struct ip_addr *gateway);
 void workers_watch_gateways(struct workers *w);
 
 // On a shared uplink, before the start and after the gateways: the only worker gets a flow cache, and counts punts.
-// It gets no cache if `memory` is NULL, or if it has max_pps, which counts each packet. ERR_NO_MEMORY.
+// It gets no cache if `memory` is NULL. ERR_NO_MEMORY.
 NODISCARD int workers_use_cache(struct workers *w, const struct cache_memory *memory, struct error *err);
 
 // Each on an lcore of the EAL. ERR_IO.

@@ -188,8 +188,9 @@ class Promises(CacheTest):
                                       "--connections", 4, "--rate", 2_000_000, "--seconds", 600)
                 for _ in range(5):
                     self.wait_counted(mux=name)
-                    self.change(vip, limits={"pps": 1_000_000_000})
-                    self.change(vip)
+                    trace = pathlib.Path(self.lab.directory, "leaving.pcapng")
+                    self.lab.anantactl("capture", "--vip", vip, "--seconds", "1", str(trace))
+                    trace.unlink()
                 load.send_signal(signal.SIGTERM)
                 outcome = json.loads(load.communicate()[0])
                 self.assertEqual([outcome[figure] for figure in ("sent", "lost", "reordered")], [4, 0, 0], outcome)

@@ -1,7 +1,6 @@
 """Each packet that the filters of a shared uplink leave to a program has a counted reason, and operators see them."""
 
 import collections
-import json
 import pathlib
 import signal
 
@@ -37,15 +36,14 @@ def assert_all_explained(lab, server="server1"):
 @on_each_path
 class Sums(TrafficTest):
     @only_with_servers("only filters punt")
-    @punted("a limit sees each packet")
-    def test_a_limit_and_a_ping_show_as_reasons_and_no_packet_lacks_one(self):
-        self.put(document(self.vip, endpoint(self.backends[:1])) | {"limits": {"pps": 1_000_000}})
+    @punted("the test sends a ping")
+    def test_a_ping_shows_as_a_reason_and_no_packet_lacks_one(self):
+        self.put(document(self.vip, endpoint(self.backends[:1])))
         self.lab.wait_announced(self.vip)
         self.route_through(self.muxes[0])
         for _ in range(20):
             self.connect("client1", self.vip, 80)
         self.lab.exec("client1", "ping", "-c", "1", self.vip)
-        wait_reason(self.lab, self.vip, "rate_limit", muxes=20)
         self.assertEqual(reasons(self.lab, self.vip, "muxes")["protocol"], 1)
         for server in self.muxes:  # with the traffic of the lab's earlier tests
             assert_all_explained(self.lab, server)
@@ -66,9 +64,6 @@ class Punts(CacheTest):
             self.assert_carries(stream, 1 << 20)
             self.check_unusual_packets(vip)
             self.check_capture(vip, stream)
-            self.change(vip, limits={"pps": 1_000_000_000})
-            self.assert_carries(stream, 1 << 20)
-            wait_reason(self.lab, vip, "rate_limit", muxes=(1 << 20) // 1500)
         self.check_views(self.vips[0])
         self.check_denial(self.vips[1])
         assert_all_explained(self.lab)
@@ -102,7 +97,7 @@ class Punts(CacheTest):
         self.assert_dropped(ends, "mux", "cache_denied")
 
     def check_views(self, vip):
-        self.assertRegex(self.lab.anantactl("vip", "show", vip).stdout, r"(?m)^kernel +carried [1-9].* at the muxes; the rest: rate_limit .*\n.* at the hosts")
+        self.assertRegex(self.lab.anantactl("vip", "show", vip).stdout, r"(?m)^kernel +carried [1-9].* at the muxes; the rest: .*capture .*\n.* at the hosts")
         for kind in ("mux", "host"):
             self.assertRegex(self.lab.anantactl(kind, "show", "server1").stdout, r"(?m)^kernel +carried [1-9].* capture ")
         metrics = self.lab.anantactl("metrics").stdout
@@ -113,11 +108,9 @@ class Punts(CacheTest):
     def check_without_cache(self, vip):
         self.stop_all()
         self.turn_off("ananta-agent")
-        config = pathlib.Path(self.lab.directory, "server1", "mux.json")
-        config.write_text(json.dumps({**json.loads(config.read_text()), "max_pps": 1_000_000}))
+        self.turn_off("ananta-mux")
         for program in PROGRAMS:
             self.start(program)
         self.talk(self.connect(vip), 10)
-        wait_reason(self.lab, vip, "max_pps", muxes=10)
-        wait_reason(self.lab, vip, "cache_off", hosts=20)
+        wait_reason(self.lab, vip, "cache_off", muxes=10, hosts=20)
         assert_all_explained(self.lab)

@@ -63,7 +63,8 @@ static void share_uplink(struct sim *s, uint32_t mux)
 	if (memory == NULL)
 		return;
 	core->pins.sets = (struct pin_set *)memory->pins;
-	core->cache = mux_cache_create(memory, &core->worker, &core->samples);
+	static struct gate unused_gate; // no simulated VIP has limits
+	core->cache = mux_cache_create(memory, &core->worker, &core->samples, &unused_gate, (struct gate_clock){ 0 });
 	CHECK(core->cache != NULL);
 }
 

@@ -19,3 +19,11 @@ struct fair_demand {
 
 // The level for n demands; capacity and each demand below 2^32 packets, weights together below 2^32.
 uint64_t fair_share_level(const struct fair_demand *demands, uint32_t n, uint64_t capacity);
+
+#define FAIR_SHARE_BURST_US 100000 // what was not used for so long may come at once
+
+// The share of this weight, at a level other than FAIR_SHARE_UNLIMITED.
+static inline uint64_t fair_share_pps(uint64_t level, uint32_t weight)
+{
+	return (level * weight >> FAIR_SHARE_SHIFT) + 1;
+}

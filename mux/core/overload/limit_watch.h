@@ -8,9 +8,9 @@
 
 #include "common/model/dip_traffic.h"
 #include "mux/core/counters.h"
+#include "mux/core/overload/seen_syns.h"
 
 #define LIMIT_WATCH_CLEAN_S 5
-#define LIMIT_WATCH_FLOOD_SYNS 100 // in a second: above that, only retransmissions show a client
 
 struct limit_counts {
 	uint64_t passed;

@@ -15,11 +15,17 @@ void gate_init(struct gate *g, uint64_t max_pps, struct mono_time now)
 	g->window = 1;
 	g->level = FAIR_SHARE_UNLIMITED;
 	g->dues = g->own_dues;
+	g->syns = &g->own_syns;
 }
 
 void gate_share_limits(struct gate *g, struct gate *other)
 {
 	g->dues = other->own_dues;
+}
+
+uint64_t gate_read_clock(const struct gate *g)
+{
+	return allowance_time((g->clock.read_ns(g->clock.user) - g->clock_offset_ns) / 1000);
 }
 
 // ---- what a packet is ----
@@ -129,23 +135,46 @@ APART static enum drop_reason ask_limits_of_syn(struct gate *g, struct mux_worke
                                                 const struct limited_packet *syn)
 {
 	struct vip_dues *due = &g->dues[syn->slot];
-	const uint64_t now = allowance_time(w->now.us);
+	const uint64_t now = allowance_time(syn->now_us);
 	const bool is_over = l->syn != 0 && !allowance_take_shared(&due->syn, l->syn, now, l->burst);
 	const enum drop_reason reason = is_over ? DROP_OVER_VIP_SYN : ask_rates(due, l, syn->parsed, now);
-	limit_signs_on_syn(&g->signs, w, syn, reason != DROP_NONE);
+	limit_signs_on_syn(g->syns, w, syn, reason != DROP_NONE);
 	return reason;
+}
+
+static inline enum drop_reason ask_limits(struct gate *g, struct mux_worker *w, struct limited_packet p)
+{
+	const struct vip_policies *policies = p.tables->vip_policies;
+	const struct policy_limits *l = &policies->limits[policies->vips[p.slot].limits_idx];
+	if ((p.parsed->tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_SYN)
+		return ask_limits_of_syn(g, w, l, (const struct limited_packet[]){ p });
+	const enum drop_reason reason = ask_rates(&g->dues[p.slot], l, p.parsed, allowance_time(p.now_us));
+	if (reason != DROP_NONE)
+		limit_signs_on_dropped(g->syns, w, (const struct limited_packet[]){ p });
+	return reason;
+}
+
+APART static enum drop_reason ask_limits_beside_filters(struct gate *g, struct mux_worker *w,
+                                                        const struct mux_tables *t, const uint8_t *frame,
+                                                        const struct parsed *p, uint32_t slot)
+{
+	return ask_limits(g, w, (struct limited_packet){ t, frame, p, slot, gate_read_clock(g) >> ALLOWANCE_SHIFT });
 }
 
 enum drop_reason gate_ask_limits(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                                  const struct parsed *p, uint32_t slot)
 {
-	const struct policy_limits *l = &t->vip_policies->limits[t->vip_policies->vips[slot].limits_idx];
-	if ((p->tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_SYN)
-		return ask_limits_of_syn(g, w, l, &(struct limited_packet){ t, frame, p, slot });
-	const enum drop_reason reason = ask_rates(&g->dues[slot], l, p, allowance_time(w->now.us));
-	if (reason != DROP_NONE)
-		limit_signs_on_dropped(&g->signs, w, &(struct limited_packet){ t, frame, p, slot });
-	return reason;
+	if (__builtin_expect(g->clock.read_ns != NULL, 0))
+		return ask_limits_beside_filters(g, w, t, frame, p, slot);
+	return ask_limits(g, w, (struct limited_packet){ t, frame, p, slot, w->now.us });
+}
+
+enum drop_reason gate_ask_share_beside_filters(struct gate *g, uint32_t slot)
+{
+	const uint64_t price = g->meters[slot].share_price;
+	if (!allowance_take_shared(&g->dues[slot].share, price, gate_read_clock(g), allowance_time(FAIR_SHARE_BURST_US)))
+		return DROP_OVER_FAIR_SHARE;
+	return DROP_NONE;
 }
 
 // The first packet of a window.
@@ -224,7 +253,7 @@ uint64_t gate_share_pps(const struct gate *g, uint32_t weight)
 {
 	if (g->level == FAIR_SHARE_UNLIMITED)
 		return 0;
-	return (g->level * weight >> FAIR_SHARE_SHIFT) + 1;
+	return fair_share_pps(g->level, weight);
 }
 
 static uint64_t find_level(struct gate *g, uint64_t elapsed_us)

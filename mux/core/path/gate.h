@@ -8,7 +8,7 @@
 // asked for it (fair_share.h). Each gets a rate and not a probability: who stays below its share loses nothing, even when others
 // change what they do, and of who is above, every packet has the same chance. What is for no VIP is one of them, of weight 1.
 // The node's own traffic never comes here (own_first.h).
-// Memory: 2.2 MB for VIP_SLOTS_MAX, of which only what VIPs use is ever touched.
+// Memory: 4.2 MB for VIP_SLOTS_MAX, of which only what VIPs use is ever touched.
 // Several workers have a gate each. A VIP's limits hold for all of them together; a fair share is one of what a worker can do.
 // Threads: a gate belongs to one worker, but for the dues of limits. The control thread reads single words.
 #pragma once
@@ -20,7 +20,6 @@
 #include "mux/core/path/pipeline.h"
 
 #define GATE_METERS (VIP_SLOTS_MAX + 1) // the last one: of what is for no VIP
-#define GATE_BURST_US 100000 // of a share: what was not used for so long may come at once
 
 struct vip_meter { // times as allowance.h has them
 	uint64_t share_due;
@@ -29,6 +28,11 @@ struct vip_meter { // times as allowance.h has them
 	uint32_t n; // packets that came
 	uint32_t weight;
 	uint32_t reserved;
+};
+
+struct gate_clock {
+	uint64_t (*read_ns)(const void *user);
+	const void *user;
 };
 
 struct gate {
@@ -42,8 +46,12 @@ struct gate {
 	struct fair_demand demands[GATE_METERS];
 	struct vip_meter meters[GATE_METERS];
 	struct vip_dues *dues; // by slot: of this gate, or of the one that it shares limits with
-	struct vip_dues own_dues[VIP_SLOTS_MAX];
-	struct limit_signs signs;
+	struct vip_dues own_dues[GATE_METERS];
+	struct seen_syns *syns; // its own, or those that it shares with filters
+	struct seen_syns own_syns;
+	// Only with filters (kernel_gate.h). By the older time of its turn, the worker would lose every race for a due.
+	struct gate_clock clock;
+	uint64_t clock_offset_ns; // by which it is ahead of the filters' clock
 };
 
 // `g` is zeroed. max_pps 0: no limit.
@@ -85,6 +93,10 @@ enum drop_reason gate_ask_limits(struct gate *g, struct mux_worker *w, const str
 
 void gate_enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint32_t weight);
 
+// Only for a gate with a clock.
+uint64_t gate_read_clock(const struct gate *g);
+enum drop_reason gate_ask_share_beside_filters(struct gate *g, uint32_t slot);
+
 static inline enum drop_reason gate_ask_share(struct gate *g, const struct vip_policies *vip_policies, uint32_t slot,
                                               uint64_t now)
 {
@@ -92,7 +104,11 @@ static inline enum drop_reason gate_ask_share(struct gate *g, const struct vip_p
 	if (__builtin_expect(m->window != g->window, 0))
 		gate_enter_window(g, m, slot, slot < VIP_SLOTS_MAX ? vip_policies->vips[slot].weight : 1);
 	m->n++;
-	if (m->share_price != 0 && !allowance_take(&m->share_due, m->share_price, now, allowance_time(GATE_BURST_US)))
+	if (m->share_price == 0)
+		return DROP_NONE;
+	if (__builtin_expect(g->clock.read_ns != NULL, 0))
+		return gate_ask_share_beside_filters(g, slot);
+	if (!allowance_take(&m->share_due, m->share_price, now, allowance_time(FAIR_SHARE_BURST_US)))
 		return DROP_OVER_FAIR_SHARE;
 	return DROP_NONE;
 }

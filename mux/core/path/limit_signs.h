@@ -6,18 +6,7 @@
 #pragma once
 
 #include "mux/core/path/pipeline.h"
-
-#define LIMIT_SIGNS_SYNS 32768 // a later SYN replaces an earlier one
-
-struct limit_signs { // all 0 at first
-	struct seen_syn {
-		uint32_t tag; // of its addresses and ports
-		uint16_t isn : 15; // the lowest bits
-		uint16_t is_dropped : 1;
-		uint16_t tick;
-	} syns[LIMIT_SIGNS_SYNS];
-	uint32_t last_dropped_client[VIP_SLOTS_MAX]; // a hash
-};
+#include "mux/core/overload/seen_syns.h"
 
 // A packet to a VIP with limits.
 struct limited_packet {
@@ -25,9 +14,10 @@ struct limited_packet {
 	const uint8_t *frame;
 	const struct parsed *parsed;
 	uint32_t slot;
+	uint64_t now_us; // by the clock of the limits
 };
 
-void limit_signs_on_syn(struct limit_signs *s, struct mux_worker *w, const struct limited_packet *l, bool is_dropped);
+void limit_signs_on_syn(struct seen_syns *s, struct mux_worker *w, const struct limited_packet *l, bool is_dropped);
 
 // For all other packets.
-void limit_signs_on_dropped(const struct limit_signs *s, struct mux_worker *w, const struct limited_packet *l);
+void limit_signs_on_dropped(const struct seen_syns *s, struct mux_worker *w, const struct limited_packet *l);

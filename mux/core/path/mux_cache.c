@@ -5,7 +5,7 @@
 #include "common/model/objects/machine.h"
 #include "mux/core/overload/kernel_samples.h"
 #include "mux/core/path/encap_sources.h"
-#include "mux/core/path/gate.h"
+#include "mux/core/path/kernel_gate.h"
 #include "mux/core/path/snat_path.h"
 #include "mux/core/path/vip_ping.h"
 #include "mux/core/tables/family.h"
@@ -25,6 +25,7 @@ struct mux_cache {
 	struct samples *samples;
 	struct mux_punts *punts; // NULL: they are not counted
 	struct kernel_samples kernel_samples;
+	struct kernel_gate gate;
 	const struct store *store; // only during mux_cache_on_change, like the next one
 	const struct avoided *avoided;
 };
@@ -135,12 +136,35 @@ static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_
 	const bool is_tcp = t->entry.key.protocol == IP_PROTO_TCP;
 	if (vip_entry_has_nobody(endpoint) || (vip_entry_is_refusing(endpoint) && !is_tcp))
 		return PUNT_NO_BACKEND;
-	t->entry.may_open &= !vip_entry_is_refusing(endpoint);
+	t->entry.may_open = !vip_entry_is_refusing(endpoint);
 	t->entry.table = copy_table(t->cells, c->worker->tables, endpoint);
 	t->lacks_cells = t->entry.table == 0;
 	if (is_tcp && t->before != NULL)
 		await_agent(c, t);
 	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
+}
+
+// A leased port, or a port of a whole VIP.
+static enum punt_reason decide_single_dip(const struct mux_cache *c, struct cache_trial *t, const struct vip_entry *vip,
+                                          const struct parsed *p)
+{
+	t->cookie.traits = addr_ref_is_none(vip->vm) ? IS_LEASED : IS_WHOLE;
+	const struct addr_ref dip = t->cookie.traits == IS_WHOLE ? vip->vm : lessee_of(vip, p->dst_port);
+	if (addr_ref_is_none(dip))
+		return PUNT_NO_ENDPOINT;
+	t->entry.may_open = true;
+	put_way(c->worker->tables, dip, t->entry.addr);
+	return cache_addr_is_ip6(t->entry.addr) == p->is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
+}
+
+// Copies the access list and the limits. False: there is no room.
+static bool put_policy(const struct mux_cache *c, struct cache_trial *t, const struct parsed *p)
+{
+	const struct access_list *list = gate_find_list(c->worker->tables, p);
+	const bool is_service = t->entry.table != 0 || (t->cookie.traits == IS_WHOLE && p->protocol == IP_PROTO_TCP);
+	if (list != NULL && (t->entry.list = cells_put_list(t->cells, list)) == 0)
+		return false;
+	return kernel_gate_put_limits(&c->gate, c->worker->tables, t->cookie.flow, is_service, t);
 }
 
 // ---- What the cache asks ----
@@ -155,32 +179,30 @@ static enum punt_reason decide(void *user, struct cache_trial *t)
 		return PUNT_RESTART;
 	const struct parsed p = packet_of(tables, &e->key);
 	const struct vip_entry *vip = vip_lookup(tables, p.dst, 0, 0);
-	if (vip == NULL)
+	if (vip == NULL || tables->endpoints[vip->slot].is_direct) // an entry would take its packets from an agent here
 		return PUNT_NO_ENDPOINT;
 	if (p.is_ip6 ? !settings->has_address6 : settings->address == 0)
 		return PUNT_OTHER_FAMILY;
-	const struct policy_limits *limits = gate_find_limits(tables, vip->slot);
-	const struct access_list *list = gate_find_list(tables, &p);
-	if (limits != NULL && (limits->packet != 0 || limits->bits != 0))
-		return PUNT_RATE_LIMIT;
-	if (list != NULL && (e->list = cells_put_list(t->cells, list)) == 0) {
-		t->lacks_cells = true;
-		return PUNT_CACHE_FULL;
-	}
 	e->ports = e->key.ports;
 	e->mtu = (uint16_t)(settings->mtu - (p.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES));
-	e->may_open = limits == NULL || limits->syn == 0;
 	t->wants_counters = true;
 	t->cookie.flow = vip->slot;
 	const struct vip_entry *endpoint = vip_lookup(tables, p.dst, p.dst_port, p.protocol);
-	if (endpoint != NULL)
-		return decide_endpoint(c, t, endpoint);
-	t->cookie.traits = addr_ref_is_none(vip->vm) ? IS_LEASED : IS_WHOLE;
-	const struct addr_ref dip = t->cookie.traits == IS_WHOLE ? vip->vm : lessee_of(vip, p.dst_port);
-	if (addr_ref_is_none(dip))
-		return PUNT_NO_ENDPOINT;
-	put_way(tables, dip, e->addr);
-	return cache_addr_is_ip6(e->addr) == p.is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
+	const enum punt_reason refusal =
+		endpoint != NULL ? decide_endpoint(c, t, endpoint) : decide_single_dip(c, t, vip, &p);
+	if (refusal != PUNT_NONE)
+		return refusal;
+	t->lacks_cells = !put_policy(c, t, &p);
+	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
+}
+
+static void count_dropped(struct mux_cache *c, uint64_t n_packets, uint64_t n_bytes)
+{
+	struct mux_counters *counters = &c->worker->counters;
+	counters->cache_denied += n_packets;
+	counters->rx_packets += n_packets;
+	counters->rx_bytes += n_bytes + n_packets * ETH_BYTES;
+	c->kernel_samples.n_packets += n_packets;
 }
 
 static void count(void *user, const struct cache_traffic *t)
@@ -199,9 +221,8 @@ static void count(void *user, const struct cache_traffic *t)
 	c->worker->vips->refused[t->cookie.flow].bytes += n->denied_bytes;
 	counters->drops[DROP_ACCESS_DENIED] += n->denied;
 	counters->cached_packets += packets;
-	counters->cache_denied += n->denied;
-	counters->rx_packets += packets + n->denied;
-	counters->rx_bytes += in_bytes + n->denied_bytes + (uint64_t)n->denied * ETH_BYTES;
+	counters->rx_packets += packets;
+	counters->rx_bytes += in_bytes;
 	counters->forwarded_packets += packets;
 	counters->forwarded_bytes += out_bytes;
 	counters->tx_packets += packets;
@@ -211,9 +232,11 @@ static void count(void *user, const struct cache_traffic *t)
 	counters->whole_packets += (traits & IS_WHOLE) != 0 ? packets : 0;
 	counters->history_packets += n->with_history;
 	counters->pin_hits += n->pinned;
-	c->kernel_samples.n_packets += packets + n->denied;
+	c->kernel_samples.n_packets += packets;
+	count_dropped(c, t->n_offered - packets, n->denied_bytes);
+	kernel_gate_count(&c->gate, c->worker, t->cookie.flow, t);
 	if (c->punts != NULL)
-		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += packets + n->denied;
+		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += t->n_offered;
 }
 
 static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6)
@@ -252,7 +275,8 @@ static void prepare(void *user, struct cache_board *board, struct cache_kept kep
 
 // ---- The worker's calls ----
 
-struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples)
+struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples,
+                                   struct gate *gate, struct gate_clock clock)
 {
 	struct mux_cache *c = memory_copy(&(struct mux_cache){ .worker = w, .samples = samples }, sizeof *c);
 	const struct cache_program program = { decide, count, prepare, c };
@@ -264,6 +288,7 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 		mux_cache_destroy(c);
 		return NULL;
 	}
+	kernel_gate_init(&c->gate, gate, memory, clock);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
 		describe_sources(&w->settings.encap_sources, is_ip6, &memory->board->sources[is_ip6]);
 	return c;
@@ -330,6 +355,18 @@ bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)
 	memcpy(key.dst, q->dst.bytes, sizeof key.dst);
 	const struct cache_key of_port = cache_port_key(&key);
 	return flow_cache_find(c->flows, &of_port) != NULL && !board_keeps(flow_cache_board(c->flows), &key);
+}
+
+uint32_t mux_cache_admit(struct mux_cache *c, uint32_t n_packets)
+{
+	return kernel_gate_admit(&c->gate, n_packets);
+}
+
+void mux_cache_end_window(struct mux_cache *c, struct mono_time now)
+{
+	const struct vip_traffic over = kernel_gate_end_window(&c->gate, c->flows, now);
+	c->worker->counters.drops[DROP_OVER_MAX_PPS] += over.packets;
+	count_dropped(c, over.packets, over.bytes);
 }
 
 void mux_cache_update(struct mux_cache *c)

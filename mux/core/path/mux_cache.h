@@ -7,14 +7,16 @@
 #include "common/model/explain.h"
 #include "common/cache/flow_cache.h"
 #include "mux/core/overload/samples.h"
-#include "mux/core/path/pipeline.h"
+#include "mux/core/path/gate.h"
 #include "mux/core/punts.h"
 #include "mux/core/tables/stand_ins.h"
 
 struct mux_cache;
 
-// It borrows all three. The worker keeps its pins in memory->pins. NULL: memory is short.
-struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples);
+// It borrows its arguments. The worker keeps its pins in memory->pins, and from now on the gate keeps its dues in
+// memory->budgets. `clock` reads CLOCK_MONOTONIC. NULL: out of memory.
+struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples,
+                                   struct gate *gate, struct gate_clock clock);
 void mux_cache_destroy(struct mux_cache *c); // NULL is fine
 
 struct flow_cache *mux_cache_flows(const struct mux_cache *c);
@@ -27,6 +29,10 @@ void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes);
 
 // Has the port of this packet an entry that holds for its client?
 bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q);
+
+// These take the place of packet_budget_take and gate_end_window, so that max_pps includes the kernel's packets.
+uint32_t mux_cache_admit(struct mux_cache *c, uint32_t n_packets);
+void mux_cache_end_window(struct mux_cache *c, struct mono_time now);
 
 // Ends a turn of the worker.
 void mux_cache_update(struct mux_cache *c);

@@ -12,9 +12,10 @@ struct policy_limits { // a price of 0: no limit
 };
 
 struct vip_dues { // what workers have counted for each
+	_Atomic uint64_t syn;
 	_Atomic uint64_t packet;
 	_Atomic uint64_t bits;
-	_Atomic uint64_t syn;
+	_Atomic uint64_t share; // only on a shared uplink. Otherwise each worker has its own
 };
 
 static inline struct policy_limits policy_limits_of(const struct vip_limits *l)

@@ -171,6 +171,7 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 		                       .prefix_bits = vip->vm.prefix_bits & 127 };
 	entry.traits = (uint8_t)(own_traits(vip, &entry) | policy_traits(t, &entry));
 	t->endpoints[slot].service = stand_ins_assess(from->store, from->avoided, vip);
+	t->endpoints[slot].is_direct = vip->vm.is_direct;
 	count_vm(t, &entry, 1);
 	if (addr_ref_is_handle(addr))
 		t->shortcuts[vip_shortcut_at(vip->vip.bytes)] = (struct vip_shortcut){ vip->vip, addr };

@@ -97,6 +97,7 @@ _Static_assert(sizeof(struct vip_line) == 64, "an entry is half a cache line");
 struct vip_endpoints {
 	uint32_t n;
 	struct vip_service service;
+	bool is_direct; // its VM's host announces it
 	struct endpoint_table **items;
 };
 

@@ -8,7 +8,7 @@
 #include "tests/support/wall_builder.h"
 
 struct samples mux_rig_samples;
-static struct gate gate;
+struct gate mux_rig_gate;
 static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
 	                              .reports = KEYED_ARRAY(struct backend_report, key) };
 
@@ -74,13 +74,19 @@ void mux_rig_add_random_site(struct fixture *f, unsigned *seed)
 	}
 }
 
+static uint64_t read_clock(const void *rig)
+{
+	return ((const struct rig *)rig)->machine.now_ns;
+}
+
 struct mux_cache *mux_rig_start(struct rig *r, struct fixture *f)
 {
-	if (gate.window == 0)
-		gate_init(&gate, 0, mono_from_us(0));
+	if (mux_rig_gate.window == 0)
+		gate_init(&mux_rig_gate, 0, mono_from_us(0));
 	f->worker.tables = f->tables;
 	rig_clear(r);
-	struct mux_cache *cache = mux_cache_create(&r->steering.cache, &f->worker, &mux_rig_samples);
+	struct mux_cache *cache = mux_cache_create(&r->steering.cache, &f->worker, &mux_rig_samples, &mux_rig_gate,
+	                                           (struct gate_clock){ read_clock, r });
 	r->cache = mux_cache_flows(cache);
 	return cache;
 }
@@ -105,7 +111,7 @@ bool mux_rig_process(struct test_frame *frame, void *user)
 	struct fixture *f = user;
 	struct mux_frame m = { .data = test_data(frame), .len = frame->len };
 	memcpy(m.data, &MUX_MAC, MAC_BYTES);
-	if (gate_ask(&gate, &f->worker, f->tables, m.data, m.len) != DROP_NONE)
+	if (gate_ask(&mux_rig_gate, &f->worker, f->tables, m.data, m.len) != DROP_NONE)
 		return false;
 	mux_pipeline_one(&f->worker, f->tables, &m);
 	frame->offset = (uint32_t)(m.data - frame->buf);

@@ -6,6 +6,7 @@
 #include "tests/unit/mux/random_frames.h"
 
 extern struct samples mux_rig_samples;
+extern struct gate mux_rig_gate;
 
 // A mux without VIPs, which keeps its pins in the filters' memory.
 struct fixture *mux_rig_create(struct rig *r);

@@ -1,6 +1,7 @@
 // Which ports a mux leaves to the kernel, when it takes them back, and what it counts of them.
 #include "tests/support/suite.h"
 
+#include "mux/core/overload/budgets.h"
 #include "mux/core/path/mux_cache.h"
 #include "mux/core/path/vip_ping.h"
 #include "tests/support/wall_builder.h"
@@ -15,6 +16,8 @@ static struct fixture *f;
 static struct cache_memory memory;
 static struct mux_cache *cache;
 static struct samples samples;
+static struct gate gate;
+static struct cache_budgets budgets;
 static struct mux_punts *punts;
 static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
 	                              .reports = KEYED_ARRAY(struct backend_report, key) };
@@ -26,7 +29,8 @@ static void begin(void)
 	fixture_put_vip(f, test_letters_vip(VIP, "a"));
 	f->worker.tables = f->tables;
 	memory = test_cache_memory(64);
-	cache = mux_cache_create(&memory, &f->worker, &samples);
+	memory.budgets = &budgets;
+	cache = mux_cache_create(&memory, &f->worker, &samples, &gate, (struct gate_clock){ 0 });
 	punts = memory_array(1, sizeof *punts);
 	mux_cache_count_punts(cache, punts);
 }
@@ -205,13 +209,12 @@ static bool stays_with(struct vip_limits limits, const char *denied)
 	return review() || warm(80);
 }
 
-START_TEST(the_filters_get_lists_and_the_worker_keeps_what_a_limit_counts)
+START_TEST(the_filters_get_lists_and_limits)
 {
 	begin();
 	ck_assert(stays_with((struct vip_limits){ 0 }, "198.51.100.0/24") && entry()->list != 0 && entry()->may_open);
-	ck_assert(!stays_with((struct vip_limits){ .pps = 100000 }, NULL));
-	ck_assert(!stays_with((struct vip_limits){ .bps = 100000000 }, NULL));
-	ck_assert(stays_with((struct vip_limits){ .syn_per_s = 1000 }, NULL) && entry()->list == 0 && !entry()->may_open);
+	ck_assert_uint_eq(entry()->limits, 0);
+	ck_assert(stays_with((struct vip_limits){ .pps = 100000 }, NULL) && entry()->list == 0 && entry()->limits != 0);
 	end();
 }
 
@@ -307,9 +310,6 @@ START_TEST(a_missing_entry_counts_by_its_cause_from_the_first_packet_after_a_cha
 	const struct capture_filter of_all = { 0 };
 	begin_capture(&of_all);
 	ck_assert_int_eq(punt(segment(80), PUNT_NO_ENTRY), PUNT_CAPTURE);
-	begin_capture(NULL);
-	ck_assert(!stays_with((struct vip_limits){ .pps = 100000 }, NULL));
-	ck_assert_int_eq(punt(segment(80), PUNT_NO_ENTRY), PUNT_RATE_LIMIT);
 	end();
 }
 
@@ -358,6 +358,5 @@ SUITE_MAIN("mux-cache", a_missing_entry_counts_by_its_cause_from_the_first_packe
            the_muxes_own_pings_count_for_no_vip_and_those_of_clients_do,
            carried_denied_and_punted_packets_add_up_to_those_received, cached_packets_count_as_the_workers_own_would,
            a_change_redirects_or_closes_an_entry_at_once, the_end_of_a_lease_closes_its_entries,
-           the_filters_get_lists_and_the_worker_keeps_what_a_limit_counts,
-           an_entry_remembers_the_connections_of_a_silent_server_until_it_answers,
+           the_filters_get_lists_and_limits, an_entry_remembers_the_connections_of_a_silent_server_until_it_answers,
            a_connection_stays_with_no_dead_or_removed_server_and_no_other_host)

@@ -1,10 +1,12 @@
 // A mux's filters and its worker under load: on several CPUs, under limits, and with many services.
 #include "tests/support/suite.h"
 
+#include "common/base/hash.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/mux_rig.h"
 
 #define VIP "203.0.113.10"
+#define OTHER_VIP "203.0.113.11"
 #define CLIENT "198.51.100.7"
 
 static struct rig rig;
@@ -20,6 +22,7 @@ static struct test_frame segment(const char *client, const char *vip, uint8_t fl
 static void begin(void)
 {
 	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
+	rig.machine.now_ns = 1000000000; // an allowance counts only nine years
 	mux = mux_rig_create(&rig);
 	fixture_put_vip(mux, test_letters_vip(VIP, "a"));
 	cache = mux_rig_start(&rig, mux);
@@ -68,4 +71,175 @@ START_TEST(each_cpu_counts_and_samples_by_itself_and_the_samples_show_each_clien
 	end();
 }
 
-SUITE_MAIN("mux-load", each_cpu_counts_and_samples_by_itself_and_the_samples_show_each_clients_share)
+// ---- Limits ----
+
+enum path { CPU_0, CPU_1, WORKER, PATHS };
+
+static void put_vip(const char *addr, struct vip_limits limits)
+{
+	const bool is_ip6 = strchr(addr, ':') != NULL;
+	const char *dip = is_ip6 ? "2001:db8:d::1" : "10.1.1.1";
+	struct vip_config *vip = test_vip(addr, "t", (const char *const[]){ dip, NULL });
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 80, 0, dip, 80);
+	vip->limits = limits;
+	fixture_change(mux, test_put_valid_vip(vip));
+	mux->worker.tables = mux->tables;
+	mux_cache_on_change(cache, &mux->store, mux->avoided);
+	const struct test_tuple t = { is_ip6 ? "2001:db8:c::1" : CLIENT, addr, .src_port = 1, .dst_port = 80 };
+	rig_warm(&rig, test_tcp(&t, TCP_ACK, NULL, 0));
+	rig_warm(&rig, test_udp(&t, NULL, 0));
+}
+
+// The filters must forward or drop the frame.
+static bool passes(enum path path, struct test_frame frame, uint32_t gso_size)
+{
+	if (path == WORKER)
+		return mux_rig_process(&frame, mux) && (gate_is_policing(&mux_rig_gate) || mux_cache_admit(cache, 1) == 1);
+	rig.machine.cpu = path;
+	const bool is_carried = rig_carries(&rig, frame, gso_size);
+	ck_assert(is_carried || rig.verdict == TC_ACT_SHOT);
+	return is_carried;
+}
+
+static struct test_frame random_packet(unsigned *seed, const char *vip, bool is_ip6)
+{
+	static const char *const clients[2][2] = { { CLIENT, "198.51.100.8" }, { "2001:db8:c::1", "2001:db8:c::2" } };
+	static const uint8_t flags[] = { TCP_SYN, TCP_SYN, TCP_SYN | TCP_ACK, TCP_ACK, TCP_RST | TCP_ACK };
+	static const uint8_t options[12];
+	const struct test_tuple t = { clients[is_ip6][pick(seed, 2)], vip, (uint16_t)(1 + pick(seed, 30)), .dst_port = 80 };
+	if (pick(seed, 6) == 0)
+		return test_udp(&t, NULL, pick(seed, 500));
+	return test_tcp_options(&t, flags[pick(seed, sizeof flags)], options, 8 + 4 * pick(seed, 2), NULL, pick(seed, 500));
+}
+
+START_TEST(two_cpus_and_the_worker_drop_and_count_exactly_as_one_gate_does)
+{
+	static struct gate gate;
+	static struct vip_counters vips;
+	static struct mux_worker alone;
+	unsigned seed = (unsigned)test_seed();
+	begin();
+	gate_init(&gate, 0, mono_from_us(0));
+	mux_worker_init(&alone, &mux->worker.settings, &vips, mono_from_us(0));
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const char *vip = is_ip6 ? "2001:db8:f::1" : VIP;
+		put_vip(vip, (struct vip_limits){ .pps = 50, .bps = 100000, .syn_per_s = 20 });
+		for (uint32_t i = 0; i < 3000; i++) {
+			struct test_frame f = random_packet(&seed, vip, is_ip6);
+			rig_advance(&rig, 10000ull * pick(&seed, 3));
+			alone.now = mono_from_us(rig.machine.now_ns / 1000);
+			const bool is_wanted = gate_ask(&gate, &alone, mux->tables, test_data(&f), f.len) == DROP_NONE;
+			ck_assert_msg(passes(pick(&seed, PATHS), f, 0) == is_wanted, "packet %u to %s", i, vip);
+		}
+		sweep();
+	}
+	const struct vip_limit_signs *signs = &vips.limit_signs[1];
+	const uint64_t *drops = alone.counters.drops;
+	ck_assert(signs->mid_stream > 0 && signs->syns_retried > 0 && signs->syns_in_a_row > 0);
+	ck_assert(drops[DROP_OVER_VIP_SYN] > 0 && drops[DROP_OVER_VIP_PPS] > 0 && drops[DROP_OVER_VIP_BPS] > 0);
+	ck_assert_mem_eq(mux->worker.counters.drops, drops, sizeof alone.counters.drops);
+	ck_assert_mem_eq(mux->vips.refused, vips.refused, 2 * sizeof *vips.refused);
+	ck_assert_mem_eq(mux->vips.limit_signs, vips.limit_signs, 2 * sizeof *signs);
+	ck_assert_uint_eq(mux->worker.counters.rx_packets, 6000);
+	end();
+}
+
+// The worker does not sweep meanwhile, as if it were away.
+START_TEST(a_fast_limit_is_exact_and_fair_and_few_packets_write_its_due)
+{
+	static const enum path paths[] = { CPU_0, CPU_0, CPU_0, CPU_0, CPU_0, CPU_0, CPU_1, WORKER };
+	double n_passed[PATHS] = { 0 };
+	uint32_t n_writes = 0;
+	begin();
+	put_vip(VIP, (struct vip_limits){ .pps = 250000, .burst_ms = 10 });
+	const struct test_frame f = segment(CLIENT, VIP, TCP_ACK);
+	for (uint32_t us = 0; us < 100000; us++) {
+		const enum path path = paths[hash_mix64(us) % 8];
+		const uint64_t due = mux_rig_gate.dues[0].packet;
+		rig_advance(&rig, 1);
+		n_passed[path] += passes(path, f, 0);
+		n_writes += path != WORKER && mux_rig_gate.dues[0].packet != due;
+	}
+	ck_assert_double_eq_tol(n_passed[CPU_0] + n_passed[CPU_1] + n_passed[WORKER], 27500, 200);
+	ck_assert_double_eq_tol(n_passed[CPU_1], 27500.0 / 8, 200);
+	ck_assert_double_eq_tol(n_passed[WORKER], 27500.0 / 8, 200);
+	ck_assert_uint_lt(n_writes, 500);
+	end();
+}
+
+START_TEST(traffic_at_its_limit_loses_nothing_even_with_the_shortest_burst)
+{
+	begin();
+	put_vip(VIP, (struct vip_limits){ .pps = 100000, .burst_ms = 1 });
+	for (uint32_t i = 0; i < 10000; i++) {
+		rig_advance(&rig, 10);
+		ck_assert(passes(hash_mix64(i) % PATHS, segment(CLIENT, VIP, TCP_ACK), 0));
+	}
+	end();
+}
+
+START_TEST(a_large_frame_pays_for_each_packet_and_a_punted_one_only_in_the_worker)
+{
+	const struct test_tuple t = { CLIENT, VIP, .src_port = 1, .dst_port = 80 };
+	const struct test_frame too_big = test_tcp(&t, TCP_ACK, NULL, MUX_MTU);
+	uint32_t n_frames = 0;
+	begin();
+	put_vip(VIP, (struct vip_limits){ .pps = 1000 });
+	for (int i = 0; i < 200; i++)
+		ck_assert_int_eq(rig_punt_reason(&rig, too_big, 0), PUNT_TOO_BIG);
+	while (n_frames < 200 && passes(CPU_0, segment(CLIENT, VIP, TCP_ACK), 6))
+		n_frames++;
+	ck_assert_uint_eq(n_frames, 11);
+	ck_assert(!passes(CPU_1, too_big, 0));
+	sweep();
+	ck_assert_uint_eq(mux->worker.counters.drops[DROP_OVER_VIP_PPS], 10 + 1);
+	end();
+}
+
+// For a second, VIP gets 18,000 packets and OTHER_VIP 2,000. Returns how many of each pass.
+static void flood(bool has_worker, double ret_n_passed[2])
+{
+	const struct test_frame frames[] = { segment(CLIENT, VIP, TCP_ACK), segment(CLIENT, OTHER_VIP, TCP_ACK) };
+	ret_n_passed[0] = ret_n_passed[1] = 0;
+	for (uint32_t i = 0; i < 20000; i++) {
+		const bool is_other = i % 10 == hash_mix64(i / 10) % 10;
+		const enum path path = hash_mix64(i) % (has_worker ? PATHS : WORKER);
+		rig_advance(&rig, 50);
+		ret_n_passed[is_other] += passes(path, frames[is_other], 0);
+		if (!has_worker)
+			continue;
+		mux_rig_gate.seen.n_offered += path == WORKER;
+		mux->worker.now = mono_add_us(mux->worker.now, 50);
+		mux_cache_update(cache);
+		if (gate_is_window_over(&mux_rig_gate, mux->worker.now))
+			mux_cache_end_window(cache, mux->worker.now);
+	}
+}
+
+START_TEST(max_pps_gives_fair_shares_and_still_holds_without_the_worker)
+{
+	double n_passed[2];
+	gate_init(&mux_rig_gate, 10000, mono_from_us(0));
+	begin();
+	put_vip(OTHER_VIP, (struct vip_limits){ 0 });
+	flood(true, n_passed);
+	flood(true, n_passed);
+	ck_assert(gate_is_policing(&mux_rig_gate));
+	ck_assert_uint_eq(mux_rig_gate.overload.offered_pps, 20000);
+	ck_assert_double_eq_tol(n_passed[0], 8000, 100);
+	ck_assert_double_eq(n_passed[1], 2000);
+	ck_assert(mux->vips.refused[0].over_share > 15000 && mux->worker.counters.drops[DROP_OVER_MAX_PPS] > 0);
+	flood(false, n_passed);
+	flood(false, n_passed);
+	flood(false, n_passed);
+	ck_assert_double_eq_tol(n_passed[0] + n_passed[1], 10000, 10);
+	ck_assert_double_lt(n_passed[1], 2000);
+	end();
+}
+
+SUITE_MAIN("mux-load", two_cpus_and_the_worker_drop_and_count_exactly_as_one_gate_does,
+           a_fast_limit_is_exact_and_fair_and_few_packets_write_its_due,
+           traffic_at_its_limit_loses_nothing_even_with_the_shortest_burst,
+           a_large_frame_pays_for_each_packet_and_a_punted_one_only_in_the_worker,
+           max_pps_gives_fair_shares_and_still_holds_without_the_worker,
+           each_cpu_counts_and_samples_by_itself_and_the_samples_show_each_clients_share)

@@ -72,6 +72,18 @@ static void limit_syns(void)
 	put_vip("b", (struct vip_limits){ .syn_per_s = 1000 });
 }
 
+static void limit_packets(void)
+{
+	put_vip("b", (struct vip_limits){ .pps = 100 });
+}
+
+static void refuse_connections(void)
+{
+	struct vip_history *h = test_history(VIP, "b");
+	h->endpoints[0].is_refusing = true;
+	fixture_put_history(mux, h);
+}
+
 static void pin_to_earlier_owner(void)
 {
 	struct test_frame frame = frame_of(&(struct row){ 0 });
@@ -127,8 +139,10 @@ static const struct row rows[] = {
 	{ "behind a punt", PUNT_ORDER, .prepare = leave_packet_with_worker },
 	{ "behind another flow's punt", PUNT_NONE, leave_packet_with_worker, .client = "198.51.100.8" },
 	{ "a SYN", PUNT_NONE, .is_syn = true },
-	{ "a SYN under a limit", PUNT_NEW_FLOW, limit_syns, .is_syn = true },
-	{ "an ACK under that limit", PUNT_NONE, .prepare = limit_syns },
+	{ "a SYN to an endpoint that refuses", PUNT_NEW_FLOW, refuse_connections, .is_syn = true },
+	{ "a SYN under a limit", PUNT_NONE, limit_syns, .is_syn = true },
+	{ "a fifth of a burst in one frame", PUNT_NONE, limit_packets, .n_payload = 200, .gso_size = 100 },
+	{ "more than a quarter of it", PUNT_LARGE_FRAME, limit_packets, .n_payload = 201, .gso_size = 100 },
 	{ "a pin", PUNT_NONE, .prepare = pin_to_earlier_owner },
 	{ "a stale pin", PUNT_PIN, .prepare = forget_pinned_owner },
 	{ "a request for a pin", PUNT_NONE, .prepare = avoid_owner },

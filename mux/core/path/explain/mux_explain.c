@@ -77,6 +77,7 @@ static void copy_dues(struct vip_dues *to, struct vip_dues *from)
 {
 	atomic_store_explicit(&to->packet, atomic_load_explicit(&from->packet, memory_order_relaxed), memory_order_relaxed);
 	atomic_store_explicit(&to->bits, atomic_load_explicit(&from->bits, memory_order_relaxed), memory_order_relaxed);
+	atomic_store_explicit(&to->share, atomic_load_explicit(&from->share, memory_order_relaxed), memory_order_relaxed);
 	atomic_store_explicit(&to->syn, atomic_load_explicit(&from->syn, memory_order_relaxed), memory_order_relaxed);
 }
 
@@ -88,9 +89,11 @@ static void copy_gate(struct gate *to, const struct gate *g, const struct vip_en
 	to->level = g->level;
 	to->n_active = 0;
 	to->dues = to->own_dues;
+	to->syns = &to->own_syns;
+	to->clock = g->clock;
+	to->clock_offset_ns = g->clock_offset_ns;
 	to->meters[slot] = g->meters[slot];
-	if (vip != NULL)
-		copy_dues(&to->own_dues[slot], &g->dues[slot]);
+	copy_dues(&to->own_dues[slot], &g->dues[slot]);
 }
 
 // ---- what came of it ----
