@@ -168,11 +168,12 @@ static void run(struct world *world, struct wire *w, const struct options *o)
 	report(o, 100, 0, &most, false);
 	const double most_pps = most.calm_pps > 0 ? most.calm_pps : most.pps;
 	for (uint32_t i = 0; i < 6; i++) {
+		const uint32_t percent = loads[i / 2];
 		const uint32_t n_before = world->n_changes;
 		world_begin_changes(world, i % 2 == 0 ? 0 : o->changes_per_s);
-		wire_run(w, &(struct wire_load){ .pps = most_pps * loads[i / 2] / 100, .ms = ms }, &f);
+		wire_run(w, &(struct wire_load){ .pps = most_pps * percent / 100, .ms = ms }, &f);
 		world_end_changes(world);
-		report(o, loads[i / 2], world->n_changes - n_before, &f, false);
+		report(o, percent, world->n_changes - n_before, &f, false);
 	}
 	wire_run(w, &(struct wire_load){ .ms = ms }, &f);
 	report(o, (uint32_t)((double)f.n_sent / o->seconds / most_pps * 100), 0, &f, true);
