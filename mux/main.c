@@ -17,6 +17,7 @@
 #include "common/io/readiness.h"
 #include "common/io/reload.h"
 #include "common/io/system_calls.h"
+#include "common/model/objects/spreading.h"
 #include "common/sharing/clean_up.h"
 #include "common/sharing/kernel_test.h"
 #include "mux/bpf/builds.h"
@@ -142,7 +143,9 @@ static struct mux_settings settings_of(const struct program *p)
 	settings.has_address6 = address6 != NULL;
 	if (address6 != NULL)
 		memcpy(settings.address6, address6->addr.bytes, sizeof settings.address6);
-	encap_sources_init(&settings.encap_sources, node->encap_sources, node->n_encap_sources, settings.address);
+	struct node_info info = node_config_info(node);
+	(void)spreading_add_sources(&info);
+	encap_sources_init(&settings.encap_sources, info.encap_sources, info.n_encap_sources, settings.address);
 	settings.vectors = choose_vectors(p->config.vectors);
 	return settings;
 }

@@ -358,6 +358,9 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	c->uplink_cache_entries = (uint32_t)cache_entries;
 	if (!c->uplink_is_shared && json_reader_has(&uplink, "cache_entries"))
 		json_reader_fail(&uplink, "cache_entries", "applies only to an uplink with \"shared\": true");
+	json_reader_bool_or(&uplink, "xdp", &c->uplink_xdp);
+	if (c->uplink_xdp && (!c->uplink_is_shared || cache_entries == 0))
+		json_reader_fail(&uplink, "xdp", "needs an uplink with \"shared\": true, and its flow cache");
 	if (c->uplink_is_shared)
 		check_shared(c, &uplink);
 	json_reader_bool_or(&uplink, "zero_copy", &c->uplink_zero_copy);

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/text.h"
 #include "common/bpf/maps.h"
 
@@ -108,6 +109,20 @@ bool inspect_is_of_role(uint32_t program_id, enum shared_role role)
 	return is_read && settings[0] == role;
 }
 
+bool inspect_is_xdp_hook(uint32_t program_id, const char *mux_alias)
+{
+	char id[sizeof "4294967295"];
+	char name[PROGRAM_NAME_BYTES];
+	if (program_id == 0)
+		return false;
+	(void)text_format(id, sizeof id, "%u", program_id);
+	for (struct list_reader l = { .rest = mux_alias }; list_next(&l);)
+		if (strcmp(l.item, id) == 0)
+			return true;
+	inspect_program_name(program_id, name);
+	return strcmp(name, XDP_HOOK_NAME) == 0;
+}
+
 // ---- The interface ----
 
 // This file needs no lock of the kernel, and always shows the caller's network namespace.
@@ -158,7 +173,12 @@ bool inspect_has_lro(const char *interface)
 	return query_ethtool(interface, &flags) && (flags.data & ETH_FLAG_LRO) != 0;
 }
 
-bool inspect_lacks_offload(const char *interface, const char *name)
+struct offload {
+	bool is_lacking;
+	bool is_on;
+};
+
+static struct offload read_offload(const char *interface, const char *name)
 {
 	union {
 		struct ethtool_gstrings list;
@@ -169,9 +189,22 @@ bool inspect_lacks_offload(const char *interface, const char *name)
 		char room[sizeof(struct ethtool_gfeatures) + FEATURE_WORDS * sizeof(struct ethtool_get_features_block)];
 	} states = { .list = { .cmd = ETHTOOL_GFEATURES, .size = FEATURE_WORDS } };
 	if (!query_ethtool(interface, &names) || !query_ethtool(interface, &states))
-		return false;
-	for (size_t i = 0; i < names.list.len; i++)
+		return (struct offload){ 0 };
+	for (size_t i = 0; i < names.list.len; i++) {
+		const struct ethtool_get_features_block *block = &states.list.features[i / 32];
+		const uint32_t bit = 1u << i % 32;
 		if (strcmp((const char *)names.list.data + i * ETH_GSTRING_LEN, name) == 0)
-			return (states.list.features[i / 32].available & 1u << i % 32) == 0;
-	return true;
+			return (struct offload){ .is_lacking = (block->available & bit) == 0, .is_on = (block->active & bit) != 0 };
+	}
+	return (struct offload){ .is_lacking = true };
+}
+
+bool inspect_lacks_offload(const char *interface, const char *name)
+{
+	return read_offload(interface, name).is_lacking;
+}
+
+bool inspect_uses_offload(const char *interface, const char *name)
+{
+	return read_offload(interface, name).is_on;
 }

@@ -8,6 +8,8 @@
 
 #include "common/model/shared_names.h"
 
+#define XDP_HOOK_NAME "ananta_xdp_hook" // xdp.h; other releases recognize it by this name
+
 enum { TCX_PROGRAMS_MAX = 64, PROGRAM_NAME_BYTES = 16 };
 
 // From Linux 6.6 on, these programs run before all tc filters.
@@ -33,6 +35,9 @@ int inspect_open_map(uint32_t program_id, const char *name);
 // Is it a filter of this role, loaded by any process? False without CAP_SYS_ADMIN.
 bool inspect_is_of_role(uint32_t program_id, enum shared_role role);
 
+// Is it the XDP hook of any mux? Without CAP_SYS_ADMIN, only the alias of SHARED_MUX_PORT shows that.
+bool inspect_is_xdp_hook(uint32_t program_id, const char *mux_alias);
+
 struct activity {
 	uint64_t filter_tick; // the kernel's clock when the filter last saw a packet
 	uint64_t link_pkts;
@@ -46,3 +51,6 @@ bool inspect_has_lro(const char *interface);
 
 // Is it impossible to turn on the offload that `ethtool -k` lists under this name? False without such an interface.
 bool inspect_lacks_offload(const char *interface, const char *name);
+
+// Is that offload on?
+bool inspect_uses_offload(const char *interface, const char *name);

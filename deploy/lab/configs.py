@@ -194,7 +194,7 @@ def agent(topo, node, driver, tls, directory, timers, **more):
     }, indent=2) + "\n"
 
 
-def shared(topo, node, role, tls, directory, timers, **of_agent):
+def shared(topo, node, role, tls, directory, timers, xdp=False, **of_agent):
     """The file of a server's "mux" or "agent"."""
     own = {"mux": {"bgp": bgp(node, topology.MUX_AS, directory, timers), **timers.mux},
            "agent": {"local_socket": f"{directory}/agent.sock", "max_flows": 65536, "max_vms": 4, **of_agent}}
@@ -202,7 +202,7 @@ def shared(topo, node, role, tls, directory, timers, **of_agent):
         "name": node.name,
         "address": f"{node.address}/24",
         "address6": f"{node.address6}/64",
-        "uplink": {"interface": "eth0", "shared": True},
+        "uplink": {"interface": "eth0", "shared": True, **({"xdp": True} if xdp and role == "mux" else {})},
         "managers": topo.manager_endpoints,
         "tls": tls,
         "state_dir": f"{directory}/{role}-state",

@@ -54,6 +54,7 @@ class Options:
     tmpfs: bool = False
     defaults: str = ""
     big_mib: int = 64
+    xdp: bool = False
     gateway_port: int = 0  # 0: the first free one
 
 
@@ -221,6 +222,8 @@ class Lab:
             raise LabError(f"--gateway-port must be 1 to 65535, not {options.gateway_port}")
         if options.preload and not os.path.isfile(options.preload):
             raise LabError(f"--preload {options.preload}: there is no such file")
+        if options.xdp and not sizes.servers:
+            raise LabError("--xdp needs --servers, whose muxes share their uplinks")
         if not 1 <= options.big_mib <= 4096:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
@@ -248,6 +251,8 @@ class Lab:
 
     def _bring_up(self, timeout_s, say):
         namespaces.create(self.topo, has_offloads=self.settings["driver"] != "af_xdp")
+        for node in self.topo.of_kind("server") if self.settings["xdp"] else []:
+            namespaces.receive_xdp(self.topo, node)
         say(f"{len(self.topo.nodes)} namespaces")
         if not self.settings["bare"]:
             for cluster in self.topo.clusters:
@@ -321,7 +326,7 @@ class Lab:
             "vm": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib)},
             "server": lambda: {"nginx.conf": configs.nginx(node, directory, f"{self.directory}/big", self.big_mib),
                                **{f"{role}.json": configs.shared(own, node, role, self.certificate_directory(f"{role}/{node.name}"), directory, self.timers,
-                                                                 **workers)
+                                                                 self.settings.get("xdp", False), **workers)
                                   for role in ("mux", "agent")}},
         }.get("router" if node.is_router else node.kind, dict)()
         for name, text in files.items():

@@ -162,6 +162,12 @@ def stop_offloads(topo, node):
         subprocess.run(inside(topo.nodes["fabric"].namespace, "ethtool", "-K", i.peer, "tx", "off", "txvlan", "off"), capture_output=True, check=False)
 
 
+def receive_xdp(topo, node):
+    """A veth takes the frames that its peer sends by XDP only while it has GRO."""
+    for i in node.interfaces:
+        _run(inside(topo.nodes[i.peer_node].namespace, "sh"), f"ethtool -K {i.peer} gro on")
+
+
 def allow_nonlocal_bind(node, is_allowed):
     _run(inside(node.namespace, "sh"), f"echo {int(is_allowed)} > /proc/sys/net/ipv4/ip_nonlocal_bind")
 

@@ -115,6 +115,8 @@ int agent_file_config_read(const char *path, struct agent_file_config *ret_confi
 		return code;
 	json_reader_init(&r, root, "", err);
 	node_config_read(&ret_config->node, &r);
+	if (ret_config->node.uplink_xdp)
+		json_reader_fail(&r, "uplink.xdp", "applies only to a mux");
 	node_config_default_tap(&ret_config->node, ROLE_AGENT);
 	read_own(ret_config, &r);
 	code = json_reader_finish(&r);

@@ -12,6 +12,7 @@
 #include "common/io/uplink/status_filler.h"
 #include "common/io/store_file.h"
 #include "common/io/turn_meter.h"
+#include "common/sharing/xdp.h"
 #include "mux/io/explainer.h"
 #include "mux/io/last_state.h"
 #include "mux/io/path_prober.h"
@@ -82,6 +83,7 @@ static uint64_t vip_packets(const struct control *c)
 static void fill_status(struct node_status *s, void *user)
 {
 	struct control *c = user;
+	const struct xdp *xdp = shared_uplink_xdp(c->parts.shared);
 	struct status_facts facts = { .state = announcement_state(&c->announcement),
 		                          .workers = c->parts.workers,
 		                          .routes = c->parts.routes,
@@ -93,6 +95,9 @@ static void fill_status(struct node_status *s, void *user)
 		                          .membership_denials = membership_socket_denials_sent(c->membership),
 		                          .slots = &c->updater.tables.slots,
 		                          .bases = c->bases,
+		                          .n_filtering_hosts = source_switch_count_filtering(c->source_switch),
+		                          .uses_xdp = xdp_is_active(xdp),
+		                          .xdp_packets = xdp_count_packets(xdp),
 		                          .saved_version = last_state_saved_version(c->last_state),
 		                          .segments = segment_speaker_segments(c->speaker),
 		                          .routing = c->parts.config->routing,
@@ -109,6 +114,7 @@ static void fill_status(struct node_status *s, void *user)
 	node_troubles_fill(&c->troubles, s);
 	session_watch_fill(c->sessions, s);
 	gateway_watch_fill(c->gateways, s);
+	source_switch_fill(c->source_switch, s);
 	if (s->vip_page <= 1)
 		announce_report_fill(s, &facts);
 	if (s->vip_page <= 1 && c->parts.shared != NULL)
@@ -298,6 +304,8 @@ static int on_update(struct update *u, void *user)
 static void on_probes(struct path_probes *paths, struct mono_time now, void *user)
 {
 	struct control *c = user;
+	if (!c->updater.is_busy && !c->updater.is_broken)
+		source_switch_on_probes(c->source_switch);
 	if (!updater_follow_probes(&c->updater, paths, c->has_leader, now))
 		return;
 	manager_link_hold(c->link);
@@ -338,6 +346,7 @@ static void on_slots(void *user)
 {
 	struct control *c = user;
 	const struct slot_list *reused = &c->updater.tables.slots.reused;
+	source_switch_before_change(c->source_switch, &c->updater.staged.change);
 	for (uint32_t i = 0; i < reused->n; i++) {
 		c->bases[reused->items[i]] = vip_counts_sum(&c->parts.workers->vips, reused->items[i]);
 		telemetry_begin_vip(c->telemetry, reused->items[i]);
@@ -547,9 +556,11 @@ static int watch_sessions(struct control *c, struct error *err)
 
 static int watch_sources(struct control *c, struct error *err)
 {
-	const struct source_switch_parts parts = {
-		.node = &c->parts.config->node, .store = &c->updater.store, .workers = c->parts.workers, .link = &c->link
-	};
+	const struct source_switch_parts parts = { .node = &c->parts.config->node,
+		                                       .store = &c->updater.store,
+		                                       .workers = c->parts.workers,
+		                                       .paths = path_prober_paths(c->prober),
+		                                       .link = &c->link };
 	return source_switch_create(c->loop, &parts, &c->source_switch) == 0
 	           ? 0
 	           : error_set(err, ERR_NO_MEMORY, "out of memory");

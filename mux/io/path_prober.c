@@ -117,8 +117,9 @@ static void send_probes(struct path_prober *p, const struct path_note *probes, u
 	struct path_notes *ring = &p->parts.workers->path_probes;
 	uint32_t room = PROBES_PER_STEP - n;
 	for (uint32_t i = 0; i < n; i++) {
-		struct path_note copies[PATH_TRAIN_MAX];
-		const uint32_t n_copies = path_probes_train(&p->paths, &probes[i], copies, room);
+		struct path_note copies[ENCAP_SOURCES_MAX + PATH_TRAIN_MAX];
+		uint32_t n_copies = path_probes_source_round(&p->paths, &probes[i], copies, room);
+		n_copies += path_probes_train(&p->paths, &probes[i], copies + n_copies, room - n_copies);
 		room -= n_copies;
 		for (uint32_t k = 0; k < n_copies; k++)
 			(void)path_notes_put(ring, &copies[k]);
@@ -202,7 +203,7 @@ void path_prober_on_link_down(struct path_prober *p)
 	p->reports = p->is_whole = false;
 }
 
-const struct path_probes *path_prober_paths(const struct path_prober *p)
+struct path_probes *path_prober_paths(struct path_prober *p)
 {
 	return &p->paths;
 }

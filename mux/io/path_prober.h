@@ -45,7 +45,7 @@ void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts);
 void path_prober_on_link_down(struct path_prober *p);
 
 // What the core knows.
-const struct path_probes *path_prober_paths(const struct path_prober *p);
+struct path_probes *path_prober_paths(struct path_prober *p);
 struct vip_probes *path_prober_vips(struct path_prober *p);
 
 // The leader asks before it sends the first update, and reports reach it only from now on.

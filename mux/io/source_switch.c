@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/log.h"
+#include "common/model/objects/spreading.h"
 #include "common/model/schema.h"
 
 #define ASK_EACH_MS 1000
@@ -11,17 +12,67 @@
 struct source_switch {
 	struct source_switch_parts parts;
 	uv_timer_t timer;
+	enum spreading state;
+	struct source_summary tests; // of link-local sources
 	bool is_asking;
 	bool is_in_vain; // the configuration has lost them since it asked
 };
 
-static void set(struct source_switch *s, bool is_on)
+static void set_state(struct source_switch *s, enum spreading state)
 {
-	if (atomic_load_explicit(&s->parts.workers->spreads_sources, memory_order_relaxed) == is_on)
+	if (s->state == state)
 		return;
-	atomic_store_explicit(&s->parts.workers->spreads_sources, is_on, memory_order_relaxed);
-	log_info("encap-sources", "used=%d", is_on);
+	const char *word = spreading_word(state);
+	s->state = state;
+	atomic_store_explicit(&s->parts.workers->spreads_sources, state == SPREADING_ON, memory_order_relaxed);
+	log_info("encap-sources", "used=%d state=%s text=\"%s%s\"", state == SPREADING_ON, word, spreading_describe(word),
+	         s->tests.host);
 }
+
+// ---- Link-local sources ----
+
+static enum spreading evaluate_tests(struct source_switch *s)
+{
+	struct path_probes *paths = s->parts.paths;
+	enum spreading state = spreading_check_site(s->parts.store, s->parts.node->uplink_is_shared);
+	if (state == SPREADING_ON && !paths->has_family[PATH_IP4] && !paths->has_family[PATH_IP6])
+		state = SPREADING_NO_PROBES;
+	path_probes_test_sources(paths, state == SPREADING_ON);
+	if (state != SPREADING_ON) {
+		s->tests = (struct source_summary){ 0 };
+		return state;
+	}
+	if (paths->have_sources_changed)
+		s->tests = path_probes_sum_sources(paths, s->parts.store);
+	paths->have_sources_changed = false;
+	if (s->tests.verdict == SOURCES_PASSED)
+		return SPREADING_ON;
+	return s->tests.verdict == SOURCES_FILTERED ? SPREADING_FILTERED : SPREADING_UNTESTED;
+}
+
+// The workers still send to the hosts that the change removes, so it can only end the spreading.
+void source_switch_before_change(struct source_switch *s, const struct tables_change *change)
+{
+	if (s->parts.node->n_encap_sources > 0)
+		return;
+	s->parts.paths->have_sources_changed |= path_probes_is_affected(s->parts.paths, s->parts.store, change);
+	const enum spreading state = evaluate_tests(s);
+	if (state != SPREADING_ON)
+		set_state(s, state);
+}
+
+void source_switch_on_probes(struct source_switch *s)
+{
+	if (s->parts.node->n_encap_sources == 0)
+		set_state(s, evaluate_tests(s));
+}
+
+uint32_t source_switch_count_filtering(const struct source_switch *s)
+{
+	return s->tests.n_filtered;
+}
+
+// ---- Listed sources ----
 
 // Does the configuration that the agents get have what the mux wants to use?
 static bool is_configured(const struct source_switch *s)
@@ -49,14 +100,13 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	struct source_switch *s = user;
 	s->is_asking = false;
 	if (reply != NULL && reply->type == MESSAGE_WAIT_REPLY && has_every_agent(&reply->wait) && !s->is_in_vain)
-		set(s, true);
+		set_state(s, SPREADING_ON);
 }
 
 static void ask(struct source_switch *s)
 {
 	struct manager_link *link = *s->parts.link;
-	if (s->is_asking || atomic_load_explicit(&s->parts.workers->spreads_sources, memory_order_relaxed) ||
-	    manager_link_schema(link) < SCHEMA_ATTACHED || !is_configured(s))
+	if (s->is_asking || s->state == SPREADING_ON || manager_link_schema(link) < SCHEMA_ATTACHED || !is_configured(s))
 		return;
 	const struct message m = { .type = MESSAGE_WAIT_REQUEST,
 		                       .wait_request = { .version = s->parts.store->version,
@@ -79,7 +129,15 @@ void source_switch_on_config(struct source_switch *s)
 		return;
 	}
 	s->is_in_vain = true;
-	set(s, false);
+	set_state(s, SPREADING_UNACKNOWLEDGED);
+}
+
+// ---- Both kinds ----
+
+void source_switch_fill(const struct source_switch *s, struct node_status *status)
+{
+	(void)text_copy(status->spreading, sizeof status->spreading, spreading_word(s->state));
+	(void)text_copy(status->spreading_host, sizeof status->spreading_host, s->tests.host);
 }
 
 int source_switch_create(uv_loop_t *loop, const struct source_switch_parts *parts, struct source_switch **ret_switch)
@@ -88,6 +146,7 @@ int source_switch_create(uv_loop_t *loop, const struct source_switch_parts *part
 	if (s == NULL)
 		return ERR_NO_MEMORY;
 	s->parts = *parts;
+	s->state = parts->node->n_encap_sources > 0 ? SPREADING_UNACKNOWLEDGED : evaluate_tests(s);
 	uv_timer_init(loop, &s->timer);
 	s->timer.data = s;
 	if (parts->node->n_encap_sources > 0)

@@ -4,13 +4,17 @@
 //        at once, and each second until it is so: "has everybody acknowledged that?" --> WAIT_REPLY --> no agent is behind or away: they are used,
 //        and are no longer when the configuration loses them
 //
-// From SCHEMA_ATTACHED on: then no agent is left that does not know them. Threads: the control thread.
+// From SCHEMA_ATTACHED on: then no agent is left that does not know them.
+//
+// Nobody has prepared the network for link-local sources (common/model/objects/spreading.h), so those are used only
+// while probes from them reach every host. Threads: the control thread.
 #pragma once
 
 #include <uv.h>
 
 #include "common/io/manager_link.h"
 #include "common/io/node_config.h"
+#include "mux/core/hosts/path_probes.h"
 #include "mux/dpdk/workers.h"
 
 struct source_switch;
@@ -19,6 +23,7 @@ struct source_switch_parts { // borrowed; they outlive the switch
 	const struct node_config *node;
 	const struct store *store;
 	struct workers *workers;
+	struct path_probes *paths;
 	struct manager_link *const *link; // destroyed before the switch is
 };
 
@@ -28,3 +33,12 @@ void source_switch_destroy(struct source_switch *s); // NULL is fine
 
 // The store holds another configuration.
 void source_switch_on_config(struct source_switch *s);
+
+// The store has this change, and the workers are about to get it. They must not spread to a host that it adds.
+void source_switch_before_change(struct source_switch *s, const struct tables_change *change);
+
+// The probes have taken a step. The store must not be half updated.
+void source_switch_on_probes(struct source_switch *s);
+
+uint32_t source_switch_count_filtering(const struct source_switch *s); // hosts
+void source_switch_fill(const struct source_switch *s, struct node_status *status);

@@ -35,6 +35,8 @@ def _declared(test, name, otherwise):
 
 
 def class_of(test):
+    if getattr(test, "is_long", False):  # of a data path
+        return "long"
     return _declared(test, "test_class", "steady")
 
 

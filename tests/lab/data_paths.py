@@ -19,6 +19,7 @@ class DataPath:
     muxes: list[str]  # two or more
     hosts: dict[str, str]  # the agent's node for each of six backends. The last four backends are not on the first two muxes
     has_filters: bool = False  # the backends are servers with shared uplinks
+    is_long: bool = False  # all its tests belong to the long tier
 
 
 VMS = ["vm1-1", "vm1-2", "vm2-1", "vm2-2", "vm3-1", "vm3-2"]
@@ -28,6 +29,7 @@ DPDK = DataPath("dpdk", {}, ["mux1", "mux2"], {vm: f"host{vm[2]}" for vm in VMS}
 PATHS = [
     DPDK,
     DataPath("tc", SITE_OF_SERVERS, SERVERS, dict(zip(SERVERS, SERVERS)), has_filters=True),
+    DataPath("xdp", SITE_OF_SERVERS | {"xdp": True}, SERVERS, dict(zip(SERVERS, SERVERS)), has_filters=True, is_long=True),
 ]
 
 
@@ -38,7 +40,7 @@ def on_each_path(case):
         on_path = case
         if path is not DPDK:
             members = {"__module__": case.__module__, "path": path, "sizes": path.sizes, "variant": path.name, "has_shared_uplink": path.has_filters}
-            on_path = type(f"{case.__name__}_{path.name}", (case,), members)
+            on_path = type(f"{case.__name__}_{path.name}", (case,), members | {"is_long": path.is_long})
             setattr(sys.modules[case.__module__], on_path.__name__, on_path)
         for name, test in limited.items():
             setattr(on_path, name, test if test.applies_to(path) else None)

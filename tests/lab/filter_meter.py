@@ -100,6 +100,8 @@ class FilterMeter:
             text = f"{kind} filters carried " + ", ".join(f"{n} of {total} at {node}" for node, (n, total) in counts.items())
             assert any(n > 0 for n, _ in counts.values()), text
             assert all(n >= LEAST_SHARE * total for n, total in counts.values()), text
+        if self.lab.sizes.get("xdp"):  # tc still carries the packets for the mux's own machine, and those that teach it a next hop
+            assert any(grown["mux", node, "xdp_packets"] for node in self.servers), "XDP carried nothing"
         return True
 
     def assert_carried(self):

@@ -107,7 +107,8 @@ class Lab:
     def up(self, *more):
         """With AF_XDP, unless `more` names a driver: it is the programs' default, and "auto" never chooses it in a lab."""
         more = ("--driver", "af_xdp", *([] if self.has_gateway else ["--no-gateway"]), *more)
-        done = self.lab("up", "--quiet", *self.profile.options(), *more, *itertools.chain(*((f"--{name}", n) for name, n in self.sizes.items())), check=False)
+        sizes = [f"--{name}" if n is True else f"--{name}={n}" for name, n in self.sizes.items()]
+        done = self.lab("up", "--quiet", *self.profile.options(), *more, *sizes, check=False)
         if done.returncode != 0:
             raise AssertionError(f"lab up: {done.stderr.strip()}")
         if self.profile.disk_ms:

@@ -81,7 +81,9 @@ class Balancing(TrafficTest):
         self.apply(endpoint(backends))
         self.route_through(*muxes)
         ports = nft_set(f'"{mux}"' for mux in muxes)
-        sources, dips = nft_set(self.lab.node(mux).address for mux in muxes), nft_set(map(dip, backends))
+        shown = [self.lab.ask("mux", "show", mux) for mux in muxes]
+        sources = nft_set(source for mux in shown for source in (mux["address"], *mux["encap_sources"]) if ":" not in source)
+        dips = nft_set(map(dip, backends))
 
         def at_the_muxes(match):
             return self.watch("fabric", match, family="bridge", hook="forward")

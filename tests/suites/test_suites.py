@@ -466,7 +466,8 @@ class Plans(unittest.TestCase):
     def test_a_plain_run_has_each_file_of_traffic_tests_on_each_path(self):
         with unittest.mock.patch.object(gate, "name_of", lambda test: f"{type(test).__module__} {getattr(test, 'path', '')}"):
             names = self.plan("lab-steady")
-        self.assertLessEqual({f"test_{file} {path}" for file in ("balancing", "survival", "udp", "packets") for path in data_paths.PATHS}, names)
+        paths = [path for path in data_paths.PATHS if not path.is_long]
+        self.assertLessEqual({f"test_{file} {path}" for file in ("balancing", "survival", "udp", "packets") for path in paths}, names)
 
     def test_the_long_tier_has_all_that_the_gate_leaves_out(self):
         left_out = self.plan("ci", is_gate=False) - self.plan("ci")

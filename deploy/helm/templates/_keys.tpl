@@ -99,6 +99,7 @@ mux:
         offloads: flag
         shared: flag
         cache_entries: number
+        xdp: flag
         zero_copy: flag
         proof: flag
       tap: text

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/spreading.h"
 #include "manager/api/facts/host_nodes.h"
 #include "manager/api/facts/host_reach.h"
 #include "manager/api/facts/kernel_share.h"
@@ -126,6 +127,13 @@ static json_t *make_encap_sources_json(const struct node_info *mux)
 	return list;
 }
 
+static json_t *make_spreading(const struct node_status *mux)
+{
+	const char *host = mux->spreading_host;
+	return json_pack("{s:s, s:s?, s:s+}", "state", mux->spreading, "host", host[0] != '\0' ? host : NULL, "text",
+	                 spreading_describe(mux->spreading), host);
+}
+
 static void put_mux_facts(json_t *document, const struct store *state, const struct node_status *node)
 {
 	json_object_set_new(document, "encap_sources", make_encap_sources_json(node_lookup_info(state, node)));
@@ -135,6 +143,8 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 	json_object_set_new(document, "drained_since", drain != NULL ? json_from_time(drain->info.since_ms) : json_null());
 	json_object_set_new(document, "hosts_not_reached", make_paths(node));
 	json_object_set_new(document, "bgp", make_sessions(node));
+	if (node->spreading[0] != '\0')
+		json_object_set_new(document, "spreading", make_spreading(node));
 	segment_view_put_mux(document, node);
 }
 

@@ -30,9 +30,11 @@ static const struct shape shapes[] = {
 	{ "MuxPath", "{host: string, ipv4: string, ipv6: string}", "A host that a mux does not reach with every packet." },
 	{ "MuxSegment", "{vips: integer, vips_held: integer, held: [address], unheard: [address]}",
 	  "The VIPs for which a mux answers ARP or ND, and the muxes that it does not hear." },
+	{ "MuxSpreading", "{state: string, host: string|null (The first one that prevents it), text: string}",
+	  "Whether a mux spreads its tunnels over several outer sources, or why not." },
 	{ "Mux",
 	  "{...Node, encap_sources: [string], lag: integer|null (Versions behind the cluster), "
-	  "hosts_not_reached: [MuxPath], bgp: [MuxSession], segment?: MuxSegment}",
+	  "hosts_not_reached: [MuxPath], bgp: [MuxSession], segment?: MuxSegment, spreading?: MuxSpreading}",
 	  "A mux." },
 	{ "HostGone", "{since: time|null, cause: string}", "Since when and why a host counts as gone." },
 	{ "HostOutside",

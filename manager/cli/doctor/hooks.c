@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/bytes.h"
+#include "common/base/text.h"
 #include "common/model/shared_names.h"
 #include "common/sharing/inspect.h"
 
@@ -50,6 +51,8 @@ static struct payload find_payload(struct payload in, unsigned type)
 struct reading {
 	int link_index;
 	bool is_egress;
+	uint32_t xdp_id; // of the program in the link's driver
+	char mux_alias[64];
 	struct hooks hooks;
 };
 
@@ -87,8 +90,14 @@ static void on_link(struct nlmsghdr *h, void *user)
 {
 	struct reading *r = user;
 	const struct ifinfomsg *link = NLMSG_DATA(h);
-	const struct payload xdp = find_payload(attributes_of(h, sizeof *link), IFLA_XDP);
-	r->hooks.has_xdp |= link->ifi_index == r->link_index && *find_payload(xdp, IFLA_XDP_ATTACHED).start != 0;
+	const struct payload attributes = attributes_of(h, sizeof *link);
+	const struct payload xdp = find_payload(attributes, IFLA_XDP);
+	if (strcmp(find_payload(attributes, IFLA_IFNAME).start, SHARED_MUX_PORT) == 0)
+		(void)text_copy(r->mux_alias, sizeof r->mux_alias, find_payload(attributes, IFLA_IFALIAS).start);
+	if (link->ifi_index != r->link_index)
+		return;
+	r->hooks.has_xdp = *find_payload(xdp, IFLA_XDP_ATTACHED).start != 0;
+	r->xdp_id = load32(find_payload(xdp, IFLA_XDP_DRV_PROG_ID).start);
 }
 
 static void dump_tc(struct reading *r, uint16_t type, uint32_t parent, void (*on_message)(struct nlmsghdr *, void *))
@@ -113,6 +122,8 @@ struct hooks hooks_read(const char *interface)
 	if (r.link_index == 0)
 		return r.hooks;
 	hooks_dump(&links.header, on_link, &r);
+	r.hooks.has_mux_xdp = inspect_is_xdp_hook(r.xdp_id, r.mux_alias);
+	r.hooks.has_xdp &= !r.hooks.has_mux_xdp;
 	dump_tc(&r, RTM_GETQDISC, 0, on_qdisc);
 	dump_tc(&r, RTM_GETTFILTER, TC_H_MAKE(TC_H_CLSACT, TC_H_MIN_INGRESS), on_filter);
 	r.is_egress = true;

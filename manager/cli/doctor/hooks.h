@@ -15,7 +15,8 @@ struct filter_slot {
 struct hooks {
 	struct filter_slot slots[2][2]; // by is_egress and is_mux
 	bool has_ingress_qdisc; // which takes no egress filter
-	bool has_xdp;
+	bool has_xdp; // of other software
+	bool has_mux_xdp;
 	bool has_lro;
 };
 

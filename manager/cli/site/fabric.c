@@ -274,6 +274,8 @@ json_t *fabric_config(const struct fabric *f, enum join_role role)
 	json_t *config = json_object();
 	if (f->n_uplinks > 0)
 		json_object_set_new(config, "uplink", make_uplink(f));
+	if (f->uses_xdp)
+		json_object_set_new(config, "uplink", json_pack("{s:b}", "xdp", true));
 	if (f->n_uplinks == 1 && (!is_unnumbered(f) || f->n_peers > 0))
 		json_object_set_new(config, "gateways", make_gateways(f, f->addresses));
 	set_number(config, "mtu", f->mtu);

@@ -16,6 +16,7 @@ struct fabric {
 	struct ip_addr gateways[FABRIC_GATEWAYS_MAX];
 	uint64_t mtu;
 	uint64_t vlan;
+	bool uses_xdp;
 
 	uint64_t as; // 0: Ananta runs no BIRD
 	uint32_t n_peers; // unnumbered links can find theirs
@@ -40,7 +41,7 @@ static inline bool fabric_has_bgp(const struct fabric *f)
 // Does it change a program's configuration?
 static inline bool fabric_is_given(const struct fabric *f)
 {
-	return f->n_uplinks > 0 || fabric_has_bgp(f);
+	return f->n_uplinks > 0 || f->uses_xdp || fabric_has_bgp(f);
 }
 
 // The role whose configuration it changes. A machine has one BIRD, so its mux comes before its agent.

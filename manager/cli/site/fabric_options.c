@@ -151,6 +151,8 @@ int fabric_options_read(const struct options *o, struct fabric *f, struct error 
 		                 "--uplink: takes a NIC for Ananta alone, and --interface shares one; give one");
 	if (options_has(o, "--own-daemon") && options_has(o, "--as"))
 		return error_set(err, ERR_INVALID, "--own-daemon: that daemon has the sessions, so leave out --as");
+	if (options_has(o, "--xdp") && options_has(o, "--uplink"))
+		return error_set(err, ERR_INVALID, "--xdp: applies only to a shared interface, so leave out --uplink");
 	int code = read_rows(o, f, err);
 	if (code == 0)
 		code = options_get_number(o, "--mtu", MTU_LEAST, MTU_MAX, &f->mtu, err);
@@ -162,6 +164,7 @@ int fabric_options_read(const struct options *o, struct fabric *f, struct error 
 		code = options_get_number(o, "--bfd-ms", 0, BFD_MOST_MS, &f->bfd_ms, err);
 	f->has_no_bfd = options_has(o, "--bfd-ms") && f->bfd_ms == 0;
 	f->uses_own_daemon = options_has(o, "--own-daemon");
+	f->uses_xdp = options_has(o, "--xdp");
 	f->communities = options_get(o, "--communities");
 	return code != 0 ? code : read_password(o, f, err);
 }

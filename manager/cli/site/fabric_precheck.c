@@ -14,6 +14,8 @@ static int check_roles(const struct fabric *wanted, const struct site_facts *f, 
 		                 site_roles[role].config);
 	if (wanted->n_prefixes > 0 && (s->roles & AGENT) == 0)
 		return error_set(err, ERR_INVALID, "--prefixes: only a host has VMs; add agent to --roles");
+	if (wanted->uses_xdp && (role != JOIN_MUX || site_is_dedicated(s)))
+		return error_set(err, ERR_INVALID, "--xdp: needs the role mux on a shared interface");
 	if (!fabric_has_bgp(wanted))
 		return 0;
 	if ((s->roles & (MUX | AGENT)) == 0)

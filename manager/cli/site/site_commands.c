@@ -362,6 +362,7 @@ static enum status recover(struct cli *cli, const char *operand)
 #define OPTION_NAME_OF_INIT \
 	OPTION("--name", "NAME", VALUE_TEXT, "the machine's name in the cluster. By default its host name")
 #define OPTION_PORT OPTION("--port", "N", VALUE_TEXT, "the gateway's HTTPS port (default: 8443)")
+#define OPTION_XDP FLAG("--xdp", "let the mux forward by XDP, where the interface's driver allows it")
 #define OPTIONS_OF_BGP \
 	OPTION("--as", "N", VALUE_TEXT, "the AS number of the mux, or else of the agent. It makes Ananta run BIRD"), \
 	OPTION("--peer", "ADDRESS,...", VALUE_TEXT, "the routers, unless the links are unnumbered", .is_list = true), \
@@ -391,7 +392,7 @@ const struct command site_commands[] = {
 	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`"),
 	          OPTION("--announce", "HOW", VALUE_TEXT,
 	                 "how a new site announces VIPs: bgp or segment (default: segment, unless this machine has BGP)"),
-	          OPTIONS_OF_BGP) },
+	          OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "join", NULL, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
 	  "join 192.0.2.11:7400 --token-file token.txt", .run = join, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME_OF_INIT,
@@ -413,7 +414,7 @@ const struct command site_commands[] = {
 	          OPTION("--vlan", "N", VALUE_TEXT, "the VLAN tag of the uplink's frames"),
 	          OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
 	                 "the addresses of this host's VMs, which it announces and may attach", .is_list = true),
-	          OPTIONS_OF_BGP) },
+	          OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "rejoin", NULL, CHANGES, TOPIC_SERVERS,
 	  "give this server a new manager, after its own was removed or has lost its data, or renew its certificates",
 	  "rejoin", .run = rejoin_server, OPTIONS(OPTION_NO_PROMPT, OPTION_SITE_AUTHORITY) },

@@ -88,6 +88,10 @@ static void print_mux_facts(const json_t *mux)
 		print_each(sources, " ", "");
 		puts(json_get_number(json_object_get(mux, "counters"), "encap_sources") > 0 ? "" : " (not in use)");
 	}
+	if (json_given(mux, "spreading") != NULL)
+		printf("spreads  %s\n", json_get_text(json_given(mux, "spreading"), "text"));
+	if (json_get_number(json_object_get(mux, "counters"), "xdp") > 0)
+		puts("xdp      in use");
 	print_segment(json_object_get(mux, "segment"));
 }
 

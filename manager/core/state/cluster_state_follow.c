@@ -7,6 +7,7 @@
 #include "common/model/limits.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/objects/feature.h"
+#include "common/model/objects/spreading.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
@@ -464,6 +465,21 @@ static int follow_nodes(struct cluster_state *s, struct progress *p)
 	return code;
 }
 
+static int give_sources(struct cluster_state *s, struct progress *p)
+{
+	bool is_due = p->raises_schema;
+	for (uint32_t i = 0; i < p->undo.n; i++)
+		is_due |= p->undo.items[i].key.kind == OBJECT_MUX || p->undo.items[i].key.kind == OBJECT_SETTINGS;
+	int code = 0;
+	for (uint32_t i = 0; is_due && code == 0 && i < s->store.muxes.n; i++) {
+		const struct node_info *mux = store_mux(&s->store, i);
+		struct change put = { .key = object_key_of_name(OBJECT_MUX, mux->name), .node = *mux };
+		if (spreading_assign_sources(&s->store, &put.node))
+			code = cluster_state_touch(s, &put, p);
+	}
+	return code;
+}
+
 // A cluster that skips the schemas of the next release keeps behaving as before. The command that founds a cluster also
 // skips them, and says for itself what it wants.
 static int keep_compatibility(struct cluster_state *s, struct progress *p)
@@ -503,6 +519,8 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 		code = cluster_state_follow_hosts(s, p);
 	if (code == 0)
 		code = follow_nodes(s, p);
+	if (code == 0)
+		code = give_sources(s, p);
 	if (code == 0)
 		code = is_empty ? list_expired_vips(s, p->now_ms, &vips) : list_touched_vips(s, &p->touched, &vips);
 	if (code == 0 && p->raises_schema)

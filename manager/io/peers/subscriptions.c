@@ -5,6 +5,7 @@
 
 #include "common/io/log.h"
 #include "common/model/objects/feature.h"
+#include "common/model/objects/spreading.h"
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/joining/tenant_rules.h"
@@ -230,7 +231,10 @@ static bool is_registered(const struct server *s, const struct subscribe *sub)
 	const struct store *store = &s->machine.state.store;
 	const struct node_info *node =
 		sub->role == ROLE_MUX ? store_lookup_mux(store, sub->node.name) : store_lookup_host(store, sub->node.name);
-	return node != NULL && node_info_equal(node, &sub->node);
+	struct node_info wanted = sub->node;
+	if (sub->role == ROLE_MUX)
+		(void)spreading_assign_sources(store, &wanted);
+	return node != NULL && node_info_equal(node, &wanted);
 }
 
 static void register_node(struct peer *p)

@@ -10,6 +10,7 @@
 enum kind { KIND_FULL, KIND_SMALL, KIND_HOST, KINDS };
 
 #define COOKIE_KIND_SHIFT 24 // above the number of the path; the i-th copy of a train has the kind KINDS + i
+#define FIRST_SOURCE_KIND (KINDS + PATH_TRAIN_MAX) // likewise for the copy from the i-th source
 #define PER_STEP             \
 	(PATH_PROBES_PER_S / 2 / \
 	 (1000000u / PATH_PROBES_STEP_US)) // usual probes of those that are often due, and as many others
@@ -77,10 +78,11 @@ static uint32_t *due_of(const struct path_probes *p, const struct probed_host *h
 	return &p->due[(h - host_at(p, 0)) * PATH_FAMILIES];
 }
 
-static struct pin_addr address_of(const struct path_probes *p, const struct node_info *node, uint32_t family)
+static struct pin_addr address_of(const struct path_probes *p, const struct node_info *node, uint32_t family,
+                                  bool skips_spare_ip6)
 {
 	const struct ip_addr *both[] = { &node->addr, &node->addr6 };
-	if (family == PATH_IP6 && p->skips_spare_ip6 && node->is_shared && ip_addr_is_v4(&node->addr))
+	if (family == PATH_IP6 && skips_spare_ip6 && node->is_shared && ip_addr_is_v4(&node->addr))
 		return (struct pin_addr){ { 0 } };
 	for (uint32_t i = 0; node->answers_probes && p->has_family[family] && i < 2; i++)
 		if (!ip_addr_is_unspecified(both[i]) && ip_addr_is_v4(both[i]) == (family == PATH_IP4))
@@ -102,7 +104,7 @@ static int follow(struct path_probes *p, const struct node_info *node, uint32_t 
 	if (h == NULL)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
-		const struct pin_addr addr = address_of(p, node, i);
+		const struct pin_addr addr = address_of(p, node, i, p->skips_spare_ip6);
 		if (p->hosts.n == n_before && pin_addr_equal(&addr, &h->paths[i].host))
 			continue;
 		if (h->paths[i].state != PATH_UNKNOWN)
@@ -149,6 +151,11 @@ int path_probes_update(struct path_probes *p, const struct store *store)
 	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
 		code = follow(p, store_host(store, i), &n_new);
 	return code;
+}
+
+bool path_probes_is_affected(const struct path_probes *p, const struct store *store, const struct tables_change *change)
+{
+	return change->is_all || change->hosts.n > 0 || p->skips_spare_ip6 != is_ip6_spare(p, store);
 }
 
 int path_probes_change(struct path_probes *p, const struct store *store, const struct tables_change *change)
@@ -327,6 +334,92 @@ uint32_t path_probes_lossy_family(const struct probed_host *h)
 	return family;
 }
 
+// ---- source tests ----
+
+void path_probes_test_sources(struct path_probes *p, bool is_on)
+{
+	if (p->tests_sources == is_on)
+		return;
+	p->tests_sources = is_on;
+	p->have_sources_changed = true;
+	for (uint32_t i = 0; i < p->hosts.n * PATH_FAMILIES; i++)
+		host_at(p, i / PATH_FAMILIES)->paths[i % PATH_FAMILIES].sources = (struct source_test){ 0 };
+}
+
+uint32_t path_probes_source_round(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                                  uint32_t max)
+{
+	const uint32_t number = probe->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
+	struct path *x = &host_at(p, number / PATH_FAMILIES)->paths[number % PATH_FAMILIES];
+	if (!p->tests_sources || max < ENCAP_SOURCES_MAX)
+		return 0;
+	if (x->state == PATH_UNKNOWN || x->state == PATH_SILENT)
+		return 0;
+	const uint32_t sources = source_test_begin_round(&x->sources, p->step);
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < ENCAP_SOURCES_MAX; i++)
+		if ((sources >> i & 1) != 0)
+			ret_copies[n++] = (struct path_note){ .addr = probe->addr,
+				                                  .stamp_us = probe->stamp_us,
+				                                  .cookie = number | (FIRST_SOURCE_KIND + i) << COOKIE_KIND_SHIFT,
+				                                  .source = (uint8_t)(i + 1) };
+	return n;
+}
+
+// After all answers of a step, as for a train. It changes *due, the step of the path's next probe.
+static void count_sources(struct path_probes *p, struct path *x, bool had_train, uint32_t *due)
+{
+	const uint8_t verdict = x->sources.verdict;
+	if (x->answered_us != x->sent_us) {
+		x->sources.sent = 0;
+		return;
+	}
+	source_test_end_round(&x->sources, p->step);
+	p->have_sources_changed |= x->sources.verdict != verdict;
+	if (source_test_is_urgent(&x->sources))
+		*due = p->step;
+	else if (!had_train && !is_open(x))
+		*due = p->step + steps_to_next(p, x);
+}
+
+static enum source_verdict verdict_of_host(const struct path_probes *p, const struct node_info *node,
+                                           bool skips_spare_ip6)
+{
+	if (node->awaits_agent || node->is_revoked) // it gets no packets
+		return SOURCES_PASSED;
+	const struct probed_host *h = lookup_host(p, node->name);
+	if (h == NULL || !node->answers_probes)
+		return SOURCES_UNTESTED;
+	enum source_verdict verdict = SOURCES_PASSED;
+	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
+		const struct pin_addr addr = address_of(p, node, i, skips_spare_ip6);
+		const struct path *x = &h->paths[i];
+		if (is_none(&addr))
+			continue;
+		if (!pin_addr_equal(&addr, &x->host) || x->sources.verdict == SOURCES_UNTESTED)
+			verdict = SOURCES_UNTESTED;
+		else if (x->sources.verdict == SOURCES_FILTERED)
+			return SOURCES_FILTERED;
+	}
+	return verdict;
+}
+
+struct source_summary path_probes_sum_sources(const struct path_probes *p, const struct store *store)
+{
+	const bool skips_spare_ip6 = is_ip6_spare(p, store);
+	struct source_summary sum = { .verdict = SOURCES_PASSED };
+	for (uint32_t i = 0; i < store->hosts.n; i++) {
+		const struct node_info *node = store_host(store, i);
+		const enum source_verdict verdict = verdict_of_host(p, node, skips_spare_ip6);
+		sum.n_filtered += verdict == SOURCES_FILTERED;
+		if (verdict == SOURCES_PASSED || verdict == sum.verdict || sum.verdict == SOURCES_FILTERED)
+			continue;
+		sum.verdict = verdict;
+		(void)text_copy(sum.host, sizeof sum.host, node->name);
+	}
+	return sum;
+}
+
 // ---- probes ----
 
 static struct path_note probe_of(const struct path *x, uint32_t number)
@@ -365,8 +458,11 @@ uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct pa
 		struct path *x = &h->paths[at % PATH_FAMILIES];
 		if (x->awaits)
 			note_loss(p, h, x);
-		if (x->n_copies > 0)
+		const bool has_train = x->n_copies > 0;
+		if (has_train)
 			p->due[at] = step + count_train(p, h, x);
+		if (x->sources.sent != 0)
+			count_sources(p, x, has_train, &p->due[at]);
 		if (p->due[at] > step)
 			continue;
 		const bool is_urgent = is_open(x);
@@ -411,6 +507,11 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 		return;
 	struct probed_host *h = host_at(p, number / PATH_FAMILIES);
 	struct path *x = &h->paths[number % PATH_FAMILIES];
+	if (kind >= FIRST_SOURCE_KIND) {
+		if (answer->stamp_us == x->sent_us && pin_addr_equal(&answer->addr, &x->host))
+			source_test_on_answer(&x->sources, kind - FIRST_SOURCE_KIND);
+		return;
+	}
 	if (kind >= KINDS) {
 		take_copy(x, answer, kind - KINDS);
 		return;
@@ -445,7 +546,8 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 		path_loss_suspect(&x->loss);
 	x->kind = KIND_FULL;
 	settle(p, h, x, true);
-	p->due[number] = step_of(now) + (is_open(x) || (x->n_copies > 0 && !x->awaits) ? 0 : steps_to_next(p, x));
+	const bool has_copies = x->n_copies > 0 || x->sources.sent != 0;
+	p->due[number] = step_of(now) + (is_open(x) || (has_copies && !x->awaits) ? 0 : steps_to_next(p, x));
 }
 
 void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now)

@@ -30,6 +30,7 @@
 #include "common/model/objects/store.h"
 #include "mux/core/hosts/path_loss.h"
 #include "mux/core/hosts/path_notes.h"
+#include "mux/core/hosts/source_test.h"
 #include "mux/core/tables/tables_change.h"
 
 #define PATH_PROBES_STEP_US 100000u
@@ -54,6 +55,7 @@ struct path {
 	uint64_t missed_since_us; // likewise, the first of n_missed
 	uint32_t load;
 	struct path_loss loss;
+	struct source_test sources;
 	uint32_t fast_until; // the step in which its fast slot ends
 	uint16_t copies_missing; // of the last probe's train, a bit each
 	uint8_t n_copies; // of that train; 0: there is none, or it was counted
@@ -100,6 +102,8 @@ struct path_probes {
 	uint32_t n_muxes; // of the cluster
 	uint32_t fast_until[PATH_FAST_SLOTS]; // each is free from this step on
 	bool has_loss_changed; // some path's verdict; the caller clears it
+	bool tests_sources; // see path_probes_test_sources
+	bool have_sources_changed; // the verdict of some source test; the caller clears it
 	bool has_lost; // some path may have PATH_PROBES_MISSED; likewise
 	struct token_bucket usual;
 	struct token_bucket urgent;
@@ -121,6 +125,26 @@ uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct pa
 // The train of a probe of this step, to be sent just before it: up to `max` copies. Returns how many.
 uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
                            uint32_t max);
+
+// Begins or ends the tests of the mux's link-local sources (source_test.h). Either forgets all verdicts.
+void path_probes_test_sources(struct path_probes *p, bool is_on);
+
+// As path_probes_train, for the copies of a source test. There are at most ENCAP_SOURCES_MAX.
+uint32_t path_probes_source_round(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                                  uint32_t max);
+
+struct source_summary {
+	enum source_verdict verdict; // the worst one
+	char host[NAME_BYTES]; // the first one with that verdict, unless all have passed
+	uint32_t n_filtered; // hosts
+};
+
+// Sums up the tests for the store's hosts. The store may be ahead of the probes, and its new paths are untested.
+struct source_summary path_probes_sum_sources(const struct path_probes *p, const struct store *store);
+
+// Can this change of the store add or remove a path?
+bool path_probes_is_affected(const struct path_probes *p, const struct store *store,
+                             const struct tables_change *change);
 
 // The family in which the path to a host is lossy; PATH_FAMILIES: in none.
 uint32_t path_probes_lossy_family(const struct probed_host *h);

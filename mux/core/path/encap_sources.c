@@ -58,6 +58,14 @@ static inline void set_source6(const struct encap_sources *s, uint8_t *outer, ui
 	outer[23] |= (uint8_t)(hash & (s->n6 - 1));
 }
 
+void encap_sources_set(const struct encap_sources *s, uint8_t *outer, uint32_t i)
+{
+	if (outer[0] >> 4 == 6)
+		set_source6(s, outer, i);
+	else
+		set_source4(s, outer, i);
+}
+
 void encap_sources_spread(const struct encap_sources *s, const struct mux_frame *f)
 {
 	uint8_t *outer = f->data + ETH_BYTES;

@@ -16,6 +16,9 @@ void encap_sources_init(struct encap_sources *s, const struct ip_prefix *prefixe
 
 void encap_sources_spread(const struct encap_sources *s, const struct mux_frame *f);
 
+// Replaces the mux's own address in an outer header with its i-th source. It must have sources of that family.
+void encap_sources_set(const struct encap_sources *s, uint8_t *outer, uint32_t i);
+
 // A CRC of the inner packet's addresses, and of its ports where it has any, chooses the source.
 static inline uint32_t encap_sources_hash_addrs4(be32 src, be32 dst)
 {

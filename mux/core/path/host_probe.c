@@ -1,6 +1,7 @@
 #include "mux/core/path/host_probe.h"
 
 #include "common/packet/encap.h"
+#include "mux/core/path/encap_sources.h"
 #include "mux/core/path/vip_ping.h"
 
 uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6)
@@ -46,6 +47,8 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 		eth_write_ip4(frame, gateway, &s->mac);
 		encap_write_ip4(outer, &template, ip4_begin(0, n_bytes), 0);
 	}
+	if (probe->source != 0)
+		encap_sources_set(&s->encap_sources, outer, probe->source - 1u);
 	path_probe_write(&p, cluster_key_own_bytes(&key), &probe->addr, n_bytes, outer + overhead);
 	return ETH_BYTES + overhead + n_bytes;
 }

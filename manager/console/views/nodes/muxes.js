@@ -63,6 +63,7 @@ const details = (mux) =>
     ["Announced VIPs", count(mux.counters?.announced_vips)],
     ["Segment VIPs", mux.segment && `Holds ${count(mux.segment.vips_held)} of ${count(mux.segment.vips)}`],
     ["Tunnel sources", mux.encap_sources.join(", ")],
+    ["Spreads tunnels", mux.spreading?.text],
   ]));
 
 /** @param {string} name */

@@ -273,8 +273,22 @@ START_TEST(a_pool_for_bgp_may_lie_anywhere)
 }
 END_TEST
 
-SUITE_MAIN("fabric", the_programs_accept_each_form_with_any_further_options,
-           options_that_cannot_work_are_refused_by_name, sixteen_peers_fit, unnumbered_links_need_no_peers,
+START_TEST(xdp_is_only_for_a_mux_on_a_shared_interface)
+{
+	begin();
+	must_refuse(SEGMENT "--xdp", "--xdp: ");
+	ck_assert_int_eq(make_plan(SITE_INIT, "init --interface eth0 --roles manager,agent --xdp"), ERR_INVALID);
+	ck_assert_ptr_nonnull(strstr(err.text, "--xdp: "));
+	ck_assert_msg(make_plan(SITE_INIT, "init --interface eth0 --xdp") == 0, "%s", err.text);
+	json_t *fields = fabric_config(&request.fabric, JOIN_MUX);
+	ck_assert(json_is_true(json_object_get(json_object_get(fields, "uplink"), "xdp")));
+	json_decref(fields);
+}
+END_TEST
+
+SUITE_MAIN("fabric", xdp_is_only_for_a_mux_on_a_shared_interface,
+           the_programs_accept_each_form_with_any_further_options, options_that_cannot_work_are_refused_by_name,
+           sixteen_peers_fit, unnumbered_links_need_no_peers,
            an_advertised_address_protects_a_nic_only_if_the_operator_needs_it, only_an_unused_bird_is_borrowed,
            a_member_changes_its_peers_but_not_its_place,
            the_program_runs_whenever_only_the_uplink_leads_to_the_managers, a_pool_for_bgp_may_lie_anywhere)

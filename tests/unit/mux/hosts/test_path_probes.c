@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/model/objects/spreading.h"
+#include "common/model/schema.h"
 #include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
 
@@ -18,6 +20,8 @@ struct fake_host {
 	uint64_t seen_us; // the last probe that came
 	uint64_t gap_us; // the longest time between two
 	uint32_t n_probes;
+	uint32_t filtered_sources; // a bit each
+	uint32_t n_filtered; // probes
 };
 
 struct world {
@@ -82,6 +86,10 @@ static void arrive(const struct path_note *probe)
 	const bool is_to_dip = a[1] != 0;
 	if (h->is_dead || is_lost(h->loss_per_10000))
 		return;
+	if (probe->source != 0 && (h->filtered_sources >> (probe->source - 1) & 1) != 0) {
+		h->n_filtered++;
+		return;
+	}
 	if (h->seen_us != 0 && w.now.us - h->seen_us > h->gap_us)
 		h->gap_us = w.now.us - h->seen_us;
 	h->seen_us = w.now.us;
@@ -125,9 +133,10 @@ static void step(void)
 		path_probes_on_answer(&w.paths, &w.answers[i], w.now);
 	w.n_answers = 0;
 	const uint32_t n = path_probes_step(&w.paths, w.now, probes, PROBES_MAX);
-	for (uint32_t i = 0, room = w.has_trains ? PROBES_MAX - n : 0; i < n; i++) {
-		struct path_note copies[PATH_TRAIN_MAX];
-		const uint32_t n_copies = path_probes_train(&w.paths, &probes[i], copies, room);
+	for (uint32_t i = 0, room = PROBES_MAX - n; i < n; i++) {
+		struct path_note copies[ENCAP_SOURCES_MAX + PATH_TRAIN_MAX];
+		uint32_t n_copies = path_probes_source_round(&w.paths, &probes[i], copies, room);
+		n_copies += path_probes_train(&w.paths, &probes[i], copies + n_copies, w.has_trains ? room - n_copies : 0);
 		room -= n_copies;
 		for (uint32_t k = 0; k < n_copies; k++)
 			transmit(&copies[k]);
@@ -554,14 +563,111 @@ START_TEST(a_servers_ipv6_address_is_probed_only_while_there_is_an_ipv6_vip)
 }
 END_TEST
 
-SUITE_MAIN("path_probes", a_servers_ipv6_address_is_probed_only_while_there_is_an_ipv6_vip,
-           hosts_that_answer_are_reached, what_breaks_is_told_apart, the_leader_hears_of_a_dead_host_in_time,
-           a_rack_that_dies_is_known_as_soon, a_host_that_cannot_be_probed_is_reported_as_unknown,
-           a_dip_that_is_gone_is_not_taken_for_a_broken_path, a_host_is_still_probed_when_the_key_for_its_dip_is_gone,
-           to_a_mux_that_cannot_send_paths_are_unknown, loss_for_an_hour_changes_nothing,
-           used_paths_are_probed_each_second_and_all_each_minute, when_all_paths_are_used_they_take_turns,
-           answers_of_others_and_repeated_ones_are_ignored, what_is_known_stays_when_hosts_come_and_go,
-           a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others,
+// ---- link-local sources ----
+
+static void begin_source_tests(bool has_trains)
+{
+	begin(3);
+	w.has_trains = has_trains;
+	path_probes_test_sources(&w.paths, true);
+}
+
+static enum source_verdict verdict_after_ms(uint64_t ms)
+{
+	run_ms(ms);
+	return path_probes_sum_sources(&w.paths, &w.store).verdict;
+}
+
+START_TEST(sources_never_pass_while_any_of_them_misses_any_host)
+{
+	for (uint32_t source = 0; source < ENCAP_SOURCES_MAX; source++) {
+		begin_source_tests(source % 2 != 0);
+		w.hosts[1].filtered_sources = 1u << source;
+		w.loss_per_10000 = 100;
+		for (int i = 0; i < 6000; i++)
+			ck_assert_int_ne(verdict_after_ms(100), SOURCES_PASSED);
+		ck_assert_uint_lt(w.hosts[1].n_filtered, 25);
+		w.loss_per_10000 = 0;
+		ck_assert_int_eq(verdict_after_ms(10000), SOURCES_FILTERED);
+		ck_assert_str_eq(path_probes_sum_sources(&w.paths, &w.store).host, "host00001");
+		w.hosts[1].filtered_sources = 0;
+		ck_assert_int_eq(verdict_after_ms(70000), SOURCES_PASSED);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_new_filter_is_found_in_a_second_and_harms_no_path)
+{
+	for (uint32_t phase = 0; phase < 20; phase++) {
+		begin_source_tests(phase >= 10);
+		ck_assert_int_eq(verdict_after_ms(2000 + 100 * phase), SOURCES_PASSED);
+		w.hosts[2].filtered_sources = UINT16_MAX;
+		ck_assert_int_eq(verdict_after_ms(1000), SOURCES_FILTERED);
+		ck_assert_uint_eq(w.paths.counters.lost + w.paths.counters.copies_lost, 0);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_dead_host_and_a_little_loss_are_no_filter)
+{
+	begin_source_tests(true);
+	run_ms(2000);
+	w.hosts[0].is_dead = true;
+	w.loss_per_10000 = 20;
+	for (int i = 0; i < 6000; i++)
+		ck_assert_int_eq(verdict_after_ms(100), SOURCES_PASSED);
+	end();
+}
+END_TEST
+
+START_TEST(a_new_host_or_family_is_untested_before_the_probes_know_of_it)
+{
+	begin_source_tests(true);
+	ck_assert_int_eq(verdict_after_ms(2000), SOURCES_PASSED);
+	struct change server = test_put_node(OBJECT_HOST, "server", "10.0.0.4");
+	server.node.addr6 = test_addr("2001:db8::1");
+	server.node.answers_probes = server.node.is_shared = true;
+	ck_assert_int_eq(store_apply(&w.store, &server), 0);
+	ck_assert_int_eq(verdict_after_ms(0), SOURCES_UNTESTED);
+	ck_assert_int_eq(path_probes_update(&w.paths, &w.store), 0);
+	ck_assert_int_eq(verdict_after_ms(2000), SOURCES_PASSED);
+
+	struct change vip = test_put_vip(test_empty_vip("2001:db8::f0"));
+	ck_assert_int_eq(store_apply(&w.store, &vip), 0);
+	ck_assert(path_probes_is_affected(&w.paths, &w.store, &(struct tables_change){ 0 }));
+	ck_assert_int_eq(verdict_after_ms(0), SOURCES_UNTESTED);
+	end();
+}
+END_TEST
+
+START_TEST(only_a_new_site_with_few_muxes_gives_sources_by_default)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	struct node_info mux = { .addr = test_addr("10.0.255.255"), .is_shared = true };
+	struct store site = { .schema = SCHEMA_NAMES, .muxes.n = SPREADING_MUXES_MAX };
+	ck_assert(!spreading_assign_sources(&site, &mux));
+	site.cluster.began_with_0_6_0 = true;
+	ck_assert(spreading_assign_sources(&site, &mux));
+	ck_assert_str_eq(ip_prefix_format(&mux.encap_sources[0], text), "169.254.127.240/28");
+	ck_assert(!spreading_assign_sources(&site, &mux));
+	site.muxes.n++;
+	ck_assert_int_eq(spreading_check_site(&site, true), SPREADING_MANY_MUXES);
+}
+END_TEST
+
+SUITE_MAIN("path_probes", sources_never_pass_while_any_of_them_misses_any_host,
+           a_new_filter_is_found_in_a_second_and_harms_no_path, a_dead_host_and_a_little_loss_are_no_filter,
+           a_new_host_or_family_is_untested_before_the_probes_know_of_it,
+           only_a_new_site_with_few_muxes_gives_sources_by_default,
+           a_servers_ipv6_address_is_probed_only_while_there_is_an_ipv6_vip, hosts_that_answer_are_reached,
+           what_breaks_is_told_apart, the_leader_hears_of_a_dead_host_in_time, a_rack_that_dies_is_known_as_soon,
+           a_host_that_cannot_be_probed_is_reported_as_unknown, a_dip_that_is_gone_is_not_taken_for_a_broken_path,
+           a_host_is_still_probed_when_the_key_for_its_dip_is_gone, to_a_mux_that_cannot_send_paths_are_unknown,
+           loss_for_an_hour_changes_nothing, used_paths_are_probed_each_second_and_all_each_minute,
+           when_all_paths_are_used_they_take_turns, answers_of_others_and_repeated_ones_are_ignored,
+           what_is_known_stays_when_hosts_come_and_go, a_change_of_one_host_keeps_the_turn_and_the_states_of_the_others,
            a_fifth_of_the_packets_lost_is_found_within_15_s_and_ends_by_itself,
            an_hour_of_one_percent_loss_on_thousands_of_paths_raises_nothing, outages_and_broken_paths_are_no_loss,
            all_muxes_together_stay_below_what_an_agent_answers)

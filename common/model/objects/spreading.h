@@ -1,0 +1,43 @@
+// Decides which outer sources (encap_sources.h) a mux has, and names the reasons why it may not be using them.
+//
+// With the setting `mux.spread`, a mux on a shared uplink that lists none gets link-local ones. They follow from its
+// addresses. The managers store them like listed ones, so agents of earlier releases accept them, too.
+#pragma once
+
+#include "common/model/objects/store.h"
+
+#define SPREADING_MUXES_MAX 64 // more muxes give a backend enough sources, and their probes would near its limit
+
+// X(NAME, word, text). A host's name follows the last two texts.
+// clang-format off
+#define SPREADINGS(X) \
+	X(OFF, "off", "no: the setting mux.spread is off") \
+	X(ON, "on", "yes") \
+	X(DEDICATED, "dedicated", "no: a mux with a NIC of its own needs encap_sources") \
+	X(MANY_MUXES, "many-muxes", "no: the site has so many muxes that their own addresses suffice") \
+	X(NO_PROBES, "no-probes", "no: probe_hosts is off, so the mux cannot test its link-local sources") \
+	X(UNACKNOWLEDGED, "unacknowledged", "not yet: an agent has not acknowledged its encap_sources") \
+	X(UNTESTED, "untested", "not yet: it waits for answers to its probes from ") \
+	X(FILTERED, "filtered", "no: a router or a filter drops link-local sources on the way to ")
+
+#define SPREADING_ID(id, word, text) SPREADING_##id,
+enum spreading { SPREADINGS(SPREADING_ID) SPREADING_END };
+// clang-format on
+
+const char *spreading_word(enum spreading state);
+const char *spreading_describe(const char *word); // the word of a newer mux describes itself
+
+static inline bool spreading_resolve(const struct cluster_info *cluster, uint8_t setting)
+{
+	return setting == SPREAD_DEFAULT ? cluster->began_with_0_6_0 : setting == SPREAD_ON;
+}
+
+// SPREADING_ON if the site gives link-local sources to a mux that lists none, and otherwise the reason.
+enum spreading spreading_check_site(const struct store *s, bool is_shared);
+
+// Gives the mux its link-local sources, unless it lists others or has a NIC of its own. True: it has done so.
+bool spreading_add_sources(struct node_info *mux);
+
+// The same for the managers, if the site wants them. When it no longer does, a mux keeps them until it subscribes
+// again, so that the agents accept its last packets.
+bool spreading_assign_sources(const struct store *s, struct node_info *mux);
