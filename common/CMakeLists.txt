@@ -97,7 +97,8 @@ ananta_pure_library(model SOURCES
   model/walls/dip_policy.c
   model/walls/security_group.c
   DEPENDS base)
-ananta_pure_library(cache SOURCES cache/board.c cache/cells.c cache/counters.c cache/flow_cache.c cache/punt_counts.c DEPENDS packet model)
+ananta_pure_library(cache SOURCES cache/board.c cache/cells.c cache/counters.c cache/flow_cache.c cache/punt_counts.c
+  cache/record_table.c DEPENDS packet model)
 
 add_subdirectory(tls)
 add_subdirectory(wire)

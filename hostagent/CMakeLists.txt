@@ -38,8 +38,10 @@ ananta_pure_library(agent_core SOURCES
   core/path/burst/syn.c
   core/path/cache/agent_cache.c
   core/path/cache/agent_punts.c
-  core/path/cache/reports.c
+  core/path/cache/news.c
   core/path/cache/services.c
+  core/path/cache/special_flows.c
+  core/path/cache/unlisted.c
   core/path/commit/commit.c
   core/path/commit/follow.c
   core/path/conntrack/datagrams.c

@@ -67,8 +67,8 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 #define ALIGNED_BYTES(bytes, spare, n) __builtin_memcpy(spare, bytes, n)
 #endif
 
-// fetch_and_increment is atomic, and store_release makes all earlier stores visible first. The instructions for them
-// need Linux 5.12, or 5.18 on arm64, so a lock takes their place.
+// The instructions for compare_and_swap and add_in_order need Linux 5.12, or 5.18 on arm64. Before that, a lock takes
+// the place of the first one, and the second one is a barrier only on x86.
 #ifdef FOR_LINUX_5_10
 
 struct atomics_lock {
@@ -82,42 +82,38 @@ struct {
 	__type(value, struct atomics_lock);
 } atomics_lock SEC(".maps");
 
-static __always_inline __u64 fetch_and_increment(uint64_t *word)
+static __always_inline int compare_and_swap(uint64_t *word, __u64 expected, __u64 value)
 {
 	struct atomics_lock *l = bpf_map_lookup_elem(&atomics_lock, &(__u32){ 0 });
-	if (l == NULL)
+	if (!l)
 		return 0;
 	bpf_spin_lock(&l->lock);
-	const __u64 before = (*word)++;
+	const __u64 before = *word;
+	if (before == expected)
+		*word = value;
 	bpf_spin_unlock(&l->lock);
-	return before;
+	return before == expected;
 }
 
-// No store passes an unlock that a lock follows.
-static __always_inline int store_release(uint64_t *word, __u64 value)
+static __always_inline void add_in_order(uint64_t *word, __u64 n)
 {
-	struct atomics_lock *l = bpf_map_lookup_elem(&atomics_lock, &(__u32){ 0 });
-	if (l == NULL)
-		return 0;
-	bpf_spin_lock(&l->lock);
-	bpf_spin_unlock(&l->lock);
-	bpf_spin_lock(&l->lock);
-	*word = value;
-	bpf_spin_unlock(&l->lock);
-	return 0;
+	OPAQUE(n); // or the compiler would replace an addition of 0
+	__sync_fetch_and_add(word, n);
 }
 
 #else
 
-static __always_inline __u64 fetch_and_increment(uint64_t *word)
+static __always_inline int compare_and_swap(uint64_t *word, __u64 expected, __u64 value)
 {
-	return __sync_fetch_and_add(word, 1);
+	return __sync_val_compare_and_swap(word, expected, value) == expected;
 }
 
-// An exchange is a barrier. The caller returns the result, so that the compiler cannot make a plain store of it.
-static __always_inline int store_release(uint64_t *word, __u64 value)
+// Only an addition whose result is used is a barrier on all CPUs.
+static __always_inline void add_in_order(uint64_t *word, __u64 n)
 {
-	return (int)__sync_lock_test_and_set(word, value);
+	OPAQUE(n); // or the compiler would replace an addition of 0
+	__u64 before = __sync_fetch_and_add(word, n);
+	OPAQUE(before);
 }
 
 #endif

@@ -3,14 +3,9 @@
 
 #include <linux/types.h>
 
-#include "common/cache/layout.h"
+#include "common/cache/records.h"
 #include "common/model/limits.h"
 #include "common/model/shared_names.h"
-
-// Has the bytes of a struct ip_addr: IPv4 is mapped into IPv6.
-struct shared_addr {
-	__be32 words[4];
-};
 
 struct shared_prefix {
 	__u32 bits; // out of 128
@@ -27,6 +22,8 @@ struct shared_settings {
 	__u32 n_calm_per_s; // of an agent: a port that gets more new datagram flows is a busy one
 	__u32 uses_xdp; // of a mux
 	__u32 has_partial_checksums; // XDP may get packets whose sender has left the checksum to a NIC
+	__u32 n_large_blocks; // of its records
+	__u64 record_seed;
 	struct shared_addr own[2]; // IPv4, IPv6
 	struct shared_addr hairpin[2]; // the source that the machine sees when it is its own client
 	__u16 mac[3];
@@ -48,37 +45,10 @@ struct shared_summary {
 	__u8 is_filled[SHARED_OPTIONAL_MAPS];
 	__u8 has_single_paths; // no next hop on the uplink depends on a packet's source
 	__u16 hop_generation; // changes whenever a next hop may have changed
+	__u32 mux_generation; // likewise for the sources whose tunnels an agent takes
 };
-
-// A connection as the machine sees it. An echo has its identifier as remote port, and other protocols without ports
-// have 0.
-struct shared_tuple {
-	struct shared_addr local;
-	struct shared_addr remote;
-	__be16 local_port;
-	__be16 remote_port;
-	__u32 protocol;
-};
-
-// Those of hostagent/bpf/flow_tables.h that the agent creates when they are needed. The last one has no small table.
-enum shared_table { SHARED_SETTLED, SHARED_DATAGRAMS, SHARED_BUSY, SHARED_TABLES };
 
 enum { SHARED_PORT_BINS = 1021 };
-
-enum shared_phase {
-	SHARED_OPEN,
-	SHARED_SYN_SENT,
-	SHARED_FIN_SENT,
-	SHARED_CLOSED,
-	SHARED_DIRECT, // the machine uses the tuple itself. The worker may still have its flow, so the cache opens no other
-};
-
-struct shared_flow {
-	__u32 awaited_ack; // of the machine's SYN or FIN
-	__u16 phase; // enum shared_phase
-	__u16 is_guess; // its SYN was not seen
-	__u64 permit; // by which the flow cache carries it; 0: it has none
-};
 
 // The keys of hostagent/bpf/aliases.h are tuples with one of these in their protocol.
 enum shared_alias_kind {

@@ -22,15 +22,6 @@ SET_BY_LOADER struct shared_settings settings SEC(".rodata.settings");
 enum { ICMP_BYTES = sizeof(struct icmp_header), EXTENSIONS_MAX = 3, VLAN_ID_MASK = 0xfff };
 enum fragment { WHOLE, FIRST_FRAGMENT, LATER_FRAGMENT };
 
-// What an agent's tables know of the flow of a client's packet (hostagent/bpf/flows.h).
-enum flow_match {
-	NOT_LOOKED_UP,
-	NEW_TUPLE,
-	NOT_PERMITTED,
-	GOES_ON,
-	MAY_BE_OTHER, // the packet may belong to a connection with the same tuple at another backend
-};
-
 struct ethernet {
 	__u16 dst[3];
 	__u16 src[3];
@@ -62,8 +53,7 @@ struct packet {
 		};
 	} l4;
 	__u32 fragment_id;
-	__u32 match; // enum flow_match
-	__u64 permit; // of its flow, at an agent (common/cache/layout.h); 0: it has none
+	__u32 record; // at an agent: 1 + the place of its flow's record (common/cache/records.h), or 0
 };
 
 struct segment {

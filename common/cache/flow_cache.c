@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/cache/counters.h"
 #include "common/packet/parse.h"
@@ -45,6 +46,8 @@ struct flow_cache {
 	struct mono_time now;
 	struct mono_time swept;
 	uint64_t n_rivals;
+	uint64_t kept_digest;
+	bool keeps_other_clients; // than at the last review
 	uint32_t version; // the last one
 	uint32_t n_tickets;
 	struct cache_ticket tickets[CACHE_TICKETS_MAX];
@@ -214,12 +217,15 @@ static uint8_t heat_tag_of(uint64_t hash)
 	return (uint8_t)(hash >> 24);
 }
 
-static void prepare(const struct flow_cache *c)
+static void prepare(struct flow_cache *c)
 {
 	struct cache_kept kept[2];
 	board_begin_kept(kept, c->capture);
 	c->program.prepare(c->program.user, c->memory.board, kept);
 	board_put_kept(c->memory.board, kept);
+	const uint64_t digest = hash_bytes(kept, sizeof kept, 0);
+	c->keeps_other_clients |= c->totals.n_used != 0 && digest != c->kept_digest;
+	c->kept_digest = digest;
 }
 
 // ---- The life of an entry ----
@@ -461,8 +467,6 @@ static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t has
 	} else if (++heat->n == CACHE_HOT_PACKETS) {
 		struct cache_trial trial = { .entry.key = *key };
 		heat->n = 0;
-		if (find(c, hash, key) != NO_PLACE) // reports can be older than the entry
-			return;
 		if (c->totals.n_used == 0) // sweeps rest meanwhile
 			prepare(c);
 		if (!conclude_trial(c, &trial, run_trial(c, &trial)))
@@ -508,13 +512,10 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 	return p;
 }
 
-// Most flows end after a packet or two, so the first one does not count towards an entry of their own.
-void flow_cache_on_report(struct flow_cache *c, const struct cache_report *report)
+void flow_cache_on_permit_used(struct flow_cache *c, uint64_t permit)
 {
-	if ((report->traits & CACHE_OPENED) != 0)
-		on_packet_to_port(c, &report->key);
-	else
-		warm(c, &report->key, hash_of(c, &report->key), (report->tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST)) != 0);
+	if (permit != 0)
+		c->notes[cache_place_of_permit(permit)].has_packets = true;
 }
 
 void flow_cache_on_sent(struct flow_cache *c)
@@ -522,14 +523,6 @@ void flow_cache_on_sent(struct flow_cache *c)
 	for (const struct cache_ticket *t = c->tickets; t < c->tickets + c->n_tickets; t++)
 		__atomic_store_n(&c->memory.board->lanes[t->lane].done, t->number, __ATOMIC_RELEASE);
 	c->n_tickets = 0;
-}
-
-void flow_cache_recall(struct flow_cache *c, const struct cache_key *key)
-{
-	const uint64_t hash = hash_of(c, key);
-	struct cache_lane *lane = &c->memory.board->lanes[cache_lane_of(hash)];
-	__atomic_store_n(&lane->tag, (uint16_t)hash, __ATOMIC_RELAXED);
-	__atomic_store_n(&lane->last, (uint16_t)(__atomic_load_n(&lane->last, __ATOMIC_RELAXED) + 1), __ATOMIC_RELAXED);
 }
 
 // ---- The causes of punts ----
@@ -635,9 +628,11 @@ void flow_cache_review_some(struct flow_cache *c, uint16_t traits)
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
 		if ((traits != 0 && (c->notes[place].cookie.traits & traits) == 0) || *tag_at(c, place) == CACHE_CLOSED)
 			continue;
-		__atomic_store_n(&entry_at(c, place)->version, ++c->version, __ATOMIC_RELEASE);
+		if (c->keeps_other_clients)
+			__atomic_store_n(&entry_at(c, place)->version, ++c->version, __ATOMIC_RELEASE);
 		repeat_trial(c, place);
 	}
+	c->keeps_other_clients = false;
 }
 
 void flow_cache_review(struct flow_cache *c)

@@ -12,6 +12,7 @@
 #include "common/base/mono.h"
 #include "common/cache/board.h"
 #include "common/cache/cells.h"
+#include "common/cache/record_table.h"
 
 #define CACHE_HOT_PACKETS 8
 #define CACHE_SWEEP_US 200000u // between two readings of the filters' counts
@@ -29,6 +30,7 @@ struct cache_memory {
 	uint32_t n_cells;
 	struct cache_pins *pins; // of a mux; NULL: it has none
 	uint32_t n_pin_sets;
+	const struct record_table *records; // of an agent
 	struct cache_cpu *cpus; // of a mux (mux_layout.h)
 	uint32_t n_cpus;
 	struct cache_budgets *budgets; // of a mux (mux/core/overload/budgets.h)
@@ -93,8 +95,8 @@ struct punt {
 // The worker has received a frame, and is about to process it. If the frame has a ticket, it gets a MAC address again.
 struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
 
-// An agent's filters have reported a packet.
-void flow_cache_on_report(struct flow_cache *c, const struct cache_report *report);
+// An agent's filters have carried packets by this permit, so its entry is not idle. 0 is fine.
+void flow_cache_on_permit_used(struct flow_cache *c, uint64_t permit);
 
 // The filters see only that an entry or a permit is missing. These two replace such a reason with its cause, for a
 // packet that needs a port entry and for one that needs an entry of its flow. They return other reasons unchanged.
@@ -113,15 +115,13 @@ void flow_cache_count(struct flow_cache *c);
 // then.
 bool flow_cache_sweep(struct flow_cache *c);
 
-// Repeats the trials of all entries, or of those whose cookie has one of these traits. Their permits end.
+// Repeats the trials of all entries, or of those whose cookie has one of these traits.
+// The permits of an entry end if it changes, or if the program now keeps other clients.
 void flow_cache_review(struct flow_cache *c);
 void flow_cache_review_some(struct flow_cache *c, uint16_t traits);
 
 // A key without an entry is fine.
 void flow_cache_close(struct flow_cache *c, const struct cache_key *key);
-
-// The next packet of this flow comes to the worker, and ends the flow's permit. That may fail if it takes long to come.
-void flow_cache_recall(struct flow_cache *c, const struct cache_key *key);
 
 // NULL: there is none.
 const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key);

@@ -23,7 +23,7 @@ enum cache_action {
 	CACHE_WRAP, // a mux tunnels the packet to `addr`, or to the DIP that `table` chooses
 	CACHE_UNWRAP, // an agent takes it out of the tunnel, and delivers it with `addr` as its destination
 	CACHE_REPLY, // an agent sends the machine's packet on with `addr` as its source
-	CACHE_SERVE, // both of these, for flows without entries of their own. The filters report each packet
+	CACHE_SERVE, // both of these, for plain flows, which have records instead of entries (records.h)
 };
 
 // The packet as it arrives, without its tunnel. IPv4 addresses are mapped into IPv6, and everything is in the order of
@@ -257,10 +257,9 @@ struct cache_sources {
 	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
 };
 
-enum { CACHE_REPORTS = 8192, CACHE_REPORTS_SPARE = 1024 }; // so many CPUs may find room at once
-enum { CACHE_OPENED = 1, CACHE_CLAMPED = 2 };
+enum { CACHE_OPENED = 1 };
 
-// A packet that the filters have carried.
+// A packet that an agent's filters have carried, as they describe it to the next agent.
 struct cache_report {
 	struct cache_key key;
 	uint64_t addr[2]; // as in an entry, like the next one
@@ -273,29 +272,26 @@ struct cache_report {
 	uint16_t payload_bytes;
 	uint8_t l4_bytes; // of the header of TCP or UDP
 	uint8_t tcp_flags;
-	uint16_t traits; // CACHE_OPENED, CACHE_CLAMPED
-	uint64_t number; // counts from 1, and is written last
+	uint16_t traits; // CACHE_OPENED: it has begun its flow
+	uint64_t unused;
 };
 
-// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the writers and the reader of reports share no line
 struct cache_board {
 	uint64_t hash_seed; // a struct flow_hash_key
 	uint64_t hash_of_identifier;
-	uint64_t is_listening; // somebody will read further reports
+	uint64_t is_listening; // somebody will read further events of flows
 	uint64_t has_pins; // of a mux. A look into an empty table would still wait for memory
 	struct cache_kept kept[2]; // IPv4, IPv6
 	struct cache_sources sources[2];
 	struct cache_lane lanes[CACHE_LANES];
 	struct cache_waiter waiters[CACHE_WAITERS];
-	_Alignas(64) uint64_t n_reported;
-	_Alignas(64) uint64_t n_read;
-	_Alignas(64) struct cache_report reports[CACHE_REPORTS];
+	uint64_t report_cursor; // of hostagent/bpf/reports.h
 	// In a time namespace, the program's clocks are ahead of the filters' by so much, modulo 2^64.
 	uint64_t monotonic_offset_ns;
 	uint64_t boottime_offset_ns;
 };
 
-// A new agent sends this frame to the filters of its predecessor. They stop reporting, fill in an unread report, and
+// A new agent sends this frame to the filters of its predecessor. They stop opening flows, fill in a report, and
 // send the frame back. Change the format's number with any change of a report.
 enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1 };
 struct cache_request {
@@ -361,7 +357,7 @@ static inline struct cache_key cache_port_key(const struct cache_key *k)
 		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
 }
 
-// A *permit* lets the filters carry one flow by a CACHE_SERVE entry. They keep it beside the flow's tuple, and the
+// A *permit* lets the filters carry one flow by a CACHE_SERVE entry. They keep it in the flow's record, and the
 // worker sends it as the source MAC of a packet that it delivers. No real source MAC has the lowest bit.
 enum { CACHE_PLACE_BITS = 20, CACHE_VERSION_BITS = 27 };
 

@@ -22,7 +22,7 @@
 	X(FIREWALL, "firewall", "the security groups do not list this client") \
 	X(OTHER_OWNER, "other_owner", "another backend may have this flow") \
 	X(FLOW_STATE, "flow_state", "the packet changes its flow's state, or the agent must check the flow after a change") \
-	X(BACKLOG, "backlog", "the agent has not yet read the filters' reports of earlier packets") \
+	X(BACKLOG, "backlog", "the agent has not yet read what the filters have noted of earlier flows") \
 	X(KERNEL_ERROR, "kernel_error", "the kernel could not add or remove the tunnel's header")
 
 // The reasons that a worker finds: why it has made no entry, and why a frame has no ticket. Nodes report their counts

@@ -5,12 +5,16 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "common/io/long_work.h"
 
-static const char *const names[SHARED_TABLES] = {
-	[SHARED_SETTLED] = "settled", [SHARED_DATAGRAMS] = "datagrams", [SHARED_BUSY] = "busy"
+enum {
+	SLOTS_PER_FLOW = 2,
+	CALM_SHARE = 8, // a port that is not busy takes CALM_FLOW_S to fill this part of the table
+	CALM_FLOW_S = 256,
 };
 
 static int map_fd(const struct reply_tables *r, const char *name)
@@ -18,63 +22,112 @@ static int map_fd(const struct reply_tables *r, const char *name)
 	return bpf_object__find_map_fd_by_name(r->object, name);
 }
 
+static uint32_t count_calm_flows(const struct reply_tables *r)
+{
+	return r->records.n_large * (RECORD_SLOTS / CALM_SHARE);
+}
+
+bool reply_tables_configure(struct reply_tables *r, struct shared_settings *settings, uint32_t max_flows)
+{
+	const uint32_t n_needed = (uint32_t)(((uint64_t)max_flows * SLOTS_PER_FLOW + RECORD_SLOTS - 1) / RECORD_SLOTS);
+	if (getrandom(&r->records.seed, sizeof r->records.seed, 0) != sizeof r->records.seed)
+		return false;
+	r->records.n_large = n_needed > RECORD_SMALL_BLOCKS ? n_needed : RECORD_SMALL_BLOCKS;
+	settings->record_seed = r->records.seed;
+	settings->n_large_blocks = r->records.n_large;
+	settings->n_calm_per_s = count_calm_flows(r) / CALM_FLOW_S;
+	return true;
+}
+
+static struct record_block *map_blocks(int fd, uint32_t n)
+{
+	void *memory = mmap(NULL, n * sizeof(struct record_block), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	return memory != MAP_FAILED ? memory : NULL;
+}
+
+static void unmap_blocks(struct record_block *blocks, uint32_t n)
+{
+	if (blocks != NULL)
+		munmap(blocks, n * sizeof *blocks);
+}
+
+bool reply_tables_map(struct reply_tables *r, uint64_t now_ns)
+{
+	r->records.loaded = record_tick(now_ns);
+	r->records.small = map_blocks(map_fd(r, "small_records"), RECORD_SMALL_BLOCKS);
+	return r->records.small != NULL;
+}
+
 void reply_tables_fini(struct reply_tables *r)
 {
-	for (int table = 0; table < SHARED_TABLES; table++)
-		if (r->large_fds[table] != 0)
-			close(r->large_fds[table]);
+	unmap_blocks(r->records.small, RECORD_SMALL_BLOCKS);
+	unmap_blocks(r->records.large, r->records.n_large);
 	if (r->aliases_fd != 0)
 		close(r->aliases_fd);
+	if (r->large_fd != 0)
+		close(r->large_fd);
 	*r = (struct reply_tables){ 0 };
 }
 
-struct table_shape {
-	const char *name;
-	const char *holder; // the map through which the filters find it
-	uint32_t place;
-	uint32_t value_bytes;
-	uint32_t n_entries;
-};
+// ---- Tables that come when they are needed ----
 
-static int create_table(const struct reply_tables *r, struct table_shape t, int *ret_fd, struct error *err)
+static int refusal(uint64_t n_flows, int cause, struct error *err)
 {
-	long_work_begin();
-	const int fd =
-		bpf_map_create(BPF_MAP_TYPE_LRU_HASH, t.name, sizeof(struct shared_tuple), t.value_bytes, t.n_entries, NULL);
-	const int code = fd < 0 ? fd : bpf_map_update_elem(map_fd(r, t.holder), &t.place, &fd, BPF_ANY);
-	long_work_end();
-	if (code == 0) {
-		*ret_fd = fd;
-		return 0;
-	}
-	if (fd >= 0)
-		close(fd);
-	return error_set(err, ERR_IO, "the kernel refuses a table for %u connections: %s", t.n_entries, strerror(-code));
+	return error_set(err, ERR_IO, "the kernel refuses a table for %llu connections: %s", (unsigned long long)n_flows,
+	                 strerror(cause));
 }
 
 int reply_tables_expect_aliases(struct reply_tables *r, struct error *err)
 {
-	const struct table_shape shape = { "aliased", "aliases", 0, sizeof(struct shared_alias),
-		                               3 * REPLY_TABLES_ALIASED_FLOWS + r->n_spare }; // an entry of each kind
-	return r->aliases_fd != 0 ? 0 : create_table(r, shape, &r->aliases_fd, err);
+	if (r->aliases_fd != 0)
+		return 0;
+	const int holder_fd = map_fd(r, "aliases");
+	const uint32_t n_entries = 3 * REPLY_TABLES_ALIASED_FLOWS + r->n_spare; // one of each kind
+	long_work_begin();
+	const int fd = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, "aliased", sizeof(struct shared_tuple),
+	                              sizeof(struct shared_alias), n_entries, NULL);
+	const int code = fd < 0 ? fd : bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &fd, BPF_ANY);
+	long_work_end();
+	if (code == 0)
+		r->aliases_fd = fd;
+	else if (fd >= 0)
+		close(fd);
+	return code == 0 ? 0 : refusal(REPLY_TABLES_ALIASED_FLOWS, -code, err);
+}
+
+// The worker must see the large part before any filter writes to it. Returns an errno, and goes on from there the next
+// time.
+static int add_large_part(struct reply_tables *r)
+{
+	LIBBPF_OPTS(bpf_map_create_opts, options, .map_flags = BPF_F_MMAPABLE | BPF_F_INNER_MAP);
+	const int holder_fd = map_fd(r, "large_records");
+	if (r->large_fd == 0) {
+		const int fd = bpf_map_create(BPF_MAP_TYPE_ARRAY, "records", sizeof(uint32_t), sizeof(struct record_block),
+		                              r->records.n_large, &options);
+		if (fd < 0)
+			return -fd;
+		r->large_fd = fd;
+	}
+	if (r->records.large == NULL)
+		__atomic_store_n(&r->records.large, map_blocks(r->large_fd, r->records.n_large), __ATOMIC_RELEASE);
+	if (r->records.large == NULL)
+		return errno;
+	return -bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &r->large_fd, BPF_ANY);
 }
 
 int reply_tables_grow(struct reply_tables *r, struct error *err)
 {
-	for (uint32_t table = 0; r->object != NULL && table < SHARED_TABLES; table++) {
-		const uint32_t small = table == SHARED_BUSY ? SHARED_DATAGRAMS : table;
-		int32_t n = 0;
-		if (r->large_fds[table] != 0 || bpf_map_lookup_elem(map_fd(r, "small_counts"), &small, &n) != 0)
-			continue;
-		if (n + r->n_restored[small] < REPLY_TABLES_GROW_AT)
-			continue;
-		const struct table_shape shape = { names[table], "large_tables", table, sizeof(struct shared_flow),
-			                               r->full_sizes[table] };
-		if (create_table(r, shape, &r->large_fds[table], err) != 0)
-			return ERR_IO;
-	}
-	return 0;
+	if (r->object == NULL || r->has_grown || !record_table_is_crowded(&r->records))
+		return 0;
+	long_work_begin();
+	const int cause = add_large_part(r);
+	long_work_end();
+	r->has_tried_to_grow = true;
+	r->has_grown = cause == 0;
+	return cause == 0 ? 0 : refusal((uint64_t)r->records.n_large * RECORD_SLOTS / SLOTS_PER_FLOW, cause, err);
 }
+
+// ---- The connections of an earlier process ----
 
 // The pod may send before the client does.
 static void restore_delivery(const struct reply_tables *r, const struct shared_tuple *t)
@@ -86,21 +139,23 @@ static void restore_delivery(const struct reply_tables *r, const struct shared_t
 	(void)bpf_map_update_elem(r->aliases_fd, &client, &delivery, BPF_ANY);
 }
 
+static void on_restored(struct reply_tables *r, uint32_t place)
+{
+	if (r->aliases_fd != 0)
+		restore_delivery(r, &record_table_at(&r->records, place)->tuple);
+	if (!r->has_tried_to_grow && record_table_block(&r->records, place)->is_crowded)
+		(void)!reply_tables_grow(r, NULL); // the next check reports a failure
+}
+
 void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established)
 {
-	const struct shared_flow flow = { .phase = SHARED_OPEN, .is_guess = !is_established };
-	const enum shared_table table = tuple->protocol == IPPROTO_TCP ? SHARED_SETTLED : SHARED_DATAGRAMS;
-	if (r->aliases_fd != 0)
-		restore_delivery(r, tuple);
-	if (table == SHARED_SETTLED && !is_established) {
-		(void)bpf_map_update_elem(map_fd(r, "loose"), tuple, &flow, BPF_ANY);
-		return;
-	}
-	if (++r->n_restored[table] == REPLY_TABLES_GROW_AT)
-		(void)!reply_tables_grow(r, NULL); // the next check reports a failure
-	const bool is_busy = table == SHARED_DATAGRAMS && r->large_fds[SHARED_BUSY] != 0 &&
-	                     ++r->n_at_ports[tuple->local_port % SHARED_PORT_BINS] > r->full_sizes[table] / 8;
-	const int large_fd = r->large_fds[is_busy ? SHARED_BUSY : table];
-	const int fd = large_fd != 0 ? large_fd : map_fd(r, names[table]);
-	(void)bpf_map_update_elem(fd, tuple, &flow, BPF_ANY);
+	enum record_hold hold = is_established ? HOLD_SETTLED : HOLD_LOOSE;
+	if (tuple->protocol != IPPROTO_TCP)
+		hold = ++r->n_at_ports[tuple->local_port % SHARED_PORT_BINS] > count_calm_flows(r) ? HOLD_BUSY : HOLD_CALM;
+	on_restored(r, record_table_put(&r->records, tuple, hold));
+}
+
+void reply_tables_restore_report(struct reply_tables *r, const struct cache_report *report)
+{
+	on_restored(r, record_table_put_report(&r->records, report));
 }

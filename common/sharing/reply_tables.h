@@ -1,35 +1,40 @@
-// Replaces the small tables of delivered connections (hostagent/bpf/flow_tables.h) with tables of the full size, when
-// they begin to fill.
+// Creates and maps the tables by which an agent's filters recognize the machine's replies: that of the delivered
+// connections (common/cache/records.h), and that of their aliases.
 //
-// The kernel allocates an LRU map whole, which takes 92 MB for the default max_flows. Many machines never need that.
-// A table is never given back. Threads: the control thread.
+// The kernel allocates a map whole, which takes 144 MB for the default max_flows. Many machines never need that, so the
+// large part comes only when the small one is crowded. It is never given back. Threads: the control thread.
 #pragma once
 
 #include <stdbool.h>
 
 #include "common/base/error.h"
 #include "common/bpf/maps.h"
+#include "common/cache/record_table.h"
 
-#define REPLY_TABLES_SMALL_SETTLED 32768u
-#define REPLY_TABLES_SMALL_DATAGRAMS 131072u // as many as the large table has by default
 #define REPLY_TABLES_ALIASED_FLOWS 65536u
-#define REPLY_TABLES_GROW_AT 4096 // entries; the rest of a small table must last until the next check
 
 struct bpf_object;
 
 struct reply_tables {
 	struct bpf_object *object; // borrowed; NULL: the filters are a mux's, which has no such tables
-	uint32_t full_sizes[SHARED_TABLES];
+	struct record_table records;
 	uint32_t n_spare; // free entries that the CPUs may hoard in an LRU map
-	int large_fds[SHARED_TABLES]; // 0: there is none yet
-	int aliases_fd; // likewise
-	int32_t n_restored[SHARED_TABLES]; // which the filters have not counted
-	uint32_t n_at_ports[SHARED_PORT_BINS]; // of those, the datagram flows
+	int aliases_fd; // 0: there is no such table yet
+	int large_fd; // likewise
+	bool has_tried_to_grow;
+	bool has_grown;
+	uint32_t n_at_ports[SHARED_PORT_BINS]; // the restored datagram flows
 };
+
+// Before the filters are loaded. `max_flows` counts established connections. False: see errno, also for the next one.
+bool reply_tables_configure(struct reply_tables *r, struct shared_settings *settings, uint32_t max_flows);
+
+// After that. `now_ns` is of the kernel's CLOCK_MONOTONIC.
+bool reply_tables_map(struct reply_tables *r, uint64_t now_ns);
 
 void reply_tables_fini(struct reply_tables *r); // attached filters keep their tables
 
-// Creates the large tables that are due, which takes tens of milliseconds for each. ERR_IO.
+// Adds the large part if it is due, which takes tens of milliseconds. ERR_IO.
 NODISCARD int reply_tables_grow(struct reply_tables *r, struct error *err);
 
 // Creates the table of hostagent/bpf/aliases.h, unless it exists. ERR_IO.
@@ -37,3 +42,6 @@ NODISCARD int reply_tables_expect_aliases(struct reply_tables *r, struct error *
 
 // Adds a connection that an earlier process has delivered.
 void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established);
+
+// The same for a packet that its filters have carried since (unread_reports.h). The worker gets it as news.
+void reply_tables_restore_report(struct reply_tables *r, const struct cache_report *report);

@@ -21,25 +21,6 @@ static bool ask(int fd, const uint8_t mac[6], uint64_t index, struct cache_repor
 	return true;
 }
 
-// Whether the connection is established shows with its next packet.
-static void restore(struct reply_tables *tables, const struct cache_report *r)
-{
-	const bool is_reply = r->key.action == CACHE_REPLY;
-	struct shared_tuple t = { .local_port = (be16)(is_reply ? r->key.ports : r->ports >> 16),
-		                      .remote_port = (be16)(is_reply ? r->key.ports >> 16 : r->ports),
-		                      .protocol = r->key.protocol };
-	memcpy(&t.local, is_reply ? r->key.src : r->addr, sizeof t.local);
-	memcpy(&t.remote, is_reply ? r->key.dst : r->key.src, sizeof t.remote);
-	reply_tables_restore(tables, &t, !is_reply && r->tcp_flags != 0 && (r->tcp_flags & TCP_SYN) == 0);
-}
-
-void unread_reports_adopt(struct steering *s, const struct cache_report *report)
-{
-	restore(&s->replies, report);
-	if (s->cache.board != NULL)
-		board_add_report(s->cache.board, report);
-}
-
 // The port drops all that it receives, before any socket sees it but those for all protocols.
 static bool listen_for_answers(int fd, uint32_t port_index)
 {
@@ -66,8 +47,8 @@ uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uin
 	if (fd < 0)
 		return 0;
 	if (listen_for_answers(fd, port_index)) {
-		for (; n < CACHE_REPORTS && ask(fd, mac, n, &report); n++)
-			unread_reports_adopt(s, &report);
+		for (; ask(fd, mac, n, &report); n++)
+			reply_tables_restore_report(&s->replies, &report);
 	}
 	close(fd);
 	return n;

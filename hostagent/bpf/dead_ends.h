@@ -2,7 +2,7 @@
 // (common/sharing/other_links.h).
 #pragma once
 
-#include "hostagent/bpf/flows.h"
+#include "common/bpf/routes.h"
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -11,23 +11,23 @@ struct {
 	__type(value, struct shared_unanswered);
 } unanswered SEC(".maps");
 
-// For a packet from a dead end. Rules that go by marks or ports may still bring the replies to a filter, so only a
-// SYN counts that the client repeats without having been answered.
-static __always_inline void dead_ends_note_unanswered(struct __sk_buff *skb, const struct packet *p)
+SUBPROGRAM int note_if_dead_end(const struct packet *p)
 {
-	const __u32 only = 0;
-	struct shared_tuple t;
-	struct segment s;
-	if (p->protocol != IPPROTO_TCP || !tuple_of(p, false, &t))
-		return;
-	if (!LOAD(skb, p->l4_off, &s) || !is_syn(&s))
-		return;
-	const struct shared_flow *flow = bpf_map_lookup_elem(&loose, &t);
-	if (flow == NULL || flow->phase != SHARED_OPEN)
-		return;
-	struct shared_unanswered *last = bpf_map_lookup_elem(&unanswered, &only);
-	if (last == NULL)
-		return;
+	struct shared_unanswered *last = bpf_map_lookup_elem(&unanswered, &(__u32){ 0 });
+	if (p == NULL || last == NULL)
+		return 0;
+	const struct shared_route *route = routes_lookup(&p->src);
+	if (route == NULL || !route->is_dead_end)
+		return 0;
 	last->client = p->src;
 	last->n_syns++;
+	return 0;
+}
+
+// For a SYN whose tuple has a record. Rules that go by marks or ports may still bring the replies to a filter, so only
+// a SYN counts that the client repeats without having been answered.
+static __always_inline void dead_ends_note_repeat(const struct packet *p, const struct shared_record *r)
+{
+	if (r->phase == RECORD_OPEN && r->hold == HOLD_LOOSE && !r->was_reset)
+		note_if_dead_end(p);
 }

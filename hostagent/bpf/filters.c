@@ -3,9 +3,9 @@
 #include "common/bpf/neighbors.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/bpf/aliases.h"
-#include "hostagent/bpf/dead_ends.h"
+#include "hostagent/bpf/opening.h"
 #include "hostagent/bpf/reply.h"
-#include "hostagent/bpf/unwrap.h"
+#include "hostagent/bpf/reports.h"
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -16,18 +16,13 @@ struct {
 
 // ---- Towards the machine ----
 
-// Every packet from the agent enters the machine as a new one, whether the worker or the cache has carried it. So it
-// has none of the tunnel's state in netfilter, and whoever watches the interface sees it.
-SUBPROGRAM int deliver(struct __sk_buff *skb, const struct packet *p)
+__noinline int deliver_with_care(struct __sk_buff *skb)
 {
-	if (p == NULL)
+	struct packet p;
+	if (!parse_frame(skb, &p))
 		return TC_ACT_SHOT;
-	const struct shared_route *route = routes_lookup(&p->src);
-	if (route != NULL && route->is_dead_end)
-		dead_ends_note_unanswered(skb, p);
-	flows_on_delivered(skb, p);
-	aliases_on_delivered(skb, p);
-	skb->tc_index = DELIVERED;
+	aliases_on_delivered(skb, &p);
+	const struct shared_route *route = routes_lookup(&p.src);
 	if (route == NULL || route->arrival == 0)
 		return to_machine(skb);
 	struct ethernet e = from_next_hop(); // the client's packets must arrive on another interface than the uplink
@@ -36,14 +31,22 @@ SUBPROGRAM int deliver(struct __sk_buff *skb, const struct packet *p)
 	return (int)bpf_redirect(route->arrival, BPF_F_INGRESS);
 }
 
+// Every packet from the agent enters the machine as a new one, whether the worker or the cache has carried it. So it
+// has none of the tunnel's state in netfilter, and whoever watches the interface sees it.
+static __always_inline int deliver(struct __sk_buff *skb)
+{
+	skb->tc_index = DELIVERED;
+	if (is_filled(SHARED_ROUTES) || alias_table() != NULL)
+		return deliver_with_care(skb);
+	return to_machine(skb);
+}
+
 // The machine can have tunnels of its own, even to the same peers. Ours carry a VIP's packet or a mux's probe, or come
 // from a DIP that moves.
 SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
 {
 	struct packet inner = { 0 };
-	if (p == NULL)
-		return false;
-	if (!ip_protocol_is_tunnel(p->protocol) || p->fragment == LATER_FRAGMENT)
+	if (p == NULL || p->fragment == LATER_FRAGMENT)
 		return false;
 	if (parse_ip(skb, p->l4_off, p->protocol == IPPROTO_IPV6, &inner)) {
 		if (has(&vips, &inner.dst))
@@ -54,15 +57,44 @@ SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
 	return agent_takes(&p->src);
 }
 
-// The agent gets this tunnel, unless its cache carries it.
-static __always_inline int to_agent(struct __sk_buff *skb, struct packet *p)
+// Returns PUNT_NONE if the cache has done the agent's work. Otherwise the frame is unchanged.
+static __always_inline __u32 unwrap_by_cache(struct __sk_buff *skb)
 {
-	if (!has_cache() || skb->pkt_type != PACKET_HOST)
+	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
+	const __u32 off = is_ip6 ? offsetof(struct ipv6hdr, nexthdr) : offsetof(struct iphdr, protocol);
+	__u8 protocol = 0;
+	if (!has_cache() || skb->pkt_type != PACKET_HOST || (!is_ip6 && !has_type(skb, ETH_P_IP)))
+		return NO_PLAIN_TUNNEL;
+	if (!LOAD(skb, ETH_BYTES + off, &protocol) || protocol != encap_protocol(is_ip6))
+		return NO_PLAIN_TUNNEL;
+	const union finding found = { .word = is_ip6 ? unwrap_known6(skb) : unwrap_known4(skb) };
+	if (found.outcome == FIRST_PACKET)
+		return unwrap_first(skb, found.entry_place, found.record);
+	if (found.outcome != CARRIED_SPECIAL)
+		return found.outcome;
+	flows_on_delivered(skb, SAME_PERMIT);
+	return PUNT_NONE;
+}
+
+// For a frame that the cache has left alone, with that outcome.
+__noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
+{
+	struct packet p;
+	if (!parse_frame(skb, &p))
+		return arp_ingress(skb, agent_takes);
+	if (border_refuses_packet(skb, &p))
+		return TC_ACT_SHOT;
+	if (agent_takes(&p.dst))
 		return to_program(skb);
-	make_plain(skb);
-	if (!cache_unwrap(skb, p, has(&muxes, &p->src)))
-		return (int)bpf_redirect(settings.port_peer, 0);
-	return deliver(skb, p);
+	if (is_nd(&p))
+		return copy_nd(skb, &p, agent_takes);
+	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p)) {
+		if (outcome != NO_PLAIN_TUNNEL)
+			give_tunnel_a_ticket(skb, outcome);
+		return to_program(skb);
+	}
+	flows_on_direct(skb, &p);
+	return NOT_OURS;
 }
 
 // A mux of 0.4.0 does not know HANDED_OVER, and would take the packet again when its filter runs the second time.
@@ -99,7 +131,7 @@ static __always_inline void forget_delivery(struct __sk_buff *skb)
 // Lets a packet leave by this interface. One from the agent or its cache may need its alias.
 static __always_inline int pass_sent(struct __sk_buff *skb, struct packet *p)
 {
-	if (skb->tc_index != SENT)
+	if (skb->tc_index != SENT || alias_table() == NULL)
 		return NOT_OURS;
 	if (aliases_put_back(skb, p))
 		skb->tc_index = HAS_ALIAS;
@@ -109,13 +141,14 @@ static __always_inline int pass_sent(struct __sk_buff *skb, struct packet *p)
 static __always_inline bool needs_agent(struct __sk_buff *skb, struct packet *p)
 {
 	if (flows_on_sent(skb, p)) {
-		aliases_forget(p);
+		if (alias_table() != NULL)
+			aliases_forget(p);
 		return true;
 	}
 	// A packet that the machine only routes back to the wire is another sender's, and has its leased port already.
 	if (skb->ingress_ifindex != settings.uplink && is_source(&p->src))
 		return true;
-	return aliases_remove(skb, p);
+	return alias_table() != NULL && aliases_remove(skb, p);
 }
 
 // The agent gets the machine's packet, unless its cache carries it.
@@ -141,25 +174,18 @@ static __always_inline void write_machine_mac(struct __sk_buff *skb)
 SEC("tc")
 int ananta_ingress(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
 	note_activity(INGRESS);
 	forget_sending(skb);
 	if (is_delivered(skb))
 		return pass_delivered(skb);
 	if (is_for_others(skb))
 		return NOT_OURS;
-	if (!parse_frame(skb, &p))
-		return arp_ingress(skb, agent_takes);
-	if (border_refuses_packet(skb, &p))
-		return TC_ACT_SHOT;
-	if (agent_takes(&p.dst))
-		return to_program(skb);
-	if (is_nd(&p))
-		return copy_nd(skb, &p, agent_takes);
-	if (is_own(&p.dst) && is_for_agent(skb, &p))
-		return to_agent(skb, &p);
-	flows_on_direct(skb, &p);
-	return NOT_OURS;
+	const __u32 outcome = unwrap_by_cache(skb);
+	if (outcome != PUNT_NONE)
+		return steer_received(skb, outcome);
+	if (skb->vlan_present) // a priority tag
+		bpf_skb_vlan_pop(skb);
+	return deliver(skb);
 }
 
 SEC("tc")
@@ -222,7 +248,7 @@ int ananta_send(struct __sk_buff *skb)
 {
 	struct packet p = { 0 };
 	if (has_type(skb, CACHE_REQUEST_TYPE)) {
-		cache_answer(skb);
+		answer_request(skb);
 		return (int)bpf_redirect(settings.port_peer, 0);
 	}
 	const bool is_ip = parse_frame(skb, &p);
@@ -244,8 +270,8 @@ int ananta_deliver(struct __sk_buff *skb)
 		bpf_skb_change_type(skb, PACKET_HOST);
 		return TC_ACT_OK;
 	}
-	p.permit = cache_read_permit(skb, &p);
-	return deliver(skb, &p);
+	flows_on_delivered(skb, cache_read_permit(skb, &p));
+	return deliver(skb);
 }
 
 // Passes what ananta_egress has redirected, and replies to the hairpin address. The agent has no use for the kernel's

@@ -1,18 +1,24 @@
 // The connections that the agent has delivered to the machine. Only their replies return to it.
+// Each packet moves its connection's record on, whether the worker or a filter carries it.
 //
-//   TCP:   loose --the handshake ends--> settled --a RST, or the machine's FIN is acknowledged--> loose
-//
-// A full table evicts its least recently used entries. Floods fill only `loose` and `datagrams`, and so evict no
-// established connection.
-// A connection is in at least one table at any moment, since another CPU may be looking for it.
+//   TCP:   HOLD_LOOSE --the handshake ends--> HOLD_SETTLED --the machine's FIN--> HOLD_CALM --the end--> HOLD_LOOSE
 #pragma once
 
 #include "common/bpf/sockets.h"
-#include "hostagent/bpf/flow_tables.h"
+#include "hostagent/bpf/busy_ports.h"
+#include "hostagent/bpf/dead_ends.h"
+#include "hostagent/bpf/records.h"
 
 enum { EARLY_BYTES_MAX = 65535 }; // that a server sends before the handshake ends (RFC 7413)
 
 #define SAME_PERMIT 2ull // in the place of a packet's permit: its flow keeps the one that it has
+
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 1); // the loader sets the size
+	__type(key, struct shared_tuple); // with the datagram's identification as its protocol
+	__type(value, __u32);
+} fragments SEC(".maps"); // of replies
 
 static __always_inline __u8 echo_type(const struct packet *p, bool is_reply)
 {
@@ -40,43 +46,17 @@ static __always_inline bool tuple_of(const struct packet *p, bool is_reply, stru
 	return p->l4.type == echo_type(p, is_reply);
 }
 
-static __always_inline struct shared_flow *lookup_any_tcp(const struct shared_tuple *t, bool *is_settled)
+static __always_inline bool find_delivered(const struct shared_tuple *t, struct flow *f)
 {
-	struct shared_flow *flow = table_lookup(SHARED_SETTLED, t);
-	*is_settled = flow != NULL;
-	if (flow != NULL)
-		return flow;
-	return bpf_map_lookup_elem(&loose, t);
+	return find_flow(t, f) && f->record->phase != RECORD_DIRECT;
 }
 
-static __always_inline struct shared_flow *unless_direct(struct shared_flow *flow)
+static __always_inline void mark_direct(const struct flow *f)
 {
-	if (flow == NULL || flow->phase == SHARED_DIRECT)
-		return NULL;
-	return flow;
-}
-
-static __always_inline struct shared_flow *lookup_tcp(const struct shared_tuple *t, bool *is_settled)
-{
-	return unless_direct(lookup_any_tcp(t, is_settled));
-}
-
-static __always_inline void put(struct flow_map *map, const struct shared_tuple *t, struct shared_flow flow)
-{
-	bpf_map_update_elem(map, t, &flow, BPF_ANY);
-}
-
-static __always_inline void loosen(const struct shared_tuple *t, const struct shared_flow *flow,
-                                   enum shared_phase phase)
-{
-	put(&loose, t, (struct shared_flow){ flow->awaited_ack, phase, flow->is_guess, flow->permit });
-	delete_settled(t);
-}
-
-static __always_inline void mark_direct(const struct shared_tuple *t)
-{
-	put(&loose, t, (struct shared_flow){ .phase = SHARED_DIRECT });
-	delete_settled(t);
+	f->record->phase = RECORD_DIRECT;
+	f->record->permit = 0;
+	f->record->hold = HOLD_LOOSE;
+	renew_hold(f);
 }
 
 // A client can use one port both for a VIP and for the machine's own address. The connection that the machine has open
@@ -86,170 +66,222 @@ static __always_inline bool has_open_socket(struct __sk_buff *skb, const struct 
 	return match_tcp_socket(skb, p) == OPEN_SOCKET;
 }
 
-static __always_inline bool ends_handshake(const struct shared_flow *flow, __u32 ack)
+// A closed entry keeps its version, so its tag counts, too.
+static __always_inline const struct cache_entry *find_entry_of_permit(__u64 permit)
 {
-	return flow->phase == SHARED_SYN_SENT && ack - flow->awaited_ack <= EARLY_BYTES_MAX;
+	const __u32 place = cache_place_of_permit(permit);
+	const struct cache_set *set = find_set(place / CACHE_WAYS);
+	if (set == NULL || *(const volatile __u16 *)&set->tags[place % CACHE_WAYS] < CACHE_FIRST_TAG)
+		return NULL;
+	const struct cache_entry *e = &set->entries[place % CACHE_WAYS];
+	if (cache_permit(place, e->version) != permit)
+		return NULL;
+	return e;
 }
 
-static __always_inline void renew_permit(struct shared_flow *flow, const struct packet *p)
+static __always_inline void give_permit(struct shared_record *r, const struct cache_entry *e, __u64 permit)
 {
-	if (p->permit != SAME_PERMIT && p->permit != flow->permit)
-		flow->permit = p->permit;
+	r->vip[0] = e->key.dst[0];
+	r->vip[1] = e->key.dst[1];
+	r->vip_port = e->key.ports >> 16;
+	r->permit = permit;
 }
 
-static __always_inline void on_delivered_tcp(struct __sk_buff *skb, const struct packet *p,
-                                             const struct shared_tuple *t)
+// ---- The client's packets ----
+
+static __always_inline bool ends_handshake(const struct shared_record *r, __u32 ack)
 {
-	struct segment s;
-	bool is_settled = false;
-	if (!LOAD(skb, p->l4_off, &s))
-		return;
-	struct shared_flow *flow = NULL;
-	if (p->match != NEW_TUPLE)
-		flow = lookup_tcp(t, &is_settled);
-	if (is_syn(&s)) {
-		if (has_open_socket(skb, p))
-			return;
-		put(&loose, t, (struct shared_flow){ .permit = p->permit });
-		if (is_settled)
-			delete_settled(t);
+	return r->phase == RECORD_SYN_SENT && ack - r->awaited_ack <= EARLY_BYTES_MAX;
+}
+
+// For a segment without SYN.
+static __always_inline void follow_client_segment(struct shared_record *r, __u32 flags, __u32 ack)
+{
+	if ((flags & TCP_RST) != 0) { // if the machine ignores it, its next packet settles the connection again
+		r->was_reset = true;
+		r->hold = HOLD_LOOSE;
 		return;
 	}
-	if (flow != NULL)
-		renew_permit(flow, p);
-	if ((s.flags & TCP_RST) != 0) {
-		if (flow != NULL && is_settled) // if the machine ignores the RST, its next packet settles the connection again
-			loosen(t, flow, SHARED_OPEN);
-	} else if (flow == NULL) {
-		put(&loose, t, (struct shared_flow){ .is_guess = true });
-	} else if (ends_handshake(flow, bpf_ntohl(s.ack))) {
-		table_put(SHARED_SETTLED, t, (struct shared_flow){ .is_guess = flow->is_guess, .permit = flow->permit });
-	} else if (flow->phase == SHARED_FIN_SENT && bpf_ntohl(s.ack) == flow->awaited_ack) {
-		loosen(t, flow, SHARED_CLOSED);
+	if ((flags & TCP_FIN) != 0)
+		r->has_client_fin = true;
+	if (ends_handshake(r, ack)) {
+		r->phase = RECORD_OPEN;
+		r->hold = HOLD_SETTLED;
 	}
+	if (r->phase == RECORD_FIN_SENT && ack == r->awaited_ack)
+		r->phase = RECORD_CLOSED;
+	if (r->phase == RECORD_CLOSED && r->has_client_fin)
+		r->hold = HOLD_LOOSE;
 }
 
-static __always_inline void on_delivered_datagram(const struct packet *p, const struct shared_tuple *t)
+static __always_inline void follow_client_datagram(struct shared_record *r)
 {
-	struct shared_flow *flow = NULL;
-	if (p->match == GOES_ON)
+	if (r->hold == HOLD_LOOSE && r->is_answered)
+		r->hold = HOLD_BUSY;
+}
+
+// The worker has opened a flow. The record keeps any counts that it has not read yet.
+static __always_inline void start_over(struct shared_record *r, bool is_guess)
+{
+	r->phase = RECORD_OPEN;
+	r->hold = r->tuple.protocol == IPPROTO_TCP ? HOLD_LOOSE : hold_of_new_datagram(r->tuple.local_port);
+	r->is_guess = is_guess;
+	r->is_answered = false;
+	r->has_client_fin = false;
+	r->was_reset = false;
+}
+
+// `f` has the record with the same tag, if `has_rival`. One in a hundred million tuples meets another one like that.
+static __always_inline bool add_flow(const struct shared_tuple *t, __u64 hash, bool has_rival, struct flow *f)
+{
+	if (has_rival && f->record->hold == HOLD_SETTLED)
+		return false;
+	if (has_rival)
+		hide_flow(f);
+	int place = claim_slot(hash, true);
+	if (place == NO_RECORD)
+		place = claim_slot(hash, true);
+	if (!flow_at(place, f))
+		return false;
+	record_begin(f->record, t);
+	f->record->phase = RECORD_DIRECT;
+	publish_flow(f, hash);
+	return true;
+}
+
+static __always_inline void renew_permit(struct shared_record *r, __u64 permit)
+{
+	if (permit == SAME_PERMIT)
 		return;
-	if (p->match != NEW_TUPLE)
-		flow = table_lookup(SHARED_DATAGRAMS, t);
-	const struct shared_flow fresh = { .permit = p->permit };
-	if (flow == NULL)
-		table_put(SHARED_DATAGRAMS, t, fresh);
-	else if (flow->phase == SHARED_DIRECT)
-		*flow = fresh;
+	const struct cache_entry *e = find_entry_of_permit(permit);
+	r->is_forgotten = false;
+	if (e != NULL)
+		give_permit(r, e, permit);
 	else
-		renew_permit(flow, p);
+		r->permit = 0;
 }
 
-// The agent delivers this packet to the machine.
-static __always_inline void flows_on_delivered(struct __sk_buff *skb, const struct packet *p)
+// The worker, or an entry of this flow, delivers the packet to the machine.
+__noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit)
 {
+	struct packet p;
 	struct shared_tuple t;
-	if (!tuple_of(p, false, &t))
-		return;
-	if (p->protocol == IPPROTO_TCP)
-		on_delivered_tcp(skb, p, &t);
+	struct segment s = { 0 };
+	struct flow f = { 0 };
+	if (!parse_frame(skb, &p) || !tuple_of(&p, false, &t))
+		return 0;
+	if (t.protocol == IPPROTO_TCP && !LOAD(skb, p.l4_off, &s))
+		return 0;
+	if (is_syn(&s) && has_open_socket(skb, &p))
+		return 0;
+	const __u64 hash = hash_tuple(&t);
+	const bool has_tag = flow_at(search_records(hash), &f);
+	const bool is_known = has_tag && record_has_tuple(f.record, &t);
+	if ((s.flags & TCP_RST) != 0 && (!is_known || f.record->phase == RECORD_DIRECT))
+		return 0;
+	if (!is_known && !add_flow(&t, hash, has_tag, &f))
+		return 0;
+	if (is_syn(&s))
+		dead_ends_note_repeat(&p, f.record);
+	const bool is_next_datagram_flow = t.protocol != IPPROTO_TCP && f.record->is_forgotten;
+	if (is_syn(&s) || f.record->phase == RECORD_DIRECT || is_next_datagram_flow)
+		start_over(f.record, !is_syn(&s));
+	else if (t.protocol == IPPROTO_TCP)
+		follow_client_segment(f.record, s.flags, bpf_ntohl(s.ack));
 	else
-		on_delivered_datagram(p, &t);
-}
-
-// What the tables know about a client's packet with this acknowledgement. Returns an enum flow_match.
-SUBPROGRAM int flows_match(const struct shared_tuple *tuple, __u64 permit, __u32 ack, int ends_permit)
-{
-	bool is_settled = true;
-	if (tuple == NULL)
-		return NOT_PERMITTED;
-	const struct shared_tuple t = *tuple; // older kernels take keys only from the stack
-	struct shared_flow *flow =
-		t.protocol == IPPROTO_TCP ? lookup_any_tcp(&t, &is_settled) : table_lookup(SHARED_DATAGRAMS, &t);
-	if (flow == NULL)
-		return NEW_TUPLE;
-	if (ends_permit)
-		flow->permit = 0;
-	if (flow->permit != permit)
-		return NOT_PERMITTED;
-	if (is_settled || ends_handshake(flow, ack))
-		return GOES_ON;
-	if (flow->phase == SHARED_CLOSED && ack == flow->awaited_ack) // a late packet of this connection
-		return GOES_ON;
-	return MAY_BE_OTHER;
+		follow_client_datagram(f.record);
+	renew_permit(f.record, permit);
+	renew_hold(&f);
+	return 0;
 }
 
 // This packet comes to the machine directly, so its replies must not go to the agent.
-static __noinline void flows_on_direct(struct __sk_buff *skb, const struct packet *p)
+static __always_inline void flows_on_direct(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_tuple t;
 	struct segment s;
-	bool is_settled;
-	if (!tuple_of(p, false, &t))
+	struct flow f;
+	if (!tuple_of(p, false, &t) || !find_delivered(&t, &f))
 		return;
 	if (p->protocol != IPPROTO_TCP) {
-		struct shared_flow *of_datagrams = unless_direct(table_lookup(SHARED_DATAGRAMS, &t));
-		if (of_datagrams != NULL)
-			*of_datagrams = (struct shared_flow){ .phase = SHARED_DIRECT };
+		mark_direct(&f);
 		return;
 	}
-	const struct shared_flow *flow = lookup_tcp(&t, &is_settled);
-	if (flow == NULL || !LOAD(skb, p->l4_off, &s))
+	if (!LOAD(skb, p->l4_off, &s))
 		return;
-	const bool is_stale = is_syn(&s) ? !has_open_socket(skb, p) : flow->is_guess;
+	const bool is_stale = is_syn(&s) ? !has_open_socket(skb, p) : f.record->is_guess;
 	if (is_stale)
-		mark_direct(&t);
+		mark_direct(&f);
 }
 
-static __always_inline bool on_sent_tcp(struct __sk_buff *skb, struct packet *p, const struct shared_tuple *t)
+// ---- The machine's packets ----
+
+// `end` is the sequence number behind the segment's bytes.
+static __always_inline void follow_machine_segment(struct shared_record *r, __u32 flags, __u32 end)
+{
+	if ((flags & TCP_RST) != 0) {
+		if (r->hold != HOLD_LOOSE)
+			r->phase = RECORD_CLOSED;
+		r->was_reset = true;
+		r->hold = HOLD_LOOSE;
+		return;
+	}
+	const bool skips_handshake = r->hold == HOLD_LOOSE && r->phase == RECORD_OPEN && (flags & TCP_SYN) == 0;
+	if (r->was_reset || skips_handshake) { // only the worker knows what that means for the flow
+		r->was_reset = false;
+		r->permit = 0;
+	}
+	if (r->phase == RECORD_CLOSED)
+		return;
+	if ((flags & (TCP_SYN | TCP_FIN)) != 0) {
+		r->awaited_ack = end + 1;
+		r->phase = (flags & TCP_SYN) != 0 ? RECORD_SYN_SENT : RECORD_FIN_SENT;
+	}
+	if (r->phase != RECORD_SYN_SENT)
+		r->hold = r->phase == RECORD_FIN_SENT ? HOLD_CALM : HOLD_SETTLED;
+}
+
+// False: the machine begins a connection of its own with this tuple.
+static __always_inline bool follow_machine(struct __sk_buff *skb, const struct packet *p, const struct flow *f)
 {
 	struct segment s;
-	bool is_settled;
-	struct shared_flow *flow = lookup_tcp(t, &is_settled);
-	if (flow == NULL || !LOAD(skb, p->l4_off, &s))
-		return false;
-	if (is_syn(&s)) {
-		mark_direct(t);
-		return false;
+	if (p->protocol == IPPROTO_TCP) {
+		if (!LOAD(skb, p->l4_off, &s))
+			return false;
+		if (is_syn(&s)) {
+			mark_direct(f);
+			return false;
+		}
+		follow_machine_segment(f->record, s.flags, bpf_ntohl(s.seq) + skb->len - p->l4_off - (s.data_offset >> 4) * 4);
 	}
-	p->permit = flow->permit;
-	if (flow->phase == SHARED_CLOSED)
-		return true;
-	if ((s.flags & (TCP_SYN | TCP_FIN)) != 0) {
-		flow->awaited_ack = bpf_ntohl(s.seq) + skb->len - p->l4_off - (s.data_offset >> 4) * 4 + 1;
-		flow->phase = (s.flags & TCP_SYN) != 0 ? SHARED_SYN_SENT : SHARED_FIN_SENT;
-	}
-	if ((s.flags & TCP_RST) != 0) {
-		if (is_settled)
-			loosen(t, flow, SHARED_CLOSED);
-	} else if (!is_settled && flow->phase != SHARED_SYN_SENT) {
-		table_put(SHARED_SETTLED, t, *flow);
-	}
+	renew_hold(f);
 	return true;
+}
+
+SUBPROGRAM int quotes_delivery(struct __sk_buff *skb, const struct packet *p)
+{
+	struct shared_tuple t;
+	struct packet quoted = { 0 };
+	struct flow f;
+	if (p == NULL || !parse_quoted(skb, p, &quoted))
+		return false;
+	return tuple_of(&quoted, false, &t) && find_delivered(&t, &f);
 }
 
 static __always_inline bool answers_delivery(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
-	struct packet quoted = { 0 };
-	bool is_settled;
-	const bool is_error = parse_quoted(skb, p, &quoted);
-	const bool has_tuple = is_error ? tuple_of(&quoted, false, &t) : tuple_of(p, true, &t);
-	if (!has_tuple)
+	struct flow f;
+	if (is_icmp_error(p))
+		return quotes_delivery(skb, p);
+	if (!tuple_of(p, true, &t) || !find_delivered(&t, &f))
 		return false;
-	if (t.protocol == IPPROTO_TCP && is_error)
-		return lookup_tcp(&t, &is_settled) != NULL;
-	if (t.protocol == IPPROTO_TCP)
-		return on_sent_tcp(skb, p, &t);
-	const struct shared_flow *flow = unless_direct(table_lookup(SHARED_DATAGRAMS, &t));
-	if (flow == NULL)
-		return false;
-	p->permit = flow->permit;
-	return true;
+	p->record = 1 + f.place;
+	return follow_machine(skb, p, &f);
 }
 
-// The machine sends this packet. True: it belongs to a connection that the agent has delivered, and `p` gets its
-// permit.
+// The machine sends this packet. True: it belongs to a connection that the agent has delivered, and `p` names its
+// record.
 SUBPROGRAM int flows_on_sent(struct __sk_buff *skb, struct packet *p)
 {
 	if (p == NULL)
@@ -261,7 +293,7 @@ SUBPROGRAM int flows_on_sent(struct __sk_buff *skb, struct packet *p)
 	if (p->fragment == LATER_FRAGMENT)
 		return bpf_map_lookup_elem(&fragments, &datagram) != NULL;
 	if (is_ours)
-		put(&fragments, &datagram, (struct shared_flow){ 0 });
+		bpf_map_update_elem(&fragments, &datagram, &(__u32){ 0 }, BPF_ANY);
 	else
 		bpf_map_delete_elem(&fragments, &datagram);
 	return is_ours;

@@ -3,37 +3,39 @@
 
 #include "hostagent/bpf/serve.h"
 
-// A closed entry keeps its version, so its tag counts, too.
-static __always_inline const struct cache_entry *find_entry_of_permit(__u64 permit)
+static __always_inline __u64 events_of_reply(const struct shared_record *r, const struct packet *p,
+                                             const struct visit *v)
 {
-	const __u32 place = cache_place_of_permit(permit);
-	const struct cache_set *set = find_set(place / CACHE_WAYS);
-	if (set == NULL || *(const volatile __u16 *)&set->tags[place % CACHE_WAYS] < CACHE_FIRST_TAG)
-		return NULL;
-	const struct cache_entry *e = &set->entries[place % CACHE_WAYS];
-	if (cache_permit(place, e->version) != permit)
-		return NULL;
-	return e;
+	if (p->protocol != IPPROTO_TCP)
+		return r->is_answered ? 0 : record_event_bit(EVENT_ANSWERED);
+	if ((v->flags & TCP_RST) != 0)
+		return record_event_bit(EVENT_MACHINE_RST);
+	if ((v->flags & TCP_SYN) != 0)
+		return record_event_bit(EVENT_ANSWERED);
+	return (v->flags & TCP_FIN) != 0 ? record_event_bit(EVENT_MACHINE_FIN) : 0;
 }
 
 static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v)
 {
-	if (p->permit == 0)
+	struct flow f;
+	if (!flow_at(p->record - 1, &f) || f.record->permit == 0)
 		return PUNT_NO_ENTRY;
-	const struct cache_entry *e = find_entry_of_permit(p->permit);
+	const struct cache_entry *e = find_entry_of_permit(f.record->permit);
 	if (e == NULL)
 		return PUNT_FLOW_STATE;
+	const __u64 events = events_of_reply(f.record, p, v);
 	const int mss = read_mss(skb, p, v);
-	const enum punt_reason reason = check_reportable(skb, v, mss, e->reply_mtu);
+	const enum punt_reason reason = check_carrying(skb, v, mss, e->reply_mtu, events);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (must_wait(v)) {
-		const struct shared_tuple t = { p->src, p->dst, p->l4.src_port, p->l4.dst_port, p->protocol };
-		flows_match(&t, 0, 0, true); // ends the flow's permit
+	if (must_wait(v))
 		return PUNT_ORDER;
+	if (p->protocol != IPPROTO_TCP && events != 0) {
+		f.record->completed_us = program_now_us();
+		f.record->is_answered = true;
 	}
+	note_carried(skb, v, &f, true, events, clamp_mss(skb, p, mss, e->mss));
 	translate_by(skb, p, e->key.dst, join_ports(e->key.ports >> 16, p->l4.dst_port), true);
-	report(skb, p, v, clamp_mss(skb, p, mss, e->mss));
 	return PUNT_NONE;
 }
 

@@ -48,20 +48,70 @@ static __always_inline void write_ports(struct __sk_buff *skb, struct packet *p,
 	else
 		bpf_l4_csum_replace(skb, p->l4_off + UDP_CHECKSUM, before, ports, sizeof ports | BPF_F_MARK_MANGLED_0);
 	bpf_skb_store_bytes(skb, p->l4_off, &ports, sizeof ports, 0);
-	__builtin_memcpy(&p->l4, &ports, sizeof ports);
 }
 
-SUBPROGRAM int translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr, __u32 ports,
-                         int is_src)
+static __always_inline __u32 fold_sum(__u64 sum)
+{
+	sum = (sum & UINT32_MAX) + (sum >> 32);
+	return sum + (sum >> 32);
+}
+
+// Each helper costs as much as all the arithmetic, so this writes the header's checksum, the addresses and the ports
+// together. The header has no options.
+__noinline int translate_ip4(struct __sk_buff *skb, __be32 addr, __u32 ports, int is_src)
+{
+	struct {
+		__u8 ttl;
+		__u8 protocol;
+		__u16 checksum;
+		__be32 src;
+		__be32 dst;
+		__u32 ports;
+	} h __attribute__((aligned(8)));
+	const __u32 off = ETH_BYTES + offsetof(struct iphdr, ttl);
+	if (!LOAD(skb, off, &h))
+		return 0;
+	const __be32 before = is_src ? h.src : h.dst;
+	const __u32 l4_checksum = ETH_BYTES + IP4_BYTES + (h.protocol == IPPROTO_TCP ? TCP_CHECKSUM : UDP_CHECKSUM);
+	const __u32 flags = h.protocol == IPPROTO_TCP ? 0 : BPF_F_MARK_MANGLED_0;
+	if (ports != h.ports)
+		bpf_l4_csum_replace(skb, l4_checksum, h.ports, ports, sizeof ports | flags);
+	else if (addr == before)
+		return 0;
+	if (addr != before) {
+		const __u32 difference = fold_sum((__u64)~before + addr);
+		const __u32 sum = fold_sum((__u64)difference + (__u16)~h.checksum);
+		h.checksum = ~(sum + (sum << 16 | sum >> 16)) >> 16;
+		bpf_l4_csum_replace(skb, l4_checksum, 0, difference, BPF_F_PSEUDO_HDR | flags);
+	}
+	h.src = is_src ? addr : h.src;
+	h.dst = is_src ? h.dst : addr;
+	h.ports = ports;
+	bpf_skb_store_bytes(skb, off, &h, sizeof h, 0);
+	return 0;
+}
+
+SUBPROGRAM int translate_any(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr, __u32 ports,
+                             int is_src)
 {
 	if (p == NULL || addr == NULL)
 		return 0;
-	struct shared_addr *changed = is_src ? &p->src : &p->dst;
-	if (!addr_equal(changed, addr))
+	if (!addr_equal(is_src ? &p->src : &p->dst, addr))
 		fix_l4_checksum(skb, p, write_addr(skb, ETH_BYTES, p, is_src, *addr));
-	*changed = *addr;
 	write_ports(skb, p, ports);
 	return 0;
+}
+
+// For TCP and UDP.
+static __always_inline void translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr,
+                                      __u32 ports, bool is_src)
+{
+	if (p->l4_off == ETH_BYTES + IP4_BYTES)
+		translate_ip4(skb, addr->words[3], ports, is_src);
+	else
+		translate_any(skb, p, addr, ports, is_src);
+	*(is_src ? &p->src : &p->dst) = *addr;
+	__builtin_memcpy(&p->l4, &ports, sizeof ports);
 }
 
 // Replaces the client's address when the machine is both client and server of a connection, also in the packet that an

@@ -2,7 +2,6 @@
 // This file has the parts that both directions share (unwrap.h and reply.h).
 #pragma once
 
-#include "common/bpf/reports.h"
 #include "common/bpf/tickets.h"
 #include "hostagent/bpf/flows.h"
 #include "hostagent/bpf/rewrite.h"
@@ -29,15 +28,15 @@ static __always_inline int read_mss(struct __sk_buff *skb, const struct packet *
 	return bpf_ntohs(option[1]);
 }
 
-// Returns CACHE_CLAMPED or 0.
-static __always_inline __u32 clamp_mss(struct __sk_buff *skb, const struct packet *p, int mss, __u16 most)
+// Returns whether it has changed the packet.
+static __always_inline bool clamp_mss(struct __sk_buff *skb, const struct packet *p, int mss, __u16 most)
 {
 	const __be16 lower = bpf_htons(most);
 	if (mss <= most)
-		return 0;
+		return false;
 	bpf_l4_csum_replace(skb, p->l4_off + TCP_CHECKSUM, bpf_htons(mss), lower, sizeof lower);
 	bpf_skb_store_bytes(skb, p->l4_off + TCP_BYTES + 2, &lower, sizeof lower, 0);
-	return CACHE_CLAMPED;
+	return true;
 }
 
 // The packets that begin and end a connection change its state, so an entry of a flow never carries them.
@@ -53,17 +52,41 @@ static __always_inline enum punt_reason check_steady(const struct __sk_buff *skb
 	return PUNT_NONE;
 }
 
-// A port entry carries only packets that the filter can clamp and report.
-static __always_inline enum punt_reason check_reportable(const struct __sk_buff *skb, const struct visit *v, int mss,
-                                                         __u32 mtu)
+// A port entry carries only packets that the filter can clamp, and no event that nobody would read.
+static __always_inline enum punt_reason check_carrying(const struct __sk_buff *skb, const struct visit *v, int mss,
+                                                       __u32 mtu, __u64 events)
 {
+	const struct cache_board *board = find_board();
 	if (mss == MSS_UNKNOWN)
 		return PUNT_HEADER;
 	if (!fits(skb, v, mtu))
 		return PUNT_TOO_BIG;
-	if (!can_report())
+	if (events != 0 && (board == NULL || !board->is_listening))
 		return PUNT_BACKLOG;
 	return PUNT_NONE;
+}
+
+static __always_inline __u32 program_now_us(void)
+{
+	const struct cache_board *board = find_board();
+	if (board == NULL)
+		return 0;
+	return (bpf_ktime_get_boot_ns() + board->boottime_offset_ns) / 1000;
+}
+
+// Tells the worker of a carried packet. An event that it has not read yet is not added again, so its byte cannot
+// overflow.
+static __always_inline void note_carried(const struct __sk_buff *skb, const struct visit *v, const struct flow *f,
+                                         bool is_reply, __u64 events, bool is_clamped)
+{
+	const __u64 n = packets_of(skb, v);
+	const __u64 unread = f->record->events;
+	events &= ~(unread | unread >> 1);
+	events |= is_clamped * record_event_bit(EVENT_CLAMPS);
+	if (events != 0)
+		add_in_order(&f->record->events, events);
+	add_in_order(&f->record->volumes[is_reply], n << RECORD_BYTE_BITS | bytes_of(v, n));
+	raise_news(f);
 }
 
 // NULL: the flow has no entry of its own.
@@ -73,21 +96,4 @@ static __always_inline struct cache_entry *find_flow_entry(const struct visit *v
 	if (board == NULL || board->lanes[cache_lane_of(v->hash)].n_entries == 0)
 		return NULL;
 	return entry_at(find_place(&v->key, v->hash));
-}
-
-// Answers a struct cache_request in place.
-static __always_inline void cache_answer(struct __sk_buff *skb)
-{
-	struct cache_board *board = find_board();
-	__u16 format = 0;
-	__u64 index = 0;
-	if (board != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
-	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
-		board->is_listening = false;
-		const struct cache_report *r = &board->reports[(board->n_read + index) % CACHE_REPORTS];
-		if (format == CACHE_REPORT_FORMAT && r->number == board->n_read + index + 1 &&
-		    bpf_skb_store_bytes(skb, offsetof(struct cache_request, report), r, sizeof *r, 0) == 0)
-			return;
-	}
-	bpf_skb_store_bytes(skb, offsetof(struct cache_request, format), &(__u16){ 0 }, sizeof format, 0);
 }

@@ -1,13 +1,48 @@
 // Takes a client's packet out of a mux's tunnel, and translates it for the machine.
+//
+// Its steps are global functions that take only the frame and numbers, and each parses what it needs. So their stacks
+// do not add up, and even Linux 5.10 checks each of them only once.
 #pragma once
 
-#include "common/bpf/addresses.h"
-#include "common/bpf/buckets.h"
+#include "common/bpf/border.h"
 #include "common/bpf/clients.h"
 #include "hostagent/bpf/serve.h"
 #include "hostagent/core/chain/mark.h"
 
 struct prefix_map muxes SEC(".maps"); // the cache takes only the tunnels from these sources
+
+struct known_mux {
+	__u64 addr[2];
+	__u64 generation; // 1 + that of the summary
+};
+
+enum { KNOWN_MUX_BITS = 9 };
+
+struct {
+	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
+	__uint(max_entries, 1 << KNOWN_MUX_BITS);
+	__type(key, __u32);
+	__type(value, struct known_mux);
+} known_muxes SEC(".maps");
+
+// A search among prefixes is slow, so each CPU remembers its hits. Only the border may judge a source within a private
+// network.
+static __always_inline bool is_mux(const struct shared_addr *aligned)
+{
+	const record_word *addr = (const record_word *)aligned;
+	const __u32 at = cache_absorb(addr[0], addr[1] ^ addr[1] >> 32) >> (64 - KNOWN_MUX_BITS);
+	const struct shared_summary *s = find_summary();
+	struct known_mux *known = bpf_map_lookup_elem(&known_muxes, &at);
+	if (known == NULL || s == NULL)
+		return false;
+	const struct known_mux now = { { addr[0], addr[1] }, 1ull + s->mux_generation };
+	if (known->generation == now.generation && known->addr[0] == now.addr[0] && known->addr[1] == now.addr[1])
+		return true;
+	if (!has(&muxes, aligned) || (is_filled(SHARED_NETWORKS) && has(&networks, aligned)))
+		return false;
+	*known = now;
+	return true;
+}
 
 // The addresses of the agent's VMs.
 static inline bool agent_takes(const struct shared_addr *addr)
@@ -53,83 +88,114 @@ static __always_inline bool unwrap(struct __sk_buff *skb, struct packet *p, cons
 	return true;
 }
 
-// Would the agent open a flow for this packet, and do nothing else?
-static __always_inline enum punt_reason check_opening(const struct cache_entry *e, const struct packet *p,
-                                                      const struct visit *v, __u32 mark)
-{
-	if (p->protocol == IPPROTO_TCP && (v->flags & (TCP_SYN | TCP_ACK | TCP_FIN | TCP_RST)) != TCP_SYN)
-		return PUNT_FLOW_STATE;
-	if (!e->may_open)
-		return PUNT_NEW_FLOW;
-	if (encap_is_marked(mark, ENCAP_STAND_IN))
-		return PUNT_OTHER_OWNER;
-	if (is_kept(p))
-		return PUNT_CLIENT;
-	if (is_own(&p->src) || agent_takes(&p->src))
-		return PUNT_CLIENT;
-	if (is_denied(e, p))
-		return PUNT_FIREWALL;
-	if (e->table != 0 && !owner_of(e->table, &v->key, (int)p->is_ip6))
-		return PUNT_OTHER_OWNER;
-	return PUNT_NONE;
-}
-
 // The flows of a client that the worker wants to see never get a permit.
 static __always_inline bool needs_worker(const struct packet *p)
 {
 	return is_kept(p) || agent_takes(&p->src);
 }
 
-SUBPROGRAM enum punt_reason unwrap_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v, __u32 mark)
+// The tuple that the machine will see.
+static __always_inline struct shared_tuple tuple_by_entry(const struct cache_entry *e, const struct packet *p)
 {
-	if (p == NULL || v == NULL)
-		return PUNT_NO_ENTRY;
-	const __u32 place = find_port_place(&v->key);
-	const struct cache_entry *e = entry_at(place);
-	if (e == NULL)
-		return PUNT_NO_ENTRY;
-	const struct shared_tuple t = { addr_of_words(e->addr), p->src, e->ports >> 16, p->l4.src_port, p->protocol };
-	const bool waits = must_wait(v);
-	p->permit = cache_permit(place, e->version);
-	p->match = flows_match(&t, p->permit, v->ack, waits);
-	if (waits)
-		return PUNT_ORDER;
-	if (p->match == NOT_PERMITTED)
-		return needs_worker(p) ? PUNT_CLIENT : PUNT_FLOW_STATE;
+	return (struct shared_tuple){ addr_of_words(e->addr), p->src, e->ports >> 16, p->l4.src_port, p->protocol };
+}
 
-	const bool opens = p->match == NEW_TUPLE || (v->flags & TCP_SYN) != 0;
-	enum punt_reason reason = PUNT_NONE;
-	if (opens)
-		reason = check_opening(e, p, v, mark);
-	else if (p->match != GOES_ON)
-		reason = PUNT_OTHER_OWNER;
+static __always_inline bool is_half_open(const struct shared_record *r)
+{
+	if (r->is_forgotten || r->is_guess || r->was_reset)
+		return false;
+	return r->hold == HOLD_LOOSE && r->phase <= RECORD_SYN_SENT;
+}
+
+// False: the segment may belong to a connection with the same tuple at another backend.
+static __always_inline bool belongs_here(const struct shared_record *r, __u32 ack)
+{
+	if (r->was_reset)
+		return false;
+	if (r->phase == RECORD_CLOSED) // only a late packet of this connection has that number
+		return ack == r->awaited_ack;
+	return r->hold != HOLD_LOOSE || ends_handshake(r, ack);
+}
+
+static __always_inline __u64 events_of_segment(const struct shared_record *r, const struct visit *v)
+{
+	if ((v->flags & TCP_RST) != 0)
+		return record_event_bit(EVENT_CLIENT_RST);
+	const __u64 events = (v->flags & TCP_FIN) * record_event_bit(EVENT_CLIENT_FIN);
+	return ends_handshake(r, v->ack) ? events | record_event_bit(EVENT_COMPLETED) : events;
+}
+
+static __always_inline enum punt_reason unwrap_later(struct __sk_buff *skb, struct packet *p, const struct visit *v,
+                                                     const struct cache_entry *e, const struct flow *f)
+{
+	struct shared_record *r = f->record;
+	if (p->protocol == IPPROTO_TCP && !belongs_here(r, v->ack))
+		return PUNT_OTHER_OWNER;
+	const __u64 events = events_of_segment(r, v);
+	const enum punt_reason reason = check_carrying(skb, v, 0, e->mtu, events);
 	if (reason != PUNT_NONE)
 		return reason;
-	const int mss = read_mss(skb, p, v);
-	reason = check_reportable(skb, v, mss, e->mtu);
-	if (reason != PUNT_NONE)
-		return reason;
-
 	if (!unwrap(skb, p, e, e->ports | p->l4.src_port))
 		return PUNT_KERNEL_ERROR;
-	__u32 traits = clamp_mss(skb, p, mss, e->mss);
-	if (opens)
-		traits |= CACHE_OPENED;
-	report(skb, p, v, traits);
+	if (record_count_events(events, EVENT_COMPLETED) != 0)
+		r->completed_us = program_now_us();
+	if ((v->flags & (TCP_FIN | TCP_RST)) != 0)
+		r->client_seq = v->seq + v->total - v->header_bytes + (v->flags & TCP_FIN);
+	if (p->protocol == IPPROTO_TCP)
+		follow_client_segment(r, v->flags, v->ack);
+	else
+		follow_client_datagram(r);
+	note_carried(skb, v, f, false, events, false);
+	renew_hold(f);
 	return PUNT_NONE;
 }
 
-static __always_inline enum punt_reason unwrap_by_flow(struct __sk_buff *skb, struct packet *p, const struct visit *v,
-                                                       struct cache_entry *e)
+// Beside the punt reasons, among which PUNT_NONE means that the packet is ready for the machine.
+enum { NO_PLAIN_TUNNEL = PUNT_END, FIRST_PACKET, CARRIED_SPECIAL };
+
+// What unwrap_known has found, in one word. The last two belong to FIRST_PACKET.
+union finding {
+	struct {
+		__u32 outcome : 8;
+		__u32 entry_place : 24;
+		__u32 record; // as in a struct packet
+	};
+	__u64 word;
+};
+
+static __always_inline __u32 unwrap_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v, __u32 place)
+{
+	struct flow f;
+	const struct cache_entry *e = entry_at(place);
+	if (e == NULL)
+		return PUNT_NO_ENTRY;
+	if (must_wait(v))
+		return PUNT_ORDER;
+	const struct shared_tuple t = tuple_by_entry(e, p);
+	if (!flow_at(search_records(hash_tuple(&t)), &f))
+		return FIRST_PACKET;
+	if (!record_has_tuple(f.record, &t))
+		return PUNT_FLOW_STATE;
+	p->record = 1 + f.place;
+	if (f.record->is_forgotten)
+		return FIRST_PACKET;
+	if (f.record->permit != cache_permit(place, e->version))
+		return needs_worker(p) ? PUNT_CLIENT : PUNT_FLOW_STATE;
+	if ((v->flags & TCP_SYN) == 0)
+		return unwrap_later(skb, p, v, e, &f);
+	return is_half_open(f.record) || record_is_over(f.record) ? FIRST_PACKET : PUNT_FLOW_STATE;
+}
+
+static __always_inline __u32 unwrap_by_flow(struct __sk_buff *skb, struct packet *p, const struct visit *v,
+                                            struct cache_entry *e)
 {
 	const enum punt_reason reason = check_steady(skb, e, v);
 	if (reason != PUNT_NONE)
 		return reason;
 	if (!unwrap(skb, p, e, e->ports))
 		return PUNT_KERNEL_ERROR;
-	p->permit = SAME_PERMIT;
 	count_carried(skb, e, v);
-	return PUNT_NONE;
+	return CARRIED_SPECIAL;
 }
 
 static __always_inline __be16 mark_of(const union ip_start *outer, const struct packet *p)
@@ -156,9 +222,8 @@ static __always_inline enum punt_reason check_tunnel(const union ip_start *outer
 	return PUNT_NONE;
 }
 
-// `p` is the inner packet of a tunnel from a mux.
-static __always_inline enum punt_reason try_unwrap(struct __sk_buff *skb, const union ip_start *outer, struct packet *p,
-                                                   struct visit *v)
+static __always_inline enum punt_reason check_inner(struct __sk_buff *skb, const union ip_start *outer,
+                                                    struct packet *p, struct visit *v)
 {
 	enum punt_reason reason = measure(skb, p, ETH_BYTES + ip_bytes(p), v);
 	if (reason != PUNT_NONE)
@@ -172,35 +237,64 @@ static __always_inline enum punt_reason try_unwrap(struct __sk_buff *skb, const 
 		return PUNT_LARGE_FRAME;
 	if (skb->gso_size != 0 && may_be_forwarded())
 		return PUNT_LARGE_FRAME;
-	struct cache_entry *e = find_flow_entry(v);
-	if (e == NULL)
-		return unwrap_by_port(skb, p, v, bpf_ntohs(mark_of(outer, p)));
-	return unwrap_by_flow(skb, p, v, e);
+	return PUNT_NONE;
 }
 
-// `p` is a tunnel. True: the filter has done the agent's work, and `p` describes the new packet. Otherwise the packet
-// is for the agent, and has changed only by its ticket.
-SUBPROGRAM int cache_unwrap(struct __sk_buff *skb, struct packet *p, int is_from_mux)
+// `p` gets the outer header, which is known to be that of a tunnel.
+static __always_inline bool is_plain_tunnel(struct __sk_buff *skb, bool is_ip6, union ip_start *outer, struct packet *p)
 {
+	if (!parse_ip(skb, ETH_BYTES, is_ip6, p) || !addr_equal(&p->dst, &settings.own[is_ip6]))
+		return false;
+	if (is_ip6 != addr_is_ip6(&p->src) || is_ip6 != addr_is_ip6(&p->dst)) // mapped, and so no mux's tunnel
+		return false;
+	return LOAD(skb, ETH_BYTES, outer) && is_plain(outer, p, ETH_BYTES);
+}
+
+static __always_inline bool visit_inner(struct __sk_buff *skb, bool is_ip6, struct packet *p, struct visit *v)
+{
+	return parse_ip(skb, ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES), is_ip6, p) && begin_visit(v, p, CACHE_UNWRAP);
+}
+
+// Carries a packet of a known flow. Any other packet stays as it is. Returns a union finding.
+static __always_inline __u64 unwrap_known(struct __sk_buff *skb, bool is_ip6)
+{
+	struct packet p;
 	struct visit v;
 	union ip_start outer;
-	if (p == NULL || p->protocol != encap_protocol(p->is_ip6))
-		return false;
-	if (p->is_ip6 != addr_is_ip6(&p->src) || p->is_ip6 != addr_is_ip6(&p->dst)) // mapped, and so no mux's tunnel
-		return false;
-	if (!LOAD(skb, ETH_BYTES, &outer) || !is_plain(&outer, p, ETH_BYTES))
-		return false;
-	if (!parse_ip(skb, ETH_BYTES + ip_bytes(p), (int)p->is_ip6, p))
-		return false;
-	if (!begin_visit(&v, p, CACHE_UNWRAP))
-		return false;
-	enum punt_reason reason = PUNT_NOT_FROM_MUX;
-	if (is_from_mux)
-		reason = try_unwrap(skb, &outer, p, &v);
-	if (reason == PUNT_NONE)
-		return true;
-	give_ticket(skb, v.hash, reason, TICKET_FROM_WIRE);
-	return false;
+	if (!is_plain_tunnel(skb, is_ip6, &outer, &p))
+		return NO_PLAIN_TUNNEL;
+	if (!is_mux(&p.src))
+		return PUNT_NOT_FROM_MUX;
+	if (!visit_inner(skb, is_ip6, &p, &v))
+		return NO_PLAIN_TUNNEL;
+	const enum punt_reason reason = check_inner(skb, &outer, &p, &v);
+	if (reason != PUNT_NONE)
+		return reason;
+	struct cache_entry *e = find_flow_entry(&v);
+	if (e != NULL)
+		return unwrap_by_flow(skb, &p, &v, e);
+	const __u32 place = find_port_place(&v.key);
+	const __u32 outcome = unwrap_by_port(skb, &p, &v, place);
+	return (union finding){ { outcome, place, p.record } }.word;
+}
+
+__noinline __u64 unwrap_known4(struct __sk_buff *skb)
+{
+	return unwrap_known(skb, false);
+}
+
+__noinline __u64 unwrap_known6(struct __sk_buff *skb)
+{
+	return unwrap_known(skb, true);
+}
+
+__noinline int give_tunnel_a_ticket(struct __sk_buff *skb, enum punt_reason reason)
+{
+	struct packet p;
+	struct visit v;
+	if (visit_inner(skb, has_type(skb, ETH_P_IPV6), &p, &v))
+		give_ticket(skb, v.hash, reason, TICKET_FROM_WIRE);
+	return 0;
 }
 
 // Returns the permit with which the worker delivers a packet, or 0.

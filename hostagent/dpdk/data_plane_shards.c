@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "hostagent/core/path/cache/agent_punts.h"
+#include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/dpdk/data_plane_parts.h"
 #include "hostagent/dpdk/explain.h"
 
@@ -251,6 +252,8 @@ struct agent_errand {
 static void run_errand(void *user)
 {
 	const struct agent_errand *e = user;
+	if (e->agent->cache != NULL)
+		news_catch_up(e->agent);
 	e->work(e->agent, e->arg);
 }
 
@@ -278,7 +281,7 @@ void data_plane_use_flows(struct data_plane *dp, const struct flow_table *tables
 
 static void review_cache(struct agent *a, void *arg)
 {
-	flow_cache_review(a->cache);
+	agent_cache_review(a);
 }
 
 void data_plane_review_cache(struct data_plane *dp)

@@ -232,7 +232,6 @@ static uint32_t note_received(struct loop *l, struct rte_mbuf *const *frames, ui
 
 static void show_cache(struct loop *l, struct rte_mbuf *const *frames, uint16_t n, enum cache_action action)
 {
-	l->n_reports += reports_replay(&l->agent);
 	for (uint16_t i = 0; i < n; i++)
 		agent_punts_on_frame(&l->agent, rte_pktmbuf_mtod(frames[i], uint8_t *), frames[i]->data_len, action,
 		                     frame_packets(frames[i]));
@@ -371,7 +370,6 @@ static void begin_cache(struct loop *l)
 {
 	flow_cache_begin_iteration(l->agent.cache, mono_from_us(clock_us(CLOCK_MONOTONIC)),
 	                           l->capture.tap != NULL ? &l->capture.tap->filter : NULL);
-	l->n_reports += reports_replay(&l->agent);
 }
 
 // A packet that waits for the uplink has not left yet.

@@ -78,7 +78,6 @@ struct loop {
 	struct captured capture;
 	struct agent agent;
 	struct flow_growth growth;
-	uint32_t n_reports; // of the flow cache, since the worker last slept
 	uint64_t generation; // of the view that agent.port_is_open is from
 	uint32_t n_macs_told; // of agent.vm_macs
 	struct mono_time macs_asked;

@@ -2,6 +2,7 @@
 #include "common/dpdk/eal.h"
 #include "common/io/clock.h"
 #include "common/io/watchdog_counter.h"
+#include "hostagent/core/path/cache/news.h"
 #include "hostagent/dpdk/loop.h"
 
 struct mono_time loop_now(void)
@@ -11,7 +12,6 @@ struct mono_time loop_now(void)
 
 static void sleep_for(struct loop *l, uint32_t most_us)
 {
-	l->n_reports = 0;
 	if (l->shards != NULL && !inbox_sleep(loop_inbox(l)))
 		return;
 	dpdk_poller_wait(&l->poller, l->rcu, l->agent.shard.index, most_us);
@@ -25,18 +25,17 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 	const struct shaper *shaper = &l->agent.shaper;
 	if (shaper->n > 0)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
-	if (l->n_reports > 0) // they wake nobody, so the worker returns when they have filled a quarter of their ring
-		return (uint32_t)RTE_MIN(1 + mono_elapsed_us(l->awake.looked, now) * (CACHE_REPORTS / 4) / l->n_reports,
-		                         (uint64_t)AWAKE_IDLE_US);
-	const bool has_cached = l->agent.cache != NULL && flow_cache_totals(l->agent.cache)->n_used > 0;
-	const bool is_idle = !has_cached && l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
+	if (l->agent.cache != NULL && news_may_come(&l->agent)) // news wakes nobody
+		return RTE_MAX(1u, news_due_in_us(&l->agent));
+	const bool is_idle = l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
 	return is_idle && !l->has_sharers && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
 }
 
 // Waits for packets, when there have been none for a while. The next turn wakes the VM ports that have some.
 static void wait_or_look(struct loop *l, struct mono_time now)
 {
-	const enum idling_step step = l->awake.n == 0 ? dpdk_poller_linger(&l->poller) : IDLING_POLL;
+	const bool has_work = l->awake.n > 0 || l->agent.news.at != 0;
+	const enum idling_step step = !has_work ? dpdk_poller_linger(&l->poller) : IDLING_POLL;
 	if (step == IDLING_SLEEP)
 		sleep_for(l, longest_sleep_us(l, now));
 	else if (step != IDLING_POLL || mono_elapsed_us(l->awake.looked, now) >= AWAKE_EVENTS_US)
@@ -54,12 +53,19 @@ static void release_view(struct loop *l)
 	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }
 
-// The next agent may be of a version that cannot fetch them.
-static void read_last_reports(struct loop *l)
+// Puts the flows that only the kernel knows into the flow table, which grows with each turn. Unless the next agent is
+// sure to be of a version that can fetch later flows, the filters open no more.
+static void save_last_flows(struct loop *l)
 {
-	__atomic_store_n(&flow_cache_board(l->agent.cache)->is_listening, false, __ATOMIC_SEQ_CST);
-	(void)loop_turn(l, loop_now());
-	release_view(l);
+	uint32_t at = 0;
+	bool is_done;
+	const bool keeps_opening = atomic_load(&l->keeps_opening);
+	__atomic_store_n(&flow_cache_board(l->agent.cache)->is_listening, keeps_opening, __ATOMIC_SEQ_CST);
+	do {
+		(void)loop_turn(l, loop_now());
+		is_done = !news_can_be_read(&l->agent) || (at = news_save(&l->agent, at)) == 0;
+		release_view(l);
+	} while (!is_done);
 }
 
 int loop_run(void *arg)
@@ -82,8 +88,8 @@ int loop_run(void *arg)
 		release_view(l);
 		wait_or_look(l, now);
 	}
-	if (l->agent.cache != NULL && !atomic_load(&l->keeps_opening))
-		read_last_reports(l);
+	if (l->agent.cache != NULL)
+		save_last_flows(l);
 	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
 	atomic_store_explicit(&l->has_ended, true, memory_order_release);
 	return 0;

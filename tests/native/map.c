@@ -233,7 +233,7 @@ static bool is_array(enum bpf_map_type type)
 static bool is_modelled(const struct native_shape *s)
 {
 	if (is_array(s->type))
-		return s->key_bytes == 4 && (s->flags == 0 || s->flags == BPF_F_MMAPABLE);
+		return s->key_bytes == 4 && (s->flags == 0 || (s->flags & ~(uint32_t)BPF_F_INNER_MAP) == BPF_F_MMAPABLE);
 	if (s->type == BPF_MAP_TYPE_LPM_TRIE)
 		return s->key_bytes == sizeof(struct prefix_key) && s->flags == BPF_F_NO_PREALLOC;
 	if (s->type == BPF_MAP_TYPE_HASH)

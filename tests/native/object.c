@@ -53,6 +53,8 @@ struct native_filters *native_load(struct steering *s, enum native_role role, co
 		s->cache.board->monotonic_offset_ns = 0;
 		s->cache.board->boottime_offset_ns = 0;
 	}
+	s->replies.records.seed = f->settings.record_seed = hash_mix64(~machine->random);
+	s->replies.records.loaded = record_tick(machine->now_ns);
 	return f;
 }
 

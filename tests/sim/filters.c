@@ -6,7 +6,6 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/sharing/address_sets.h"
-#include "common/sharing/unread_reports.h"
 #include "hostagent/io/sharing/steered.h"
 
 #define CACHE_ENTRIES 4096 // fewer than the default, since one process has the caches of all servers
@@ -58,6 +57,7 @@ struct filters *filters_load(struct sim *s, uint32_t server, enum native_role ro
 	struct filters *f = memory_copy(&(struct filters){ .role = role, .sim = s, .server = server }, sizeof *f);
 	CHECK(f != NULL);
 	f->machine = (struct native_machine){ .random = random_next(&s->kernels), .find_socket = find_socket, .user = f };
+	f->machine.now_ns = s->now_us * 1000;
 	f->programs = native_load(&f->steering, role, &settings, MAX_FLOWS, &f->machine);
 	if (role == NATIVE_AGENT)
 		describe_machine(f);
@@ -98,7 +98,7 @@ void filters_follow_store(struct filters *f, const struct store *store)
 
 static void fetch_reports(struct filters *f, struct filters *earlier)
 {
-	for (uint32_t i = 0; i < CACHE_REPORTS; i++) {
+	for (uint32_t i = 0;; i++) {
 		struct cache_request q = { .ether_type = be16_from(CACHE_REQUEST_TYPE),
 			                       .format = CACHE_REPORT_FORMAT,
 			                       .index = i };
@@ -107,7 +107,7 @@ static void fetch_reports(struct filters *f, struct filters *earlier)
 		CHECK(frame.target.ifindex == LINK_AGENT);
 		if (q.format == 0)
 			return;
-		unread_reports_adopt(&f->steering, &q.report);
+		reply_tables_restore_report(&f->steering.replies, &q.report);
 		f->sim->stats.reports_fetched++;
 	}
 }

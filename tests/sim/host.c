@@ -65,7 +65,6 @@ static void begin_iteration(const struct sim *s, struct agent *a)
 		return;
 	agent_set_now(a, sim_now(s));
 	flow_cache_begin_iteration(a->cache, sim_now(s), NULL);
-	(void)reports_replay(a);
 }
 
 static void end_iteration(struct agent *a)
@@ -84,7 +83,7 @@ static void steer(struct sim *s, uint32_t host)
 	filters_follow_store(machine_filters(s, host, NATIVE_AGENT), &s->hosts[host].store);
 	begin_iteration(s, &core->agent);
 	if (core->agent.cache != NULL)
-		flow_cache_review(core->agent.cache);
+		agent_cache_review(&core->agent);
 	end_iteration(&core->agent);
 }
 
@@ -456,8 +455,7 @@ static struct sim_packet *receive(struct sim *s, uint32_t host, enum link link, 
 	struct agent *a = host_agent(s, host);
 	struct sim_packet *p = machine_receive(s, host, link);
 	if (p != NULL && a->cache != NULL) {
-		(void)reports_replay(a);
-		flow_cache_on_frame(a->cache, packet_frame(p), p->len, action);
+		agent_cache_on_frame(a, packet_frame(p), p->len, action);
 	}
 	return p;
 }

@@ -53,6 +53,7 @@ void agent_use_flows(struct agent *a, const struct flow_table *flows)
 {
 	a->flows = *flows;
 	memset(&a->dip_flows, 0, sizeof a->dip_flows);
+	memset(a->news.unlisted, 0, sizeof a->news.unlisted);
 	if (a->meters != NULL)
 		meters_clear(a->meters);
 	for (uint32_t i = 0; i < flows->high_water; i++) {
@@ -66,7 +67,10 @@ void agent_use_flows(struct agent *a, const struct flow_table *flows)
 
 uint32_t agent_dip_flows(const struct agent *a, struct addr_ref dip)
 {
-	return dip_flows_read_open(&a->dip_flows, dip);
+	const struct unlisted_count *unlisted = &a->news.unlisted[addr_ref_is_handle(dip)];
+	const bool is_machine = __atomic_load_n(&unlisted->dip.value, __ATOMIC_RELAXED) == dip.value;
+	const uint32_t n_unlisted = is_machine ? (uint32_t)counter_read(&unlisted->n) : 0;
+	return n_unlisted + dip_flows_read_open(&a->dip_flows, dip);
 }
 
 void agent_set_now(struct agent *a, struct mono_time now)

@@ -121,7 +121,6 @@ uint32_t agent_pins_write(const struct agent *a, uint32_t i, uint8_t *frame);
 
 // A share of the flow table's expiry, such that the whole table is seen every FLOW_SWEEP_US; counts what went. To be
 // called at least every 100 ms or so with the time since the last call.
-#define FLOW_SWEEP_US 8000000u
 void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_us);
 
 // What the ends of connections are told that were silent for too long (idle_resets.h): writes the next frame (AGENT_FRAME_BYTES_MAX), whose

@@ -112,7 +112,7 @@ void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c
 	const bool is_failing = ground != NULL && evidence_judge(&meter->evidence, meter->n_pending, now, &meter->failure);
 	counter_add(&m->n_failing, (uint64_t)is_failing - meter->is_failing);
 	meter->is_failing = is_failing;
-	if (ground == NULL && meter->n_flows == 0)
+	if (ground == NULL && meter->n_flows == 0 && meter->n_unlisted == 0)
 		end(m, number);
 }
 

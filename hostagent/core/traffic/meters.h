@@ -48,6 +48,8 @@ struct meter {
 	uint32_t handover; // of its ground
 	be16 dip_port; // that the evidence is about
 	struct successes successes;
+	uint32_t n_unlisted; // open flows beside n_flows (path/cache/unlisted.h)
+	uint32_t lost_before_s; // those that are older have ended, since their service has failed
 };
 
 // Remembers some thousand hashes; a later one replaces an earlier one.

@@ -59,37 +59,24 @@ static bool may_change(struct step *step)
 	return rig.verdict == TC_ACT_OK || may_have_alias(step);
 }
 
-// ---- A known difference: the filters track connections by themselves (docs/internals/flow-cache.md) ----
-
-// After a handshake that was reset or had no SYN-ACK, the worker asks the earlier owners about a segment. The filters
-// go by what the machine has sent. While the worker is away, they also do so for a segment that has taken a detour.
-static bool asks_about_segment(struct test_frame *in, struct test_frame *of_scalar, struct test_frame *out)
+// While the worker is away, the filters deliver a segment that has taken a detour (docs/internals/flow-cache.md).
+static bool is_detour(struct test_frame *in)
 {
-	struct parsed p;
-	struct capture_headers h;
-	CHECK(test_parse(test_data(out), out->len, &p) == DROP_NONE);
-	if (p.protocol != IP_PROTO_TCP || (p.tcp_flags & TCP_SYN) != 0)
-		return false;
-	if (chain_is_detour(load16(test_data(in) + ETH_BYTES + (p.is_ip6 ? 2 : 4))))
-		return true;
-	capture_read_headers(test_data(of_scalar), of_scalar->len, &h);
-	const struct ip_addr owner = test_addr(p.is_ip6 ? fixture_ip6(EARLIER_OWNER) : EARLIER_OWNER);
-	return capture_tunnel(&h) != NULL && memcmp(h.ends[0].dst, &owner, sizeof owner) == 0;
+	const bool is_ip6 = frame_ether_type(test_data(in)) == be16_from(ETHER_IP6);
+	return chain_is_detour(load16(test_data(in) + ETH_BYTES + (is_ip6 ? 2 : 4)));
 }
 
 // ---- Steps ----
 
-// The scalar path gets the frame in the place of its report, and a large frame as one packet.
+// The scalar path gets the frame before the worker reads the news of it, and a large frame as one packet.
 static void compare_carried(struct step *step, struct test_frame *out)
 {
 	struct test_frame of_scalar = step->frame;
-	struct cache_board *board = rig.steering.cache.board;
-	board_release_reports(board, board_count_reports(board));
 	agent.agent.uplink_mtu = step->context.gso_size != 0 ? TEST_FRAME_BYTES : STEP_MTU;
 	const bool passes = agent_rig_process(&agent, &of_scalar, is_from_machine(step));
 	agent.agent.uplink_mtu = STEP_MTU;
 	if (!is_from_machine(step) && !passes)
-		has_diverged = asks_about_segment(&step->frame, &of_scalar, out);
+		has_diverged = is_detour(&step->frame);
 	if (has_diverged)
 		return;
 	if (!passes)
@@ -113,7 +100,7 @@ static void run_frame(struct step *step)
 		step_check_segments(step, &out);
 		if (!step->choices.skips_worker && !may_have_alias(step) && !has_diverged)
 			compare_carried(step, &out);
-		agent_rig_replay(&rig, &agent);
+		news_catch_up(&agent.agent);
 		return;
 	}
 	if (!may_change(step))
@@ -130,8 +117,7 @@ static void add_tables(bool is_for_aliases)
 		CHECK(reply_tables_expect_aliases(tables, NULL) == 0);
 		return;
 	}
-	for (int i = 0; i < SHARED_TABLES; i++)
-		tables->n_restored[i] = REPLY_TABLES_GROW_AT;
+	tables->records.small->is_crowded = true;
 	CHECK(reply_tables_grow(tables, NULL) == 0);
 }
 

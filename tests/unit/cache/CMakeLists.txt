@@ -10,6 +10,7 @@ ananta_test(cache-mux-load PURE SOURCES test_mux_load.c DEPENDS mux_rig)
 ananta_test(cache-mux-punts PURE SOURCES test_mux_punts.c DEPENDS mux_rig)
 ananta_test(cache-next-hops PURE SOURCES test_next_hops.c DEPENDS mux_rig)
 ananta_test(cache-agent-punts PURE SOURCES test_agent_punts.c DEPENDS agent_rig)
+ananta_test(cache-flow-records PURE SOURCES test_flow_records.c DEPENDS agent_rig)
 ananta_test(filter-redirects PURE SOURCES test_redirects.c DEPENDS agent_rig)
 
 # builds.h explains these pairs.

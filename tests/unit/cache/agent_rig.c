@@ -1,6 +1,7 @@
 #include "tests/unit/cache/agent_rig.h"
 
 #include "common/base/check.h"
+#include "common/io/clock.h"
 
 void agent_rig_start(struct rig *r, struct agent_fixture *f)
 {
@@ -19,18 +20,15 @@ void agent_rig_stop(struct rig *r, struct agent_fixture *f)
 	f->agent.cache = NULL;
 }
 
-// The fixture has a clock of its own, so the filters' times mean nothing to it.
-void agent_rig_replay(struct rig *r, struct agent_fixture *f)
+void agent_rig_set_clock(struct rig *r, const struct agent_fixture *f)
 {
-	struct cache_board *board = r->steering.cache.board;
-	for (uint64_t i = board->n_read; i < board->n_reported; i++)
-		board->reports[i % CACHE_REPORTS].time_ns = 0;
-	(void)reports_replay(&f->agent);
+	const uint64_t now_ns = r->filters != NULL ? r->machine.now_ns : clock_us(CLOCK_BOOTTIME) * 1000;
+	r->steering.cache.board->boottime_offset_ns = f->agent.now.us * 1000 - now_ns;
 }
 
 void agent_rig_sweep(struct rig *r, struct agent_fixture *f)
 {
-	agent_rig_replay(r, f);
+	news_catch_up(&f->agent);
 	rig_advance(r, CACHE_SWEEP_US);
 	agent_cache_update(&f->agent);
 }
@@ -52,9 +50,9 @@ bool agent_rig_process(struct agent_fixture *f, struct test_frame *frame, bool i
 
 bool agent_rig_receive(struct rig *r, struct agent_fixture *f, struct test_frame *frame, bool is_reply)
 {
-	agent_rig_replay(r, f);
 	r->action = is_reply ? CACHE_REPLY : CACHE_UNWRAP;
-	rig_hand_back(r, frame);
+	agent_cache_on_frame(&f->agent, test_data(frame), frame->len, r->action);
+	flow_cache_on_sent(r->cache);
 	if (!agent_rig_process(f, frame, is_reply))
 		return false;
 	if (!is_reply)

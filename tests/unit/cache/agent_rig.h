@@ -13,8 +13,10 @@
 void agent_rig_start(struct rig *r, struct agent_fixture *f);
 void agent_rig_stop(struct rig *r, struct agent_fixture *f);
 
-// The worker reads the filters' reports. A sweep also lets the time between two sweeps pass.
-void agent_rig_replay(struct rig *r, struct agent_fixture *f);
+// The filters note the fixture's time from now on.
+void agent_rig_set_clock(struct rig *r, const struct agent_fixture *f);
+
+// The worker reads all news, and lets the time between two sweeps pass.
 void agent_rig_sweep(struct rig *r, struct agent_fixture *f);
 
 // The scalar path alone. True: the frame passes between the wire and the machine, and *frame is what leaves the agent.

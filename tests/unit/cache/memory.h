@@ -11,6 +11,8 @@ enum { TEST_CACHE_CELLS = 8192, TEST_CACHE_CPUS = 2 };
 
 static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 {
+	static struct record_block no_records[RECORD_SMALL_BLOCKS];
+	static const struct record_table records = { .small = no_records };
 	const uint32_t n_sets = n_entries / CACHE_WAYS;
 	return (struct cache_memory){ .head = memory_array(1, sizeof(struct cache_head)),
 		                          .sets = memory_array(n_sets, sizeof(struct cache_set)),
@@ -18,6 +20,7 @@ static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 		                          .board = memory_aligned(_Alignof(struct cache_board), sizeof(struct cache_board)),
 		                          .cells = memory_array(TEST_CACHE_CELLS, sizeof(union cache_cell)),
 		                          .n_cells = TEST_CACHE_CELLS,
+		                          .records = &records,
 		                          .cpus = memory_aligned(64, TEST_CACHE_CPUS * sizeof(struct cache_cpu)),
 		                          .n_cpus = TEST_CACHE_CPUS };
 }

@@ -5,6 +5,7 @@
 #include <glob.h>
 #include <linux/if_packet.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <stdlib.h>
 
 #include "common/cache/counters.h"
@@ -59,23 +60,27 @@ void rig_unload(struct rig *r)
 void rig_clear(struct rig *r)
 {
 	memset(r->steering.cache.sets, 0, N_SETS * sizeof(struct cache_set));
-	memset(r->steering.cache.board, 0, offsetof(struct cache_board, n_reported));
+	memset(r->steering.cache.board, 0, offsetof(struct cache_board, monotonic_offset_ns));
+}
+
+// The large part goes with native_reset.
+static void reset_reply_tables(struct reply_tables *replies)
+{
+	struct reply_tables small = { .object = replies->object, .records = replies->records, .n_spare = replies->n_spare };
+	small.records.large = replies->records.small = NULL;
+	reply_tables_fini(replies);
+	*replies = small;
+	if (small.object != NULL) // the pages come back as zeros
+		CHECK(madvise(small.records.small, RECORD_SMALL_BLOCKS * sizeof(struct record_block), MADV_DONTNEED) == 0);
 }
 
 void rig_reset(struct rig *r)
 {
 	const struct cache_memory *m = &r->steering.cache;
-	struct reply_tables *replies = &r->steering.replies;
-	struct reply_tables small = { .object = replies->object, .n_spare = replies->n_spare };
-	memcpy(small.full_sizes, replies->full_sizes, sizeof small.full_sizes);
-	reply_tables_fini(replies);
-	*replies = small;
+	reset_reply_tables(&r->steering.replies);
 	native_reset(r->filters);
 	r->steering.summary = (struct shared_summary){ 0 };
 	rig_clear(r);
-	for (uint64_t i = 0; i < m->board->n_reported && i < CACHE_REPORTS; i++)
-		m->board->reports[i].number = 0;
-	m->board->n_reported = m->board->n_read = 0;
 	*m->head = (struct cache_head){ .seed = m->head->seed };
 	r->machine = (struct native_machine){ .now_ns = START_NS };
 }
@@ -121,10 +126,24 @@ void rig_warm(struct rig *r, struct test_frame frame)
 
 // ---- Running ----
 
+static uint64_t count_unread(const struct record_table *t)
+{
+	uint64_t n = 0;
+	for (uint32_t first = 0; record_table_block(t, first) != NULL; first += RECORD_SLOTS) {
+		uint32_t places[RECORD_SLOTS];
+		for (uint32_t i = record_table_list_news(t, first, places); i-- > 0;) {
+			const uint64_t *volumes = record_table_at(t, places[i])->volumes;
+			n += (volumes[0] >> RECORD_BYTE_BITS) + (volumes[1] >> RECORD_BYTE_BITS);
+			record_table_postpone(t, places[i]);
+		}
+	}
+	return n;
+}
+
 uint64_t rig_count_carried(const struct rig *r)
 {
 	const struct cache_memory *m = &r->steering.cache;
-	uint64_t n = m->n_sets != 0 ? m->board->n_reported : 0;
+	uint64_t n = m->records != NULL ? count_unread(m->records) : 0;
 	static struct cells cells;
 	const struct counters counters = { .cells = &cells, .n_cpus = m->n_cpus };
 	cells.items = m->cells;

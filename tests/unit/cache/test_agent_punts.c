@@ -3,6 +3,7 @@
 #include "tests/support/suite.h"
 
 #include "hostagent/core/chain/mark.h"
+#include "hostagent/core/flows/delivered.h"
 #include "tests/unit/cache/agent_rig.h"
 #include "tests/unit/cache/memory.h"
 
@@ -93,8 +94,11 @@ static void reach_stage(enum stage stage, bool is_udp)
 	}
 	if (stage >= ESTABLISHED)
 		ck_assert_int_eq(send_row(&(struct row){ 0 }), PUNT_NONE);
-	agent_rig_replay(&rig, &agent);
+	news_catch_up(&agent.agent);
 	if (stage >= OWN_ENTRIES) {
+		const struct shared_tuple tuple = flow_delivered_tuple(&agent.agent.flows, agent.agent.flows.entries);
+		ck_assert(!test_cache_warm(rig.cache, frame_of(&(struct row){ 0 }), CACHE_UNWRAP));
+		record_table_end_permit(agent.agent.records, &tuple, false);
 		ck_assert(test_cache_warm(rig.cache, frame_of(&(struct row){ 0 }), CACHE_UNWRAP));
 		ck_assert(test_cache_warm(rig.cache, frame_of(&(struct row){ .is_reply = true }), CACHE_REPLY));
 	}
@@ -152,10 +156,17 @@ static void add_earlier_owner(void)
 	put_history(IP_PROTO_UDP, 53, "10.1.2.11", MACHINE);
 }
 
-static void fill_ring(void)
+static void stop_listening(void)
 {
-	for (int i = 0; i < CACHE_REPORTS - CACHE_REPORTS_SPARE; i++)
-		ck_assert_int_eq(send_row(&(struct row){ 0 }), PUNT_NONE);
+	rig.steering.cache.board->is_listening = false;
+}
+
+static void capture_client(void)
+{
+	static struct capture_filter capture = { .conditions = CAPTURE_CLIENT };
+	memcpy(capture.client, test_addr(addr(CLIENT)).bytes, sizeof capture.client);
+	flow_cache_begin_iteration(rig.cache, mono_from_us(rig.machine.now_ns / 1000), &capture);
+	change_config();
 }
 
 static void forward_delivered_packet(void)
@@ -180,6 +191,7 @@ static const struct row rows[] = {
 	{ "the VIP as its own client", PUNT_CLIENT, NO_FLOW, .flags = TCP_SYN, .client = VIP },
 	{ "the machine as its own client", PUNT_CLIENT, NO_FLOW, .flags = TCP_SYN, .client = MACHINE },
 	{ "a denied client", PUNT_FIREWALL, NO_FLOW, deny_client, .flags = TCP_SYN },
+	{ "a captured client", PUNT_CLIENT, ESTABLISHED, .prepare = capture_client },
 	{ "another client", PUNT_NONE, NO_FLOW, deny_client, .flags = TCP_SYN, .client = "198.51.100.8" },
 	{ "a drained backend", PUNT_NEW_FLOW, NO_FLOW, drain_machine, .flags = TCP_SYN },
 	{ "an ACK of no flow", PUNT_FLOW_STATE, NO_FLOW, .flags = TCP_ACK },
@@ -206,12 +218,14 @@ static const struct row rows_of_both_directions[] = {
 	{ "a large frame", PUNT_NONE, ESTABLISHED, .n_bytes = 1900, .gso_size = 400 },
 	{ "long segments", PUNT_TOO_BIG, ESTABLISHED, .n_bytes = 1900, .gso_size = MTU },
 	{ "behind a punt", PUNT_ORDER, ESTABLISHED, .prepare = leave_packets_with_worker },
-	{ "a long flow behind a punt", PUNT_ORDER, OWN_ENTRIES, .prepare = leave_packets_with_worker },
-	{ "after a change", PUNT_FLOW_STATE, ESTABLISHED, .prepare = change_config },
-	{ "a long flow after a change", PUNT_NONE, OWN_ENTRIES, .prepare = change_config },
+	{ "a special flow behind a punt", PUNT_ORDER, OWN_ENTRIES, .prepare = leave_packets_with_worker },
+	{ "after a change elsewhere", PUNT_NONE, ESTABLISHED, .prepare = change_config },
+	{ "after a change of its port", PUNT_FLOW_STATE, ESTABLISHED, .prepare = drain_machine },
+	{ "a special flow after a change", PUNT_NONE, OWN_ENTRIES, .prepare = change_config },
 	{ "a FIN", PUNT_NONE, ESTABLISHED, .flags = TCP_FIN | TCP_ACK },
-	{ "a long flow's FIN", PUNT_FLOW_STATE, OWN_ENTRIES, .flags = TCP_FIN | TCP_ACK },
-	{ "a full ring", PUNT_BACKLOG, ESTABLISHED, .prepare = fill_ring },
+	{ "a special flow's FIN", PUNT_FLOW_STATE, OWN_ENTRIES, .flags = TCP_FIN | TCP_ACK },
+	{ "data after the last agent", PUNT_NONE, ESTABLISHED, .prepare = stop_listening },
+	{ "a FIN after the last agent", PUNT_BACKLOG, ESTABLISHED, stop_listening, .flags = TCP_FIN | TCP_ACK },
 };
 
 // Returns the bit of its reason.

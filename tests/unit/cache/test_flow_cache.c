@@ -198,14 +198,14 @@ START_TEST(an_entry_lasts_while_packets_come_and_for_a_minute_after)
 	end();
 }
 
-START_TEST(a_review_ends_all_permits_and_replaces_what_has_changed)
+START_TEST(a_review_replaces_only_what_has_changed)
 {
 	begin(N_ENTRIES);
 	ck_assert(warm(0));
 	const struct cache_entry *first = entry();
 	const uint64_t permit = flow_cache_permit(cache, first);
 	flow_cache_review(cache);
-	ck_assert(entry() == first && flow_cache_permit(cache, first) != permit);
+	ck_assert(entry() == first && flow_cache_permit(cache, first) == permit);
 	program.vip = 2;
 	flow_cache_review_some(cache, 1);
 	ck_assert_ptr_eq(entry(), first);
@@ -347,8 +347,7 @@ SUITE_MAIN("flow-cache", a_sweep_repeats_only_the_volatile_trials_of_busy_entrie
            a_ticket_of_another_version_counts_as_a_restart, a_flow_without_room_has_that_as_its_reason,
            the_filters_take_over_only_after_the_last_ticket_has_left,
            a_syn_a_fin_and_a_rst_each_close_the_entry_and_lose_no_count,
-           an_entry_lasts_while_packets_come_and_for_a_minute_after,
-           a_review_ends_all_permits_and_replaces_what_has_changed, a_capture_takes_only_its_own_flows_from_the_kernel,
-           floods_evict_nothing_and_leave_room_for_another_vip,
+           an_entry_lasts_while_packets_come_and_for_a_minute_after, a_review_replaces_only_what_has_changed,
+           a_capture_takes_only_its_own_flows_from_the_kernel, floods_evict_nothing_and_leave_room_for_another_vip,
            a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept,
            one_prefix_too_many_keeps_all_clients_with_the_program)

@@ -371,7 +371,7 @@ START_TEST(the_next_agent_gets_the_unread_reports_and_ends_the_reporting)
 	open_flow_by_cache(&f);
 	ck_assert_uint_eq(ask_for_report(CACHE_REPORT_FORMAT, 0).report.traits, CACHE_OPENED);
 	ck_assert_uint_eq(ask_for_report(CACHE_REPORT_FORMAT, 1).format, 0);
-	ck_assert_uint_eq(ask_for_report(CACHE_REPORT_FORMAT, CACHE_REPORTS).format, 0);
+	ck_assert_uint_eq(ask_for_report(CACHE_REPORT_FORMAT, 0).report.traits, CACHE_OPENED); // for a third agent
 	ck_assert_uint_eq(ask_for_report(CACHE_REPORT_FORMAT + 1, 0).format, 0);
 	ck_assert(!agent.steering.cache.board->is_listening);
 }

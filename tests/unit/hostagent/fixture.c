@@ -249,15 +249,16 @@ void fixture_check_meters(const struct agent *a)
 		n_flows[a->flows.meters[i]]++;
 		n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += e->state != FLOW_FREE && e->protocol != IP_PROTO_TCP;
 	}
-	CHECK(memcmp(n_datagram_flows, a->meters->n_datagram_flows, sizeof n_datagram_flows) == 0);
 	for (uint32_t i = 1; i <= a->meters->high_water; i++) {
 		const struct meter *m = &a->meters->items[i];
 		uint64_t n_known = m->n_pending;
 		for (uint32_t outcome = 0; outcome < TRAFFIC_OUTCOMES; outcome++)
 			n_known += m->counts.outcomes[outcome];
-		CHECK(m->n_flows == n_flows[i] && m->n_pending <= m->n_flows && m->counts.open <= m->n_flows);
+		CHECK(m->n_flows == n_flows[i] && m->n_pending <= m->n_flows && m->counts.open - m->n_unlisted <= m->n_flows);
 		CHECK(m->key.kind != TRAFFIC_OF_ENDPOINT || n_known == m->counts.begun);
+		n_datagram_flows[meters_bin_of_pair(m->key.vip, m->key.dip)] += m->n_unlisted;
 	}
+	CHECK(memcmp(n_datagram_flows, a->meters->n_datagram_flows, sizeof n_datagram_flows) == 0);
 }
 
 struct traffic_counts fixture_traffic(const struct agent_fixture *f, const struct traffic_key *key)

@@ -1,19 +1,24 @@
 // What an agent contributes to the flow cache (common/cache/flow_cache.h). All of it concerns the machine's own port.
 //
 //   an endpoint of the machine   has a port entry, by which the filters open flows and carry them (services.h)
-//   each packet of such a flow   is reported, and passes the stages here afterwards (reports.h)
-//   a steady flow that goes on   gets an entry for each direction, which only counts
+//   such a plain flow            has a record in the kernel, which the worker reads (news.h, unlisted.h)
+//   any other steady flow        gets an entry for each direction (special_flows.h)
 //
-// The flow table remains the truth: conntrack/flows.h closes both entries before a flow changes its state or ends.
 // Threads: the worker of the host's shard.
 #pragma once
 
 #include "hostagent/core/path/cache/agent_punts.h"
-#include "hostagent/core/path/cache/reports.h"
+#include "hostagent/core/path/cache/news.h"
 #include "hostagent/core/path/cache/services.h"
 
 // Sets a->cache, which the caller destroys. False: memory is short.
 NODISCARD bool agent_cache_create(struct agent *a, const struct cache_memory *memory);
+
+// Calls flow_cache_on_frame, and brings the frame's flow up to date.
+struct punt agent_cache_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
+
+// The configuration or the capture has changed.
+void agent_cache_review(struct agent *a);
 
 // Ends a turn of the worker.
 void agent_cache_update(struct agent *a);

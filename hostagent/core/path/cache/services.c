@@ -1,6 +1,6 @@
 #include "hostagent/core/path/cache/services.h"
 
-#include "hostagent/core/path/cache/reports.h"
+#include "hostagent/core/flows/delivered.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
 #include "hostagent/core/path/conntrack/review.h"
@@ -106,9 +106,17 @@ static bool may_have_earlier_flows(const struct agent *a, const struct cache_tri
 	return flow_review_may_find_earlier(a, flow->vip, flow->vip_port);
 }
 
-bool services_decide(const struct agent *a, struct cache_trial *t)
+void services_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,
+                        uint64_t ret_addr[2], uint32_t *ret_ports)
 {
-	struct cache_entry *e = &t->entry;
+	const be16 port_at_vm = t->shown_port != 0 ? t->shown_port : t->remote_port;
+	const bool is_reply = action == CACHE_REPLY;
+	addr_handles_expand(agent_handles(a), is_reply || t->as_is ? t->vip : t->dip, (uint8_t *)ret_addr);
+	*ret_ports = is_reply ? t->vip_port | (uint32_t)t->remote_port << 16 : port_at_vm | (uint32_t)t->dip_port << 16;
+}
+
+bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow)
+{
 	const bool is_ip6 = cache_addr_is_ip6(e->key.dst);
 	const struct addr_ref vip =
 		is_ip6 ? agent_lookup_handle(a, (const uint8_t *)e->key.dst) : arp_addr_ref((be32)(e->key.dst[1] >> 32));
@@ -122,12 +130,23 @@ bool services_decide(const struct agent *a, struct cache_trial *t)
 		return false;
 	flow.dip_port = agent_endpoint_dip_port(endpoint, flow.vip_port);
 	flow.as_is = endpoint->as_is;
-	reports_translate(a, &flow, CACHE_UNWRAP, e->addr, &e->ports);
+	services_translate(a, &flow, CACHE_UNWRAP, e->addr, &e->ports);
+	*ret_flow = flow;
+	return true;
+}
+
+bool services_decide(const struct agent *a, struct cache_trial *t)
+{
+	struct cache_entry *e = &t->entry;
+	struct flow_tuple flow;
+	if (!services_find_translation(a, e, &flow))
+		return false;
 	e->mtu = services_machine_mtu(a);
 	e->reply_mtu = a->uplink_mtu;
 	e->mss = rewrite_mss(a, a->config->machine_port, flow.dip);
 	e->may_open = !agent_flows_were_refused(a) && !may_have_earlier_flows(a, t, &flow) &&
 	              walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
+	t->is_volatile = !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
 	return true;
 }
 
@@ -153,7 +172,8 @@ void services_keep_clients(const struct agent *a, struct cache_kept kept[2])
 
 // The flow of a frame that has been translated for the machine, or NULL. The burst path does not fill in
 // the family and the origin of io->in, so only the frame tells.
-static const struct flow_entry *find_delivered(const struct agent *a, const struct agent_packet *io)
+static const struct flow_entry *find_delivered(const struct agent *a, const struct agent_packet *io,
+                                               uint8_t *ret_tcp_flags)
 {
 	struct parsed ip;
 	const bool is_ip6 = frame_ether_type(io->frame) == be16_from(ETHER_IP6);
@@ -163,20 +183,49 @@ static const struct flow_entry *find_delivered(const struct agent *a, const stru
 		parsed_handle_inbound(a, io->frame, &ip);
 	struct flow_key key = flow_key_make(ip.dst, ip.src, ip.dst_port, ip.src_port, ip.protocol, FLOW_REPLY);
 	key.remote6 = packet_remote6(io->frame, &ip, FLOW_INBOUND);
+	*ret_tcp_flags = ip.tcp_flags;
 	return flow_of_key(a, key);
+}
+
+// Will the events of the flow's record tell the worker of every packet that changes the flow?
+static bool can_be_followed(const struct flow_entry *flow, uint8_t tcp_flags)
+{
+	const uint32_t usual = 1u << FLOW_ESTABLISHED | 1u << FLOW_FIN_IN | 1u << FLOW_FIN_OUT | 1u << FLOW_CLOSED |
+	                       1u << FLOW_UDP | 1u << FLOW_UDP_IN;
+	const enum flow_state state = flow_entry_state(flow);
+	if (state == FLOW_SYN || state == FLOW_SYN_ACK)
+		return tcp_is_syn(tcp_flags);
+	if (state == FLOW_RESET || state == FLOW_RESET_IN)
+		return (tcp_flags & TCP_RST) != 0;
+	return (usual >> state & 1) != 0 && (tcp_flags & TCP_SYN) == 0;
+}
+
+static const struct cache_entry *find_port_entry(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
+	const struct cache_key of_port = cache_port_key(&key);
+	return flow_cache_find(a->cache, &of_port);
+}
+
+bool services_has_permit(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct cache_entry *e = find_port_entry(a, flow);
+	const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, flow);
+	const int place = record_table_find(a->records, &tuple);
+	return e != NULL && place != NO_RECORD &&
+	       record_table_at(a->records, (uint32_t)place)->permit == flow_cache_permit(a->cache, e);
 }
 
 void services_on_delivered(struct agent *a, const struct agent_packet *io)
 {
-	const struct flow_entry *flow = find_delivered(a, io);
+	uint8_t tcp_flags = 0;
+	const struct flow_entry *flow = find_delivered(a, io, &tcp_flags);
 	if (flow == NULL || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
-	    flow_entry_has_fastpath(flow) || flow_entry_is_guess(flow))
+	    flow_entry_has_fastpath(flow) || !can_be_followed(flow, tcp_flags))
 		return;
 	if (flow->protocol == IP_PROTO_UDP && (io->in.mark & be16_from(CHAIN_MARK)) != 0)
 		hear_vacancy(a, flow, be16_to(io->in.mark));
-	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
-	const struct cache_key of_port = cache_port_key(&key);
-	const struct cache_entry *e = flow_cache_find(a->cache, &of_port);
+	const struct cache_entry *e = find_port_entry(a, flow);
 	if (e == NULL || e->ports >> 16 != flow->dip_port ||
 	    (memcmp(e->addr, e->key.dst, sizeof e->addr) == 0) != flow_entry_is_as_is(flow) ||
 	    flow_review_would_end(a, flow))

@@ -6,7 +6,7 @@
 // After a change of an endpoint's DIPs, a new datagram flow must first be looked for at the earlier owners of its
 // bucket.
 // That ends once they have said that they are vacant (chain/chain.h).
-// Every change of the configuration ends all permits, so the next packet of each flow meets the new rules.
+// A permit ends with its entry, and when the worker ends its flow or doubts it (conntrack/flows.h).
 // Threads: the worker of the host's shard.
 #pragma once
 
@@ -15,6 +15,15 @@
 
 // The trial of a CACHE_SERVE entry.
 bool services_decide(const struct agent *a, struct cache_trial *t);
+
+// Its first step, which fills in the entry's address and ports. The flow has no client. False: there is no endpoint.
+bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow);
+
+// The address and the ports that the packets of a flow get, as in a struct cache_entry.
+void services_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,
+                        uint64_t ret_addr[2], uint32_t *ret_ports);
+
+bool services_has_permit(const struct agent *a, const struct flow_entry *flow);
 
 // Adds the clients whose flows need more than translation.
 void services_keep_clients(const struct agent *a, struct cache_kept kept[2]);

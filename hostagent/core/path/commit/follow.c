@@ -45,7 +45,7 @@ void commit_inbound(struct agent *a, const struct packet *p, struct flow_entry *
 		if (unanswered_is_doubtful(flow))
 			unanswered_on_asked(a, flow);
 		if (tcp_is_syn(p->ip.tcp_flags))
-			metering_on_syn(a, flow, p);
+			metering_on_syn(a, flow, be32_to(packet_tcp(p)->seq));
 		agent_flow_touch(a, flow, FLOW_INBOUND, p->ip.tcp_flags);
 		if ((p->ip.tcp_flags & (TCP_FIN | TCP_RST)) != 0)
 			metering_on_client_end(a, flow, p);
@@ -67,6 +67,9 @@ static void move_on(struct agent *a, const struct packet *p, struct decision *d,
 {
 	flow_entry_note_pause(&a->flows, flow);
 	agent_flow_see(a, flow);
+	// The client's next connection has kept the flow (conntrack/opening.h), and only now is that certain.
+	if (flow_entry_state(flow) == FLOW_RESET_IN && tcp_is_syn_ack(p->ip.tcp_flags))
+		metering_on_asked(a, flow, (struct attempt){ 0 });
 	agent_flow_move(a, flow, FLOW_REPLY, p->ip.tcp_flags);
 	if ((p->ip.tcp_flags & TCP_SYN) == 0)
 		return;

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/conntrack/flows.h"
 
+#include "hostagent/core/flows/delivered.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/metering.h"
 
@@ -40,9 +41,20 @@ void agent_flow_close_entries(struct agent *a, const struct flow_entry *e)
 	}
 }
 
+// The filters stop carrying the flow.
+APART static void take_back(struct agent *a, const struct flow_entry *e, bool has_ended)
+{
+	agent_flow_close_entries(a, e);
+	if (!addr_ref_equal(e->dip, agent_machine_dip(a, flow_entry_is_ip6(e))))
+		return;
+	const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, e);
+	record_table_end_permit(a->records, &tuple, has_ended);
+}
+
 void agent_flow_remove(struct agent *a, struct flow_entry *e)
 {
-	agent_flow_uncache(a, e);
+	if (__builtin_expect(a->cache != NULL, 0))
+		take_back(a, e, true);
 	if (flow_entry_is_snat(e) && a->snat != NULL) {
 		struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 		snat_flow_ended(a->snat, &tuple);
@@ -171,11 +183,8 @@ void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state stat
 {
 	bool was_evictable = flow_entry_is_evictable(e);
 	bool was_over = flow_state_is_over(flow_entry_state(e));
-	agent_flow_uncache(a, e);
-	if (a->cache != NULL) {
-		const struct cache_key key = agent_flow_cache_key(a, e, CACHE_UNWRAP);
-		flow_cache_recall(a->cache, &key);
-	}
+	if (a->cache != NULL)
+		take_back(a, e, false);
 	if (flow_entry_has_fastpath(e))
 		(void)fastpath_unpack(a, e);
 	flow_entry_turn(&a->flows, e, state);

@@ -116,6 +116,20 @@ static void note_success(struct agent *a, uint16_t number, struct addr_ref clien
 	evidence_on_served(&meter->evidence, a->now);
 }
 
+void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client, uint32_t took_us)
+{
+	a->meters->items[meter].counts.begun++;
+	note_success(a, meter, client, took_us);
+}
+
+void metering_on_asked(struct agent *a, const struct flow_entry *e, struct attempt attempt)
+{
+	const uint16_t number = metering_meter_of(a, e);
+	const struct handshake *h = handshake_of(a, e);
+	if (number != METER_NONE && h->phase == PHASE_DONE && a->meters->items[number].key.kind == TRAFFIC_OF_ENDPOINT)
+		metering_begin_handshake(a, &a->meters->items[number], (uint32_t)(e - a->flows.entries), h->is_open, attempt);
+}
+
 static void stop_waiting(struct agent *a, struct handshake *h)
 {
 	h->phase = PHASE_DONE;
@@ -205,12 +219,12 @@ void metering_on_state(struct agent *a, const struct flow_entry *e)
 
 // A flood that runs through its ports comes back sooner than a retransmission, or with another sequence number.
 // A server that has no use for an as_is VIP routes the SYN back to the muxes, and that copy says nothing about the client.
-void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct packet *p)
+void metering_on_syn(struct agent *a, const struct flow_entry *e, uint32_t isn)
 {
 	struct handshake *h = handshake_of(a, e);
 	if (h->phase < PHASE_ASKED || h->credibility != CREDIBLE_HARDLY)
 		return;
-	const bool is_same = h->isn == (uint8_t)metering_isn_of(p, IP_PROTO_TCP);
+	const bool is_same = h->isn == (uint8_t)isn;
 	if (is_same && age_us(h, a->now) >= RETRANSMIT_US)
 		h->credibility = CREDIBLE_SURELY;
 	else if (!is_same || !flow_entry_is_as_is(e))
@@ -223,10 +237,15 @@ static uint32_t end_of(const struct packet *p)
 	return (be32_to(packet_tcp(p)->seq) + payload + ((p->ip.tcp_flags & TCP_FIN) != 0)) & TICK_MASK;
 }
 
-void metering_on_client_end(struct agent *a, const struct flow_entry *e, const struct packet *p)
+void metering_note_client_end(struct agent *a, const struct flow_entry *e, uint32_t seq)
 {
 	if (handshake_of(a, e)->phase < PHASE_ASKED)
-		handshake_of(a, e)->begun = end_of(p) & TICK_MASK;
+		handshake_of(a, e)->begun = seq & TICK_MASK;
+}
+
+void metering_on_client_end(struct agent *a, const struct flow_entry *e, const struct packet *p)
+{
+	metering_note_client_end(a, e, end_of(p));
 }
 
 bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p)
@@ -250,6 +269,19 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e)
 	a->flows.meters[e - a->flows.entries] = METER_NONE;
 }
 
+// A flood can fill the table, but cannot close a wall.
+void metering_on_turned_away(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
+                             enum traffic_outcome outcome)
+{
+	const enum credibility at_best = outcome == TRAFFIC_WALLED ? CREDIBLE_LIKELY : CREDIBLE_HARDLY;
+	const enum credibility credibility = attempt.fits_a_client ? at_best : CREDIBLE_NOT;
+	if (meter == METER_NONE)
+		return;
+	a->meters->items[meter].counts.begun++;
+	note_failure(a, meter, client,
+	             (struct failed_attempt){ .outcome = outcome, .credibility = credibility, .begun = a->now });
+}
+
 // A SYN's retransmissions count once, and datagrams of one socket once a period.
 void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const struct packet *p,
                          enum traffic_outcome outcome)
@@ -260,16 +292,8 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 	const uint64_t attempt =
 		hash_mix64(p->hash + (is_tcp ? metering_isn_of(p, IP_PROTO_TCP) : a->flows.now_s / EVIDENCE_PERIOD_S));
 	const uint16_t number = metering_meter_of_endpoint(a, t);
-	if (number == METER_NONE || recent_note(&a->meters->dropped, attempt))
-		return;
-	// A flood can fill the table, but cannot close a wall.
-	const enum credibility at_best = outcome == TRAFFIC_WALLED ? CREDIBLE_LIKELY : CREDIBLE_HARDLY;
-	a->meters->items[number].counts.begun++;
-	note_failure(a, number, t->remote,
-	             (struct failed_attempt){ .outcome = outcome,
-	                                      .credibility =
-	                                          metering_looks_like_a_client(p, p->ip.protocol) ? at_best : CREDIBLE_NOT,
-	                                      .begun = a->now });
+	if (number != METER_NONE && !recent_note(&a->meters->dropped, attempt))
+		metering_on_turned_away(a, number, t->remote, metering_attempt_of(p, p->ip.protocol), outcome);
 }
 
 void metering_sample(const struct agent *a, struct dip_sample *sample)

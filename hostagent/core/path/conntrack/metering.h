@@ -12,6 +12,12 @@
 #include "hostagent/core/path/packet/packet.h"
 #include "hostagent/core/path/state/state.h"
 
+// What a client's first packet says of it.
+struct attempt {
+	uint32_t isn;
+	bool fits_a_client;
+};
+
 static HOT_PATH void metering_count(struct agent *a, size_t meter, enum flow_direction direction, uint32_t n_packets,
                                     uint32_t n_bytes)
 {
@@ -78,11 +84,22 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e);
 // The flow's state may have changed.
 void metering_on_state(struct agent *a, const struct flow_entry *e);
 
+// A connection begins on a flow that has no handshake under way.
+void metering_on_asked(struct agent *a, const struct flow_entry *e, struct attempt attempt);
+
+// A connection without a flow has begun and completed its handshake.
+void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client, uint32_t took_us);
+
+// A connection has got no flow. METER_NONE is fine.
+void metering_on_turned_away(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
+                             enum traffic_outcome outcome);
+
 // The client has sent another SYN.
-void metering_on_syn(struct agent *a, const struct flow_entry *e, const struct packet *p);
+void metering_on_syn(struct agent *a, const struct flow_entry *e, uint32_t isn);
 
 // The client has sent a FIN or a RST. The handshake's word is free by then, and keeps where the client's bytes end.
 void metering_on_client_end(struct agent *a, const struct flow_entry *e, const struct packet *p);
+void metering_note_client_end(struct agent *a, const struct flow_entry *e, uint32_t seq);
 
 // Does this segment of the client end there, too? Its last acknowledgement and a repeated FIN do.
 bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p);

@@ -1,6 +1,7 @@
 // How a new flow finds its meter and begins its handshake (metering.h). It is inline for the burst path of SYNs.
 #pragma once
 
+#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/packet/addresses.h"
 
 #define TICK_US 32u
@@ -33,14 +34,20 @@ static inline uint32_t handshake_ticks(struct mono_time time)
 }
 
 // Operating systems offer at least MSS, window scaling and SACK. Scanners and floods mostly send no option, or only the MSS.
-static inline bool metering_looks_like_a_client(const struct packet *p, uint8_t protocol)
+static inline bool metering_fits_a_client(uint8_t protocol, uint32_t header_bytes)
 {
-	return protocol != IP_PROTO_TCP || (packet_tcp(p)->data_offset >> 4) * 4u >= sizeof(struct tcp_header) + 12;
+	return protocol != IP_PROTO_TCP || header_bytes >= sizeof(struct tcp_header) + 12;
 }
 
 static inline uint32_t metering_isn_of(const struct packet *p, uint8_t protocol)
 {
 	return protocol == IP_PROTO_TCP ? be32_to(packet_tcp(p)->seq) : 0;
+}
+
+static HOT_PATH struct attempt metering_attempt_of(const struct packet *p, uint8_t protocol)
+{
+	const uint32_t header_bytes = protocol == IP_PROTO_TCP ? (packet_tcp(p)->data_offset >> 4) * 4u : 0;
+	return (struct attempt){ metering_isn_of(p, protocol), metering_fits_a_client(protocol, header_bytes) };
 }
 
 static HOT_PATH struct meter_key metering_endpoint_key(const struct agent *a, struct addr_ref vip, be16 port,
@@ -88,6 +95,19 @@ static HOT_PATH void metering_count_datagram_flow(struct agent *a, const struct 
 		a->meters->n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += change;
 }
 
+static HOT_PATH void metering_begin_handshake(struct agent *a, struct meter *meter, uint32_t place, bool is_open,
+                                              struct attempt attempt)
+{
+	meter->counts.begun++;
+	meter->n_pending++;
+	a->meters->n_waiting_flows++;
+	*handshake_at(a, place) = (struct handshake){ .phase = PHASE_ASKED,
+		                                          .is_open = is_open,
+		                                          .credibility = attempt.fits_a_client ? CREDIBLE_HARDLY : CREDIBLE_NOT,
+		                                          .isn = (uint8_t)attempt.isn,
+		                                          .begun = handshake_ticks(a->now) & TICK_MASK };
+}
+
 // `e` may be a copy of the entry in this place. `first`: the packet with which its connection begins; NULL: it began
 // earlier.
 static HOT_PATH void metering_on_opened(struct agent *a, const struct flow_entry *e, uint32_t place,
@@ -102,14 +122,6 @@ static HOT_PATH void metering_on_opened(struct agent *a, const struct flow_entry
 		*handshake_at(a, place) = (struct handshake){ .is_open = metering_is_open(e) };
 		return;
 	}
-	meter->counts.begun++;
-	meter->n_pending++;
-	a->meters->n_waiting_flows++;
-	*handshake_at(a, place) =
-		(struct handshake){ .phase = PHASE_ASKED,
-		                    .is_open = e->state == FLOW_UDP_IN,
-		                    .credibility = metering_looks_like_a_client(first, flow_entry_protocol(e)) ? CREDIBLE_HARDLY
-		                                                                                               : CREDIBLE_NOT,
-		                    .isn = (uint8_t)metering_isn_of(first, flow_entry_protocol(e)),
-		                    .begun = handshake_ticks(a->now) & TICK_MASK };
+	metering_begin_handshake(a, meter, place, e->state == FLOW_UDP_IN,
+	                         metering_attempt_of(first, flow_entry_protocol(e)));
 }

@@ -118,6 +118,13 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 	return meets_walls(a, e) && walls_judge(a->config, &admitted, flow_first_direction(e)) != DROP_NONE;
 }
 
+bool flow_review_allows(const struct agent *a, const struct flow_tuple *t)
+{
+	if (!holds(a, agent_config_ground_of_flow(a->config, t, false), completed_handover(&a->review)))
+		return false;
+	return a->config->walls == NULL || walls_judge(a->config, t, FLOW_INBOUND) == DROP_NONE;
+}
+
 static uint64_t bit_of_endpoint(struct addr_ref vip, be16 port)
 {
 	return 1ull << config_service_start(vip, port, IP_PROTO_UDP) % 64;

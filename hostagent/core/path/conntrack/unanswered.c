@@ -83,9 +83,20 @@ static void note_word(struct unanswered *u, const struct snat_order *o, uint32_t
 	s->until = u->until = u->n_seen + n_entries;
 }
 
+// The pass cannot reach the flows that only the kernel keeps (cache/unlisted.h).
+static void lose_unlisted(struct agent *a, const struct snat_order *o)
+{
+	const struct meter_key key = { o->vip, o->dip, be16_from(o->first_port), o->protocol, TRAFFIC_OF_ENDPOINT };
+	const uint16_t meter = a->meters != NULL ? meters_lookup(a->meters, key) : METER_NONE;
+	if (meter != METER_NONE)
+		a->meters->items[meter].lost_before_s = a->flows.now_s + 1;
+}
+
 void unanswered_on_health(struct agent *a, const struct snat_order *order)
 {
 	struct unanswered *u = &a->unanswered;
+	if (order->health == SERVICE_ILL)
+		lose_unlisted(a, order);
 	if (a->flows.high_water == 0 || order->protocol == 0)
 		return;
 	if (u->n_services == UNANSWERED_SLOTS / 2)

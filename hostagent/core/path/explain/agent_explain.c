@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/packet/sample_packet.h"
+#include "hostagent/core/path/cache/news.h"
 #include "hostagent/core/path/commit/commit.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -349,9 +350,23 @@ static uint32_t begin(struct agent_explainer *x, const struct agent *a, const st
 	return shard == a->shard.index ? follow(x, a, query, r) : shard;
 }
 
+// The packet's flow may have begun in the kernel.
+static void read_news(struct agent_explainer *x, struct agent *a, const struct explain_query *q)
+{
+	static const struct mac none;
+	struct capture_headers h;
+	const struct agent_packet io = make_packet(x->room, q);
+	eth_put(io.frame, &none, &none, io.frame[ETH_BYTES] >> 4 == 6);
+	capture_read_headers(io.frame, io.len, &h);
+	if (h.n > 0)
+		news_read_flow(a, &h.ends[h.n - 1], q->is_from_vm ? FLOW_REPLY : FLOW_INBOUND);
+}
+
 uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
                        struct explain_answer *ret_answer)
 {
+	if (x->io.verdict != AGENT_HAND_OVER && a->cache != NULL)
+		read_news(x, a, query);
 	if (x->io.verdict != AGENT_HAND_OVER)
 		return begin(x, a, query, ret_answer);
 	const struct handover h = agent_unpack_handover(a, x->io.frame);

@@ -103,3 +103,20 @@ struct flow_room {
 	uint32_t short_until_s; // a flow was refused lately
 	uint16_t last_meter; // of the last datagram flow that gave way
 };
+
+#define FLOW_SWEEP_US 8000000u // in which expiry goes through all flows
+
+// Of cache/news.h and cache/unlisted.h.
+struct news_reader {
+	struct mono_time began; // the last round
+	uint32_t at; // the place where that round goes on; 0: it has ended
+	uint32_t tended; // the last block in which flows were expired
+	uint64_t n_read; // records
+	uint64_t serial; // of the configuration by which unlisted flows are judged
+	uint32_t n_to_judge; // blocks
+	bool knows_of_refusals; // the port entries do
+	struct unlisted_count { // by family. Any thread may read them
+		struct addr_ref dip;
+		uint64_t n; // open flows
+	} unlisted[2];
+};

@@ -1,0 +1,191 @@
+#include "common/cache/record_table.h"
+
+#include <string.h>
+
+#include "common/packet/headers.h"
+
+static uint32_t first_place_of(const struct record_table *t, uint64_t hash, bool is_large)
+{
+	if (is_large)
+		return (RECORD_SMALL_BLOCKS + record_block_of(hash, t->n_large)) * RECORD_SLOTS;
+	return record_block_of(hash, RECORD_SMALL_BLOCKS) * RECORD_SLOTS;
+}
+
+int record_table_find(const struct record_table *t, const struct shared_tuple *tuple)
+{
+	const uint64_t hash = record_hash(tuple, t->seed);
+	for (int is_large = 1; is_large >= 0; is_large--) {
+		const uint32_t first = first_place_of(t, hash, is_large);
+		const struct record_block *b = record_table_block(t, first);
+		const int slot = b != NULL ? record_search(b, hash) : NO_RECORD;
+		if (slot != NO_RECORD && record_has_tuple(&b->records[slot], tuple))
+			return (int)first + slot;
+	}
+	return NO_RECORD;
+}
+
+void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended)
+{
+	const int place = record_table_find(t, tuple);
+	struct shared_record *r = place != NO_RECORD ? record_table_at(t, (uint32_t)place) : NULL;
+	if (r == NULL || r->is_new)
+		return;
+	r->permit = 0;
+	if (!has_ended || r->is_forgotten)
+		return;
+	r->is_forgotten = true;
+	if (r->hold == HOLD_SETTLED) {
+		union record_slot *slot = &record_table_block(t, (uint32_t)place)->slots[place % RECORD_SLOTS];
+		slot->until -= record_until(0, HOLD_SETTLED) - record_until(0, HOLD_FORGOTTEN);
+	}
+}
+
+bool record_table_is_crowded(const struct record_table *t)
+{
+	for (uint32_t i = 0; i < RECORD_SMALL_BLOCKS; i++)
+		if (__atomic_load_n(&t->small[i].is_crowded, __ATOMIC_RELAXED))
+			return true;
+	return false;
+}
+
+// ---- Before the filters are attached ----
+
+static uint32_t add(struct record_table *t, const struct shared_tuple *tuple)
+{
+	const uint64_t hash = record_hash(tuple, t->seed);
+	const uint32_t first = first_place_of(t, hash, t->large != NULL);
+	struct record_block *b = record_table_block(t, first);
+	const uint32_t slot = record_choose(b, hash, t->loaded).least % RECORD_SLOTS;
+	b->slots[slot].tag = record_tag(hash);
+	record_begin(&b->records[slot], tuple);
+	return first + slot;
+}
+
+uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tuple, enum record_hold hold)
+{
+	const int found = record_table_find(t, tuple);
+	const uint32_t place = found != NO_RECORD ? (uint32_t)found : add(t, tuple);
+	struct shared_record *r = record_table_at(t, place);
+	if (hold > r->hold)
+		r->hold = (uint8_t)hold;
+	r->is_guess = r->hold == HOLD_LOOSE;
+	record_table_block(t, place)->slots[place % RECORD_SLOTS].until = record_until(t->loaded, r->hold);
+	return place;
+}
+
+static struct shared_tuple tuple_of_report(const struct cache_report *r)
+{
+	const bool is_reply = r->key.action == CACHE_REPLY;
+	struct shared_tuple t = { .local_port = (be16)(is_reply ? r->key.ports : r->ports >> 16),
+		                      .remote_port = (be16)(is_reply ? r->key.ports >> 16 : r->ports),
+		                      .protocol = r->key.protocol };
+	memcpy(&t.local, is_reply ? r->key.src : r->addr, sizeof t.local);
+	memcpy(&t.remote, is_reply ? r->key.dst : r->key.src, sizeof t.remote);
+	return t;
+}
+
+static enum record_event event_of_report(const struct cache_report *r)
+{
+	const bool is_reply = r->key.action == CACHE_REPLY;
+	if (r->key.protocol != IP_PROTO_TCP || (r->tcp_flags & TCP_SYN) != 0)
+		return is_reply ? EVENT_ANSWERED : EVENT_ASKED;
+	if ((r->tcp_flags & TCP_RST) != 0)
+		return is_reply ? EVENT_MACHINE_RST : EVENT_CLIENT_RST;
+	if ((r->tcp_flags & TCP_FIN) != 0)
+		return is_reply ? EVENT_MACHINE_FIN : EVENT_CLIENT_FIN;
+	return is_reply ? EVENT_NONE : EVENT_COMPLETED;
+}
+
+static enum record_hold hold_after(const struct cache_report *r, enum record_event event)
+{
+	if (r->key.protocol != IP_PROTO_TCP)
+		return HOLD_CALM;
+	return event == EVENT_COMPLETED ? HOLD_SETTLED : HOLD_LOOSE;
+}
+
+static void note_report(struct shared_record *r, const struct cache_report *report, enum record_event event)
+{
+	const bool is_reply = report->key.action == CACHE_REPLY;
+	memcpy(r->vip, is_reply ? report->addr : report->key.dst, sizeof r->vip);
+	r->vip_port = (be16)(is_reply ? report->ports : report->key.ports >> 16);
+	if ((report->traits & CACHE_OPENED) != 0) {
+		r->is_new = true;
+		r->events = 0;
+		r->asked_us = (uint32_t)(report->time_ns / 1000);
+		r->syn_bytes = report->l4_bytes;
+	}
+	if (report->time_ns != 0)
+		r->completed_us = (uint32_t)(report->time_ns / 1000);
+	if (event == EVENT_ANSWERED)
+		r->awaited_ack = report->seq + 1;
+	if (!is_reply)
+		r->client_seq = report->seq + report->payload_bytes + (event == EVENT_CLIENT_FIN);
+	if (event != EVENT_NONE)
+		r->events |= record_event_bit(event);
+}
+
+uint32_t record_table_put_report(struct record_table *t, const struct cache_report *report)
+{
+	const struct shared_tuple tuple = tuple_of_report(report);
+	const enum record_event event = event_of_report(report);
+	const uint32_t place = record_table_put(t, &tuple, hold_after(report, event));
+	note_report(record_table_at(t, place), report, event);
+	record_table_block(t, place)->news[place % RECORD_SLOTS] = NEWS_UNREAD;
+	record_table_postpone(t, place);
+	return place;
+}
+
+// ---- News ----
+
+uint32_t record_table_list_news(const struct record_table *t, uint32_t first_place, uint32_t ret_places[RECORD_SLOTS])
+{
+	struct record_block *b = record_table_block(t, first_place);
+	uint32_t n = 0;
+	if (!__atomic_load_n(&b->has_news, __ATOMIC_RELAXED))
+		return 0;
+	(void)__atomic_exchange_n(&b->has_news, false, __ATOMIC_SEQ_CST);
+	for (uint32_t first = 0; first < RECORD_SLOTS; first += sizeof(record_word)) {
+		uint64_t news = __atomic_load_n((const record_word *)&b->news[first], __ATOMIC_ACQUIRE);
+		for (; news != 0; news &= news - 1) { // each value has one bit
+			const uint32_t slot = first + (uint32_t)__builtin_ctzll(news) / 8;
+			__builtin_prefetch(&b->records[slot].tuple, 1);
+			__builtin_prefetch(&b->records[slot].events, 1);
+			ret_places[n++] = first_place + slot;
+		}
+	}
+	return n;
+}
+
+static uint8_t *news_at(const struct record_table *t, uint32_t place)
+{
+	return &record_table_block(t, place)->news[place % RECORD_SLOTS];
+}
+
+bool record_table_has_news(const struct record_table *t, uint32_t place)
+{
+	return __atomic_load_n(news_at(t, place), __ATOMIC_ACQUIRE) == NEWS_UNREAD;
+}
+
+void record_table_postpone(const struct record_table *t, uint32_t place)
+{
+	__atomic_store_n(&record_table_block(t, place)->has_news, true, __ATOMIC_RELAXED);
+}
+
+// A filter writes in the opposite order, so no packet is counted before its event, and none goes without news.
+struct record_reading record_table_begin_reading(const struct record_table *t, uint32_t place)
+{
+	struct shared_record *r = record_table_at(t, place);
+	struct record_reading reading;
+	__atomic_store_n(news_at(t, place), NEWS_BEING_READ, __ATOMIC_RELAXED);
+	reading.volumes[0] = __atomic_exchange_n(&r->volumes[0], 0, __ATOMIC_SEQ_CST);
+	reading.volumes[1] = __atomic_exchange_n(&r->volumes[1], 0, __ATOMIC_SEQ_CST);
+	reading.events = __atomic_exchange_n(&r->events, 0, __ATOMIC_SEQ_CST);
+	return reading;
+}
+
+void record_table_end_reading(const struct record_table *t, uint32_t place)
+{
+	uint8_t expected = NEWS_BEING_READ;
+	(void)__atomic_compare_exchange_n(news_at(t, place), &expected, NEWS_NONE, false, __ATOMIC_SEQ_CST,
+	                                  __ATOMIC_RELAXED);
+}

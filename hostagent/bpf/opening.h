@@ -1,0 +1,124 @@
+// Opens a plain flow with its first packet, by the entry of its port.
+#pragma once
+
+#include "common/bpf/buckets.h"
+#include "hostagent/bpf/unwrap.h"
+
+// Would the agent open a flow for this packet, and do nothing else?
+static __always_inline enum punt_reason check_opening(const struct cache_entry *e, const struct packet *p,
+                                                      const struct visit *v, __u32 mark)
+{
+	if (p->protocol == IPPROTO_TCP && (v->flags & (TCP_SYN | TCP_ACK | TCP_FIN | TCP_RST)) != TCP_SYN)
+		return PUNT_FLOW_STATE;
+	if (!e->may_open)
+		return PUNT_NEW_FLOW;
+	if (encap_is_marked(mark, ENCAP_STAND_IN))
+		return PUNT_OTHER_OWNER;
+	if (is_kept(p))
+		return PUNT_CLIENT;
+	if (is_own(&p->src) || agent_takes(&p->src))
+		return PUNT_CLIENT;
+	if (is_denied(e, p))
+		return PUNT_FIREWALL;
+	if (e->table != 0 && !owner_of(e->table, &v->key, (int)p->is_ip6))
+		return PUNT_OTHER_OWNER;
+	return PUNT_NONE;
+}
+
+static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct packet *p, const struct visit *v,
+                                              const struct cache_entry *e)
+{
+	p->dst = addr_of_words(e->addr);
+	p->l4.dst_port = e->ports >> 16;
+	const bool is_open = has_open_socket(skb, p);
+	p->dst = addr_of_words(v->key.dst);
+	p->l4.dst_port = v->key.ports >> 16;
+	return is_open;
+}
+
+// Gives a new flow its record. That of the tuple's previous flow will do, unless the worker has yet to read it.
+static __always_inline bool open_record(const struct packet *p, const struct cache_entry *e, struct flow *f)
+{
+	__u32 earlier = 0;
+	const struct shared_tuple t = tuple_by_entry(e, p);
+	const __u64 hash = hash_tuple(&t);
+	if (!flow_at(p->record - 1, f) || has_news(f)) {
+		const int place = claim_slot(hash, false);
+		if (place == NO_RECORD)
+			return false;
+		earlier = p->record;
+		if (flow_at(earlier - 1, f))
+			hide_flow(f);
+		if (!flow_at(place, f))
+			return false;
+	}
+	record_begin(f->record, &t);
+	f->record->is_new = true;
+	f->record->earlier = earlier;
+	if (t.protocol != IPPROTO_TCP)
+		f->record->hold = hold_of_new_datagram(t.local_port);
+	publish_flow(f, hash);
+	return true;
+}
+
+// A client repeats no SYN before the worker has read the first one, so such a copy makes the attempt less credible.
+static __always_inline void note_question(struct shared_record *r, const struct packet *p, const struct visit *v)
+{
+	if (record_count_events(r->events, EVENT_ASKED) == 0) {
+		r->asked_us = program_now_us();
+		r->syn_bytes = v->header_bytes - ip_bytes(p);
+	} else if (r->client_seq != v->seq) {
+		r->syn_bytes = 0;
+	}
+	r->client_seq = v->seq;
+}
+
+// For the first packet of a flow, or a repeated SYN. `p` names the tuple's record, if it has one.
+static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct packet *p, const struct visit *v,
+                                                  __u32 mark, __u32 entry_place)
+{
+	const struct cache_entry *e = entry_at(entry_place);
+	const __u64 events = record_event_bit(EVENT_ASKED);
+	struct flow f = { 0 };
+	if (e == NULL)
+		return PUNT_NO_ENTRY;
+	const __u64 permit = cache_permit(entry_place, e->version);
+	enum punt_reason reason = check_opening(e, p, v, mark);
+	if (reason != PUNT_NONE)
+		return reason;
+	if (p->protocol == IPPROTO_TCP && meets_open_socket(skb, p, v, e))
+		return PUNT_FLOW_STATE;
+	const int mss = read_mss(skb, p, v);
+	reason = check_carrying(skb, v, mss, e->mtu, events);
+	if (reason != PUNT_NONE)
+		return reason;
+	const bool is_repeated = flow_at(p->record - 1, &f) && is_half_open(f.record);
+	if (!is_repeated && !open_record(p, e, &f))
+		return PUNT_BACKLOG;
+	if (!unwrap(skb, p, e, e->ports | p->l4.src_port)) {
+		f.record->is_new = false;
+		return PUNT_KERNEL_ERROR;
+	}
+	if (is_repeated) {
+		dead_ends_note_repeat(p, f.record);
+		renew_hold(&f);
+	}
+	give_permit(f.record, e, permit);
+	note_question(f.record, p, v);
+	note_carried(skb, v, &f, false, events, clamp_mss(skb, p, mss, e->mss));
+	return PUNT_NONE;
+}
+
+// For a frame in which unwrap_known has found a FIRST_PACKET.
+__noinline enum punt_reason unwrap_first(struct __sk_buff *skb, __u32 entry_place, __u32 record)
+{
+	struct packet p;
+	struct visit v;
+	union ip_start outer;
+	if (!LOAD(skb, ETH_BYTES, &outer) || !visit_inner(skb, has_type(skb, ETH_P_IPV6), &p, &v))
+		return PUNT_HEADER;
+	if (measure(skb, &p, ETH_BYTES + ip_bytes(&p), &v) != PUNT_NONE)
+		return PUNT_HEADER;
+	p.record = record;
+	return open_flow(skb, &p, &v, bpf_ntohs(mark_of(&outer, &p)), entry_place);
+}

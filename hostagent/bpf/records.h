@@ -1,0 +1,157 @@
+// The filters' view of the table of delivered connections (common/cache/records.h).
+// Once the table has its large part, that takes all new records. No record moves, so lookups try both parts.
+#pragma once
+
+#include "common/bpf/cache.h"
+
+SHARED_MEMORY(small_records, struct record_block); // the loader sets the size
+
+struct record_map {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(map_flags, BPF_F_MMAPABLE | BPF_F_INNER_MAP);
+	__uint(max_entries, 1);
+	__uint(key_size, sizeof(__u32));
+	__uint(value_size, sizeof(struct record_block));
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__array(values, struct record_map);
+} large_records SEC(".maps");
+
+// A record, and the place at which it lies.
+struct flow {
+	struct record_block *block;
+	struct shared_record *record;
+	__u32 place;
+};
+
+static __always_inline struct record_block *find_small_block(__u32 number)
+{
+	return bpf_map_lookup_elem(&small_records, &number);
+}
+
+static __always_inline struct record_block *find_large_block(__u32 number)
+{
+	void *large = bpf_map_lookup_elem(&large_records, &(__u32){ 0 });
+	if (large == NULL)
+		return NULL;
+	return bpf_map_lookup_elem(large, &number);
+}
+
+static __always_inline __u64 slot_of(__u64 place)
+{
+	OPAQUE(place);
+	return place % RECORD_SLOTS;
+}
+
+// False: there is no such place.
+static __always_inline bool flow_at(__u32 place, struct flow *f)
+{
+	const __u32 number = place / RECORD_SLOTS;
+	if (place == (__u32)NO_RECORD)
+		return false;
+	f->block = number < RECORD_SMALL_BLOCKS ? find_small_block(number) : find_large_block(number - RECORD_SMALL_BLOCKS);
+	if (f->block == NULL)
+		return false;
+	f->record = &f->block->records[slot_of(place)];
+	f->place = place;
+	return true;
+}
+
+static __always_inline __u64 hash_tuple(const struct shared_tuple *t)
+{
+	return record_hash(t, settings.record_seed);
+}
+
+// Returns a place or NO_RECORD. It takes no pointer, so that Linux 5.10 checks it only once. So does the next one.
+__noinline int search_records(__u64 hash)
+{
+	__u32 number = record_block_of(hash, settings.n_large_blocks);
+	const struct record_block *b = find_large_block(number);
+	int slot = b != NULL ? record_search(b, hash) : NO_RECORD;
+	if (slot != NO_RECORD)
+		return (int)((RECORD_SMALL_BLOCKS + number) * RECORD_SLOTS) + slot;
+	number = record_block_of(hash, RECORD_SMALL_BLOCKS);
+	b = find_small_block(number);
+	slot = b != NULL ? record_search(b, hash) : NO_RECORD;
+	return slot != NO_RECORD ? (int)(number * RECORD_SLOTS) + slot : NO_RECORD;
+}
+
+// Takes a slot, whose record no lookup finds until publish_flow. A filter that opens a flow by itself evicts neither
+// unread news nor an established connection. For a packet from the worker `is_forced`, since its replies would
+// otherwise leave untranslated. NO_RECORD may also mean that another CPU was quicker.
+__noinline int claim_slot(__u64 hash, int is_forced)
+{
+	const __u32 now = record_tick(coarse_now_ns());
+	__u32 number = RECORD_SMALL_BLOCKS + record_block_of(hash, settings.n_large_blocks);
+	struct record_block *b = find_large_block(number - RECORD_SMALL_BLOCKS);
+	if (b == NULL) {
+		number = record_block_of(hash, RECORD_SMALL_BLOCKS);
+		b = find_small_block(number);
+	}
+	if (b == NULL)
+		return NO_RECORD;
+	const struct record_offer offer = record_choose(b, hash, now);
+	const __u64 slot = slot_of(offer.least);
+	const bool is_established = record_worth(offer) > record_until(RECORD_NOW, HOLD_CALM + 1);
+	if (!is_forced && (b->news[slot] != NEWS_NONE || is_established))
+		return NO_RECORD;
+	union record_slot seen = { .tag = b->slots[slot].tag };
+	if (record_worth(offer) != 0)
+		seen.until = record_worth(offer) - RECORD_NOW + now;
+	const union record_slot claimed = { .until = record_until(now, HOLD_SETTLED) };
+	if (!compare_and_swap(&b->slots[slot].word, seen.word, claimed.word))
+		return NO_RECORD;
+	return (int)(number * RECORD_SLOTS + slot);
+}
+
+static __always_inline bool find_flow(const struct shared_tuple *t, struct flow *f)
+{
+	return flow_at(search_records(hash_tuple(t)), f) && record_has_tuple(f->record, t);
+}
+
+static __always_inline __u32 end_of_hold(const struct flow *f)
+{
+	return record_until(record_tick(coarse_now_ns()), f->record->hold);
+}
+
+static __always_inline void publish_flow(const struct flow *f, __u64 hash)
+{
+	const union record_slot slot = { .tag = record_tag(hash), .until = end_of_hold(f) };
+	*(volatile uint64_t *)&f->block->slots[slot_of(f->place)].word = slot.word;
+}
+
+// The record keeps its news for the worker, but its tuple is free.
+static __always_inline void hide_flow(const struct flow *f)
+{
+	f->block->slots[slot_of(f->place)].tag = 0;
+}
+
+// Other flows share the slot's cache line, so a steady flow writes it only once a second.
+static __always_inline void renew_hold(const struct flow *f)
+{
+	const __u32 until = end_of_hold(f);
+	union record_slot *slot = &f->block->slots[slot_of(f->place)];
+	if (until - slot->until + RECORD_TICKS_PER_S > 2 * RECORD_TICKS_PER_S)
+		slot->until = until;
+}
+
+static __always_inline bool has_news(const struct flow *f)
+{
+	return f->block->news[slot_of(f->place)] != NEWS_NONE;
+}
+
+// Likewise, it writes these two only once between two readings.
+static __always_inline void raise_news(const struct flow *f)
+{
+	volatile __u8 *news = &f->block->news[slot_of(f->place)];
+	if (*news == NEWS_UNREAD)
+		return;
+	*news = NEWS_UNREAD;
+	add_in_order(&f->record->events, 0);
+	if (!*(volatile __u8 *)&f->block->has_news)
+		f->block->has_news = true;
+}

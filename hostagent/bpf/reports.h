@@ -1,0 +1,120 @@
+// Tells the next agent of the events that no worker has read (common/sharing/unread_reports.h). Each event becomes the
+// report of a packet, which every release since 0.5.0 understands.
+#pragma once
+
+#include "hostagent/bpf/records.h"
+
+// A cursor is a place times CURSOR_EVENTS, plus an event.
+enum { CURSOR_EVENTS = EVENT_NONE + 1, SEEK_STEPS = 1024 };
+
+static __always_inline __u64 next_multiple(__u64 cursor, __u64 of)
+{
+	return cursor - cursor % of + of;
+}
+
+// Returns the same cursor if it is at an unread event, or beyond the table.
+__noinline __u64 step_to_event(__u64 cursor)
+{
+	struct flow f;
+	const __u32 event = cursor % CURSOR_EVENTS;
+	if (!flow_at(cursor / CURSOR_EVENTS, &f))
+		return cursor;
+	if (!has_news(&f) || (f.record->is_new && record_is_over(f.record)))
+		return next_multiple(cursor, CURSOR_EVENTS);
+	if (f.block->slots[slot_of(f.place)].tag == 0) // another connection has its tuple
+		return next_multiple(cursor, CURSOR_EVENTS);
+	if (event == EVENT_NONE || record_count_events(f.record->events, event) == 0)
+		return cursor + 1;
+	return cursor;
+}
+
+// The verifier follows each turn of a loop, but checks a global function only once. So three short loops nest.
+#define DEFINE_SEEK(name, step)                \
+	__noinline __u64 name(__u64 cursor)        \
+	{                                          \
+		for (int i = 0; i < SEEK_STEPS; i++) { \
+			const __u64 next = step(cursor);   \
+			if (next == cursor)                \
+				break;                         \
+			cursor = next;                     \
+		}                                      \
+		return cursor;                         \
+	}
+
+DEFINE_SEEK(seek_near_event, step_to_event)
+DEFINE_SEEK(seek_far_event, seek_near_event)
+DEFINE_SEEK(seek_event, seek_far_event)
+
+static __always_inline void write_ends(const struct shared_record *r, bool is_reply, struct cache_report *report)
+{
+	const struct shared_tuple *t = &r->tuple;
+	report->key.protocol = t->protocol;
+	if (is_reply) {
+		report->key.action = CACHE_REPLY;
+		report->key.ports = join_ports(t->local_port, t->remote_port);
+		report->ports = join_ports(r->vip_port, t->remote_port);
+		__builtin_memcpy(report->key.src, &t->local, sizeof t->local);
+		__builtin_memcpy(report->key.dst, &t->remote, sizeof t->remote);
+		__builtin_memcpy(report->addr, r->vip, sizeof r->vip);
+	} else {
+		report->key.action = CACHE_UNWRAP;
+		report->key.ports = join_ports(t->remote_port, r->vip_port);
+		report->ports = join_ports(t->remote_port, t->local_port);
+		__builtin_memcpy(report->key.src, &t->remote, sizeof t->remote);
+		__builtin_memcpy(report->key.dst, r->vip, sizeof r->vip);
+		__builtin_memcpy(report->addr, &t->local, sizeof t->local);
+	}
+}
+
+static __always_inline void write_report(const struct shared_record *r, __u32 event, __u64 now_us,
+                                         struct cache_report *report)
+{
+	const bool is_reply = record_is_event_of_machine(event);
+	const __u32 then_us = event == EVENT_ASKED ? r->asked_us : r->completed_us;
+	write_ends(r, is_reply, report);
+	if (event <= EVENT_COMPLETED && then_us != 0)
+		report->time_ns = (now_us - ((__u32)now_us - then_us)) * 1000;
+	if (event == EVENT_ASKED)
+		report->traits = CACHE_OPENED;
+	report->l4_bytes = sizeof(struct udp_header);
+	if (r->tuple.protocol != IPPROTO_TCP)
+		return;
+	report->l4_bytes = r->syn_bytes > sizeof(struct tcp_header) ? r->syn_bytes : sizeof(struct tcp_header);
+	report->tcp_flags = record_tcp_flags(event);
+	report->seq = is_reply ? r->awaited_ack - 1 : r->client_seq - (event == EVENT_CLIENT_FIN);
+	report->ack = r->awaited_ack;
+}
+
+// Returns false if there is no further report.
+__noinline int put_next_report(struct __sk_buff *skb)
+{
+	struct cache_board *board = find_board();
+	struct cache_report report = { 0 };
+	struct flow f;
+	if (board == NULL)
+		return false;
+	const __u64 cursor = seek_event(board->report_cursor);
+	if (!flow_at(cursor / CURSOR_EVENTS, &f))
+		return false;
+	board->report_cursor = cursor + 1;
+	const __u64 now_us = (bpf_ktime_get_boot_ns() + board->boottime_offset_ns) / 1000;
+	write_report(f.record, cursor % CURSOR_EVENTS, now_us, &report);
+	return bpf_skb_store_bytes(skb, offsetof(struct cache_request, report), &report, sizeof report, 0) == 0;
+}
+
+// Answers a struct cache_request in place. Requests come in the order of their indexes.
+static __always_inline void answer_request(struct __sk_buff *skb)
+{
+	struct cache_board *board = find_board();
+	__u16 format = 0;
+	__u64 index = 0;
+	if (board != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
+	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
+		board->is_listening = false;
+		if (index == 0)
+			board->report_cursor = 0;
+		if (format == CACHE_REPORT_FORMAT && put_next_report(skb))
+			return;
+	}
+	bpf_skb_store_bytes(skb, offsetof(struct cache_request, format), &(__u16){ 0 }, sizeof format, 0);
+}

@@ -1,0 +1,340 @@
+#include "hostagent/core/path/cache/news.h"
+
+#include "common/cache/punt_counts.h"
+#include "hostagent/core/path/cache/services.h"
+#include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/packet/keys.h"
+
+#define AGE_MAX_US 1000000u // an older event counts as so old, or its handshake would time out before its answer
+
+struct news {
+	struct shared_record *record;
+	struct record_reading reading;
+	struct flow_tuple tuple;
+};
+
+static bool has_event(const struct news *n, enum record_event event)
+{
+	return record_count_events(n->reading.events, event) != 0;
+}
+
+static enum flow_direction direction_of(enum record_event event)
+{
+	return record_is_event_of_machine(event) ? FLOW_REPLY : FLOW_INBOUND;
+}
+
+static uint8_t flags_of(const struct news *n, enum record_event event)
+{
+	return n->tuple.protocol == IP_PROTO_TCP ? record_tcp_flags(event) : 0;
+}
+
+// ---- Counts ----
+
+void news_count(struct agent *a, enum flow_direction direction, uint16_t meter, uint64_t n_packets, uint64_t n_bytes)
+{
+	struct agent_counters *c = &a->counters;
+	const bool is_reply = direction == FLOW_REPLY;
+	counter_add(&c->cached_packets, n_packets);
+	counter_add(&a->n_cached[direction], n_packets);
+	counter_add(is_reply ? &c->tx_packets : &c->rx_packets, n_packets);
+	counter_add(is_reply ? &c->outbound_packets : &c->inbound_packets, n_packets);
+	counter_add(is_reply ? &c->outbound_bytes : &c->inbound_bytes, n_bytes);
+	a->volumes.of[meter][direction].packets += n_packets;
+	a->volumes.of[meter][direction].bytes += n_bytes;
+	if (a->punts != NULL)
+		a->meters->punts[meter].packets[PUNT_NONE] += n_packets;
+}
+
+static void count_reading(struct agent *a, const struct record_reading *reading, uint16_t meter)
+{
+	for (enum flow_direction direction = FLOW_INBOUND; direction <= FLOW_REPLY; direction++) {
+		const uint64_t volume = reading->volumes[direction];
+		news_count(a, direction, meter, volume >> RECORD_BYTE_BITS, volume % (1ull << RECORD_BYTE_BITS));
+	}
+	counter_add(&a->counters.mss_clamped, record_count_events(reading->events, EVENT_CLAMPS));
+}
+
+// ---- Times ----
+
+static uint32_t span_us(uint32_t from_us, uint32_t to_us, uint32_t most_us)
+{
+	if ((int32_t)(to_us - from_us) < 0)
+		return 0;
+	return to_us - from_us < most_us ? to_us - from_us : most_us;
+}
+
+static enum record_event completing_event(const struct news *n)
+{
+	return n->tuple.protocol == IP_PROTO_TCP ? EVENT_COMPLETED : EVENT_ANSWERED;
+}
+
+static uint32_t handshake_us(const struct news *n)
+{
+	return span_us(n->record->asked_us, n->record->completed_us, TRAFFIC_DEADLINE_MS * 1000);
+}
+
+// How long before `now` an event has happened, as far as a handshake's duration depends on it.
+static uint32_t age_us(const struct news *n, enum record_event event, struct mono_time now)
+{
+	const uint32_t of_completion = span_us(n->record->completed_us, (uint32_t)now.us, AGE_MAX_US);
+	if (event == completing_event(n))
+		return of_completion;
+	if (event != EVENT_ASKED)
+		return 0;
+	if (has_event(n, completing_event(n)))
+		return of_completion + handshake_us(n);
+	return span_us(n->record->asked_us, (uint32_t)now.us, AGE_MAX_US);
+}
+
+// ---- A flow with an entry ----
+
+static struct attempt attempt_of(const struct news *n)
+{
+	return (struct attempt){ n->record->client_seq, metering_fits_a_client(n->tuple.protocol, n->record->syn_bytes) };
+}
+
+static void apply_event(struct agent *a, const struct news *n, struct flow_entry *flow, enum record_event event)
+{
+	agent_flow_touch(a, flow, direction_of(event), flags_of(n, event));
+	if (event == EVENT_CLIENT_FIN || event == EVENT_CLIENT_RST)
+		metering_note_client_end(a, flow, n->record->client_seq);
+	if (event != EVENT_ANSWERED)
+		return;
+	flow_entry_note_isn(flow, n->record->awaited_ack - 1);
+	if (a->refusers.n_used != 0 && n->tuple.protocol == IP_PROTO_UDP)
+		refusers_on_answered(&a->refusers, flow);
+}
+
+// Each event has its own time, so that a handshake takes as long as it did.
+static void apply_events(struct agent *a, const struct news *n, struct flow_entry *flow, bool has_just_opened)
+{
+	const struct mono_time now = a->now;
+	for (enum record_event event = EVENT_ASKED; n->reading.events != 0 && event < EVENT_NONE; event++) {
+		if (!has_event(n, event))
+			continue;
+		a->now.us = now.us - age_us(n, event, now);
+		if (event == EVENT_ASKED && has_just_opened)
+			metering_on_asked(a, flow, attempt_of(n));
+		else if (event == EVENT_ASKED && n->tuple.protocol == IP_PROTO_TCP)
+			metering_on_syn(a, flow, n->record->client_seq);
+		apply_event(a, n, flow, event);
+	}
+	a->now = now;
+	if (n->tuple.protocol != IP_PROTO_TCP && n->reading.volumes[FLOW_REPLY] != 0)
+		agent_flow_touch(a, flow, FLOW_REPLY, 0);
+	agent_flow_see(a, flow);
+}
+
+// ---- A new flow ----
+
+static enum flow_state first_state(const struct news *n)
+{
+	return flow_state_first(n->tuple.protocol, FLOW_INBOUND, TCP_SYN);
+}
+
+// Returns the state in which a new flow can do without an entry, or FLOW_FREE.
+static enum flow_state find_unlisted_state(const struct agent *a, const struct news *n)
+{
+	if (!has_event(n, completing_event(n)) || n->record->hold != HOLD_LOOSE)
+		return FLOW_FREE;
+	if (n->tuple.protocol != IP_PROTO_TCP)
+		return a->refusers.n_used == 0 ? FLOW_UDP : FLOW_FREE;
+	enum flow_state state = FLOW_ESTABLISHED;
+	for (enum record_event event = EVENT_CLIENT_FIN; event < EVENT_NONE; event++)
+		if (has_event(n, event))
+			state = flow_state_after(state, direction_of(event), flags_of(n, event));
+	return flow_state_is_over(state) ? state : FLOW_FREE;
+}
+
+// Affinity looks for a client's earlier flows in the flow table.
+static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
+	return e == NULL || e->keeps_clients;
+}
+
+// These two return the flow's meter.
+static uint16_t open_flow(struct agent *a, const struct news *n)
+{
+	const uint16_t meter = metering_meter_of_endpoint(a, &n->tuple);
+	const enum flow_state state = find_unlisted_state(a, n);
+	counter_add(&a->counters.cache_opened, 1);
+	if (state != FLOW_FREE && meter != METER_NONE && !needs_entry(a, &n->tuple)) {
+		metering_on_served(a, meter, n->tuple.remote, handshake_us(n));
+		commit_note_opening(a, &n->tuple, OPENS_NEW);
+		unlisted_begin(a, n->record, state, meter);
+		return meter;
+	}
+	struct flow_entry *flow = unlisted_add_entry(a, n->record, &n->tuple, first_state(n));
+	if (flow == NULL) {
+		metering_on_turned_away(a, meter, n->tuple.remote, attempt_of(n), TRAFFIC_LIMITED);
+		return meter;
+	}
+	commit_note_opening(a, &n->tuple, OPENS_NEW);
+	apply_events(a, n, flow, true);
+	return meter;
+}
+
+static uint16_t follow_flow(struct agent *a, const struct news *n)
+{
+	struct shared_record *r = n->record;
+	const struct flow_entry *flow = flow_of_tuple(a, &n->tuple, FLOW_INBOUND);
+	const bool opens = r->is_new && has_event(n, EVENT_ASKED);
+	if (opens && flow != NULL && flow_state_is_over(flow_entry_state(flow))) {
+		counter_add(&a->counters.flows_replaced, 1);
+		agent_flow_remove(a, flow_to_change(a, flow));
+		flow = NULL;
+	}
+	if (opens && flow == NULL)
+		return open_flow(a, n);
+	if (flow == NULL && r->unlisted_state == FLOW_UDP)
+		flow = unlisted_list(a, r);
+	if (flow == NULL) {
+		if (r->unlisted_state == FLOW_FREE)
+			r->permit = 0;
+		return metering_meter_of_endpoint(a, &n->tuple);
+	}
+	if (opens) // the tuple has lost its earlier record, and the worker may translate it otherwise
+		r->permit = 0;
+	apply_events(a, n, flow_to_change(a, flow), false);
+	return metering_meter_of(a, flow);
+}
+
+// ---- Records ----
+
+// NOLINTNEXTLINE(misc-no-recursion): a tuple has only the slots of its sets
+static void read_record(struct agent *a, uint32_t place)
+{
+	if (!record_table_has_news(a->records, place))
+		return;
+	struct shared_record *r = record_table_at(a->records, place);
+	struct news n = { .record = r, .reading = record_table_begin_reading(a->records, place) };
+	if (r->is_new && r->earlier != 0)
+		read_record(a, r->earlier - 1);
+	unlisted_note_reuse(a, r);
+	const uint16_t meter = unlisted_read_tuple(a, r, &n.tuple) ? follow_flow(a, &n) : METER_NONE;
+	count_reading(a, &n.reading, meter);
+	flow_cache_on_permit_used(a->cache, r->permit);
+	if (has_event(&n, EVENT_ASKED))
+		r->is_new = false;
+	record_table_end_reading(a->records, place);
+	counter_add(&a->news.n_read, 1);
+}
+
+static bool may_end_soon(const struct agent *a, const struct shared_record *r)
+{
+	return r->is_new && !r->is_answered && !record_is_over(r) &&
+	       span_us(r->asked_us, (uint32_t)a->now.us, NEWS_ROUND_US) < NEWS_ROUND_US;
+}
+
+static void prefetch_flow(const struct agent *a, const struct shared_record *r)
+{
+	struct flow_tuple tuple;
+	if (!unlisted_read_tuple(a, r, &tuple))
+		return;
+	const struct flow_key key = flow_tuple_key(&tuple, FLOW_INBOUND);
+	flow_table_prefetch(&a->flows, flow_table_hash(&a->flows, &key));
+}
+
+// Reads whole blocks from `at` on, until it has had about NEWS_PER_TURN records. It finds them all first, so that it
+// waits for their memory only once. Returns where it has stopped, or 0 at the end of the table.
+static uint32_t read_blocks(struct agent *a, uint32_t at, bool is_patient)
+{
+	uint32_t places[NEWS_PER_TURN + RECORD_SLOTS];
+	uint32_t n = 0;
+	for (; n < NEWS_PER_TURN && record_table_block(a->records, at) != NULL; at += RECORD_SLOTS)
+		n += record_table_list_news(a->records, at, places + n);
+	for (uint32_t i = 0; i < n; i++)
+		prefetch_flow(a, record_table_at(a->records, places[i]));
+	for (uint32_t i = 0; i < n; i++) {
+		if (is_patient && may_end_soon(a, record_table_at(a->records, places[i])))
+			record_table_postpone(a->records, places[i]);
+		else
+			read_record(a, places[i]);
+	}
+	return record_table_block(a->records, at) != NULL ? at : 0;
+}
+
+void news_go_on(struct agent *a)
+{
+	if (news_due_in_us(a) > 0)
+		return;
+	if (a->news.at == 0)
+		a->news.began = a->now;
+	if (!news_can_be_read(a)) {
+		a->news.at = 0;
+		return;
+	}
+	if (a->news.at == 0)
+		unlisted_tend(a, NEWS_ROUND_US);
+	a->news.at = read_blocks(a, a->news.at, true);
+}
+
+void news_catch_up(struct agent *a)
+{
+	const uint64_t n_before = a->news.n_read;
+	uint32_t at = 0;
+	if (!news_can_be_read(a))
+		return;
+	do
+		at = read_blocks(a, at, false);
+	while (at != 0 && a->news.n_read - n_before < NEWS_AT_ONCE);
+}
+
+uint32_t news_save(struct agent *a, uint32_t at)
+{
+	for (const uint32_t end = at + NEWS_AT_ONCE; at < end; at++) {
+		if (record_table_block(a->records, at) == NULL)
+			return 0;
+		read_record(a, at);
+		if (unlisted_has_open_flows(a))
+			unlisted_save(a, record_table_at(a->records, at));
+	}
+	return at;
+}
+
+// ---- The flow of a packet ----
+
+static void read_tuple(struct agent *a, const void *local, be16 local_port, const struct cache_key *of_client)
+{
+	struct shared_tuple t = { .local_port = local_port,
+		                      .remote_port = (be16)of_client->ports,
+		                      .protocol = of_client->protocol };
+	memcpy(&t.local, local, sizeof t.local);
+	memcpy(&t.remote, of_client->src, sizeof t.remote);
+	const int place = record_table_find(a->records, &t);
+	if (place == NO_RECORD)
+		return;
+	read_record(a, (uint32_t)place);
+	(void)unlisted_list(a, record_table_at(a->records, (uint32_t)place));
+}
+
+// The filters translate by the port's entry, which may be older than the configuration, or closed by now.
+static void read_flow_to_vip(struct agent *a, const struct cache_key *of_client)
+{
+	struct cache_entry by_config = { .key = cache_port_key(of_client) };
+	struct flow_tuple ignored;
+	const struct cache_entry *e = flow_cache_find(a->cache, &by_config.key);
+	if (e == NULL && services_find_translation(a, &by_config, &ignored))
+		e = &by_config;
+	if (e != NULL)
+		read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client);
+}
+
+void news_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction)
+{
+	if (!packet->has_ports || !news_can_be_read(a))
+		return;
+	const bool is_from_client = (direction == FLOW_INBOUND) != packet->is_quoted;
+	const be16 client_port = is_from_client ? packet->src_port : packet->dst_port;
+	const be16 port = is_from_client ? packet->dst_port : packet->src_port;
+	struct cache_key key = { .ports = client_port | (uint32_t)port << 16,
+		                     .protocol = packet->protocol,
+		                     .action = CACHE_UNWRAP };
+	memcpy(key.src, is_from_client ? packet->src : packet->dst, sizeof key.src);
+	memcpy(key.dst, is_from_client ? packet->dst : packet->src, sizeof key.dst);
+	if (direction == FLOW_REPLY)
+		read_tuple(a, key.dst, port, &key);
+	else
+		read_flow_to_vip(a, &key);
+}

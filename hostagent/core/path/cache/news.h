@@ -1,0 +1,48 @@
+// The worker reads what the filters have noted in the records of plain flows (common/cache/records.h). It does so for
+// each flow at most once in a round, however many packets the flow has had.
+//
+// A flow that the filters have opened is a fact, whatever the configuration says by now. If it is already over, or was
+// a single question to a busy port, the worker only counts it (unlisted.h). Any other gets an entry in the flow table.
+// Threads: the worker of the host's shard.
+#pragma once
+
+#include "hostagent/core/path/cache/unlisted.h"
+
+#define NEWS_ROUND_US 100000u
+#define NEWS_PER_TURN 128u // records, so that the worker's packets do not wait
+#define NEWS_AT_ONCE 4096u // records; the flow table has room for so many without growing
+
+static inline bool news_can_be_read(const struct agent *a)
+{
+	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT && a->port_is_open[a->config->machine_port];
+}
+
+// Goes on with a round, or begins one that is due. A flow that has just begun waits for the next round, since it may be
+// over by then.
+void news_go_on(struct agent *a);
+
+// These two need no configuration.
+static inline bool news_may_come(const struct agent *a)
+{
+	return flow_cache_totals(a->cache)->n_used > 0 || unlisted_has_open_flows(a);
+}
+
+static inline uint32_t news_due_in_us(const struct agent *a)
+{
+	const uint64_t elapsed_us = mono_elapsed_us(a->news.began, a->now);
+	return a->news.at != 0 || elapsed_us >= NEWS_ROUND_US ? 0 : NEWS_ROUND_US - (uint32_t)elapsed_us;
+}
+
+// Reads all news now, and stops early only after NEWS_AT_ONCE records.
+void news_catch_up(struct agent *a);
+
+// The next agent will know only the flow table. So this reads NEWS_AT_ONCE records from the place `at` on, and lists
+// the flows that may still have packets. Returns where to go on after the flow table has grown, or 0 at the end.
+uint32_t news_save(struct agent *a, uint32_t at);
+
+// Brings the flow of a packet with these ends up to date, and gives it an entry if it is unlisted. Call it before the
+// packet is processed. For FLOW_INBOUND, they are the ends of the packet inside the tunnel.
+void news_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction);
+
+// Counts packets that the filters have carried.
+void news_count(struct agent *a, enum flow_direction direction, uint16_t meter, uint64_t n_packets, uint64_t n_bytes);
