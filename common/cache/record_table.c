@@ -137,28 +137,52 @@ uint32_t record_table_put_report(struct record_table *t, const struct cache_repo
 
 // ---- News ----
 
-uint32_t record_table_list_news(const struct record_table *t, uint32_t first_place, uint32_t ret_places[RECORD_SLOTS])
-{
-	struct record_block *b = record_table_block(t, first_place);
-	uint32_t n = 0;
-	if (!__atomic_load_n(&b->has_news, __ATOMIC_RELAXED))
-		return 0;
-	(void)__atomic_exchange_n(&b->has_news, false, __ATOMIC_SEQ_CST);
-	for (uint32_t first = 0; first < RECORD_SLOTS; first += sizeof(record_word)) {
-		uint64_t news = __atomic_load_n((const record_word *)&b->news[first], __ATOMIC_ACQUIRE);
-		for (; news != 0; news &= news - 1) { // each value has one bit
-			const uint32_t slot = first + (uint32_t)__builtin_ctzll(news) / 8;
-			__builtin_prefetch(&b->records[slot].tuple, 1);
-			__builtin_prefetch(&b->records[slot].events, 1);
-			ret_places[n++] = first_place + slot;
-		}
-	}
-	return n;
-}
-
 static uint8_t *news_at(const struct record_table *t, uint32_t place)
 {
 	return &record_table_block(t, place)->news[place % RECORD_SLOTS];
+}
+
+// Takes the lowest byte out of a word whose bytes have at most one bit, and returns its number.
+static uint32_t take_byte(uint64_t *word)
+{
+	const uint32_t number = (uint32_t)__builtin_ctzll(*word) / 8;
+	*word &= *word - 1;
+	return number;
+}
+
+static void add_news_of_group(const struct record_table *t, uint32_t group, struct record_batch *batch)
+{
+	const record_word *words = (const record_word *)news_at(t, group);
+	const struct shared_record *records = record_table_at(t, group);
+	for (uint32_t i = 0; i < RECORD_GROUP_SLOTS / sizeof *words; i++) {
+		for (uint64_t news = __atomic_load_n(&words[i], __ATOMIC_ACQUIRE); news != 0;) {
+			const uint32_t slot = i * (uint32_t)sizeof *words + take_byte(&news);
+			__builtin_prefetch(&records[slot].tuple, 1);
+			__builtin_prefetch(&records[slot].events, 1);
+			batch->places[batch->n++] = group + slot;
+		}
+	}
+}
+
+// It finds all groups first, and then all records, so that it waits for their memory only twice.
+uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch)
+{
+	const uint32_t end = record_table_count_blocks(t) * RECORD_SLOTS;
+	uint32_t groups[RECORD_BATCH_GROUPS + RECORD_GROUPS];
+	uint32_t n = 0;
+	for (; n < RECORD_BATCH_GROUPS && place < end; place += RECORD_SLOTS) {
+		uint64_t *word = &t->signs[place / RECORD_SLOTS].word;
+		if (__atomic_load_n(word, __ATOMIC_RELAXED) == 0)
+			continue;
+		for (uint64_t signs = __atomic_exchange_n(word, 0, __ATOMIC_SEQ_CST); signs != 0;)
+			groups[n++] = place + take_byte(&signs) * RECORD_GROUP_SLOTS;
+	}
+	for (uint32_t i = 0; i < n; i++)
+		__builtin_prefetch(news_at(t, groups[i]), 1);
+	ret_batch->n = 0;
+	for (uint32_t i = 0; i < n; i++)
+		add_news_of_group(t, groups[i], ret_batch);
+	return place < end ? place : 0;
 }
 
 bool record_table_has_news(const struct record_table *t, uint32_t place)
@@ -168,7 +192,8 @@ bool record_table_has_news(const struct record_table *t, uint32_t place)
 
 void record_table_postpone(const struct record_table *t, uint32_t place)
 {
-	__atomic_store_n(&record_table_block(t, place)->has_news, true, __ATOMIC_RELAXED);
+	uint8_t *sign = &t->signs[place / RECORD_SLOTS].of_groups[place / RECORD_GROUP_SLOTS % RECORD_GROUPS];
+	__atomic_store_n(sign, true, __ATOMIC_RELAXED);
 }
 
 // A filter writes in the opposite order, so no packet is counted before its event, and none goes without news.

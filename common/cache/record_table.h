@@ -9,6 +9,7 @@ struct record_table {
 	uint64_t seed;
 	struct record_block *small;
 	struct record_block *large; // NULL: there is none yet
+	union record_signs *signs; // for the blocks of both
 	uint32_t n_large; // blocks that it has, or will have
 	uint32_t loaded; // the tick at which the filters were loaded
 };
@@ -58,8 +59,16 @@ struct record_reading {
 	uint64_t events;
 };
 
-// Finds the places of a block that have news, and returns how many. The caller reads or postpones each of them.
-uint32_t record_table_list_news(const struct record_table *t, uint32_t first_place, uint32_t ret_places[RECORD_SLOTS]);
+enum { RECORD_BATCH_GROUPS = 8, RECORD_BATCH_MAX = RECORD_BATCH_GROUPS * RECORD_GROUP_SLOTS + RECORD_SLOTS };
+
+struct record_batch {
+	uint32_t n;
+	uint32_t places[RECORD_BATCH_MAX];
+};
+
+// Finds some places that have news, from the block at `place` on. The caller reads or postpones each of them.
+// Returns the place at which to go on, or 0 at the end of the table.
+uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch);
 
 bool record_table_has_news(const struct record_table *t, uint32_t place);
 void record_table_postpone(const struct record_table *t, uint32_t place);

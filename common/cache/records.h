@@ -147,9 +147,17 @@ union record_slot {
 struct record_block {
 	union record_slot slots[RECORD_SLOTS];
 	uint8_t news[RECORD_SLOTS]; // enum record_news
-	uint8_t has_news;
 	uint8_t is_crowded;
+	uint32_t due_s; // the worker's: no unlisted flow of the block expires earlier
 	_Alignas(128) struct shared_record records[RECORD_SLOTS];
+};
+
+// Which groups of a block's slots have news. These lie side by side, so the worker finds news without reading blocks.
+enum { RECORD_GROUP_SLOTS = 64, RECORD_GROUPS = RECORD_SLOTS / RECORD_GROUP_SLOTS };
+
+union record_signs {
+	uint8_t of_groups[RECORD_GROUPS];
+	uint64_t word;
 };
 
 enum { RECORD_TICKS_PER_S = 60 };

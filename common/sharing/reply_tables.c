@@ -39,29 +39,33 @@ bool reply_tables_configure(struct reply_tables *r, struct shared_settings *sett
 	return true;
 }
 
-static struct record_block *map_blocks(int fd, uint32_t n)
+static void *map_array(int fd, uint32_t n, size_t item_bytes)
 {
-	void *memory = mmap(NULL, n * sizeof(struct record_block), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	void *memory = mmap(NULL, n * item_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	return memory != MAP_FAILED ? memory : NULL;
 }
 
-static void unmap_blocks(struct record_block *blocks, uint32_t n)
+static void unmap_array(void *memory, uint32_t n, size_t item_bytes)
 {
-	if (blocks != NULL)
-		munmap(blocks, n * sizeof *blocks);
+	if (memory != NULL)
+		munmap(memory, n * item_bytes);
 }
 
 bool reply_tables_map(struct reply_tables *r, uint64_t now_ns)
 {
-	r->records.loaded = record_tick(now_ns);
-	r->records.small = map_blocks(map_fd(r, "small_records"), RECORD_SMALL_BLOCKS);
-	return r->records.small != NULL;
+	struct record_table *t = &r->records;
+	t->loaded = record_tick(now_ns);
+	t->small = map_array(map_fd(r, "small_records"), RECORD_SMALL_BLOCKS, sizeof *t->small);
+	t->signs = map_array(map_fd(r, "record_signs"), RECORD_SMALL_BLOCKS + t->n_large, sizeof *t->signs);
+	return t->small != NULL && t->signs != NULL;
 }
 
 void reply_tables_fini(struct reply_tables *r)
 {
-	unmap_blocks(r->records.small, RECORD_SMALL_BLOCKS);
-	unmap_blocks(r->records.large, r->records.n_large);
+	const struct record_table *t = &r->records;
+	unmap_array(t->small, RECORD_SMALL_BLOCKS, sizeof *t->small);
+	unmap_array(t->large, t->n_large, sizeof *t->large);
+	unmap_array(t->signs, RECORD_SMALL_BLOCKS + t->n_large, sizeof *t->signs);
 	if (r->aliases_fd != 0)
 		close(r->aliases_fd);
 	if (r->large_fd != 0)
@@ -109,7 +113,8 @@ static int add_large_part(struct reply_tables *r)
 		r->large_fd = fd;
 	}
 	if (r->records.large == NULL)
-		__atomic_store_n(&r->records.large, map_blocks(r->large_fd, r->records.n_large), __ATOMIC_RELEASE);
+		__atomic_store_n(&r->records.large, map_array(r->large_fd, r->records.n_large, sizeof *r->records.large),
+		                 __ATOMIC_RELEASE);
 	if (r->records.large == NULL)
 		return errno;
 	return -bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &r->large_fd, BPF_ANY);

@@ -92,16 +92,15 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 	reason = check_carrying(skb, v, mss, e->mtu, events);
 	if (reason != PUNT_NONE)
 		return reason;
-	const bool is_repeated = flow_at(p->record - 1, &f) && is_half_open(f.record);
-	if (!is_repeated && !open_record(p, e, &f))
+	if (flow_at(p->record - 1, &f) && is_half_open(f.record)) {
+		dead_ends_note_repeat(p, f.record);
+		renew_hold(&f);
+	} else if (!open_record(p, e, &f)) {
 		return PUNT_BACKLOG;
+	}
 	if (!unwrap(skb, p, e, e->ports | p->l4.src_port)) {
 		f.record->is_new = false;
 		return PUNT_KERNEL_ERROR;
-	}
-	if (is_repeated) {
-		dead_ends_note_repeat(p, f.record);
-		renew_hold(&f);
 	}
 	give_permit(f.record, e, permit);
 	note_question(f.record, p, v);

@@ -4,7 +4,8 @@
 
 #include "common/bpf/cache.h"
 
-SHARED_MEMORY(small_records, struct record_block); // the loader sets the size
+SHARED_MEMORY(small_records, struct record_block); // the loader sets the size, also of the next one
+SHARED_MEMORY(record_signs, union record_signs);
 
 struct record_map {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -150,8 +151,12 @@ static __always_inline void raise_news(const struct flow *f)
 	volatile __u8 *news = &f->block->news[slot_of(f->place)];
 	if (*news == NEWS_UNREAD)
 		return;
+	union record_signs *signs = bpf_map_lookup_elem(&record_signs, &(__u32){ f->place / RECORD_SLOTS });
+	if (signs == NULL)
+		return;
 	*news = NEWS_UNREAD;
 	add_in_order(&f->record->events, 0);
-	if (!*(volatile __u8 *)&f->block->has_news)
-		f->block->has_news = true;
+	volatile __u8 *sign = &signs->of_groups[slot_of(f->place) / RECORD_GROUP_SLOTS];
+	if (!*sign)
+		*sign = true;
 }

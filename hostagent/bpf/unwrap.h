@@ -200,7 +200,9 @@ static __always_inline __u32 unwrap_by_flow(struct __sk_buff *skb, struct packet
 
 static __always_inline __be16 mark_of(const union ip_start *outer, const struct packet *p)
 {
-	return p->is_ip6 ? outer->words[1] : outer->words[2];
+	__u32 of_ip6 = outer->words[1];
+	OPAQUE(of_ip6); // or clang would choose between two addresses, in a way that the verifier refuses
+	return p->is_ip6 ? of_ip6 : outer->words[2];
 }
 
 // Does the outer header say anything that the agent must hear? It would report a detour, and pass on a sign of

@@ -68,6 +68,7 @@ static void reset_reply_tables(struct reply_tables *replies)
 {
 	struct reply_tables small = { .object = replies->object, .records = replies->records, .n_spare = replies->n_spare };
 	small.records.large = replies->records.small = NULL;
+	replies->records.signs = NULL;
 	reply_tables_fini(replies);
 	*replies = small;
 	if (small.object != NULL) // the pages come back as zeros
@@ -129,14 +130,16 @@ void rig_warm(struct rig *r, struct test_frame frame)
 static uint64_t count_unread(const struct record_table *t)
 {
 	uint64_t n = 0;
-	for (uint32_t first = 0; record_table_block(t, first) != NULL; first += RECORD_SLOTS) {
-		uint32_t places[RECORD_SLOTS];
-		for (uint32_t i = record_table_list_news(t, first, places); i-- > 0;) {
-			const uint64_t *volumes = record_table_at(t, places[i])->volumes;
+	uint32_t at = 0;
+	do {
+		struct record_batch batch;
+		at = record_table_find_news(t, at, &batch);
+		for (uint32_t i = 0; i < batch.n; i++) {
+			const uint64_t *volumes = record_table_at(t, batch.places[i])->volumes;
 			n += (volumes[0] >> RECORD_BYTE_BITS) + (volumes[1] >> RECORD_BYTE_BITS);
-			record_table_postpone(t, places[i]);
+			record_table_postpone(t, batch.places[i]);
 		}
-	}
+	} while (at != 0);
 	return n;
 }
 

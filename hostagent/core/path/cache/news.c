@@ -236,23 +236,29 @@ static void prefetch_flow(const struct agent *a, const struct shared_record *r)
 	flow_table_prefetch(&a->flows, flow_table_hash(&a->flows, &key));
 }
 
-// Reads whole blocks from `at` on, until it has had about NEWS_PER_TURN records. It finds them all first, so that it
-// waits for their memory only once. Returns where it has stopped, or 0 at the end of the table.
-static uint32_t read_blocks(struct agent *a, uint32_t at, bool is_patient)
+static void read_batch(struct agent *a, const struct record_batch *batch, bool is_patient)
 {
-	uint32_t places[NEWS_PER_TURN + RECORD_SLOTS];
-	uint32_t n = 0;
-	for (; n < NEWS_PER_TURN && record_table_block(a->records, at) != NULL; at += RECORD_SLOTS)
-		n += record_table_list_news(a->records, at, places + n);
-	for (uint32_t i = 0; i < n; i++)
-		prefetch_flow(a, record_table_at(a->records, places[i]));
-	for (uint32_t i = 0; i < n; i++) {
-		if (is_patient && may_end_soon(a, record_table_at(a->records, places[i])))
-			record_table_postpone(a->records, places[i]);
+	for (uint32_t i = 0; i < batch->n; i++)
+		prefetch_flow(a, record_table_at(a->records, batch->places[i]));
+	for (uint32_t i = 0; i < batch->n; i++) {
+		if (is_patient && may_end_soon(a, record_table_at(a->records, batch->places[i])))
+			record_table_postpone(a->records, batch->places[i]);
 		else
-			read_record(a, places[i]);
+			read_record(a, batch->places[i]);
 	}
-	return record_table_block(a->records, at) != NULL ? at : 0;
+}
+
+// Reads about so many records, from the place `at` on. Returns where it has stopped, or 0 at the end of the table.
+static uint32_t read_some(struct agent *a, uint32_t at, uint32_t n_most, bool is_patient)
+{
+	struct record_batch batch;
+	uint32_t n = 0;
+	do {
+		at = record_table_find_news(a->records, at, &batch);
+		read_batch(a, &batch, is_patient);
+		n += batch.n;
+	} while (at != 0 && n < n_most);
+	return at;
 }
 
 void news_go_on(struct agent *a)
@@ -267,18 +273,13 @@ void news_go_on(struct agent *a)
 	}
 	if (a->news.at == 0)
 		unlisted_tend(a, NEWS_ROUND_US);
-	a->news.at = read_blocks(a, a->news.at, true);
+	a->news.at = read_some(a, a->news.at, NEWS_PER_TURN, true);
 }
 
 void news_catch_up(struct agent *a)
 {
-	const uint64_t n_before = a->news.n_read;
-	uint32_t at = 0;
-	if (!news_can_be_read(a))
-		return;
-	do
-		at = read_blocks(a, at, false);
-	while (at != 0 && a->news.n_read - n_before < NEWS_AT_ONCE);
+	if (news_can_be_read(a))
+		(void)read_some(a, 0, NEWS_AT_ONCE, false);
 }
 
 uint32_t news_save(struct agent *a, uint32_t at)

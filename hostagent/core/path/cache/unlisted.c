@@ -143,16 +143,36 @@ static bool is_forbidden(const struct agent *a, const struct shared_record *r)
 	return !unlisted_read_tuple(a, r, &tuple) || !flow_review_allows(a, &tuple);
 }
 
+static uint32_t timeout_s(const struct agent *a, const struct shared_record *r)
+{
+	return flow_idles_timeout_s(&a->config->idles, a->meters->items[r->meter].key.vip, FLOW_UDP);
+}
+
 static void tend_block(struct agent *a, struct record_block *b, bool judges)
 {
+	if (!judges && b->due_s - a->flows.now_s - 1 < a->news.least_timeout_s) // also if that has become shorter
+		return;
+	b->due_s = a->flows.now_s + a->news.least_timeout_s; // for the flows that are yet to come
 	for (uint32_t slot = 0; slot < RECORD_SLOTS; slot++) {
 		struct shared_record *r = &b->records[slot];
-		unlisted_note_reuse(a, r);
 		if (r->meter == METER_NONE || b->news[slot] != NEWS_NONE)
 			continue;
-		if (has_expired(a, r, a->meters->items[r->meter].key.vip) || (judges && is_forbidden(a, r)))
+		if (r->unlisted_state == FLOW_FREE)
+			unlisted_note_reuse(a, r);
+		else if (has_expired(a, r, a->meters->items[r->meter].key.vip) || (judges && is_forbidden(a, r)))
 			end(a, r);
+		else if (r->seen_s + timeout_s(a, r) < b->due_s)
+			b->due_s = r->seen_s + timeout_s(a, r);
 	}
+}
+
+static uint32_t find_least_timeout_s(const struct flow_idles *idles)
+{
+	uint32_t least = flow_state_timeout_s(FLOW_UDP);
+	for (uint32_t i = 0; i < idles->n; i++)
+		if (idles->list[i].udp_s != 0 && idles->list[i].udp_s < least)
+			least = idles->list[i].udp_s;
+	return least;
 }
 
 void unlisted_tend(struct agent *a, uint64_t elapsed_us)
@@ -162,8 +182,16 @@ void unlisted_tend(struct agent *a, uint64_t elapsed_us)
 	if (n->serial != a->config->serial) {
 		n->serial = a->config->serial;
 		n->n_to_judge = n_blocks;
+		n->least_timeout_s = find_least_timeout_s(&a->config->idles);
 	}
-	for (uint64_t i = 0; unlisted_has_open_flows(a) && i <= n_blocks * elapsed_us / FLOW_SWEEP_US; i++) {
+	if (!unlisted_has_open_flows(a)) {
+		n->empty_s = a->flows.now_s;
+		n->n_to_judge = 0;
+		return;
+	}
+	if (n->n_to_judge == 0 && a->flows.now_s < n->empty_s + n->least_timeout_s)
+		return;
+	for (uint64_t i = 0; i <= n_blocks * elapsed_us / FLOW_SWEEP_US; i++) {
 		n->tended = (n->tended + 1) % n_blocks;
 		tend_block(a, record_table_block(a->records, n->tended * RECORD_SLOTS), n->n_to_judge > 0);
 		n->n_to_judge -= n->n_to_judge > 0;

@@ -88,8 +88,10 @@ static void lose_unlisted(struct agent *a, const struct snat_order *o)
 {
 	const struct meter_key key = { o->vip, o->dip, be16_from(o->first_port), o->protocol, TRAFFIC_OF_ENDPOINT };
 	const uint16_t meter = a->meters != NULL ? meters_lookup(a->meters, key) : METER_NONE;
-	if (meter != METER_NONE)
-		a->meters->items[meter].lost_before_s = a->flows.now_s + 1;
+	if (meter == METER_NONE || a->meters->items[meter].n_unlisted == 0)
+		return;
+	a->meters->items[meter].lost_before_s = a->flows.now_s + 1;
+	a->news.serial = 0;
 }
 
 void unanswered_on_health(struct agent *a, const struct snat_order *order)

@@ -114,6 +114,8 @@ struct news_reader {
 	uint64_t n_read; // records
 	uint64_t serial; // of the configuration by which unlisted flows are judged
 	uint32_t n_to_judge; // blocks
+	uint32_t least_timeout_s; // of that configuration's datagram flows
+	uint32_t empty_s; // when there were last no open flows
 	bool knows_of_refusals; // the port entries do
 	struct unlisted_count { // by family. Any thread may read them
 		struct addr_ref dip;
