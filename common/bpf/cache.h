@@ -21,7 +21,7 @@ SHARED_MEMORY(cache_cells, union cache_cell);
 // Without a cache, its maps do not exist. The verifier knows the settings, and so skips the lookup.
 static __always_inline bool has_cache(void)
 {
-	return settings.n_cache_sets != 0;
+	return __builtin_expect(settings.n_cache_sets != 0, true);
 }
 
 static __always_inline struct cache_head *find_head(void)

@@ -26,7 +26,7 @@ static __always_inline __u64 coarse_now_ns(void)
 	struct clock_reading *last = bpf_map_lookup_elem(&clock_readings, &(__u32){ 0 });
 	if (last == NULL)
 		return 0;
-	if (last->tick != tick)
+	if (__builtin_expect(last->tick != tick, false))
 		*last = (struct clock_reading){ tick, bpf_ktime_get_ns() };
 	return last->ns;
 }

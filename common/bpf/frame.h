@@ -49,27 +49,31 @@ static __always_inline __u8 *bytes_in_place(struct frame f, __u64 off, __u32 n_b
 	return at;
 }
 
+static __always_inline bool copy_bytes(struct frame f, __u32 off, void *into, __u32 n_bytes)
+{
+	return !f.is_xdp && bpf_skb_load_bytes(f.skb, off, into, n_bytes) == 0;
+}
+
 // Returns the bytes in place, or in `spare`. NULL: the frame is too short.
 static __always_inline const void *header_at(struct frame f, __u32 off, void *spare, __u32 n_bytes)
 {
 	const __u8 *at = bytes_in_place(f, off, n_bytes);
 	if (__builtin_expect(at != NULL, true))
 		return ALIGNED_BYTES(at, spare, n_bytes);
-	if (f.is_xdp || bpf_skb_load_bytes(f.skb, off, spare, n_bytes) != 0)
-		return NULL;
-	return spare;
+	return copy_bytes(f, off, spare, n_bytes) ? spare : NULL;
 }
 
 #define HEADER(frame, off, spare) ((const typeof(*(spare)) *)header_at(frame, off, spare, sizeof *(spare)))
 
-// Copies the bytes. False: the frame is too short, and `into` is all 0.
-#define LOAD(skb, off, into)                                                    \
-	({                                                                          \
-		const __u8 *at_ = bytes_in_place(TC_FRAME(skb), off, sizeof *(into));   \
-		if (at_ != NULL)                                                        \
-			__builtin_memcpy(into, ANY_ALIGNMENT(at_), sizeof *(into));         \
-		at_ != NULL || bpf_skb_load_bytes(skb, off, into, sizeof *(into)) == 0; \
+// Copies the bytes. False: the frame is too short. Under tc, `into` is then all 0.
+#define LOAD_FROM(frame, off, into) \
+	({ \
+		const __u8 *at_ = bytes_in_place(frame, off, sizeof *(into)); \
+		if (at_ != NULL) \
+			__builtin_memcpy(into, ANY_ALIGNMENT(at_), sizeof *(into)); \
+		at_ != NULL || copy_bytes(frame, off, into, sizeof *(into)); \
 	})
+#define LOAD(skb, off, into) LOAD_FROM(TC_FRAME(skb), off, into)
 
 // A large frame stands for packets with so much payload. 0: it is one packet.
 static __always_inline __u32 segment_bytes(struct frame f)

@@ -33,8 +33,13 @@ struct ethernet_header {
 };
 
 struct packet {
-	_Alignas(8) struct shared_addr src;
-	struct shared_addr dst;
+	union {
+		struct {
+			struct shared_addr src;
+			struct shared_addr dst;
+		};
+		__u64 addrs[4];
+	};
 	__u32 is_ip6;
 	__u32 protocol;
 	__u32 l4_off;
@@ -74,11 +79,10 @@ static __always_inline struct shared_addr addr_of_ip4(__be32 addr)
 	return (struct shared_addr){ { 0, 0, bpf_htonl(0xffff), addr } };
 }
 
-// In two stores, since a CPU stalls when it loads a word that it has just stored in halves.
-static __always_inline void put_ip4(struct shared_addr *aligned, __be32 addr)
+// The second word of a mapped address. A CPU stalls when it loads a word that it has just stored in halves.
+static __always_inline __u64 mapped_word(__be32 addr)
 {
-	const __u64 words[2] = { 0, (__u64)addr << 32 | bpf_htonl(0xffff) };
-	__builtin_memcpy(__builtin_assume_aligned(aligned, 8), words, sizeof words);
+	return (__u64)addr << 32 | bpf_htonl(0xffff);
 }
 
 static __always_inline bool addr_is_ip6(const struct shared_addr *a)
@@ -88,7 +92,7 @@ static __always_inline bool addr_is_ip6(const struct shared_addr *a)
 
 static __always_inline bool addr_equal(const struct shared_addr *a, const volatile struct shared_addr *b)
 {
-	if (a->words[3] != b->words[3])
+	if (__builtin_expect(a->words[3] != b->words[3], true))
 		return false;
 	return ((a->words[0] ^ b->words[0]) | (a->words[1] ^ b->words[1]) | (a->words[2] ^ b->words[2])) == 0;
 }
@@ -112,8 +116,8 @@ static __always_inline bool load_ip4(struct frame f, __u32 off, struct packet *p
 	const struct iphdr *ip = HEADER(f, off, &spare);
 	if (ip == NULL)
 		return false;
-	put_ip4(&p->src, ip->saddr);
-	put_ip4(&p->dst, ip->daddr);
+	p->addrs[1] = mapped_word(ip->saddr);
+	p->addrs[3] = mapped_word(ip->daddr);
 	p->protocol = ip->protocol;
 	p->l4_off = off + ip->ihl * 4;
 	p->fragment_id = (__u32)ip->protocol << 16 | ip->id;
@@ -166,23 +170,23 @@ SUBPROGRAM int skip_extensions(struct __sk_buff *skb, struct packet *p)
 // XDP leaves extension headers to tc.
 static __always_inline bool load_ip6(struct frame f, __u32 off, struct packet *p)
 {
-	_Alignas(8) struct ipv6hdr spare;
-	const struct ipv6hdr *ip = HEADER(f, off, &spare);
-	if (ip == NULL)
+	__u8 next;
+	if (!LOAD_FROM(f, off + offsetof(struct ipv6hdr, saddr), &p->addrs))
 		return false;
-	__builtin_memcpy(&p->src, ANY_ALIGNMENT(&ip->saddr), sizeof p->src);
-	__builtin_memcpy(&p->dst, ANY_ALIGNMENT(&ip->daddr), sizeof p->dst);
-	p->protocol = ip->nexthdr;
-	p->l4_off = off + sizeof *ip;
+	if (!LOAD_FROM(f, off + offsetof(struct ipv6hdr, nexthdr), &next))
+		return false;
+	p->protocol = next;
+	p->l4_off = off + IP6_BYTES;
 	if (has_options6(p) || p->protocol == IPPROTO_FRAGMENT)
 		return !f.is_xdp && skip_extensions(f.skb, p);
-	load_l4(f, off + sizeof *ip, p);
+	load_l4(f, off + IP6_BYTES, p);
 	return true;
 }
 
 static __always_inline bool parse_packet(struct frame f, __u32 off, bool is_ip6, struct packet *p)
 {
-	*p = (struct packet){ .is_ip6 = is_ip6 };
+	*p = (struct packet){ 0 };
+	p->is_ip6 = is_ip6;
 	return is_ip6 ? load_ip6(f, off, p) : load_ip4(f, off, p);
 }
 

@@ -18,5 +18,5 @@ static __always_inline const struct shared_summary *find_summary(void)
 static __always_inline bool is_filled(enum shared_optional_map map)
 {
 	const struct shared_summary *s = find_summary();
-	return s == NULL || s->is_filled[map];
+	return __builtin_expect(s == NULL || s->is_filled[map], false);
 }

@@ -10,8 +10,8 @@ SHARED_MEMORY(cache_pins, struct cache_pins); // the loader sets the size
 struct way {
 	_Alignas(8) struct shared_addr to;
 	__u32 mark;
-	__u32 had_others;
-	__u32 is_pinned;
+	__u16 had_others;
+	__u16 is_pinned;
 };
 
 static __always_inline void set_destination(struct way *way, const uint64_t addr[2])

@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import socket
-import subprocess
 
 from classes import long_tier
 from harness import DEADLINE_S, eventually
@@ -33,8 +32,6 @@ class NextHops(SharingTest):
             self.wire.bind((port, ETH_P_ALL))
         self.wire.setsockopt(socket.SOL_SOCKET, 33, 1 << 26)  # SO_RCVBUFFORCE
         self.wire.settimeout(DEADLINE_S)
-        if self.uses_xdp:
-            self.turn_xdp_on(port)
         for dip, gateways in zip(DIPS, GATEWAYS):
             for gateway, mac in zip(gateways, MACS):
                 self.sh(f"ip neigh add {gateway} lladdr {mac} dev eth0")
@@ -45,11 +42,6 @@ class NextHops(SharingTest):
         self.clients = [self.new_client(vip) for vip in self.vips]
         for client in self.clients:
             self.wait_carried(client)
-
-    def turn_xdp_on(self, port):
-        with inside(f"/run/netns/{self.lab.prefix}-fabric"):
-            subprocess.run(["ethtool", "-K", port, "gro", "on"], check=True)
-        self.restart_mux(xdp=True)
 
     def restart_mux(self, **uplink):
         path = pathlib.Path(self.lab.directory, "server1", "mux.json")
@@ -130,3 +122,4 @@ class NextHops(SharingTest):
 @long_tier
 class NextHopsOfXdp(NextHops):
     uses_xdp = True
+    lab_options = ("--xdp",)
