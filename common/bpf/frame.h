@@ -66,12 +66,12 @@ static __always_inline const void *header_at(struct frame f, __u32 off, void *sp
 #define HEADER(frame, off, spare) ((const typeof(*(spare)) *)header_at(frame, off, spare, sizeof *(spare)))
 
 // Copies the bytes. False: the frame is too short. Under tc, `into` is then all 0.
-#define LOAD_FROM(frame, off, into) \
-	({ \
-		const __u8 *at_ = bytes_in_place(frame, off, sizeof *(into)); \
-		if (at_ != NULL) \
+#define LOAD_FROM(frame, off, into)                                     \
+	({                                                                  \
+		const __u8 *at_ = bytes_in_place(frame, off, sizeof *(into));   \
+		if (at_ != NULL)                                                \
 			__builtin_memcpy(into, ANY_ALIGNMENT(at_), sizeof *(into)); \
-		at_ != NULL || copy_bytes(frame, off, into, sizeof *(into)); \
+		at_ != NULL || copy_bytes(frame, off, into, sizeof *(into));    \
 	})
 #define LOAD(skb, off, into) LOAD_FROM(TC_FRAME(skb), off, into)
 

@@ -144,7 +144,7 @@ int ananta_egress(struct __sk_buff *skb)
 		return NOT_OURS;
 	if (skb->ingress_ifindex != 0 && awaits_hop())
 		learn_next_hop(skb);
-	if (is_ip4_to_wire(skb, e))
+	if (is_data_to_wire(skb, e))
 		return NOT_OURS;
 	struct packet p = { 0 };
 	if (!parse_frame(skb, &p))

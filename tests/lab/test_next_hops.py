@@ -1,5 +1,6 @@
 """The next hops that a mux's filters remember follow the kernel's routes and neighbors."""
 
+import ipaddress
 import itertools
 import json
 import os
@@ -73,6 +74,7 @@ class NextHops(SharingTest):
             frame, (_, _, kind, *_) = self.wire.recvfrom(2048)
             if kind != socket.PACKET_OUTGOING and frame[-16:-8] == b"numbered":
                 self.assertEqual(frame[-16:], texts.pop(0))
+        self.outer_source = ipaddress.ip_address(frame[26:30] if client.family == socket.AF_INET else frame[22:38])
         return frame[:6].hex(":")
 
     def change_network(self, command):
@@ -94,10 +96,12 @@ class NextHops(SharingTest):
 
     def test_flows_stay_in_order_and_on_the_paths_that_the_kernel_chooses(self):
         clients = [self.new_client(vip) for vip in self.vips * 32]
-        for dip, (first, second) in zip(DIPS, GATEWAYS):
-            self.change_network(f"ip route replace {dip} nexthop via {first} nexthop via {second}")
         self.restart_mux(cache_entries=0, xdp=False)  # the kernel routes all that the worker sends
         self.wait_spreading()
+        for client, dip, (first, second) in zip(clients, DIPS, GATEWAYS):
+            self.hop_of(client)
+            self.change_network(f"""ip route replace {dip} nexthop via {first} nexthop via {second}
+                ip route add {dip} via {second} table 9; ip -{self.outer_source.version} rule add from {self.outer_source} table 9""")
         expected = [self.hop_of(client) for client in clients]
         self.assertEqual(set(expected), set(MACS[:2]))
         self.restart_mux(cache_entries=1024, xdp=self.uses_xdp)
