@@ -130,6 +130,9 @@ ananta_pure_library(agent_core SOURCES
   core/walls/walls.c
   core/walls/walls_build.c
   DEPENDS cache packet model)
+# Packing two counters or fields into a vector takes more instructions than it saves.
+set_property(SOURCE core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c
+             APPEND PROPERTY COMPILE_OPTIONS -fno-tree-slp-vectorize)
 ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c
           core/snat/snat_ports.c core/walls/walls.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send

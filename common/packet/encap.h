@@ -84,16 +84,16 @@ static inline void encap_write_ip4(uint8_t *outer, const struct encap_template *
 	store32(outer + 16, t->dst);
 }
 
-// The same around an IPv4 packet without options, from a template without a destination whose sum has the mark. For packets of less than
-// 60,000 bytes: the halves of the sum have no carry then.
+// The same around an IPv4 packet without options, from a template without a destination whose sum has the mark.
+// Its length must fit 16 bits with the outer header.
 static inline void encap_write_plain(uint8_t *outer, const struct encap_template *from, be32 dst, const uint8_t *inner,
                                      uint32_t inner_bytes, uint16_t mark)
 {
-	uint32_t begin = load16(inner) | (__builtin_bswap32(inner_bytes + IP4_BYTES) & 0xffff0000u);
-	uint64_t sum = (uint64_t)from->sum + dst + begin;
-	uint64_t checksum = (be16)~checksum_fold((uint32_t)sum + (uint32_t)(sum >> 32));
-	store64(outer, begin | (uint64_t)be16_from(mark) << 32 | (uint64_t)be16_from(IP4_DONT_FRAGMENT) << 48);
-	store32(outer + 8, (uint32_t)(ENCAP_TTL | IP_PROTO_IPIP << 8 | checksum << 16));
+	const uint32_t begin = load16(inner) | __builtin_bswap32(inner_bytes + IP4_BYTES);
+	store32(outer, begin);
+	store32(outer + 4, be16_from(mark) | (uint32_t)be16_from(IP4_DONT_FRAGMENT) << 16);
+	store16(outer + 8, ENCAP_TTL | IP_PROTO_IPIP << 8);
+	store16(outer + 10, (be16)~checksum_fold(checksum_join(checksum_join(from->sum, begin), dst)));
 	store32(outer + 12, from->src);
 	store32(outer + 16, dst);
 }

@@ -9,11 +9,10 @@ _Static_assert(CAPTURE_BURST >= AGENT_BURST, "a note for each");
 // A packet that a VM sends from a VIP has its DIP in no header.
 static bool is_sent_by(const struct agent *a, const struct agent_packet *p, const uint8_t dip[IP6_ADDR_BYTES])
 {
-	struct sender sender;
 	uint8_t addr[IP6_ADDR_BYTES];
 	if (a->config == NULL || p->port >= a->config->n_ports)
 		return false;
-	egress_note_senders(a, p, 1, &sender);
+	const struct sender sender = egress_sender_of(a, p);
 	if (addr_ref_is_none(sender.dip) || agent_config_lookup_dip(a->config, sender.dip) != p->port)
 		return false;
 	addr_handles_expand(a->config->handles, sender.dip, addr);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hostagent/core/path/fastpath/fastpath.h"
+#include "tests/unit/hostagent/direct_flows.h"
 
 enum { N_FLOWS = 256, FIRST_LEASED = 2048, N_LEASED = 8 };
 
@@ -16,12 +16,19 @@ unsigned twins_pick(struct twins *t, unsigned n)
 	return (unsigned)rand_r(&t->seed) % n;
 }
 
-static void begin(struct agent_fixture *f)
+static void add_gateways(struct neighbor_table *t, bool has_two)
+{
+	t->entries[t->n++] = (struct neighbor){ .has_mac = true, .is_avoided = true }; // no path may use it
+	if (has_two)
+		t->entries[t->n++] = (struct neighbor){ .has_mac = true, .mac = { { 2, 9, 8, 7, 6, 5 } } };
+}
+
+static void begin(struct agent_fixture *f, unsigned seed)
 {
 	fixture_init(f, N_FLOWS);
 	fixture_add_ip6(f);
-	struct neighbor_table *gateways = &f->agent.neighbors;
-	gateways->entries[gateways->n++] = (struct neighbor){ .has_mac = true, .is_avoided = true }; // no path may use it
+	add_gateways(&f->agent.neighbors, seed % 3 == 0);
+	add_gateways(&f->agent.neighbors6, seed % 3 == 1);
 	fixture_add_snat(f, NULL);
 	fixture_add_snat6(f, NULL);
 	fixture_lease(f, "203.0.113.20", "10.1.1.11", FIRST_LEASED, N_LEASED, 1);
@@ -127,26 +134,13 @@ static void send_first(struct twins *t)
 	}
 }
 
-// Half of the established flows go direct from now on, some of them to a VM of this host.
+// Half of the established flows go direct from now on. Some go to a VM of this host, or over the other family.
 static void go_direct(struct agent *a)
 {
 	for (uint32_t i = 0; i < a->flows.high_water; i += 2) {
-		struct flow_entry *e = &a->flows.entries[i];
-		if (flow_entry_state(e) != FLOW_ESTABLISHED || flow_entry_has_fastpath(e))
-			continue;
-		struct encap_template t;
-		bool is_here = i % 8 == 0;
-		encap_template_init(&t, a->settings.address, test_ip4(is_here ? "10.1.1.12" : "10.1.2.11"));
-		a->fastpath->flows[i] = (struct fastpath_flow){ .state = FASTPATH_DIRECT,
-			                                            .way = addr_ref_of_ip4(t.dst),
-			                                            .sum = t.sum,
-			                                            .is_here = is_here,
-			                                            .is_other = is_here,
-			                                            .config = (uint32_t)a->config->version,
-			                                            .most_bytes = fastpath_most_bytes(a, false) };
-		a->fastpath->flows[i].vip = (uint16_t)fastpath_vip_place(a->fastpath, e->vip);
-		a->fastpath->n_direct++;
-		e->state |= FLOW_HAS_FASTPATH;
+		const char *way = i % 8 == 0 ? "10.1.1.12" : "10.1.2.11";
+		const bool is_ip6 = flow_entry_is_ip6(&a->flows.entries[i]) != (i % 10 == 4);
+		fixture_go_direct(a, i, test_addr(is_ip6 ? fixture_ip6(way) : way));
 	}
 }
 
@@ -222,8 +216,8 @@ void twins_begin(struct twins *t, unsigned seed)
 {
 	t->seed = seed;
 	t->now_us = 1000000000;
-	begin(&t->one);
-	begin(&t->other);
+	begin(&t->one, seed);
+	begin(&t->other, seed);
 	send_first(t);
 }
 

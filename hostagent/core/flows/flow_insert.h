@@ -54,9 +54,21 @@ static inline uint32_t flow_check_of_hashes(uint64_t inbound_hash, uint64_t repl
 	return (uint32_t)(inbound_hash ^ (inbound_hash >> 32)) + (uint32_t)(reply_hash ^ (reply_hash >> 29));
 }
 
-// Adds what an entry needs unless it is a plain one over IPv4: its whole addresses, its escape and its deltas.
-void flow_entry_complete(struct flow_table *t, struct flow_entry *e, const uint8_t *remote6, be16 shown_port,
-                         bool as_is);
+uint32_t flow_check_of_ip6(const struct flow_table *t, const struct flow_addrs *addrs, const struct flow_entry *e);
+
+static HOT_PATH void flow_entry_put_ip6(const struct flow_table *t, struct flow_entry *e, struct flow_addrs *addrs,
+                                        const uint8_t *remote)
+{
+	const struct addr_handles *handles = t->handles;
+	memcpy(addrs->dip, addr_handle_address(handles, e->dip), IP6_ADDR_BYTES);
+	memcpy(addrs->remote, remote, IP6_ADDR_BYTES);
+	memcpy(addrs->vip, addr_handle_address(handles, e->vip), IP6_ADDR_BYTES);
+	e->check = flow_check_of_ip6(t, addrs, e);
+	flow_entry_put_deltas(e, flow_entry_make_deltas6(addrs, e));
+}
+
+// Corrects the entry of an ICMP flow, or of one that needs an escape.
+void flow_entry_complete(struct flow_table *t, struct flow_entry *e, be16 shown_port, bool as_is);
 
 // As flow_table_insert, when the hashes of its keys are known already.
 static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct flow_tuple *tuple,
@@ -83,11 +95,14 @@ static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t
 	e->vip_port = tuple->vip_port;
 	e->protocol = tuple->protocol;
 	e->seen_s = t->now_s;
-	e->check = flow_check_of_hashes(inbound_hash, reply_hash);
-	if (tuple->remote6 != NULL || tuple->protocol == IP_PROTO_ICMP || tuple->shown_port + tuple->as_is != 0)
-		flow_entry_complete(t, e, tuple->remote6, tuple->shown_port, tuple->as_is);
-	else
+	if (tuple->remote6 != NULL) {
+		flow_entry_put_ip6(t, e, &t->addrs6[entry_idx], tuple->remote6);
+	} else {
+		e->check = flow_check_of_hashes(inbound_hash, reply_hash);
 		flow_entry_put_deltas(e, flow_entry_make_deltas4(e));
+	}
+	if (tuple->protocol == IP_PROTO_ICMP || tuple->shown_port + tuple->as_is != 0)
+		flow_entry_complete(t, e, tuple->shown_port, tuple->as_is);
 	if (entry_idx >= t->high_water)
 		t->high_water = entry_idx + 1;
 	t->n_flows++;

@@ -196,17 +196,18 @@ uint64_t flow_entry_hash(const struct flow_table *t, const struct flow_entry *e,
 }
 
 // Handles are another process's tomorrow: the check is of the addresses themselves.
-static uint32_t check_of_ip6(const struct flow_table *t, const struct flow_entry *e)
+__attribute__((flatten)) uint32_t flow_check_of_ip6(const struct flow_table *t, const struct flow_addrs *addrs,
+                                                    const struct flow_entry *e)
 {
-	uint64_t h = hash_bytes(flow_table_addrs(t, e), sizeof(struct flow_addrs), t->seed);
-	uint64_t ports = e->dip_port | (uint64_t)e->remote_port << 16 | (uint64_t)e->vip_port << 32;
+	uint64_t h = hash_bytes(addrs, sizeof *addrs, t->seed);
+	uint64_t ports = load32(&e->dip_port) | (uint64_t)e->vip_port << 32; // with remote_port
 	return (uint32_t)(hash_mix64(h ^ ports ^ (uint64_t)e->protocol << 48) >> 32);
 }
 
 static uint32_t check_of_addrs(const struct flow_table *t, const struct flow_entry *e)
 {
 	if (flow_entry_is_ip6(e))
-		return check_of_ip6(t, e);
+		return flow_check_of_ip6(t, flow_table_addrs(t, e), e);
 	return flow_check_of_hashes(flow_entry_hash(t, e, FLOW_INBOUND), flow_entry_hash(t, e, FLOW_REPLY));
 }
 
@@ -347,15 +348,6 @@ struct flow_entry *flow_table_insert(struct flow_table *t, const struct flow_tup
 	                                tuple_hash(t, tuple, FLOW_REPLY));
 }
 
-static void put_addrs6(const struct flow_table *t, struct flow_entry *e, const uint8_t *remote)
-{
-	struct flow_addrs *a = flow_table_addrs(t, e);
-	memcpy(a->dip, addr_handle_address(t->handles, e->dip), IP6_ADDR_BYTES);
-	memcpy(a->remote, remote, IP6_ADDR_BYTES);
-	memcpy(a->vip, addr_handle_address(t->handles, e->vip), IP6_ADDR_BYTES);
-	e->check = check_of_ip6(t, e);
-}
-
 __attribute__((noinline, cold)) static void put_escape(struct flow_table *t, struct flow_entry *e,
                                                        const struct flow_tuple *tuple)
 {
@@ -366,11 +358,8 @@ __attribute__((noinline, cold)) static void put_escape(struct flow_table *t, str
 	t->n_as_is += tuple->as_is;
 }
 
-void flow_entry_complete(struct flow_table *t, struct flow_entry *e, const uint8_t *remote6, be16 shown_port,
-                         bool as_is)
+void flow_entry_complete(struct flow_table *t, struct flow_entry *e, be16 shown_port, bool as_is)
 {
-	if (remote6 != NULL)
-		put_addrs6(t, e, remote6);
 	if (shown_port != 0 || as_is)
 		put_escape(t, e, &(struct flow_tuple){ .protocol = e->protocol, .as_is = as_is, .shown_port = shown_port });
 	flow_entry_set_deltas(t, e);

@@ -412,8 +412,14 @@ static inline void cache_prefetch(const void *p)
 // Multiplies and folds: every bit of both words reaches every bit of the result (Wang Yi's wyhash).
 static inline uint64_t flow_mix(uint64_t a, uint64_t b)
 {
+#ifdef __x86_64__ // GCC moves a product of 128 bits through further registers, or through the stack
+	uint64_t high;
+	__asm__("mulq %2" : "+a"(a), "=d"(high) : "r"(b) : "cc");
+	return a ^ high;
+#else
 	unsigned __int128 product = (unsigned __int128)a * b;
 	return (uint64_t)product ^ (uint64_t)(product >> 64);
+#endif
 }
 
 static inline uint64_t flow_table_hash(const struct flow_table *t, const struct flow_key *k)
@@ -470,16 +476,20 @@ static inline uint32_t flow_match_next(uint32_t match)
 // The first entry with this signature in the alternative bucket.
 __attribute__((pure)) uint32_t flow_table_candidate_elsewhere(const struct flow_table *t, uint64_t hash);
 
-// The entry that most likely has the key. FLOW_NO_CANDIDATE: none has it.
-static HOT_PATH uint32_t flow_table_candidate(const struct flow_table *t, uint64_t hash)
+// The entry that most likely has the key. FLOW_NO_CANDIDATE: none has it. `b` is the hash's bucket.
+static HOT_PATH uint32_t flow_table_candidate_in(const struct flow_table *t, const struct flow_bucket *b, uint64_t hash)
 {
-	const struct flow_bucket *b = flow_table_bucket(t, hash);
 	const uint32_t match = flow_bucket_match(b, flow_signature(hash));
 	if (__builtin_expect(match != 0, 1))
-		return b->refs[flow_match_slot(match)] >> 2;
+		return load32((const uint16_t *)b->refs + (uint32_t)__builtin_ctz(match)) >> 2; // two bits a slot
 	return __builtin_expect(!flow_bucket_may_have_sent(b, flow_signature(hash)), 1)
 	           ? FLOW_NO_CANDIDATE
 	           : flow_table_candidate_elsewhere(t, hash);
+}
+
+static HOT_PATH uint32_t flow_table_candidate(const struct flow_table *t, uint64_t hash)
+{
+	return flow_table_candidate_in(t, flow_table_bucket(t, hash), hash);
 }
 
 // Stage 2: prefetches the candidate, and returns it.
@@ -505,7 +515,7 @@ static inline uint32_t flow_table_prefetch_entry6(const struct flow_table *t, ui
 
 static inline bool ip6_addr_equal(const uint8_t *a, const uint8_t *b)
 {
-	return ((load64(a) ^ load64(b)) | (load64(a + 8) ^ load64(b + 8))) == 0;
+	return wide_is_zero(wide_load(a, 0) ^ wide_load(b, 0));
 }
 
 // Never of an escaped entry.

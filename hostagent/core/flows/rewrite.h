@@ -17,28 +17,21 @@ struct flow_deltas {
 	uint16_t l4;
 };
 
-// The sum of an IPv6 address's words, at most 8 * 65535.
-static inline uint32_t ip6_addr_sum(const uint8_t *addr)
-{
-	uint32_t sum = 0;
-	for (uint32_t i = 0; i < IP6_ADDR_BYTES; i += 2)
-		sum += load16(addr + i);
-	return sum;
-}
-
 // Of IPv6: its header has no checksum, and all that do cover the addresses.
-static inline struct flow_deltas flow_entry_make_deltas6(const struct flow_table *t, const struct flow_entry *e)
+static inline struct flow_deltas flow_entry_make_deltas6(const struct flow_addrs *a, const struct flow_entry *e)
 {
-	const struct flow_addrs *a = flow_table_addrs(t, e);
-	uint32_t sum = 8 * 0xffffu - ip6_addr_sum(a->vip) + ip6_addr_sum(a->dip);
-	return (struct flow_deltas){ .l4 = checksum_fold(sum + (uint16_t)~e->vip_port + e->dip_port) };
+	uint64_t sum = 4ull * UINT32_MAX + UINT16_MAX - e->vip_port + e->dip_port;
+#pragma GCC unroll 4
+	for (size_t i = 0; i < IP6_ADDR_BYTES; i += 4)
+		sum += (uint64_t)load32(a->dip + i) - load32(a->vip + i);
+	return (struct flow_deltas){ .l4 = checksum_fold(checksum_join((uint32_t)sum, (uint32_t)(sum >> 32))) };
 }
 
 // Of the inbound direction: the VIP becomes the DIP. The checksum of ICMP over IPv4 does not cover addresses.
 static inline struct flow_deltas flow_entry_make_vip_deltas(const struct flow_table *t, const struct flow_entry *e)
 {
 	if (__builtin_expect(flow_entry_is_ip6(e), 0))
-		return flow_entry_make_deltas6(t, e);
+		return flow_entry_make_deltas6(flow_table_addrs(t, e), e);
 	uint32_t sum = (uint16_t)~e->vip.value + (uint32_t)(uint16_t) ~(e->vip.value >> 16) + (e->dip.value & 0xffff) +
 	               (e->dip.value >> 16);
 	uint32_t l4_sum = e->protocol == IP_PROTO_ICMP ? 0 : sum;
@@ -57,12 +50,20 @@ static inline struct flow_deltas flow_entry_make_deltas(const struct flow_table 
 	return d;
 }
 
-// The same of what may be packed: TCP and UDP over IPv4. In as few instructions as there can be, since each packet does it.
+// The one's-complement sum.
+static inline uint16_t delta_join(uint16_t a, uint16_t b)
+{
+	uint16_t sum;
+	const bool carry = __builtin_add_overflow(a, b, &sum);
+	return (uint16_t)(sum + carry);
+}
+
+// The deltas of what may be packed: TCP and UDP over IPv4. In as few instructions as there can be, since each packet does it.
 static inline struct flow_deltas flow_entry_make_deltas4(const struct flow_entry *e)
 {
 	uint32_t addrs = ~e->vip.value + e->dip.value;
-	uint32_t ip = checksum_fold(addrs + (addrs < e->dip.value)); // with the carry
-	return (struct flow_deltas){ .ip = (uint16_t)ip, .l4 = checksum_fold(ip + 0xffffu - e->vip_port + e->dip_port) };
+	const uint16_t ip = checksum_fold(addrs + (addrs < e->dip.value)); // with the carry
+	return (struct flow_deltas){ .ip = ip, .l4 = delta_join(delta_join((uint16_t)~e->vip_port, e->dip_port), ip) };
 }
 
 static inline void flow_entry_put_deltas(struct flow_entry *e, struct flow_deltas d)

@@ -262,7 +262,7 @@ void agent_release_fragment(struct agent *a, const struct agent_released *releas
 {
 	const bool is_from_vm = released->slot >= FRAGMENT_SLOTS;
 	(is_from_vm ? ingress_vm : ingress_uplink)(a, p);
-	const struct sender sender = { p->in.dip, p->port };
+	const struct sender sender = { .dip = p->in.dip, .port = p->port };
 	if (released->reason != DROP_NONE) {
 		classify_invalid(&p->in, released->reason);
 	} else if (p->in.kind == PACKET_FRAGMENT) {

@@ -13,6 +13,7 @@
 #include "hostagent/core/path/scalar/pipeline.h"
 
 struct inbound_burst {
+	struct usual_start usual[2]; // by family
 	uint32_t n_syns;
 	uint32_t n_followed; // of them
 	const struct packet *syns[AGENT_BURST]; // whose slots round 2 has prefetched
@@ -29,9 +30,9 @@ static HOT_PATH void leave_burst_path(const struct agent *a, struct agent_packet
 {
 	struct packet *in = packet_reset(p, FROM_MUX);
 	if (p->wait == WAIT_BURST)
-		burst_parse(in, in->ip.l3_off);
+		burst_parse(in, in->ip.l3_off, false);
 	else
-		burst6_parse(in, in->ip.l3_off);
+		burst_parse(in, in->ip.l3_off, true);
 	p->wait = WAIT_SCALAR;
 	classify_message(a, in);
 }
@@ -46,14 +47,14 @@ APART static void prefetch_tracked(const struct agent *a, const struct agent_pac
 		(void)flow_table_prefetch_entry(&a->flows, whole_burst_tracked_hash(a, p, false));
 }
 
-// These packets of a group, a bit for each, have no flow or were read by ingress.
-APART static void prefetch_rest(const struct agent *a, struct inbound_burst *burst, struct agent_packet *first,
-                                uint32_t rest)
+// These packets of a group have no flow or were read by ingress.
+APART static void prefetch_rest(const struct agent *a, struct inbound_burst *burst, struct agent_packet *const *rest,
+                                struct agent_packet *const *end)
 {
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
-	for (; rest != 0; rest &= rest - 1) {
-		struct agent_packet *p = first + __builtin_ctz(rest);
+	for (; rest != end; rest++) {
+		struct agent_packet *p = *rest;
 		if (p->wait == WAIT_SCALAR) {
 			lookup_prefetch_flow(a, &p->in);
 		} else {
@@ -73,22 +74,24 @@ APART static void prefetch_rest(const struct agent *a, struct inbound_burst *bur
 }
 
 // False: the packet is for prefetch_rest.
-static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
+static HOT_PATH bool prefetch(const struct agent *a, struct round_arrays arrays, struct agent_packet *p)
 {
 	if (__builtin_expect(p->wait < WAIT_BURST, 0))
 		return p->wait == WAIT_NOTHING;
-	return rounds_find_flow(a, p) || p->wait >= WAIT_PLAIN;
+	return rounds_find_flow(a, arrays, p) || p->wait >= WAIT_PLAIN;
 }
 
 APART static void prefetch_group(struct agent *a, void *state, struct agent_packet *first,
                                  const struct agent_packet *end)
 {
-	uint32_t rest = 0;
+	const struct round_arrays arrays = round_arrays_of(a);
+	struct agent_packet *rest[ROUNDS_GROUP];
+	size_t n_rest = 0;
 	for (struct agent_packet *p = first; p != end; p++)
-		if (__builtin_expect(!prefetch(a, p), 0))
-			rest |= 1u << (p - first);
-	if (rest != 0)
-		prefetch_rest(a, state, first, rest);
+		if (__builtin_expect(!prefetch(a, arrays, p), 0))
+			rest[n_rest++] = p;
+	if (n_rest != 0)
+		prefetch_rest(a, state, rest, rest + n_rest);
 }
 
 static inline void follow_group(struct agent *a, void *state, struct agent_packet *first,
@@ -130,10 +133,10 @@ APART static void deliver_rest(struct agent *a, struct agent_packet *p)
 static HOT_PATH void deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums)
 {
 	if (__builtin_expect(p->wait == WAIT_BURST, 1)) {
-		if (inbound_burst_deliver(a, p, sums) || as_is_burst_deliver(a, p, sums, false))
+		if (inbound_burst_deliver(a, p, sums, false) || as_is_burst_deliver(a, p, sums, false))
 			return;
 	} else if (p->wait == WAIT_BURST6) {
-		if (inbound_burst6_deliver(a, p, sums) || as_is_burst_deliver(a, p, sums, true))
+		if (inbound_burst_deliver(a, p, sums, true) || as_is_burst_deliver(a, p, sums, true))
 			return;
 	} else if (p->wait == WAIT_SCALAR) {
 		deliver_parsed(a, p);
@@ -176,23 +179,17 @@ FOR_EACH_FAMILY bool enter_tunnelled(struct agent *a, struct whole_burst *wholes
 		else if (!is_ip6 && whole_burst_deliver(a, wholes, p, w))
 			return true;
 	}
-	is_ip6 ? burst6_wait(a, p, ip, FLOW_INBOUND) : burst_wait(a, p, ip, FLOW_INBOUND);
+	burst_wait(a, p, ip, FLOW_INBOUND, is_ip6);
 	return true;
-}
-
-APART static bool enter_by_via(struct agent *a, struct whole_burst *wholes, struct agent_packet *p, bool is_outer6)
-{
-	return is_outer6 ? enter_tunnelled(a, wholes, p, true, false) : enter_tunnelled(a, wholes, p, false, true);
 }
 
 FOR_EACH_FAMILY bool enter_family(struct agent *a, struct whole_burst *wholes, bool has_members, struct agent_packet *p,
                                   bool is_ip6)
 {
 	const uint8_t protocol = p->frame[ETH_BYTES + (is_ip6 ? 6 : 9)];
-	if (is_ip6 && protocol == IP_PROTO_IP6)
-		return enter_tunnelled(a, wholes, p, true, true);
-	return protocol == (is_ip6 ? IP_PROTO_IPIP : IP_PROTO_IP6) ? enter_by_via(a, wholes, p, is_ip6)
-	                                                           : plain_burst_enter(a, p, has_members, is_ip6);
+	if (protocol == (is_ip6 ? IP_PROTO_IPIP : IP_PROTO_IP6)) // to a via
+		return enter_tunnelled(a, wholes, p, is_ip6, !is_ip6);
+	return plain_burst_enter(a, p, has_members, is_ip6);
 }
 
 static HOT_PATH bool enter_other(struct agent *a, struct whole_burst *wholes, bool has_members, struct agent_packet *p)
@@ -206,33 +203,40 @@ static HOT_PATH bool enter_other(struct agent *a, struct whole_burst *wholes, bo
 	return frame_ether_type(p->frame) == be16_from(ETHER_IP6) && enter_family(a, wholes, has_members, p, true);
 }
 
-static HOT_PATH bool enter_each(struct agent *a, struct whole_burst *wholes, bool has_members,
-                                struct agent_packet *first, const struct agent_packet *end)
+static HOT_PATH bool enter_frame(struct agent *a, const struct inbound_burst *burst, struct whole_burst *wholes,
+                                 bool has_members, struct agent_packet *p)
+{
+	if (__builtin_expect(inbound_burst_is_usual(p, &burst->usual[0], false), 1))
+		return enter_tunnelled(a, wholes, p, false, false);
+	if (inbound_burst_is_usual(p, &burst->usual[1], true))
+		return enter_tunnelled(a, wholes, p, true, true);
+	return enter_other(a, wholes, has_members, p);
+}
+
+static HOT_PATH bool enter_each(struct agent *a, const struct inbound_burst *burst, struct whole_burst *wholes,
+                                bool has_members, struct agent_packet *first, const struct agent_packet *end)
 {
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
-	struct usual_start usual;
-	inbound_burst_usual(a, &usual);
 	for (struct agent_packet *p = first; p != end; p++) {
-		if (!(__builtin_expect(inbound_burst_is_usual(p, &usual), 1) ? enter_tunnelled(a, wholes, p, false, false)
-		                                                             : enter_other(a, wholes, has_members, p)))
+		if (!enter_frame(a, burst, wholes, has_members, p))
 			enter_scalar(a, p);
 		if (p->wait != WAIT_NOTHING)
-			round_lines_add_bucket(&lines, a, p->in.hash);
+			round_lines_add_packet(&lines, a, p);
 	}
 	return round_lines_prefetch(&lines);
 }
 
 APART static bool enter_group(struct agent *a, void *state, struct agent_packet *first, const struct agent_packet *end)
 {
-	return enter_each(a, NULL, false, first, end);
+	return enter_each(a, state, NULL, false, first, end);
 }
 
-static HOT_PATH bool enter_with_wholes(struct agent *a, bool has_members, struct agent_packet *first,
-                                       const struct agent_packet *end)
+static HOT_PATH bool enter_with_wholes(struct agent *a, const struct inbound_burst *burst, bool has_members,
+                                       struct agent_packet *first, const struct agent_packet *end)
 {
 	struct whole_burst wholes = { 0 };
-	const bool has_waiting = enter_each(a, &wholes, has_members, first, end);
+	const bool has_waiting = enter_each(a, burst, &wholes, has_members, first, end);
 	counter_add(&a->counters.inbound_packets, wholes.n_packets);
 	counter_add(&a->counters.inbound_bytes, wholes.n_bytes);
 	counter_add(&a->counters.whole_inbound_packets, wholes.n_packets);
@@ -243,19 +247,19 @@ static HOT_PATH bool enter_with_wholes(struct agent *a, bool has_members, struct
 APART static bool enter_group_with_wholes(struct agent *a, void *state, struct agent_packet *first,
                                           const struct agent_packet *end)
 {
-	return enter_with_wholes(a, false, first, end);
+	return enter_with_wholes(a, state, false, first, end);
 }
 
 APART static bool enter_group_with_members(struct agent *a, void *state, struct agent_packet *first,
                                            const struct agent_packet *end)
 {
-	return enter_each(a, NULL, true, first, end);
+	return enter_each(a, state, NULL, true, first, end);
 }
 
 APART static bool enter_group_with_both(struct agent *a, void *state, struct agent_packet *first,
                                         const struct agent_packet *end)
 {
-	return enter_with_wholes(a, true, first, end);
+	return enter_with_wholes(a, state, true, first, end);
 }
 
 void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
@@ -272,6 +276,8 @@ void agent_inbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 		agent_inbound_scalar(a, packets, n);
 		return;
 	}
+	inbound_burst_usual(a, &burst.usual[0], false);
+	inbound_burst_usual(a, &burst.usual[1], true);
 	struct burst_rounds rounds = { enter_group, prefetch_group, follow_group, deliver_group };
 	if (a->config->n_networks > 0)
 		rounds.enter = whole_any(a) ? enter_group_with_both : enter_group_with_members;

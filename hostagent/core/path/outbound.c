@@ -23,12 +23,9 @@ static void enter_scalar(const struct agent *a, struct agent_packet *p)
 FOR_EACH_FAMILY void leave_burst_path(const struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	struct packet *in = packet_reset(p, FROM_VM);
-	if (is_ip6) {
-		burst6_parse(in, ETH_BYTES);
-	} else {
-		burst_parse(in, ETH_BYTES);
+	burst_parse(in, ETH_BYTES, is_ip6);
+	if (!is_ip6)
 		in->peer = in->ip.dst;
-	}
 	in->dip = in->ip.src;
 	in->port = p->port;
 	p->wait = WAIT_SCALAR;
@@ -43,11 +40,11 @@ APART static void prefetch_leased(const struct agent *a, struct agent_packet *p)
 }
 
 // Returns whether the packet is for prefetch_rest. One without a flow may need none, unless it is a SYN.
-static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
+static HOT_PATH bool prefetch(const struct agent *a, struct round_arrays arrays, struct agent_packet *p)
 {
 	if (__builtin_expect(p->wait < WAIT_BURST, 0))
 		return p->wait == WAIT_SCALAR;
-	if (rounds_find_flow(a, p))
+	if (rounds_find_flow(a, arrays, p))
 		return false;
 	if (p->wait >= WAIT_AS_IS) {
 		prefetch_leased(a, p);
@@ -56,7 +53,7 @@ static HOT_PATH bool prefetch(const struct agent *a, struct agent_packet *p)
 	const bool is_ip6 = p->wait == WAIT_BURST6;
 	const uint8_t *ip = p->frame + ETH_BYTES;
 	p->wait = is_ip6 ? WAIT_PLAIN6 : WAIT_PLAIN;
-	return tcp_is_syn(is_ip6 ? burst_tcp_flags(ip + IP6_BYTES, ip[6]) : burst_tcp_flags(ip + IP4_BYTES, ip[9]));
+	return tcp_is_syn(is_ip6 ? burst_tcp_flags(ip, true) : burst_tcp_flags(ip, false));
 }
 
 // The SYNs of a burst for which SNAT may choose a port.
@@ -109,9 +106,10 @@ APART static void prefetch_group(struct agent *a, void *state, struct agent_pack
                                  const struct agent_packet *end)
 {
 	struct outbound_burst *burst = state;
+	const struct round_arrays arrays = round_arrays_of(a);
 	uint32_t rest = 0;
 	for (struct agent_packet *p = first; p != end; p++)
-		if (prefetch(a, p))
+		if (prefetch(a, arrays, p))
 			rest |= 1u << (p - first);
 	if (rest != 0)
 		prefetch_rest(a, burst->news, first, rest);
@@ -144,16 +142,15 @@ APART static void forward_rest4(struct agent *a, struct agent_packet *p)
 
 APART static void forward_rest6(struct agent *a, struct agent_packet *p)
 {
-	if ((p->wait == WAIT_PLAIN6 || !flow_entry_has_fastpath(&a->flows.entries[p->in.candidate])) &&
-	    plain_burst_send(a, p, true))
+	if (plain_burst_send(a, p, true))
 		return;
 	leave_burst_path(a, p, true);
 	forward_parsed(a, p);
 }
 
-APART static void forward_as_is(struct agent *a, struct agent_packet *p)
+APART static void forward_as_is(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p)
 {
-	if (p->wait == WAIT_AS_IS6 ? as_is_burst_send(a, p, true) : as_is_burst_send(a, p, false))
+	if (p->wait == WAIT_AS_IS6 ? as_is_burst_send(a, burst, p, true) : as_is_burst_send(a, burst, p, false))
 		return;
 	enter_scalar(a, p);
 	forward_parsed(a, p);
@@ -162,9 +159,9 @@ APART static void forward_as_is(struct agent *a, struct agent_packet *p)
 static HOT_PATH void forward_one(struct agent *a, const struct outbound_burst *burst, struct agent_packet *p,
                                  struct burst_sums *sums)
 {
-	if (__builtin_expect(p->wait == WAIT_BURST, 1) && outbound_burst_forward(a, burst, p, sums))
+	if (__builtin_expect(p->wait == WAIT_BURST, 1) && outbound_burst_forward(a, burst, p, sums, false))
 		return;
-	if (p->wait == WAIT_BURST6 && outbound_burst6_forward(a, p, sums))
+	if (p->wait == WAIT_BURST6 && outbound_burst_forward(a, burst, p, sums, true))
 		return;
 	if (p->wait == WAIT_BURST || p->wait == WAIT_PLAIN) {
 		if (!plain_burst_send(a, p, false))
@@ -172,7 +169,7 @@ static HOT_PATH void forward_one(struct agent *a, const struct outbound_burst *b
 	} else if (p->wait == WAIT_SCALAR) {
 		forward_parsed(a, p);
 	} else if (p->wait >= WAIT_AS_IS) {
-		forward_as_is(a, p);
+		forward_as_is(a, burst, p);
 	} else if (p->wait != WAIT_NOTHING) {
 		forward_rest6(a, p);
 	}
@@ -216,19 +213,6 @@ APART static void forward_group_with_routes(struct agent *a, void *state, struct
 
 // ---- Round 1, and the burst ----
 
-static inline bool is_of_vm(const struct agent *a, const struct agent_packet *p, uint16_t ether_type)
-{
-	const struct eth_header *eth = (const struct eth_header *)p->frame;
-	return p->len - ETH_BYTES <= UINT16_MAX && eth->ether_type == be16_from(ether_type) && !mac_is_group(&eth->dst) &&
-	       mac_equal(&eth->src, &a->config->ports[p->port].mac);
-}
-
-APART static bool enter_as_is(struct agent *a, struct agent_packet *p)
-{
-	return is_of_vm(a, p, ETHER_IP4) ? as_is_burst_enter(a, p, false)
-	                                 : is_of_vm(a, p, ETHER_IP6) && as_is_burst_enter(a, p, true);
-}
-
 static HOT_PATH bool enter_each(struct agent *a, struct outbound_burst *burst, struct agent_packet *first,
                                 const struct agent_packet *end, bool has_wholes)
 {
@@ -236,13 +220,15 @@ static HOT_PATH bool enter_each(struct agent *a, struct outbound_burst *burst, s
 	const void *room[ROUNDS_GROUP];
 	struct round_lines lines = { .at = room };
 	for (struct agent_packet *p = first; p != end; p++) {
-		if (has_wholes && whole_burst_send(a, burst, &wholes, p))
-			continue;
-		if (__builtin_expect(!outbound_burst_enter(a, burst, p), 0) &&
-		    !(is_of_vm(a, p, ETHER_IP6) && outbound_burst6_enter(a, p, burst->beyond6_max)) &&
-		    (a->flows.n_as_is == 0 || !enter_as_is(a, p)))
+		if (__builtin_expect(outbound_burst_is_usual(a, burst, p, false), 1)) {
+			if (has_wholes && whole_burst_send(a, burst, &wholes, p))
+				continue;
+			if (!outbound_burst_enter(a, burst, p, false))
+				enter_scalar(a, p);
+		} else if (!outbound_burst_is_usual(a, burst, p, true) || !outbound_burst_enter(a, burst, p, true)) {
 			enter_scalar(a, p);
-		round_lines_add_bucket(&lines, a, p->in.hash);
+		}
+		round_lines_add_packet(&lines, a, p);
 	}
 	if (has_wholes) {
 		counter_add(&a->counters.outbound_packets, wholes.n_packets);
@@ -269,8 +255,8 @@ APART static void forward_burst(struct agent *a, struct agent_packet *packets, u
 	struct new_connections news;
 	memset(&news, 0, offsetof(struct new_connections, packets));
 	news.packets = packets;
-	struct outbound_burst burst = outbound_burst_of(a);
-	burst.news = &news;
+	struct outbound_burst burst;
+	outbound_burst_init(&burst, a, &news);
 	const bool has_wholes = n > 0 && a->config->may_have_whole[packets[0].port]; // a burst is mostly of one VM
 	rounds_run(a, &burst, packets, n,
 	           (struct burst_rounds){ has_wholes ? enter_group_with_wholes : enter_group, prefetch_group, follow_group,
@@ -289,9 +275,9 @@ APART static void forward_limited(struct agent *a, struct agent_packet *packets,
                                   void (*forward)(struct agent *a, struct agent_packet *packets, uint32_t n))
 {
 	struct sender senders[AGENT_BURST];
-	egress_note_senders(a, packets, n, senders);
+	const uint32_t n_senders = egress_note_senders(a, packets, n, senders);
 	forward(a, packets, n);
-	egress_limit(a, packets, n, senders);
+	egress_limit(a, packets, n_senders, senders);
 }
 
 void agent_outbound(struct agent *a, struct agent_packet *packets, uint32_t n)
@@ -304,7 +290,7 @@ void agent_outbound(struct agent *a, struct agent_packet *packets, uint32_t n)
 #endif
 	if (a->config == NULL)
 		forward_each(a, packets, n);
-	else if (a->config->has_egress_limits && egress_is_limited(a, packets, n))
+	else if (a->config->has_egress_limits)
 		forward_limited(a, packets, n, forward_burst);
 	else
 		forward_burst(a, packets, n);

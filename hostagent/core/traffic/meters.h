@@ -109,9 +109,9 @@ static inline bool meter_key_equal(const struct meter_key *a, struct meter_key b
 
 static inline uint16_t meters_lookup(const struct meters *m, struct meter_key key)
 {
-	for (uint16_t i = m->chains[meters_chain_of(key)]; i != METER_NONE; i = m->items[i].next)
+	for (size_t i = m->chains[meters_chain_of(key)]; i != METER_NONE; i = m->items[i].next)
 		if (meter_key_equal(&m->items[i].key, key))
-			return i;
+			return (uint16_t)i;
 	return METER_NONE;
 }
 

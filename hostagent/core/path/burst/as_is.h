@@ -9,8 +9,8 @@ FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const
                                                     const uint8_t *ip, enum flow_direction direction, bool is_ip6)
 {
 	struct flow_entry *e = &a->flows.entries[p->in.candidate];
-	const uint8_t *l4 = ip + (is_ip6 ? IP6_BYTES : IP4_BYTES);
-	const uint8_t protocol = ip[is_ip6 ? 6 : 9];
+	const uint8_t *l4 = ip + burst_header_bytes(is_ip6);
+	const uint8_t protocol = burst_protocol(ip, is_ip6);
 	uint64_t addrs = is_ip6 ? load64(&p->in.ip.src) : load64(ip + 12);
 	const uint32_t ports = load32(direction == FLOW_REPLY ? &e->dip_port : &e->remote_port);
 	if (direction == FLOW_REPLY) // its addresses are the inbound ones, reversed
@@ -19,7 +19,7 @@ FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const
 		return NULL;
 	if (is_ip6 && !ip6_addr_equal(flow_table_addrs(&a->flows, e)->remote, ip + (direction == FLOW_INBOUND ? 8 : 24)))
 		return NULL;
-	return flow_entry_is_steady(e, direction, burst_tcp_flags(l4, protocol)) ? e : NULL;
+	return flow_entry_is_steady(e, direction, burst_tcp_flags(ip, is_ip6)) ? e : NULL;
 }
 
 // ---- From the uplink: stage 3 ----
@@ -31,52 +31,29 @@ FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p
 	if (e == NULL || chain_is_detour(p->in.mark) || !addr_ref_equal(e->dip, p->in.dip))
 		return false;
 	agent_flow_see(a, e);
-	rewrite_as_is(ip + (is_ip6 ? IP6_BYTES : IP4_BYTES), e, FLOW_INBOUND);
+	rewrite_as_is(ip + burst_header_bytes(is_ip6), e, FLOW_INBOUND);
 	inbound_burst_finish(a, p, ip, sums, is_ip6);
 	return true;
 }
 
 // ---- From a VM ----
 
-// Stage 1, of a frame of this family from the VM's MAC address, to no group.
-FOR_EACH_FAMILY bool as_is_burst_enter(struct agent *a, struct agent_packet *p, bool is_ip6)
-{
-	const uint8_t *ip = p->frame + ETH_BYTES;
-	if (is_ip6) {
-		const uint32_t beyond_min = burst6_beyond_min(p, ETH_BYTES);
-		if (beyond_min > burst6_beyond_max(a->uplink_mtu) || burst6_packet_bytes(ip, beyond_min) == 0)
-			return false;
-		p->in.ip.src = agent_lookup_handle(a, ip + 8);
-		p->in.ip.dst = flow_table_addr_hash(&a->flows, ip + 24);
-		p->in.peer = addr_handles_lookup_remote(agent_handles(a), ip + 24);
-		burst6_wait(a, p, ip, FLOW_REPLY);
-	} else {
-		const uint32_t beyond_min = p->len - (ETH_BYTES + BURST_PACKET_BYTES_MIN);
-		if (beyond_min > burst_beyond_max(a->uplink_mtu, BURST_PACKET_BYTES_MIN) ||
-		    burst_packet_bytes(ip, beyond_min) == 0)
-			return false;
-		p->in.peer = addr_ref_of_ip4(load32(ip + 16));
-		burst_wait(a, p, ip, FLOW_REPLY);
-	}
-	p->wait = is_ip6 ? WAIT_AS_IS6 : WAIT_AS_IS;
-	return true;
-}
-
 // Stage 2, without a candidate: the packet may belong to a flow of SNAT, whose key has its sender.
 static inline uint32_t as_is_burst_find_leased(const struct agent *a, const struct agent_packet *p)
 {
 	const bool is_ip6 = p->wait == WAIT_AS_IS6;
 	const uint8_t *ip = p->frame + ETH_BYTES;
-	const uint8_t *l4 = ip + (is_ip6 ? IP6_BYTES : IP4_BYTES);
+	const uint8_t *l4 = ip + burst_header_bytes(is_ip6);
 	const struct addr_ref vip = is_ip6 ? p->in.ip.src : addr_ref_of_ip4(load32(ip + 12));
-	const struct flow_key key =
-		flow_key_make(flow_sender_tag(vip, agent_config_member_at(a->config, p->port, vip)),
-	                  is_ip6 ? p->in.ip.dst : p->in.peer, load16(l4), load16(l4 + 2), ip[is_ip6 ? 6 : 9], FLOW_REPLY);
+	const struct flow_key key = flow_key_make(flow_sender_tag(vip, agent_config_member_at(a->config, p->port, vip)),
+	                                          is_ip6 ? p->in.ip.dst : outbound_burst_peer(p, false), load16(l4),
+	                                          load16(l4 + 2), burst_protocol(ip, is_ip6), FLOW_REPLY);
 	return flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
 }
 
 // Stage 3. Only the flow's own VM may send, and only while it has a part in the VIP.
-FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, struct agent_packet *p, bool is_ip6)
+FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
+                                      bool is_ip6)
 {
 	const uint8_t *ip = p->frame + ETH_BYTES;
 	struct flow_entry *e = p->in.candidate == FLOW_NO_CANDIDATE ? NULL : as_is_burst_flow(a, p, ip, FLOW_REPLY, is_ip6);
@@ -84,15 +61,12 @@ FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, struct agent_packet *p, b
 		return false;
 	if (!addr_ref_equal(agent_config_member_at(a->config, p->port, e->vip), e->dip))
 		return false;
-	const struct mac *gateway =
-		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->in.hash >> 32));
-	if (gateway == NULL || agent_config_lookup_dip(a->config, p->in.peer) != AGENT_NO_PORT)
+	if (r->families[is_ip6].n_gateways == 0 || outbound_burst_is_to_local_vm(a, p, is_ip6))
 		return false;
 	const uint32_t total = burst_total(ip, is_ip6);
 	agent_flow_see(a, e);
-	rewrite_as_is(p->frame + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES), e, FLOW_REPLY);
-	eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);
-	p->verdict = AGENT_TO_UPLINK;
+	rewrite_as_is(p->frame + ETH_BYTES + burst_header_bytes(is_ip6), e, FLOW_REPLY);
+	outbound_burst_to_gateway(&r->families[is_ip6], p, p->frame);
 	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
 	counter_add(&a->counters.outbound_packets, 1);
 	counter_add(&a->counters.outbound_bytes, total);

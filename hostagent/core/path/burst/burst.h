@@ -6,6 +6,9 @@
 // never been on it: the path writes nothing before it is sure. So the scalar stages beside it are its twin, which tests compare it with.
 // rounds.h has the order of the stages. known.h and syn.h take more kinds of packets, once they are parsed.
 // What is counted is summed up in the burst's own struct.
+//
+// Each function serves both families. IPv6 addresses have handles and hashes (common/packet/addr_ref.h), which stage 1
+// looks up and leaves in p->in.ip.src and p->in.ip.dst.
 #pragma once
 
 #include "common/packet/martian.h"
@@ -15,16 +18,7 @@
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/packet/frame.h"
 
-enum { BURST_PACKET_BYTES_MIN = IP4_BYTES + 20 }; // with a TCP header: UDP with less than 12 bytes of data is seldom
-
-// How much longer than the least one a packet may be that goes where this MTU is. Large frames (agent.h) are longer in any case.
-static inline uint32_t burst_beyond_max(uint32_t mtu, uint32_t least)
-{
-	return mtu > least ? mtu - least : 0;
-}
-
 #define BURST_BEYOND_MAX (UINT16_MAX - AGENT_HEADERS_BYTES) // whatever the MTU: no length overflows
-#define BURST_PROTOCOLS (1u << IP_PROTO_TCP | 1u << IP_PROTO_UDP)
 #define BURST_IP4_START_BITS 0xff3f0000000000ffull // version and header length; more fragments and offset
 
 static inline uint64_t mac48(const struct mac *m)
@@ -32,34 +26,20 @@ static inline uint64_t mac48(const struct mac *m)
 	return load32(m->bytes) | (uint64_t)load16(m->bytes + 4) << 32;
 }
 
-// TCP or UDP, with all of its header? `content`: by how many bytes it is longer than the header of TCP.
-static HOT_PATH bool burst_has_l4(const uint8_t *l4, uint32_t protocol, uint32_t content)
+// The last eight bytes of an Ethernet header.
+static inline uint64_t burst_src_and_type(const struct mac *src, bool is_ip6)
 {
-	if (__builtin_expect(protocol > 31 || (BURST_PROTOCOLS >> protocol & 1) == 0, 0))
-		return false;
-	// The words of TCP options, in the upper four bits. In a UDP packet (the protocol is odd) the byte is payload, and a branch
-	// on it could not be predicted.
-	uint32_t options = l4[12] - 0x50u;
-	uint32_t options_max = (content * 4 | 15) | -(protocol & 1);
-	return __builtin_expect(options <= options_max, 1);
+	return mac48(src) | (uint64_t)be16_from(is_ip6 ? ETHER_IP6 : ETHER_IP4) << 48;
 }
 
-// The total length of a packet of the path's kind; 0: it is none. `beyond_min`: by how much it may be longer than BURST_PACKET_BYTES_MIN.
-static HOT_PATH uint32_t burst_packet_bytes(const uint8_t *ip, uint32_t beyond_min)
+FOR_EACH_FAMILY uint32_t burst_header_bytes(bool is_ip6)
 {
-	if (__builtin_expect((load64(ip) & BURST_IP4_START_BITS) != 0x45, 0))
-		return 0;
-	uint32_t total = be16_to(load16(ip + 2));
-	uint32_t content = total - BURST_PACKET_BYTES_MIN;
-	if (__builtin_expect(content > beyond_min, 0)) // too long, or (below 0 is very large) too short
-		return 0;
-	return burst_has_l4(ip + IP4_BYTES, ip[9], content) ? total : 0;
+	return is_ip6 ? IP6_BYTES : IP4_BYTES;
 }
 
-// The flags of TCP; 0 of UDP.
-static inline uint8_t burst_tcp_flags(const uint8_t *l4, uint8_t protocol)
+FOR_EACH_FAMILY uint8_t burst_protocol(const uint8_t *ip, bool is_ip6)
 {
-	return l4[13] & (uint8_t)((protocol & 1) - 1);
+	return ip[is_ip6 ? 6 : 9];
 }
 
 FOR_EACH_FAMILY uint32_t burst_total(const uint8_t *ip, bool is_ip6)
@@ -67,51 +47,121 @@ FOR_EACH_FAMILY uint32_t burst_total(const uint8_t *ip, bool is_ip6)
 	return is_ip6 ? (uint32_t)be16_to(load16(ip + 4)) + IP6_BYTES : be16_to(load16(ip + 2));
 }
 
-// Without SYN, FIN and RST?
-static inline bool burst_is_data(const uint8_t *l4, uint8_t protocol)
+// The shortest packet has a TCP header. UDP with less than 12 bytes of data is rare.
+FOR_EACH_FAMILY uint32_t burst_bytes_min(bool is_ip6)
 {
-	return (burst_tcp_flags(l4, protocol) & (TCP_SYN | TCP_FIN | TCP_RST)) == 0;
+	return burst_header_bytes(is_ip6) + (uint32_t)sizeof(struct tcp_header);
+}
+
+// By how many bytes the rest of the frame exceeds the shortest packet. The result is huge if the frame is too short,
+// or a large one (agent.h).
+FOR_EACH_FAMILY uint32_t burst_beyond_min(const struct agent_packet *p, uint32_t l3_off, bool is_ip6)
+{
+	return p->len - (l3_off + burst_bytes_min(is_ip6));
+}
+
+// The greatest such excess that fits this MTU.
+FOR_EACH_FAMILY uint32_t burst_beyond_max(uint32_t mtu, bool is_ip6)
+{
+	if (is_ip6 && mtu > UINT16_MAX - IP6_BYTES) // a second header must not overflow the length
+		mtu = UINT16_MAX - IP6_BYTES;
+	return mtu > burst_bytes_min(is_ip6) ? mtu - burst_bytes_min(is_ip6) : 0;
+}
+
+// TCP or UDP, with all of its header? `content`: by how many bytes it is longer than the header of TCP.
+// It has no branch between the two protocols, which could not be predicted.
+static HOT_PATH bool burst_has_l4(const uint8_t *l4, uint8_t protocol, uint32_t content)
+{
+	// One comparison: TCP's options must fit the content, UDP always passes, and other protocols never do.
+	enum { BAR = UINT16_MAX + 1 };
+	static const uint64_t credit[256] = { [IP_PROTO_TCP] = BAR, [IP_PROTO_UDP] = INT64_MAX };
+	const uint32_t option_words = (l4[12] - 0x50u) / 16; // huge if the header is too short
+	return __builtin_expect(content + credit[protocol] >= BAR + 4 * (uint64_t)option_words, 1);
+}
+
+// Is the packet of the path's kind? Over IPv6, UDP must have a checksum (RFC 8200 section 8.1).
+FOR_EACH_FAMILY bool burst_is_usual(const uint8_t *ip, uint32_t beyond_min, bool is_ip6)
+{
+	if (__builtin_expect(is_ip6 ? ip[0] >> 4 != 6 : (load64(ip) & BURST_IP4_START_BITS) != 0x45, 0))
+		return false;
+	const uint32_t content = burst_total(ip, is_ip6) - burst_bytes_min(is_ip6);
+	if (__builtin_expect(content > beyond_min, 0)) // too long, or (below 0 is very large) too short
+		return false;
+	if (is_ip6 && __builtin_expect(load16(ip + IP6_BYTES + 6) < (ip[6] & 1), 0))
+		return false;
+	return burst_has_l4(ip + burst_header_bytes(is_ip6), burst_protocol(ip, is_ip6), content);
+}
+
+// The flags of TCP; 0 of UDP.
+FOR_EACH_FAMILY uint8_t burst_tcp_flags(const uint8_t *ip, bool is_ip6)
+{
+	return ip[burst_header_bytes(is_ip6) + 13] & (uint8_t)((burst_protocol(ip, is_ip6) & 1) - 1);
+}
+
+// Without SYN, FIN and RST?
+FOR_EACH_FAMILY bool burst_is_data(const uint8_t *ip, bool is_ip6)
+{
+	return (burst_tcp_flags(ip, is_ip6) & (TCP_SYN | TCP_FIN | TCP_RST)) == 0;
 }
 
 // Has it data, which its receiver acknowledges?
-static inline bool burst_has_data(const uint8_t *ip, uint32_t total)
+FOR_EACH_FAMILY bool burst_has_data(const uint8_t *ip, uint32_t total, bool is_ip6)
 {
+	const uint32_t l4_off = burst_header_bytes(is_ip6);
 	// The upper four bits of that byte are four times the length of TCP's header.
-	return ((total - IP4_BYTES) * 4 > (ip[IP4_BYTES + 12] & 0xf0u)) | (ip[9] & 1);
+	return ((total - l4_off) * 4 > (ip[l4_off + 12] & 0xf0u)) | (burst_protocol(ip, is_ip6) & 1);
 }
 
-// Stage 1 ends: the packet waits for the flow of that key.
-static HOT_PATH void burst_wait(struct agent *a, struct agent_packet *p, const uint8_t *ip,
-                                enum flow_direction direction)
+// Stage 1 ends: the packet waits for the flow of its key.
+FOR_EACH_FAMILY void burst_wait(struct agent *a, struct agent_packet *p, const uint8_t *ip,
+                                enum flow_direction direction, bool is_ip6)
 {
-	struct flow_key key = {
-		.addrs = load64(ip + 12), .ports = load32(ip + 20), .protocol = ip[9], .direction = (uint8_t)direction
+	const struct flow_key key = {
+		.addrs = is_ip6 ? p->in.ip.src.value | (uint64_t)p->in.ip.dst.value << 32 : load64(ip + 12),
+		.ports = load32(ip + burst_header_bytes(is_ip6)),
+		.protocol = burst_protocol(ip, is_ip6),
+		.direction = (uint8_t)direction,
 	};
-	p->wait = WAIT_BURST;
-	p->reason = DROP_NONE;
 	p->in.hash = flow_table_hash(&a->flows, &key);
+	p->wait = is_ip6 ? WAIT_BURST6 : WAIT_BURST;
+	p->reason = DROP_NONE;
 }
 
-// Is it another flow? `addrs`, `ports`: where its key begins in the entry.
-static HOT_PATH bool burst_is_other_flow(const uint8_t *ip, const struct flow_entry *e, const void *addrs,
-                                         const void *ports)
+// Has the packet's candidate `e` another key?
+FOR_EACH_FAMILY bool burst_is_other_flow(const struct agent *a, const struct agent_packet *p, const uint8_t *ip,
+                                         const struct flow_entry *e, enum flow_direction direction, bool is_ip6)
 {
-	return load64(ip + 12) != load64(addrs) || load32(ip + 20) != load32(ports) || ip[9] != e->protocol;
+	const bool is_reply = direction == FLOW_REPLY;
+	const uint64_t addrs = is_ip6 ? load64(&p->in.ip.src) : load64(ip + 12);
+	if (__builtin_expect(addrs != load64(is_reply ? &e->dip : &e->remote), 0))
+		return true;
+	const uint32_t ports = load32(ip + burst_header_bytes(is_ip6));
+	if (__builtin_expect(ports != load32(is_reply ? &e->dip_port : &e->remote_port), 0))
+		return true;
+	if (__builtin_expect(burst_protocol(ip, is_ip6) != e->protocol, 0))
+		return true;
+	return is_ip6 && !ip6_addr_equal(a->flows.addrs6[p->in.candidate].remote, ip + (is_reply ? 24 : 8));
 }
 
 // What the scalar stages know of a packet on the path, `l3_off` into its frame.
-static HOT_PATH void burst_parse(struct packet *p, uint32_t l3_off)
+FOR_EACH_FAMILY void burst_parse(struct packet *p, uint32_t l3_off, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + l3_off;
-	p->ip = (struct parsed){ .l3_off = (uint16_t)l3_off,
-		                     .l4_off = (uint16_t)(l3_off + IP4_BYTES),
-		                     .l3_bytes = be16_to(load16(ip + 2)),
-		                     .protocol = ip[9],
-		                     .tcp_flags = burst_tcp_flags(ip + IP4_BYTES, ip[9]),
-		                     .src = addr_ref_of_ip4(load32(ip + 12)),
-		                     .dst = addr_ref_of_ip4(load32(ip + 16)),
-		                     .src_port = load16(ip + 20),
-		                     .dst_port = load16(ip + 22) };
+	const uint8_t *l4 = ip + burst_header_bytes(is_ip6);
+	p->ip.l3_off = (uint16_t)l3_off;
+	p->ip.l4_off = (uint16_t)(l3_off + burst_header_bytes(is_ip6));
+	p->ip.l3_bytes = (uint16_t)burst_total(ip, is_ip6);
+	p->ip.protocol = burst_protocol(ip, is_ip6);
+	p->ip.tcp_flags = burst_tcp_flags(ip, is_ip6);
+	if (!is_ip6) {
+		p->ip.src = addr_ref_of_ip4(load32(ip + 12));
+		p->ip.dst = addr_ref_of_ip4(load32(ip + 16));
+	}
+	p->ip.src_port = load16(l4);
+	p->ip.dst_port = load16(l4 + 2);
+	p->ip.is_ip6 = is_ip6;
+	p->ip.reserved = 0;
+	p->ip.fragment_off = 0;
 }
 
 // As checksum_apply, for which GCC needs three times as many instructions.
@@ -128,21 +178,29 @@ static HOT_PATH be16 burst_checksum_apply(be16 checksum, uint16_t delta)
 // As rewrite_l4, without a branch on the protocol: ports are the caller's to write.
 static HOT_PATH void burst_rewrite_l4(uint8_t *l4, uint8_t protocol, uint16_t l4_delta)
 {
-	const size_t is_udp = protocol & 1;
-	uint8_t *l4_checksum = l4 + 16 - 10 * is_udp;
+	const uint16_t is_udp = protocol & 1;
+	uint8_t *l4_checksum = l4 + 22 - (protocol & ~(size_t)1); // 16 for TCP, and 6 for UDP
 	const be16 before = load16(l4_checksum);
-	be16 after = burst_checksum_apply(before, l4_delta);
 	// RFC 768: 0 says that there is none, and a sum of 0 is sent as 0xffff.
-	if (__builtin_expect((before < after ? before : after) < (uint16_t)is_udp, 0))
-		after = before == 0 ? 0 : 0xffff;
-	store16(l4_checksum, after);
+	if (__builtin_expect(before < is_udp, 0))
+		return;
+	const be16 after = burst_checksum_apply(before, l4_delta);
+	store16(l4_checksum, (be16)(after - (after < is_udp)));
 }
 
-// As rewrite_inbound and rewrite_reply, but for addresses and ports.
-static HOT_PATH void burst_rewrite_checksums(uint8_t *ip, uint16_t ip_delta, uint16_t l4_delta)
+// Replaces an inbound packet's destination or a reply's source. `d` is that of the inbound direction.
+FOR_EACH_FAMILY void burst_rewrite_addr(const struct agent *a, uint8_t *ip, struct addr_ref addr, struct flow_deltas d,
+                                        enum flow_direction direction, bool is_ip6)
 {
-	burst_rewrite_l4(ip + IP4_BYTES, ip[9], l4_delta);
-	store16(ip + 10, burst_checksum_apply(load16(ip + 10), ip_delta));
+	const bool is_reply = direction == FLOW_REPLY;
+	const uint16_t sign = is_reply ? UINT16_MAX : 0;
+	burst_rewrite_l4(ip + burst_header_bytes(is_ip6), burst_protocol(ip, is_ip6), d.l4 ^ sign);
+	if (is_ip6) {
+		memcpy(ip + (is_reply ? 8 : 24), agent_addr6(a, addr), IP6_ADDR_BYTES);
+	} else {
+		store16(ip + 10, burst_checksum_apply(load16(ip + 10), d.ip ^ sign));
+		store32(ip + (is_reply ? 12 : 16), addr_ref_ip4(addr));
+	}
 }
 
 static HOT_PATH bool burst_port_takes(const struct agent *a, size_t port, uint32_t total)
@@ -155,8 +213,9 @@ static HOT_PATH void burst_give(const struct agent *a, struct agent_packet *p, u
                                 uint16_t port, bool is_ip6)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	memcpy(ip - ETH_BYTES, &a->config->ports[port].mac, MAC_BYTES);
-	store64(ip - ETH_BYTES + MAC_BYTES, mac48(&gateway) | (uint64_t)be16_from(is_ip6 ? ETHER_IP6 : ETHER_IP4) << 48);
+	_Static_assert(offsetof(struct agent_vm_port, mac) + 8 <= sizeof(struct agent_vm_port), "one word is read");
+	store64(ip - ETH_BYTES, load64(&a->config->ports[port].mac)); // the next store overwrites its last two bytes
+	store64(ip - ETH_BYTES + MAC_BYTES, burst_src_and_type(&gateway, is_ip6));
 	p->frame = ip - ETH_BYTES;
 	p->len = ETH_BYTES + total;
 	p->port = port;

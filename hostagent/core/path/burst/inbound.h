@@ -4,38 +4,43 @@
 #include "common/base/wide_compare.h"
 #include "hostagent/core/chain/chain.h"
 #include "hostagent/core/path/burst/burst.h"
-#include "hostagent/core/path/burst/ip6.h"
 
-// The first 32 bytes of a frame with IPv4 in IPv4, as far as they are known.
+// The first 32 bytes of a frame with IPv4 in IPv4, or IPv6 in IPv6, as far as they are known.
 struct usual_start {
 	uint64_t words __attribute__((vector_size(32)));
 };
 
-static inline void inbound_burst_usual(const struct agent *a, struct usual_start *ret_usual)
+FOR_EACH_FAMILY void inbound_burst_usual(const struct agent *a, struct usual_start *ret_usual, bool is_ip6)
 {
-	const uint64_t type_and_version = (uint64_t)be16_from(ETHER_IP4) << 32 | 0x45ull << 48;
-	*ret_usual =
-		(struct usual_start){ { mac48(&a->settings.uplink_mac), type_and_version, (uint64_t)IP_PROTO_IPIP << 56 } };
+	const struct usual_start of[] = {
+		{ { 0, (uint64_t)be16_from(ETHER_IP4) << 32 | 0x45ull << 48, (uint64_t)IP_PROTO_IPIP << 56 } },
+		{ { 0, (uint64_t)be16_from(ETHER_IP6) << 32 | 0x60ull << 48, (uint64_t)IP_PROTO_IP6 << 32 } },
+	};
+	ret_usual->words = of[is_ip6].words | (struct usual_start){ { mac48(&a->settings.uplink_mac) } }.words;
 }
 
-static HOT_PATH bool inbound_burst_is_usual(const struct agent_packet *p, const struct usual_start *usual)
+FOR_EACH_FAMILY bool inbound_burst_is_usual(const struct agent_packet *p, const struct usual_start *usual, bool is_ip6)
 {
-	// destination MAC; Ethernet type, version and header length; more fragments, offset and protocol
-	static const struct usual_start mask = { { 0xffffffffffffull, 0xffffffull << 32, 0xff00ff3f00000000ull } };
-	return p->len - (ETH_BYTES + ENCAP_BYTES + BURST_PACKET_BYTES_MIN) <= BURST_BEYOND_MAX &&
-	       wide_match(p->frame, usual, &mask);
+	static const struct usual_start masks[] = {
+		// destination MAC; Ethernet type, version and header length; more fragments, offset and protocol
+		{ { 0xffffffffffffull, 0xffffffull << 32, 0xff00ff3f00000000ull } },
+		// destination MAC; Ethernet type and version; next header
+		{ { 0xffffffffffffull, 0xf0ffffull << 32, 0xffull << 32 } },
+	};
+	return burst_beyond_min(p, ETH_BYTES + burst_header_bytes(is_ip6), is_ip6) <= BURST_BEYOND_MAX &&
+	       wide_match(p->frame, usual, &masks[is_ip6]);
 }
 
 // Is the outer header a plain one, from a source that may encapsulate, around a packet of `total` bytes?
 FOR_EACH_FAMILY bool inbound_burst_is_tunnel(const struct agent *a, const uint8_t *outer, uint32_t total,
                                              bool is_outer6, bool is_ip6)
 {
+	const bool is_matched = is_outer6 == is_ip6; // by inbound_burst_is_usual
 	if (is_outer6)
-		return outer[0] >> 4 == 6 && be16_to(load16(outer + 4)) == total &&
+		return (is_matched || outer[0] >> 4 == 6) && be16_to(load16(outer + 4)) == total &&
 		       (__builtin_expect(agent_config_is_usual_source(a->config, outer + 8, true), 1) ||
 		        agent_config_is_encap_source6(a->config, outer + 8, agent_lookup_handle(a, outer + 8)));
-	const bool is_plain =
-		!is_ip6 || (load64(outer) & BURST_IP4_START_BITS) == 0x45; // else inbound_burst_is_usual has seen it
+	const bool is_plain = is_matched || (load64(outer) & BURST_IP4_START_BITS) == 0x45;
 	return is_plain && be16_to(load16(outer + 2)) == total + ENCAP_BYTES &&
 	       (__builtin_expect(agent_config_is_usual_source(a->config, outer + 12, false), 1) ||
 	        agent_config_is_encap_source(a->config, load32(outer + 12)));
@@ -44,6 +49,8 @@ FOR_EACH_FAMILY bool inbound_burst_is_tunnel(const struct agent *a, const uint8_
 // Has the outer header ECN bits that the packet inside lacks?
 FOR_EACH_FAMILY bool inbound_burst_brings_ecn(const uint8_t *outer, const uint8_t *ip, bool is_outer6, bool is_ip6)
 {
+	if (is_outer6 && is_ip6)
+		return (outer[1] & ~ip[1] & ECN_MASK << 4) != 0;
 	return (outer[1] >> (is_outer6 ? 4 : 0) & ~(ip[1] >> (is_ip6 ? 4 : 0)) & ECN_MASK) != 0;
 }
 
@@ -54,11 +61,12 @@ FOR_EACH_FAMILY bool inbound_burst_read(const struct agent *a, struct agent_pack
 	const uint32_t l3_off = ETH_BYTES + (is_outer6 ? ENCAP6_BYTES : ENCAP_BYTES);
 	const uint8_t *outer = p->frame + ETH_BYTES;
 	const uint8_t *ip = p->frame + l3_off;
-	const uint32_t beyond_min = p->len - l3_off - (is_ip6 ? BURST6_PACKET_BYTES_MIN : BURST_PACKET_BYTES_MIN);
+	const uint32_t beyond_min = burst_beyond_min(p, l3_off, is_ip6);
 	if (__builtin_expect(beyond_min > BURST_BEYOND_MAX, 0)) // or too short
 		return false;
-	const uint32_t total = is_ip6 ? burst6_packet_bytes(ip, beyond_min) : burst_packet_bytes(ip, beyond_min);
-	if (__builtin_expect(total == 0 || inbound_burst_brings_ecn(outer, ip, is_outer6, is_ip6) ||
+	const uint32_t total = burst_total(ip, is_ip6);
+	if (__builtin_expect(!burst_is_usual(ip, beyond_min, is_ip6) ||
+	                         inbound_burst_brings_ecn(outer, ip, is_outer6, is_ip6) ||
 	                         !inbound_burst_is_tunnel(a, outer, total, is_outer6, is_ip6),
 	                     0))
 		return false;
@@ -99,38 +107,9 @@ FOR_EACH_FAMILY void inbound_burst_finish(struct agent *a, struct agent_packet *
 	sums->bytes += total;
 }
 
-// Stage 3. False: it leaves the path, as it came.
-static HOT_PATH bool inbound_burst_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums)
-{
-	uint8_t *ip = p->frame + p->in.ip.l3_off;
-	struct flow_entry *e = &a->flows.entries[p->in.candidate];
-	if (__builtin_expect(burst_is_other_flow(ip, e, &e->remote, &e->remote_port) ||
-	                         !addr_ref_equal(e->dip, p->in.dip) || !burst_is_data(ip + IP4_BYTES, ip[9]),
-	                     0))
-		return false;
-	struct flow_deltas deltas;
-	if (__builtin_expect(flow_entry_is_steady(e, FLOW_INBOUND, 0), 1)) {
-		if (__builtin_expect(chain_is_detour(p->in.mark), 0))
-			return false;
-		agent_flow_see(a, e);
-		deltas = flow_entry_deltas(e);
-	} else {
-		if (__builtin_expect(!flow_entry_is_packed(e) || p->in.mark != be16_from(FASTPATH_MARK), 0))
-			return false;
-		inbound_burst_hear(a, e, be16_to(load16(ip + 2)));
-		flow_entry_see(&a->flows, e);
-		deltas = flow_entry_make_deltas4(e);
-	}
-	burst_rewrite_checksums(ip, deltas.ip, deltas.l4);
-	store32(ip + 16, addr_ref_ip4(e->dip));
-	store16(ip + 22, e->dip_port);
-	inbound_burst_finish(a, p, ip, sums, false);
-	return true;
-}
-
 // Has the packet come direct, for a steady flow that expects that? IPv6 flows are never packed.
-APART static bool inbound_burst6_hear(struct agent *a, const struct agent_packet *p, const struct flow_entry *e,
-                                      uint32_t total)
+static HOT_PATH bool inbound_burst_hear_unpacked(struct agent *a, const struct agent_packet *p,
+                                                 const struct flow_entry *e, uint32_t total)
 {
 	if (!flow_entry_has_fastpath(e) || !flow_state_is_steady(flow_entry_state(e), FLOW_INBOUND, 0) ||
 	    p->in.mark != be16_from(FASTPATH_MARK) || e->remote_port == FASTPATH_PORT ||
@@ -140,23 +119,34 @@ APART static bool inbound_burst6_hear(struct agent *a, const struct agent_packet
 	return true;
 }
 
-static HOT_PATH bool inbound_burst6_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums)
+// Stage 3. False: it leaves the path, as it came.
+FOR_EACH_FAMILY bool inbound_burst_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums,
+                                           bool is_ip6)
 {
 	uint8_t *ip = p->frame + p->in.ip.l3_off;
 	struct flow_entry *e = &a->flows.entries[p->in.candidate];
-	if (__builtin_expect(burst6_is_other_flow(p, ip, e, &e->remote, &e->remote_port) ||
-	                         !addr_ref_equal(e->dip, p->in.dip) ||
-	                         !ip6_addr_equal(a->flows.addrs6[p->in.candidate].remote, ip + 8),
+	if (__builtin_expect(burst_is_other_flow(a, p, ip, e, FLOW_INBOUND, is_ip6) || !addr_ref_equal(e->dip, p->in.dip) ||
+	                         !burst_is_data(ip, is_ip6),
 	                     0))
 		return false;
-	if (__builtin_expect(chain_is_detour(p->in.mark) || !burst_is_data(ip + IP6_BYTES, ip[6]), 0))
-		return false;
-	if (!flow_entry_is_steady(e, FLOW_INBOUND, 0) && !inbound_burst6_hear(a, p, e, burst_total(ip, true)))
-		return false;
-	agent_flow_see(a, e);
-	burst_rewrite_l4(ip + IP6_BYTES, ip[6], e->l4_delta);
-	memcpy(ip + 24, agent_addr6(a, e->dip), IP6_ADDR_BYTES);
-	store16(ip + IP6_BYTES + 2, e->dip_port);
-	inbound_burst_finish(a, p, ip, sums, true);
+	struct flow_deltas deltas;
+	if (!is_ip6 && flow_entry_is_packed(e)) {
+		if (__builtin_expect(p->in.mark != be16_from(FASTPATH_MARK), 0))
+			return false;
+		inbound_burst_hear(a, e, burst_total(ip, false));
+		flow_entry_see(&a->flows, e);
+		deltas = flow_entry_make_deltas4(e);
+	} else {
+		if (__builtin_expect(chain_is_detour(p->in.mark), 0))
+			return false;
+		if (__builtin_expect(!flow_entry_is_steady(e, FLOW_INBOUND, 0), 0) &&
+		    !(is_ip6 && inbound_burst_hear_unpacked(a, p, e, burst_total(ip, true))))
+			return false;
+		agent_flow_see(a, e);
+		deltas = flow_entry_deltas(e);
+	}
+	burst_rewrite_addr(a, ip, e->dip, deltas, FLOW_INBOUND, is_ip6);
+	store16(ip + burst_header_bytes(is_ip6) + L4_DST_PORT, e->dip_port);
+	inbound_burst_finish(a, p, ip, sums, is_ip6);
 	return true;
 }

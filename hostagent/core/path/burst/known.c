@@ -37,18 +37,27 @@ static HOT_PATH void rewrite_whole(const struct agent *a, struct agent_packet *i
 	if (io->in.ip.is_ip6) {
 		memcpy(ip + (is_reply ? 8 : 24), agent_addr6(a, addr), IP6_ADDR_BYTES);
 	} else {
-		store16(ip + 10, checksum_apply(load16(ip + 10), delta));
+		store16(ip + 10, burst_checksum_apply(load16(ip + 10), delta));
 		store32(ip + (is_reply ? 12 : 16), addr_ref_ip4(addr));
 	}
 }
 
 // ---- From the uplink ----
 
+// The packet has its destination's handle already. Only an address inside a VIP's prefix needs the full search.
+static HOT_PATH const struct agent_whole *find_receiver(const struct agent *a, const struct packet *p)
+{
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.dst) : NULL;
+	if (w == NULL || !addr_ref_equal(w->vip, p->ip.dst) || addr_ref_is_handle(w->vip) != p->ip.is_ip6)
+		return whole_of_receiver(a, p);
+	return w->port != AGENT_NO_PORT ? w : NULL;
+}
+
 // A datagram may displace a flow that has its reply key (resolve/whole.c).
 static bool deliver_whole(struct agent *a, struct agent_packet *io)
 {
 	const struct packet *p = &io->in;
-	const struct agent_whole *w = whole_of_receiver(a, p);
+	const struct agent_whole *w = find_receiver(a, p);
 	const struct flow_entry *tracked;
 	if (w == NULL || !addr_ref_equal(w->dip, p->dip) || !agent_owns_port(a, w->port) || packet_is_from_martian(p) ||
 	    packet_is_from_prober(a, p) || (w->rules != NULL && !whole_rules_pass(p, w)) || whole_needs_flow(a, p, w) ||

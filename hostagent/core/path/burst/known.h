@@ -1,6 +1,6 @@
 // The general form of the burst path (burst.h). It takes a parsed packet that the special forms have declined, if it needs no decision:
 //
-//   of a steady flow   with a shown port, with Fastpath but not packed, after a detour, to the outside address, or with an unusual header
+//   of a steady flow   with a shown port, with an unusual state of Fastpath, after a detour, to the outside address, or with an unusual header
 //   of a whole VIP     over IPv6, without a mux, or with security groups, access lists or endpoints
 //
 // False: the packet leaves the path, as it came.

@@ -3,83 +3,161 @@
 
 #include "common/packet/encap.h"
 #include "hostagent/core/path/burst/burst.h"
-#include "hostagent/core/path/burst/ip6.h"
 
-// What is constant for a burst; and of the VM whose packet was last, as a burst is mostly of one.
-struct outbound_burst {
-	uint16_t port;
-	struct addr_ref dip; // 0: none yet
-	uint64_t source; // its MAC address, and the Ethernet type
-	uint32_t config; // as in entries whose VM does not wait
-	uint16_t now_ms;
-	uint32_t most_bytes; // that go direct
-	uint32_t beyond_max; // by which a frame may be longer than the least one: the uplink takes it
-	uint32_t beyond6_max; // the same of IPv6
-	struct encap_template outer; // of those, to no host
-	struct new_connections *news; // of path/outbound.c
-	uint32_t n_gateways;
-	const struct mac *gateways[NEIGHBOR_MAX]; // those that answer
+// An Ethernet header as two words, which overlap.
+struct burst_eth {
+	uint64_t dst;
+	uint64_t src_and_type;
 };
 
-static inline struct outbound_burst outbound_burst_of(const struct agent *a)
+struct outbound_family {
+	uint32_t beyond_max; // burst_beyond_max of the uplink
+	// The sender of the latest packet, since a burst is mostly of one VM.
+	uint16_t port; // AGENT_NO_PORT: none yet
+	struct addr_ref dip;
+	uint64_t src_and_type;
+	uint32_t n_gateways;
+	struct burst_eth gateways[NEIGHBOR_MAX]; // those that answer
+};
+
+// The state of one burst.
+struct outbound_burst {
+	uint32_t config; // as in entries whose VM does not wait
+	uint16_t now_ms;
+	uint32_t most_bytes; // that go direct over IPv4
+	struct encap_template outer; // of those, to no host
+	struct new_connections *news; // of path/outbound.c
+	uint8_t dip6[IP6_ADDR_BYTES]; // the address of families[1].dip
+	struct outbound_family families[2];
+};
+
+FOR_EACH_FAMILY void outbound_family_init(struct outbound_family *f, const struct agent *a, bool is_ip6)
 {
-	struct outbound_burst r = { .port = AGENT_NO_PORT,
-		                        .most_bytes = fastpath_most_bytes(a, false),
-		                        .beyond_max = burst_beyond_max(a->uplink_mtu, BURST_PACKET_BYTES_MIN),
-		                        .beyond6_max = burst6_beyond_max(a->uplink_mtu) };
-	if (a->config != NULL && a->fastpath != NULL) {
-		r.config = (uint16_t)a->config->version;
-		r.now_ms = (uint16_t)a->fastpath->now_ms;
-		encap_template_init(&r.outer, a->settings.address, 0);
-		r.outer.sum += be16_from(FASTPATH_MARK);
-	}
-	for (uint32_t i = 0; i < a->neighbors.n; i++)
-		if (neighbor_is_used(&a->neighbors.entries[i]))
-			r.gateways[r.n_gateways++] = &a->neighbors.entries[i].mac;
-	return r;
+	const struct neighbor_table *t = is_ip6 ? &a->neighbors6 : &a->neighbors;
+	const uint64_t own = burst_src_and_type(&a->settings.uplink_mac, is_ip6);
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < t->n; i++)
+		if (neighbor_is_used(&t->entries[i]))
+			f->gateways[n++] = (struct burst_eth){ mac48(&t->entries[i].mac), own };
+	f->n_gateways = n;
+	f->beyond_max = burst_beyond_max(a->uplink_mtu, is_ip6);
+	f->port = AGENT_NO_PORT;
 }
 
-// Is it what the VM behind this port may send from?
-static HOT_PATH bool outbound_burst_is_own(const struct agent *a, struct outbound_burst *r, uint16_t port,
-                                           const uint8_t *frame)
+// There is a configuration, here and below.
+static inline void outbound_burst_init(struct outbound_burst *r, const struct agent *a, struct new_connections *news)
 {
-	struct addr_ref src = addr_ref_of_ip4(load32(frame + ETH_BYTES + 12));
-	if (__builtin_expect(port != r->port, 0)) {
-		r->port = port;
-		r->dip = ADDR_REF_NONE;
-		r->source = mac48(&a->config->ports[port].mac) | (uint64_t)be16_from(ETHER_IP4) << 48;
-	}
-	if (__builtin_expect(load64(frame + MAC_BYTES) != r->source, 0))
+	r->config = (uint16_t)a->config->version;
+	r->now_ms = a->fastpath != NULL ? (uint16_t)a->fastpath->now_ms : 0;
+	r->most_bytes = fastpath_most_bytes(a, false);
+	encap_template_init(&r->outer, a->settings.address, 0);
+	r->outer.sum += be16_from(FASTPATH_MARK);
+	r->news = news;
+	outbound_family_init(&r->families[0], a, false);
+	outbound_family_init(&r->families[1], a, true);
+}
+
+// ---- Stage 1 ----
+
+// Is it a frame of this family and of the path's kind, from its VM's MAC address to no group?
+FOR_EACH_FAMILY bool outbound_burst_is_usual(const struct agent *a, struct outbound_burst *r,
+                                             const struct agent_packet *p, bool is_ip6)
+{
+	struct outbound_family *f = &r->families[is_ip6];
+	const uint32_t beyond_min = burst_beyond_min(p, ETH_BYTES, is_ip6);
+	if (__builtin_expect(beyond_min > f->beyond_max, 0))
 		return false;
-	if (__builtin_expect(addr_ref_equal(src, r->dip) && !addr_ref_is_none(src), 1))
+	if (__builtin_expect(p->port != f->port, 0)) {
+		f->port = p->port;
+		f->dip = ADDR_REF_NONE;
+		f->src_and_type = burst_src_and_type(&a->config->ports[p->port].mac, is_ip6);
+	}
+	if (load64(p->frame + MAC_BYTES) != f->src_and_type || __builtin_expect((p->frame[0] & 1) != 0, 0))
+		return false;
+	return burst_is_usual(p->frame + ETH_BYTES, beyond_min, is_ip6);
+}
+
+// Is the source of such a frame a DIP of its VM? Over IPv6 it sets p->in.ip.src in any case.
+FOR_EACH_FAMILY bool outbound_burst_is_from_dip(const struct agent *a, struct outbound_burst *r, struct agent_packet *p,
+                                                const uint8_t *ip, bool is_ip6)
+{
+	struct outbound_family *f = &r->families[is_ip6];
+	const bool is_as_before =
+		!addr_ref_is_none(f->dip) && (is_ip6 ? ip6_addr_equal(ip + 8, r->dip6) : load32(ip + 12) == f->dip.value);
+	if (__builtin_expect(is_as_before, 1)) {
+		if (is_ip6)
+			p->in.ip.src = f->dip;
 		return true;
-	if (addr_ref_is_handle(src) || agent_config_lookup_dip(a->config, src) != port)
+	}
+	const struct addr_ref src = is_ip6 ? agent_lookup_handle(a, ip + 8) : addr_ref_of_ip4(load32(ip + 12));
+	p->in.ip.src = src;
+	if (addr_ref_is_handle(src) != is_ip6 || agent_config_lookup_dip(a->config, src) != p->port)
 		return false;
-	r->dip = src;
+	f->dip = src;
+	if (is_ip6)
+		memcpy(r->dip6, ip + 8, IP6_ADDR_BYTES);
 	return true;
 }
 
-// Stage 1. False: the frame is not for the path. There is a configuration.
-static HOT_PATH bool outbound_burst_enter(struct agent *a, struct outbound_burst *r, struct agent_packet *p)
+// Of such a frame. Any source but a DIP may be the VIP of an as_is flow. False: the frame is not for the path.
+FOR_EACH_FAMILY bool outbound_burst_enter(struct agent *a, struct outbound_burst *r, struct agent_packet *p,
+                                          bool is_ip6)
 {
-	const uint8_t *d = p->frame;
-	uint32_t beyond_min = p->len - (ETH_BYTES + BURST_PACKET_BYTES_MIN);
-	if (__builtin_expect(beyond_min > r->beyond_max, 0)) // or too short
+	const uint8_t *ip = p->frame + ETH_BYTES;
+	if (is_ip6) {
+		if (__builtin_expect(ip6_is_martian(ip + 24), 0))
+			return false;
+		p->in.peer = addr_handles_lookup_remote(agent_handles(a), ip + 24);
+		p->in.ip.dst = flow_table_addr_hash(&a->flows, ip + 24);
+	}
+	if (__builtin_expect(outbound_burst_is_from_dip(a, r, p, ip, is_ip6), 1)) {
+		burst_wait(a, p, ip, FLOW_REPLY, is_ip6);
+		return true;
+	}
+	if (a->flows.n_as_is == 0)
 		return false;
-	if (__builtin_expect(!outbound_burst_is_own(a, r, p->port, d) || (d[0] & 1) != 0, 0))
-		return false;
-	if (__builtin_expect(burst_packet_bytes(d + ETH_BYTES, beyond_min) == 0, 0))
-		return false;
-	burst_wait(a, p, d + ETH_BYTES, FLOW_REPLY);
+	burst_wait(a, p, ip, FLOW_REPLY, is_ip6);
+	p->wait = is_ip6 ? WAIT_AS_IS6 : WAIT_AS_IS;
 	return true;
 }
 
-static HOT_PATH const struct mac *outbound_burst_gateway(const struct outbound_burst *r, uint64_t hash)
+// ---- Stage 3 ----
+
+// The destination as the configuration knows it; 0: an IPv6 address without a handle.
+FOR_EACH_FAMILY struct addr_ref outbound_burst_peer(const struct agent_packet *p, bool is_ip6)
 {
-	return r->gateways[__builtin_expect(r->n_gateways == 1, 1) ? 0 : (uint32_t)(hash >> 32) % r->n_gateways];
+	return is_ip6 ? p->in.peer : addr_ref_of_ip4(load32(p->frame + ETH_BYTES + 16));
 }
 
-// Does it go direct without a question? What would say otherwise is seldom, so that all is asked at once.
+FOR_EACH_FAMILY bool outbound_burst_is_to_local_vm(const struct agent *a, const struct agent_packet *p, bool is_ip6)
+{
+	const struct addr_ref peer = outbound_burst_peer(p, is_ip6);
+	if (is_ip6 && addr_ref_is_none(peer))
+		return false;
+	return __builtin_expect(addr_map_lookup(&a->config->local_dips, peer) != NULL, 0);
+}
+
+// The family has a gateway. If it has several, p->in.hash chooses.
+static HOT_PATH void outbound_burst_to_gateway(const struct outbound_family *f, struct agent_packet *p, uint8_t *frame)
+{
+	struct burst_eth eth = f->gateways[0];
+	if (__builtin_expect(f->n_gateways != 1, 0))
+		eth = f->gateways[(uint32_t)(p->in.hash >> 32) % f->n_gateways];
+	store64(frame, eth.dst);
+	store64(frame + MAC_BYTES, eth.src_and_type);
+	p->verdict = AGENT_TO_UPLINK;
+}
+
+FOR_EACH_FAMILY void outbound_burst_translate(struct agent *a, const struct agent_packet *p, uint8_t *ip,
+                                              const struct flow_entry *e, struct flow_deltas deltas, uint32_t total,
+                                              bool is_ip6)
+{
+	burst_rewrite_addr(a, ip, e->vip, deltas, FLOW_REPLY, is_ip6);
+	store16(ip + burst_header_bytes(is_ip6) + L4_SRC_PORT, e->vip_port);
+	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
+}
+
+// Does a packet of this packed flow go direct without a question?
 static HOT_PATH bool outbound_burst_is_direct(const struct outbound_burst *r, const struct flow_entry *e,
                                               uint32_t total)
 {
@@ -90,59 +168,67 @@ static HOT_PATH bool outbound_burst_is_direct(const struct outbound_burst *r, co
 	return e->config == r->config && (uint16_t)(r->now_ms - e->waits_ms) < FASTPATH_TCP_PATIENCE_MS;
 }
 
-// Puts the outer header in front of a packet that was rewritten; returns where the frame begins now.
-static HOT_PATH uint8_t *outbound_burst_encapsulate(const struct outbound_burst *r, uint8_t *ip, struct flow_entry *e,
-                                                    uint32_t total)
+// The same of IPv6, whose flows are never packed. known.h takes those with a tunnel of the other family.
+static HOT_PATH bool outbound_burst_is_direct6(const struct agent *a, const struct flow_entry *e, uint32_t place,
+                                               uint32_t total)
 {
-	const be32 way = addr_ref_ip4(e->way);
-	if (burst_has_data(ip, total) && e->waits_ms == 0)
-		e->waits_ms = r->now_ms;
-	encap_write_plain(ip - ENCAP_BYTES, &r->outer, way, ip, total, FASTPATH_MARK);
-	return ip - ENCAP_BYTES - ETH_BYTES;
+	if (!flow_state_is_steady(flow_entry_state(e), FLOW_REPLY, 0))
+		return false;
+	const struct fastpath_flow *f = &a->fastpath->flows[place];
+	if (f->is_here || !addr_ref_is_ip6(f->way))
+		return false;
+	return fastpath_is_sure(a, &(struct packet){ .ip.l3_bytes = (uint16_t)total }, f);
 }
 
-// Stage 3. False: it leaves the path, as it came.
-static HOT_PATH bool outbound_burst_forward(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
-                                            struct burst_sums *sums)
+FOR_EACH_FAMILY bool outbound_burst_send_direct(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
+                                                struct flow_entry *e, struct burst_sums *sums, bool is_ip6)
+{
+	uint8_t *ip = p->frame + ETH_BYTES;
+	uint8_t *outer = ip - burst_header_bytes(is_ip6);
+	const uint32_t total = burst_total(ip, is_ip6);
+	const uint32_t place = p->in.candidate;
+	if (!(is_ip6 ? outbound_burst_is_direct6(a, e, place, total) : outbound_burst_is_direct(r, e, total)))
+		return false;
+	outbound_burst_translate(a, p, ip, e, is_ip6 ? flow_entry_deltas(e) : flow_entry_make_deltas4(e), total, is_ip6);
+	flow_entry_see(&a->flows, e);
+	if (is_ip6) {
+		struct fastpath_flow *f = &a->fastpath->flows[place];
+		if (burst_has_data(ip, total, true) && f->waits_ms == 0)
+			f->waits_ms = a->fastpath->now_ms;
+		encap_write_ip6(outer, a->settings.address6, a->fastpath->ways6[place], total, true,
+		                encap_begin_ip6(ip, true, FASTPATH_MARK));
+	} else {
+		if (burst_has_data(ip, total, false) && e->waits_ms == 0)
+			e->waits_ms = r->now_ms;
+		encap_write_plain(outer, &r->outer, addr_ref_ip4(e->way), ip, total, FASTPATH_MARK);
+	}
+	p->frame = outer - ETH_BYTES;
+	p->len = ETH_BYTES + burst_header_bytes(is_ip6) + total;
+	outbound_burst_to_gateway(&r->families[is_ip6], p, outer - ETH_BYTES);
+	sums->direct_packets++;
+	sums->direct_bytes += total;
+	return true;
+}
+
+// False: it leaves the path, as it came.
+FOR_EACH_FAMILY bool outbound_burst_forward(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
+                                            struct burst_sums *sums, bool is_ip6)
 {
 	uint8_t *ip = p->frame + ETH_BYTES;
 	struct flow_entry *e = &a->flows.entries[p->in.candidate];
-	if (addr_ref_equal(e->vip, e->dip) || __builtin_expect(burst_is_other_flow(ip, e, &e->dip, &e->dip_port), 0))
+	if (addr_ref_equal(e->vip, e->dip) || burst_is_other_flow(a, p, ip, e, FLOW_REPLY, is_ip6))
 		return false;
-	uint32_t total = be16_to(load16(ip + 2));
-	bool is_direct = flow_entry_is_packed(e);
-	if (__builtin_expect(!burst_is_data(ip + IP4_BYTES, ip[9]) || r->n_gateways == 0, 0))
+	if (__builtin_expect(!burst_is_data(ip, is_ip6) || r->families[is_ip6].n_gateways == 0, 0))
 		return false;
-	struct flow_deltas deltas;
-	if (is_direct) {
-		if (__builtin_expect(!outbound_burst_is_direct(r, e, total), 0))
-			return false;
-		flow_entry_see(&a->flows, e);
-		deltas = flow_entry_make_deltas4(e);
-	} else {
-		if (__builtin_expect(!flow_entry_is_steady(e, FLOW_REPLY, 0), 0))
-			return false;
-		if (__builtin_expect(agent_config_lookup_dip(a->config, addr_ref_of_ip4(load32(ip + 16))) != AGENT_NO_PORT, 0))
-			return false; // to a VM of this host
-		agent_flow_see(a, e);
-		deltas = flow_entry_deltas(e);
-	}
-	burst_rewrite_checksums(ip, (uint16_t)~deltas.ip, (uint16_t)~deltas.l4);
-	store32(ip + 12, addr_ref_ip4(e->vip));
-	store16(ip + 20, e->vip_port);
-	uint8_t *frame = ip - ETH_BYTES;
-	if (is_direct) {
-		frame = outbound_burst_encapsulate(r, ip, e, total);
-		p->len = ETH_BYTES + ENCAP_BYTES + total;
-		sums->direct_packets++;
-		sums->direct_bytes += total;
-	} else {
-		sums->packets++;
-		sums->bytes += total;
-	}
-	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
-	eth_put(frame, outbound_burst_gateway(r, p->in.hash), &a->settings.uplink_mac, false);
-	p->frame = frame;
-	p->verdict = AGENT_TO_UPLINK;
+	if (is_ip6 ? flow_entry_has_fastpath(e) : flow_entry_is_packed(e))
+		return outbound_burst_send_direct(a, r, p, e, sums, is_ip6);
+	if (__builtin_expect(!flow_entry_is_steady(e, FLOW_REPLY, 0), 0) || outbound_burst_is_to_local_vm(a, p, is_ip6))
+		return false;
+	const uint32_t total = burst_total(ip, is_ip6);
+	outbound_burst_translate(a, p, ip, e, flow_entry_deltas(e), total, is_ip6);
+	outbound_burst_to_gateway(&r->families[is_ip6], p, ip - ETH_BYTES);
+	sums->packets++;
+	sums->bytes += total;
+	agent_flow_see(a, e);
 	return true;
 }

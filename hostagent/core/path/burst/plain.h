@@ -15,10 +15,8 @@ FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enu
 	if (is_ip6) {
 		view.ip.src = p->in.ip.src;
 		view.ip.dst = p->in.ip.dst;
-		burst6_parse(&view, ETH_BYTES);
-	} else {
-		burst_parse(&view, ETH_BYTES);
 	}
+	burst_parse(&view, ETH_BYTES, is_ip6);
 	view.peer = is_ip6 && origin == FROM_VM ? p->in.peer : view.ip.dst;
 	return view;
 }
@@ -76,9 +74,8 @@ FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct 
 FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, bool has_members, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + ETH_BYTES;
-	const uint32_t beyond_min = p->len - (ETH_BYTES + (is_ip6 ? BURST6_PACKET_BYTES_MIN : BURST_PACKET_BYTES_MIN));
-	if (beyond_min > BURST_BEYOND_MAX ||
-	    (is_ip6 ? burst6_packet_bytes(ip, beyond_min) : burst_packet_bytes(ip, beyond_min)) == 0)
+	const uint32_t beyond_min = burst_beyond_min(p, ETH_BYTES, is_ip6);
+	if (beyond_min > BURST_BEYOND_MAX || !burst_is_usual(ip, beyond_min, is_ip6))
 		return false;
 	if (is_ip6) {
 		p->in.ip.src = flow_table_addr_hash(&a->flows, ip + 8);
@@ -93,7 +90,7 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 		return false;
 	p->in.port = port;
 	if (plain_burst_needs_flow(a, p, port, is_ip6)) {
-		is_ip6 ? burst6_wait(a, p, ip, FLOW_INBOUND) : burst_wait(a, p, ip, FLOW_INBOUND);
+		burst_wait(a, p, ip, FLOW_INBOUND, is_ip6);
 		p->wait = is_ip6 ? WAIT_PLAIN6 : WAIT_PLAIN;
 		return true;
 	}
@@ -158,7 +155,7 @@ APART static bool plain_burst_is_translated(const struct agent *a, const struct 
 APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	struct packet *in = packet_reset(p, FROM_VM);
-	is_ip6 ? burst6_parse(in, ETH_BYTES) : burst_parse(in, ETH_BYTES);
+	burst_parse(in, ETH_BYTES, is_ip6);
 	in->port = p->port;
 	in->dip = in->ip.src;
 	if (packet_network(a, in) != NULL && (packet_is_to_open_service(a, in) || packet_is_routed(a, in)))

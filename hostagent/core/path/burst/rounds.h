@@ -33,6 +33,12 @@ static HOT_PATH void round_lines_add_bucket(struct round_lines *l, const struct 
 	l->at[l->n++] = flow_table_bucket(&a->flows, hash);
 }
 
+static HOT_PATH void round_lines_add_packet(struct round_lines *l, const struct agent *a, struct agent_packet *p)
+{
+	p->bucket = flow_table_bucket(&a->flows, p->in.hash);
+	l->at[l->n++] = p->bucket;
+}
+
 // Returns whether there are any.
 static HOT_PATH bool round_lines_prefetch(const struct round_lines *l)
 {
@@ -50,16 +56,32 @@ static inline bool rounds_have_many_meters(const struct agent *a)
 	return a->meters != NULL && a->meters->n > ROUNDS_CACHED_METERS;
 }
 
+// The flow table's arrays, copied so that they stay in registers during a round.
+struct round_arrays {
+	const struct flow_entry *entries;
+	const uint16_t *meters;
+	const struct flow_addrs *addrs6;
+};
+
+static HOT_PATH struct round_arrays round_arrays_of(const struct agent *a)
+{
+	return (struct round_arrays){ a->flows.entries, a->flows.meters, a->flows.addrs6 };
+}
+
 // Round 2, of a packet on the burst path. It has no branch on the family, which could not be predicted.
 // False: there is no candidate.
-static HOT_PATH bool rounds_find_flow(const struct agent *a, struct agent_packet *p)
+static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays arrays, struct agent_packet *p)
 {
-	const uint32_t place = p->in.candidate = flow_table_prefetch_entry(&a->flows, p->in.hash);
+	const uint32_t place = flow_table_candidate_in(&a->flows, p->bucket, p->in.hash);
+	p->in.candidate = place;
 	if (__builtin_expect(place == FLOW_NO_CANDIDATE, 0))
 		return false;
-	const void *remote = &a->flows.addrs6[place].remote;
-	__asm__("" : "+r"(remote)); // or gcc branches
-	cache_prefetch((p->wait & 1) != 0 ? remote : p);
+	cache_prefetch(&arrays.meters[place]);
+	const struct flow_addrs *addrs = &arrays.addrs6[place];
+	__asm__("" : "+r"(addrs)); // or gcc branches
+	cache_prefetch(&arrays.entries[place]);
+	addrs = (p->wait & 1) != 0 ? addrs : (const void *)p; // which is in the cache
+	cache_prefetch(addrs->remote);
 	return true;
 }
 
@@ -86,12 +108,14 @@ static HOT_PATH void rounds_follow_flows(const struct agent *a, const struct age
 	const bool has_direct6 = a->fastpath != NULL && a->fastpath->n_direct != 0 && a->neighbors6.n != 0;
 	if (!has_direct6 && !rounds_have_many_meters(a))
 		return;
+	const struct round_arrays arrays = round_arrays_of(a);
+	const struct meter_volumes *volumes = &a->volumes;
 	for (const struct agent_packet *p = first; p != end; p++) {
 		const uint32_t place = p->in.candidate;
 		if (__builtin_expect(p->wait < WAIT_BURST || place == FLOW_NO_CANDIDATE, 0))
 			continue;
-		const struct flow_entry *e = &a->flows.entries[place];
-		cache_prefetch(a->volumes.of[a->flows.meters[place]]);
+		const struct flow_entry *e = &arrays.entries[place];
+		cache_prefetch(volumes->of + arrays.meters[place]);
 		if (__builtin_expect(!((int)flow_entry_is_steady(e, direction, 0) | flow_entry_is_packed(e)), 0))
 			rounds_follow_rare(a, p, direction);
 		if (direction == FLOW_REPLY && __builtin_expect(p->wait >= WAIT_AS_IS, 0))

@@ -46,7 +46,9 @@ FOR_EACH_FAMILY struct flow_tuple tuple_of(const struct packet *p, enum flow_dir
 	struct flow_tuple t;
 	packet_put_tuple(p, direction, &t);
 	t.protocol = IP_PROTO_TCP;
-	t.remote6 = is_ip6 ? t.remote6 : NULL;
+	t.remote6 = NULL;
+	if (is_ip6)
+		t.remote6 = direction == FLOW_INBOUND ? parsed_src6(p->frame, &p->ip) : parsed_dst6(p->frame, &p->ip);
 	if (direction == FLOW_INBOUND) {
 		t.dip = p->dip;
 		t.dip_port = p->target.dip_port;
@@ -95,18 +97,18 @@ APART static bool make_room(struct agent *a, struct agent_packet *io)
 	return reason == DROP_NONE || !lack_room(a, io, reason);
 }
 
-FOR_EACH_FAMILY void rewrite(const struct agent *a, struct agent_packet *io, const struct flow_entry *e, bool is_reply,
-                             bool is_ip6)
+FOR_EACH_FAMILY void rewrite(const struct agent *a, struct agent_packet *io, const struct flow_entry *e, uint32_t place,
+                             bool is_reply, bool is_ip6)
 {
 	uint8_t *ip = io->frame + io->in.ip.l3_off;
 	struct tcp_header *tcp = (struct tcp_header *)(io->frame + io->in.ip.l4_off);
 	const uint16_t sign = is_reply ? UINT16_MAX : 0;
-	const struct addr_ref addr = is_reply ? e->vip : e->dip;
 	if (is_ip6) {
-		memcpy(ip + (is_reply ? 8 : 24), agent_addr6(a, addr), IP6_ADDR_BYTES);
+		const struct flow_addrs *addrs = &a->flows.addrs6[place];
+		memcpy(ip + (is_reply ? 8 : 24), is_reply ? addrs->vip : addrs->dip, IP6_ADDR_BYTES);
 	} else {
 		store16(ip + 10, burst_checksum_apply(load16(ip + 10), e->ip_delta ^ sign));
-		store32(ip + (is_reply ? 12 : 16), addr_ref_ip4(addr));
+		store32(ip + (is_reply ? 12 : 16), addr_ref_ip4(is_reply ? e->vip : e->dip));
 	}
 	tcp->checksum = burst_checksum_apply(tcp->checksum, e->l4_delta ^ sign);
 	store16(is_reply ? &tcp->src_port : &tcp->dst_port, is_reply ? e->vip_port : e->dip_port);
@@ -118,7 +120,7 @@ FOR_EACH_FAMILY void translate(struct agent *a, struct agent_packet *io, const s
 	const struct packet *p = &io->in;
 	const bool is_snat = direction == FLOW_REPLY;
 	const uint32_t n_bytes = p->ip.l3_bytes;
-	rewrite(a, io, flow, is_snat, is_ip6);
+	rewrite(a, io, flow, place, is_snat, is_ip6);
 	metering_count_at(a, place, direction, n_bytes);
 	counter_add(is_snat ? &a->counters.outbound_packets : &a->counters.inbound_packets, 1);
 	counter_add(is_snat ? &a->counters.outbound_bytes : &a->counters.inbound_bytes, n_bytes);

@@ -28,7 +28,7 @@ static inline bool whole_burst_is_simple(const struct agent *a, const struct age
 static HOT_PATH bool whole_burst_is_usual(const struct agent *a, const uint8_t *ip, const uint8_t *remote)
 {
 	const struct walls *walls = a->config->walls;
-	return (burst_tcp_flags(ip + IP4_BYTES, ip[9]) & TCP_SYN) == 0 && !ip4_is_martian(load32(remote)) &&
+	return (burst_tcp_flags(ip, false) & TCP_SYN) == 0 && !ip4_is_martian(load32(remote)) &&
 	       load32(remote) != a->settings.probe_address &&
 	       (walls == NULL || !walls_may_be_infrastructure(walls, remote, false));
 }
@@ -45,10 +45,8 @@ static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r,
 	if (a->config->may_be_inside[ip[12]] || load16(ip + IP4_BYTES) == FASTPATH_PORT ||
 	    !whole_burst_is_usual(a, ip, ip + 12))
 		return false;
-	if (!w->as_is) {
-		burst_rewrite_checksums(ip, w->delta, w->delta);
-		store32(ip + 16, addr_ref_ip4(w->dip));
-	}
+	if (!w->as_is)
+		burst_rewrite_addr(a, ip, w->dip, (struct flow_deltas){ w->delta, w->delta }, FLOW_INBOUND, false);
 	burst_give(a, p, ip, total, w->port, false);
 	p->reason = DROP_NONE;
 	p->wait = WAIT_NOTHING;
@@ -63,7 +61,7 @@ FOR_EACH_FAMILY uint64_t whole_burst_tracked_hash(const struct agent *a, const s
 {
 	const uint8_t *ip = p->frame + p->in.ip.l3_off;
 	const struct flow_key key = { (is_ip6 ? p->in.ip.src.value : load32(ip + 12)) | (uint64_t)p->in.dip.value << 32,
-		                          load32(ip + (is_ip6 ? IP6_BYTES : IP4_BYTES)), ip[is_ip6 ? 6 : 9], FLOW_INBOUND,
+		                          load32(ip + burst_header_bytes(is_ip6)), burst_protocol(ip, is_ip6), FLOW_INBOUND,
 		                          NULL };
 	return flow_table_hash(&a->flows, &key);
 }
@@ -76,38 +74,31 @@ static inline const struct agent_whole *whole_burst_find_sender(const struct age
 	return whole_burst_is_simple(a, w) && w->port == key >> 32 && w->as_is == addr_ref_equal(w->vip, src) ? w : NULL;
 }
 
-// Of any frame of a VM. With several gateways the flow's hash chooses.
+// Of a frame that outbound_burst_is_usual has taken.
 static HOT_PATH bool whole_burst_send(struct agent *a, const struct outbound_burst *burst, struct whole_burst *r,
                                       struct agent_packet *p)
 {
 	const struct agent_config *c = a->config;
 	uint8_t *ip = p->frame + ETH_BYTES;
-	const uint32_t beyond_min = p->len - (ETH_BYTES + BURST_PACKET_BYTES_MIN);
-	if (beyond_min > burst->beyond_max || burst->n_gateways == 0 || frame_ether_type(p->frame) != be16_from(ETHER_IP4))
-		return false;
+	const struct outbound_family *family = &burst->families[0];
 	const uint64_t key = load32(ip + 12) | (uint64_t)p->port << 32;
 	if (key != r->key) {
 		r->key = key;
 		r->whole = whole_burst_find_sender(a, key);
 	}
 	const struct agent_whole *w = r->whole;
-	if (w == NULL || (p->frame[0] & 1) != 0 ||
-	    load64(p->frame + MAC_BYTES) != (mac48(&c->ports[p->port].mac) | (uint64_t)be16_from(ETHER_IP4) << 48))
+	if (w == NULL || family->n_gateways == 0)
 		return false;
-	const uint32_t total = burst_packet_bytes(ip, beyond_min);
+	const uint32_t total = burst_total(ip, false);
 	const be32 dst = load32(ip + 16);
-	if (total == 0 || load16(ip + IP4_BYTES + 2) == be16_from(DHCP_SERVER_PORT) ||
-	    !whole_burst_is_usual(a, ip, ip + 16) || agent_config_is_inside(c, dst) ||
-	    whole_map_lookup(&c->wholes, addr_ref_of_ip4(dst)) != NULL)
+	if (load16(ip + IP4_BYTES + 2) == be16_from(DHCP_SERVER_PORT) || !whole_burst_is_usual(a, ip, ip + 16) ||
+	    agent_config_is_inside(c, dst) || whole_map_lookup(&c->wholes, addr_ref_of_ip4(dst)) != NULL)
 		return false;
-	const struct flow_key flow = { load64(ip + 12), load32(ip + 20), ip[9], FLOW_REPLY, NULL };
-	const uint64_t hash = burst->n_gateways > 1 ? flow_table_hash(&a->flows, &flow) : 0;
-	if (!w->as_is) {
-		burst_rewrite_checksums(ip, (uint16_t)~w->delta, (uint16_t)~w->delta);
-		store32(ip + 12, addr_ref_ip4(w->vip));
-	}
-	eth_put(p->frame, outbound_burst_gateway(burst, hash), &a->settings.uplink_mac, false);
-	p->verdict = AGENT_TO_UPLINK;
+	if (family->n_gateways > 1)
+		burst_wait(a, p, ip, FLOW_REPLY, false); // for its hash
+	if (!w->as_is)
+		burst_rewrite_addr(a, ip, w->vip, (struct flow_deltas){ w->delta, w->delta }, FLOW_REPLY, false);
+	outbound_burst_to_gateway(family, p, p->frame);
 	p->reason = DROP_NONE;
 	p->wait = WAIT_NOTHING;
 	metering_count_whole(a, w, FLOW_REPLY, total);

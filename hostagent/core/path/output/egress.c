@@ -26,21 +26,39 @@ bool egress_is_limited(const struct agent *a, const struct agent_packet *packets
 	return false;
 }
 
-void egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
-                         struct sender *ret_senders)
+static HOT_PATH struct sender sender_of(const struct agent *a, const struct agent_packet *p)
 {
-	for (uint32_t i = 0; i < n; i++) {
-		const struct agent_packet *p = &packets[i];
-		const uint32_t len = p->len & ~AGENT_LARGE;
-		ret_senders[i] = (struct sender){ .port = p->port };
-		if (len >= ETH_BYTES + IP6_BYTES && frame_ether_type(p->frame) == be16_from(ETHER_IP6))
-			ret_senders[i].dip = agent_lookup_handle(a, ((const struct ip6_header *)(p->frame + ETH_BYTES))->src);
-		else if (len >= ETH_BYTES + IP4_BYTES)
-			ret_senders[i].dip = addr_ref_of_ip4(((const struct ip4_header *)(p->frame + ETH_BYTES))->src);
-		if ((whole_any(a) || as_is_any(a) || a->config->n_networks > 0) &&
-		    agent_config_lookup_dip(a->config, ret_senders[i].dip) != p->port)
-			note_sender_as_is(a, p->frame, len, &ret_senders[i]);
+	const uint32_t len = p->len & ~AGENT_LARGE;
+	struct sender sender = { .port = p->port };
+	if (len >= ETH_BYTES + IP6_BYTES && frame_ether_type(p->frame) == be16_from(ETHER_IP6))
+		sender.dip = agent_lookup_handle(a, ((const struct ip6_header *)(p->frame + ETH_BYTES))->src);
+	else if (len >= ETH_BYTES + IP4_BYTES)
+		sender.dip = addr_ref_of_ip4(((const struct ip4_header *)(p->frame + ETH_BYTES))->src);
+	if ((whole_any(a) || as_is_any(a) || a->config->n_networks > 0) &&
+	    agent_config_lookup_dip(a->config, sender.dip) != p->port)
+		note_sender_as_is(a, p->frame, len, &sender);
+	return sender;
+}
+
+struct sender egress_sender_of(const struct agent *a, const struct agent_packet *p)
+{
+	return sender_of(a, p);
+}
+
+uint32_t egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
+                             struct sender *ret_senders)
+{
+	const bool *has_limit = a->config->has_egress_limit;
+	uint32_t n_senders = 0;
+#pragma GCC unroll 4
+	for (uint32_t i = 0; i < n; i++)
+		if (__builtin_expect(has_limit[packets[i].port], 0))
+			ret_senders[n_senders++].packet = (uint16_t)i;
+	for (struct sender *s = ret_senders; s != ret_senders + n_senders; s++) {
+		s->dip = sender_of(a, &packets[s->packet]).dip;
+		s->port = packets[s->packet].port;
 	}
+	return n_senders;
 }
 
 static bool leaves_vm(const struct agent_packet *p, uint16_t port)
@@ -52,7 +70,7 @@ static bool leaves_vm(const struct agent_packet *p, uint16_t port)
 void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders)
 {
 	for (uint32_t i = 0; i < n; i++) {
-		struct agent_packet *p = &packets[i];
+		struct agent_packet *p = &packets[senders[i].packet];
 		if (!leaves_vm(p, senders[i].port))
 			continue;
 		const struct dip_wall *d = walls_find_dip(a->config->walls, senders[i].dip);

@@ -7,11 +7,16 @@
 struct sender {
 	struct addr_ref dip;
 	uint16_t port;
+	uint16_t packet; // its index in the burst
 };
 
-// Before the packets are rewritten; and when they have their verdicts.
-void egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
-                         struct sender *ret_senders);
+struct sender egress_sender_of(const struct agent *a, const struct agent_packet *p);
+
+// Lists the packets of VMs that have a limit, before they are rewritten. Returns their number.
+uint32_t egress_note_senders(const struct agent *a, const struct agent_packet *packets, uint32_t n,
+                             struct sender *ret_senders);
+
+// Limits the packets of these n senders, once they have their verdicts.
 void egress_limit(struct agent *a, struct agent_packet *packets, uint32_t n, const struct sender *senders);
 
 // Does any of the packets come from a VM with a limit? The host has limits.

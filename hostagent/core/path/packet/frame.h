@@ -57,7 +57,8 @@ struct agent_packet {
 	// Of AGENT_HOLD and AGENT_HOLD_FRAGMENT. Of what is sent: 1 + the lane of the shaper in which it must wait first; else 0, as it came in.
 	uint16_t hold_slot;
 	// The core's own.
-	enum agent_wait wait;
+	uint8_t wait; // enum agent_wait
+	const struct flow_bucket *bucket; // of in.hash, on the burst path
 	struct packet in;
 };
 

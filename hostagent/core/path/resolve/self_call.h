@@ -15,7 +15,10 @@
 // Of a packet to a VIP: is its source this DIP?
 static inline bool self_call_is_one(const struct agent *a, const struct packet *p, struct addr_ref dip)
 {
-	return p->ip.is_ip6 ? ip6_addr_equal(packet_src(p), agent_addr6(a, dip)) : addr_ref_equal(p->ip.src, dip);
+	if (!p->ip.is_ip6)
+		return addr_ref_equal(p->ip.src, dip);
+	const uint8_t *src = packet_src(p);
+	return ip6_addr_equal(src, agent_addr6(a, dip));
 }
 
 // Any packet to a VIP, which may belong to such a flow.
