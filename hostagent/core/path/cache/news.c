@@ -202,15 +202,10 @@ static uint16_t follow_flow(struct agent *a, const struct news *n)
 
 // ---- Records ----
 
-// NOLINTNEXTLINE(misc-no-recursion): a tuple has only the slots of its sets
-static void read_record(struct agent *a, uint32_t place)
+static void take_news(struct agent *a, uint32_t place)
 {
-	if (!record_table_has_news(a->records, place))
-		return;
 	struct shared_record *r = record_table_at(a->records, place);
 	struct news n = { .record = r, .reading = record_table_begin_reading(a->records, place) };
-	if (r->is_new && r->earlier != 0)
-		read_record(a, r->earlier - 1);
 	unlisted_note_reuse(a, r);
 	const uint16_t meter = unlisted_read_tuple(a, r, &n.tuple) ? follow_flow(a, &n) : METER_NONE;
 	count_reading(a, &n.reading, meter);
@@ -219,6 +214,23 @@ static void read_record(struct agent *a, uint32_t place)
 		r->is_new = false;
 	record_table_end_reading(a->records, place);
 	counter_add(&a->news.n_read, 1);
+}
+
+// The earlier connections of its tuple come first. They can have only the slots of two sets in each part of the table.
+static void read_record(struct agent *a, uint32_t place)
+{
+	uint32_t places[4 * RECORD_WAYS];
+	uint32_t n = 0;
+	while (n < sizeof places / sizeof *places && record_table_has_news(a->records, place)) {
+		const struct shared_record *r = record_table_at(a->records, place);
+		const uint32_t earlier = __atomic_load_n(&r->earlier, __ATOMIC_RELAXED);
+		places[n++] = place;
+		if (!r->is_new || earlier == 0)
+			break;
+		place = earlier - 1;
+	}
+	while (n > 0)
+		take_news(a, places[--n]);
 }
 
 static bool may_end_soon(const struct agent *a, const struct shared_record *r)

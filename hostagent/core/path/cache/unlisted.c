@@ -1,8 +1,6 @@
 #include "hostagent/core/path/cache/unlisted.h"
 
-#include "hostagent/core/path/conntrack/flows.h"
-#include "hostagent/core/path/conntrack/metering.h"
-#include "hostagent/core/path/conntrack/metering_begin.h"
+#include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/room.h"
@@ -65,29 +63,27 @@ void unlisted_note_reuse(struct agent *a, struct shared_record *r)
 
 // ---- Entries ----
 
-static enum drop_reason make_room(struct agent *a, const struct flow_tuple *t)
+static enum drop_reason make_room(struct agent *a, struct decision *d, enum flow_state state)
 {
-	struct decision d = { .tuple = *t };
-	if (!opening_plan(a, &d, CLAIM_LATEST, FLOW_FREE, OPENS_UNCOUNTED))
+	if (!opening_plan(a, d, CLAIM_LATEST, state, OPENS_BY_FILTER))
 		return DROP_FLOW_CONFLICT;
-	for (uint32_t i = 0; i < d.n_in_way; i++)
-		agent_flow_remove(a, flow_to_change(a, d.in_way[i]));
-	counter_add(&a->counters.flows_replaced, d.n_in_way);
-	return agent_flows_make_room(a, t, true);
+	for (uint32_t i = 0; i < d->n_in_way; i++)
+		agent_flow_remove(a, flow_to_change(a, d->in_way[i]));
+	counter_add(&a->counters.flows_replaced, d->n_in_way);
+	return agent_flows_make_room(a, &d->tuple, true);
 }
 
 struct flow_entry *unlisted_add_entry(struct agent *a, struct shared_record *r, const struct flow_tuple *t,
                                       enum flow_state state)
 {
-	const enum drop_reason reason = make_room(a, t);
-	struct flow_entry *flow = reason == DROP_NONE ? flow_table_insert(&a->flows, t, state) : NULL;
+	struct decision d = { .tuple = *t };
+	const enum drop_reason reason = make_room(a, &d, state);
+	struct flow_entry *flow = reason == DROP_NONE ? commit_add_flow(a, NULL, t, d.state, d.hashes, d.opening) : NULL;
 	if (flow == NULL) {
 		counter_add(&a->counters.drops[reason != DROP_NONE ? reason : DROP_FLOW_TABLE_FULL], 1);
 		r->permit = 0;
 		return NULL;
 	}
-	agent_flow_began(a, flow);
-	metering_on_opened(a, flow, (uint32_t)(flow - a->flows.entries), NULL);
 	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
 	if (e != NULL && e->keeps_clients)
 		client_flows_note(&a->flows, flow);

@@ -92,6 +92,7 @@ enum traffic_class {
 // The counter of a flow that begins.
 enum opening {
 	OPENS_UNCOUNTED,
+	OPENS_BY_FILTER,
 	OPENS_NEW,
 	OPENS_ADOPTED,
 	OPENS_BY_SERVICE,
