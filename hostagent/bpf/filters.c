@@ -197,7 +197,7 @@ int ananta_egress(struct __sk_buff *skb)
 	forget_delivery(skb);
 	if (is_tagged(skb) || !LOAD(skb, 0, &e))
 		return NOT_OURS;
-	if (is_sent(skb) && is_ip4_to_wire(skb, &e))
+	if (is_sent(skb) && is_data_to_wire(skb, &e))
 		return pass_sent(skb, &p);
 	if (!parse_frame(skb, &p))
 		return arp_egress(skb, agent_takes);

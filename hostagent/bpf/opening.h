@@ -62,7 +62,7 @@ static __always_inline bool open_record(const struct packet *p, const struct cac
 }
 
 // A client repeats no SYN before the worker has read the first one, so such a copy makes the attempt less credible.
-static __always_inline void note_question(struct shared_record *r, const struct packet *p, const struct visit *v)
+static __always_inline void note_first_packet(struct shared_record *r, const struct packet *p, const struct visit *v)
 {
 	if (record_count_events(r->events, EVENT_ASKED) == 0) {
 		r->asked_us = program_now_us();
@@ -103,7 +103,7 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 		return PUNT_KERNEL_ERROR;
 	}
 	give_permit(f.record, e, permit);
-	note_question(f.record, p, v);
+	note_first_packet(f.record, p, v);
 	note_carried(skb, v, &f, false, events, clamp_mss(skb, p, mss, e->mss));
 	return PUNT_NONE;
 }

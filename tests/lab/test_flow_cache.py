@@ -263,7 +263,8 @@ class FirstPackets(CacheTest):
             self.visit(vip, 50, [socket.SOCK_DGRAM])
             self.visit(vip)
         self.assert_carries(kept)
-        eventually(lambda: self.lab.counters("host", "server1")["flows_gave_way_datagram"] > 500, "the service's own flows give way")
+        eventually(lambda: self.lab.counters("host", "server1")["flows_created"] > 1000, "the agent has counted all flows")
+        self.assertEqual(self.lab.counters("host", "server1")["drop_dip_flows_full"], 0)
         self.assertNotIn("refused", self.lab.anantactl("status", check=False).stdout)
 
         self.listener.listen(1024)

@@ -455,7 +455,7 @@ static struct sim_packet *receive(struct sim *s, uint32_t host, enum link link, 
 	struct agent *a = host_agent(s, host);
 	struct sim_packet *p = machine_receive(s, host, link);
 	if (p != NULL && a->cache != NULL) {
-		agent_cache_on_frame(a, packet_frame(p), p->len, action);
+		news_on_frame(a, packet_frame(p), p->len, action);
 	}
 	return p;
 }

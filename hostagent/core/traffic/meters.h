@@ -52,6 +52,12 @@ struct meter {
 	uint32_t lost_before_s; // those that are older have ended, since their service has failed
 };
 
+// What a client's first packet says of it.
+struct attempt {
+	uint32_t isn;
+	bool fits_a_client;
+};
+
 // Remembers some thousand hashes; a later one replaces an earlier one.
 struct recent_hashes {
 	uint16_t tags[8192];

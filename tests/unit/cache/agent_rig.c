@@ -51,7 +51,7 @@ bool agent_rig_process(struct agent_fixture *f, struct test_frame *frame, bool i
 bool agent_rig_receive(struct rig *r, struct agent_fixture *f, struct test_frame *frame, bool is_reply)
 {
 	r->action = is_reply ? CACHE_REPLY : CACHE_UNWRAP;
-	agent_cache_on_frame(&f->agent, test_data(frame), frame->len, r->action);
+	news_on_frame(&f->agent, test_data(frame), frame->len, r->action);
 	flow_cache_on_sent(r->cache);
 	if (!agent_rig_process(f, frame, is_reply))
 		return false;

@@ -44,26 +44,6 @@ bool agent_cache_create(struct agent *a, const struct cache_memory *memory)
 	return a->cache != NULL;
 }
 
-static bool is_to_machine(const struct agent *a, const struct capture_headers *h)
-{
-	struct ip_addr dip;
-	memcpy(dip.bytes, h->ends[0].dst, sizeof dip.bytes);
-	return capture_tunnel(h) != NULL && agent_config_is_machine(a->config, agent_lookup_ref(a, &dip));
-}
-
-struct punt agent_cache_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
-{
-	const struct punt punt = flow_cache_on_frame(a->cache, frame, n_bytes, action);
-	const struct capture_headers *h = &punt.headers;
-	if (h->n == 0 || a->config == NULL)
-		return punt;
-	if (action == CACHE_REPLY)
-		news_read_flow(a, &h->ends[h->n - 1], FLOW_REPLY);
-	else if (is_to_machine(a, h))
-		news_read_flow(a, &h->ends[h->n - 1], FLOW_INBOUND);
-	return punt;
-}
-
 void agent_cache_review(struct agent *a)
 {
 	flow_cache_review(a->cache);

@@ -14,9 +14,6 @@
 // Sets a->cache, which the caller destroys. False: memory is short.
 NODISCARD bool agent_cache_create(struct agent *a, const struct cache_memory *memory);
 
-// Calls flow_cache_on_frame, and brings the frame's flow up to date.
-struct punt agent_cache_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
-
 // The configuration or the capture has changed.
 void agent_cache_review(struct agent *a);
 

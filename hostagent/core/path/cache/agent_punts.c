@@ -2,7 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/packet/signed/path_probe.h"
-#include "hostagent/core/path/cache/agent_cache.h"
+#include "hostagent/core/path/cache/news.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
@@ -173,7 +173,7 @@ void agent_punts_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enu
 	if (a->punts->n_notes == NOTES_MAX)
 		agent_punts_flush(a);
 	struct punt_note *note = &a->punts->notes[a->punts->n_notes++];
-	note->punt = agent_cache_on_frame(a, frame, n_bytes, action);
+	note->punt = news_on_frame(a, frame, n_bytes, action);
 	note->direction = action == CACHE_REPLY ? FLOW_REPLY : FLOW_INBOUND;
 	note->n_packets = n_packets;
 }

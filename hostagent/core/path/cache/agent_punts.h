@@ -13,7 +13,7 @@
 // False: out of memory.
 NODISCARD bool agent_punts_create(struct agent *a);
 
-// Calls agent_cache_on_frame, and notes the punt. A large frame stands for several packets.
+// Calls news_on_frame, and notes the punt. A large frame stands for several packets.
 void agent_punts_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action,
                           uint32_t n_packets);
 

@@ -167,7 +167,7 @@ static uint16_t open_flow(struct agent *a, const struct news *n)
 	}
 	struct flow_entry *flow = unlisted_add_entry(a, n->record, &n->tuple, first_state(n));
 	if (flow == NULL) {
-		metering_on_turned_away(a, meter, n->tuple.remote, attempt_of(n), TRAFFIC_LIMITED);
+		metering_on_rejected(a, meter, n->tuple.remote, attempt_of(n), TRAFFIC_LIMITED);
 		return meter;
 	}
 	commit_note_opening(a, &n->tuple, OPENS_NEW);
@@ -284,8 +284,8 @@ void news_go_on(struct agent *a)
 		return;
 	}
 	if (a->news.at == 0)
-		unlisted_tend(a, NEWS_ROUND_US);
-	a->news.at = read_some(a, a->news.at, NEWS_PER_TURN, true);
+		unlisted_expire(a, NEWS_ROUND_US);
+	a->news.at = read_some(a, a->news.at, NEWS_PER_ITERATION, true);
 }
 
 void news_catch_up(struct agent *a)
@@ -350,4 +350,24 @@ void news_read_flow(struct agent *a, const struct capture_ends *packet, enum flo
 		read_tuple(a, key.dst, port, &key);
 	else
 		read_flow_to_vip(a, &key);
+}
+
+static bool is_to_machine(const struct agent *a, const struct capture_headers *h)
+{
+	struct ip_addr dip;
+	memcpy(dip.bytes, h->ends[0].dst, sizeof dip.bytes);
+	return capture_tunnel(h) != NULL && agent_config_is_machine(a->config, agent_lookup_ref(a, &dip));
+}
+
+struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
+{
+	const struct punt punt = flow_cache_on_frame(a->cache, frame, n_bytes, action);
+	const struct capture_headers *h = &punt.headers;
+	if (h->n == 0 || a->config == NULL)
+		return punt;
+	if (action == CACHE_REPLY)
+		news_read_flow(a, &h->ends[h->n - 1], FLOW_REPLY);
+	else if (is_to_machine(a, h))
+		news_read_flow(a, &h->ends[h->n - 1], FLOW_INBOUND);
+	return punt;
 }

@@ -9,7 +9,7 @@
 #include "hostagent/core/path/cache/unlisted.h"
 
 #define NEWS_ROUND_US 100000u
-#define NEWS_PER_TURN 128u // records, so that the worker's packets do not wait
+#define NEWS_PER_ITERATION 128u // records, so that the worker's packets do not wait
 #define NEWS_AT_ONCE 4096u // records; the flow table has room for so many without growing
 
 static inline bool news_can_be_read(const struct agent *a)
@@ -43,6 +43,9 @@ uint32_t news_save(struct agent *a, uint32_t at);
 // Brings the flow of a packet with these ends up to date, and gives it an entry if it is unlisted. Call it before the
 // packet is processed. For FLOW_INBOUND, they are the ends of the packet inside the tunnel.
 void news_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction);
+
+// Calls flow_cache_on_frame, and brings the frame's flow up to date.
+struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
 
 // Counts packets that the filters have carried.
 void news_count(struct agent *a, enum flow_direction direction, uint16_t meter, uint64_t n_packets, uint64_t n_bytes);

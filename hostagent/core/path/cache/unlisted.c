@@ -144,9 +144,9 @@ static uint32_t timeout_s(const struct agent *a, const struct shared_record *r)
 	return flow_idles_timeout_s(&a->config->idles, a->meters->items[r->meter].key.vip, FLOW_UDP);
 }
 
-static void tend_block(struct agent *a, struct record_block *b, bool judges)
+static void expire_block(struct agent *a, struct record_block *b, bool reviews)
 {
-	if (!judges && b->due_s - a->flows.now_s - 1 < a->news.least_timeout_s) // also if that has become shorter
+	if (!reviews && b->due_s - a->flows.now_s - 1 < a->news.least_timeout_s) // also if that has become shorter
 		return;
 	b->due_s = a->flows.now_s + a->news.least_timeout_s; // for the flows that are yet to come
 	for (uint32_t slot = 0; slot < RECORD_SLOTS; slot++) {
@@ -155,7 +155,7 @@ static void tend_block(struct agent *a, struct record_block *b, bool judges)
 			continue;
 		if (r->unlisted_state == FLOW_FREE)
 			unlisted_note_reuse(a, r);
-		else if (has_expired(a, r, a->meters->items[r->meter].key.vip) || (judges && is_forbidden(a, r)))
+		else if (has_expired(a, r, a->meters->items[r->meter].key.vip) || (reviews && is_forbidden(a, r)))
 			end(a, r);
 		else if (r->seen_s + timeout_s(a, r) < b->due_s)
 			b->due_s = r->seen_s + timeout_s(a, r);
@@ -171,26 +171,26 @@ static uint32_t find_least_timeout_s(const struct flow_idles *idles)
 	return least;
 }
 
-void unlisted_tend(struct agent *a, uint64_t elapsed_us)
+void unlisted_expire(struct agent *a, uint64_t elapsed_us)
 {
 	struct news_reader *n = &a->news;
 	const uint32_t n_blocks = record_table_count_blocks(a->records);
 	if (n->serial != a->config->serial) {
 		n->serial = a->config->serial;
-		n->n_to_judge = n_blocks;
+		n->n_to_review = n_blocks;
 		n->least_timeout_s = find_least_timeout_s(&a->config->idles);
 	}
 	if (!unlisted_has_open_flows(a)) {
 		n->empty_s = a->flows.now_s;
-		n->n_to_judge = 0;
+		n->n_to_review = 0;
 		return;
 	}
-	if (n->n_to_judge == 0 && a->flows.now_s < n->empty_s + n->least_timeout_s)
+	if (n->n_to_review == 0 && a->flows.now_s < n->empty_s + n->least_timeout_s)
 		return;
 	for (uint64_t i = 0; i <= n_blocks * elapsed_us / FLOW_SWEEP_US; i++) {
-		n->tended = (n->tended + 1) % n_blocks;
-		tend_block(a, record_table_block(a->records, n->tended * RECORD_SLOTS), n->n_to_judge > 0);
-		n->n_to_judge -= n->n_to_judge > 0;
+		n->expired = (n->expired + 1) % n_blocks;
+		expire_block(a, record_table_block(a->records, n->expired * RECORD_SLOTS), n->n_to_review > 0);
+		n->n_to_review -= n->n_to_review > 0;
 	}
 }
 

@@ -25,7 +25,7 @@ struct flow_entry *unlisted_add_entry(struct agent *a, struct shared_record *r, 
 struct flow_entry *unlisted_list(struct agent *a, struct shared_record *r);
 
 // Goes through as many records as are due after this time, and ends the flows that have expired or are forbidden.
-void unlisted_tend(struct agent *a, uint64_t elapsed_us);
+void unlisted_expire(struct agent *a, uint64_t elapsed_us);
 
 // Lists a datagram flow if it is so recent that the machine may send another answer.
 void unlisted_save(struct agent *a, struct shared_record *r);

@@ -270,8 +270,8 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e)
 }
 
 // A flood can fill the table, but cannot close a wall.
-void metering_on_turned_away(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
-                             enum traffic_outcome outcome)
+void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
+                          enum traffic_outcome outcome)
 {
 	const enum credibility at_best = outcome == TRAFFIC_WALLED ? CREDIBLE_LIKELY : CREDIBLE_HARDLY;
 	const enum credibility credibility = attempt.fits_a_client ? at_best : CREDIBLE_NOT;
@@ -293,7 +293,7 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 		hash_mix64(p->hash + (is_tcp ? metering_isn_of(p, IP_PROTO_TCP) : a->flows.now_s / EVIDENCE_PERIOD_S));
 	const uint16_t number = metering_meter_of_endpoint(a, t);
 	if (number != METER_NONE && !recent_note(&a->meters->dropped, attempt))
-		metering_on_turned_away(a, number, t->remote, metering_attempt_of(p, p->ip.protocol), outcome);
+		metering_on_rejected(a, number, t->remote, metering_attempt_of(p, p->ip.protocol), outcome);
 }
 
 void metering_sample(const struct agent *a, struct dip_sample *sample)

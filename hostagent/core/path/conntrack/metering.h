@@ -12,12 +12,6 @@
 #include "hostagent/core/path/packet/packet.h"
 #include "hostagent/core/path/state/state.h"
 
-// What a client's first packet says of it.
-struct attempt {
-	uint32_t isn;
-	bool fits_a_client;
-};
-
 static HOT_PATH void metering_count(struct agent *a, size_t meter, enum flow_direction direction, uint32_t n_packets,
                                     uint32_t n_bytes)
 {
@@ -91,8 +85,8 @@ void metering_on_asked(struct agent *a, const struct flow_entry *e, struct attem
 void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client, uint32_t took_us);
 
 // A connection has got no flow. METER_NONE is fine.
-void metering_on_turned_away(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
-                             enum traffic_outcome outcome);
+void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
+                          enum traffic_outcome outcome);
 
 // The client has sent another SYN.
 void metering_on_syn(struct agent *a, const struct flow_entry *e, uint32_t isn);

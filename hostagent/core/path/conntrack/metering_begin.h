@@ -1,7 +1,6 @@
 // How a new flow finds its meter and begins its handshake (metering.h). It is inline for the burst path of SYNs.
 #pragma once
 
-#include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/packet/addresses.h"
 
 #define TICK_US 32u

@@ -110,10 +110,10 @@ struct flow_room {
 struct news_reader {
 	struct mono_time began; // the last round
 	uint32_t at; // the place where that round goes on; 0: it has ended
-	uint32_t tended; // the last block in which flows were expired
+	uint32_t expired; // the last block in which flows were expired
 	uint64_t n_read; // records
 	uint64_t serial; // of the configuration by which unlisted flows are judged
-	uint32_t n_to_judge; // blocks
+	uint32_t n_to_review; // blocks
 	uint32_t least_timeout_s; // of that configuration's datagram flows
 	uint32_t empty_s; // when there were last no open flows
 	bool knows_of_refusals; // the port entries do
