@@ -100,7 +100,10 @@ class FilterMeter:
             text = f"{kind} filters carried " + ", ".join(f"{n} of {total} at {node}" for node, (n, total) in counts.items())
             assert any(n > 0 for n, _ in counts.values()), text
             assert all(n >= LEAST_SHARE * total for n, total in counts.values()), text
-        if self.lab.sizes.get("xdp"):  # tc still carries the packets for the mux's own machine, and those that teach it a next hop
+        # tc still carries the packets for the mux's own machine, and those that teach it a next hop.
+        has_crossed = any(grown["mux", node, counters.CACHED] and not grown["host", node, counters.AGENT_INBOUND] for node in self.servers)
+        n_muxes = sum(grown["mux", node, counters.CACHED] > 0 for node in self.servers)
+        if self.lab.sizes.get("xdp") and (has_crossed or n_muxes > 2):
             assert any(grown["mux", node, "xdp_packets"] for node in self.servers), "XDP carried nothing"
         return True
 

@@ -2,7 +2,6 @@
 
 import json
 import pathlib
-import re
 import signal
 import subprocess
 
@@ -81,7 +80,7 @@ class OnVeth(XdpTest):
         self.assert_uses_xdp()
         self.assertNotEqual(self.program_id(), first)
         monitor.terminate()
-        self.assertEqual({bool(re.search("LOWER_UP.* xdp ", line)) for line in monitor.communicate()[0].splitlines()}, {True})
+        self.assertRegex(monitor.communicate()[0], r"\A(.*LOWER_UP.* xdp.*\n)+\Z")
 
         for option in ("--release", "--clean-up"):
             self.processes[MUX].kill()
@@ -144,7 +143,7 @@ class OnVeth(XdpTest):
             self.set_xdp(False)
             self.replace(MUX, old, by)
             self.assert_carried("cached_packets")
-        self.publish(dips=TWO, deny=[f"{CLIENT[0]}/32"])
+        self.publish(dips=TWO[:1], deny=[f"{CLIENT[0]}/32"])
         self.assert_dropped(self.kept[0], "mux", "drop_access_denied")
 
 
