@@ -12,6 +12,7 @@
 #include "common/io/long_work.h"
 
 enum {
+	PAGE_BYTES_MIN = 4096,
 	SLOTS_PER_FLOW = 2,
 	CALM_SHARE = 8, // a port that is not busy takes CALM_FLOW_S to fill this part of the table
 	CALM_FLOW_S = 256,
@@ -117,6 +118,9 @@ static int add_large_part(struct reply_tables *r)
 		                 __ATOMIC_RELEASE);
 	if (r->records.large == NULL)
 		return errno;
+	const volatile uint8_t *bytes = (const uint8_t *)r->records.large;
+	for (size_t i = 0; i < r->records.n_large * sizeof *r->records.large; i += PAGE_BYTES_MIN)
+		(void)bytes[i]; // newer kernels map each page at its first use, which would stall the worker
 	return -bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &r->large_fd, BPF_ANY);
 }
 

@@ -153,6 +153,16 @@ static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
 	return e == NULL || e->keeps_clients;
 }
 
+// A tuple can lose its record before its flow ends. Does the filters' new flow amount to the same?
+static bool continues(const struct news *n, const struct flow_entry *flow)
+{
+	const uint32_t states = 1u << FLOW_SYN | 1u << FLOW_SYN_ACK | 1u << FLOW_UDP_IN | 1u << FLOW_UDP;
+	if ((states >> flow_entry_state(flow) & 1) == 0 || flow_entry_has_shown_port(flow))
+		return false;
+	return addr_ref_equal(flow->dip, n->tuple.dip) && flow->dip_port == n->tuple.dip_port &&
+	       flow_entry_is_as_is(flow) == n->tuple.as_is;
+}
+
 // These two return the flow's meter.
 static uint16_t open_flow(struct agent *a, const struct news *n)
 {
@@ -194,7 +204,7 @@ static uint16_t follow_flow(struct agent *a, const struct news *n)
 			r->permit = 0;
 		return metering_meter_of_endpoint(a, &n->tuple);
 	}
-	if (opens) // the tuple has lost its earlier record, and the worker may translate it otherwise
+	if (opens && !continues(n, flow))
 		r->permit = 0;
 	apply_events(a, n, flow_to_change(a, flow), false);
 	return metering_meter_of(a, flow);
