@@ -170,8 +170,8 @@ uint32_t record_table_find_news(const struct record_table *t, uint32_t place, st
 	const uint32_t end = record_table_count_blocks(t) * RECORD_SLOTS;
 	uint32_t groups[RECORD_BATCH_GROUPS + RECORD_GROUPS];
 	uint32_t n = 0;
-	for (; n < RECORD_BATCH_GROUPS && place < end; place += RECORD_SLOTS) {
-		uint64_t *word = &t->signs[place / RECORD_SLOTS].word;
+	for (; n < RECORD_BATCH_GROUPS && place < end; place += RECORD_SIGNED_SLOTS) {
+		uint64_t *word = &t->signs[place / RECORD_SIGNED_SLOTS].word;
 		if (__atomic_load_n(word, __ATOMIC_RELAXED) == 0)
 			continue;
 		for (uint64_t signs = __atomic_exchange_n(word, 0, __ATOMIC_SEQ_CST); signs != 0;)
@@ -192,7 +192,7 @@ bool record_table_has_news(const struct record_table *t, uint32_t place)
 
 void record_table_postpone(const struct record_table *t, uint32_t place)
 {
-	uint8_t *sign = &t->signs[place / RECORD_SLOTS].of_groups[place / RECORD_GROUP_SLOTS % RECORD_GROUPS];
+	uint8_t *sign = &t->signs[place / RECORD_SIGNED_SLOTS].of_groups[place / RECORD_GROUP_SLOTS % RECORD_GROUPS];
 	__atomic_store_n(sign, true, __ATOMIC_RELAXED);
 }
 

@@ -59,14 +59,14 @@ struct record_reading {
 	uint64_t events;
 };
 
-enum { RECORD_BATCH_GROUPS = 8, RECORD_BATCH_MAX = RECORD_BATCH_GROUPS * RECORD_GROUP_SLOTS + RECORD_SLOTS };
+enum { RECORD_BATCH_GROUPS = 8, RECORD_BATCH_MAX = RECORD_BATCH_GROUPS * RECORD_GROUP_SLOTS + RECORD_SIGNED_SLOTS };
 
 struct record_batch {
 	uint32_t n;
 	uint32_t places[RECORD_BATCH_MAX];
 };
 
-// Finds some places that have news, from the block at `place` on. The caller reads or postpones each of them.
+// Finds some places that have news, from `place` on. The caller reads or postpones each of them.
 // Returns the place at which to go on, or 0 at the end of the table.
 uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch);
 

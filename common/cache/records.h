@@ -128,8 +128,10 @@ RECORD_INLINE bool record_is_over(const struct shared_record *r)
 
 // ---- Blocks ----
 
-enum { RECORD_WAYS = 8, RECORD_SETS = 64, RECORD_SLOTS = RECORD_WAYS * RECORD_SETS };
-enum { RECORD_SMALL_BLOCKS = 128 }; // that the table always has. The agent adds its large part when those are crowded
+// A block's slots fill eight pages, whose entries share one cache line of the page table. Smaller blocks would double
+// the time of a lookup in a large table.
+enum { RECORD_WAYS = 8, RECORD_SETS = 512, RECORD_SLOTS = RECORD_WAYS * RECORD_SETS };
+enum { RECORD_SMALL_BLOCKS = 16 }; // that the table always has. The agent adds its large part when those are crowded
 enum { NO_RECORD = -1 };
 
 enum record_news { NEWS_NONE, NEWS_UNREAD, NEWS_BEING_READ };
@@ -152,13 +154,18 @@ struct record_block {
 	_Alignas(128) struct shared_record records[RECORD_SLOTS];
 };
 
-// Which groups of a block's slots have news. These lie side by side, so the worker finds news without reading blocks.
-enum { RECORD_GROUP_SLOTS = 64, RECORD_GROUPS = RECORD_SLOTS / RECORD_GROUP_SLOTS };
+// Which groups of slots have news. These lie side by side, so the worker finds news without reading blocks.
+enum { RECORD_GROUP_SLOTS = 64, RECORD_GROUPS = 8, RECORD_SIGNED_SLOTS = RECORD_GROUPS * RECORD_GROUP_SLOTS };
 
 union record_signs {
 	uint8_t of_groups[RECORD_GROUPS];
 	uint64_t word;
 };
+
+RECORD_INLINE uint32_t record_count_signs(uint32_t n_large_blocks)
+{
+	return (RECORD_SMALL_BLOCKS + n_large_blocks) * (RECORD_SLOTS / RECORD_SIGNED_SLOTS);
+}
 
 enum { RECORD_TICKS_PER_S = 60 };
 
@@ -202,7 +209,7 @@ RECORD_INLINE uint32_t record_block_of(uint64_t hash, uint32_t n_blocks)
 // The first slot of the hash's set in one half of its block.
 RECORD_INLINE uint32_t record_set_of(uint64_t hash, uint32_t half)
 {
-	return (half * RECORD_SETS / 2 + (uint32_t)(hash >> (32 + 5 * half)) % (RECORD_SETS / 2)) * RECORD_WAYS;
+	return (half * RECORD_SETS / 2 + (uint32_t)(hash >> (32 + 8 * half)) % (RECORD_SETS / 2)) * RECORD_WAYS;
 }
 
 // Returns the slot with the hash's tag, or NO_RECORD. The caller compares the tuple.

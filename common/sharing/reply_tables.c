@@ -57,7 +57,7 @@ bool reply_tables_map(struct reply_tables *r, uint64_t now_ns)
 	struct record_table *t = &r->records;
 	t->loaded = record_tick(now_ns);
 	t->small = map_array(map_fd(r, "small_records"), RECORD_SMALL_BLOCKS, sizeof *t->small);
-	t->signs = map_array(map_fd(r, "record_signs"), RECORD_SMALL_BLOCKS + t->n_large, sizeof *t->signs);
+	t->signs = map_array(map_fd(r, "record_signs"), record_count_signs(t->n_large), sizeof *t->signs);
 	return t->small != NULL && t->signs != NULL;
 }
 
@@ -66,7 +66,7 @@ void reply_tables_fini(struct reply_tables *r)
 	const struct record_table *t = &r->records;
 	unmap_array(t->small, RECORD_SMALL_BLOCKS, sizeof *t->small);
 	unmap_array(t->large, t->n_large, sizeof *t->large);
-	unmap_array(t->signs, RECORD_SMALL_BLOCKS + t->n_large, sizeof *t->signs);
+	unmap_array(t->signs, record_count_signs(t->n_large), sizeof *t->signs);
 	if (r->aliases_fd != 0)
 		close(r->aliases_fd);
 	if (r->large_fd != 0)

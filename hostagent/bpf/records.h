@@ -151,12 +151,12 @@ static __always_inline void raise_news(const struct flow *f)
 	volatile __u8 *news = &f->block->news[slot_of(f->place)];
 	if (*news == NEWS_UNREAD)
 		return;
-	union record_signs *signs = bpf_map_lookup_elem(&record_signs, &(__u32){ f->place / RECORD_SLOTS });
+	union record_signs *signs = bpf_map_lookup_elem(&record_signs, &(__u32){ f->place / RECORD_SIGNED_SLOTS });
 	if (signs == NULL)
 		return;
 	*news = NEWS_UNREAD;
 	add_in_order(&f->record->events, 0);
-	volatile __u8 *sign = &signs->of_groups[slot_of(f->place) / RECORD_GROUP_SLOTS];
+	volatile __u8 *sign = &signs->of_groups[slot_of(f->place) / RECORD_GROUP_SLOTS % RECORD_GROUPS];
 	if (!*sign)
 		*sign = true;
 }

@@ -12,7 +12,7 @@ enum { TEST_CACHE_CELLS = 8192, TEST_CACHE_CPUS = 2 };
 static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 {
 	static struct record_block no_records[RECORD_SMALL_BLOCKS];
-	static union record_signs no_signs[RECORD_SMALL_BLOCKS];
+	static union record_signs no_signs[RECORD_SMALL_BLOCKS * RECORD_SLOTS / RECORD_SIGNED_SLOTS];
 	static const struct record_table records = { .small = no_records, .signs = no_signs };
 	const uint32_t n_sets = n_entries / CACHE_WAYS;
 	return (struct cache_memory){ .head = memory_array(1, sizeof(struct cache_head)),
