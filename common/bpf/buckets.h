@@ -25,6 +25,16 @@ static __always_inline __u64 hash_flow(const struct cache_key *key, int is_ip6, 
 	return flow_hash_words(addrs, is_of_client ? 0 : rest, board->hash_seed);
 }
 
+static __always_inline __u32 read_owner(__u32 at, bool is_narrow, __u32 bucket)
+{
+	if (is_narrow) {
+		const union cache_cell *cell = find_cell(at + 1 + bucket / CELL_NARROW_OWNERS);
+		return cell != NULL ? cell->narrow_owners[bucket % CELL_NARROW_OWNERS] : 0;
+	}
+	const union cache_cell *cell = find_cell(at + 1 + bucket / CELL_OWNERS);
+	return cell != NULL ? cell->owners[bucket % CELL_OWNERS] : 0;
+}
+
 // Returns the value that the table at this cell has for the bucket of a flow.
 static __always_inline __u32 owner_of(__u32 at, const struct cache_key *key, int is_ip6)
 {
@@ -32,8 +42,5 @@ static __always_inline __u32 owner_of(__u32 at, const struct cache_key *key, int
 	if (head == NULL)
 		return 0;
 	const __u32 bucket = flow_bucket(hash_flow(key, is_ip6, head->table.is_by_client), head->table.n_buckets);
-	const union cache_cell *owners = find_cell(at + 1 + head->table.n_dips + bucket / CELL_OWNERS);
-	if (owners == NULL)
-		return 0;
-	return owners->owners[bucket % CELL_OWNERS];
+	return read_owner(at, head->table.is_narrow, bucket);
 }

@@ -7,13 +7,13 @@
 
 _Static_assert(sizeof(union cache_cell) == CELL_ROOTS * sizeof(uint32_t), "the roots of a list lie side by side");
 
-bool cells_init(struct cells *c, union cache_cell *items, uint32_t n)
+bool cells_init(struct cells *c, union cache_cell *items, uint32_t n, uint32_t n_max)
 {
 	c->items = items;
 	c->n = n;
 	c->n_too_many = UINT32_MAX;
 	c->next_line = 1; // cell 0 means "none"
-	c->used_lines = memory_array(n / CELLS_PER_LINE / 64 + 1, sizeof *c->used_lines);
+	c->used_lines = memory_array(n_max / CELLS_PER_LINE / 64 + 1, sizeof *c->used_lines);
 	return c->used_lines != NULL;
 }
 
@@ -23,6 +23,21 @@ void cells_fini(struct cells *c)
 }
 
 // ---- Room ----
+
+void cells_grow(struct cells *c, uint32_t n)
+{
+	if (n == c->n)
+		return;
+	c->n = n;
+	c->n_too_many = UINT32_MAX;
+	c->has_refused = false;
+}
+
+bool cells_are_short(const struct cells *c)
+{
+	const uint32_t n_free = c->n - c->n_used;
+	return c->has_refused || (n_free < c->n / 2 && n_free < CELLS_PER_CHUNK / 2);
+}
 
 static uint32_t lines_for(uint32_t n_cells)
 {
@@ -61,16 +76,25 @@ static void flip_lines(struct cells *c, uint32_t first, uint32_t n_lines)
 		c->used_lines[line / 64] ^= 1ull << line % 64;
 }
 
+// 0: there is no room.
+static uint32_t choose_line(struct cells *c, uint32_t n_cells)
+{
+	if (n_cells > (c->n - c->n_used) / 2 || n_cells >= c->n_too_many)
+		return 0;
+	uint32_t line = find_gap(c, c->next_line, lines_for(n_cells));
+	if (line == 0)
+		line = find_gap(c, 1, lines_for(n_cells));
+	if (line == 0)
+		c->n_too_many = n_cells;
+	return line;
+}
+
 uint32_t cells_allocate(struct cells *c, uint32_t n)
 {
 	const uint32_t n_lines = lines_for(n);
-	if (n > (c->n - c->n_used) / 2 || n >= c->n_too_many)
-		return 0;
-	uint32_t line = find_gap(c, c->next_line, n_lines);
-	if (line == 0)
-		line = find_gap(c, 1, n_lines);
+	const uint32_t line = choose_line(c, n);
 	if (line == 0) {
-		c->n_too_many = n;
+		c->has_refused = true;
 		return 0;
 	}
 	const uint32_t first = line * CELLS_PER_LINE;
@@ -156,10 +180,33 @@ void cells_sweep(struct cells *c)
 
 uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table)
 {
-	const uint32_t first = add_block(c, id, 1 + table.n_dips + (table.n_buckets + CELL_OWNERS - 1) / CELL_OWNERS);
+	const uint32_t n_of_dips = table.is_ip4 ? (table.n_dips + CELL_DIPS4 - 1) / CELL_DIPS4 : table.n_dips;
+	const uint32_t first = add_block(c, id, cache_dips_offset(table.n_buckets, table.is_narrow) + n_of_dips);
 	if (first != 0)
 		c->items[first].table = table;
 	return first;
+}
+
+static union cache_cell *dips_of(const struct cells *c, uint32_t table)
+{
+	const struct cache_table *t = &c->items[table].table;
+	return &c->items[table + cache_dips_offset(t->n_buckets, t->is_narrow)];
+}
+
+struct cache_dip cells_get_dip(const struct cells *c, uint32_t table, uint32_t i)
+{
+	if (c->items[table].table.is_ip4)
+		return cache_dip_of4(dips_of(c, table)[i / CELL_DIPS4].dips4[i % CELL_DIPS4]);
+	return dips_of(c, table)[i].dip;
+}
+
+void cells_set_dip(struct cells *c, uint32_t table, uint32_t i, struct cache_dip dip)
+{
+	union cache_cell *dips = dips_of(c, table);
+	if (c->items[table].table.is_ip4)
+		dips[i / CELL_DIPS4].dips4[i % CELL_DIPS4] = (struct cache_dip4){ (uint32_t)(dip.way[1] >> 32), dip.ref };
+	else
+		dips[i].dip = dip;
 }
 
 uint32_t cells_put_limits(struct cells *c, const struct cache_limits *limits)

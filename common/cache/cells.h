@@ -18,13 +18,20 @@ struct cells {
 	uint32_t n_too_many; // no gap has so many cells
 	uint32_t next_line; // at which the search for a gap begins
 	uint32_t newest; // the last block since the last sweep
+	bool has_refused; // since it last grew
 	uint64_t *used_lines; // a bit for each
 	uint32_t chains[CELL_CHAINS]; // of blocks, by their ids
 };
 
-// `c` is zeroed. False: out of memory.
-bool cells_init(struct cells *c, union cache_cell *items, uint32_t n);
+// `c` is zeroed. `items` may grow to n_max cells. False: out of memory.
+bool cells_init(struct cells *c, union cache_cell *items, uint32_t n, uint32_t n_max);
 void cells_fini(struct cells *c);
+
+// There are n cells now.
+void cells_grow(struct cells *c, uint32_t n);
+
+// Should there be more?
+bool cells_are_short(const struct cells *c);
 
 // Returns the first of n zeroed cells, which share no cache line with others. 0: there is no room.
 uint32_t cells_allocate(struct cells *c, uint32_t n);
@@ -36,14 +43,19 @@ uint32_t cells_put_list(struct cells *c, const struct access_list *list);
 uint32_t cells_put_limits(struct cells *c, const struct cache_limits *limits);
 uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table); // the caller fills DIPs and owners
 
-static inline struct cache_dip *cells_dip(const struct cells *c, uint32_t table, uint32_t i)
+struct cache_dip cells_get_dip(const struct cells *c, uint32_t table, uint32_t i);
+void cells_set_dip(struct cells *c, uint32_t table, uint32_t i, struct cache_dip dip);
+
+// They lie side by side.
+static inline void *cells_owners(const struct cells *c, uint32_t table)
 {
-	return &c->items[table + 1 + i].dip;
+	return &c->items[table + 1];
 }
 
+// Of a table that is not narrow.
 static inline uint16_t *cells_owner(const struct cells *c, uint32_t table, uint32_t bucket)
 {
-	return &c->items[table + 1 + c->items[table].table.n_dips + bucket / CELL_OWNERS].owners[bucket % CELL_OWNERS];
+	return (uint16_t *)cells_owners(c, table) + bucket;
 }
 
 // A block of 0 is fine.

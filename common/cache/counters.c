@@ -50,6 +50,13 @@ void counters_free(struct counters *c, uint32_t ref)
 	cells_free(c->cells, cache_counters_cell(ref, 0), count_cells(c, ref));
 }
 
+// The CPU fetches further lines by itself.
+void counters_prefetch(const struct counters *c, uint32_t ref)
+{
+	__builtin_prefetch(&c->cells->items[cache_counters_cell(ref, 0)]);
+	__builtin_prefetch(&c->cells->items[cache_counters_cell(ref, 1)]);
+}
+
 struct cache_counters counters_read(const struct counters *c, uint32_t ref)
 {
 	struct cache_counters sum = { 0 };

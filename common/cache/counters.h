@@ -27,6 +27,8 @@ uint32_t counters_allocate(struct counters *c, bool is_per_cpu);
 void counters_retire(struct counters *c, uint32_t ref);
 void counters_free(struct counters *c, uint32_t ref);
 
+void counters_prefetch(const struct counters *c, uint32_t ref);
+
 // The sums of all CPUs.
 struct cache_counters counters_read(const struct counters *c, uint32_t ref);
 

@@ -12,16 +12,18 @@ enum {
 	RIVAL_ODDS = 8, // one in so many packets of other flows takes a slot that is warming up
 	REFUSED_PACKETS = 56, // that a refused flow sends on top before its next trial
 	CLOSED_SWEEPS = 2, // until a closed entry is free, since a filter may still be reading it
+	COUNT_BATCH = 32,
 	IDLE_SWEEPS = CACHE_IDLE_US / CACHE_SWEEP_US,
 };
 
 // What only the worker knows of an entry.
 struct note {
 	struct cache_counters counted;
-	uint32_t counters; // as in the entry, which the sweep of an idle one need not read
+	uint32_t counters; // as in the entry, which a sweep then need not read
 	uint32_t n_packets; // that the filters have counted since the last sweep
 	struct cache_cookie cookie;
 	bool is_rated; // n_packets has been read. A copy that the running sweep has made only seems to be quiet
+	bool is_closed;
 	bool is_volatile;
 	bool has_packets; // the worker has seen some since the last sweep
 	uint16_t n_quiet_sweeps; // since the last packet, or since it was closed
@@ -67,7 +69,8 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 	if (c == NULL)
 		return NULL;
 	c->notes = memory_array(n_places, sizeof *c->notes);
-	if (c->notes == NULL || !cells_init(&c->cells, memory->cells, memory->n_cells)) {
+	const uint32_t max_cells = memory->n_cells + memory->max_chunks * CELLS_PER_CHUNK;
+	if (c->notes == NULL || !cells_init(&c->cells, memory->cells, memory->n_cells, max_cells)) {
 		flow_cache_destroy(c);
 		return NULL;
 	}
@@ -138,12 +141,39 @@ static uint64_t hash_of(const struct flow_cache *c, const struct cache_key *key)
 // `key` NULL finds a free place.
 static uint32_t find(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
 {
-	const uint32_t first = cache_set_of(hash, c->memory.n_sets) * CACHE_WAYS;
 	const uint16_t tag = key != NULL ? cache_tag_of(hash) : CACHE_FREE;
-	for (uint32_t place = first; place < first + CACHE_WAYS; place++)
-		if (*tag_at(c, place) == tag && (key == NULL || cache_key_equal(&entry_at(c, place)->key, key)))
-			return place;
+	for (uint32_t probe = 0; probe < CACHE_PROBES; probe++) {
+		const uint32_t set = cache_probed_set_of(hash, probe, c->memory.n_sets);
+		for (uint32_t i = 0; i < CACHE_WAYS; i++) {
+			const uint32_t place = set * CACHE_WAYS + (cache_way_of(hash) + i) % CACHE_WAYS;
+			if (*tag_at(c, place) == tag && (key == NULL || cache_key_equal(&entry_at(c, place)->key, key)))
+				return place;
+		}
+		if (key != NULL && c->memory.sets[set].n_passed == 0)
+			break;
+	}
 	return NO_PLACE;
+}
+
+// The entry that the filters use for this key.
+static uint32_t find_covering(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
+{
+	const uint32_t place = find(c, hash, key);
+	if (place != NO_PLACE || key->action != CACHE_WRAP)
+		return place;
+	const struct cache_key of_range = cache_range_key(key);
+	return find(c, hash_of(c, &of_range), &of_range);
+}
+
+static void count_in_passed_sets(const struct flow_cache *c, uint32_t place, int change)
+{
+	const uint64_t hash = hash_of(c, &entry_at(c, place)->key);
+	for (uint32_t probe = 0; probe < CACHE_PROBES; probe++) {
+		const uint32_t set = cache_probed_set_of(hash, probe, c->memory.n_sets);
+		if (set == place / CACHE_WAYS)
+			return;
+		c->memory.sets[set].n_passed += (uint32_t)change;
+	}
 }
 
 // The first place from this one on that is not free.
@@ -159,7 +189,7 @@ static uint32_t next_used(const struct flow_cache *c, uint32_t place)
 
 const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key)
 {
-	const uint32_t place = find(c, hash_of(c, key), key);
+	const uint32_t place = find_covering(c, hash_of(c, key), key);
 	return place != NO_PLACE ? entry_at(c, place) : NULL;
 }
 
@@ -190,18 +220,34 @@ static uint32_t find_conditions(const struct flow_cache *c, const struct cache_k
 static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 {
 	uint32_t found = find_conditions(c, &e->key, e->addr, e->ports);
-	for (uint32_t i = 0; e->table != 0 && i < c->cells.items[e->table].table.n_dips; i++)
-		found |= find_conditions(c, &e->key, cells_dip(&c->cells, e->table, i)->way, e->ports);
+	for (uint32_t i = 0; e->table != 0 && i < c->cells.items[e->table].table.n_dips; i++) {
+		const struct cache_dip dip = cells_get_dip(&c->cells, e->table, i);
+		found |= find_conditions(c, &e->key, dip.way, e->ports);
+	}
+	if (cache_key_is_range(&e->key) && (uint8_t)c->capture->port == (uint8_t)(e->key.ports >> 16))
+		found |= c->capture->conditions & CAPTURE_PORT;
 	if (e->key.action == CACHE_UNWRAP || e->key.action == CACHE_SERVE) // the tunnel names the DIP
 		found |= c->capture->conditions & CAPTURE_DIP;
 	return found == c->capture->conditions;
 }
 
+// Uses the chunks of cells that have come, and returns whether it has asked for another one.
+static bool await_cells(struct flow_cache *c)
+{
+	struct cache_growth *g = &c->memory.board->growth;
+	const uint32_t n_chunks = __atomic_load_n(&g->n_chunks, __ATOMIC_ACQUIRE);
+	cells_grow(&c->cells, c->memory.n_cells + n_chunks * CELLS_PER_CHUNK);
+	if (!cells_are_short(&c->cells) || n_chunks == c->memory.max_chunks)
+		return false;
+	__atomic_store_n(&g->n_wanted, n_chunks + 1, __ATOMIC_RELAXED);
+	return !__atomic_load_n(&g->has_failed, __ATOMIC_RELAXED);
+}
+
 static enum punt_reason run_trial(struct flow_cache *c, struct cache_trial *t)
 {
+	(void)await_cells(c);
 	t->cells = &c->cells;
 	const enum punt_reason refusal = c->program.decide(c->program.user, t);
-	c->totals.n_without_room += t->lacks_cells;
 	if (refusal == PUNT_NONE && c->capture != NULL && is_captured(c, &t->entry))
 		return PUNT_CAPTURE;
 	return refusal;
@@ -236,9 +282,8 @@ static void renew_deadline(const struct flow_cache *c)
 	__atomic_store_n(&c->memory.head->until_ns, until_ns, __ATOMIC_RELAXED);
 }
 
-static uint16_t owner_of(const struct flow_cache *c, const struct cache_entry *e)
+static uint16_t owner_of(const struct flow_cache *c, const uint64_t vip[2])
 {
-	const uint64_t *vip = e->key.action == CACHE_REPLY ? e->addr : e->key.dst;
 	return (uint16_t)((cache_mix(cache_mix(c->memory.head->seed, vip[0]), vip[1]) >> 32) % CACHE_OWNERS);
 }
 
@@ -263,7 +308,8 @@ static void for_each_block(struct flow_cache *c, const struct cache_entry *e, vo
 static bool open_entry(struct flow_cache *c, const struct cache_trial *t, bool is_per_cpu)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
-	const uint16_t owner = owner_of(c, &t->entry);
+	const uint64_t *vip = t->entry.key.action == CACHE_REPLY ? t->entry.addr : t->entry.key.dst;
+	const uint16_t owner = t->cookie.vip != 0 ? t->cookie.vip % CACHE_OWNERS : owner_of(c, vip);
 	const uint32_t place = find(c, hash, NULL);
 	if (place == NO_PLACE || c->n_owned[owner] >= c->memory.n_sets * CACHE_WAYS - c->totals.n_used)
 		return false;
@@ -281,6 +327,8 @@ static bool open_entry(struct flow_cache *c, const struct cache_trial *t, bool i
 	c->totals.n_used++;
 	c->totals.n_open++;
 	count_in_lane(c, &t->entry.key, 1);
+	count_in_passed_sets(c, place, 1);
+	c->memory.sets[place / CACHE_WAYS].checks[place % CACHE_WAYS] = cache_check_of(hash);
 	renew_deadline(c);
 	__atomic_store_n(tag_at(c, place), cache_tag_of(hash), __ATOMIC_RELEASE);
 	return true;
@@ -310,7 +358,7 @@ static void count_traffic(struct flow_cache *c, uint32_t place)
 		                                   .counts = added.counts,
 		                                   .of_limits = added.of_limits,
 		                                   .n_offered = n_packets,
-		                                   .is_open = *tag_at(c, place) != CACHE_CLOSED };
+		                                   .is_open = !n->is_closed };
 	c->program.count(c->program.user, &traffic);
 }
 
@@ -320,6 +368,8 @@ static void close_entry(struct flow_cache *c, uint32_t place)
 	c->totals.n_open--;
 	counters_retire(&c->counters, c->notes[place].counters);
 	count_in_lane(c, &entry_at(c, place)->key, -1);
+	count_in_passed_sets(c, place, -1);
+	c->notes[place].is_closed = true;
 	c->notes[place].n_quiet_sweeps = 0;
 	count_traffic(c, place);
 }
@@ -349,29 +399,45 @@ static bool open_with_any_counters(struct flow_cache *c, const struct cache_tria
 	return open_entry(c, t, false);
 }
 
-// Opens the entry of a trial, or remembers why there is none. Returns whether there is one.
-static bool conclude_trial(struct flow_cache *c, const struct cache_trial *t, enum punt_reason refusal)
+// Opens the entry of a trial, or remembers why there is none, and when to try again.
+static void conclude_trial(struct flow_cache *c, const struct cache_trial *t, enum punt_reason refusal)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
-	if (refusal == PUNT_NONE && !open_with_any_counters(c, t)) {
-		c->totals.n_without_room++;
+	struct heat *heat = &c->heat[heat_slot_of(hash)];
+	if (refusal == PUNT_NONE && !open_with_any_counters(c, t))
 		refusal = PUNT_CACHE_FULL;
+	const bool lacks_room = refusal == PUNT_CACHE_FULL || t->lacks_cells;
+	if (await_cells(c) && lacks_room) {
+		*heat = (struct heat){ .tag = heat_tag_of(hash), .n = CACHE_HOT_PACKETS - 1 };
+		return;
 	}
-	c->heat[heat_slot_of(hash)] = (struct heat){ .tag = heat_tag_of(hash), .refusal = (uint8_t)refusal };
-	return refusal == PUNT_NONE;
+	c->totals.n_without_room += lacks_room;
+	*heat = (struct heat){ .tag = heat_tag_of(hash), .refusal = (uint8_t)refusal };
+	if (refusal != PUNT_NONE && t->before == NULL)
+		heat->n = -REFUSED_PACKETS;
+}
+
+// A mux's port gets an entry of its own only if its range cannot have one.
+static void try_new_key(struct flow_cache *c, const struct cache_key *key)
+{
+	struct cache_trial trial = { .entry.key = cache_range_key(key) };
+	if (key->action == CACHE_WRAP && run_trial(c, &trial) == PUNT_NONE && open_with_any_counters(c, &trial))
+		return;
+	trial = (struct cache_trial){ .entry.key = *key };
+	conclude_trial(c, &trial, run_trial(c, &trial));
 }
 
 static void repeat_trial(struct flow_cache *c, uint32_t place)
 {
 	const struct cache_entry *e = entry_at(c, place);
-	struct cache_trial trial = { .entry.key = e->key, .before = e };
+	struct cache_trial trial = { .entry = { .key = e->key, .counters = e->counters }, .before = e };
 	const enum punt_reason refusal = run_trial(c, &trial);
 	if (refusal == PUNT_NONE && memcmp(&trial.entry, e, offsetof(struct cache_entry, version)) == 0) {
 		c->notes[place].cookie = trial.cookie;
 		c->notes[place].is_volatile = trial.is_volatile;
 		return;
 	}
-	(void)conclude_trial(c, &trial, refusal); // first, so that the filters always find an entry
+	conclude_trial(c, &trial, refusal); // first, so that the filters always find an entry
 	close_entry(c, place);
 }
 
@@ -465,19 +531,17 @@ static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t has
 	if (starts_over) {
 		heat->n = 0;
 	} else if (++heat->n == CACHE_HOT_PACKETS) {
-		struct cache_trial trial = { .entry.key = *key };
 		heat->n = 0;
 		if (c->totals.n_used == 0) // sweeps rest meanwhile
 			prepare(c);
-		if (!conclude_trial(c, &trial, run_trial(c, &trial)))
-			heat->n = -REFUSED_PACKETS;
+		try_new_key(c, key);
 	}
 }
 
 static void on_packet(struct flow_cache *c, const struct cache_key *key, bool is_boundary)
 {
 	const uint64_t hash = hash_of(c, key);
-	const uint32_t place = is_of_port(key) || c->totals.n_of_flows > 0 ? find(c, hash, key) : NO_PLACE;
+	const uint32_t place = is_of_port(key) || c->totals.n_of_flows > 0 ? find_covering(c, hash, key) : NO_PLACE;
 	if (place == NO_PLACE)
 		warm(c, key, hash, is_boundary);
 	else if (is_boundary)
@@ -525,6 +589,15 @@ void flow_cache_on_sent(struct flow_cache *c)
 	c->n_tickets = 0;
 }
 
+void flow_cache_give_up_order(struct flow_cache *c)
+{
+	for (uint32_t i = 0; i < CACHE_LANES; i++) {
+		volatile struct cache_lane *lane = &c->memory.board->lanes[i];
+		if (lane->last != lane->done)
+			lane->tag++;
+	}
+}
+
 // ---- The causes of punts ----
 
 // Why this key has no entry. PUNT_NONE: it has one.
@@ -532,7 +605,7 @@ static enum punt_reason find_refusal(const struct flow_cache *c, const struct ca
 {
 	const uint64_t hash = hash_of(c, key);
 	const struct heat *heat = &c->heat[heat_slot_of(hash)];
-	if (find(c, hash, key) != NO_PLACE)
+	if (find_covering(c, hash, key) != NO_PLACE)
 		return PUNT_NONE;
 	if (heat->tag != heat_tag_of(hash) || heat->refusal == PUNT_NONE)
 		return PUNT_NO_ENTRY;
@@ -582,7 +655,7 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 	struct note *n = &c->notes[place];
 	const uint32_t n_packets = n->n_packets;
 	const bool is_busy = n_packets != 0 || n->has_packets;
-	if (*tag_at(c, place) == CACHE_CLOSED) {
+	if (n->is_closed) {
 		if (++n->n_quiet_sweeps >= CLOSED_SWEEPS)
 			free_entry(c, place);
 		return;
@@ -594,15 +667,25 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 		close_entry(c, place);
 	else if (is_busy && n->is_volatile)
 		repeat_trial(c, place);
-	if (n->counters != 0 && n->is_rated && *tag_at(c, place) != CACHE_CLOSED)
+	if (n->counters != 0 && n->is_rated && !n->is_closed)
 		move_counters(c, place, n_packets);
 }
 
+// It goes by batches, so that their cache misses overlap.
 void flow_cache_count(struct flow_cache *c)
 {
-	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
-		count_traffic(c, place);
-		c->notes[place].is_rated = true;
+	for (uint32_t place = next_used(c, 0); place != NO_PLACE;) {
+		uint32_t batch[COUNT_BATCH];
+		uint32_t n = 0;
+		for (; n < COUNT_BATCH && place != NO_PLACE; place = next_used(c, place + 1)) {
+			__builtin_prefetch(&c->notes[place].counted);
+			c->notes[place].is_rated = true;
+			batch[n++] = place;
+		}
+		for (uint32_t i = 0; i < n; i++)
+			counters_prefetch(&c->counters, c->notes[batch[i]].counters);
+		for (uint32_t i = 0; i < n; i++)
+			count_traffic(c, batch[i]);
 	}
 }
 
@@ -618,6 +701,7 @@ bool flow_cache_sweep(struct flow_cache *c)
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1))
 		sweep_entry(c, place);
 	cells_sweep(&c->cells);
+	(void)await_cells(c);
 	renew_deadline(c);
 	return true;
 }
@@ -633,6 +717,20 @@ void flow_cache_review_some(struct flow_cache *c, uint16_t traits)
 		repeat_trial(c, place);
 	}
 	c->keeps_other_clients = false;
+}
+
+void flow_cache_review_vips(struct flow_cache *c, uint16_t traits, const struct ip_addr *vips, uint32_t n_vips)
+{
+	bool is_named[CACHE_OWNERS] = { false }; // so that it need not read the other entries
+	for (uint32_t i = 0; i < n_vips; i++)
+		is_named[owner_of(c, (const uint64_t[]){ load64(vips[i].bytes), load64(vips[i].bytes + 8) })] = true;
+	prepare(c);
+	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
+		const struct note *n = &c->notes[place];
+		const bool is_concerned = (n->cookie.traits & traits) != 0 || n->cookie.vip != 0 || is_named[n->owner];
+		if (is_concerned && !n->is_closed)
+			repeat_trial(c, place);
+	}
 }
 
 void flow_cache_review(struct flow_cache *c)

@@ -27,7 +27,8 @@ struct cache_memory {
 	uint32_t n_sets; // 0: there is no cache
 	struct cache_board *board;
 	union cache_cell *cells;
-	uint32_t n_cells;
+	uint32_t n_cells; // at first
+	uint32_t max_chunks; // that may follow them
 	struct cache_pins *pins; // of a mux; NULL: it has none
 	uint32_t n_pin_sets;
 	const struct record_table *records; // of an agent
@@ -42,6 +43,7 @@ struct cache_cookie {
 	uint32_t flow;
 	uint16_t meter;
 	uint16_t traits; // bits for flow_cache_review_some
+	uint32_t vip; // a number for a VIP with many addresses, which have one share of the room; otherwise 0
 };
 
 struct cache_trial {
@@ -105,6 +107,10 @@ enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt
 enum punt_reason flow_cache_refine_by_flow(const struct flow_cache *c, enum punt_reason reason,
                                            const struct cache_key *key);
 
+// The filters carry the next packets of all flows at once, although those may overtake earlier ones. A flow that is
+// faster than the worker would otherwise never return to the kernel.
+void flow_cache_give_up_order(struct flow_cache *c);
+
 // All frames so far have left the worker, so the filters may carry the next packets of their flows.
 void flow_cache_on_sent(struct flow_cache *c);
 
@@ -120,10 +126,13 @@ bool flow_cache_sweep(struct flow_cache *c);
 void flow_cache_review(struct flow_cache *c);
 void flow_cache_review_some(struct flow_cache *c, uint16_t traits);
 
+// Repeats the trials of the entries with one of these traits, of these VIPs, and of a few others. For a mux.
+void flow_cache_review_vips(struct flow_cache *c, uint16_t traits, const struct ip_addr *vips, uint32_t n_vips);
+
 // A key without an entry is fine.
 void flow_cache_close(struct flow_cache *c, const struct cache_key *key);
 
-// NULL: there is none.
+// The entry of this key, or of its range of ports. NULL: there is none.
 const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key);
 
 // The permit of a CACHE_SERVE entry.

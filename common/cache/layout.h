@@ -13,7 +13,7 @@
 
 #define CACHE_DEADLINE_US 60000000u // for which the filters go on without a worker
 
-enum { CACHE_WAYS = 8 };
+enum { CACHE_WAYS = 8, CACHE_PROBES = 16 }; // an entry lies in the first of so many sets that had room
 enum { CACHE_FREE, CACHE_CLOSED, CACHE_FIRST_TAG };
 
 // ---- Entries ----
@@ -70,32 +70,39 @@ struct cache_counters {
 	uint32_t of_limits[CACHE_LIMIT_COUNTS];
 };
 
+// A plain packet to a mux's endpoint needs only the first cache line.
 struct cache_entry {
 	// The worker writes these before the tag, and never changes them.
 	struct cache_key key;
-	uint64_t addr[2];
-	uint32_t ports; // with which the packet leaves
-	uint16_t mtu; // of the packet without its tunnel
-	uint16_t reply_mtu; // of CACHE_SERVE, like the next one
-	uint16_t mss;
-	uint16_t may_open; // the filters also carry packets that begin a flow
 	// The first cells of a bucket table, an access list and a mux's limits. 0: there is none.
 	uint32_t table;
 	uint32_t list;
 	uint32_t limits;
+	uint32_t counters; // their first cell, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
+	uint16_t mtu; // of the packet without its tunnel
+	uint8_t may_open; // the filters also carry packets that begin a flow
+	uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets
 	// While the agent of the server `addr` may be restarting: the table from before, and that DIP as pins name it.
 	uint32_t earlier_table;
 	uint32_t awaited;
+	uint32_t ports; // with which the packet leaves
+	uint64_t addr[2];
+	uint16_t reply_mtu; // of CACHE_SERVE, like the next one
+	uint16_t mss;
 	// The worker changes this whenever it takes back what it has permitted (cache_permit).
 	uint32_t version;
-	uint32_t counters; // their first cell, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
 	struct cache_counts counts;
 };
 
 struct cache_set {
 	uint16_t tags[CACHE_WAYS];
+	uint32_t n_passed; // entries that found this set full. Without any, a search ends here
+	uint32_t checks[CACHE_WAYS]; // more bits of each entry's hash
+	uint32_t padding[3];
 	struct cache_entry entries[CACHE_WAYS];
 };
+
+_Static_assert(sizeof(struct cache_set) == 64 + CACHE_WAYS * 128, "each entry begins a cache line");
 
 // Other versions write zeros over it to stop the cache, so it must keep its size.
 struct cache_head {
@@ -106,8 +113,22 @@ struct cache_head {
 
 // ---- Cells: counters, and copies of bucket tables and access lists (cells.h) ----
 
-enum { CELL_OWNERS = 16, CELL_ROOTS = 8, CELLS_PER_LINE = 2 };
+enum { CELL_OWNERS = 16, CELL_NARROW_OWNERS = 32, CELL_DIPS4 = 4, CELL_ROOTS = 8, CELLS_PER_LINE = 2 };
+enum { CELLS_STEP = 8192, CELLS_PER_CHUNK = 1 << 19, CACHE_SETS_PER_CHUNK = 256 };
 enum { CACHE_PER_CPU = 1 };
+enum { CACHE_BUCKETS_MIN = 1009 }; // common/model/maglev.h
+
+// A cache begins with a cell for each entry, in whole pages. Chunks follow them (common/sharing/cell_chunks.h).
+static inline uint32_t cache_count_first_cells(uint32_t n_sets)
+{
+	return (n_sets * CACHE_WAYS + CELLS_STEP - 1) / CELLS_STEP * CELLS_STEP;
+}
+
+struct cache_growth {
+	uint32_t n_wanted; // chunks. The worker writes this, and the control thread the others
+	uint32_t n_chunks;
+	uint32_t has_failed;
+};
 
 // `ref` is an entry's `counters`.
 static inline uint32_t cache_counters_cell(uint32_t ref, uint32_t cpu)
@@ -125,7 +146,7 @@ struct cache_block {
 	uint32_t older; // among the blocks since the last sweep
 };
 
-// The cells of its DIPs follow it, and then those of its owners. A mux's owners are as in endpoint_table.h. An agent's
+// The cells of its owners follow it, and then those of its DIPs. A mux's owners are as in endpoint_table.h. An agent's
 // table has no DIPs, and an owner is 1 if a flow of that bucket cannot be anywhere else.
 struct cache_table {
 	uint32_t n_buckets;
@@ -133,12 +154,32 @@ struct cache_table {
 	uint16_t n_pinnable; // the first ones; the others are stand-ins
 	uint16_t mark;
 	uint16_t is_by_client;
+	uint8_t is_narrow; // an owner has one byte
+	uint8_t is_ip4; // all ways are, and each DIP is a struct cache_dip4
 };
+
+// The first cell of a table's DIPs, counted from the table's own.
+static inline uint32_t cache_dips_offset(uint32_t n_buckets, bool is_narrow)
+{
+	if (is_narrow)
+		return 1 + (n_buckets + CELL_NARROW_OWNERS - 1) / CELL_NARROW_OWNERS;
+	return 1 + (n_buckets + CELL_OWNERS - 1) / CELL_OWNERS;
+}
 
 struct cache_dip {
 	uint64_t way[2];
 	uint32_t ref; // as pins name it
 };
+
+struct cache_dip4 {
+	uint32_t way;
+	uint32_t ref;
+};
+
+static inline struct cache_dip cache_dip_of4(struct cache_dip4 dip)
+{
+	return (struct cache_dip){ { 0, (uint64_t)dip.way << 32 | 0xffff0000u }, dip.ref };
+}
 
 // The cells of its roots follow it, and then one for each node (common/model/access_list.h).
 struct cache_list {
@@ -170,7 +211,9 @@ union cache_cell {
 	struct cache_block block;
 	struct cache_table table;
 	struct cache_dip dip;
+	struct cache_dip4 dips4[CELL_DIPS4];
 	uint16_t owners[CELL_OWNERS];
+	uint8_t narrow_owners[CELL_NARROW_OWNERS];
 	struct cache_list list;
 	uint32_t roots[CELL_ROOTS];
 	struct cache_node node;
@@ -283,6 +326,7 @@ struct cache_board {
 	uint64_t has_pins; // of a mux. A look into an empty table would still wait for memory
 	struct cache_kept kept[2]; // IPv4, IPv6
 	struct cache_sources sources[2];
+	struct cache_growth growth;
 	struct cache_lane lanes[CACHE_LANES];
 	struct cache_waiter waiters[CACHE_WAITERS];
 	uint64_t report_cursor; // of hostagent/bpf/reports.h
@@ -331,9 +375,26 @@ static inline uint32_t cache_set_of(uint64_t hash, uint32_t n_sets)
 	return (uint32_t)((hash >> 32) * n_sets >> 32);
 }
 
+// The set that follows after so many full ones.
+static inline uint32_t cache_probed_set_of(uint64_t hash, uint32_t probe, uint32_t n_sets)
+{
+	return cache_set_of(hash + probe * (hash << 32), n_sets);
+}
+
+// The way that an entry gets if it is free.
+static inline uint32_t cache_way_of(uint64_t hash)
+{
+	return (uint32_t)(hash >> 32) % CACHE_WAYS;
+}
+
 static inline uint16_t cache_tag_of(uint64_t hash)
 {
 	return (uint16_t)(hash >> 16 | CACHE_FIRST_TAG);
+}
+
+static inline uint32_t cache_check_of(uint64_t hash)
+{
+	return (uint32_t)(hash ^ hash >> 32);
 }
 
 static inline uint32_t cache_lane_of(uint64_t hash)
@@ -355,6 +416,21 @@ static inline struct cache_key cache_port_key(const struct cache_key *k)
 		                       .ports = k->ports & 0xffff0000u,
 		                       .protocol = k->protocol,
 		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
+}
+
+// A *range entry* holds for all ports with the same upper byte. Its key has the first of them, and this source port.
+enum { CACHE_RANGE_PORTS = 256, CACHE_RANGE_MARK = 1 };
+
+static inline struct cache_key cache_range_key(const struct cache_key *k)
+{
+	struct cache_key key = cache_port_key(k);
+	key.ports = (key.ports & 0x00ff0000u) | CACHE_RANGE_MARK;
+	return key;
+}
+
+static inline bool cache_key_is_range(const struct cache_key *k)
+{
+	return k->action == CACHE_WRAP && (uint16_t)k->ports == CACHE_RANGE_MARK;
 }
 
 // A *permit* lets the filters carry one flow by a CACHE_SERVE entry. They keep it in the flow's record, and the

@@ -43,9 +43,31 @@ static __always_inline __u32 follow_pin(const struct visit *v, __u32 is_ip6, __u
 	return 0;
 }
 
-static __always_inline const struct cache_dip *find_dip(__u32 table, __u32 index)
+// `dips` is the first cell of the table's DIPs.
+static __always_inline struct cache_dip read_dip(const struct cache_table *table, __u32 dips, __u32 index)
 {
-	return (const struct cache_dip *)find_cell(table + 1 + index);
+	const union cache_cell *cell = find_cell(dips + (table->is_ip4 ? index / CELL_DIPS4 : index));
+	if (cell == NULL)
+		return (struct cache_dip){ 0 };
+	return table->is_ip4 ? cache_dip_of4(cell->dips4[index % CELL_DIPS4]) : cell->dip;
+}
+
+// It takes no pointer, so that Linux 5.10 checks it only once.
+__noinline __u32 ref_of_dip(__u32 at, __u32 index)
+{
+	const union cache_cell *head = find_cell(at);
+	if (head == NULL)
+		return 0;
+	return read_dip(&head->table, at + cache_dips_offset(head->table.n_buckets, head->table.is_narrow), index).ref;
+}
+
+// The CPU predicts that the entry's hint is right, and so need not wait for the table's head.
+static __always_inline __u32 count_buckets(const struct cache_table *table, __u32 shift)
+{
+	const __u32 hinted = CACHE_BUCKETS_MIN << shift % 16;
+	__u32 difference = hinted ^ table->n_buckets;
+	OPAQUE(difference);
+	return difference == 0 ? hinted : table->n_buckets;
 }
 
 static __always_inline __u32 mark_of_table(__u32 table)
@@ -63,33 +85,35 @@ static __always_inline bool moves_pin(const struct cache_table *table, const str
 }
 
 // Only the worker writes pins, so it gets the packets whose pin must be looked for, passed or moved.
-SUBPROGRAM enum punt_reason choose_dip(__u32 at, const struct visit *v, __u32 is_ip6, struct way *way)
+SUBPROGRAM enum punt_reason choose_dip(__u32 at, __u32 bucket_shift, const struct visit *v, __u32 is_ip6,
+                                       struct way *way)
 {
 	const union cache_cell *head = find_cell(at);
 	if (v == NULL || way == NULL || head == NULL)
 		return PUNT_NO_ENTRY;
-	const __u32 owner = owner_of(at, &v->key, (int)is_ip6);
-	const struct cache_dip *dip = find_dip(at, owner / 2);
-	if (dip == NULL)
-		return PUNT_NO_ENTRY;
+	const struct cache_table *table = &head->table;
+	const __u64 hash = hash_flow(&v->key, (int)is_ip6, table->is_by_client);
+	const __u32 n_buckets = count_buckets(table, bucket_shift);
+	const __u32 owner = read_owner(at, table->is_narrow, flow_bucket(hash, n_buckets));
+	const __u32 dips = at + cache_dips_offset(n_buckets, table->is_narrow);
+	prefetch(find_cell(dips));
+	__u32 index = owner / 2;
 	__u32 hint = 0;
 	__u32 pinned = 0;
 	way->had_others = owner & BUCKET_HAD_OTHERS;
 	if (way->had_others)
 		pinned = follow_pin(v, is_ip6, &hint);
-	if (pinned != 0) {
-		if (dip->ref != pinned && moves_pin(&head->table, v))
-			return PUNT_PIN;
-		if (hint >= head->table.n_pinnable)
-			return PUNT_PIN;
-		dip = find_dip(at, hint);
-		if (dip == NULL || dip->ref != pinned)
-			return PUNT_PIN;
-	}
-	const bool is_at_stand_in = owner / 2 >= head->table.n_pinnable;
-	set_destination(way, dip->way);
 	way->is_pinned = pinned != 0;
-	way->mark = bucket_mark(head->table.mark, is_at_stand_in, way->is_pinned ? PIN_HIT : PIN_NONE);
+	way->mark = bucket_mark(table->mark, index >= table->n_pinnable, way->is_pinned ? PIN_HIT : PIN_NONE);
+	if (pinned != 0) {
+		if (moves_pin(table, v) && ref_of_dip(at, index) != pinned)
+			return PUNT_PIN;
+		if (hint >= table->n_pinnable || ref_of_dip(at, hint) != pinned)
+			return PUNT_PIN;
+		index = hint;
+	}
+	const struct cache_dip dip = read_dip(table, dips, index);
+	set_destination(way, dip.way);
 	if (addr_is_ip6(&way->to) != is_ip6)
 		return PUNT_OTHER_FAMILY;
 	return PUNT_NONE;

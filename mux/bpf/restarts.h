@@ -16,10 +16,7 @@ static __always_inline __u32 find_earlier_dip(__u32 table, const struct visit *v
 	const __u32 pinned = follow_pin(v, is_ip6, &hint);
 	if (pinned != 0)
 		return pinned;
-	const struct cache_dip *owner = find_dip(table, owner_of(table, &v->key, (int)is_ip6) / 2);
-	if (owner == NULL)
-		return 0;
-	return owner->ref;
+	return ref_of_dip(table, owner_of(table, &v->key, (int)is_ip6) / 2);
 }
 
 // A client that repeats a segment shows that the server has really failed.

@@ -58,7 +58,8 @@ static __always_inline enum punt_reason find_way(const struct cache_entry *e, co
 		ret_way->mark = mark_of_table(e->table); // a live agent must look for the connection at the stand-ins
 		return PUNT_NONE;
 	}
-	return choose_dip(e->table, v, p->is_ip6, ret_way);
+	prefetch(find_counters(e->counters, 0));
+	return choose_dip(e->table, e->bucket_shift, v, p->is_ip6, ret_way);
 }
 
 // For a packet that the entry's access list allows.
@@ -83,12 +84,23 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	return PUNT_NONE;
 }
 
+SUBPROGRAM int find_range_place(const struct cache_key *of_flow)
+{
+	const struct cache_head *head = find_head();
+	if (of_flow == NULL || head == NULL)
+		return NO_PLACE;
+	const struct cache_key key = cache_range_key(of_flow);
+	return find_place(&key, cache_hash(&key, head->seed));
+}
+
 // WRAPPED: the packet has its entry and its tunnel.
 SUBPROGRAM enum wrap_outcome decide_wrapping(struct wrapping *w)
 {
 	if (w == NULL)
 		return LEFT;
 	w->place = find_port_place(&w->visit.key);
+	if (w->place == (__u32)NO_PLACE)
+		w->place = find_range_place(&w->visit.key);
 	const struct cache_entry *e = entry_at(w->place);
 	if (e == NULL || is_cache_expired_at(w->now_ns))
 		return punt(w, PUNT_NO_ENTRY);

@@ -183,8 +183,7 @@ const struct mux_tables *workers_publish(struct workers *w, const struct mux_tab
 
 struct review {
 	struct mux_cache *cache;
-	const struct store *store; // NULL: it has not changed
-	const struct avoided *avoided;
+	const struct tables_update *update; // NULL: the tables have not changed
 	bool is_of_leases;
 };
 
@@ -193,8 +192,10 @@ static void review(void *user)
 	const struct review *r = user;
 	if (r->is_of_leases)
 		mux_cache_on_leases(r->cache);
+	else if (r->update != NULL)
+		mux_cache_on_update(r->cache, r->update);
 	else
-		mux_cache_on_change(r->cache, r->store, r->avoided);
+		mux_cache_on_change(r->cache, NULL, NULL);
 }
 
 // A worker that hangs is the watchdog's finding.
@@ -205,9 +206,9 @@ static void await_review(struct workers *w, struct review r)
 		continue;
 }
 
-void workers_review_cache(struct workers *w, const struct store *store, const struct avoided *avoided)
+void workers_review_cache(struct workers *w, const struct tables_update *update)
 {
-	await_review(w, (struct review){ .store = store, .avoided = avoided });
+	await_review(w, (struct review){ .update = update });
 }
 
 void workers_review_leases(struct workers *w)
@@ -220,7 +221,7 @@ void workers_set_captures(struct workers *w, struct capture_tap *const *taps)
 	atomic_store_explicit(&w->captures, taps, memory_order_release);
 	dpdk_rcu_synchronize(&w->rcu);
 	if (taps != NULL)
-		workers_review_cache(w, NULL, NULL);
+		workers_review_cache(w, NULL);
 }
 
 struct port_io_counters workers_read_uplink(struct workers *w)

@@ -99,7 +99,8 @@ void workers_stop(struct workers *w);
 const struct mux_tables *workers_publish(struct workers *w, const struct mux_tables *tables);
 
 // Both return when the flow cache has no entry left that the change has made wrong. They do nothing without a cache.
-void workers_review_cache(struct workers *w, const struct store *store, const struct avoided *avoided);
+// `update` is NULL if only the capture has changed.
+void workers_review_cache(struct workers *w, const struct tables_update *update);
 void workers_review_leases(struct workers *w);
 
 // Gives each worker a tap for a capture; NULL: there is none any more. Returns when no worker uses the ones before.

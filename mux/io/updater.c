@@ -69,10 +69,19 @@ void updater_drop_parts(struct updater *u)
 
 // ---- from step to step ----
 
+static void review_leases(const struct updater *u)
+{
+	long_work_begin();
+	workers_review_leases(u->parts.workers);
+	long_work_end();
+}
+
 static void finish(struct updater *u, int code)
 {
 	if (code == 0)
 		u->lease_version = u->update.lease_version;
+	else if (u->update.leases.n > 0) // some of them may have changed the live maps
+		review_leases(u);
 	u->snat_totals = u->tables.snat;
 	u->is_busy = false;
 	u->is_broken = code != 0;
@@ -169,8 +178,9 @@ static int publish(struct updater *u)
 		addr_handles_collect(u->parts.handles);
 	u->store.version = u->update.to_version;
 	avoidance_on_change(&u->avoidance, &u->store, &u->staged.change);
+	const struct tables_update update = tables_update_of(u);
 	long_work_begin();
-	workers_review_cache(u->parts.workers, &u->store, &u->avoidance.avoided);
+	workers_review_cache(u->parts.workers, &update);
 	long_work_end();
 	if (!u->is_stopping)
 		u->parts.on_published(&u->staged.change, u->parts.user);
@@ -220,11 +230,8 @@ static int apply_objects(struct updater *u)
 static int apply_leases(struct updater *u)
 {
 	warn_of_ignored(snat_maps_apply(&u->tables.snat, &u->update.leases));
-	if (u->update.leases.n > 0) {
-		long_work_begin();
-		workers_review_leases(u->parts.workers);
-		long_work_end();
-	}
+	if (u->update.leases.n > 0)
+		review_leases(u);
 	u->store.version = u->update.to_version;
 	return u->tables.snat.is_incomplete ? ERR_NO_MEMORY : 0;
 }

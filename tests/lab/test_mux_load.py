@@ -1,14 +1,17 @@
 """Neither a limit nor a large site takes a mux's packets out of the kernel."""
 
+import itertools
 import json
 import os
 import pathlib
+import socket
 import time
 
 from classes import long_tier
-from harness import eventually
+from harness import document, eventually
 from test_flow_cache import CacheTest
 from test_punts import assert_all_explained
+from test_sharing import ONE
 
 N_FLOOD = 4000
 
@@ -53,3 +56,22 @@ class MuxLoad(CacheTest):
         self.assertGreater(self.counters()["cache_denied"], N_FLOOD)
         eventually(lambda: not self.counters()["overloaded"], "the overload ends")
         assert_all_explained(self.lab)
+
+    def test_thousands_of_services_with_their_own_backends_stay_in_the_kernel(self):
+        vips, ports = [f"203.0.113.{200 + i}" for i in range(10)], range(1, 251)
+        self.sh("ip route add blackhole 10.128.0.0/16", "router1")
+        for i, vip in enumerate(vips):
+            endpoints = [{"name": f"p{port}", "protocol": "udp", "port": port, "dips": [{"dip": f"10.128.{i}.{port}", "port": 53}]} for port in ports]
+            self.lab.anantactl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps(document(vip, *endpoints)))
+            self.sh(f"ip route replace {vip} via {ONE[0]} metric 1", "router1")
+        client, services = self.socket("client1", vips[0], socket.SOCK_DGRAM), list(itertools.product(vips, ports))
+
+        def send():
+            for service in services:
+                client.sendto(b"?", service)
+
+        eventually(lambda: send() or self.counters()["cache_entries"] >= len(services), "each service has an entry")
+        before = self.counters()
+        eventually(lambda: send() or self.counters()["cached_packets"] >= before["cached_packets"] + 10 * len(services), "the kernel carries them")
+        self.assertLess(self.counters()["punt_warming_up"] - before["punt_warming_up"], len(services))
+        self.assertEqual(self.counters()["cache_full"], 0)

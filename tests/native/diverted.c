@@ -123,7 +123,8 @@ DIVERT(void *, mmap, void *at, size_t n_bytes, int protection, int flags, int fd
 	struct native_map *m = native_map_of(fd);
 	if (m == NULL)
 		return __real_mmap(at, n_bytes, protection, flags, fd, offset);
-	void *memory = flags == MAP_SHARED && offset == 0 ? native_map_mmap(m, n_bytes) : NULL;
+	const int modelled = at != NULL ? MAP_SHARED | MAP_FIXED : MAP_SHARED;
+	void *memory = flags == modelled && offset == 0 ? native_map_mmap(m, at, n_bytes) : NULL;
 	if (memory != NULL)
 		return memory;
 	errno = EINVAL;

@@ -312,10 +312,13 @@ void native_map_close(int fd)
 		first_free_fd = index;
 }
 
-void *native_map_mmap(struct native_map *m, size_t n_bytes)
+void *native_map_mmap(struct native_map *m, void *at, size_t n_bytes)
 {
 	if (!is_mappable(m) || n_bytes > array_bytes(m))
 		return NULL;
+	if (at != NULL)
+		m->values = mremap(m->values, array_bytes(m), array_bytes(m), MREMAP_MAYMOVE | MREMAP_FIXED, at);
+	CHECK(m->values != MAP_FAILED);
 	m->n_references++;
 	return m->values;
 }

@@ -27,7 +27,7 @@ int native_map_create(const struct native_shape *shape, const struct native_shap
 struct native_map *native_map_of(int fd); // NULL: it is no open fd of these maps
 void native_map_close(int fd); // a mapping or a map of maps keeps the map alive
 
-void *native_map_mmap(struct native_map *m, size_t n_bytes); // NULL: the kernel would refuse
+void *native_map_mmap(struct native_map *m, void *at, size_t n_bytes); // NULL: the kernel would refuse
 bool native_map_munmap(const void *memory); // false: it is other memory
 
 // A filter's lookup, which counts as a use. The value stays valid until native_maps_reclaim, as it does under RCU.

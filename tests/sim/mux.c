@@ -187,13 +187,13 @@ void mux_kill(struct sim *s, uint32_t mux)
 	store_init(&s->muxes[mux].store);
 }
 
-static void review_cache(const struct sim *s, struct sim_mux *m)
+static void review_cache(const struct sim *s, struct sim_mux *m, const struct tables_update *update)
 {
 	begin_iteration(s, m->core);
 	if (sim_is_sabotaged(s, "no-staying"))
 		mux_cache_on_change(m->core->cache, NULL, NULL);
 	else
-		mux_cache_on_change(m->core->cache, &m->store, &m->core->avoidance.avoided);
+		mux_cache_on_update(m->core->cache, update);
 	end_iteration(m->core);
 }
 
@@ -212,7 +212,7 @@ static void use_objects(struct sim *s, struct sim_mux *m, const struct distribut
 	CHECK(path_probes_change(&m->core->paths, &m->store, change) == 0);
 	avoidance_on_change(&m->core->avoidance, &m->store, change);
 	if (m->core->cache != NULL)
-		review_cache(s, m);
+		review_cache(s, m, &update);
 	if (m->core->filters != NULL) {
 		filters_follow_store(m->core->filters, &m->store);
 		machine_attach(s, m->core->filters);

@@ -17,7 +17,7 @@ _Static_assert(sizeof(struct cache_pins) == sizeof(struct pin_set) &&
 _Static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can choose each outer source");
 
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
-enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1 };
+enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, IS_IP6 = 1 << 3 };
 
 struct mux_cache {
 	struct flow_cache *flows;
@@ -26,6 +26,7 @@ struct mux_cache {
 	struct mux_punts *punts; // NULL: they are not counted
 	struct kernel_samples kernel_samples;
 	struct kernel_gate gate;
+	bool had_vias; // at the last change
 	const struct store *store; // only during mux_cache_on_change, like the next one
 	const struct avoided *avoided;
 };
@@ -59,29 +60,42 @@ static void put_way(const struct mux_tables *t, struct addr_ref dip, uint64_t re
 	addr_handles_expand(t->handles, vias_way_to(&t->vias, dip), (uint8_t *)ret_way);
 }
 
+static bool has_only_ip4_ways(const struct mux_tables *t, const struct endpoint_dips *dips)
+{
+	for (uint32_t i = 0; i < dips->n; i++)
+		if (addr_ref_is_handle(vias_way_to(&t->vias, dips->items[i])))
+			return false;
+	return true;
+}
+
 // 0: there is no room.
 static uint32_t copy_table(struct cells *cells, const struct mux_tables *t, const struct vip_entry *e)
 {
 	struct endpoint_table *const *of_vip = t->endpoints[e->slot].items;
 	while ((*of_vip)->dips != e->dips)
 		of_vip++;
-	const struct cache_table head = { .n_buckets = e->n_buckets,
-		                              .n_dips = (*of_vip)->is_unsettled ? 2u * e->dips->n : e->dips->n,
-		                              .n_pinnable = e->dips->n,
-		                              .mark = e->dips->mark,
-		                              .is_by_client = vip_entry_is_by_client(e) };
+	struct cache_table head = { .n_buckets = e->n_buckets,
+		                        .n_dips = (*of_vip)->is_unsettled ? 2u * e->dips->n : e->dips->n,
+		                        .n_pinnable = e->dips->n,
+		                        .mark = e->dips->mark,
+		                        .is_by_client = vip_entry_is_by_client(e),
+		                        .is_narrow = !vip_entry_is_wide(e) };
 	uint64_t id = (*of_vip)->fingerprint;
 	for (uint32_t i = 0; t->vias.n > 0 && i < e->dips->n; i++) // a table of IPv6 stays when a via comes or goes
 		hash_add_number(&id, vias_way_to(&t->vias, e->dips->items[i]).value);
 	uint32_t table = cells_find(cells, id);
-	if (table != 0 || (table = cells_add_table(cells, id, head)) == 0)
+	if (table != 0)
 		return table;
+	head.is_ip4 = has_only_ip4_ways(t, e->dips);
+	table = cells_add_table(cells, id, head);
+	if (table == 0)
+		return 0;
 	for (uint32_t i = 0; i < head.n_dips; i++) {
-		cells_dip(cells, table, i)->ref = e->dips->items[i].value;
-		put_way(t, e->dips->items[i], cells_dip(cells, table, i)->way);
+		struct cache_dip dip = { .ref = e->dips->items[i].value };
+		put_way(t, e->dips->items[i], dip.way);
+		cells_set_dip(cells, table, i, dip);
 	}
-	for (uint32_t bucket = 0; bucket < e->n_buckets; bucket++)
-		*cells_owner(cells, table, bucket) = (uint16_t)vip_entry_bucket(e, bucket);
+	memcpy(cells_owners(cells, table), e->owners, (size_t)e->n_buckets << vip_entry_is_wide(e));
 	return table;
 }
 
@@ -121,11 +135,11 @@ static void await_agent(const struct mux_cache *c, struct cache_trial *t)
 	}
 	const uint32_t n = c->store != NULL && before->table != 0 ? t->cells->items[before->table].table.n_pinnable : 0;
 	for (uint32_t i = 0; i < n && e->earlier_table == 0; i++) {
-		const struct cache_dip *dip = cells_dip(t->cells, before->table, i);
-		if (!awaits_agent(c, &e->key, addr_of(dip->way)))
+		const struct cache_dip dip = cells_get_dip(t->cells, before->table, i);
+		if (!awaits_agent(c, &e->key, addr_of(dip.way)))
 			continue;
-		memcpy(e->addr, dip->way, sizeof e->addr);
-		e->awaited = dip->ref;
+		memcpy(e->addr, dip.way, sizeof e->addr);
+		e->awaited = dip.ref;
 		e->earlier_table = before->table;
 	}
 }
@@ -138,9 +152,12 @@ static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_
 		return PUNT_NO_BACKEND;
 	t->entry.may_open = !vip_entry_is_refusing(endpoint);
 	t->entry.table = copy_table(t->cells, c->worker->tables, endpoint);
+	t->entry.bucket_shift = (uint8_t)__builtin_ctz(endpoint->n_buckets);
 	t->lacks_cells = t->entry.table == 0;
 	if (is_tcp && t->before != NULL)
 		await_agent(c, t);
+	if (t->entry.earlier_table != 0)
+		t->cookie.traits = IS_AWAITING;
 	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
@@ -155,6 +172,23 @@ static enum punt_reason decide_single_dip(const struct mux_cache *c, struct cach
 	t->entry.may_open = true;
 	put_way(c->worker->tables, dip, t->entry.addr);
 	return cache_addr_is_ip6(t->entry.addr) == p->is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
+}
+
+// Do all ports of the range that begins at this packet's belong to one endpoint, or all to the VIP's VM?
+// The first range never does, since port 0 is Fastpath's.
+static bool is_range_uniform(const struct mux_tables *t, const struct vip_entry *vip, const struct parsed *p)
+{
+	const uint16_t first = be16_to(p->dst_port);
+	const uint16_t last = (uint16_t)(first + CACHE_RANGE_PORTS - 1);
+	const struct vip_entry *endpoint = vip_lookup(t, p->dst, p->dst_port, p->protocol);
+	if (first == 0 || (endpoint == NULL && addr_ref_is_none(vip->vm)))
+		return false;
+	for (uint32_t i = 0; i < t->endpoints[vip->slot].n; i++) {
+		const struct endpoint_table *other = t->endpoints[vip->slot].items[i];
+		if (other->protocol == p->protocol && other->port > first && other->port <= last)
+			return false;
+	}
+	return vip_lookup(t, p->dst, be16_from(last), p->protocol) == endpoint;
 }
 
 // Copies the access list and the limits. False: there is no room.
@@ -183,16 +217,21 @@ static enum punt_reason decide(void *user, struct cache_trial *t)
 		return PUNT_NO_ENDPOINT;
 	if (p.is_ip6 ? !settings->has_address6 : settings->address == 0)
 		return PUNT_OTHER_FAMILY;
+	if (cache_key_is_range(&e->key) && !is_range_uniform(tables, vip, &p))
+		return PUNT_NO_ENTRY;
 	e->ports = e->key.ports;
 	e->mtu = (uint16_t)(settings->mtu - (p.is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES));
 	t->wants_counters = true;
 	t->cookie.flow = vip->slot;
+	t->cookie.vip = vip->prefix_bits != 0 ? vip->slot + 1u : 0;
 	const struct vip_entry *endpoint = vip_lookup(tables, p.dst, p.dst_port, p.protocol);
 	const enum punt_reason refusal =
 		endpoint != NULL ? decide_endpoint(c, t, endpoint) : decide_single_dip(c, t, vip, &p);
 	if (refusal != PUNT_NONE)
 		return refusal;
 	t->lacks_cells = !put_policy(c, t, &p);
+	if (p.is_ip6)
+		t->cookie.traits |= IS_IP6;
 	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
@@ -213,12 +252,14 @@ static void count(void *user, const struct cache_traffic *t)
 	const uint16_t traits = t->cookie.traits;
 	const uint64_t packets = n->packets;
 	const uint64_t in_bytes = n->bytes + packets * ETH_BYTES;
-	const uint64_t out_bytes = in_bytes + packets * (cache_addr_is_ip6(t->key->dst) ? ENCAP6_BYTES : ENCAP_BYTES);
+	const uint64_t out_bytes = in_bytes + packets * ((traits & IS_IP6) != 0 ? ENCAP6_BYTES : ENCAP_BYTES);
 	struct vip_traffic *vips = (traits & IS_LEASED) != 0 ? c->worker->vips->snat : c->worker->vips->endpoints;
 	vips[t->cookie.flow].packets += packets;
 	vips[t->cookie.flow].bytes += n->bytes;
-	c->worker->vips->refused[t->cookie.flow].denied += n->denied;
-	c->worker->vips->refused[t->cookie.flow].bytes += n->denied_bytes;
+	if (n->denied + n->denied_bytes != 0) {
+		c->worker->vips->refused[t->cookie.flow].denied += n->denied;
+		c->worker->vips->refused[t->cookie.flow].bytes += n->denied_bytes;
+	}
 	counters->drops[DROP_ACCESS_DENIED] += n->denied;
 	counters->cached_packets += packets;
 	counters->rx_packets += packets;
@@ -364,6 +405,8 @@ uint32_t mux_cache_admit(struct mux_cache *c, uint32_t n_packets)
 
 void mux_cache_end_window(struct mux_cache *c, struct mono_time now)
 {
+	if (gate_is_policing(c->gate.gate) && c->gate.gate->seen.has_backlog) // the worker is dropping packets anyway
+		flow_cache_give_up_order(c->flows);
 	const struct vip_traffic over = kernel_gate_end_window(&c->gate, c->flows, now);
 	c->worker->counters.drops[DROP_OVER_MAX_PPS] += over.packets;
 	count_dropped(c, over.packets, over.bytes);
@@ -380,13 +423,26 @@ void mux_cache_update(struct mux_cache *c)
 	c->worker->counters.cache_full = flow_cache_totals(c->flows)->n_without_room;
 }
 
-void mux_cache_on_change(struct mux_cache *c, const struct store *store, const struct avoided *avoided)
+// An entry depends on its VIP, on leases, on the vias of its DIPs, and on the server that it awaits.
+void mux_cache_on_update(struct mux_cache *c, const struct tables_update *u)
 {
-	c->store = store;
-	c->avoided = avoided;
-	flow_cache_review(c->flows);
+	const bool has_vias = c->worker->tables != NULL && c->worker->tables->vias.n > 0;
+	const bool may_change_vias = u->change->dips.n > 0 && (has_vias || c->had_vias);
+	c->had_vias = has_vias;
+	c->store = u->store;
+	c->avoided = u->avoided;
+	if (u->change->is_all || u->replaces_leases || may_change_vias)
+		flow_cache_review(c->flows);
+	else
+		flow_cache_review_vips(c->flows, IS_LEASED | IS_AWAITING, u->change->vips, u->change->n_vips);
 	c->store = NULL;
 	c->avoided = NULL;
+}
+
+void mux_cache_on_change(struct mux_cache *c, const struct store *store, const struct avoided *avoided)
+{
+	const struct tables_change all = { .is_all = true };
+	mux_cache_on_update(c, &(struct tables_update){ .store = store, .change = &all, .avoided = avoided });
 }
 
 void mux_cache_on_leases(struct mux_cache *c)

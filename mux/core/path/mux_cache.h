@@ -9,7 +9,7 @@
 #include "mux/core/overload/samples.h"
 #include "mux/core/path/gate.h"
 #include "mux/core/punts.h"
-#include "mux/core/tables/stand_ins.h"
+#include "mux/core/tables/tables_pair.h"
 
 struct mux_cache;
 
@@ -37,8 +37,10 @@ void mux_cache_end_window(struct mux_cache *c, struct mono_time now);
 // Ends a turn of the worker.
 void mux_cache_update(struct mux_cache *c);
 
-// The worker has new tables, which were made of this store and these avoided DIPs. Both are NULL if it only has a new
-// capture.
+// The worker has the tables of this update.
+void mux_cache_on_update(struct mux_cache *c, const struct tables_update *u);
+
+// Anything may have changed. `store` and `avoided` are those of the tables, or NULL if only the capture is new.
 void mux_cache_on_change(struct mux_cache *c, const struct store *store, const struct avoided *avoided);
 
 // Only leases have changed.

@@ -13,9 +13,11 @@
 #include "tests/support/vip_builder.h"
 #include "tests/unit/cache/memory.h"
 
-enum { N_SETS = 16, MUTATED_BYTES = ETH_BYTES + 2 * IP6_BYTES + 20 };
+enum { MUTATED_BYTES = ETH_BYTES + 2 * IP6_BYTES + 20 };
 
 #define START_NS 1000000000000000000ull
+
+uint32_t rig_n_sets = 16;
 
 // ---- Loading ----
 
@@ -39,7 +41,7 @@ void rig_load(struct rig *r, enum native_role role, const char *own, const char 
 		.uplink = RIG_UPLINK,
 		.port_peer = RIG_PORT_PEER,
 		.machine_peer = RIG_MACHINE_PEER,
-		.n_cache_sets = N_SETS,
+		.n_cache_sets = rig_n_sets,
 		.n_pin_sets = role == NATIVE_MUX ? RIG_PINS / CACHE_PIN_WAYS : 0,
 		.uses_xdp = role == NATIVE_MUX,
 		.has_partial_checksums = rig_has_partial_checksums,
@@ -59,7 +61,7 @@ void rig_unload(struct rig *r)
 
 void rig_clear(struct rig *r)
 {
-	memset(r->steering.cache.sets, 0, N_SETS * sizeof(struct cache_set));
+	memset(r->steering.cache.sets, 0, rig_n_sets * sizeof(struct cache_set));
 	memset(r->steering.cache.board, 0, offsetof(struct cache_board, monotonic_offset_ns));
 }
 

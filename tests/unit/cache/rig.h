@@ -54,6 +54,7 @@ typedef int (*rig_program_fn)(struct rig *r, int program_fd);
 int rig_follow_path(struct rig *r, enum steering_filter filter, rig_program_fn run);
 int rig_run_natively(struct rig *r, enum steering_filter filter);
 
+extern uint32_t rig_n_sets; // of the flow cache
 extern bool rig_has_partial_checksums; // for the next rig_load
 
 // Puts the frame through the scalar path. False: it does not leave the way that the filters would send it.

@@ -300,7 +300,7 @@ START_TEST(floods_evict_nothing_and_leave_room_for_another_vip)
 	for (uint32_t i = 0; i < 1000; i++)
 		n_admitted += warm(2 * N_ALL + i);
 	printf("beside a flood, %u of 1000 flows of another VIP get an entry\n", n_admitted);
-	ck_assert(flow_cache_find(cache, &first) != NULL && n_admitted > 900);
+	ck_assert(flow_cache_find(cache, &first) != NULL && n_admitted == 1000);
 	end();
 }
 
@@ -309,7 +309,7 @@ START_TEST(a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept)
 	static union cache_cell items[100];
 	static struct cells cells;
 	const struct cache_table of_50 = { .n_buckets = 48 * CELL_OWNERS };
-	ck_assert(cells_init(&cells, items, 100));
+	ck_assert(cells_init(&cells, items, 100, 100));
 	ck_assert_uint_eq(cells_add_table(&cells, 1, (struct cache_table){ .n_buckets = 48 * CELL_OWNERS + 1 }), 0);
 	const uint32_t first = cells_add_table(&cells, 1, of_50);
 	ck_assert(first != 0 && cells_add_table(&cells, 2, of_50) == 0);

@@ -79,7 +79,8 @@ static bool leads_to(char letter)
 	if (e == NULL || e->table == 0)
 		return e != NULL && memcmp(e->addr, &dip, sizeof dip) == 0;
 	const struct cells cells = { .items = memory.cells };
-	return memcmp(cells_dip(&cells, e->table, *cells_owner(&cells, e->table, 0) / 2)->way, &dip, sizeof dip) == 0;
+	const struct cache_dip owner = cells_get_dip(&cells, e->table, *(uint8_t *)cells_owners(&cells, e->table) / 2);
+	return memcmp(owner.way, &dip, sizeof dip) == 0;
 }
 
 // As the control thread does after each change. True: the port still has an entry.
@@ -248,7 +249,7 @@ START_TEST(an_entry_remembers_the_connections_of_a_silent_server_until_it_answer
 		pass_us(CACHE_SWEEP_US);
 	}
 	const struct cells cells = { .items = memory.cells };
-	ck_assert(awaits_a() && cells_dip(&cells, entry()->earlier_table, 0)->ref == entry()->awaited);
+	ck_assert(awaits_a() && cells_get_dip(&cells, entry()->earlier_table, 0).ref == entry()->awaited);
 	keyed_array_remove(&avoided.dips, (const struct ip_addr[]){ test_letter('a') });
 	ck_assert(!awaits_a());
 	end();

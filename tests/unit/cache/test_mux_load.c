@@ -2,6 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "common/base/hash.h"
+#include "common/sharing/cell_chunks.h"
 #include "tests/unit/cache/memory.h"
 #include "tests/unit/cache/mux_rig.h"
 
@@ -237,7 +238,133 @@ START_TEST(max_pps_gives_fair_shares_and_still_holds_without_the_worker)
 	end();
 }
 
-SUITE_MAIN("mux-load", two_cpus_and_the_worker_drop_and_count_exactly_as_one_gate_does,
+// ---- Many services and ports ----
+
+static const struct cache_totals *totals(void)
+{
+	return flow_cache_totals(rig.cache);
+}
+
+// Like rig_compare_one, which would read the counts of all entries.
+static bool is_wrapped_alike(struct test_frame frame)
+{
+	struct test_frame of_filters = frame;
+	struct test_frame of_scalar = frame;
+	memset(test_data(&of_filters), 0, MAC_BYTES);
+	(void)rig_filter(&rig, STEERING_INGRESS, &of_filters, (struct __sk_buff){ 0 });
+	if (of_filters.len == frame.len) {
+		rig_hand_back(&rig, &of_filters);
+		return false;
+	}
+	ck_assert(mux_rig_process(&of_scalar, mux));
+	rig_assert_equal(&of_scalar, &of_filters, &frame);
+	return true;
+}
+
+static void update_vip(struct vip_config *vip)
+{
+	struct ip_addr addr = vip->vip;
+	const struct tables_change change = { .n_vips = 1, .vips = &addr };
+	fixture_change(mux, test_put_valid_vip(vip));
+	mux->worker.tables = mux->tables;
+	mux_cache_on_update(cache, &(struct tables_update){ &mux->store, &change, .avoided = mux->avoided });
+}
+
+static struct test_frame datagram(const char *vip, uint32_t port)
+{
+	return test_udp(&(struct test_tuple){ CLIENT, vip, .src_port = 40000, .dst_port = (uint16_t)port }, NULL, 0);
+}
+
+START_TEST(the_default_cache_holds_as_many_services_as_a_site_may_have_vips)
+{
+	enum { N_PORTS = 250, N_SITE_VIPS = LIMIT_VIPS / N_PORTS };
+	char vips[N_SITE_VIPS][16];
+	char dip[16];
+	uint32_t n_carried = 0;
+	rig_n_sets = 65536 / CACHE_WAYS;
+	begin();
+	for (uint32_t v = 0; v < N_SITE_VIPS; v++) {
+		ck_assert(text_format(vips[v], sizeof vips[v], "198.18.0.%u", 1 + v));
+		struct vip_config *vip = test_empty_vip(vips[v]);
+		for (uint16_t port = 1; port <= N_PORTS; port++) {
+			ck_assert(text_format(dip, sizeof dip, "10.128.%u.%u", v, port));
+			(void)test_add_endpoint(vip, IP_PROTO_UDP, port, 0, dip, 53);
+		}
+		update_vip(vip);
+	}
+	ck_assert_uint_eq(rig.steering.cache.board->growth.n_wanted, 0);
+	for (uint32_t i = 0; i < LIMIT_VIPS; i++) {
+		test_cache_show(rig.cache, datagram(vips[i / N_PORTS], 1 + i % N_PORTS), CACHE_WRAP, CACHE_HOT_PACKETS);
+		if (i % 3000 == 2999) // the first chunk comes too late
+			ck_assert(cell_chunks_poll(rig.steering.object, &rig.steering.cache));
+	}
+	for (uint32_t i = 0; i < LIMIT_VIPS; i++) {
+		const struct test_frame f = datagram(vips[i / N_PORTS], 1 + i % N_PORTS);
+		for (uint32_t k = 0; k < 200 && n_carried == i; k++) // some ports compete for a slot in which to warm up
+			n_carried += is_wrapped_alike(f);
+	}
+	sweep();
+	ck_assert_uint_eq(n_carried, LIMIT_VIPS);
+	ck_assert_uint_eq(mux->worker.counters.cached_packets, LIMIT_VIPS);
+	ck_assert_uint_eq(totals()->n_without_room, 0);
+	end();
+}
+
+static void assert_all_ports_carried(void)
+{
+	for (uint32_t port = 1; port <= UINT16_MAX; port++) {
+		if (is_wrapped_alike(datagram(VIP, port)))
+			continue;
+		rig_warm(&rig, datagram(VIP, port));
+		ck_assert_msg(is_wrapped_alike(datagram(VIP, port)), "port %u", port);
+	}
+}
+
+static struct vip_config *whole_vip_with_range(void)
+{
+	struct vip_config *vip = test_empty_vip(VIP);
+	vip->vm.dip = test_letter('a');
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 10000, 20000, "10.1.1.2", 0);
+	return vip;
+}
+
+START_TEST(ranges_and_whole_vips_need_few_entries_and_yield_to_a_new_endpoint_or_a_capture)
+{
+	const struct capture_filter capture = { .conditions = CAPTURE_PORT, .port = be16_from(15000) };
+	rig_n_sets = 512;
+	begin();
+	update_vip(whole_vip_with_range());
+	assert_all_ports_carried();
+	ck_assert_uint_le(totals()->n_open, 4 * CACHE_RANGE_PORTS);
+	struct vip_config *vip = whole_vip_with_range();
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 30000, 0, "10.1.1.3", 53);
+	update_vip(vip);
+	assert_all_ports_carried();
+	flow_cache_begin_iteration(rig.cache, mono_from_us(rig.machine.now_ns / 1000), &capture);
+	mux_cache_on_change(cache, NULL, NULL);
+	ck_assert(!is_wrapped_alike(datagram(VIP, 15000)) && is_wrapped_alike(datagram(VIP, 16000)));
+	end();
+}
+
+START_TEST(a_flow_that_is_faster_than_the_worker_returns_to_the_kernel)
+{
+	struct test_frame unusual = segment(CLIENT, VIP, TCP_ACK);
+	unusual.len += 100;
+	begin();
+	ck_assert_int_eq(rig_punt_reason(&rig, unusual, 0), PUNT_HEADER);
+	for (uint32_t window = 1; window <= 3; window++) {
+		ck_assert_int_eq(rig_punt_reason(&rig, segment(CLIENT, VIP, TCP_ACK), 0), PUNT_ORDER);
+		mux_rig_gate.seen = (struct overload_window){ .has_backlog = true, .n_missed = 1 };
+		mux_cache_end_window(cache, mono_from_us((uint64_t)window * OVERLOAD_WINDOW_US));
+	}
+	send_on(0, segment(CLIENT, VIP, TCP_ACK), 1);
+	end();
+}
+
+SUITE_MAIN("mux-load", the_default_cache_holds_as_many_services_as_a_site_may_have_vips,
+           ranges_and_whole_vips_need_few_entries_and_yield_to_a_new_endpoint_or_a_capture,
+           a_flow_that_is_faster_than_the_worker_returns_to_the_kernel,
+           two_cpus_and_the_worker_drop_and_count_exactly_as_one_gate_does,
            a_fast_limit_is_exact_and_fair_and_few_packets_write_its_due,
            traffic_at_its_limit_loses_nothing_even_with_the_shortest_burst,
            a_large_frame_pays_for_each_packet_and_a_punted_one_only_in_the_worker,

@@ -34,7 +34,7 @@ void workers_set_captures(struct workers *w, struct capture_tap *const *taps)
 {
 }
 
-void workers_review_cache(struct workers *w, const struct store *store, const struct avoided *avoided)
+void workers_review_cache(struct workers *w, const struct tables_update *update)
 {
 }
 
