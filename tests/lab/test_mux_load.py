@@ -37,7 +37,7 @@ class MuxLoad(CacheTest):
             before, begun = self.counters(), time.monotonic()
             self.flood(client)
             n_most = 11 + time.monotonic() - begun
-            eventually(lambda: self.counters()["cache_denied"] - before["cache_denied"] >= N_FLOOD - n_most, "the kernel drops the excess")
+            eventually(lambda: self.counters()["cache_limited"] - before["cache_limited"] >= N_FLOOD - n_most, "the kernel drops the excess")
             self.assertLessEqual(self.counters()["drop_over_vip_pps"] - before["drop_over_vip_pps"], N_FLOOD - 11)
             for _ in range(11):
                 self.assertEqual(server.recv(9), b"!")
@@ -53,7 +53,7 @@ class MuxLoad(CacheTest):
         client, _ = self.wait_cached(self.datagram_ends(self.vips[0]))
         eventually(lambda: self.flood(client) or self.counters()["drop_over_fair_share"] > N_FLOOD, "the VIP gets its share")
         eventually(lambda: self.flood(client) or self.counters()["overloaded"], "the mux reports the overload")
-        self.assertGreater(self.counters()["cache_denied"], N_FLOOD)
+        self.assertGreater(self.counters()["cache_limited"], N_FLOOD)
         eventually(lambda: not self.counters()["overloaded"], "the overload ends")
         assert_all_explained(self.lab)
 

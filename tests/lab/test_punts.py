@@ -24,7 +24,7 @@ def wait_reason(lab, vip, reason, **least):
 def count_unexplained(counters):
     received = sum(n for name, n in counters.items() if name in ("rx_packets", "vm_ananta-self_rx_packets"))
     n_punted = sum(n for name, n in counters.items() if name.startswith("punt_"))
-    return received - counters["cached_packets"] - counters.get("cache_denied", 0) - n_punted
+    return received - counters["cached_packets"] - counters.get("cache_denied", 0) - counters.get("cache_limited", 0) - n_punted
 
 
 def assert_all_explained(lab, server="server1"):

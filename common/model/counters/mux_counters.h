@@ -13,7 +13,8 @@
 	X(forwarded_bytes, COUNTER, "Bytes of the packets encapsulated to a DIP, with the outer header.") \
 	X(burst_packets, COUNTER, "Forwarded packets that took the vectorised path. Packets that arrive alone do not.") \
 	X(cached_packets, COUNTER, "Forwarded packets that the kernel carried by the flow cache of a shared uplink.") \
-	X(cache_denied, COUNTER, "Packets that the kernel dropped by an access list or a limit.") \
+	X(cache_denied, COUNTER, "Packets that the kernel dropped by an access list in the flow cache.") \
+	X(cache_limited, COUNTER, "Packets that the kernel dropped above a limit or a fair share.") \
 	X(cache_entries, GAUGE, "Entries in the flow cache: one for each port in use.") \
 	X(cache_full, COUNTER, "Times that a port found no room in the flow cache, and stayed with the worker.") \
 	X(snat_packets, COUNTER, "Packets to a leased port, encapsulated to its DIP.") \

@@ -67,7 +67,8 @@ json_t *kernel_share_make_of_node(const struct node_status *node)
 	struct kernel_share s = { 0 };
 	for (uint32_t i = 0; i < node->n_counters; i++) {
 		const struct counter *c = &node->counters[i];
-		if (strcmp(c->name, "cached_packets") == 0 || strcmp(c->name, "cache_denied") == 0)
+		if (strcmp(c->name, "cached_packets") == 0 || strcmp(c->name, "cache_denied") == 0 ||
+		    strcmp(c->name, "cache_limited") == 0)
 			s.counts.packets[PUNT_NONE] += c->value;
 		if (strcmp(c->name, "punts") != 0)
 			continue;

@@ -235,10 +235,12 @@ static enum punt_reason decide(void *user, struct cache_trial *t)
 	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
-static void count_dropped(struct mux_cache *c, uint64_t n_packets, uint64_t n_bytes)
+static void count_dropped(struct mux_cache *c, uint64_t n_denied, uint64_t n_limited, uint64_t n_bytes)
 {
+	const uint64_t n_packets = n_denied + n_limited;
 	struct mux_counters *counters = &c->worker->counters;
-	counters->cache_denied += n_packets;
+	counters->cache_denied += n_denied;
+	counters->cache_limited += n_limited;
 	counters->rx_packets += n_packets;
 	counters->rx_bytes += n_bytes + n_packets * ETH_BYTES;
 	c->kernel_samples.n_packets += n_packets;
@@ -274,7 +276,7 @@ static void count(void *user, const struct cache_traffic *t)
 	counters->history_packets += n->with_history;
 	counters->pin_hits += n->pinned;
 	c->kernel_samples.n_packets += packets;
-	count_dropped(c, t->n_offered - packets, n->denied_bytes);
+	count_dropped(c, n->denied, t->n_offered - packets - n->denied, n->denied_bytes);
 	kernel_gate_count(&c->gate, c->worker, t->cookie.flow, t);
 	if (c->punts != NULL)
 		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += t->n_offered;
@@ -409,7 +411,7 @@ void mux_cache_end_window(struct mux_cache *c, struct mono_time now)
 		flow_cache_give_up_order(c->flows);
 	const struct vip_traffic over = kernel_gate_end_window(&c->gate, c->flows, now);
 	c->worker->counters.drops[DROP_OVER_MAX_PPS] += over.packets;
-	count_dropped(c, over.packets, over.bytes);
+	count_dropped(c, 0, over.packets, over.bytes);
 }
 
 void mux_cache_update(struct mux_cache *c)

@@ -194,6 +194,7 @@ START_TEST(a_large_frame_pays_for_each_packet_and_a_punted_one_only_in_the_worke
 	ck_assert(!passes(CPU_1, too_big, 0));
 	sweep();
 	ck_assert_uint_eq(mux->worker.counters.drops[DROP_OVER_VIP_PPS], 10 + 1);
+	ck_assert(mux->worker.counters.cache_limited == 11 && mux->worker.counters.cache_denied == 0);
 	end();
 }
 
