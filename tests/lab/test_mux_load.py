@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import pathlib
+import random
 import socket
 import time
 
@@ -67,7 +68,8 @@ class MuxLoad(CacheTest):
         client, services = self.socket("client1", vips[0], socket.SOCK_DGRAM), list(itertools.product(vips, ports))
 
         def send():
-            for service in services:
+            random.shuffle(services)  # the worker's ring may lose the last ones
+            for service, _ in itertools.product(services, range(8)):
                 client.sendto(b"?", service)
 
         eventually(lambda: send() or self.counters()["cache_entries"] >= len(services), "each service has an entry")

@@ -180,8 +180,10 @@ static bool is_range_uniform(const struct mux_tables *t, const struct vip_entry 
 {
 	const uint16_t first = be16_to(p->dst_port);
 	const uint16_t last = (uint16_t)(first + CACHE_RANGE_PORTS - 1);
-	const struct vip_entry *endpoint = vip_lookup(t, p->dst, p->dst_port, p->protocol);
-	if (first == 0 || (endpoint == NULL && addr_ref_is_none(vip->vm)))
+	if (p->dst_port == 0)
+		return false;
+	const struct vip_entry *endpoint = vip_lookup(t, p->dst, be16_from(first), p->protocol);
+	if (endpoint == NULL && addr_ref_is_none(vip->vm))
 		return false;
 	for (uint32_t i = 0; i < t->endpoints[vip->slot].n; i++) {
 		const struct endpoint_table *other = t->endpoints[vip->slot].items[i];

@@ -252,6 +252,7 @@ static bool is_wrapped_alike(struct test_frame frame)
 	struct test_frame of_filters = frame;
 	struct test_frame of_scalar = frame;
 	memset(test_data(&of_filters), 0, MAC_BYTES);
+	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
 	(void)rig_filter(&rig, STEERING_INGRESS, &of_filters, (struct __sk_buff){ 0 });
 	if (of_filters.len == frame.len) {
 		rig_hand_back(&rig, &of_filters);
@@ -287,9 +288,9 @@ START_TEST(the_default_cache_holds_as_many_services_as_a_site_may_have_vips)
 	for (uint32_t v = 0; v < N_SITE_VIPS; v++) {
 		ck_assert(text_format(vips[v], sizeof vips[v], "198.18.0.%u", 1 + v));
 		struct vip_config *vip = test_empty_vip(vips[v]);
-		for (uint16_t port = 1; port <= N_PORTS; port++) {
+		for (uint32_t port = 1; port <= N_PORTS; port++) {
 			ck_assert(text_format(dip, sizeof dip, "10.128.%u.%u", v, port));
-			(void)test_add_endpoint(vip, IP_PROTO_UDP, port, 0, dip, 53);
+			(void)test_add_endpoint(vip, IP_PROTO_UDP, (uint16_t)port, 0, dip, 53);
 		}
 		update_vip(vip);
 	}
