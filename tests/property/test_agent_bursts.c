@@ -108,4 +108,37 @@ START_TEST(the_burst_path_does_what_the_scalar_stages_do)
 }
 END_TEST
 
-SUITE_MAIN("agent bursts", the_burst_path_does_what_the_scalar_stages_do)
+static void try_each_udp_checksum(struct twins *t, const char *client, const char *vip, const char *mux,
+                                  const char *dip)
+{
+	enum { PAYLOAD_BYTES = 12 };
+	const struct test_tuple tuple = { .src = client, .dst = vip, .src_port = 40000, .dst_port = 53 };
+	const struct test_frame inner = test_udp(&tuple, NULL, PAYLOAD_BYTES);
+	struct test_frame f = fixture_encapsulate(mux, dip, &inner);
+	const uint64_t n_scalar = t->one.agent.n_scalar;
+	for (uint32_t checksum = 0; checksum <= UINT16_MAX; checksum++) {
+		store16(test_data(&f) + f.len - PAYLOAD_BYTES - sizeof(be16), (be16)checksum);
+		struct test_frame frames[] = { f, f };
+		struct agent_packet a = { .frame = test_data(&frames[0]), .len = f.len };
+		struct agent_packet b = { .frame = test_data(&frames[1]), .len = f.len };
+		agent_inbound(&t->one.agent, &a, 1);
+		agent_inbound_scalar(&t->other.agent, &b, 1);
+		if (memcmp(a.frame, b.frame, b.len) != 0)
+			ck_abort_msg("the paths differ for the checksum %#x", checksum);
+	}
+	ck_assert_uint_le(t->one.agent.n_scalar, n_scalar + 2);
+}
+
+// Random frames rarely have the one checksum that becomes 0, which must be sent as 0xffff.
+START_TEST(both_paths_rewrite_every_udp_checksum_alike)
+{
+	static struct twins t;
+	twins_begin(&t, 0);
+	try_each_udp_checksum(&t, "198.51.100.7", "203.0.113.10", "10.0.0.31", "10.1.1.11");
+	try_each_udp_checksum(&t, "2001:db8::198:51:100:7", "2001:db8::203:0:113:10", "2001:db8::10:0:0:31",
+	                      "2001:db8::10:1:1:11");
+	twins_end(&t);
+}
+END_TEST
+
+SUITE_MAIN("agent bursts", both_paths_rewrite_every_udp_checksum_alike, the_burst_path_does_what_the_scalar_stages_do)
