@@ -13,7 +13,7 @@ SUBPROGRAM __u64 hash_addrs6(const struct cache_key *key, __u64 seed, __u64 of_i
 }
 
 // The hash of a flow, or of its client.
-static __always_inline __u64 hash_flow(const struct cache_key *key, int is_ip6, int is_of_client)
+static __always_inline FLATTEN __u64 hash_flow(const struct cache_key *key, int is_ip6, int is_of_client)
 {
 	const struct cache_board *board = find_board();
 	if (board == NULL)

@@ -22,6 +22,9 @@ struct __attribute__((preserve_static_offset)) xdp_md;
 #define SUBPROGRAM __noinline
 #endif
 
+// Also inlines the programs' functions that it calls. clang takes a call behind many checks for a rare one.
+#define FLATTEN __attribute__((flatten))
+
 // Tests also compile the filters as ordinary C (tests/native), where the loader writes to the variable itself.
 #ifdef __bpf__
 #define SET_BY_LOADER const volatile

@@ -42,7 +42,7 @@ static __always_inline __u8 *bytes_in_place(struct frame f, __u64 off, __u32 n_b
 		return NULL;
 	__u8 *at = frame_start(f) + off;
 	OPAQUE(at);
-	if (at + n_bytes > first_buffer_end(f))
+	if (__builtin_expect(at + n_bytes > first_buffer_end(f), false))
 		return NULL;
 	if (at == NULL)
 		__builtin_unreachable();

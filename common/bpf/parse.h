@@ -99,7 +99,7 @@ static __always_inline bool addr_equal(const struct shared_addr *a, const volati
 
 static __always_inline bool mac_equal(const __u16 *a, const volatile __u16 *b)
 {
-	return ((a[0] ^ b[0]) | (a[1] ^ b[1]) | (a[2] ^ b[2])) == 0;
+	return a[2] == b[2] && a[1] == b[1] && a[0] == b[0];
 }
 
 static __always_inline void load_l4(struct frame f, __u32 off, struct packet *p)
@@ -185,8 +185,7 @@ static __always_inline bool load_ip6(struct frame f, __u32 off, struct packet *p
 
 static __always_inline bool parse_packet(struct frame f, __u32 off, bool is_ip6, struct packet *p)
 {
-	*p = (struct packet){ 0 };
-	p->is_ip6 = is_ip6;
+	*p = (struct packet){ .is_ip6 = is_ip6 };
 	return is_ip6 ? load_ip6(f, off, p) : load_ip4(f, off, p);
 }
 

@@ -89,19 +89,15 @@ static __always_inline bool is_looped(const struct ethernet *e, const struct pac
 	return mac_equal(e->dst, settings.mac) && takes(&p->dst);
 }
 
-// Is it IPv4 on its way to another machine? Most frames are, and this needs no parsing.
-static __always_inline bool is_ip4_to_wire(const struct __sk_buff *skb, const struct ethernet *e)
-{
-	return has_type(skb, ETH_P_IP) && !mac_equal(e->dst, settings.mac);
-}
-
-// The same for both families. Over IPv6, other protocols may hide Neighbor Discovery.
+// Is it IP on its way to another machine, and surely not Neighbor Discovery? Most frames are, and this needs no parsing.
 static __always_inline bool is_data_to_wire(struct __sk_buff *skb, const struct ethernet *e)
 {
 	__u8 next;
-	if (!has_type(skb, ETH_P_IPV6))
-		return is_ip4_to_wire(skb, e);
-	if (mac_equal(e->dst, settings.mac) || !LOAD(skb, ETH_BYTES + offsetof(struct ipv6hdr, nexthdr), &next))
+	if (mac_equal(e->dst, settings.mac))
+		return false;
+	if (has_type(skb, ETH_P_IP))
+		return true;
+	if (!has_type(skb, ETH_P_IPV6) || !LOAD(skb, ETH_BYTES + offsetof(struct ipv6hdr, nexthdr), &next))
 		return false;
 	return next == IPPROTO_IPV6 || next == IPPROTO_TCP || next == IPPROTO_UDP;
 }

@@ -16,6 +16,8 @@ static __always_inline bool must_wait(const struct visit *v)
 	const struct cache_board *board = find_board();
 	if (board == NULL)
 		return true;
+	if (__builtin_expect(board->short_tags[cache_lane_of(v->hash)] != (__u8)v->hash, true))
+		return false;
 	const volatile struct cache_lane *lane = &board->lanes[cache_lane_of(v->hash)];
 	return lane->tag == (__u16)v->hash && lane->last != lane->done;
 }
@@ -33,6 +35,7 @@ __noinline int give_ticket(struct __sk_buff *skb, __u64 hash, enum punt_reason r
 		                                 .reason = reason,
 		                                 .number = lane->last + 1 };
 	lane->tag = (__u16)hash;
+	board->short_tags[cache_lane_of(hash)] = (__u8)hash;
 	lane->last = ticket.number;
 	bpf_skb_store_bytes(skb, place, &ticket, sizeof ticket, 0);
 	return 0;

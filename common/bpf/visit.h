@@ -33,7 +33,7 @@ union ip_start {
 };
 
 // False: the packet has no key, and needs no ticket.
-static __always_inline bool begin_visit(struct visit *v, const struct packet *p, enum cache_action action)
+static __always_inline FLATTEN bool begin_visit(struct visit *v, const struct packet *p, enum cache_action action)
 {
 	const struct cache_head *head = find_head();
 	if (head == NULL)
@@ -127,7 +127,7 @@ static __always_inline bool is_large_udp(const struct __sk_buff *skb, const stru
 	return skb->gso_size != 0 && p->protocol == IPPROTO_UDP;
 }
 
-static __always_inline bool segments_fit(const struct visit *v, __u32 gso_size, __u32 mtu)
+static __always_inline bool is_within_mtu(const struct visit *v, __u32 gso_size, __u32 mtu)
 {
 	if (v->total <= mtu)
 		return true;
@@ -136,7 +136,7 @@ static __always_inline bool segments_fit(const struct visit *v, __u32 gso_size, 
 
 static __always_inline bool fits(const struct __sk_buff *skb, const struct visit *v, __u32 mtu)
 {
-	return segments_fit(v, skb->gso_size, mtu);
+	return is_within_mtu(v, skb->gso_size, mtu);
 }
 
 static __always_inline __u32 packets_of(const struct __sk_buff *skb, const struct visit *v)

@@ -328,6 +328,7 @@ struct cache_board {
 	struct cache_sources sources[2];
 	struct cache_growth growth;
 	struct cache_lane lanes[CACHE_LANES];
+	uint8_t short_tags[CACHE_LANES]; // of the lanes. Most packets read only these, which take less of a CPU's cache
 	struct cache_waiter waiters[CACHE_WAITERS];
 	uint64_t report_cursor; // of hostagent/bpf/reports.h
 	// In a time namespace, the program's clocks are ahead of the filters' by so much, modulo 2^64.

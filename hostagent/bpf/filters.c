@@ -192,21 +192,23 @@ SEC("tc")
 int ananta_egress(struct __sk_buff *skb)
 {
 	struct packet p = { 0 };
-	struct ethernet e;
+	struct ethernet spare;
 	note_activity(EGRESS);
 	forget_delivery(skb);
-	if (is_tagged(skb) || !LOAD(skb, 0, &e))
+	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
+	if (is_tagged(skb) || e == NULL)
 		return NOT_OURS;
-	if (is_sent(skb) && is_data_to_wire(skb, &e))
+	if (is_sent(skb) && is_data_to_wire(skb, e))
 		return pass_sent(skb, &p);
 	if (!parse_frame(skb, &p))
 		return arp_egress(skb, agent_takes);
 	if (is_nd(&p))
 		return copy_nd(skb, &p, agent_takes);
-	const bool is_from_machine = !is_sent(skb) && mac_equal(e.src, settings.mac);
+	const struct ethernet macs = *e; // the next step may move the frame
+	const bool is_from_machine = !is_sent(skb) && mac_equal(macs.src, settings.mac);
 	if (is_from_machine && needs_agent(skb, &p))
 		return back_to_agent(skb, &p);
-	if (is_looped(&e, &p, agent_takes))
+	if (is_looped(&macs, &p, agent_takes))
 		return to_machine(skb);
 	return pass_sent(skb, &p);
 }

@@ -19,10 +19,8 @@ static __always_inline union cache_cell *find_counters(__u32 ref, __u32 half)
 	return (union cache_cell *)find_cell(cache_counters_cell(ref, bpf_get_smp_processor_id()) + half);
 }
 
-static __always_inline void count_forwarded(const struct cache_entry *e, __u32 n_packets, __u32 n_bytes,
-                                            bool had_others, bool is_pinned)
+static __always_inline void count_forwarded(__u32 ref, __u32 n_packets, __u32 n_bytes, bool had_others, bool is_pinned)
 {
-	const __u32 ref = e->counters;
 	union cache_cell *cell = find_counters(ref, 0);
 	if (cell == NULL)
 		return;

@@ -120,7 +120,7 @@ static __always_inline struct next_hop *find_same_hop(const struct next_hop *wan
 #pragma unroll
 	for (__u32 i = 0; i < HOP_WAYS; i++) {
 		struct next_hop *hop = hop_at(first ^ i);
-		if (hop != NULL && is_same_hop(hop, wanted))
+		if (__builtin_expect(hop != NULL && is_same_hop(hop, wanted), true))
 			return hop;
 	}
 	return NULL;
@@ -156,7 +156,7 @@ static __always_inline const struct next_hop *recall_or_await_hop(const struct _
 		return NULL;
 	const struct next_hop wanted = describe_hop(t, is_ip6, now_ns);
 	const struct next_hop *hop = find_next_hop(&wanted, now_ns);
-	if (hop != NULL && !is_hop_due(hop, now_ns))
+	if (__builtin_expect(hop != NULL && !is_hop_due(hop, now_ns), true))
 		return hop;
 	*awaited = (struct awaited_hop){ wanted, t->from, .is_set = !is_own(&t->way.to) };
 	return NULL;

@@ -76,8 +76,8 @@ static __always_inline void write_ethernet(struct ethernet_header *e, bool is_ip
 	e->type = is_ip6 ? bpf_htons(ETH_P_IPV6) : bpf_htons(ETH_P_IP);
 }
 
-static __always_inline void write_outer(struct frame f, __u8 *ip, const struct tunnel *t, bool is_ip6,
-                                        __u32 inner_bytes)
+static __always_inline FLATTEN void write_outer(struct frame f, __u8 *ip, const struct tunnel *t, bool is_ip6,
+                                                __u32 inner_bytes)
 {
 	struct encap_template ends;
 	if (is_ip6) {
@@ -115,20 +115,19 @@ static __always_inline bool push_by_tc(struct __sk_buff *skb, const struct tunne
 		write_ethernet(&h.ethernet, is_ip6, mac);
 	else
 		write_ethernet(&h.ethernet, is_ip6, (const __u16[3]){ 0 });
+	write_outer(TC_FRAME(skb), h.ip, t, is_ip6, inner_bytes);
 	// The kernel must know of the tunnel in order to cut a frame or to fill in a checksum. It never forgets it, though.
 	__u64 flags = TUNNEL_ROOM_FLAGS;
-	if (skb->gso_size != 0 || !is_own(&t->way.to))
+	if (mac != NULL || skb->gso_size != 0 || !is_own(&t->way.to))
 		flags |= is_ip6 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV6 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV4;
 	if (skb->vlan_present) // a priority tag
 		bpf_skb_vlan_pop(skb);
 	if (bpf_skb_adjust_room(skb, is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES, BPF_ADJ_ROOM_MAC, flags) != 0)
 		return false;
 	if (!is_ip6) { // the header's sum is 0, so a NIC's sum of the packet still holds
-		write_outer(TC_FRAME(skb), h.ip, t, false, inner_bytes);
 		bpf_skb_store_bytes(skb, 0, &h.ethernet, ETH_BYTES + ENCAP_BYTES, 0);
 		return true;
 	}
-	write_outer(TC_FRAME(skb), h.ip, t, true, inner_bytes);
 	bpf_skb_store_bytes(skb, 0, &h.ethernet, ETH_BYTES, 0);
 	bpf_skb_store_bytes(skb, ETH_BYTES, h.ip, ENCAP6_BYTES, BPF_F_RECOMPUTE_CSUM);
 	return true;

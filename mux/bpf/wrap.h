@@ -69,7 +69,7 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	const struct visit *v = &w->visit;
 	if ((v->flags & TCP_SYN) != 0 && !e->may_open)
 		return PUNT_NEW_FLOW;
-	if (!segments_fit(v, w->segment_bytes, e->mtu))
+	if (!is_within_mtu(v, w->segment_bytes, e->mtu))
 		return PUNT_TOO_BIG;
 	if (w->segment_bytes != 0 && p->protocol == IPPROTO_UDP)
 		return PUNT_LARGE_FRAME;
@@ -127,12 +127,10 @@ static __always_inline enum wrap_outcome apply_limits(struct wrapping *w)
 static __always_inline enum wrap_outcome wrap_and_count(struct frame f, struct wrapping *w, const struct next_hop *hop)
 {
 	const struct way *way = &w->tunnel.way;
-	const struct cache_entry *e = entry_at(w->place);
-	if (e == NULL)
-		return punt(w, PUNT_NO_ENTRY);
 	if (!put_outer(f, &w->tunnel, w->packet.is_ip6, w->visit.total, hop != NULL ? hop->mac : NULL))
 		return punt(w, PUNT_KERNEL_ERROR);
-	count_forwarded(e, w->n_packets, bytes_of(&w->visit, w->n_packets), way->had_others, way->is_pinned);
+	count_forwarded(w->budget.counters, w->n_packets, bytes_of(&w->visit, w->n_packets), way->had_others,
+	                way->is_pinned);
 	sample_packet(&w->visit.key, w->n_packets);
 	return hop != NULL ? ADDRESSED : WRAPPED;
 }

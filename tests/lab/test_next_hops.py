@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import socket
+import struct
 
 from classes import long_tier
 from harness import DEADLINE_S, eventually
@@ -15,7 +16,7 @@ from test_sharing import TWO, SharingTest
 DIPS = ("10.128.0.1", "2001:db8:128::1")
 GATEWAYS = (("10.0.0.241", "10.0.0.242"), ("2001:db8:f::241", "2001:db8:f::242"))
 MACS = ("02:00:00:00:00:a1", "02:00:00:00:00:a2", "02:00:00:00:00:a3")
-ETH_P_ALL = 3
+ETH_P_ALL, SO_RCVBUFFORCE, UDP_SEGMENT = 3, 33, 103
 
 
 @long_tier
@@ -31,12 +32,13 @@ class NextHops(SharingTest):
             port = socket.if_indextoname(link["link_index"])
             self.wire = self.enterContext(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
             self.wire.bind((port, ETH_P_ALL))
-        self.wire.setsockopt(socket.SOL_SOCKET, 33, 1 << 26)  # SO_RCVBUFFORCE
+        self.wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 1 << 26)
         self.wire.settimeout(DEADLINE_S)
         for dip, gateways in zip(DIPS, GATEWAYS):
             for gateway, mac in zip(gateways, MACS):
                 self.sh(f"ip neigh add {gateway} lladdr {mac} dev eth0")
             self.sh(f"ip route add {dip} via {gateways[0]}")
+        self.sh("ethtool -K eth0 tx-udp-segmentation off", "client1")
         self.publish(DIPS)
         self.numbers = itertools.count()
         os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # the filters run on the sender's CPU
@@ -66,10 +68,9 @@ class NextHops(SharingTest):
         eventually(lambda: self.hop_of(client, 20) and self.lab.counters("mux", "server1")[counter] > before + 100, "the kernel carries the flow")
 
     def hop_of(self, client, n_packets=1):
-        """Sends datagrams, which must leave in order. Returns the MAC address to which the last one goes."""
+        """Sends datagrams in one burst, which must leave in order. Returns the MAC address to which the last one goes."""
         texts = [b"numbered%08d" % next(self.numbers) for _ in range(n_packets)]
-        for text in texts:
-            client.send(text)
+        client.sendmsg(texts, [(socket.SOL_UDP, UDP_SEGMENT, struct.pack("H", len(texts[0])))])
         while texts:
             frame, (_, _, kind, *_) = self.wire.recvfrom(2048)
             if kind != socket.PACKET_OUTGOING and frame[-16:-8] == b"numbered":
@@ -96,6 +97,7 @@ class NextHops(SharingTest):
 
     def test_flows_stay_in_order_and_on_the_paths_that_the_kernel_chooses(self):
         clients = [self.new_client(vip) for vip in self.vips * 32]
+        self.sh("sysctl -w net.ipv4.fib_multipath_hash_policy=2 net.ipv6.fib_multipath_hash_policy=2")  # by the inner packet
         self.restart_mux(cache_entries=0, xdp=False)  # the kernel routes all that the worker sends
         self.wait_spreading()
         for client, dip, (first, second) in zip(clients, DIPS, GATEWAYS):

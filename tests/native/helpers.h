@@ -23,7 +23,6 @@ native_program_fn helper_find_program(void *map, __u32 index);
 __u64 bpf_ktime_get_ns(void);
 __u64 bpf_ktime_get_boot_ns(void);
 __u64 bpf_jiffies64(void);
-__u32 bpf_get_prandom_u32(void);
 __u32 bpf_get_smp_processor_id(void);
 
 struct bpf_sock *bpf_skc_lookup_tcp(void *skb, struct bpf_sock_tuple *tuple, __u32 size, __u64 netns, __u64 flags);

@@ -2,7 +2,6 @@
 #include <netinet/in.h>
 
 #include "common/base/check.h"
-#include "common/base/hash.h"
 #include "tests/native/frame.h"
 #include "tests/native/object.h"
 
@@ -60,7 +59,7 @@ native_program_fn helper_find_program(void *map, __u32 index)
 	return native_object_program(running, *fd);
 }
 
-// ---- Time and chance ----
+// ---- Clocks and CPUs ----
 
 __u64 bpf_ktime_get_ns(void)
 {
@@ -75,11 +74,6 @@ __u64 bpf_ktime_get_boot_ns(void)
 __u64 bpf_jiffies64(void)
 {
 	return running->machine->now_ns / JIFFY_NS;
-}
-
-__u32 bpf_get_prandom_u32(void)
-{
-	return (__u32)hash_mix64(++running->machine->random);
 }
 
 __u32 bpf_get_smp_processor_id(void)

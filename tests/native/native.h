@@ -16,7 +16,7 @@ enum native_role { NATIVE_MUX, NATIVE_AGENT };
 struct native_machine {
 	uint64_t now_ns; // all clocks
 	uint32_t cpu; // that runs the filters: 0 or 1
-	uint64_t random; // the state of the PRNG, which also gives the cache its seed
+	uint64_t random; // gives the cache its seed
 	// Returns the BPF_TCP_* state of the socket that would get this flow's packets, or 0. NULL: there are no sockets.
 	uint32_t (*find_socket)(void *user, const struct shared_tuple *flow);
 	void *user;
