@@ -61,15 +61,19 @@ static uint32_t add(struct record_table *t, const struct shared_tuple *tuple)
 	return first + slot;
 }
 
+static void set_hold(struct record_table *t, uint32_t place, enum record_hold hold)
+{
+	record_table_at(t, place)->hold = (uint8_t)hold;
+	record_table_block(t, place)->slots[place % RECORD_SLOTS].until = record_until(t->loaded, hold);
+}
+
 uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tuple, enum record_hold hold)
 {
 	const int found = record_table_find(t, tuple);
 	const uint32_t place = found != NO_RECORD ? (uint32_t)found : add(t, tuple);
 	struct shared_record *r = record_table_at(t, place);
-	if (hold > r->hold)
-		r->hold = (uint8_t)hold;
+	set_hold(t, place, hold > r->hold ? hold : r->hold);
 	r->is_guess = r->hold == HOLD_LOOSE;
-	record_table_block(t, place)->slots[place % RECORD_SLOTS].until = record_until(t->loaded, r->hold);
 	return place;
 }
 
@@ -120,6 +124,7 @@ static void note_report(struct shared_record *r, const struct cache_report *repo
 		r->awaited_ack = report->seq + 1;
 	if (!is_reply)
 		r->client_seq = report->seq + report->payload_bytes + (event == EVENT_CLIENT_FIN);
+	r->volumes[is_reply] += (uint64_t)report->n_packets << RECORD_BYTE_BITS | report->bytes;
 	if (event != EVENT_NONE)
 		r->events |= record_event_bit(event);
 }
@@ -130,6 +135,8 @@ uint32_t record_table_put_report(struct record_table *t, const struct cache_repo
 	const enum record_event event = event_of_report(report);
 	const uint32_t place = record_table_put(t, &tuple, hold_after(report, event));
 	note_report(record_table_at(t, place), report, event);
+	if (record_table_at(t, place)->events >= record_event_bit(EVENT_MACHINE_FIN)) // or a RST
+		set_hold(t, place, HOLD_CALM);
 	record_table_block(t, place)->news[place % RECORD_SLOTS] = NEWS_UNREAD;
 	record_table_postpone(t, place);
 	return place;

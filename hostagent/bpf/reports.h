@@ -4,22 +4,48 @@
 
 #include "hostagent/bpf/records.h"
 
-// A cursor is a place times CURSOR_EVENTS, plus an event.
-enum { CURSOR_EVENTS = EVENT_NONE + 1, SEEK_STEPS = 1024 };
+// The reports come in passes over the table, the most important ones first, since 0.5.0 fetches only 8,192.
+enum pass { OF_LASTING, OF_WAITING, OF_FINISHED, PASSES };
+
+// After so many reports, only the first pass goes on, so that a flood cannot delay the next agent.
+enum { OPTIONAL_REPORTS_MAX = 32768 };
+
+// A cursor has a pass in its highest bits, and below them a place times CURSOR_EVENTS, plus an event.
+enum { CURSOR_EVENTS = EVENT_NONE + 1, CURSOR_PASS_SHIFT = 40, SEEK_STEPS = 512 };
 
 static __always_inline __u64 next_multiple(__u64 cursor, __u64 of)
 {
 	return cursor - cursor % of + of;
 }
 
-// Returns the same cursor if it is at an unread event, or beyond the table.
+static __always_inline enum pass pass_of(const struct shared_record *r)
+{
+	if (r->hold != HOLD_LOOSE)
+		return OF_LASTING;
+	return r->is_new && (r->is_answered || record_is_over(r)) ? OF_FINISHED : OF_WAITING;
+}
+
+static __always_inline bool has_group_news(const struct flow *f)
+{
+	const record_word *news = (const record_word *)&f->block->news[slot_of(f->place) & -RECORD_GROUP_SLOTS];
+	__u64 any = 0;
+	for (__u32 i = 0; i < RECORD_GROUP_SLOTS / sizeof *news; i++)
+		any |= news[i];
+	return any != 0;
+}
+
+// Returns the same cursor if it is at an unread event, or behind the last pass.
 __noinline __u64 step_to_event(__u64 cursor)
 {
 	struct flow f;
 	const __u32 event = cursor % CURSOR_EVENTS;
-	if (!flow_at(cursor / CURSOR_EVENTS, &f))
+	if (cursor >> CURSOR_PASS_SHIFT >= PASSES)
 		return cursor;
-	if (!has_news(&f) || (f.record->is_new && record_is_over(f.record)))
+	if (!flow_at(cursor / CURSOR_EVENTS, &f))
+		return next_multiple(cursor, 1ull << CURSOR_PASS_SHIFT);
+	if (!has_group_news(&f))
+		return next_multiple(cursor, (__u64)RECORD_GROUP_SLOTS * CURSOR_EVENTS);
+	if (!has_news(&f) || pass_of(f.record) != cursor >> CURSOR_PASS_SHIFT)
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (f.block->slots[slot_of(f.place)].tag == 0) // another connection has its tuple
 		return next_multiple(cursor, CURSOR_EVENTS);
@@ -71,7 +97,12 @@ static __always_inline void write_report(const struct shared_record *r, __u32 ev
 {
 	const bool is_reply = record_is_event_of_machine(event);
 	const __u32 then_us = event == EVENT_ASKED ? r->asked_us : r->completed_us;
+	const __u64 volume = r->volumes[event % 2];
 	write_ends(r, is_reply, report);
+	if (event <= EVENT_ANSWERED && volume >> RECORD_BYTE_BITS <= UINT16_MAX) { // the first report of each direction
+		report->n_packets = volume >> RECORD_BYTE_BITS;
+		report->bytes = volume;
+	}
 	if (event <= EVENT_COMPLETED && then_us != 0)
 		report->time_ns = (now_us - ((__u32)now_us - then_us)) * 1000;
 	if (event == EVENT_ASKED)
@@ -86,7 +117,7 @@ static __always_inline void write_report(const struct shared_record *r, __u32 ev
 }
 
 // Returns false if there is no further report.
-__noinline int put_next_report(struct __sk_buff *skb)
+__noinline int put_next_report(struct __sk_buff *skb, __u64 index)
 {
 	struct cache_board *board = find_board();
 	struct cache_report report = { 0 };
@@ -94,7 +125,8 @@ __noinline int put_next_report(struct __sk_buff *skb)
 	if (board == NULL)
 		return false;
 	const __u64 cursor = seek_event(board->report_cursor);
-	if (!flow_at(cursor / CURSOR_EVENTS, &f))
+	const __u64 n_passes = index < OPTIONAL_REPORTS_MAX ? PASSES : 1;
+	if (cursor >> CURSOR_PASS_SHIFT >= n_passes || !flow_at(cursor / CURSOR_EVENTS, &f))
 		return false;
 	board->report_cursor = cursor + 1;
 	const __u64 now_us = (bpf_ktime_get_boot_ns() + board->boottime_offset_ns) / 1000;
@@ -113,7 +145,7 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 		board->is_listening = false;
 		if (index == 0)
 			board->report_cursor = 0;
-		if (format == CACHE_REPORT_FORMAT && put_next_report(skb))
+		if (format == CACHE_REPORT_FORMAT && put_next_report(skb, index))
 			return;
 	}
 	bpf_skb_store_bytes(skb, offsetof(struct cache_request, format), &(__u16){ 0 }, sizeof format, 0);

@@ -205,27 +205,27 @@ START_TEST(a_stopping_agent_puts_recent_questions_and_unread_flows_into_its_flow
 
 // ---- The next agent ----
 
-static bool fetch_report(struct rig *earlier, uint64_t index)
+static bool fetch_report(struct rig *earlier, uint64_t index, struct cache_report *ret_report)
 {
 	struct cache_request q = { .ether_type = be16_from(CACHE_REQUEST_TYPE), CACHE_REPORT_FORMAT, index };
 	struct native_frame frame = { .skb.len = sizeof q, .data = (uint8_t *)&q, .capacity = sizeof q };
 	(void)native_run(earlier->filters, STEERING_SEND, &frame);
-	if (q.format != 0)
-		reply_tables_restore_report(&rig.steering.replies, &q.report);
+	*ret_report = q.report;
 	return q.format != 0;
 }
 
-START_TEST(the_next_agent_gets_each_open_flow_in_the_state_that_it_has_reached)
+START_TEST(the_next_agent_gets_each_flow_in_the_state_that_it_has_reached)
 {
-	static const char *const scripts[] = { "S", "Ss", "SsAD", "SsAF", "SsAf", "SsAFf", "D", "Dd" };
+	static const char *const scripts[] = { "S", "Ss", "SsAD", "SsAF", "SsAf", "SsAFfA", "D", "Dd" };
 	begin_warm();
 	for (uint16_t i = 0; i < 8; i++)
 		run_whole((struct talk){ 1, 1000 + i, i < 6 ? IP_PROTO_TCP : IP_PROTO_UDP, { 5, 77 }, scripts[i] });
 	agent_rig_stop(&rig, &cached);
 	struct rig earlier = rig;
 	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
-	for (uint64_t i = 0; fetch_report(&earlier, i); i++)
-		continue;
+	struct cache_report report;
+	for (uint64_t i = 0; fetch_report(&earlier, i, &report); i++)
+		reply_tables_restore_report(&rig.steering.replies, &report);
 	rig_unload(&earlier);
 	agent_rig_start(&rig, &cached);
 	for (uint32_t i = 0; i < plain.agent.flows.high_water; i++) {
@@ -234,6 +234,7 @@ START_TEST(the_next_agent_gets_each_open_flow_in_the_state_that_it_has_reached)
 		const struct flow_entry *twin = flow_of_tuple(&cached.agent, &tuple, FLOW_REPLY);
 		ck_assert(twin != NULL && twin->state == e->state && twin->vm_isn == e->vm_isn);
 	}
+	ck_assert_uint_eq(cached.agent.counters.inbound_bytes, plain.agent.counters.inbound_bytes);
 	end_without_comparing();
 }
 
@@ -266,6 +267,21 @@ START_TEST(a_flood_that_outruns_the_worker_overwrites_no_unread_record)
 	ck_assert(n_opened > SMALL_SLOTS * 9 / 10 && record_table_is_crowded(cached.agent.records));
 	pass_us(NEWS_ROUND_US);
 	ck_assert_uint_eq(traffic_of(&cached, IP_PROTO_TCP).begun - n_before, n_opened);
+	end_without_comparing();
+}
+
+START_TEST(the_next_agent_hears_of_connections_before_a_flood_and_of_only_a_part_of_that)
+{
+	begin_warm();
+	run_whole((struct talk){ 1, 1000, IP_PROTO_TCP, .script = "SsA" });
+	for (uint32_t i = 0; i < 40000; i++) {
+		struct talk t = stranger(i, IP_PROTO_TCP);
+		(void)passes_filter(&t, false, TCP_SYN);
+	}
+	uint64_t n = 0;
+	for (struct cache_report report; fetch_report(&rig, n, &report); n++)
+		CHECK(n != 2 || report.tcp_flags == TCP_ACK);
+	ck_assert_uint_eq(n, 32768);
 	end_without_comparing();
 }
 
@@ -316,10 +332,11 @@ int main(void)
 		a_deny_ends_single_questions,
 		a_single_question_does_not_tie_its_client_to_a_service_that_has_failed,
 		a_stopping_agent_puts_recent_questions_and_unread_flows_into_its_flow_table,
-		the_next_agent_gets_each_open_flow_in_the_state_that_it_has_reached,
+		the_next_agent_gets_each_flow_in_the_state_that_it_has_reached,
 	};
 	const TTest *const of_limits[] = {
 		a_flood_that_outruns_the_worker_overwrites_no_unread_record,
+		the_next_agent_hears_of_connections_before_a_flood_and_of_only_a_part_of_that,
 		a_flood_of_questions_evicts_no_connection_and_no_flow_of_a_calm_port,
 		the_table_holds_the_default_limit_of_connections_among_any_number_of_loose_records,
 	};

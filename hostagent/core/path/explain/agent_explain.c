@@ -6,6 +6,7 @@
 #include "common/base/text.h"
 #include "common/packet/sample_packet.h"
 #include "hostagent/core/path/cache/news.h"
+#include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/commit.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -128,6 +129,7 @@ static void note_flow(const struct agent *a, const struct flow_entry *e, struct 
 {
 	(void)text_copy(r->flow, sizeof r->flow, flow_state_name(flow_entry_state(e)));
 	r->silent_s = flow_entry_idle_s(&a->flows, e);
+	r->is_cached = a->cache != NULL && services_has_permit(a, e);
 	for (enum cache_action action = CACHE_UNWRAP; a->cache != NULL && action <= CACHE_REPLY; action++) {
 		const struct cache_key key = agent_flow_cache_key(a, e, action);
 		r->is_cached |= flow_cache_find(a->cache, &key) != NULL;
