@@ -1,8 +1,7 @@
-// mux-bench: cycles per packet of the mux's packet path, beside the floor of the same run.
+// mux-bench: cycles per packet of the mux's packet path.
 //
 // What is measured is burst_process (mux/dpdk/burst.h), the very code between receiving and sending in a mux: from packet
-// buffers to packet buffers ready to send. The floor is the least a packet program can do: parse the packet and swap its
-// MAC addresses. Bursts of both alternate, and each burst is a sample; buffers are filled between them, outside the time.
+// buffers to packet buffers ready to send. Each burst is a sample. Buffers are filled outside the measured time.
 // Beside some paths (has_inbound_beside) the inbound path of the same mux is measured in the same run.
 #include <rte_eal.h>
 #include <rte_launch.h>
@@ -28,7 +27,6 @@
 #endif
 
 APART void bench_measured(struct bench_worker *w, const struct mux_tables *tables, struct burst_out *out);
-APART void bench_floor(struct bench_worker *w);
 
 // As mux/dpdk/loop.c does. Not in the way of the paths without a gate.
 APART static uint32_t ask_gate(struct bench_worker *w, const struct mux_tables *tables)
@@ -50,25 +48,6 @@ void bench_measured(struct bench_worker *w, const struct mux_tables *tables, str
 	(void)burst_process_gated(gate, &w->mux, tables, mbufs, (uint16_t)n, out);
 }
 
-void bench_floor(struct bench_worker *w)
-{
-	const uint32_t n = w->options->burst;
-	for (uint32_t i = 0; i < n; i++) {
-		struct parsed p;
-		uint8_t *frame = rte_pktmbuf_mtod(w->floor_mbufs[i], uint8_t *);
-		be16 type = frame_ether_type(frame);
-		uint32_t len = w->floor_mbufs[i]->data_len;
-		if (type == be16_from(ETHER_IP4) ? parse_ip4(frame, len, ETH_BYTES, &p) != DROP_NONE
-		                                 : parse_ip6(frame, len, ETH_BYTES, &p) != DROP_NONE)
-			continue;
-		struct eth_header *eth = (struct eth_header *)frame;
-		struct mac mac = eth->dst;
-		eth->dst = eth->src;
-		eth->src = mac;
-		w->mux.now.us += p.l3_bytes; // a use of what was parsed
-	}
-}
-
 // ---- measuring ----
 
 #define INBOUND_BLOCK 64 // bursts of the path and those beside it take turns, this many of each
@@ -77,14 +56,6 @@ static bool has_inbound_beside(const struct bench_options *o)
 {
 	return o->path == PATH_SNAT_REPLY || o->path == PATH_HISTORY || o->path == PATH_GUARDED ||
 	       o->path == PATH_OVERLOADED;
-}
-
-static double measure_floor(struct bench_worker *w)
-{
-	bench_worker_fill(w, w->floor_mbufs, &w->beside);
-	uint64_t begin = cycles_now();
-	bench_floor(w);
-	return (double)(cycles_now() - begin) / w->options->burst;
 }
 
 static double measure_pipeline(struct bench_worker *w, bool is_beside)
@@ -109,11 +80,9 @@ static int measure(void *arg)
 	const bool is_compared = has_inbound_beside(o);
 	for (uint32_t i = 0; i < (is_compared ? 2 : 1) * (n_warm_up + o->n_bursts); i++) {
 		const bool is_inbound = is_compared && i / INBOUND_BLOCK % 2 == 0;
-		const double floor = measure_floor(w);
 		const double cycles = measure_pipeline(w, is_inbound);
 		if (i < n_warm_up)
 			continue;
-		samples_add(&w->floor, floor);
 		samples_add(is_inbound ? &w->inbound : &w->pipeline, cycles);
 	}
 	return 0;

@@ -36,10 +36,8 @@ const char *bench_path_name(enum bench_path path)
 
 static const char help[] =
 	"usage: mux-bench [OPTIONS]\n\n"
-	"Cycles per packet of the mux's pipeline on packets in memory, and of the floor (parse + MAC swap), interleaved "
-	"in\n"
-	"one run. Packet buffers are hugepages where the machine has free ones (vm.nr_hugepages), and lie warm in the "
-	"cache.\n\n"
+	"Cycles per packet of the mux's pipeline on packets in memory.\n"
+	"Packet buffers are hugepages where the machine has free ones (vm.nr_hugepages), and lie warm in the cache.\n\n"
 	"  --path P      inbound: TCP of known flows (the default)   udp: likewise\n"
 	"                syn, stray: floods of SYN and of ACK, each packet of another flow\n"
 	"                snat-reply: to leased ports                 inbound-history: endpoints whose DIPs changed; pins\n"

@@ -42,7 +42,7 @@ struct bench_options {
 	bool spreads_sources; // see mux/core/path/encap_sources.h
 	bool is_ip6; // VIPs, DIPs and packets
 	bool is_outer_ip6; // the way to the DIPs
-	uint32_t n_bursts; // measured, of the pipeline and of the floor each
+	uint32_t n_bursts; // measured
 	enum mux_vectors vectors;
 	bool is_json;
 	bool counts_instructions; // run bench_measured only: for callgrind

@@ -38,7 +38,7 @@ void report_check(const struct bench_worker *w, uint32_t n_paths)
 struct figures {
 	const struct bench_options *options;
 	struct machine machine;
-	struct samples pipeline, inbound, floor; // of all workers together
+	struct samples pipeline, inbound; // of all workers together
 	double mpps; // likewise
 	bool has_hugepages;
 };
@@ -54,18 +54,15 @@ static void gather(struct figures *f, struct bench_worker *workers)
 	const uint32_t n = f->options->n_workers * f->options->n_bursts;
 	f->pipeline = samples_create(n);
 	f->inbound = samples_create(n);
-	f->floor = samples_create(n);
 	for (uint32_t i = 0; i < f->options->n_workers; i++) {
 		append(&f->pipeline, &workers[i].pipeline);
 		append(&f->inbound, &workers[i].inbound);
-		append(&f->floor, &workers[i].floor);
 		samples_sort(&workers[i].pipeline);
 		// By the median: on a machine that does other things, too, the mean says how often it did.
 		f->mpps += f->machine.tsc_ghz * 1000 / samples_quantile(&workers[i].pipeline, 0.5);
 	}
 	samples_sort(&f->pipeline);
 	samples_sort(&f->inbound);
-	samples_sort(&f->floor);
 }
 
 static double median(const struct samples *s)
@@ -92,9 +89,7 @@ static void print_json(const struct figures *f)
 	       o->n_dips, o->zipf, o->burst, o->n_bursts, o->n_workers);
 	print_json_samples("cycles_per_packet", &f->pipeline);
 	print_json_samples("inbound_cycles_per_packet", &f->inbound);
-	print_json_samples("floor_cycles_per_packet", &f->floor);
-	printf("  \"ratio_to_floor\": %.2f, \"mpps\": %.1f, \"hugepages\": %s,\n  ",
-	       median(&f->pipeline) / median(&f->floor), f->mpps, f->has_hugepages ? "true" : "false");
+	printf("  \"mpps\": %.1f, \"hugepages\": %s,\n  ", f->mpps, f->has_hugepages ? "true" : "false");
 	printf("\"vectors\": \"%s\", ", vectors_name(f->options->vectors));
 	machine_print_json(&f->machine);
 	printf(" }\n");
@@ -145,10 +140,9 @@ static void print_text(const struct figures *f, const struct bench_worker *worke
 	printf("cycles per packet        p10  median     p90     p99\n");
 	print_row("pipeline", &f->pipeline);
 	print_row("inbound", &f->inbound);
-	print_row("floor", &f->floor);
 	if (f->inbound.n > 0)
 		printf("\n%.2f x inbound", median(&f->pipeline) / median(&f->inbound));
-	printf("\n%.2f x the floor, %.1f million packets a second on %u core%s\n", median(&f->pipeline) / median(&f->floor),
+	printf("\n%.1f million packets a second on %u core%s\n",
 	       f->mpps, o->n_workers, o->n_workers > 1 ? "s" : "");
 }
 

@@ -81,8 +81,7 @@ void bench_worker_init(struct bench_worker *w, uint32_t i, const struct bench_op
 	memset(w, 0, sizeof *w);
 	w->options = o;
 	w->tables = t;
-	if (rte_pktmbuf_alloc_bulk(pool, w->pipeline_mbufs, MUX_BURST_MAX) != 0 ||
-	    rte_pktmbuf_alloc_bulk(pool, w->floor_mbufs, MUX_BURST_MAX) != 0)
+	if (rte_pktmbuf_alloc_bulk(pool, w->pipeline_mbufs, MUX_BURST_MAX) != 0)
 		bench_die("no packet buffers");
 	w->data_off = w->pipeline_mbufs[0]->data_off;
 	memcpy(settings.address6, test_ip6(OWN_ADDRESS6), sizeof settings.address6);
@@ -102,7 +101,6 @@ void bench_worker_init(struct bench_worker *w, uint32_t i, const struct bench_op
 		make_pins(w);
 	w->pipeline = samples_create(o->n_bursts);
 	w->inbound = samples_create(o->n_bursts);
-	w->floor = samples_create(o->n_bursts);
 }
 
 void bench_worker_fill(struct bench_worker *w, struct rte_mbuf **mbufs, struct bench_traffic *from)

@@ -20,11 +20,9 @@ struct bench_worker {
 	struct bench_traffic beside; // inbound packets, measured in turns with those of the path
 	struct rte_mbuf *pipeline_mbufs[MUX_BURST_MAX];
 	struct rte_mbuf *let_in[MUX_BURST_MAX]; // those that passed the gate
-	struct rte_mbuf *floor_mbufs[MUX_BURST_MAX];
 	uint16_t data_off; // of a fresh buffer
 	struct samples pipeline; // cycles per packet, of bursts
 	struct samples inbound; // where it is measured, else n is 0
-	struct samples floor;
 };
 
 // Of the i-th of them.

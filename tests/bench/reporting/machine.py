@@ -10,7 +10,7 @@ import sys
 import time
 
 from .child import output_of, say
-from .part import Part, Programs
+from .part import Part
 from .ports import PROGRAMS
 from .record import REPOSITORY, ReportError, Run
 
@@ -26,10 +26,6 @@ def check_needs(parts: list[Part]) -> None:
         raise ReportError(f"cannot find {', '.join(sorted(missing))}: run deploy/install-deps --bench, or choose other parts with --only")
 
 
-def last_release() -> str:
-    return max((path.parent.name for path in REPOSITORY.glob("tests/released/*/commit")), key=lambda name: [int(n) for n in name.split(".")])
-
-
 def build_ours(targets: list[str]) -> pathlib.Path:
     say(f"building {', '.join(targets)}")
     output_of("cmake", "--preset", "release")
@@ -38,17 +34,12 @@ def build_ours(targets: list[str]) -> pathlib.Path:
     return REPOSITORY / "build/release/bin"
 
 
-def prepare(parts: list[Part], before: pathlib.Path | None) -> Programs:
-    if before is not None and not (before / "ananta-mux").is_file():
-        raise ReportError(f"--before: {before} has no ananta-mux")
+def prepare(parts: list[Part]) -> pathlib.Path:
     targets = sorted({*PROGRAMS, *(target for part in parts for target in part.targets)})
     ours = pathlib.Path(os.environ.get("ANANTA_BIN") or build_ours(targets)).resolve()
     if missing := [target for target in targets if not (ours / target).is_file()]:
         raise ReportError(f"{ours} lacks {', '.join(missing)}: build them, or unset ANANTA_BIN")
-    if before is None and any(part.needs_previous for part in parts):
-        say(f"building release {last_release()}, which takes some minutes the first time")
-        before = pathlib.Path(output_of("tests/released/build", "--bench", last_release(), timeout_s=None).strip())
-    return Programs(ours, (before or ours).resolve())
+    return ours
 
 
 def find(pattern: str, path: str) -> str:
@@ -74,10 +65,10 @@ def describe_software() -> str:
     return ", ".join(f"{name} {version[0]}" for name, text in texts.items() if (version := re.search(r"\d+\.\d+", text)))
 
 
-def new_run(programs: Programs, is_before_a_release: bool) -> Run:
-    checksum = hashlib.sha256(b"".join((programs.ours / name).read_bytes() for name in PROGRAMS)).hexdigest()[:16]
+def new_run(programs: pathlib.Path) -> Run:
+    checksum = hashlib.sha256(b"".join((programs / name).read_bytes() for name in PROGRAMS)).hexdigest()[:16]
     return Run(date=time.strftime("%Y-%m-%d"), commit=answer_of("git describe --always --dirty"), programs=checksum,
-               previous=last_release() if is_before_a_release else "the other build", machine=describe_hardware(), software=describe_software())
+               machine=describe_hardware(), software=describe_software())
 
 
 def is_busy() -> bool:

@@ -4,6 +4,7 @@ import json
 import pathlib
 import re
 
+from . import cost
 from .part import Table, number
 from .ports import ratio
 from .record import OURS, REPOSITORY, ReportError, Run
@@ -37,7 +38,8 @@ INSTRUCTIONS = {
 def setup(run: Run) -> Table:
     rounds = ", ".join(f"{name} {run.parts[name].rounds}" for name in PARTS if name in run.parts)
     warning = [["**warning**", "other programs kept the machine busy, so these figures are unreliable"]] if run.was_busy else []
-    later = [[f"a later run of `{name}`", result.own_run] for name, result in run.parts.items() if result.own_run]
+    later = [["a later run of " + ", ".join(name for name, result in run.parts.items() if result.own_run == own_run), own_run]
+             for own_run in sorted({result.own_run for result in run.parts.values()} - {""})]
     return [["run", run.date], ["machine", run.machine], ["software", run.software], ["rounds", rounds], *warning, *later]
 
 
@@ -50,21 +52,27 @@ def instructions() -> Table:
 
 
 def headlines(run: Run) -> Table:
-    site = {load: number(ratio(figures, OURS, "nftables")) for load, figures in run.parts["site"].figures.items()}
-    memif = run.parts["memif"].figures["lossless"]
-    mux, agent = (number(run.parts[name].figures["site"][f"{OURS} Mpps"].median) for name in ("mux", "agent"))
+    def cost_of(load: str, side: str, contender: str = "tc") -> str:
+        return cost.ratio_text(run.parts["cost"].figures[cost.key(load, side, contender)])
+
+    balancer, backend = ("{}, {} and {}".format(*(cost_of(load, side) for load in cost.MAIN_LOADS)) for side in ("balancer", "backend"))
+    few, many = (run.parts["memif"].figures[f"lossless {n}"] for n in (1024, 1048576))
+    mux, agent = (number(run.parts[name].figures["site"]["Mpps"].median) for name in ("mux", "agent"))
     return [["measurement", "result", "better"],
-            ["BPF: throughput of a TCP stream", f"{site['upload']} times nftables' NAT for uploads, and {site['download']} for downloads", "more"],
-            ["BPF: HTTP requests a second", f"{site['requests']} times nftables on 64 connections, and {site['connections']} on new ones", "more"],
-            ["BPF: CPU time", f"{site['stream-cpu']} times nftables at 1 Gbit/s, and {site['requests-cpu']} at 4,000 requests a second", "less"],
+            ["BPF: the balancer's CPU time for a request, a short connection and a UDP query", f"{balancer} times nftables' NAT", "less"],
+            ["BPF: the backend's CPU time for the same", f"{backend} times a minimal server without a balancer", "less"],
+            ["BPF: the balancer's CPU time for a 64-byte packet",
+             f"{cost_of('packet', 'balancer')} times nftables' NAT, or {cost_of('packet', 'balancer', 'xdp')} with XDP", "less"],
             ["DPDK: one mux core, 64-byte frames, lossless through a shared-memory port",
-             f"{number(memif[OURS].median)} Mpps, which is {number(ratio(memif, OURS, 'testpmd'))} times DPDK's testpmd", "more"],
+             f"{number(few[OURS].median)} Mpps, which is {number(ratio(few, 'ovs'))} times OVS-DPDK, or {number(ratio(many, 'ovs'))} with a million flows",
+             "more"],
             ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"]]
 
 
 def tables(run: Run) -> dict[str, Table]:
     try:
-        return {"setup": setup(run), **{name: part.table(run.parts[name].figures, run.previous) for name, part in PARTS.items() if name in run.parts}}
+        measured = [part for name, part in PARTS.items() if name in run.parts]
+        return {"setup": setup(run), **{mark: table(run.parts[part.name].figures) for part in measured for mark, table in part.tables.items()}}
     except KeyError as error:
         raise ReportError(f"the run has no figure for {error}") from None
 

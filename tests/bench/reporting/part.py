@@ -1,4 +1,4 @@
-"""A part of the report: one benchmark, with its needs and its table."""
+"""A part of the report: one benchmark, with its needs and its tables."""
 
 import pathlib
 from dataclasses import dataclass
@@ -10,22 +10,15 @@ Table = list[list[str]]  # the head comes first
 
 
 @dataclass(frozen=True)
-class Programs:
-    ours: pathlib.Path  # a directory, like the next
-    before: pathlib.Path
-
-
-@dataclass(frozen=True)
 class Part:
     name: str
     summary: str
-    measure: Callable[[Programs, int], Figures]  # takes the number of rounds
-    table: Callable[[Figures, str], Table]  # takes the previous release's name
+    measure: Callable[[pathlib.Path, int], Figures]  # takes the directory of the programs, and the number of rounds
+    tables: dict[str, Callable[[Figures], Table]]  # by their marks on the pages
     rounds: int
     targets: tuple[str, ...]  # of the build
     tools: tuple[str, ...] = ()
     needs_root: bool = False
-    needs_previous: bool = True
 
 
 def number(value: float) -> str:
@@ -42,8 +35,5 @@ def with_spread(figure: Figure | None) -> str:
     return f"{number(figure.median)} ±{(figure.most - figure.least) / 2 / figure.median:.0%}"
 
 
-def with_goal(ratio: float, at_least: float | None = None, at_most: float | None = None) -> str:
-    """Names the goal only if the ratio misses it."""
-    shown = round(ratio, 2)
-    is_missed = (at_least is not None and shown < at_least) or (at_most is not None and shown > at_most)
-    return f"**{number(ratio)}**" + (f" (goal {at_least or at_most:g})" if is_missed else "")
+def bold(ratio: float) -> str:
+    return f"**{number(ratio)}**"

@@ -2,12 +2,13 @@
 
 import json
 import pathlib
+import re
 import statistics
 from dataclasses import asdict, dataclass, field
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 PUBLISHED = REPOSITORY / "tests/bench/results.json"  # the run that the manual shows
-OURS, BEFORE = "ananta", "before"
+OURS = "ananta"
 
 
 class ReportError(Exception):
@@ -41,7 +42,6 @@ class Run:
     date: str
     commit: str
     programs: str  # a checksum of the measured programs
-    previous: str  # the name of the contender BEFORE
     machine: str
     software: str
     was_busy: bool = False
@@ -49,7 +49,8 @@ class Run:
     failures: dict[str, str] = field(default_factory=dict)
 
     def to_json(self) -> str:
-        return json.dumps(asdict(self), indent=1) + "\n"
+        """A figure takes one line."""
+        return re.sub(r'\{\s+"median"[^}]*\}', lambda figure: " ".join(figure[0].split()), json.dumps(asdict(self), indent=1)) + "\n"
 
     def save(self, path: pathlib.Path) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -4,25 +4,26 @@ import dataclasses
 import pathlib
 import time
 
-from . import cores, ports, shards, sizing, small_site
+from . import cores, cost, ports, shards, sizing
 from .child import say
-from .part import Part, Programs
+from .part import Part
 from .record import ReportError, Result, Run
 
-PARTS = {part.name: part for part in (small_site.PART, *ports.PARTS, *cores.PARTS, shards.PART, *sizing.PARTS)}
+PARTS = {part.name: part for part in (*cost.PARTS, *ports.PARTS, *cores.PARTS, shards.PART, *sizing.PARTS)}
 
 
-def measure_part(part: Part, programs: Programs, rounds: int) -> Result:
+def measure_part(part: Part, programs: pathlib.Path, rounds: int) -> Result:
     began = time.monotonic()
     try:
         figures = part.measure(programs, rounds)
-        part.table(figures, "")  # finds missing figures
+        for table in part.tables.values():
+            table(figures)  # finds missing figures
     except (ValueError, LookupError, TypeError) as error:
         raise ReportError(f"the benchmark's output is not as expected: {error!r}") from None
     return Result(rounds, round(time.monotonic() - began), figures)
 
 
-def measure(run: Run, path: pathlib.Path, parts: list[Part], programs: Programs, rounds: int | None) -> None:
+def measure(run: Run, path: pathlib.Path, parts: list[Part], programs: pathlib.Path, rounds: int | None) -> None:
     """Adds the results to the run, and saves it after each part."""
     run.save(path)
     for i, part in enumerate(parts, 1):
@@ -43,8 +44,6 @@ def missing_parts(run: Run) -> list[str]:
 
 def merge(stored: Run, now: Run) -> Run:
     """The stored run with the parts of a later one, each of which keeps the description of its own run."""
-    if stored.previous != now.previous and (names := [name for name in now.parts if PARTS[name].needs_previous]):
-        raise ReportError(f"the manual compares with {stored.previous}, so {', '.join(names)} cannot be updated alone: measure all parts")
     differences = [getattr(now, key) for key in ("machine", "software") if getattr(now, key) != getattr(stored, key)]
     warning = ["**other programs kept the machine busy**"] if now.was_busy else []
     later = {name: dataclasses.replace(result, own_run="; ".join([now.date, *differences, *warning])) for name, result in now.parts.items()}
@@ -52,6 +51,6 @@ def merge(stored: Run, now: Run) -> Run:
 
 
 def check_same_setup(stored: Run, now: Run) -> None:
-    for key in ("machine", "programs", "previous"):
+    for key in ("machine", "programs"):
         if getattr(stored, key) != getattr(now, key):
             raise ReportError(f"cannot resume, because \"{key}\" has changed from \"{getattr(stored, key)}\" to \"{getattr(now, key)}\": start a new run")

@@ -2,12 +2,13 @@
 
 import functools
 import json
+import pathlib
 import re
 import tempfile
 from typing import Callable
 
 from .child import output_of, say
-from .part import Part, Programs, Table, with_spread
+from .part import Part, Table, with_spread
 from .record import Figure, Figures, ReportError
 
 Round = dict[str, dict[str, float]]  # by column and row
@@ -44,46 +45,46 @@ def read_rows(output: str, patterns: dict[str, str]) -> dict[str, float]:
     return rows
 
 
-def manager_bench(programs: Programs, options: str, patterns: dict[str, str]) -> dict[str, float]:
+def manager_bench(programs: pathlib.Path, options: str, patterns: dict[str, str]) -> dict[str, float]:
     say(f"  manager-bench {options}")
     with tempfile.TemporaryDirectory(prefix="ananta-report-", dir="/var/tmp") as directory:  # on a disk, as /tmp may not be
-        return read_rows(output_of(programs.ours / "manager-bench", "--dir", directory, *options.split()), patterns)
+        return read_rows(output_of(programs / "manager-bench", "--dir", directory, *options.split()), patterns)
 
 
-def config_round(programs: Programs) -> Round:
+def config_round(programs: pathlib.Path) -> Round:
     say("  config-bench")
-    result = json.loads(output_of(programs.ours / "config-bench", "--json"))
+    result = json.loads(output_of(programs / "config-bench", "--json"))
     return {program: {"building all tables, ms": result[program]["build_ms"],
                       "their memory, MB": result[program]["memory_mb"],
                       "a change reaches the worker, p50, us": result[program]["used_us"]["median"],
                       "a change reaches the worker, p99, us": result[program]["used_us"]["p99"]} for program in ("mux", "agent")}
 
 
-def managers_round(programs: Programs) -> Round:
+def managers_round(programs: pathlib.Path) -> Round:
     return {"result": manager_bench(programs, "--configure", CHANGES) | manager_bench(programs, "--seconds 6", SNAT)}
 
 
-def cloud_round(programs: Programs) -> Round:
+def cloud_round(programs: pathlib.Path) -> Round:
     return {f"{n:,} hosts": manager_bench(programs, f"--cloud {n} --seconds 3", {label: pattern.replace("HOSTS", str(n)) for label, pattern in CLOUD.items()})
             for n in (200, 2000)}
 
 
-def repeat(one_round: Callable[[Programs], Round], programs: Programs, rounds: int) -> Figures:
+def repeat(one_round: Callable[[pathlib.Path], Round], programs: pathlib.Path, rounds: int) -> Figures:
     results = [one_round(programs) for _ in range(rounds)]
     columns = list(results[0])
     return {row: {column: Figure.of([result[column][row] for result in results]) for column in columns} for row in results[0][columns[0]]}
 
 
-def table(subject: str, figures: Figures, previous: str) -> Table:
+def table(subject: str, figures: Figures) -> Table:
     columns = list(dict.fromkeys(column for row in figures.values() for column in row))
     return [[subject, *columns], *([label, *(with_spread(row[column]) for column in columns)] for label, row in figures.items())]
 
 
 PARTS = [
     Part("config", "building and changing the tables of a mux and an agent", functools.partial(repeat, config_round),
-         functools.partial(table, "20,000 VIPs of 10 DIPs"), rounds=3, targets=("config-bench",), needs_previous=False),
+         {"config": functools.partial(table, "20,000 VIPs of 10 DIPs")}, rounds=3, targets=("config-bench",)),
     Part("managers", "changes and SNAT leases through three managers", functools.partial(repeat, managers_round),
-         functools.partial(table, "three managers"), rounds=3, targets=("manager-bench", "ananta-manager"), needs_previous=False),
+         {"managers": functools.partial(table, "three managers")}, rounds=3, targets=("manager-bench", "ananta-manager")),
     Part("cloud", "the leader of 200 and of 2,000 hosts", functools.partial(repeat, cloud_round),
-         functools.partial(table, "the leader"), rounds=1, targets=("manager-bench", "ananta-manager"), needs_previous=False),
+         {"cloud": functools.partial(table, "the leader")}, rounds=1, targets=("manager-bench", "ananta-manager")),
 ]

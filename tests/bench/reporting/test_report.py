@@ -14,10 +14,11 @@ import unittest
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from reporting import pages, ports, runner, sizing, small_site  # noqa: E402
+from cost import bounds, cells  # noqa: E402
+from reporting import cost, pages, ports, runner, sizing  # noqa: E402
 from reporting.child import output_of  # noqa: E402
-from reporting.part import Part, Programs, number, with_goal, with_spread  # noqa: E402
-from reporting.record import BEFORE, OURS, PUBLISHED, REPOSITORY, Figure, ReportError, Result, Run  # noqa: E402
+from reporting.part import Part, number, with_spread  # noqa: E402
+from reporting.record import OURS, PUBLISHED, REPOSITORY, Figure, ReportError, Result, Run  # noqa: E402
 
 
 def shell_part(name: str, script: str) -> Part:
@@ -33,32 +34,38 @@ class Tables(unittest.TestCase):
 
     def test_another_figure_changes_both_pages(self) -> None:
         run = Run.load(PUBLISHED)
-        run.parts["memif"].figures["lossless"][OURS] = Figure.of([98765])
+        run.parts["memif"].figures["lossless 1024"][OURS] = Figure.of([98765])
         self.assertEqual([text.count("98,800") for text in pages.filled(run).values()], [1, 1])
 
-    def test_the_default_installation_is_updated_alone_and_says_so(self) -> None:
+    def test_a_part_is_updated_alone_and_says_so(self) -> None:
         stored = Run.load(PUBLISHED)
-        figures = {row.key: ports.compare({OURS: [87.6], "nftables": [1]}) for row in small_site.RATES + small_site.COSTS}
-        now = dataclasses.replace(stored, date="2099-01-01", previous="9.9.9", machine="a toaster", parts={"site": Result(1, 1, figures)})
-        merged = runner.merge(stored, now)
+        figures = {row.key: ports.compare({OURS: [87.6], "nftables": [1]}) for row in ports.ROWS["site"]}
+        merged = runner.merge(stored, dataclasses.replace(stored, date="2099-01-01", machine="a toaster", parts={"site": Result(1, 1, figures)}))
         self.assertEqual(merged.parts | {"site": stored.parts["site"]}, stored.parts)
-        page, readme = pages.filled(merged).values()
-        self.assertIn("| a later run of `site` | 2099-01-01; a toaster", page)
-        self.assertEqual((page.count("**87.6** |"), page.count("**87.6** (goal"), readme.count("87.6")), (9, 4, 6))
-        self.assertRaisesRegex(ReportError, "mux cannot be updated alone", runner.merge, stored, dataclasses.replace(now, parts={"mux": stored.parts["mux"]}))
+        page, _ = pages.filled(merged).values()
+        self.assertIn("| a later run of site | 2099-01-01; a toaster", page)
+        self.assertEqual(page.count("**87.6** |"), len(figures))
 
-    def test_a_cell_has_three_digits_its_spread_and_a_missed_goal(self) -> None:
+    def test_both_pages_say_if_packets_left_the_named_path(self) -> None:
+        run = Run.load(PUBLISHED)
+        run.parts["cost"].figures[cost.key("packet", "balancer", "xdp")]["on path"] = Figure.of([0.37])
+        self.assertEqual([text.count("(carried 37%)") for text in pages.filled(run).values()], [1, 1])
+
+    def test_the_check_finds_a_cliff_but_not_in_another_release(self) -> None:
+        good = cells.Cell("limit", 4, "balancer", "tc", "ns", [900], [0.9], 0, 1)
+        bad = dataclasses.replace(good, ratios=[4], path_share=0)
+        self.assertEqual([len(list(bounds.violations([cell]))) for cell in (good, bad, dataclasses.replace(bad, contender="before"))], [0, 2, 0])
+
+    def test_a_cell_has_three_digits_and_its_spread(self) -> None:
         self.assertEqual([number(value) for value in (0.456, 9.996, 99.96, 12345)], ["0.46", "10.0", "100", "12,300"])
         self.assertEqual(with_spread(Figure.of([13, 9, 10])), "10.0 ±20%")
-        self.assertEqual([with_goal(value, at_least=0.8) for value in (0.79, 0.8)], ["**0.79** (goal 0.8)", "**0.80**"])
-        self.assertEqual([with_goal(value, at_most=3) for value in (3, 3.01)], ["**3.00**", "**3.01** (goal 3)"])
 
     def test_a_ratio_pairs_the_turns_of_a_round(self) -> None:
-        figures = ports.compare({OURS: [1, 4, 6], BEFORE: [1, 1, 1], "ovs": [2, 8, 3]})
-        self.assertEqual(ports.ratio(figures, OURS, "ovs"), 0.5)
+        figures = ports.compare({OURS: [1, 4, 6], "ovs": [2, 8, 3]})
+        self.assertEqual(ports.ratio(figures, "ovs"), 0.5)
 
     def test_a_missing_measurement_is_a_failure(self) -> None:
-        self.assertRaisesRegex(ReportError, "no traffic got through ovs", ports.compare, {OURS: [1], BEFORE: [1], "ovs": [0]})
+        self.assertRaisesRegex(ReportError, "no traffic got through ovs", ports.compare, {OURS: [1], "ovs": [0]})
         self.assertRaisesRegex(ReportError, "no figure", sizing.read_rows, "refused", sizing.SNAT)
 
 
@@ -70,7 +77,7 @@ class Failures(unittest.TestCase):
         self.empty = dataclasses.replace(Run.load(PUBLISHED), parts={})
 
     def measure(self, run: Run, **scripts: str) -> Run:
-        runner.measure(run, self.path, [shell_part(*item) for item in scripts.items()], Programs(self.directory, self.directory), 1)
+        runner.measure(run, self.path, [shell_part(*item) for item in scripts.items()], self.directory, 1)
         return Run.load(self.path)
 
     def test_a_failure_costs_only_its_part_which_can_be_repeated(self) -> None:
@@ -107,7 +114,7 @@ class Failures(unittest.TestCase):
         self.empty.save(self.path)
         done = subprocess.run([REPOSITORY / "tests/bench/report", "--from", self.path, "--write"], capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1)
-        self.assertIn("the manual is unchanged, because the run lacks site, veths", done.stderr)
+        self.assertIn("the manual is unchanged, because the run lacks cost, counted", done.stderr)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,89 @@
+"""The parts that tests/bench/machine-cost measures: the CPU time of a balancer and of a backend, their instructions, and the gain from a second CPU."""
+
+import functools
+import pathlib
+
+from cost import bounds, cells
+
+from .child import output_of
+from .part import Part, Table, number
+from .ports import PROGRAMS
+from .record import Figure, Figures
+
+SERVICES = {"requests": ("a request, 32 at a time", "us"),
+            "single": ("a request, one at a time", "us"),
+            "connections": ("a short connection", "us"),
+            "queries": ("a UDP query of a new client", "us"),
+            "download": ("a GB of download", "ms"),
+            "upload": ("a GB of upload", "ms")}
+LOADS = {"backend": SERVICES,
+         "balancer": {**SERVICES,
+                      "cut-upload": ("the same if the NIC cannot segment tunnels", "ms"),
+                      "packet": ("a 64-byte packet of 1,000 flows", "ns"),
+                      "limit": ("the same with a limit that is never reached", "ns"),
+                      "many-flows": ("a 64-byte packet of 100,000 flows", "ns"),
+                      "many-vips": ("the same with 5,000 VIPs", "ns")}}
+COLUMNS = {"balancer": {"tc": "tc", "xdp": "XDP"}, "backend": {"tc": "through a VIP", "tc-no-vip": "without a VIP"}}
+MAIN_LOADS = ("requests", "connections", "queries")
+SCALING = {"the mux's filter by tc": ("two-cpus", "balancer", "tc"),
+           "by tc, with a limit": ("two-cpus-limit", "balancer", "tc"),
+           "the mux's filter by XDP": ("two-cpus", "balancer", "xdp"),
+           "by XDP, with a limit": ("two-cpus-limit", "balancer", "xdp"),
+           "the agent's filters and the echo": ("two-cpus", "backend", "tc"),
+           "the echo alone, without Ananta": ("two-cpus", "backend", "echo")}
+
+
+def key(load: str, side: str, contender: str, family: int = 4) -> str:
+    return f"{load} {side} {contender} IPv{family}"
+
+
+def measure(options: str, programs: pathlib.Path, rounds: int) -> Figures:
+    output = output_of("env", f"ANANTA_BIN={programs}", "tests/bench/machine-cost", "--json", "--rounds", rounds, *options.split(), timeout_s=None)
+    return {key(cell.load, cell.side, cell.contender, cell.family): {"value": Figure.of(cell.values), "ratio": Figure.of(cell.ratios),
+                                                                     "workers": Figure.of([cell.worker_share]), "on path": Figure.of([cell.path_share])}
+            for cell in cells.from_json(output)}
+
+
+def ratio_text(cell: dict[str, Figure]) -> str:
+    """Says so if the figure is partly that of a slower path."""
+    share = cell["on path"].median
+    return number(cell["ratio"].median) + (f" (carried {share:.0%})" if share < bounds.LEAST_PATH_SHARE else "")
+
+
+def both_families(figures: Figures, load: str, side: str, contender: str) -> list[str]:
+    return [f"**{ratio_text(figures[key(load, side, contender)])}**", ratio_text(figures[key(load, side, contender, 6)])]
+
+
+def side_table(side: str, figures: Figures) -> Table:
+    baseline = cells.BASELINES[side]
+    lines = [[f"the {side}'s CPU time for", baseline, *(head for name in COLUMNS[side].values() for head in (name, "over IPv6")), "workers' share"]]
+    for load, (label, unit) in LOADS[side].items():
+        ratios = [text for contender in COLUMNS[side] for text in both_families(figures, load, side, contender)]
+        time, workers = figures[key(load, side, baseline)]["value"], figures[key(load, side, "tc")]["workers"]
+        lines.append([label, f"{number(time.median)} {unit}", *ratios, f"{workers.median:.0%}"])
+    return lines
+
+
+def counted_table(figures: Figures) -> Table:
+    columns = {"balancer: nftables": ("balancer", "nftables"), "IPVS": ("balancer", "ipvs"), "Ananta by tc": ("balancer", "tc"),
+               "backend: behind IPVS": ("backend", "ipvs"), "behind Ananta": ("backend", "tc")}
+    return [["instructions for", *columns],
+            *([SERVICES[load][0], *(number(1000 * figures[key(load, *who)]["value"].median) for who in columns.values())] for load in MAIN_LOADS)]
+
+
+def scaling_table(figures: Figures) -> Table:
+    return [["one VIP", "Mpps on two CPUs", "times one CPU", "over IPv6"],
+            *([label, number(figures[key(*who)]["value"].median), *both_families(figures, *who)] for label, who in SCALING.items())]
+
+
+TARGETS = (*PROGRAMS, "cost-server")
+TOOLS = ("ip", "bird", "nft", "nginx", "conntrack", "ethtool")
+PARTS = [
+    Part("cost", "the CPU time of a balancer and of a backend", functools.partial(measure, "--only services packets"),
+         {side: functools.partial(side_table, side) for side in COLUMNS}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
+    Part("counted", "their instructions, beside IPVS",
+         functools.partial(measure, f"--counted --family 4 --hooks tc --scale 0.5 --only {' '.join(MAIN_LOADS)}"),
+         {"counted": counted_table}, rounds=7, targets=TARGETS, tools=(*TOOLS, "ipvsadm", "qemu-system-x86_64"), needs_root=True),
+    Part("scaling", "the filters on two CPUs against one", functools.partial(measure, "--only scaling"),
+         {"scaling": scaling_table}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
+]
