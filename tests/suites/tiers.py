@@ -20,7 +20,7 @@ PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth-networks", "histories", "splits", "repeats", "clocks", "behaviour", "doors",
         "lab-sharp", "kubernetes", "console-lab",
-        "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "behaviour-long",
+        "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "machine-cost", "behaviour-long",
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
@@ -67,6 +67,7 @@ COMMANDS = {
     "distributions": ("tests/distributions", ALONE, []),
     "api-debian13": ("tests/distributions --api", ALONE, []),
     "gateway-memory": ("tests/bench/gateway/gateway-load --transactions 5", ALONE, PROGRAMS),
+    "machine-cost": ("tests/bench/machine-cost --check --rounds 9", ALONE, [*PROGRAMS, "cost-server"]),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "downloads": ("tests/test_downloads.py", ALONE, []),
     "soak-servers": ("tests/soak/run servers", ALONE, []),
