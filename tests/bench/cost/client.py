@@ -11,7 +11,7 @@ BATCH = 32
 HEADER = struct.Struct("III")  # see server.c
 REQUEST_BYTES, ANSWER_BYTES, QUERY_BYTES, BULK_BYTES = 100, 200, 32, 250_000
 TIMEOUT = struct.pack("ll", 20, 0)
-SO_SNDBUFFORCE, SO_RCVBUFFORCE, IP_PKTINFO, IP_FREEBIND, IP_BIND_ADDRESS_NO_PORT = 32, 33, 8, 15, 24
+SO_SNDBUFFORCE, SO_RCVBUFFORCE, IP_PKTINFO, IP_FREEBIND, IP_BIND_ADDRESS_NO_PORT, TCP_CONGESTION = 32, 33, 8, 15, 24, 13
 
 
 def open_socket(family: Family, kind: socket.SocketKind) -> socket.socket:
@@ -24,7 +24,7 @@ def open_socket(family: Family, kind: socket.SocketKind) -> socket.socket:
     made.setsockopt(socket.SOL_IP, IP_FREEBIND, 1)
     if kind == socket.SOCK_STREAM:
         made.setsockopt(socket.SOL_TCP, socket.TCP_NODELAY, 1)
-        made.setsockopt(socket.SOL_TCP, socket.TCP_CONGESTION, b"reno")
+        made.setsockopt(socket.SOL_TCP, TCP_CONGESTION, b"reno")
     return made
 
 

@@ -6,6 +6,7 @@ The contender `echo` has no Ananta, so it shows how well the machine and the tes
 """
 
 import dataclasses
+import itertools
 import os
 import random
 import time
@@ -20,7 +21,7 @@ from .node import Node
 from .options import Options, Variant
 from .testbed import Testbed, testbed
 
-LOADS = {"two-cpus": {}, "two-cpus-limit": packets.UNREACHED_LIMIT}  # with further fields of the mux's VIP
+LOADS: dict[str, dict] = {"two-cpus": {}, "two-cpus-limit": packets.UNREACHED_LIMIT}  # with further fields of the mux's VIP
 FLOWS_PER_CPU = 500
 WARM_UP_PER_FLOW = 40
 START_NS, TURN_NS = 15_000_000, 25_000_000
@@ -107,7 +108,7 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
     if len(threads.CPUS) < 2:
         raise AssertionError("this part needs two CPUs")
     agents = [variant for variant in options.variants if not variant.has_xdp]
-    vips = iter(family.vips.hosts())
+    vips = (family.vips[i] for i in itertools.count(1))
     with testbed(options, family, options.variants + agents) as bed, bed.fabric.entered():
         bare = bed.add_machine()
         for node in (bare, *bed.servers):

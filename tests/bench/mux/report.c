@@ -142,8 +142,7 @@ static void print_text(const struct figures *f, const struct bench_worker *worke
 	print_row("inbound", &f->inbound);
 	if (f->inbound.n > 0)
 		printf("\n%.2f x inbound", median(&f->pipeline) / median(&f->inbound));
-	printf("\n%.1f million packets a second on %u core%s\n",
-	       f->mpps, o->n_workers, o->n_workers > 1 ? "s" : "");
+	printf("\n%.1f million packets a second on %u core%s\n", f->mpps, o->n_workers, o->n_workers > 1 ? "s" : "");
 }
 
 void report_print(struct bench_worker *workers, bool has_hugepages)

@@ -16,6 +16,12 @@ enum { MAX_LINKS = 256, MAX_CPUS = 1024, MAX_FRAME = 128 };
 		__type(value, value_type);                    \
 	} name SEC(".maps")
 
+int switch_frame(struct __sk_buff *skb);
+int strip_skb(struct xdp_md *context);
+int generate(struct xdp_md *context);
+int sink(struct xdp_md *context);
+int echo(struct __sk_buff *skb);
+
 // ---- the switch (switch.py) ----
 
 TABLE(link_of_mac, BPF_MAP_TYPE_HASH, MAX_LINKS, __u64, __u32);
