@@ -57,7 +57,7 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
             bed.fabric.receive_in_thread(bed.port_name(node), os.SCHED_FIFO)
             for worker in node.workers:
                 threads.pin(worker, os.SCHED_FIFO)
-        bed.measure_idle_workers()
+        bed.settle()
         for name, load in LOADS.items():
             if name not in options.loads:
                 continue

@@ -5,6 +5,8 @@ import re
 from dataclasses import dataclass
 from typing import Callable
 
+from harness import eventually
+
 from .node import Node
 from .options import Variant
 from .testbed import Testbed
@@ -60,8 +62,7 @@ def mux(bed: Testbed, node: Node, variant: Variant) -> Path:
         on_path = queue_counter(node, "xdp_(?:tx|redirect)") if variant.has_xdp else counters["cached_packets"]
         return Counts(counters["forwarded_packets"], on_path)
 
-    if ("xdp" in node.describe_link("eth0")) != variant.has_xdp:
-        raise AssertionError(f"the mux of the contender {variant.name} runs {'without' if variant.has_xdp else 'with'} XDP")
+    eventually(lambda: ("xdp" in node.describe_link("eth0")) == variant.has_xdp, f"the mux of the contender {variant.name} uses its hook")
     return Path(node, count, has_workers=True)
 
 

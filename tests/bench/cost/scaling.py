@@ -117,7 +117,7 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
         start_echo(bed, bare)
         backends = [start_agent(bed, variant, node, next(vips)) for variant, node in zip(agents, bed.servers[len(options.variants):])]
         backends.append(Contender("echo", "backend", paths.plain(bare), Stream(bed, bare, Result.ANSWERED, next(vips), FLOWS_PER_CPU)))
-        bed.measure_idle_workers()
+        bed.settle()
         for name, fields in LOADS.items():
             if name not in options.loads:
                 continue

@@ -126,7 +126,7 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
     servers = [server for variant in options.variants for server in (variant, Variant(variant.name, variant.programs))]
     with testbed(options, family, servers) as bed, bed.client.entered():
         services = list(start_services(bed, options))
-        bed.measure_idle_workers()
+        bed.settle()
         clients = [bed.stack.enter_context(contextlib.closing(Client(family, i, service.address))) for i, service in enumerate(services)]
         for service, client in zip(services, clients):
             if "backend" in service.paths and service.paths["backend"].has_workers:

@@ -24,13 +24,13 @@ def add_xdp_adapter(bed: Testbed, node: Node) -> int:
     with bed.fabric.entered():
         bed.bpf.attach_xdp("strip_skb", link["ifindex"])
     bed.fabric.receive_in_thread(adapter, os.SCHED_BATCH)
-    return link["link_index"]
+    return bed.fabric.describe_link(entry)["ifindex"]
 
 
 def connect(bed: Testbed, node: Node, has_xdp: bool = False) -> None:
     port = bed.port_name(node)
     node.shell("ethtool -K eth0 tx on sg on tso on")
-    bed.fabric.shell(f"ethtool -K {port} tx on sg on gro off tso off {tunnel_offloads('off')}; tc qdisc add dev {port} clsact")
+    bed.fabric.shell(f"ethtool -K {port} tx on sg on tso off {tunnel_offloads('off')}; tc qdisc add dev {port} clsact")
     node.threads.append(node.receive_in_thread("eth0", os.SCHED_BATCH))
     for worker in node.workers:
         threads.pin(worker, os.SCHED_BATCH)

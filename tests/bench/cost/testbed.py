@@ -12,7 +12,9 @@ import time
 from typing import Iterable, Iterator
 
 import lifecycle
+import namespaces
 import topology
+from harness import eventually
 
 from . import threads
 from .family import PORT, Address, Family
@@ -22,7 +24,7 @@ from .options import Options, Variant
 
 TIMEOUT_S = 300
 FIRST_NUMBER = 70  # the last part of the first further machine's address
-IDLE_PERIODS, IDLE_S = 3, 0.6
+IDLE_PERIODS, IDLE_S = 4, 0.6
 
 
 class MixedLab(lifecycle.Lab):
@@ -40,6 +42,7 @@ class MixedLab(lifecycle.Lab):
             config.pop("max_flows", None)  # a lab's small tables would fit the CPU's cache
             if variant.has_xdp and program == "ananta-mux":
                 config["uplink"]["xdp"] = True
+                namespaces.receive_xdp(self.topo, node)
             path.write_text(json.dumps(config), encoding="utf-8")
             binaries = str(variant.programs)
         super().start(node, program, binaries)
@@ -105,7 +108,16 @@ class Testbed:
                 pathlib.Path(directory, f"{i}.json").write_text(json.dumps(document), encoding="utf-8")
             self.lab.control().anantactl("apply", "-f", directory, f"--wait={TIMEOUT_S}", timeout_s=2 * TIMEOUT_S)
 
-    def measure_idle_workers(self) -> None:
+    def _tests_spreading(self, node: Node) -> bool:
+        spreading = self.lab.control().ask("mux", "show", node.name).get("spreading") or {}
+        return spreading.get("state") == "untested"
+
+    def settle(self) -> None:
+        """Call it between wiring and measuring."""
+        eventually(lambda: not any(map(self._tests_spreading, self.servers)), "the muxes have tested their outer sources")
+        self._measure_idle_workers()
+
+    def _measure_idle_workers(self) -> None:
         """Takes the calmest period, because the first may have work of the start."""
         run_ns = {node: [threads.run_ns(node.workers)] for node in self.servers}
         for _ in range(IDLE_PERIODS):
