@@ -174,11 +174,11 @@ class Tcp(CountersTest):
     def test_a_port_that_is_used_again_at_once_counts_each_connection(self):
         self.client_ports = iter(lambda: 1999, None)
         for w in self.witnesses:
-            for _ in range(30):
-                client, server = self.open(w)
-                reset(server)  # the agent cannot verify a client's reset, and would keep the flow
-                with client:
-                    self.assertRaises(ConnectionResetError, client.recv, 1)
+            for order in (1, -1) * 15:
+                first, second = self.open(w)[::order]
+                reset(first)
+                with second:
+                    self.assertRaises(ConnectionResetError, second.recv, 1)
                 w.counts["open"] -= 1
             self.assert_counts(w)
 

@@ -19,6 +19,7 @@ class Cell:
     ratios: list[float]  # to the side's baseline, or of two CPUs to one
     worker_share: float  # of the time
     path_share: float  # of the packets, which took the path that the contender names
+    idle_load: float = 0  # of the workers, in CPUs. The values exclude it
 
     @property
     def ratio(self) -> float:

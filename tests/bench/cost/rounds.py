@@ -100,4 +100,5 @@ def measure(load: str, family: int, unit: Unit, contenders: list[Contender], opt
         costs = account.costs_ns()
         ratios = [ns / baseline_ns for ns, baseline_ns in zip(costs, accounts[side, BASELINES[side]].costs_ns())]
         worker_share = account.worker_ns / account.n_done / statistics.median(costs)
-        yield Cell(load, family, side, name, unit.name, [ns / unit.ns for ns in costs], ratios, worker_share, account.verified_path_share())
+        yield Cell(load, family, side, name, unit.name, [ns / unit.ns for ns in costs], ratios, worker_share, account.verified_path_share(),
+                   account.path.node.idle_load)

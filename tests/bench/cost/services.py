@@ -126,8 +126,10 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
     servers = [server for variant in options.variants for server in (variant, Variant(variant.name, variant.programs))]
     with testbed(options, family, servers) as bed, bed.client.entered():
         services = list(start_services(bed, options))
-        bed.settle()
         clients = [bed.stack.enter_context(contextlib.closing(Client(family, i, service.address))) for i, service in enumerate(services)]
+        for service, client in zip(services, clients):  # the idle load includes the wake-ups of workers that have entries
+            run_load(service, client, Client.request_in_batches, 1)
+        bed.settle()
         for service, client in zip(services, clients):
             if "backend" in service.paths and service.paths["backend"].has_workers:
                 run_load(service, client, Client.query, options.scaled(FIRST_QUERY_BATCHES))

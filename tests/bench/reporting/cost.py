@@ -37,11 +37,14 @@ def key(load: str, side: str, contender: str, family: int = 4) -> str:
     return f"{load} {side} {contender} IPv{family}"
 
 
+def figures_of(cell: cells.Cell) -> dict[str, Figure]:
+    rounds = {"value": cell.values, "ratio": cell.ratios, "workers": [cell.worker_share], "on path": [cell.path_share], "idle %": [100 * cell.idle_load]}
+    return {name: Figure.of(values) for name, values in rounds.items()}
+
+
 def measure(options: str, programs: pathlib.Path, rounds: int) -> Figures:
     output = output_of("env", f"ANANTA_BIN={programs}", "tests/bench/machine-cost", "--json", "--rounds", rounds, *options.split(), timeout_s=None)
-    return {key(cell.load, cell.side, cell.contender, cell.family): {"value": Figure.of(cell.values), "ratio": Figure.of(cell.ratios),
-                                                                     "workers": Figure.of([cell.worker_share]), "on path": Figure.of([cell.path_share])}
-            for cell in cells.from_json(output)}
+    return {key(cell.load, cell.side, cell.contender, cell.family): figures_of(cell) for cell in cells.from_json(output)}
 
 
 def ratio_text(cell: dict[str, Figure]) -> str:
@@ -64,6 +67,10 @@ def side_table(side: str, figures: Figures) -> Table:
     return lines
 
 
+def idle_table(figures: Figures) -> Table:
+    return [["idle workers", *COLUMNS], ["% of a core", *(number(figures[key("requests", side, "tc")]["idle %"].median) for side in COLUMNS)]]
+
+
 def counted_table(figures: Figures) -> Table:
     columns = {"balancer: nftables": ("balancer", "nftables"), "IPVS": ("balancer", "ipvs"), "Ananta by tc": ("balancer", "tc"),
                "backend: behind IPVS": ("backend", "ipvs"), "behind Ananta": ("backend", "tc")}
@@ -80,7 +87,7 @@ TARGETS = (*PROGRAMS, "cost-server")
 TOOLS = ("ip", "bird", "nft", "nginx", "conntrack", "ethtool")
 PARTS = [
     Part("cost", "the CPU time of a balancer and of a backend", functools.partial(measure, "--only services packets"),
-         {side: functools.partial(side_table, side) for side in COLUMNS}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
+         {side: functools.partial(side_table, side) for side in COLUMNS} | {"idle": idle_table}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
     Part("counted", "their instructions, beside IPVS",
          functools.partial(measure, f"--counted --family 4 --hooks tc --scale 0.5 --only {' '.join(MAIN_LOADS)}"),
          {"counted": counted_table}, rounds=7, targets=TARGETS, tools=(*TOOLS, "ipvsadm", "qemu-system-x86_64"), needs_root=True),
