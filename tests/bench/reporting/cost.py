@@ -47,10 +47,18 @@ def measure(options: str, programs: pathlib.Path, rounds: int) -> Figures:
     return {key(cell.load, cell.side, cell.contender, cell.family): figures_of(cell) for cell in cells.from_json(output)}
 
 
-def ratio_text(cell: dict[str, Figure]) -> str:
+def path_remark(cell: dict[str, Figure]) -> str:
     """Says so if the figure is partly that of a slower path."""
     share = cell["on path"].median
-    return number(cell["ratio"].median) + (f" (carried {share:.0%})" if share < bounds.LEAST_PATH_SHARE else "")
+    return f" (carried {share:.0%})" if share < bounds.LEAST_PATH_SHARE else ""
+
+
+def ratio_text(cell: dict[str, Figure]) -> str:
+    return number(cell["ratio"].median) + path_remark(cell)
+
+
+def instructions_text(cell: dict[str, Figure]) -> str:
+    return number(1000 * cell["value"].median) + path_remark(cell)
 
 
 def both_families(figures: Figures, load: str, side: str, contender: str) -> list[str]:
@@ -75,7 +83,7 @@ def counted_table(figures: Figures) -> Table:
     columns = {"balancer: nftables": ("balancer", "nftables"), "IPVS": ("balancer", "ipvs"), "Ananta by tc": ("balancer", "tc"),
                "backend: behind IPVS": ("backend", "ipvs"), "behind Ananta": ("backend", "tc")}
     return [["instructions for", *columns],
-            *([SERVICES[load][0], *(number(1000 * figures[key(load, *who)]["value"].median) for who in columns.values())] for load in MAIN_LOADS)]
+            *([SERVICES[load][0], *(instructions_text(figures[key(load, *who)]) for who in columns.values())] for load in MAIN_LOADS)]
 
 
 def scaling_table(figures: Figures) -> Table:
@@ -89,8 +97,8 @@ PARTS = [
     Part("cost", "the CPU time of a balancer and of a backend", functools.partial(measure, "--only services packets"),
          {side: functools.partial(side_table, side) for side in COLUMNS} | {"idle": idle_table}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
     Part("counted", "their instructions, beside IPVS",
-         functools.partial(measure, f"--counted --family 4 --hooks tc --scale 0.5 --only {' '.join(MAIN_LOADS)}"),
-         {"counted": counted_table}, rounds=7, targets=TARGETS, tools=(*TOOLS, "ipvsadm", "qemu-system-x86_64"), needs_root=True),
+         functools.partial(measure, f"--counted --family 4 --hooks tc --scale 0.25 --only {' '.join(MAIN_LOADS)}"),
+         {"counted": counted_table}, rounds=3, targets=TARGETS, tools=(*TOOLS, "ipvsadm", "qemu-system-x86_64"), needs_root=True),
     Part("scaling", "the filters on two CPUs against one", functools.partial(measure, "--only scaling"),
          {"scaling": scaling_table}, rounds=21, targets=TARGETS, tools=TOOLS, needs_root=True),
 ]
