@@ -8,7 +8,7 @@ from . import cost
 from .part import Table, number
 from .ports import ratio
 from .record import OURS, REPOSITORY, ReportError, Run
-from .runner import PARTS
+from .runner import BUSY, PARTS
 
 PAGES = (REPOSITORY / "docs/reference/performance.md", REPOSITORY / "README.md")
 # Rows of the page, and their names in tests/bench/instructions.json.
@@ -58,6 +58,8 @@ def headlines(run: Run) -> Table:
     balancer, backend = ("{}, {} and {}".format(*(cost_of(load, side) for load in cost.MAIN_LOADS)) for side in ("balancer", "backend"))
     few, many = (run.parts["memif"].figures[f"lossless {n}"] for n in (1024, 1048576))
     mux, agent = (number(run.parts[name].figures["site"]["Mpps"].median) for name in ("mux", "agent"))
+    was_busy = run.was_busy or any(BUSY in run.parts[name].own_run for name in ("cost", "memif", "mux", "agent"))
+    warning = [["these figures are unreliable", BUSY, ""]] if was_busy else []
     return [["measurement", "result", "better"],
             ["BPF: the balancer's CPU time for a request, a short connection and a UDP query", f"{balancer} times nftables' NAT", "less"],
             ["BPF: the backend's CPU time for the same", f"{backend} times a minimal server without a balancer", "less"],
@@ -66,7 +68,7 @@ def headlines(run: Run) -> Table:
             ["DPDK: one mux core, 64-byte frames, lossless through a shared-memory port",
              f"{number(few[OURS].median)} Mpps, which is {number(ratio(few, 'ovs'))} times OVS-DPDK, or {number(ratio(many, 'ovs'))} with a million flows",
              "more"],
-            ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"]]
+            ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"], *warning]
 
 
 def tables(run: Run) -> dict[str, Table]:

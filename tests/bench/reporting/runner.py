@@ -9,6 +9,7 @@ from .child import say
 from .part import Part
 from .record import ReportError, Result, Run
 
+BUSY = "**other programs kept the machine busy**"
 PARTS = {part.name: part for part in (*cost.PARTS, *ports.PARTS, *cores.PARTS, shards.PART, *sizing.PARTS)}
 
 
@@ -45,7 +46,7 @@ def missing_parts(run: Run) -> list[str]:
 def merge(stored: Run, now: Run) -> Run:
     """The stored run with the parts of a later one, each of which keeps the description of its own run."""
     differences = [getattr(now, key) for key in ("machine", "software") if getattr(now, key) != getattr(stored, key)]
-    warning = ["**other programs kept the machine busy**"] if now.was_busy else []
+    warning = [BUSY] if now.was_busy else []
     later = {name: dataclasses.replace(result, own_run="; ".join([now.date, *differences, *warning])) for name, result in now.parts.items()}
     return dataclasses.replace(stored, parts=stored.parts | later)
 
