@@ -183,6 +183,8 @@ void gate_enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint3
 	m->window = g->window;
 	m->n = 0;
 	m->weight = weight;
+	if (g->clock.read_ns != NULL)
+		m->share_due = UINT64_MAX;
 	const uint64_t pps = gate_share_pps(g, weight);
 	m->share_price = pps == 0 ? 0 : allowance_price(pps);
 	g->active[g->n_active++] = slot;

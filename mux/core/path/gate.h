@@ -22,7 +22,7 @@
 #define GATE_METERS (VIP_SLOTS_MAX + 1) // the last one: of what is for no VIP
 
 struct vip_meter { // times as allowance.h has them
-	uint64_t share_due;
+	uint64_t share_due; // UINT64_MAX: it is among the dues that the gate shares with filters
 	uint64_t share_price; // 0: all may enter
 	uint32_t window; // that the next is of
 	uint32_t n; // packets that came
@@ -104,13 +104,11 @@ static inline enum drop_reason gate_ask_share(struct gate *g, const struct vip_p
 	if (__builtin_expect(m->window != g->window, 0))
 		gate_enter_window(g, m, slot, slot < VIP_SLOTS_MAX ? vip_policies->vips[slot].weight : 1);
 	m->n++;
-	if (m->share_price == 0)
+	if (m->share_price == 0 || allowance_take(&m->share_due, m->share_price, now, allowance_time(FAIR_SHARE_BURST_US)))
 		return DROP_NONE;
-	if (__builtin_expect(g->clock.read_ns != NULL, 0))
+	if (__builtin_expect(m->share_due == UINT64_MAX, 0))
 		return gate_ask_share_beside_filters(g, slot);
-	if (!allowance_take(&m->share_due, m->share_price, now, allowance_time(FAIR_SHARE_BURST_US)))
-		return DROP_OVER_FAIR_SHARE;
-	return DROP_NONE;
+	return DROP_OVER_FAIR_SHARE;
 }
 
 // Counts a refused frame, and returns `reason`.
