@@ -117,11 +117,11 @@ START_TEST(each_outer_source_and_dscp_keeps_its_own_path)
 	start_mux(site->dip);
 	rig.steering.summary.has_single_paths = false;
 	steering_renew_hops(&rig.steering);
-	for (uint16_t flow = 0; flow < N_FLOWS; flow++)
+	for (int flow = 0; flow < N_FLOWS; flow++)
 		n_learned += by_tc(flow, (uint8_t)(1 + flow)) == 1 + flow;
 	ck_assert_uint_eq(n_learned, ENCAP_SOURCES_MAX);
 	for (uint8_t dscp = 1; dscp < 64; dscp++)
-		for (uint16_t flow = 0; flow < N_FLOWS; flow++)
+		for (int flow = 0; flow < N_FLOWS; flow++)
 			ck_assert(gateway_of(with_dscp(flow, dscp), (struct __sk_buff){ 0 }, dscp) == dscp);
 	stop_mux();
 }
