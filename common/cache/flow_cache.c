@@ -193,6 +193,12 @@ const struct cache_entry *flow_cache_find(const struct flow_cache *c, const stru
 	return place != NO_PLACE ? entry_at(c, place) : NULL;
 }
 
+bool flow_cache_has_carried(const struct flow_cache *c, const struct cache_key *key, uint32_t us)
+{
+	const uint32_t place = find(c, hash_of(c, key), key);
+	return place != NO_PLACE && c->notes[place].n_quiet_sweeps < us / CACHE_SWEEP_US;
+}
+
 uint64_t flow_cache_permit(const struct flow_cache *c, const struct cache_entry *e)
 {
 	return cache_permit(find(c, hash_of(c, &e->key), &e->key), e->version);

@@ -135,6 +135,9 @@ void flow_cache_close(struct flow_cache *c, const struct cache_key *key);
 // The entry of this key, or of its range of ports. NULL: there is none.
 const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key);
 
+// Does this key have an entry that has carried a packet within the last `us`?
+bool flow_cache_has_carried(const struct flow_cache *c, const struct cache_key *key, uint32_t us);
+
 // The permit of a CACHE_SERVE entry.
 uint64_t flow_cache_permit(const struct flow_cache *c, const struct cache_entry *e);
 

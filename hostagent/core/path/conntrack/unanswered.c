@@ -108,12 +108,22 @@ void unanswered_on_health(struct agent *a, const struct snat_order *order)
 
 // ---- Flows of DIPs that get no new ones ----
 
+// A doubt would take such a flow out of the kernel, only to learn what its entry shows already.
+static bool is_answered_in_kernel(const struct agent *a, const struct flow_entry *e)
+{
+	if (a->cache == NULL)
+		return false;
+	const struct cache_key key = agent_flow_cache_key(a, e, CACHE_REPLY);
+	return flow_cache_has_carried(a->cache, &key, FLOW_SWEEP_US / 4);
+}
+
 static void look(struct agent *a, struct flow_entry *e)
 {
 	enum flow_state state = flow_entry_state(e);
 	if ((state != FLOW_UDP && state != FLOW_UDP_IN) || !is_concerned(e) || !chain_is_out(a, e))
 		return;
-	agent_flow_turn(a, e, state == FLOW_UDP ? FLOW_UDP_DOUBTED : FLOW_UDP_LOST);
+	if (!is_answered_in_kernel(a, e))
+		agent_flow_turn(a, e, state == FLOW_UDP ? FLOW_UDP_DOUBTED : FLOW_UDP_LOST);
 }
 
 void unanswered_look(struct agent *a, uint32_t budget)
