@@ -1,8 +1,7 @@
 // agent-bench: cycles per packet of the agent's own code (agent_inbound, agent_outbound), on packets in memory.
 //
-// Each round measures one burst of the floor (parse and MAC swap of the same frames) and one of the path, on frames that
-// were just written (warm), of random flows (cold). What is printed is how the bursts are distributed. Beside what goes by Fastpath, the same
-// packets of flows that do not are measured in turns.
+// Each round measures one burst of the path, on frames that were just written (warm), of random flows (cold). The
+// output shows how the bursts are distributed. Fastpath takes turns with the same packets of flows that do not use it.
 #include <stdio.h>
 #include <stdlib.h>
 #include <valgrind/callgrind.h>
@@ -21,25 +20,6 @@
 #define SYN_LIFE_US \
 	34000000u // until a connection attempt without an answer is forgotten, with half a sweep of the table
 #define SYN_OUT_LIFE_US 244000000u // the same of one that a VM began
-
-// The floor: what any program that forwards does.
-static HOT_PATH uint32_t swap_macs(struct agent_packet *packets, uint32_t n, bool is_ip6)
-{
-	uint32_t sum = 0;
-	for (uint32_t i = 0; i < n; i++) {
-		struct agent_packet *p = &packets[i];
-		enum drop_reason reason = is_ip6 ? parse_ip6(p->frame, p->len, ETH_BYTES, &p->in.ip)
-		                                 : parse_ip4(p->frame, p->len, ETH_BYTES, &p->in.ip);
-		if (reason != DROP_NONE)
-			continue;
-		struct eth_header *eth = (struct eth_header *)p->frame;
-		struct mac dst = eth->dst;
-		eth->dst = eth->src;
-		eth->src = dst;
-		sum += p->in.ip.dst.value;
-	}
-	return sum;
-}
 
 // As hostagent/dpdk/loop_members.c does it. All VMs are in one network.
 static HOT_PATH void pass_ports(const struct agent_config *c, const struct agent_packet *packets, uint32_t n,
@@ -82,14 +62,6 @@ static void check_verdicts(enum bench_path path, const struct agent_packet *pack
 		CHECK(packets[i].verdict == (to_uplink ? AGENT_TO_UPLINK : AGENT_TO_VM));
 }
 
-// Frames like those of the path, which make no flows.
-static enum bench_path floor_path(enum bench_path path)
-{
-	if (path == BENCH_NEW)
-		return BENCH_INBOUND;
-	return path == BENCH_SNAT_NEW ? BENCH_SNAT : path;
-}
-
 // How the same packets go without Fastpath.
 static enum bench_path ordinary_path(enum bench_path path)
 {
@@ -97,45 +69,25 @@ static enum bench_path ordinary_path(enum bench_path path)
 }
 
 // The mean of a burst of each direction.
-static uint64_t measure_site(struct bench_world *w, uint32_t n, bool is_floor)
+static uint64_t measure_site(struct bench_world *w, uint32_t n)
 {
 	struct agent_packet packets[AGENT_BURST];
 	uint64_t took = 0;
-	uint32_t sum = 0;
 	for (int is_outbound = 0; is_outbound <= 1; is_outbound++) {
 		site_fill(w->site, is_outbound, packets, n);
 		const uint64_t began = cycles_now();
-		if (is_floor)
-			for (uint32_t i = 0; i < n; i++)
-				sum += swap_macs(&packets[i], 1, frame_ether_type(packets[i].frame) == be16_from(ETHER_IP6));
-		else
-			bench_measured(w, is_outbound ? BENCH_REPLY : BENCH_INBOUND, packets, n);
+		bench_measured(w, is_outbound ? BENCH_REPLY : BENCH_INBOUND, packets, n);
 		took += cycles_now() - began;
-		if (!is_floor)
-			site_check(w->site, is_outbound, packets, n);
+		site_check(w->site, is_outbound, packets, n);
 	}
-	__asm__ volatile("" : : "r"(sum));
 	return took / 2;
-}
-
-static uint64_t measure_floor(struct bench_world *w, const struct bench_options *o)
-{
-	struct agent_packet packets[AGENT_BURST];
-	if (w->site != NULL)
-		return measure_site(w, o->burst, true);
-	bench_world_fill(w, floor_path(o->path), packets, o->burst);
-	uint64_t began = cycles_now();
-	uint32_t sum = swap_macs(packets, o->burst, o->is_ip6);
-	uint64_t took = cycles_now() - began;
-	__asm__ volatile("" : : "r"(sum));
-	return took;
 }
 
 static uint64_t measure_path(struct bench_world *w, const struct bench_options *o, enum bench_path path)
 {
 	struct agent_packet packets[AGENT_BURST];
 	if (w->site != NULL)
-		return measure_site(w, o->burst, false);
+		return measure_site(w, o->burst);
 	bench_world_fill(w, path, packets, o->burst);
 	for (uint32_t i = 0; w->has_members && bench_is_outbound(path) && i < o->burst; i++)
 		network_port_show(w->config, packets[i].port, packets[i].frame, packets[i].len); // as a member sends it
@@ -174,9 +126,8 @@ static void measure(struct bench_world *w, const struct bench_options *o, double
 	uint64_t n_expired = w->agent.counters.flows_expired;
 	uint64_t total = 0;
 	double us = 0;
-	f->path.n = f->floor.n = f->ordinary.n = 0;
+	f->path.n = f->ordinary.n = 0;
 	for (uint32_t round = 0; round < o->n_rounds; round++) {
-		samples_add(&f->floor, (double)measure_floor(w, o) / o->burst);
 		uint64_t cycles = measure_path(w, o, o->path);
 		samples_add(&f->path, (double)cycles / o->burst);
 		total += cycles;
@@ -214,9 +165,7 @@ static double bytes_per_flow(const struct bench_options *o)
 
 static void measure_and_report(struct bench_world *w, const struct bench_options *o)
 {
-	struct bench_figures f = { .path = samples_create(o->n_rounds),
-		                       .floor = samples_create(o->n_rounds),
-		                       .ordinary = samples_create(o->n_rounds) };
+	struct bench_figures f = { .path = samples_create(o->n_rounds), .ordinary = samples_create(o->n_rounds) };
 	struct machine m;
 	machine_read(&m);
 	f.bytes_per_flow = bytes_per_flow(o);
@@ -227,7 +176,6 @@ static void measure_and_report(struct bench_world *w, const struct bench_options
 	CHECK(o->path != BENCH_VM_REPLY || w->agent.counters.whole_outbound_packets > 0);
 	bench_report(o, &f);
 	samples_destroy(&f.path);
-	samples_destroy(&f.floor);
 	samples_destroy(&f.ordinary);
 }
 

@@ -38,9 +38,7 @@ const char *bench_path_name(enum bench_path path)
 static void print_help(void)
 {
 	printf("usage: agent-bench [OPTIONS]\n\n"
-	       "Cycles per packet of the agent's data plane on packets in memory, and of the floor (parse + MAC swap), "
-	       "interleaved "
-	       "in one run.\n\n"
+	       "Cycles per packet of the agent's data plane on packets in memory.\n\n"
 	       "  --path P        inbound, reply: of a known connection through a VIP; new: one begins; chain: one is sent "
 	       "on\n"
 	       "                  site: 4,224 VIPs on 64 VMs, with all features, both families and both directions\n"

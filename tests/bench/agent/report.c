@@ -19,9 +19,7 @@ static void print_json(const struct bench_options *o, const struct bench_figures
 	       bench_path_name(o->path), o->is_ip6 ? 6 : 4, o->n_flows, o->n_vms, o->burst, o->n_rounds);
 	print_samples_json("cycles_per_packet", &f->path);
 	print_samples_json("ordinary_cycles_per_packet", &f->ordinary);
-	print_samples_json("floor_cycles_per_packet", &f->floor);
-	printf("  \"cycles_per_packet_mean\": %.2f, \"ratio_to_floor\": %.2f, \"mpps_per_core\": %.2f,\n", f->mean,
-	       samples_quantile(&f->path, 0.5) / samples_quantile(&f->floor, 0.5),
+	printf("  \"cycles_per_packet_mean\": %.2f, \"mpps_per_core\": %.2f,\n", f->mean,
 	       m->tsc_ghz * 1000 / samples_quantile(&f->path, 0.5));
 	printf("  \"expiry\": %s, \"expired\": %llu, \"bytes_per_flow\": %.1f, \"huge_entries\": %s,\n  ",
 	       o->has_expiry ? "true" : "false", (unsigned long long)f->n_expired, f->bytes_per_flow,
@@ -50,14 +48,12 @@ static void print_text(const struct bench_options *o, const struct bench_figures
 	printf("cycles per packet        p10  median     p90     p99\n");
 	print_row(bench_path_name(o->path), &f->path);
 	print_row("by muxes", &f->ordinary);
-	print_row("floor", &f->floor);
 	if (o->has_expiry)
 		printf("\n%llu flows expired; %.1f cycles a packet on average, with what that took\n",
 		       (unsigned long long)f->n_expired, f->mean);
 	if (f->ordinary.n > 0)
 		printf("\n%.2f x by muxes", median / samples_quantile(&f->ordinary, 0.5));
-	printf("\n%.2f x the floor, %.1f million packets a second on one core\n", median / samples_quantile(&f->floor, 0.5),
-	       m->tsc_ghz * 1000 / median);
+	printf("\n%.1f million packets a second on one core\n", m->tsc_ghz * 1000 / median);
 }
 
 void bench_report(const struct bench_options *o, struct bench_figures *f)
@@ -65,7 +61,6 @@ void bench_report(const struct bench_options *o, struct bench_figures *f)
 	struct machine m;
 	machine_read(&m);
 	samples_sort(&f->path);
-	samples_sort(&f->floor);
 	samples_sort(&f->ordinary);
 	if (o->is_json)
 		print_json(o, f, &m);

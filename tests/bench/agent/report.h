@@ -7,7 +7,6 @@
 // Cycles per packet.
 struct bench_figures {
 	struct samples path;
-	struct samples floor;
 	struct samples ordinary; // of direct paths: the same packets of flows that go by muxes; else there are none
 	double mean; // of the path, with what expiry took
 	uint64_t n_expired;
