@@ -59,8 +59,7 @@ def headlines(run: Run) -> Table:
     few, many = (run.parts["memif"].figures[f"lossless {n}"] for n in (1024, 1048576))
     mux, agent = (number(run.parts[name].figures["site"]["Mpps"].median) for name in ("mux", "agent"))
     was_busy = run.was_busy or any(BUSY in run.parts[name].own_run for name in ("cost", "memif", "mux", "agent"))
-    warning = [["these figures are unreliable", BUSY, ""]] if was_busy else []
-    return [["measurement", "result", "better"],
+    return [["measurement", f"unreliable result: {BUSY}" if was_busy else "result", "better"],
             ["BPF: the balancer's CPU time for a request, a short connection and a UDP query", f"{balancer} times nftables' NAT", "less"],
             ["BPF: the backend's CPU time for the same", f"{backend} times a minimal server without a balancer", "less"],
             ["BPF: the balancer's CPU time for a 64-byte packet",
@@ -68,7 +67,7 @@ def headlines(run: Run) -> Table:
             ["DPDK: one mux core, 64-byte frames, lossless through a shared-memory port",
              f"{number(few[OURS].median)} Mpps, which is {number(ratio(few, 'ovs'))} times OVS-DPDK, or {number(ratio(many, 'ovs'))} with a million flows",
              "more"],
-            ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"], *warning]
+            ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"]]
 
 
 def tables(run: Run) -> dict[str, Table]:
