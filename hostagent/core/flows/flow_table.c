@@ -310,7 +310,7 @@ static bool has_key(const struct flow_table *t, const struct flow_entry *e, cons
 		return flow_entry_has_key(t, e, k);
 	struct flow_key own = flow_entry_key(t, e, (enum flow_direction)k->direction);
 	return own.addrs == k->addrs && own.ports == k->ports && own.protocol == k->protocol &&
-	       (k->remote6 == NULL || ip6_addr_equal(own.remote6, k->remote6));
+	       (k->remote6 == NULL || ip6_addr_equal(k->remote6, flow_table_addrs(t, e)->remote));
 }
 
 static struct flow_entry *bucket_find(const struct flow_table *t, const struct flow_bucket *b, const struct flow_key *k,

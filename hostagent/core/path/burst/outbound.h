@@ -42,6 +42,8 @@ FOR_EACH_FAMILY void outbound_family_init(struct outbound_family *f, const struc
 	f->n_gateways = n;
 	f->beyond_max = burst_beyond_max(a->uplink_mtu, is_ip6);
 	f->port = AGENT_NO_PORT;
+	f->dip = ADDR_REF_NONE;
+	f->src_and_type = 0;
 }
 
 // There is a configuration, here and below.
