@@ -47,8 +47,8 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 // Hides a value's origin from the compiler, which then uses the very register that the verifier has seen checked.
 #define OPAQUE(variable) asm volatile("" : "+r"(variable))
 
-// A context has pointers in fields of 32 bits, and BPF reads a frame at any alignment. Ordinary C can do neither.
-#ifdef __bpf__
+// A context has pointers in fields of 32 bits, and BPF reads a frame at any alignment. tests/native replaces these.
+#ifndef CONTEXT_POINTER
 #define CONTEXT_POINTER(context, field)                                                   \
 	({                                                                                    \
 		__u8 *pointer_;                                                                   \
@@ -64,10 +64,6 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 		(__u64 *)__builtin_assume_aligned(words_, 8); \
 	})
 #define ALIGNED_BYTES(bytes, spare, n) (bytes)
-#else
-#define CONTEXT_POINTER(context, field) helper_frame_##field(context)
-#define ANY_ALIGNMENT(bytes) (bytes)
-#define ALIGNED_BYTES(bytes, spare, n) __builtin_memcpy(spare, bytes, n)
 #endif
 
 // The instructions for compare_and_swap and add_in_order need Linux 5.12, or 5.18 on arm64. Before that, a lock takes
