@@ -53,7 +53,7 @@ struct meter {
 };
 
 // What a client's first packet says of it.
-struct attempt {
+struct first_packet {
 	uint32_t isn;
 	bool fits_a_client;
 };

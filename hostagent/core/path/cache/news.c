@@ -88,9 +88,10 @@ static uint32_t age_us(const struct news *n, enum record_event event, struct mon
 
 // ---- A flow with an entry ----
 
-static struct attempt attempt_of(const struct news *n)
+static struct first_packet attempt_of(const struct news *n)
 {
-	return (struct attempt){ n->record->client_seq, metering_fits_a_client(n->tuple.protocol, n->record->syn_bytes) };
+	return (struct first_packet){ n->record->client_seq,
+		                          metering_fits_a_client(n->tuple.protocol, n->record->syn_bytes) };
 }
 
 static void apply_event(struct agent *a, const struct news *n, struct flow_entry *flow, enum record_event event)

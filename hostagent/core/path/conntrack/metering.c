@@ -122,7 +122,7 @@ void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client,
 	note_success(a, meter, client, took_us);
 }
 
-void metering_on_asked(struct agent *a, const struct flow_entry *e, struct attempt attempt)
+void metering_on_asked(struct agent *a, const struct flow_entry *e, struct first_packet attempt)
 {
 	const uint16_t number = metering_meter_of(a, e);
 	const struct handshake *h = handshake_of(a, e);
@@ -270,7 +270,7 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e)
 }
 
 // A flood can fill the table, but cannot close a wall.
-void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
+void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct first_packet attempt,
                           enum traffic_outcome outcome)
 {
 	const enum credibility at_best = outcome == TRAFFIC_WALLED ? CREDIBLE_LIKELY : CREDIBLE_HARDLY;

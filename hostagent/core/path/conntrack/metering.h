@@ -79,13 +79,13 @@ void metering_on_removed(struct agent *a, const struct flow_entry *e);
 void metering_on_state(struct agent *a, const struct flow_entry *e);
 
 // A connection begins on a flow that has no handshake under way.
-void metering_on_asked(struct agent *a, const struct flow_entry *e, struct attempt attempt);
+void metering_on_asked(struct agent *a, const struct flow_entry *e, struct first_packet attempt);
 
 // A connection without a flow has begun and completed its handshake.
 void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client, uint32_t took_us);
 
 // A connection has got no flow. METER_NONE is fine.
-void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct attempt attempt,
+void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct first_packet attempt,
                           enum traffic_outcome outcome);
 
 // The client has sent another SYN.

@@ -43,10 +43,10 @@ static inline uint32_t metering_isn_of(const struct packet *p, uint8_t protocol)
 	return protocol == IP_PROTO_TCP ? be32_to(packet_tcp(p)->seq) : 0;
 }
 
-static HOT_PATH struct attempt metering_attempt_of(const struct packet *p, uint8_t protocol)
+static HOT_PATH struct first_packet metering_attempt_of(const struct packet *p, uint8_t protocol)
 {
 	const uint32_t header_bytes = protocol == IP_PROTO_TCP ? (packet_tcp(p)->data_offset >> 4) * 4u : 0;
-	return (struct attempt){ metering_isn_of(p, protocol), metering_fits_a_client(protocol, header_bytes) };
+	return (struct first_packet){ metering_isn_of(p, protocol), metering_fits_a_client(protocol, header_bytes) };
 }
 
 static HOT_PATH struct meter_key metering_endpoint_key(const struct agent *a, struct addr_ref vip, be16 port,
@@ -95,7 +95,7 @@ static HOT_PATH void metering_count_datagram_flow(struct agent *a, const struct 
 }
 
 static HOT_PATH void metering_begin_handshake(struct agent *a, struct meter *meter, uint32_t place, bool is_open,
-                                              struct attempt attempt)
+                                              struct first_packet attempt)
 {
 	meter->counts.begun++;
 	meter->n_pending++;
