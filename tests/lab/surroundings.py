@@ -275,4 +275,13 @@ def no_cache(site):
         site.configure(program, lambda config: config["uplink"].update(cache_entries=0))
 
 
-ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, holder, second_nic, real_wire, plugin, as_is, members, no_cache)
+def xdp(site):
+    """The muxes forward by XDP, unless they lack a flow cache or share a bridge."""
+    if site.uplink != "eth0":
+        return
+    for server in SERVERS:
+        site.shell("fabric", f"ethtool -K {server} gro on")
+    site.configure("mux", lambda config: config["uplink"].update(xdp=config["uplink"].get("cache_entries") != 0))
+
+
+ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, holder, second_nic, real_wire, plugin, as_is, members, no_cache, xdp)
