@@ -419,7 +419,8 @@ static void conclude_trial(struct flow_cache *c, const struct cache_trial *t, en
 	}
 	c->totals.n_without_room += lacks_room;
 	*heat = (struct heat){ .tag = heat_tag_of(hash), .refusal = (uint8_t)refusal };
-	if (refusal != PUNT_NONE && t->before == NULL)
+	const bool is_lasting = refusal != PUNT_NONE && refusal != PUNT_FLOW_STATE;
+	if (is_lasting && t->before == NULL)
 		heat->n = -REFUSED_PACKETS;
 }
 
