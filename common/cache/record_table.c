@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/check.h"
 #include "common/packet/headers.h"
 
 static uint32_t first_place_of(const struct record_table *t, uint64_t hash, bool is_large)
@@ -134,10 +135,12 @@ uint32_t record_table_put_report(struct record_table *t, const struct cache_repo
 	const struct shared_tuple tuple = tuple_of_report(report);
 	const enum record_event event = event_of_report(report);
 	const uint32_t place = record_table_put(t, &tuple, hold_after(report, event));
-	note_report(record_table_at(t, place), report, event);
-	if (record_table_at(t, place)->events >= record_event_bit(EVENT_MACHINE_FIN)) // or a RST
+	struct record_block *b = record_table_block(t, place);
+	CHECK(b != NULL);
+	note_report(&b->records[place % RECORD_SLOTS], report, event);
+	if (b->records[place % RECORD_SLOTS].events >= record_event_bit(EVENT_MACHINE_FIN)) // or a RST
 		set_hold(t, place, HOLD_CALM);
-	record_table_block(t, place)->news[place % RECORD_SLOTS] = NEWS_UNREAD;
+	b->news[place % RECORD_SLOTS] = NEWS_UNREAD;
 	record_table_postpone(t, place);
 	return place;
 }

@@ -137,7 +137,9 @@ static uint64_t count_unread(const struct record_table *t)
 		struct record_batch batch;
 		at = record_table_find_news(t, at, &batch);
 		for (uint32_t i = 0; i < batch.n; i++) {
-			const uint64_t *volumes = record_table_at(t, batch.places[i])->volumes;
+			const struct record_block *b = record_table_block(t, batch.places[i]);
+			CHECK(b != NULL);
+			const uint64_t *volumes = b->records[batch.places[i] % RECORD_SLOTS].volumes;
 			n += (volumes[0] >> RECORD_BYTE_BITS) + (volumes[1] >> RECORD_BYTE_BITS);
 			record_table_postpone(t, batch.places[i]);
 		}

@@ -129,9 +129,9 @@ static uint64_t count_unlisted(void)
 static void begin_with_questions(void)
 {
 	begin_warm();
-	for (uint16_t port = 1; port <= N_QUESTIONS; port++)
+	for (uint16_t port = 1; port <= (uint16_t)N_QUESTIONS; port++)
 		run_whole((struct talk){ 2, port, IP_PROTO_UDP, .script = "DdD" });
-	for (uint16_t port = 1; port <= N_QUESTIONS; port++)
+	for (uint16_t port = 1; port <= (uint16_t)N_QUESTIONS; port++)
 		run_whole((struct talk){ 1, port, IP_PROTO_UDP, .script = "Dd" });
 	assert_alike();
 	ck_assert_uint_eq(count_unlisted(), N_QUESTIONS);
