@@ -93,9 +93,9 @@ enum punt_reason special_flows_decide(const struct agent *a, struct cache_trial 
 	struct cache_entry *e = &t->entry;
 	struct rebuilt_packet packet;
 	struct decision d;
-	if (!rebuilt_enter(a, &e->key, &packet) || !rebuilt_decide(a, &packet, &d))
+	if (!rebuilt_enter(a, &e->key, &packet) || !rebuilt_decide(a, &packet, &d) || d.flow == NULL)
 		return PUNT_SPECIAL_FLOW;
-	if (d.flow != NULL && flow_entry_state(d.flow) == FLOW_UDP_DOUBTED) // only until the machine's next answer
+	if (flow_entry_state(d.flow) == FLOW_UDP_DOUBTED) // only until the machine's next answer
 		return PUNT_FLOW_STATE;
 	if (!only_follows(a, &packet.io.in, &d))
 		return PUNT_SPECIAL_FLOW;
