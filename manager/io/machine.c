@@ -248,8 +248,11 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 		state_command_fini(&command);
 		return code;
 	}
-	if (code == 0)
+	if (code == 0) {
 		code = cluster_state_apply(&m->state, &command, &result, err);
+		if (code == ERR_VERSION) // every replica refuses a feature that comes too early, so none must stop for it
+			code = err->code = ERR_INVALID;
+	}
 	if (m->state.store.vips.n > 0)
 		forget_parts(m); // it was given up: there is nothing any more that it could become
 	if (code == 0) {

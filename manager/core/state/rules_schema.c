@@ -68,6 +68,16 @@ static int check_not_reserved(const struct store *store, const struct change *c,
 	return 0;
 }
 
+// These features raise no schema, so feature_check does not look for them. An older replica would store such a token.
+static int check_token(const struct change *c, uint32_t schema, struct error *err)
+{
+	if (c->key.kind != OBJECT_TOKEN || c->is_delete)
+		return 0;
+	if (c->token->n_prefixes > 0)
+		return feature_require(FEATURE_FABRIC_JOINS, schema, err);
+	return c->token->parent[0] != '\0' ? feature_require(FEATURE_TOKEN_LIMITS, schema, err) : 0;
+}
+
 int rules_check_operators(const struct cluster_state *s, const struct change_list *changes, uint32_t schema,
                           struct error *err)
 {
@@ -78,6 +88,8 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 		for (enum feature f = 0; code == 0 && f < N_FEATURES; f++)
 			if (features[f].refusal != NULL)
 				code = feature_check(f, &changes->items[i], next, err);
+		if (code == 0)
+			code = check_token(&changes->items[i], next, err);
 	}
 	return code;
 }
