@@ -258,6 +258,8 @@ static const struct field_word announce_words[] = {
 	{ "default", ANNOUNCE_DEFAULT }, { "bgp", ANNOUNCE_BGP }, { "segment", ANNOUNCE_SEGMENT }, { NULL, 0 }
 };
 static const struct field_word serve_words[] = { { "all", false }, { "holder", true }, { NULL, 0 } };
+static const struct field_word failover_words[] = { { "keep", false }, { "close", true }, { NULL, 0 } };
+static const struct field_word self_source_words[] = { { "link-local", false }, { "vip", true }, { NULL, 0 } };
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
 
 static const struct field label_fields[] = {
@@ -285,6 +287,16 @@ static const struct field vip_fields[] = {
 	  .if_null = "all backends get connections, and none stands by; if that is intended, omit it",
 	  .text = "`holder`: only the server that holds the address [gets new connections](../guides/holder.md), and the "
 	          "others stand by. It cannot be combined with `snat` or `vm`" },
+	{ "prefer", .type = FIELD_TEXT, AT(vip_config, preferred), .example = "\"db1\"", .since = "0.6.0",
+	  .feature = FEATURE_PREFER, .is_alternative = true, .otherwise = "the address stays where it is",
+	  .text = "with `serve: holder`: the server that holds the address whenever it can serve" },
+	{ "on_failover", .type = FIELD_WORD, AT(vip_config, closes_on_failover), .words = failover_words,
+	  .example = "\"close\"", .since = "0.6.0", .feature = FEATURE_ON_FAILOVER,
+	  .text = "if a backend becomes unhealthy or a standby: `keep` its connections, or `close` them" },
+	{ "self_source", .type = FIELD_WORD, AT(vip_config, calls_itself_as_vip), .words = self_source_words,
+	  .example = "\"vip\"", .since = "0.6.0", .feature = FEATURE_SELF_SOURCE,
+	  .text = "the client address that a server sees if it reaches itself through the VIP: a `link-local` one, or the "
+	          "`vip`" },
 	{ "name", .type = FIELD_TEXT, AT(vip_config, name), .example = "\"prod/shop/web\"", .since = "0.3.0",
 	  .feature = FEATURE_POOLS,
 	  .text = "A-Z a-z 0-9 . _ - / with at least one letter. A tenant has one VIP of each family under a name" },

@@ -26,6 +26,11 @@ enum feature_gate {
 	X(DHCP_RENEWAL, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`dhcp.renew_s`", \
 	  "dhcp.renew_s: all programs must support it") \
 	X(SPREAD, SCHEMA_NAMES, 0, RAISES, "`mux.spread`", "mux.spread: all managers must support it") \
+	X(PREFER, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`prefer`", "prefer: all programs must support it") \
+	X(ON_FAILOVER, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "the value `close` of `on_failover`", \
+	  "on_failover: all programs must support this value") \
+	X(SELF_SOURCE, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "the value `vip` of `self_source`", \
+	  "self_source: all programs must support this value") \
 	X(HOLDER, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "the value `holder` of `serve`", \
 	  "serve: all programs must support this value") \
 	X(WIDE_ROUTES, SCHEMA_SEAMS, SCHEMA_SEAMS, RAISES, "routes that contain a subnet of their network", \

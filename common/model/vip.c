@@ -581,6 +581,10 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 			"serve: \"holder\" cannot be combined with \"%s\", whose packets must reach other servers; use "
 			"another VIP for that",
 			has_vm ? "vm" : "snat");
+	if (vip->preferred[0] != '\0' && !text_is_name(vip->preferred))
+		return error_set(err, ERR_INVALID, "prefer: must be the name of a server, got \"%s\"", vip->preferred);
+	if (vip->preferred[0] != '\0' && !vip->stays_at_holder)
+		return error_set(err, ERR_INVALID, "prefer: needs `serve: holder`, because otherwise all servers serve");
 	code = validate_endpoints(vip, err);
 	if (code == 0 && has_vm)
 		code = validate_vm(vip, err);

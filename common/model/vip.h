@@ -179,6 +179,8 @@ struct vip_config {
 	bool refuses_other_ports; // what comes for no endpoint and no lease is refused, instead of dropped in silence
 	uint8_t announce; // enum announce; store_is_on_segment says what holds
 	bool stays_at_holder; // a mux gives new connections to the backends on its own server, as long as one is usable
+	bool closes_on_failover; // agents end the connections of a backend that has become unhealthy or passive
+	bool calls_itself_as_vip; // a server that reaches itself through the VIP sees the VIP as the client's address
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre
 	uint32_t idle_tcp_s; // after which an agent forgets an established connection; 0: as flow_state.h says
 	uint32_t idle_udp_s; // likewise a flow of UDP, or of another protocol without connections
@@ -192,6 +194,7 @@ struct vip_config {
 	char network[NAME_BYTES]; // of its tenant, in which all its DIPs are members; "": none is a member
 	bool is_private; // its address lies in a block of that network, and only members reach it
 	bool is_reserved; // its tenant keeps the address while nothing uses it
+	char preferred[NAME_BYTES]; // with stays_at_holder: the mux that holds the address whenever it can serve; "": none
 	// Only managers use these (pools/vip_name.h). Each may be empty.
 	char name[VIP_NAME_BYTES];
 	char pool[NAME_BYTES];

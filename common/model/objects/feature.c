@@ -34,6 +34,9 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 	case FEATURE_SNAT_AS_IS: return vip->snat.as_is;
 	case FEATURE_WITHDRAW: return vip->when_all_down == ALL_DOWN_WITHDRAW;
 	case FEATURE_HOLDER: return vip->stays_at_holder;
+	case FEATURE_PREFER: return vip->preferred[0] != '\0';
+	case FEATURE_ON_FAILOVER: return vip->closes_on_failover;
+	case FEATURE_SELF_SOURCE: return vip->calls_itself_as_vip;
 	case FEATURE_RESERVED: return vip->is_reserved;
 	case FEATURE_VM: return vip_config_has_vm(vip);
 	case FEATURE_VM_DHCP: return vip->vm.by_dhcp;

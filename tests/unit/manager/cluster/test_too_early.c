@@ -27,6 +27,9 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_DIRECT_SEGMENT] = VIP("announce: segment, " WEB) " && ctl vip give 203.0.113.10 10.1.1.11 --direct",
 	[FEATURE_SPREAD] = "ctl settings set mux.spread=on",
 	[FEATURE_DHCP_RENEWAL] = "ctl settings set dhcp.renew_s=60",
+	[FEATURE_PREFER] = VIP("serve: holder, prefer: mux1, " WEB),
+	[FEATURE_ON_FAILOVER] = VIP("on_failover: close, " WEB),
+	[FEATURE_SELF_SOURCE] = VIP("self_source: vip, " WEB),
 	[FEATURE_HOLDER] = VIP("serve: holder, " WEB),
 	[FEATURE_WIDE_ROUTES] =
 		"ctl settings set networks.prefixes=198.18.0.0/15; echo '--- {network: prod, tenant: shop, "
