@@ -46,6 +46,7 @@ ananta_pure_library(mux_core SOURCES
   core/pins/pin_ring.c
   core/pins/pins.c
   core/routes/announcement.c
+  core/routes/last_resort.c
   core/routes/vip_probes.c
   core/segment/claims.c
   core/segment/election.c
@@ -62,6 +63,8 @@ ananta_pure_library(mux_core SOURCES
   core/tables/snat_map.c
   core/tables/speakers.c
   core/tables/staged_update.c
+  core/tables/backends.c
+  core/tables/service.c
   core/tables/stand_ins.c
   core/tables/tables.c
   core/tables/tables_change.c

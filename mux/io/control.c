@@ -13,6 +13,7 @@
 #include "common/io/store_file.h"
 #include "common/io/turn_meter.h"
 #include "common/sharing/xdp.h"
+#include "mux/core/routes/last_resort.h"
 #include "mux/io/explainer.h"
 #include "mux/io/last_state.h"
 #include "mux/io/path_prober.h"
@@ -213,15 +214,33 @@ static void apply_drain_mark(struct control *c)
 		uv_timer_stop(&c->drain_step);
 }
 
+static void review_last_resort(struct control *c, struct mono_time now)
+{
+	struct announcement *a = &c->announcement;
+	const enum node_state before = announcement_state(a);
+	const struct segment *segments = segment_speaker_segments(c->speaker);
+	const bool is_out = a->is_marked || a->is_fenced;
+	announcement_set_alone(
+		a, is_out && last_resort_is_due(segments, &c->updater.avoidance, &c->updater.store, a->is_last_resort), now);
+	if (announcement_state(a) == before)
+		return;
+	if (a->is_last_resort)
+		log_warn("last-resort", "text=\"the other muxes are lost, so this one serves although it is %s\"",
+		         node_state_name(before));
+	announce(c);
+	tell_state(c);
+}
+
 // ---- the fence ----
 
 // False: that was no change.
-static bool set_fence(struct control *c, bool is_fenced)
+static bool set_fence(struct control *c, bool is_fenced, bool is_locked_out)
 {
-	if (c->announcement.is_fenced == is_fenced)
+	if (c->announcement.is_fenced == is_fenced && c->announcement.is_locked_out == is_locked_out)
 		return false;
 	c->announcement.is_fenced = is_fenced;
-	last_state_set_fenced(c->last_state, is_fenced); // first: whatever happens next, it stays so
+	c->announcement.is_locked_out = is_locked_out;
+	last_state_save_fence(c->last_state, &c->announcement); // first: whatever happens next, it stays so
 	announce(c);
 	tell_state(c);
 	return true;
@@ -229,7 +248,7 @@ static bool set_fence(struct control *c, bool is_fenced)
 
 static void on_fence(struct control *c, bool is_fenced)
 {
-	if (!set_fence(c, is_fenced))
+	if (!set_fence(c, is_fenced, is_fenced && c->announcement.is_locked_out))
 		return;
 	if (is_fenced)
 		log_warn("fenced",
@@ -243,7 +262,7 @@ static void on_fence(struct control *c, bool is_fenced)
 static void obey_lockout(struct control *c)
 {
 	const uint64_t version = c->updater.store.version;
-	if (version == 0 || c->lockout.version < version || !set_fence(c, true))
+	if (version == 0 || c->lockout.version < version || !set_fence(c, true, true))
 		return;
 	log_warn("locked-out", "source=%s text=\"this mux was removed, revoked or replaced, so it announces nothing\"",
 	         c->lockout.source);
@@ -304,13 +323,15 @@ static int on_update(struct update *u, void *user)
 static void on_probes(struct path_probes *paths, struct mono_time now, void *user)
 {
 	struct control *c = user;
-	if (!c->updater.is_busy && !c->updater.is_broken)
+	if (!c->updater.is_busy && !c->updater.is_broken) {
 		source_switch_on_probes(c->source_switch);
+		review_last_resort(c, now);
+	}
 	if (!updater_follow_probes(&c->updater, paths, c->has_leader, now))
 		return;
 	manager_link_hold(c->link);
 	last_state_begin_update(c->last_state);
-	updater_avoid(&c->updater);
+	updater_avoid(&c->updater, now);
 }
 
 static void on_alone(uv_timer_t *timer)
@@ -366,7 +387,7 @@ static void on_published(const struct tables_change *change, void *user)
 	struct control *c = user;
 	const enum node_state state = announcement_state(&c->announcement);
 	if (c->updater.file != NULL) {
-		c->announcement.is_fenced = last_state_is_fenced(c->last_state);
+		last_state_load_fence(c->last_state, &c->announcement);
 		manager_link_learn(c->link, &c->updater.store);
 		obey_lockout(c);
 	}
@@ -412,7 +433,7 @@ static void end_update(struct control *c, int code)
 		         u->tables.live->n_rebuilt, u->tables.live->n_with_history, c->parts.routes->counts.n_announced,
 		         (unsigned long long)u->lease_version);
 	if (uv_is_active((uv_handle_t *)&c->alone)) { // the first one: what the file says of a fence was another process's
-		last_state_set_fenced(c->last_state, c->announcement.is_fenced);
+		last_state_save_fence(c->last_state, &c->announcement);
 		uv_timer_stop(&c->alone);
 	}
 }

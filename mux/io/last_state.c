@@ -123,14 +123,13 @@ void last_state_end_local_update(struct last_state *l)
 // ---- the fence ----
 
 #define FENCE_FILE "fenced"
+#define LATE_FILE "fenced.late" // the mux was only late. Without this file, a fence counts as a lockout
 
-void last_state_set_fenced(struct last_state *l, bool is_fenced)
+static void set_flag(const struct last_state *l, const char *name, bool is_set)
 {
 	char path[STATE_PATH_BYTES];
-	if (l == NULL)
-		return;
-	state_dir_path(l->dir, FENCE_FILE, path);
-	if (!is_fenced) {
+	state_dir_path(l->dir, name, path);
+	if (!is_set) {
 		if (unlink(path) != 0 && errno != ENOENT)
 			log_warn("state-not-saved", "text=\"cannot remove %s: %s\"", path, strerror(errno));
 		return;
@@ -142,10 +141,24 @@ void last_state_set_fenced(struct last_state *l, bool is_fenced)
 		close(fd);
 }
 
-bool last_state_is_fenced(const struct last_state *l)
+static bool has_flag(const struct last_state *l, const char *name)
 {
 	char path[STATE_PATH_BYTES];
-	return l != NULL && file_is_accessible(state_dir_path(l->dir, FENCE_FILE, path), F_OK);
+	return l != NULL && file_is_accessible(state_dir_path(l->dir, name, path), F_OK);
+}
+
+void last_state_save_fence(struct last_state *l, const struct announcement *a)
+{
+	if (l == NULL)
+		return;
+	set_flag(l, FENCE_FILE, a->is_fenced);
+	set_flag(l, LATE_FILE, a->is_fenced && !a->is_locked_out);
+}
+
+void last_state_load_fence(const struct last_state *l, struct announcement *a)
+{
+	a->is_fenced = has_flag(l, FENCE_FILE);
+	a->is_locked_out = a->is_fenced && !has_flag(l, LATE_FILE);
 }
 
 bool last_state_load(const struct last_state *l, struct store *store, struct snat_image *ret_leases)

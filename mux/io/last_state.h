@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "common/io/store_file.h"
+#include "mux/core/routes/announcement.h"
 #include "mux/core/tables/snat_map.h"
 
 #define LAST_STATE_SAVE_MS 1000 // from one save to the next, and at first LAST_STATE_DELAY_MS after the change
@@ -40,8 +41,9 @@ void last_state_begin_update(struct last_state *l);
 void last_state_end_update(struct last_state *l, bool is_applied);
 void last_state_end_local_update(struct last_state *l); // it has changed nothing that is saved
 
-bool last_state_is_fenced(const struct last_state *l);
-void last_state_set_fenced(struct last_state *l, bool is_fenced);
+// Both concern only is_fenced and is_locked_out.
+void last_state_load_fence(const struct last_state *l, struct announcement *a);
+void last_state_save_fence(struct last_state *l, const struct announcement *a);
 
 // Fills an empty store; ret_leases is for snat_image_fini. False, with an event in the log where there is something to say, when
 // there is nothing that can be used. Any thread.

@@ -260,9 +260,25 @@ bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool ha
 	const struct segment *segments = segment_speaker_segments(u->parts.speaker);
 	for (uint32_t i = 0; i < u->avoidance.avoided.holder_vips.n; i++) {
 		struct holder_vip *held = keyed_array_at(&u->avoidance.avoided.holder_vips, i);
-		avoidance_set_active(&u->avoidance, held, segment_is_active(&segments[!ip_addr_is_v4(&held->vip)], &held->vip));
+		const struct segment *segment = &segments[!ip_addr_is_v4(&held->vip)];
+		avoidance_set_active(&u->avoidance, held, segment_holds(segment, &held->vip),
+		                     segment_is_active(segment, &held->vip));
 	}
-	return avoidance_step(&u->avoidance, &u->store, paths, has_leader, now);
+	return avoidance_step(&u->avoidance, &u->store, paths, has_leader, now) ||
+	       avoidance_find_expired_mark(&u->avoidance, &u->store, now) != NULL;
+}
+
+// The next leader deletes these marks, too, since their time is over. If memory is short, the next step tries again.
+static void delete_expired_marks(struct updater *u, struct mono_time now)
+{
+	char vip[IP_ADDR_TEXT_BYTES];
+	for (const struct object_key *key; (key = avoidance_find_expired_mark(&u->avoidance, &u->store, now)) != NULL;) {
+		struct change change = { .key = *key, .is_delete = true };
+		if (tables_change_note(&u->staged.change, &u->store, &change) != 0 || store_apply(&u->store, &change) != 0)
+			return;
+		log_warn("vip-restored", "vip=%s text=\"its time away is over, and there is no leader to restore it\"",
+		         ip_addr_format(&change.key.addr, vip));
+	}
 }
 
 static int collect_avoided(struct updater *u)
@@ -271,10 +287,11 @@ static int collect_avoided(struct updater *u)
 	return 0;
 }
 
-void updater_avoid(struct updater *u)
+void updater_avoid(struct updater *u, struct mono_time now)
 {
 	staged_update_begin(&u->staged, false);
 	u->update = (struct update){ .to_version = u->store.version, .lease_version = u->lease_version };
+	delete_expired_marks(u, now);
 	u->is_local = u->is_busy = true;
 	(void)on_other_thread(u, collect_avoided, assign_slots);
 }

@@ -82,7 +82,7 @@ void updater_load(struct updater *u, const struct last_state *file);
 // Takes the hosts' reports and the outcome of the probes, unless an update is under way or coming in.
 // True: the tables are out of date, and updater_avoid is due.
 bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool has_leader, struct mono_time now);
-void updater_avoid(struct updater *u);
+void updater_avoid(struct updater *u, struct mono_time now);
 
 // An update that is under way goes on to its end, but does not use the announcer, and calls on_done only.
 void updater_stop(struct updater *u);

@@ -42,6 +42,12 @@ static const struct vip_config *served_vip(const struct vip_announcer_parts *p, 
 	return vip;
 }
 
+static struct vip_service service_of(const struct vip_announcer_parts *p, const struct ip_addr *vip)
+{
+	const struct mux_tables *live = p->tables->live;
+	return live->endpoints[mux_tables_lookup_vip(live, vip)->slot].service;
+}
+
 // `vip` is NULL unless the mux is to answer for the slot's VIP. Those of the first configuration count as known.
 static void update_segment(struct vip_announcer *a, uint32_t slot, const struct ip_addr *vip)
 {
@@ -50,10 +56,8 @@ static void update_segment(struct vip_announcer *a, uint32_t slot, const struct 
 	const struct vip_config *config = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : NULL;
 	const bool is_new = a->has_begun && !ip_addr_equal(&a->known[slot], &owner->vip);
 	segment_speaker_set_vip(p->speaker, slot, vip, is_new);
-	if (vip != NULL) {
-		const struct mux_tables *live = p->tables->live;
-		segment_speaker_set_service(p->speaker, slot, live->endpoints[mux_tables_lookup_vip(live, vip)->slot].service);
-	}
+	if (vip != NULL)
+		segment_speaker_set_service(p->speaker, slot, service_of(p, vip));
 	if (config == NULL || !store_is_on_segment(p->store, config))
 		a->known[slot] = (struct ip_addr){ { 0 } };
 	else if (vip != NULL || !a->has_begun)
@@ -66,7 +70,7 @@ static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 	const struct vip_announcer_parts *p = &a->parts;
 	const struct vip_config *vip = served_vip(p, slot);
 	const enum vip_way way = vip != NULL ? way_of(p->store, &vip->vip) : VIP_ROUTED;
-	if (vip != NULL && way != VIP_BLACKHOLED && vip_history_is_withdrawn(store_lookup_history(p->store, &vip->vip)))
+	if (vip != NULL && way != VIP_BLACKHOLED && service_of(p, &vip->vip).is_withdrawn)
 		vip = NULL; // only a black hole's route stays
 	const bool is_on_segment = vip != NULL && store_is_on_segment(p->store, vip);
 	update_segment(a, slot, is_on_segment && way != VIP_BLACKHOLED ? &vip->vip : NULL);

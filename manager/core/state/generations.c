@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/limits.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "manager/core/state/slow_start.h"
 
@@ -143,6 +144,7 @@ enum {
 	DIP_CLOSED = 16,
 	DIP_LOST = 32, // on a host that is gone, and that no mux reaches either
 	DIP_REVOKED = 64, // its packets would go to a host whose certificate is revoked, or whose agent has never connected
+	DIP_NO_RESORT = 128, // it is drained, and stays out even if all others are lost: a VM, or any before SCHEMA_NAMES
 	DIP_UNABLE = DIP_DETACHED | DIP_CLOSED | DIP_REVOKED
 };
 
@@ -154,6 +156,7 @@ static const struct step {
 	{ DIP_UNABLE | DIP_GONE | DIP_DRAINED | DIP_UNHEALTHY, ENDPOINT_SERVED },
 	{ DIP_UNABLE | DIP_GONE | DIP_DRAINED, ENDPOINT_ALL_DOWN },
 	{ DIP_UNABLE | DIP_DRAINED | DIP_LOST, ENDPOINT_STATIC },
+	{ DIP_UNABLE | DIP_GONE | DIP_UNHEALTHY | DIP_NO_RESORT, ENDPOINT_SERVED },
 	{ DIP_UNABLE | DIP_DRAINED, ENDPOINT_STATIC },
 	{ DIP_UNABLE, ENDPOINT_SERVED },
 	{ 0, ENDPOINT_ABSENT },
@@ -188,6 +191,8 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
 		w->dips[i] = store_lookup_drain(store, dip, vip) != NULL ? DIP_DRAINED : 0;
+		if (w->dips[i] != 0 && (store->schema < SCHEMA_NAMES || !dip_info_is_machine(store_lookup_dip(store, dip))))
+			w->dips[i] |= DIP_NO_RESORT;
 		if (has_unhealthy && is_unhealthy(store, &key, dip))
 			w->dips[i] |= DIP_UNHEALTHY;
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);

@@ -56,6 +56,8 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 		if (!is_backend(store, &key) || keyed_array_put(&a->due_vips, &key.vip) == NULL)
 			return;
 		r = keyed_array_put(&a->avoided.reports, &key);
+		if (r != NULL && fact == BACKEND_FAILS)
+			r->has_failed = store_lookup_vip(store, &key.vip)->when_all_down != ALL_DOWN_SEND;
 	}
 	if (r == NULL)
 		return;
@@ -76,7 +78,8 @@ static void expire_reports(struct avoidance *a, struct mono_time now)
 			if (*until != 0 && *until < a->reports_expire_us)
 				a->reports_expire_us = *until;
 		}
-		if (r->until_us[BACKEND_FAILS] == 0 && r->until_us[BACKEND_STANDS_IN] == 0)
+		const bool is_kept = r->has_failed && a->avoided.is_on_its_own;
+		if (!is_kept && r->until_us[BACKEND_FAILS] == 0 && r->until_us[BACKEND_STANDS_IN] == 0)
 			keyed_array_remove(&a->avoided.reports, &key);
 	}
 	if (a->avoided.reports.n == 0)
@@ -178,11 +181,43 @@ static void expire_holder_vips(struct avoidance *a, struct mono_time now)
 	}
 }
 
+// A leader that has just returned still has the state from before its loss, so the mux does not follow it at once.
+static void follow_leader(struct avoidance *a, bool has_leader, struct mono_time now)
+{
+	const bool has_facts = a->hosts.n + a->avoided.reports.n > 0;
+	if (has_leader != a->avoided.has_leader || a->leader_changed_us == 0) {
+		a->is_stale |= has_facts;
+		a->avoided.has_leader = has_leader;
+		a->leader_changed_us = now.us;
+	}
+	if (a->avoided.is_on_its_own == !has_leader || now.us - a->leader_changed_us < AVOIDANCE_ALONE_US)
+		return;
+	a->avoided.is_on_its_own = !has_leader;
+	a->has_new_judge = true;
+	a->is_stale |= has_facts;
+	a->reports_expire_us = now.us;
+}
+
+// The mux counts from the loss of the leader, since its own clock may differ from the managers'.
+const struct object_key *avoidance_find_expired_mark(const struct avoidance *a, const struct store *store,
+                                                     struct mono_time now)
+{
+	const struct paged_array *kinds[] = { &store->blackholed_vips, &store->diverted_vips };
+	const uint64_t alone_ms = (now.us - a->leader_changed_us) / 1000;
+	for (size_t k = 0; !a->avoided.has_leader && k < sizeof kinds / sizeof(const struct paged_array *); k++) {
+		for (uint32_t i = 0; i < kinds[k]->n; i++) {
+			const struct store_mark *mark = store_mark_at(kinds[k], i);
+			if (mark->info.until_ms != 0 && mark->info.since_ms + alone_ms >= mark->info.until_ms)
+				return &mark->key;
+		}
+	}
+	return NULL;
+}
+
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
                     struct mono_time now)
 {
-	a->is_stale |= has_leader != a->avoided.has_leader && a->hosts.n + a->avoided.reports.n > 0;
-	a->avoided.has_leader = has_leader;
+	follow_leader(a, has_leader, now);
 	if (paths->has_lost && store->settings.host_gone_ms > 0)
 		note_losses(a, paths, store->settings.host_gone_ms * 1000ULL, now);
 	if (paths->hosts.n <= PATH_PROBES_FEW_HOSTS && store->settings.host_gone_ms > 0)
@@ -191,7 +226,7 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 	expire_holder_vips(a, now);
 	if (now.us >= a->reports_expire_us)
 		expire_reports(a, now);
-	return a->is_stale || a->due_vips.n > 0;
+	return a->is_stale || a->has_new_judge || a->due_vips.n > 0;
 }
 
 // ---- their DIPs ----
@@ -228,10 +263,13 @@ static void follow_holder_vips(struct avoidance *a, const struct store *store, c
 	}
 }
 
-void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active)
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active)
 {
-	if (held->is_active != is_active && keyed_array_put(&a->due_vips, &held->vip) != NULL)
-		held->is_active = is_active;
+	const bool is_new = held->is_active != is_active || (held->is_held != is_held && a->avoided.is_on_its_own);
+	if (is_new && keyed_array_put(&a->due_vips, &held->vip) == NULL)
+		return;
+	held->is_held = is_held;
+	held->is_active = is_active;
 }
 
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change)
@@ -297,9 +335,25 @@ static int renew_dips(struct avoidance *a, const struct store *store, struct tab
 	return code;
 }
 
+// These may change with the judge even if nothing is avoided or reported.
+static int add_judged_vips(const struct store *store, struct tables_change *change)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(store, i);
+		if (vip->when_all_down != ALL_DOWN_SEND || vip->stays_at_holder)
+			code = tables_change_note_vip(change, &vip->vip);
+	}
+	return code;
+}
+
 int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change)
 {
 	int code = a->is_stale ? renew_dips(a, store, change) : 0;
+	if (code == 0 && a->has_new_judge)
+		code = add_judged_vips(store, change);
+	a->has_new_judge = false;
+	change->announces = true; // any of them may be withdrawn now
 	for (uint32_t i = 0; code == 0 && i < a->due_vips.n; i++)
 		code = tables_change_note_vip(change, keyed_array_at(&a->due_vips, i));
 	keyed_array_fini(&a->due_vips);

@@ -15,9 +15,10 @@
 #pragma once
 
 #include "mux/core/hosts/path_probes.h"
-#include "mux/core/tables/stand_ins.h"
+#include "mux/core/tables/backends.h"
 
 #define AVOIDANCE_RETURN_US 2000000u // by then the host has reported its failing probes and its stand-in flows
+#define AVOIDANCE_ALONE_US 2000000u // by then the agents have missed the leader, too, or have told the new one
 #define AVOIDANCE_RESTART_US 3000000u
 #define AVOIDANCE_FAILS_US 3500000u // how long a report holds. Agents repeat this one twice a second,
 #define AVOIDANCE_STANDS_IN_US 30000000u // and this one in each pass over their flows
@@ -28,6 +29,8 @@ struct avoidance {
 	struct keyed_array hosts;
 	struct keyed_array due_vips; // whose reports have changed, or whose DIPs may have come to this server or left it
 	uint64_t reports_expire_us; // none does so earlier
+	uint64_t leader_changed_us; // when the leader came or went; 0: before the first step
+	bool has_new_judge; // `avoided.is_on_its_own` has changed
 	bool is_stale; // `avoided.dips` does not follow from `hosts` any more
 };
 
@@ -42,7 +45,7 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change);
 
 // Of one of avoided.holder_vips. If memory is short, nothing changes.
-void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active);
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active);
 
 // Follows the probes and the time. Call it after each path_probes_step. True: avoidance_collect is due.
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
@@ -51,6 +54,11 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 // Adds the VIPs whose tables may be out of date to the change. After a host's loss or return, it passes over all DIPs
 // and all VIPs. ERR_NO_MEMORY: all tables must be made anew.
 NODISCARD int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change);
+
+// A leader takes a flooded VIP away only for a time. This finds such a mark that no leader has been there to take
+// back for all that time. NULL: there is none.
+const struct object_key *avoidance_find_expired_mark(const struct avoidance *a, const struct store *store,
+                                                     struct mono_time now);
 
 // How many backends are reported with this fact.
 uint32_t avoidance_count_reports(const struct avoidance *a, enum backend_fact fact);

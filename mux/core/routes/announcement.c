@@ -11,6 +11,8 @@ enum node_state announcement_state(const struct announcement *a)
 		return NODE_WITHDRAWN;
 	if (!a->has_config || a->awaits_gateway)
 		return NODE_NO_CONFIG;
+	if (a->is_last_resort && (a->is_fenced || a->is_marked) && !a->is_locked_out && !a->is_stopping)
+		return NODE_DRAINING;
 	if (a->is_fenced)
 		return NODE_FENCED;
 	if (!is_draining(a) && a->has_no_gateway)
@@ -55,4 +57,13 @@ void announcement_step(struct announcement *a, uint64_t n_packets, struct mono_t
 		a->moved = now;
 	a->n_packets = n_packets;
 	a->is_quiet = mono_elapsed_us(a->began, now) >= DRAIN_LEAST_US && mono_elapsed_us(a->moved, now) >= DRAIN_QUIET_US;
+}
+
+void announcement_set_alone(struct announcement *a, bool is_alone, struct mono_time now)
+{
+	if (!is_alone)
+		a->alone_since = mono_from_us(0);
+	else if (a->alone_since.us == 0)
+		a->alone_since = now;
+	a->is_last_resort = is_alone && mono_elapsed_us(a->alone_since, now) >= LAST_RESORT_US;
 }

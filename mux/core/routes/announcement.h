@@ -12,6 +12,9 @@
 // Draining: routers are asked to send elsewhere (RFC 8326) and what still comes is served; when no packet to a VIP has come for
 // DRAIN_QUIET_US, and DRAIN_LEAST_US after it began, the routes go: it is drained. A mux whose first configuration says that
 // it is drained announces nothing at all. Fenced goes before drained: when the fence is lifted it is as drained as it was.
+//
+// A drained or fenced mux that has been alone for LAST_RESORT_US (last_resort.h) is draining again until another mux
+// serves. It then carries the traffic, but with the lowest preference. A mux that is locked out or stopping never does.
 // Pure; the control thread's.
 #pragma once
 
@@ -23,10 +26,13 @@
 
 #define DRAIN_QUIET_US 1000000
 #define DRAIN_LEAST_US 2000000 // so that routers have heard of it
+#define LAST_RESORT_US 1000000 // a mux that has just started has heard its peers by then
 
 struct announcement {
 	bool has_config;
 	bool is_fenced;
+	bool is_locked_out; // the fence is there because the mux is no member
+	bool is_last_resort;
 	bool is_marked; // the cluster's state has a drain mark of this mux
 	bool is_stopping; // the program ends when it is drained
 	bool is_withdrawn;
@@ -34,6 +40,7 @@ struct announcement {
 	bool awaits_gateway; // it is not known yet whether one answers, which counts as no configuration
 	bool has_no_gateway;
 	bool is_isolated;
+	struct mono_time alone_since; // 0: it is not alone
 	struct mono_time began; // to drain
 	struct mono_time moved; // when the last packet was seen
 	uint64_t n_packets; // up to then
@@ -49,3 +56,6 @@ void announcement_stop(struct announcement *a, uint64_t n_packets, struct mono_t
 
 // Now and then while it drains.
 void announcement_step(struct announcement *a, uint64_t n_packets, struct mono_time now);
+
+// Call it several times a second.
+void announcement_set_alone(struct announcement *a, bool is_alone, struct mono_time now);

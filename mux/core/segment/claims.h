@@ -22,7 +22,7 @@
 
 #include "common/base/token_bucket.h"
 #include "mux/core/segment/election.h"
-#include "mux/core/tables/stand_ins.h"
+#include "mux/core/tables/service.h"
 #include "mux/core/tables/vip_slots.h"
 
 #define CLAIM_PROBE_NUM 3 // RFC 5227 section 1.1

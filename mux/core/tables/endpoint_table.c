@@ -53,7 +53,7 @@ static uint64_t settled_fingerprint(const struct endpoint_source *from)
 
 static struct stand_in_source stand_in_source_of(const struct endpoint_source *from)
 {
-	return (struct stand_in_source){ from->store, from->avoided, from->vip, from->config, from->stays_at_holder };
+	return (struct stand_in_source){ from->store, from->avoided, from->vip, from->config };
 }
 
 // Odd if the endpoint is unsettled. Its table may then list any DIP of the configuration.
@@ -216,7 +216,7 @@ struct endpoint_table *endpoint_table_create(const struct endpoint_source *from)
 	if (e == NULL)
 		return NULL;
 	e->n_refs = 1;
-	e->vip = *from->vip;
+	e->vip = from->vip->vip;
 	e->port = from->config->port;
 	e->protocol = from->config->protocol;
 	e->fingerprint = fingerprint_of(from);

@@ -16,6 +16,7 @@
 #include "common/model/history.h"
 #include "common/model/vip.h"
 #include "mux/core/tables/bucket.h"
+#include "mux/core/tables/service.h"
 #include "mux/core/tables/stand_ins.h"
 #include "mux/core/tables/vias.h"
 
@@ -49,7 +50,7 @@ struct endpoint_table {
 
 // What it is made from.
 struct endpoint_source {
-	const struct ip_addr *vip;
+	const struct vip_config *vip;
 	const struct endpoint *config;
 	const struct vip_history *vip_history; // NULL when the VIP has none
 	const struct endpoint_history *history; // NULL when the endpoint has none: then all DIPs of the configuration
@@ -57,7 +58,6 @@ struct endpoint_source {
 	const struct vias *vias;
 	const struct store *store; // with `avoided`
 	const struct avoided *avoided; // NULL: nothing is
-	bool stays_at_holder;
 };
 
 // With one reference; NULL when memory is short.

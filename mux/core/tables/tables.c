@@ -74,10 +74,9 @@ static struct endpoint_table *add_endpoint(struct mux_tables *t, const struct mu
                                            struct vip_endpoints *before)
 {
 	const struct endpoint *config = &vip->endpoints[endpoints->n];
-	struct endpoint_source source = { .vip = &vip->vip, .config = config, .handles = from->handles, .vias = &t->vias };
+	struct endpoint_source source = { .vip = vip, .config = config, .handles = from->handles, .vias = &t->vias };
 	source.store = from->store;
 	source.avoided = from->avoided;
-	source.stays_at_holder = vip->stays_at_holder;
 	source.vip_history = store_lookup_history(from->store, &vip->vip);
 	source.history = vip_history_lookup(source.vip_history, config->protocol, config->port);
 	struct endpoint_table *old = find_before(before, config);
@@ -102,10 +101,9 @@ static uint32_t policy_traits(const struct mux_tables *t, const struct vip_entry
 	       (t->vip_policies->vips[entry->slot].limits_idx != 0 ? ENTRY_HAS_LIMITS : 0u);
 }
 
-static uint32_t endpoint_traits(const struct store *store, const struct endpoint_table *e)
+static uint32_t endpoint_traits(const struct stand_in_source *from, const struct endpoint_table *e)
 {
-	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(store, &e->vip), e->protocol, e->port);
-	const bool refuses = e->n_buckets == 0 || (h != NULL && h->is_refusing);
+	const bool refuses = e->n_buckets == 0 || service_of_endpoint(from).is_refusing;
 	return ENTRY_IS_ENDPOINT | (refuses ? ENTRY_REFUSES : 0u) | (e->is_wide ? ENDPOINT_IS_WIDE : 0u) |
 	       (e->is_by_client ? ENDPOINT_IS_BY_CLIENT : 0u) | (e->may_have_vias ? ENDPOINT_MAY_HAVE_VIAS : 0u) |
 	       (e->is_unsettled ? ENDPOINT_IS_UNSETTLED : 0u);
@@ -170,7 +168,7 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 		                       .slot = (uint16_t)slot,
 		                       .prefix_bits = vip->vm.prefix_bits & 127 };
 	entry.traits = (uint8_t)(own_traits(vip, &entry) | policy_traits(t, &entry));
-	t->endpoints[slot].service = stand_ins_assess(from->store, from->avoided, vip);
+	t->endpoints[slot].service = service_of_vip(from->store, from->avoided, vip);
 	t->endpoints[slot].is_direct = vip->vm.is_direct;
 	count_vm(t, &entry, 1);
 	if (addr_ref_is_handle(addr))
@@ -185,7 +183,8 @@ static int add_vip(struct mux_tables *t, const struct mux_tables_sources *from, 
 		entry.dips = e->dips;
 		entry.n_buckets = e->n_buckets;
 		entry.key = vip_key(addr, be16_from(config->port), config->protocol);
-		entry.traits = (uint8_t)(endpoint_traits(from->store, e) | policy_traits(t, &entry));
+		const struct stand_in_source source = { from->store, from->avoided, vip, config };
+		entry.traits = (uint8_t)(endpoint_traits(&source, e) | policy_traits(t, &entry));
 		if (range != NULL && config->last_port > config->port) {
 			*range++ = (struct vip_range){ .first = vip_range_place(entry.key),
 				                           .n_more = (uint16_t)(config->last_port - config->port),

@@ -60,6 +60,16 @@ START_TEST(drained_dips_count_while_they_get_the_connections)
 }
 END_TEST
 
+START_TEST(a_drained_server_counts_once_the_others_are_lost_and_a_drained_vm_does_not)
+{
+	RUN({ "schema 14 ; host server 10.0.0.11 shared=1", false },
+	    { VIP "web tcp 80 probe=80 10.0.0.11:80 10.1.1.1:80 10.1.1.2:80", false },
+	    { "drain 10.0.0.11 ; drain 10.1.1.1", false }, { "gone host2 silence=1", true },
+	    { "schema 15 ; -gone host2", false }, { HEALTH(2), true }, { "gone host2 silence=1", false },
+	    { "unhealthy 10.0.0.11 203.0.113.10 tcp 80", true });
+}
+END_TEST
+
 START_TEST(a_host_that_muxes_reach_is_not_down)
 {
 	RUN({ VIP WEB, false }, { "gone host1 ; gone host2", false }, { "gone host1 silence=1", false },
@@ -94,4 +104,5 @@ END_TEST
 
 SUITE_MAIN("withdrawal", one_dip_of_any_endpoint_keeps_the_route, a_vip_without_dips_is_withdrawn,
            drained_dips_count_while_they_get_the_connections, a_host_that_muxes_reach_is_not_down,
-           passive_health_withdraws_nothing, withdraw_and_as_is_wait_for_all_programs)
+           a_drained_server_counts_once_the_others_are_lost_and_a_drained_vm_does_not, passive_health_withdraws_nothing,
+           withdraw_and_as_is_wait_for_all_programs)

@@ -7,6 +7,7 @@
 
 #include "common/model/flow_hash.h"
 #include "mux/core/path/burst/vectors.h"
+#include "mux/core/routes/last_resort.h"
 #include "tests/support/suite.h"
 #include "tests/unit/mux/fixture.h"
 
@@ -22,6 +23,7 @@ static struct world {
 	struct path_notes reports;
 	struct mono_time now;
 	const char *lost; // the letters of the hosts that do not answer
+	const char *failing; // the letters of the DIPs whose agents keep reporting a failed probe
 	bool loses_all;
 	bool has_leader;
 	uint32_t n_asks; // probes that asked for pins
@@ -48,9 +50,13 @@ static void add_server(char letter, bool is_new)
 	fixture_change(w.mux, test_put_dip(ip_addr_format(&dip, addr), name, name));
 }
 
+static void report(enum pin_kind kind, char letter, uint16_t port);
+
 static void step(void)
 {
 	struct path_note notes[PATH_NOTES_MAX];
+	for (const char *letter = w.failing; *letter != '\0'; letter++)
+		report(PIN_FAILING, *letter, 0);
 	w.now = mono_add_us(w.now, PATH_PROBES_STEP_US);
 	const uint32_t n = path_probes_step(&w.paths, w.now, notes, PATH_NOTES_MAX);
 	for (uint32_t i = 0; i < n; i++) {
@@ -79,7 +85,9 @@ static void pass_ms(uint32_t ms)
 
 static void begin_with(uint8_t protocol, const char *generations)
 {
-	w = (struct world){ .mux = fixture_create(MUX_ADDRESS), .now = mono_from_us(1000000000), .lost = "" };
+	w = (struct world){
+		.mux = fixture_create(MUX_ADDRESS), .now = mono_from_us(1000000000), .lost = "", .failing = ""
+	};
 	w.protocol = protocol;
 	avoidance_init(&w.avoidance);
 	w.mux->avoided = &w.avoidance.avoided;
@@ -562,7 +570,7 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	pass_ms(5000);
 	ck_assert_str_eq(receivers(), "a");
 	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
-	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
 	pass_ms(100);
 	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE);
 	end();
@@ -637,7 +645,192 @@ START_TEST(a_mux_that_reaches_no_eligible_backend_falls_short)
 	end();
 }
 
-SUITE_MAIN("avoidance", a_lost_host_gets_no_new_connections_after_one_and_a_half_seconds_whenever_it_fails,
+// ---- decisions of a leader that is lost ----
+
+static void make_servers(void)
+{
+	for (uint32_t i = 0; i < w.mux->store.hosts.n; i++) {
+		struct change host = { .node = *store_host(&w.mux->store, i) };
+		host.key = object_key_of_name(OBJECT_HOST, host.node.name);
+		host.node.is_shared = true;
+		fixture_change(w.mux, host);
+	}
+}
+
+static void begin_with_probe(enum all_down mode, const char *generations, bool is_down)
+{
+	begin();
+	w.has_leader = true;
+	step();
+	struct vip_config *vip = test_letters_vip(VIP, "a b c");
+	vip->when_all_down = (uint8_t)mode;
+	vip->endpoints[0].probe.type = PROBE_TCP;
+	fixture_put_vip(w.mux, vip);
+	struct vip_history *history = test_history(VIP, generations);
+	history->endpoints[0].is_refusing = is_down && mode == ALL_DOWN_REFUSE;
+	history->is_withdrawn = is_down && mode == ALL_DOWN_WITHDRAW;
+	fixture_put_history(w.mux, history);
+}
+
+// As receivers, or "" if the VIP refuses or is withdrawn.
+static const char *servers(void)
+{
+	struct test_frame frame = frame_from(1, TCP_SYN);
+	const uint64_t n_refused = w.mux->worker.counters.refused_tcp;
+	const bool is_sent = fixture_send(w.mux, &frame).verdict == MUX_TO_UPLINK;
+	return is_sent && w.mux->worker.counters.refused_tcp == n_refused && !service().is_withdrawn ? receivers() : "";
+}
+
+enum { WELL, FAILS, LOST, CONDITIONS, FACTS = CONDITIONS * CONDITIONS * CONDITIONS };
+
+static void check_facts(enum all_down mode, int facts)
+{
+	static char letters[CONDITIONS][4];
+	memset(letters, 0, sizeof letters);
+	for (int i = 0; i < 3; i++, facts /= CONDITIONS)
+		letters[facts % CONDITIONS][strlen(letters[facts % CONDITIONS])] = (char)('a' + i);
+	w.failing = letters[FAILS];
+	w.lost = letters[LOST];
+	pass_ms(5000);
+	int best = WELL;
+	while (mode == ALL_DOWN_SEND && letters[best][0] == '\0')
+		best++;
+	const char *got = servers();
+	ck_assert_msg(strspn(got, letters[best]) == strlen(got) && (got[0] == '\0') == (letters[best][0] == '\0'),
+	              "mode %d, failing '%s', lost '%s': '%s' serve", mode, w.failing, w.lost, got);
+}
+
+START_TEST(whatever_the_leader_left_behind_the_facts_decide_who_serves)
+{
+	static const char *const generations[] = { "a", "a b c", "a b c, a b; c" };
+	for (int i = 0; i < 3 * 3 * 2; i++) {
+		const enum all_down mode = (enum all_down)(i % 3);
+		begin_with_probe(mode, generations[i / 3 % 3], i >= 9);
+		make_servers();
+		w.has_leader = false;
+		for (int facts = 0; facts < FACTS; facts++)
+			check_facts(mode, facts);
+		end();
+	}
+}
+
+START_TEST(a_replica_gets_no_client_while_its_report_is_late_or_the_primarys_agent_restarts)
+{
+	begin_with_probe(ALL_DOWN_REFUSE, "a b", true);
+	make_servers();
+	w.has_leader = false;
+	pass_ms(AVOIDANCE_ALONE_US / 1000);
+	ck_assert_str_eq(servers(), "");
+	w.failing = "ab";
+	pass_ms(500);
+	ck_assert_str_eq(servers(), "c");
+	w.lost = "c";
+	pass_ms(1500);
+	ck_assert_str_eq(servers(), "c");
+	end();
+
+	begin_with_probe(ALL_DOWN_REFUSE, "a", false);
+	w.has_leader = false;
+	w.lost = "a";
+	pass_ms(AVOIDANCE_ALONE_US / 1000);
+	ck_assert_str_eq(servers(), "a");
+	end();
+}
+
+START_TEST(a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy)
+{
+	begin_with_probe(ALL_DOWN_WITHDRAW, "a b c", true);
+	w.has_leader = false;
+	pass_ms(10000);
+	ck_assert_str_eq(servers(), "");
+	w.failing = "abc";
+	pass_ms(1000);
+	w.failing = "ac";
+	pass_ms(10000);
+	ck_assert_str_eq(servers(), "b");
+	w.has_leader = true; // with its old state
+	w.failing = "";
+	pass_ms(AVOIDANCE_ALONE_US / 1000);
+	ck_assert_str_eq(servers(), "b");
+	pass_ms(AVOIDANCE_FAILS_US / 1000);
+	ck_assert_str_eq(servers(), "");
+	ck_assert_uint_eq(w.avoidance.avoided.reports.n, 0);
+	end();
+}
+
+START_TEST(a_spare_that_holds_the_vip_keeps_it_when_the_leaders_choice_recovers)
+{
+	begin_with(IP_PROTO_TCP, "b");
+	stay_at_holder();
+	w.failing = "b";
+	pass_ms(3000);
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, false);
+	w.failing = "";
+	pass_ms(10000);
+	ck_assert_str_eq(receivers(), "a");
+	ck_assert_int_eq(service().shortfall, SHORTFALL_NONE);
+	end();
+}
+
+START_TEST(with_on_failover_close_the_clients_of_a_lost_server_are_reset_soon)
+{
+	begin();
+	stay_at_holder();
+	struct vip_config *vip = test_letters_vip(VIP, "a b");
+	vip->stays_at_holder = vip->closes_on_failover = true;
+	fixture_put_vip(w.mux, vip);
+	w.lost = "b";
+	pass_ms(1500);
+	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
+	pass_ms(1500);
+	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, 0);
+	end();
+}
+
+START_TEST(only_a_leaders_black_hole_expires_and_only_without_a_leader)
+{
+	const struct ip_addr vip = test_addr(VIP);
+	struct change mark = { .key = object_key_of_addr(OBJECT_VIP_BLACKHOLE, &vip), .mark.since_ms = 50000 };
+	begin();
+	fixture_change(w.mux, mark);
+	(void)text_copy(mark.key.name, sizeof mark.key.name, VIP_MARK_OF_LEADER);
+	mark.mark.until_ms = 53000;
+	fixture_change(w.mux, mark);
+	w.has_leader = true;
+	pass_ms(5000);
+	ck_assert_ptr_null(avoidance_find_expired_mark(&w.avoidance, &w.mux->store, w.now));
+	w.has_leader = false;
+	pass_ms(3000);
+	ck_assert_ptr_null(avoidance_find_expired_mark(&w.avoidance, &w.mux->store, w.now));
+	step();
+	ck_assert_str_eq(avoidance_find_expired_mark(&w.avoidance, &w.mux->store, w.now)->name, VIP_MARK_OF_LEADER);
+	end();
+}
+
+START_TEST(without_hellos_the_probes_say_when_a_drained_mux_is_needed)
+{
+	static struct segment none[2];
+	begin();
+	put_mux_of_b();
+	fixture_change(w.mux, test_put_dip("10.0.1.2", "hostb", "server"));
+	ck_assert(!last_resort_is_due(none, &w.avoidance, &w.mux->store, true));
+	w.lost = "b";
+	pass_ms(3000);
+	ck_assert(last_resort_is_due(none, &w.avoidance, &w.mux->store, false));
+	fixture_change(w.mux, (struct change){ .key = object_key_of_name(OBJECT_MUX, "hostb"), .is_delete = true });
+	ck_assert(last_resort_is_due(none, &w.avoidance, &w.mux->store, true));
+	ck_assert(!last_resort_is_due(none, &w.avoidance, &w.mux->store, false));
+	end();
+}
+
+SUITE_MAIN("avoidance", whatever_the_leader_left_behind_the_facts_decide_who_serves,
+           a_replica_gets_no_client_while_its_report_is_late_or_the_primarys_agent_restarts,
+           a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy,
+           a_spare_that_holds_the_vip_keeps_it_when_the_leaders_choice_recovers,
+           with_on_failover_close_the_clients_of_a_lost_server_are_reset_soon,
+           only_a_leaders_black_hole_expires_and_only_without_a_leader,
+           without_hellos_the_probes_say_when_a_drained_mux_is_needed,
+           a_lost_host_gets_no_new_connections_after_one_and_a_half_seconds_whenever_it_fails,
            only_its_buckets_move_and_they_go_where_the_next_generation_sends_them,
            a_host_that_returns_is_asked_for_its_pins_and_waits_two_seconds,
            with_a_leader_it_gets_connections_at_once_while_agents_still_search,

@@ -875,6 +875,25 @@ START_TEST(a_vip_that_is_attacked_is_diverted_or_blackholed_as_its_marks_say_and
 }
 END_TEST
 
+START_TEST(a_black_hole_of_a_leader_that_is_lost_ends_by_itself)
+{
+	const struct ip_addr vip = test_addr(OTHER_VIP);
+	struct change mark = { .key = object_key_of_addr(OBJECT_VIP_BLACKHOLE, &vip),
+		                   .mark = { .since_ms = 1, .until_ms = 200 } };
+	struct message m;
+	(void)text_copy(mark.key.name, sizeof mark.key.name, VIP_MARK_OF_LEADER);
+	set_up();
+	send_snapshot();
+	begin_update(&m, 10, 11, 5);
+	add_change(&m, mark);
+	send_update(&m);
+	ck_assert_int_eq(fake.vips[1].way, VIP_BLACKHOLED);
+	stop_manager();
+	RUN_UNTIL(fake.vips[1].way == VIP_ROUTED);
+	tear_down();
+}
+END_TEST
+
 START_TEST(the_drain_of_another_mux_is_none_of_its_business)
 {
 	set_up();
@@ -1390,6 +1409,7 @@ SUITE_MAIN(
 	nothing_is_announced_before_a_gateway_has_answered, outer_sources_are_used_when_every_agent_knows_them_and_as_long,
 	a_mux_that_starts_without_managers_serves_as_it_did,
 	a_mux_that_starts_without_managers_finds_those_that_came_since_it_was_configured,
+	a_black_hole_of_a_leader_that_is_lost_ends_by_itself,
 	a_vip_that_is_attacked_is_diverted_or_blackholed_as_its_marks_say_and_no_other,
 	a_mux_that_was_fenced_stays_so_and_one_that_no_longer_is_does_not,
 	a_fence_of_before_is_none_where_a_leader_says_nothing_of_it, a_mux_that_was_drained_stays_so,

@@ -142,7 +142,36 @@ START_TEST(a_fence_hides_a_drain_and_does_not_end_it)
 }
 END_TEST
 
-SUITE_MAIN("mux announcement", states_follow_from_what_is_known, a_drain_without_any_packet_takes_its_least_time,
+START_TEST(a_mux_that_is_out_serves_while_it_is_alone_unless_it_is_locked_out_or_stopping)
+{
+	static const struct {
+		struct announcement before;
+		enum node_state alone;
+	} rows[] = {
+		{ { .is_marked = true, .is_quiet = true }, NODE_DRAINING },
+		{ { .is_fenced = true }, NODE_DRAINING },
+		{ { .is_fenced = true, .is_locked_out = true }, NODE_FENCED },
+		{ { .is_marked = true, .is_quiet = true, .is_stopping = true }, NODE_DRAINED },
+		{ { .is_marked = false }, NODE_ANNOUNCING },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct announcement a = rows[i].before;
+		a.has_config = true;
+		const enum node_state usual = announcement_state(&a);
+		announcement_set_alone(&a, true, at(1000));
+		announcement_set_alone(&a, true, at(1999));
+		ck_assert_int_eq(announcement_state(&a), usual);
+		announcement_set_alone(&a, true, at(2000));
+		ck_assert_int_eq(announcement_state(&a), rows[i].alone);
+		announcement_set_alone(&a, false, at(3000));
+		announcement_set_alone(&a, true, at(3100));
+		ck_assert_int_eq(announcement_state(&a), usual);
+	}
+}
+END_TEST
+
+SUITE_MAIN("mux announcement", a_mux_that_is_out_serves_while_it_is_alone_unless_it_is_locked_out_or_stopping,
+           states_follow_from_what_is_known, a_drain_without_any_packet_takes_its_least_time,
            a_drain_ends_when_nothing_has_come_for_a_while, a_drain_that_is_not_quiet_goes_on_for_ever,
            what_was_drained_stays_so_when_a_packet_comes, a_second_drain_begins_anew,
            a_first_configuration_with_the_mark_is_drained_at_once, a_stop_drains_and_an_undrain_does_not_call_it_off,

@@ -1,0 +1,12 @@
+// Whether the site needs a mux that was taken out of service, because the muxes that were to replace it are lost.
+// Pure. Cost: a pass over the muxes.
+#pragma once
+
+#include "mux/core/hosts/avoidance.h"
+#include "mux/core/segment/segment.h"
+
+// True if another mux is lost, and none is known to serve. The hellos of the two segments say that. Without segment
+// VIPs the probes do, but only of muxes that run on a host. Once it is due, it stays so until another mux
+// serves, since the operator may remove the lost one first.
+bool last_resort_is_due(const struct segment segments[2], const struct avoidance *avoidance, const struct store *store,
+                        bool was_due);

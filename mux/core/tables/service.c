@@ -1,0 +1,96 @@
+#include "mux/core/tables/service.h"
+
+// ---- refusal ----
+
+// Without a probe, only the next clients can show that a DIP serves again.
+static bool is_down(const struct stand_in_source *from, const struct backend *b)
+{
+	return !b->is_listed || b->lasting_reach == REACH_LOST || (b->fails && from->config->probe.type != PROBE_NONE);
+}
+
+// An agent reports nothing while it has a leader, and in a cloud a mux may be the only node that has lost it. So the
+// mux overrules the leader about a VM only if it has seen the reports begin and end. Servers share their mux's fate.
+static bool has_recovered(const struct stand_in_source *from, const struct ip_addr *dip, const struct backend *b)
+{
+	return b->has_failed || backend_lookup_host(from, dip)->is_shared;
+}
+
+static bool has_usable_dip(const struct endpoint_view *v, bool was_down)
+{
+	const struct stand_in_source *from = v->from;
+	for (uint32_t i = 0; i < from->config->n_dips; i++) {
+		const struct ip_addr *dip = &from->config->dips[i].dip;
+		const struct backend b = backend_of(v, dip);
+		if (is_down(from, &b))
+			continue;
+		if (!from->avoided->is_on_its_own)
+			return !was_down;
+		if (b.lasting_reach == REACH_WHOLE && (!was_down || has_recovered(from, dip, &b)))
+			return true;
+	}
+	return false;
+}
+
+static bool follows_leader(const struct avoided *avoided)
+{
+	return avoided == NULL || (avoided->has_leader && !avoided->is_on_its_own);
+}
+
+struct endpoint_service service_of_endpoint(const struct stand_in_source *from)
+{
+	struct endpoint_view v = backends_view(from);
+	struct endpoint_service service = { .is_refusing = v.history != NULL && v.history->is_refusing };
+	const bool was_down = service.is_refusing || vip_history_is_withdrawn(v.vip);
+	v.may_avoid = !follows_leader(from->avoided) && backends_may_be_avoided(from);
+	service.may_answer = v.may_avoid ? has_usable_dip(&v, was_down) : !was_down;
+	if (from->vip->when_all_down == ALL_DOWN_REFUSE)
+		service.is_refusing = !service.may_answer;
+	return service;
+}
+
+static bool is_withdrawn(const struct store *store, const struct avoided *avoided, const struct vip_config *vip)
+{
+	if (vip->when_all_down != ALL_DOWN_WITHDRAW || follows_leader(avoided))
+		return vip_history_is_withdrawn(store_lookup_history(store, &vip->vip));
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (service_of_endpoint(&(struct stand_in_source){ store, avoided, vip, &vip->endpoints[i] }).may_answer)
+			return false;
+	return true;
+}
+
+// ---- shortfall ----
+
+static enum shortfall assess_endpoint(const struct stand_in_source *from, bool *awaits_agent)
+{
+	if (!backends_may_be_unsettled(from))
+		return SHORTFALL_NONE;
+	struct endpoint_view v = backends_view(from);
+	struct backend best = { .rank = RANK_NONE };
+	v.may_avoid = backends_may_be_avoided(from);
+	for (uint32_t i = 0; i < from->config->n_dips; i++) {
+		const struct ip_addr *dip = &from->config->dips[i].dip;
+		const struct backend b = backend_of(&v, dip);
+		if (backend_order(&b) < backend_order(&best))
+			best = b;
+		// Without tunnels, the leader also writes a server off while its own mux restarts.
+		const bool is_unreached =
+			keyed_array_lookup(&from->avoided->dips, dip) != NULL || backend_is_written_off(&v, dip);
+		*awaits_agent |= is_unreached && backend_is_local(from, dip);
+	}
+	if (best.is_remote || best.rank > RANK_RETURNING)
+		return SHORTFALL_TOTAL;
+	return best.is_present || best.rank == RANK_USUAL ? SHORTFALL_NONE : SHORTFALL_PARTIAL;
+}
+
+struct vip_service service_of_vip(const struct store *store, const struct avoided *avoided,
+                                  const struct vip_config *vip)
+{
+	struct vip_service service = { .is_withdrawn = is_withdrawn(store, avoided, vip),
+		                           .stays_at_holder = vip->stays_at_holder };
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct stand_in_source from = { store, avoided, vip, &vip->endpoints[i] };
+		const enum shortfall shortfall = assess_endpoint(&from, &service.awaits_agent);
+		service.shortfall = (uint8_t)(i == 0 || shortfall == service.shortfall ? shortfall : SHORTFALL_PARTIAL);
+	}
+	return service;
+}

@@ -1,0 +1,27 @@
+// Whether and how well one mux serves a VIP (docs/internals/failover.md).
+//
+// The leader decides when a VIP refuses its clients or is withdrawn. A mux on its own decides both from its facts.
+// Pure. Cost: a few lookups for each DIP while anything is avoided or there is no leader.
+#pragma once
+
+#include "mux/core/tables/backends.h"
+
+struct endpoint_service {
+	bool may_answer; // some DIP could answer a new connection
+	bool is_refusing;
+};
+
+struct endpoint_service service_of_endpoint(const struct stand_in_source *from);
+
+// How well this mux can serve a VIP's clients. A spare DIP counts as a partial shortfall.
+enum shortfall { SHORTFALL_NONE, SHORTFALL_PARTIAL, SHORTFALL_TOTAL };
+
+struct vip_service {
+	uint8_t shortfall; // enum shortfall
+	bool is_withdrawn;
+	bool stays_at_holder;
+	bool awaits_agent; // the agent of the mux's own server counts as unreachable, perhaps only because of a restart
+};
+
+struct vip_service service_of_vip(const struct store *store, const struct avoided *avoided,
+                                  const struct vip_config *vip);
