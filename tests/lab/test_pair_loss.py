@@ -54,7 +54,7 @@ class PairLoss(unittest.TestCase):
         held = self.enterContext(Held([self.segment.remote], list(VIPS), 5))
         held.read("at their start")
         self.leader.power_on()
-        eventually(lambda: self.leader.anantactl("vip", "set", "db0", "--when-all-down", "refuse", "--wait"), "the leader is back")
+        eventually(lambda: self.leader.ask("mux", "show", "server2")["state"] == "announcing", "the standby has its leader back")
         self.wait_for(self.standby)
         held.assert_whole("the leader has returned with its old state")
         self.leader.power_off()

@@ -5,7 +5,7 @@
 //   fail open       none is left of these: those that are attached, not drained and whose host is there, unhealthy as they are
 //   fail static     none is left of those either: the present generation stands, but for what is drained, detached, on a host that
 //                   no mux reaches, or no longer in the configuration; without one, those that are attached and not drained
-//   last resort     from SCHEMA_NAMES on, if no mux reaches any that is not drained: the healthy servers among the drained
+//   last resort     from SCHEMA_NAMES on, if no mux reaches an undrained one: the drained servers that are healthy
 //   all drained     of those that are attached: all of them
 //   absent          none is attached with its port open: the present generation stands; without one, all
 //   refusing        when all that are attached and not drained are unhealthy, or on a host that nobody reaches, or when none is
