@@ -48,7 +48,7 @@
 	X(gateway_echoes, COUNTER, "Pings from VMs to their gateway that the agent answered.") \
 	X(egress_delayed, COUNTER, "Packets that waited for the egress limit of their DIP.") \
 	X(flows_kept_with_client, COUNTER, "Flows that began at an earlier owner of their bucket, because affinity keeps their client there.") \
-	X(services_refusing, COUNTER, "Times that passive health checking saw a DIP answer several clients with ICMP port unreachable.") \
+	X(services_refusing, COUNTER, "Times that passive health checking saw a DIP answer its clients with ICMP port unreachable.") \
 	X(flows_created, COUNTER, "Flows that began with a SYN or a datagram.") \
 	X(flows_unmetered, COUNTER, "Flows missing from the connection counters, because the host has too many pairs of endpoint and DIP.") \
 	X(flows_adopted, COUNTER, "Flows picked up mid-stream.") \
