@@ -585,6 +585,10 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 		return error_set(err, ERR_INVALID, "prefer: must be the name of a server, got \"%s\"", vip->preferred);
 	if (vip->preferred[0] != '\0' && !vip->stays_at_holder)
 		return error_set(err, ERR_INVALID, "prefer: needs `serve: holder`, because otherwise all servers serve");
+	if (vip->sync_group[0] != '\0' && !text_is_name(vip->sync_group))
+		return error_set(err, ERR_INVALID, "sync_group: must be a name, got \"%s\"", vip->sync_group);
+	if (vip->sync_group[0] != '\0' && !vip->stays_at_holder)
+		return error_set(err, ERR_INVALID, "sync_group: needs `serve: holder`, because otherwise all servers serve");
 	code = validate_endpoints(vip, err);
 	if (code == 0 && has_vm)
 		code = validate_vm(vip, err);

@@ -195,7 +195,8 @@ struct vip_config {
 	bool is_private; // its address lies in a block of that network, and only members reach it
 	bool is_reserved; // its tenant keeps the address while nothing uses it
 	char preferred[NAME_BYTES]; // with stays_at_holder: the mux that holds the address whenever it can serve; "": none
-	// Only managers use these (pools/vip_name.h). Each may be empty.
+	char sync_group[NAME_BYTES]; // likewise: the tenant's VIPs with this value, or with this name, have one holder
+	// Only managers use these (pools/vip_name.h), but muxes get the name with stays_at_holder. Each may be empty.
 	char name[VIP_NAME_BYTES];
 	char pool[NAME_BYTES];
 	char owner[NAME_BYTES];

@@ -28,6 +28,8 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->announce.bound_services);
 	memory_free(status->announce.undelivered);
 	memory_free(status->announce.aggregates);
+	memory_free(status->announce.roles);
+	memory_free(status->announce.moves);
 	memory_free(status->traffic.rows);
 	memory_free(status->failures.items);
 	memset(status, 0, sizeof *status);

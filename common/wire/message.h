@@ -97,6 +97,7 @@ enum message_type {
 	MESSAGE_REPAIR_REQUEST, // to one manager, leader or not; answered by a COMMAND_REPLY
 	MESSAGE_SAMPLE_REQUEST, // leader to an agent that knows SCHEMA_SEAMS: has this DIP served clients just now?
 	MESSAGE_SAMPLE_REPORT,
+	MESSAGE_VIP_MOVE_REQUEST, // to the leader, which passes it on to the active mux; answered by a COMMAND_REPLY
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -484,6 +485,7 @@ struct message {
 			struct cluster_reply sender; // a manager describes itself. With id 0 it has at most the sender's clocks
 		};
 		struct repair_request repair;
+		struct vip_move vip_move;
 		struct dip_sample sample; // SAMPLE_REQUEST, SAMPLE_REPORT
 		uint64_t transfer_to; // TRANSFER_REQUEST: a replica, or 0 for any
 		struct state_part state_part; // BACKUP_REPLY, RESTORE_REQUEST

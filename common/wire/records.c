@@ -600,6 +600,21 @@ ROWS(aggregate) = {
 };
 RECORD_OF(aggregate, "an aggregate route");
 
+ROWS(vip_role) = {
+	{ ADDR(vip_role, vip) },
+	{ FLAG(vip_role, is_active) },
+	{ FLAG(vip_role, is_preferred) },
+	{ FLAG(vip_role, is_movable) },
+	{ NUMBER(vip_role, blocker), 0, BLOCKER_SOME_BACKENDS, BLOCKER_OUT_OF_SERVICE },
+};
+RECORD_OF(vip_role, "a mux's role");
+
+ROWS(vip_move) = {
+	{ ADDR(vip_move, vip) },       { TEXT(vip_move, from) },  { TEXT(vip_move, to) },
+	{ NUMBER(vip_move, time_ms) }, { TEXT(vip_move, cause) },
+};
+RECORD_OF(vip_move, "a move of a VIP");
+
 ROWS(announce_status) = {
 	{ NUMBER(announce_status, routing), 0, ROUTING_BGP, ROUTING_UNKNOWN },
 	{ .type = FIELD_PREFIX, AT(announce_status, subnet), .record = &prefix_record },
@@ -619,6 +634,9 @@ ROWS(announce_status) = {
 	{ NUMBER(announce_status, undelivered_vips) },
 	{ LIST(FIELD_ADDRS, announce_status, undelivered), .most = ANNOUNCE_UNDELIVERED_MAX },
 	{ LIST(FIELD_LIST, announce_status, aggregates), .most = ANNOUNCE_AGGREGATES_MAX, .record = &aggregate_record },
+	{ LIST(FIELD_LIST, announce_status, roles), .most = 2 * VIP_ROLES_MAX, .record = &vip_role_record },
+	{ NUMBER(announce_status, unelected_vips) },
+	{ LIST(FIELD_LIST, announce_status, moves), .most = VIP_MOVES_MAX, .record = &vip_move_record },
 };
 RECORD_OF(announce_status, "a mux's announcements");
 
@@ -1327,6 +1345,7 @@ const struct message_body message_bodies[] = {
 	PART(ISSUER_REQUEST, ISSUER_REQUEST, issuer_change, issuer_change),
 	PART(ISSUER_REPLY, ISSUER_REPLY, issuer_change, issuer_change),
 	PART(REPAIR_REQUEST, REPAIR_REQUEST, repair_request, repair),
+	PART(VIP_MOVE_REQUEST, VIP_MOVE_REQUEST, vip_move, vip_move),
 	PART(SAMPLE_REQUEST, SAMPLE_REQUEST, dip_sample, sample),
 	PART(SAMPLE_REPORT, SAMPLE_REPORT, dip_sample, sample),
 	{ 0 },

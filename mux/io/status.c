@@ -179,6 +179,7 @@ static void fill_segment_counters(const struct segment *ip4, const struct segmen
 	put(s, MUX_segment_vips_held, claims_count_held(&ip4->claims) + claims_count_held(&ip6->claims));
 	put(s, MUX_segment_peers, election_count_alive(&ip4->election) + election_count_alive(&ip6->election));
 	put(s, MUX_segment_peers_lost, ip4->election.n_lost + ip6->election.n_lost);
+	put(s, MUX_segment_moves, ip4->counters.moves + ip6->counters.moves);
 	put(s, MUX_segment_hellos_sent, ip4->counters.hellos_sent + ip6->counters.hellos_sent);
 	put(s, MUX_segment_hellos_refused, ip4->counters.hellos_refused + ip6->counters.hellos_refused);
 	put(s, MUX_segment_answers, ip4->counters.answers + ip6->counters.answers);

@@ -90,6 +90,8 @@
 	X(MUX_UP, "mux-up", NODE, "mux", "it has reconnected: its address, program and version") \
 	X(MUX_STATE, "mux-state", NODE, "mux", \
 	  "its new and previous [state](../guides/troubleshooting.md#a-mux-gets-no-traffic)") \
+	X(VIP_MOVED, "vip-moved", ADDRESS, "VIP", \
+	  "its former and its new [active server](../guides/holder.md), the time and the reason") \
 	X(MUX_OVERLOADED, "mux-overloaded", NODE, "mux", "its load, its capacity and the top talker") \
 	X(MUX_OVERLOAD_OVER, "mux-overload-over", NODE, "mux", "how long it was overloaded") \
 	X(CLIENTS_FAILING, "clients-failing", ADDRESS, "endpoint or VIP", \

@@ -20,6 +20,9 @@
 	X(STATE_AHEAD, "state-ahead", \
 	  "the managers once believed a clock that was ahead, so events and tokens get late dates until the real time " \
 	  "catches up: see docs/guides/clocks.md") \
+	X(HOLDER_NOT_ELECTED, "holder-not-elected", \
+	  "some VIPs with `serve: holder` have no single, lasting active server, because BGP announces them or a subnet " \
+	  "has more than 64: see docs/guides/holder.md") \
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)

@@ -88,6 +88,7 @@
 	X(segment_vips_unserved, GAUGE, "Segment VIPs for which the mux lacks a usable backend, and so ranks lower.") \
 	X(segment_peers, GAUGE, "Other muxes with which the mux exchanges hellos, counted once for each address family.") \
 	X(segment_peers_lost, COUNTER, "Times that another mux's hellos stopped.") \
+	X(segment_moves, COUNTER, "Changes of a VIP's active server that this mux has reported.") \
 	X(segment_hellos_sent, COUNTER, "Hellos sent to other muxes.") \
 	X(segment_hellos_refused, COUNTER, "Hellos that were malformed, wrongly signed, or not from a mux of the subnet.") \
 	X(segment_answers, COUNTER, "ARP requests and neighbor solicitations answered for VIPs.") \

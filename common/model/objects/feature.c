@@ -35,6 +35,7 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 	case FEATURE_WITHDRAW: return vip->when_all_down == ALL_DOWN_WITHDRAW;
 	case FEATURE_HOLDER: return vip->stays_at_holder;
 	case FEATURE_PREFER: return vip->preferred[0] != '\0';
+	case FEATURE_SYNC_GROUP: return vip->sync_group[0] != '\0';
 	case FEATURE_ON_FAILOVER: return vip->closes_on_failover;
 	case FEATURE_SELF_SOURCE: return vip->calls_itself_as_vip;
 	case FEATURE_RESERVED: return vip->is_reserved;

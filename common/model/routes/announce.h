@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/model/ip_addr.h"
+#include "common/model/routes/vip_role.h"
 #include "common/model/settings.h"
 
 // Who passes a mux's routes on.
@@ -66,6 +67,11 @@ struct announce_status {
 	struct ip_addr *undelivered; // the lowest of them, ascending
 	uint32_t n_aggregates;
 	struct aggregate *aggregates;
+	uint32_t n_roles;
+	struct vip_role *roles;
+	uint32_t unelected_vips; // VIPs with "serve": "holder" that it announces without a role
+	uint32_t n_moves;
+	struct vip_move *moves; // only in a status that the mux sends unasked
 };
 
 static inline bool announce_needs_no_tunnels(const struct announce_status *mux)

@@ -23,6 +23,7 @@ struct segment_counters {
 	uint64_t hellos_refused;
 	uint64_t answers;
 	uint64_t announcements;
+	uint64_t moves;
 };
 
 struct segment {

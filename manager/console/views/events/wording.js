@@ -71,6 +71,7 @@ const WORDS = {
     "mux-down": ["fail", "Mux is down"],
     "mux-up": ["ok", "Mux is up"],
     "mux-state": ["info", "Mux changed its state"],
+    "vip-moved": ["info", "VIP moved to another server"],
     "mux-overloaded": ["warn", "Mux is overloaded"],
     "mux-overload-over": ["ok", "Overload ended"],
     "mux-fenced": ["warn", "Mux fenced"],

@@ -28,6 +28,7 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_SPREAD] = "ctl settings set mux.spread=on",
 	[FEATURE_DHCP_RENEWAL] = "ctl settings set dhcp.renew_s=60",
 	[FEATURE_PREFER] = VIP("serve: holder, prefer: mux1, " WEB),
+	[FEATURE_SYNC_GROUP] = VIP("serve: holder, sync_group: db, " WEB),
 	[FEATURE_ON_FAILOVER] = VIP("on_failover: close, " WEB),
 	[FEATURE_SELF_SOURCE] = VIP("self_source: vip, " WEB),
 	[FEATURE_HOLDER] = VIP("serve: holder, " WEB),
