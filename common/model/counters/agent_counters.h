@@ -59,6 +59,9 @@
 	X(wall_keepalives, COUNTER, "Refused TCP segments replaced by a keep-alive, to pick up a connection that is older than the walls.") \
 	X(flows_expired, COUNTER, "Flows that reached their idle timeout.") \
 	X(idle_resets, COUNTER, "Connections reset at both ends after their idle timeout.") \
+	X(failover_resets, COUNTER, "Connections closed by on_failover, because their backend became unhealthy or a standby.") \
+	X(flows_muted, COUNTER, "UDP flows in which a standby or a failed backend may no longer send.") \
+	X(backends_passive, GAUGE, "Backends that stand by or have been failed over, counted once for each endpoint.") \
 	X(flows_replaced, COUNTER, "Flows replaced by a new connection from the same client port.") \
 	X(client_ports_changed, COUNTER, "Connections whose client port was remapped to avoid a conflict at the DIP.") \
 	X(flows_gave_way_loose, COUNTER, "Half-open, unanswered or closed flows evicted to make room.") \
