@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/model/objects/log_position.h"
+
 #define ENDPOINT_TEXT_BYTES 64
 #define REPLICAS_MAX 9
 #define LINEAGE_MANAGERS_MAX 24
@@ -34,9 +36,36 @@ struct lineage {
 	uint64_t began_term; // Raft's term at the last recovery or restore; 0: there was none
 	uint64_t recovered_by; // the manager that went on alone then; 0 after a restore
 	uint64_t restored_version; // of the state, right after the last restore; 0: there was none
+	uint64_t reset_term; // rises whenever an operator accepts the loss of changes; like a term, it is a time of day
 	bool may_be_copy; // it was restored, and nobody has said that the original is gone
 	uint32_t n_managers;
 	struct lineage_manager managers[LINEAGE_MANAGERS_MAX]; // present and former ones, one for each address
+};
+
+// How much of another copy's log a manager has.
+enum log_match {
+	LOG_NOT_COMPARED,
+	LOG_CONTAINED, // all of it
+	LOG_TOO_OLD, // the manager no longer remembers that part of its own log
+	LOG_LACKS_ENTRIES, // all changes of clients, but not all other entries, such as health marks
+	LOG_LACKS_CHANGES,
+};
+
+// A manager's answer to the position that another one has shown it.
+struct log_check {
+	uint64_t id; // of the other one
+	struct log_position position;
+	enum log_match match;
+};
+
+// What a manager says about its log.
+struct log_report {
+	struct log_position position;
+	uint64_t last_index; // 0: there is nothing to compare, because the manager is joining, or of an earlier release
+	bool is_applied; // the position covers all that it may have acknowledged
+	uint64_t lone_voter; // the only voter, by this log; 0: there are several
+	uint32_t n_checks;
+	struct log_check checks[REPLICAS_MAX];
 };
 
 enum rival_kind {

@@ -237,6 +237,7 @@ struct subscribe {
 	uint32_t n_gateways;
 	struct gateway_info gateways[SUBSCRIBE_GATEWAYS_MAX]; // of its configuration
 	bool is_compatible; // the cluster of `cluster_id` behaves as 0.2.0 did (common/model/objects/compatibility.h)
+	struct log_position position; // of the state that is held
 };
 
 struct update {
@@ -248,6 +249,7 @@ struct update {
 	bool replaces_leases; // `leases` are all; else they are those that changed
 	struct lease_list leases; // those that have ended say so
 	struct query_page page; // of the answer to a query
+	struct log_position position; // the leader's, for subscribers
 };
 
 static inline bool update_is_snapshot(const struct update *u)
@@ -318,6 +320,7 @@ struct cluster_reply {
 	bool is_yielding; // it has given up its history, and is about to stop
 	uint32_t n_rivals;
 	struct rival rivals[RIVALS_MAX];
+	struct log_report log;
 };
 
 enum repair_step {

@@ -415,6 +415,15 @@ ROWS(staged) = {
 };
 RECORD_OF(staged, "a transaction");
 
+ROWS(stamp_list) = {
+	{ LIST_AT("items", FIELD_LIST, stamp_list, n, items), .grows = true, .record = &stamp_record },
+	{ NUMBER(stamp_list, horizon) },
+};
+RECORD_OF(stamp_list, "a list of stamps");
+
+ROWS(log_stamps) = { { BLOCK(stamp_list, log_stamps, commands) }, { BLOCK(stamp_list, log_stamps, changes) } };
+RECORD_OF(log_stamps, "the stamps of a log");
+
 ROWS(snapshot) = {
 	{ NUMBER(state_snapshot, version) },
 	{ OWN(changes, "objects", state_snapshot, objects) },
@@ -426,6 +435,7 @@ ROWS(snapshot) = {
 	{ NUMBER(state_snapshot, schema) },
 	{ NUMBER(state_snapshot, last_manager) },
 	{ BLOCK(state_part, state_snapshot, restore) },
+	{ BLOCK(log_stamps, state_snapshot, stamps) },
 };
 const struct record snapshot_record = { "a snapshot", RECORD(snapshot_fields) };
 
@@ -445,6 +455,7 @@ ROWS(subscribe) = {
 	{ NUMBER(subscribe, have_lease_version) },
 	{ NUMBER(subscribe, lease_digest) },
 	{ .type = FIELD_FLAG, AT(subscribe, is_compatible) },
+	{ BLOCK(log_position, subscribe, position) },
 	{ LIST(FIELD_ARRAY, subscribe, gateways), .most = SUBSCRIBE_GATEWAYS_MAX, .record = &gateway_info_record },
 };
 RECORD_OF(subscribe, "a subscription");
@@ -808,6 +819,7 @@ ROWS(update) = {
 	{ FLAG(update, replaces_leases) },
 	{ OWN(leases, "leases", update, leases) },
 	{ BLOCK(query_page, update, page) },
+	{ BLOCK(log_position, update, position) },
 };
 RECORD_OF(update, "a update");
 
@@ -840,6 +852,7 @@ ROWS(lineage) = {
 	{ NUMBER(lineage, began_term) },
 	{ NUMBER(lineage, recovered_by) },
 	{ NUMBER(lineage, restored_version) },
+	{ NUMBER(lineage, reset_term) },
 	{ FLAG(lineage, may_be_copy) },
 	{ LIST(FIELD_ARRAY, lineage, managers), .most = LINEAGE_MANAGERS_MAX, .record = &lineage_manager_record },
 };
@@ -852,6 +865,22 @@ ROWS(rival) = {
 	{ FLAG(rival, leads) },
 };
 RECORD_OF(rival, "a rival");
+
+ROWS(log_check) = {
+	{ NUMBER(log_check, id) },
+	{ BLOCK(log_position, log_check, position) },
+	{ NUMBER(log_check, match), 0, LOG_LACKS_CHANGES, LOG_NOT_COMPARED },
+};
+RECORD_OF(log_check, "a check of a log");
+
+ROWS(log_report) = {
+	{ BLOCK(log_position, log_report, position) },
+	{ NUMBER(log_report, last_index) },
+	{ FLAG(log_report, is_applied) },
+	{ NUMBER(log_report, lone_voter) },
+	{ LIST(FIELD_ARRAY, log_report, checks), .most = REPLICAS_MAX, .record = &log_check_record },
+};
+RECORD_OF(log_report, "a report of a log");
 
 ROWS(cluster_reply) = {
 	{ NUMBER(cluster_reply, id) },
@@ -871,6 +900,7 @@ ROWS(cluster_reply) = {
 	{ BLOCK(lineage, cluster_reply, lineage) },
 	{ FLAG(cluster_reply, is_yielding) },
 	{ LIST(FIELD_ARRAY, cluster_reply, rivals), .most = RIVALS_MAX, .record = &rival_record },
+	{ BLOCK(log_report, cluster_reply, log) },
 };
 RECORD_OF(cluster_reply, "a cluster reply");
 

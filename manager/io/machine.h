@@ -37,6 +37,7 @@ struct machine_load {
 	bool is_done;
 	struct cluster_state state; // the old one until it is freed, then the new one
 	struct state_part restore;
+	struct log_stamps stamps;
 };
 
 // A backup that has been decoded before its last part is applied.
@@ -52,6 +53,7 @@ struct machine {
 	struct state_part restore; // what has come of a state that is being restored; `part` is how many parts
 	struct state_view frozen; // for Raft's snapshot, while is_frozen
 	bool is_frozen;
+	struct log_stamps stamps;
 	bool is_backing_up; // or making a digest; the server sets it
 	uint32_t n_views; // that the server holds of the state or its parts
 	struct machine_load load;

@@ -31,7 +31,9 @@ struct server_start {
 	bool is_alone; // the others are lost: this one goes on as the only manager
 	struct credentials *credentials; // its own; a reference is taken
 	struct clock_watch *clock; // it runs until the server is stopped
+	bool takes_over; // with is_alone: the voter was rolled back, and stays a member
 	void (*on_removed)(void *user); // the others have removed it from the cluster: it is to be stopped
+	void (*on_restart)(void *user); // it is to be stopped and started again, and notes in its data_dir say how
 	void *user;
 };
 
@@ -105,6 +107,7 @@ struct server {
 	struct members_service *members;
 	struct lineage_service *lineage;
 	struct rival_service *rivals;
+	struct rollback_service *rollbacks;
 	struct history_watch *history;
 	struct history_bounds *history_bounds;
 	struct keys_service *keys;

@@ -29,6 +29,9 @@
 #define REPLICA_PENDING_MAX_BYTES (64u << 20)
 #define REPLICA_MEMBERS_MAX 9
 
+// A note in data_dir: the replica drops its log at the start, and calls no election until it has the leader's.
+#define REPLICA_COPY_NOTE "copies-log"
+
 struct replica;
 
 struct replica_member {
@@ -103,7 +106,10 @@ struct replica_config {
 	uint32_t snapshot_threshold; // entries between snapshots, or 64 MB of them; 0: 65536, and the replicas take turns
 	uint32_t snapshot_trailing; // entries kept behind a snapshot, for followers that are late; 0: 4096
 	replica_admits_fn admits; // NULL: every manager is
-	void *user; // of `admits`
+	// May the only voter open a connection to this replica, or accept one? Either of them may have been rolled back,
+	// and Raft would take their logs for equal. NULL: always
+	bool (*may_link)(uint64_t id, void *user);
+	void *user; // of these two
 	struct replica_machine machine;
 };
 
@@ -129,7 +135,8 @@ NODISCARD int replica_propose(struct replica *r, const uint8_t *bytes, size_t n,
 uint32_t replica_n_pending(const struct replica *r); // proposals that have no result yet
 
 // Lets Raft send and receive, in the middle of long work of the machine or the program. Of the callbacks only `admits`
-// is called. Afterwards this replica may no longer lead, but replica_term is as before. False: Raft cannot run now.
+// and `may_link` are called.
+// Afterwards this replica may no longer lead, but replica_term is as before. False: Raft cannot run now.
 bool replica_yield(struct replica *r);
 
 // Do proposals wait that were not submitted yet? They are in the next prepare phase.
@@ -154,6 +161,11 @@ void replica_want_members(struct replica *r, uint32_t n, const struct replica_me
 // Into an array of REPLICA_SERVERS_MAX; how many. 0: it waits to be taken in.
 #define REPLICA_SERVERS_MAX (2 * REPLICA_MEMBERS_MAX)
 uint32_t replica_get_servers(const struct replica *r, struct replica_server *ret_servers);
+
+uint64_t replica_lone_voter(const struct replica *r); // by its own log; 0: there are several, or none
+
+// Is it a voter, or the standby of a lone voter? Not while it joins, or copies the log anew.
+bool replica_is_established(const struct replica *r);
 
 // Begins to hand leadership over, to 0: to whoever is ready. When the other does not take over within the election timeout,
 // this one goes on. ERR_NOT_LEADER, ERR_NOT_FOUND, ERR_CONFLICT.

@@ -86,6 +86,8 @@
 	X(HISTORY_YIELDED, "history-yielded", NONE, "\"manager 1\"", \
 	  "it has [given up another history](../guides/cluster-members.md#two-histories-of-one-site) of the site: its " \
 	  "address, and the file with its changes") \
+	X(MANAGER_ROLLED_BACK, "manager-rolled-back", NONE, "\"manager 1\"", \
+	  "its data is older than it once was, as after the rollback of a VM: who has the newer data, and what follows") \
 	X(MUX_DOWN, "mux-down", NODE, "mux", "its connection ended, or it did not reach a new leader within 3 s") \
 	X(MUX_UP, "mux-up", NODE, "mux", "it has reconnected: its address, program and version") \
 	X(MUX_STATE, "mux-state", NODE, "mux", \

@@ -16,6 +16,8 @@
 #define FAULTS(FINDING, TROUBLE) \
 	FINDING(SITE_SPLIT, "site-split", FAIL, MANAGERS, \
 	  "choose the side that stays with `anantactl cluster keep MANAGER`: docs/guides/cluster-members.md") \
+	FINDING(ROLLED_BACK, "rolled-back", FAIL, MANAGERS, \
+	  "start the manager with the newer data, or apply the missing changes and run `anantactl cluster reset-nodes --yes`") \
 	FINDING(NO_MANAGER, "no-manager", FAIL, MANAGERS, \
 	  "start ananta-manager; check --managers, and that its port is open from here") \
 	FINDING(NO_LEADER, "no-leader", FAIL, MANAGERS, \

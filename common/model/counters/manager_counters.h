@@ -126,6 +126,7 @@
 	X(state_ahead_us, GAUGE, "How far the date of the last change lies in the future, because a wrong clock was once believed.") \
 	X(clock_jumps, COUNTER, "Jumps of the machine's clock by two seconds or more.") \
 	X(certificate_due, GAUGE, "1 when the program's certificate expires within two weeks, or within a third of its validity if that is shorter.") \
+	X(newer_nodes, GAUGE, "Muxes and agents that the leader refuses because they hold changes that it lacks.") \
 	X(foreign_nodes, GAUGE, "Muxes and agents that the leader refuses because they hold the state of another cluster.") \
 	X(restore_needed, GAUGE, "1 when most nodes hold the state of another cluster, because the managers have lost their data.") \
 	X(refused_full, COUNTER, "Connections refused because there were too many.") \

@@ -42,6 +42,7 @@ struct state_snapshot {
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
 	struct state_part restore; // what has come of a state that is being restored; `part` is how many
+	struct log_stamps stamps; // only in Raft's snapshots
 };
 
 static inline void state_part_fini(struct state_part *p)
@@ -59,6 +60,13 @@ static inline void state_command_fini(struct state_command *c)
 	state_part_fini(&c->restore);
 }
 
+static inline void log_stamps_fini(struct log_stamps *s)
+{
+	memory_free(s->commands.items);
+	memory_free(s->changes.items);
+	*s = (struct log_stamps){ 0 };
+}
+
 static inline void state_snapshot_fini(struct state_snapshot *s)
 {
 	change_list_fini(&s->objects);
@@ -67,4 +75,5 @@ static inline void state_snapshot_fini(struct state_snapshot *s)
 	vip_version_list_fini(&s->versions);
 	staged_list_fini(&s->staged);
 	state_part_fini(&s->restore);
+	log_stamps_fini(&s->stamps);
 }

@@ -199,6 +199,17 @@ static const struct field keys_fields[] = {
 };
 const struct record keys_record = { "keys", RECORD(keys_fields) };
 
+static const struct field stamp_fields[] = { { NUMBER(stamp, index) }, { NUMBER(stamp, hash) } };
+const struct record stamp_record = { "a stamp", RECORD(stamp_fields) };
+
+static const struct field log_position_fields[] = {
+	{ NUMBER(log_position, cluster_id) },
+	{ .type = FIELD_BLOCK, AT(log_position, command), .record = &stamp_record },
+	{ .type = FIELD_BLOCK, AT(log_position, change), .record = &stamp_record },
+	{ NUMBER(log_position, reset_term) },
+};
+const struct record log_position_record = { "a position", RECORD(log_position_fields) };
+
 static const struct field cluster_fields[] = {
 	{ NUMBER(cluster_info, cluster_id) },
 	{ NUMBER(cluster_info, hash_seed) },
@@ -208,6 +219,7 @@ static const struct field cluster_fields[] = {
 	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_3_0), .feature = FEATURE_RELEASE_0_3_0 },
 	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_4_0), .feature = FEATURE_RELEASE_0_4_0 },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_with_0_6_0), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_BLOCK, AT(cluster_info, position), .record = &log_position_record, .feature = FEATURE_IGNORABLE },
 };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 

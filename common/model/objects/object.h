@@ -17,6 +17,7 @@
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/dip_sharing.h"
 #include "common/model/objects/former_dip.h"
+#include "common/model/objects/log_position.h"
 #include "common/model/objects/outside.h"
 #include "common/model/pools/pool.h"
 #include "common/model/settings.h"
@@ -73,6 +74,7 @@ struct cluster_info {
 	bool keeps_0_3_0; // the same for the behaviour of 0.3.0
 	bool keeps_0_4_0; // and of 0.4.0
 	bool began_with_0_6_0; // or later. It decides the defaults of mux.spread and of a host's bgp.restart_s
+	struct log_position position; // only nodes set it, in their own copy, so that it is saved with their state
 };
 
 // From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.

@@ -119,6 +119,7 @@ static int append_identity(const struct store *store, const struct formation_out
 	struct change cluster = { .key.kind = OBJECT_CLUSTER };
 	CHECK(uv_random(NULL, NULL, &cluster.cluster, sizeof cluster.cluster, 0, NULL) == 0);
 	cluster.cluster.cluster_id |= 1; // never 0
+	cluster.cluster.position = (struct log_position){ 0 };
 	cluster.cluster.began_closed = o->schema >= SCHEMA_WALLS;
 	cluster.cluster.began_owned = o->schema >= SCHEMA_TRUST;
 	cluster.cluster.is_compatible = o->is_compatible && o->schema >= SCHEMA_STAYS;

@@ -90,6 +90,7 @@ const WORDS = {
     "protection-removed": ["warn", "Protection removed"],
     "settings-changed": ["info", "Settings changed"],
     "history-yielded": ["warn", "Manager gave up its history"],
+    "manager-rolled-back": ["warn", "Manager was rolled back"],
     "fail-static": ["warn", "Too many hosts are disconnected"],
     "fail-static-over": ["ok", "Enough hosts are connected again"],
     "certificate-ends": ["warn", "Certificate expires soon"],
