@@ -31,6 +31,7 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->announce.roles);
 	memory_free(status->announce.moves);
 	memory_free(status->traffic.rows);
+	memory_free(status->live.rows);
 	memory_free(status->failures.items);
 	memset(status, 0, sizeof *status);
 }
@@ -83,6 +84,9 @@ static int encode_envelope(struct arena *a, const struct message *m, uint8_t **r
 	pb.issuer_generation = m->issuer_generation;
 	pb.is_for_reading = m->is_for_reading;
 	pb.has_networks = m->has_networks;
+	pb.accepts_copy = m->accepts_copy;
+	pb.copy_of = m->copy_of;
+	pb.wants_status_links = m->wants_status_links;
 	pb.heard_term = m->fencing_token.term;
 	pb.heard_version = m->fencing_token.version;
 	if (m->bearer.secret[0] != '\0') {
@@ -158,6 +162,9 @@ int message_decode(const uint8_t *bytes, size_t n, struct message *ret_message, 
 	m->fencing_token = (struct fencing_token){ .term = pb->heard_term, .version = pb->heard_version };
 	m->is_for_reading = pb->is_for_reading;
 	m->has_networks = pb->has_networks;
+	m->accepts_copy = pb->accepts_copy;
+	m->copy_of = pb->copy_of;
+	m->wants_status_links = pb->wants_status_links;
 	m->issuer_generation = pb->issuer_generation;
 	int code = decode_body(pb, m, err);
 	if (code == 0 && pb->bearer != NULL)

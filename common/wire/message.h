@@ -19,6 +19,7 @@
 #include "common/model/objects/vip_edit.h"
 #include "common/model/bgp_session.h"
 #include "common/model/lineage.h"
+#include "common/model/objects/live_report.h"
 #include "common/model/load.h"
 #include "common/model/uplink/uplink_status.h"
 #include "common/model/routes/announce.h"
@@ -135,6 +136,7 @@ enum status_detail {
 	DETAIL_FULL,
 	DETAIL_NONZERO, // without the counters that are 0
 	DETAIL_BRIEF, // what `anantactl status` judges (common/io/status_report.h)
+	DETAIL_LIVE, // the state and `live`; only for a manager that has no leader
 };
 
 // Nodes are listed by role, then by name.
@@ -217,6 +219,7 @@ struct node_status {
 	const struct traffic_ask *traffic_ask; // not sent; NULL: no rows are asked for
 	struct traffic_page traffic;
 	struct traffic_failures failures; // only from manager_link_report_failures
+	struct live_report live;
 	struct host_census census; // from the leader, but not with DETAIL_BRIEF
 };
 
@@ -401,6 +404,11 @@ struct message {
 	uint64_t issuer_generation; // SUBSCRIBE, JOIN_REQUEST: of the sender's list of issuers; 0: it knows no lists
 	bool is_for_reading; // the request is no part of a change, so a tenant needs the verb "read"
 	bool has_networks; // from a leader: `networks.prefixes` is set, so a client may have to translate DIPs
+	// A manager that has no leader may answer this read from its own copy of the state. In a CLUSTER_REQUEST, a node
+	// offers its status for such reads (common/io/status_links.h).
+	bool accepts_copy;
+	uint64_t copy_of; // of a reply from such a copy: that manager's number
+	bool wants_status_links; // from a leader: the node is to offer its status when it loses the leader
 	union {
 		uint32_t pause_ms; // PING
 		struct error error;

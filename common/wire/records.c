@@ -719,6 +719,19 @@ ROWS(traffic_failures) = {
 };
 RECORD_OF(traffic_failures, "a list of failures");
 
+ROWS(live_row) = {
+	{ ADDR_OR_NONE(live_row, vip) }, { ADDR_OR_NONE(live_row, dip) }, { NUMBER(live_row, port) },
+	{ NUMBER(live_row, protocol) },  { FLAG(live_row, is_used) },     { FLAG(live_row, is_refused) },
+	{ FLAG(live_row, is_lost) },     { FLAG(live_row, is_failing) },  { TEXT(live_row, cause) },
+};
+RECORD_OF(live_row, "a row of a live report");
+
+ROWS(live_report) = {
+	{ FLAG(live_report, is_known) },
+	{ LIST_AT("rows", FIELD_LIST, live_report, n, rows), .most = LIVE_ROWS_MAX, .record = &live_row_record },
+};
+RECORD_OF(live_report, "a live report");
+
 ROWS(status) = {
 	{ TEXT(node_status, name) },
 	{ ROLE(node_status) },
@@ -747,6 +760,7 @@ ROWS(status) = {
 	{ NUMBER(node_status, n_alike) },
 	{ NUMBER(node_status, n_vip_pages) },
 	{ BLOCK(host_census, node_status, census) },
+	{ BLOCK(live_report, node_status, live) },
 	{ BLOCK(traffic_failures, node_status, failures) },
 	{ BLOCK(traffic_page, node_status, traffic) },
 };
@@ -1002,7 +1016,7 @@ ROWS(nodes_request) = {
 	{ .type = FIELD_TEXT, AS("name", message, nodes_request.name) },
 	{ .type = FIELD_ADDR, AS("arrivals_of", message, nodes_request.arrivals_of) },
 	{ .type = FIELD_TEXT, AS("interface", message, nodes_request.interface) },
-	{ MESSAGE("detail", nodes_request.detail), 0, DETAIL_BRIEF, DETAIL_FULL },
+	{ MESSAGE("detail", nodes_request.detail), 0, DETAIL_LIVE, DETAIL_FULL },
 	{ LIST_AT("only", FIELD_LIST, message, nodes_request.n_only, nodes_request.only), .most = LIMIT_HOSTS,
 	  .is_closed = true, .record = &node_name_record },
 	{ MESSAGE("vip_page", nodes_request.vip_page) },
@@ -1029,7 +1043,7 @@ ROWS(status_request) = { { .type = FIELD_TEXT, AS("interface", message, interfac
 	                     { ADDR_OR_NONE(message, arrivals_of) },
 	                     { MESSAGE("vip_page", vip_page) },
 	                     { BLOCK(traffic_ask, message, traffic) },
-	                     { MESSAGE("detail", detail), 0, DETAIL_BRIEF, DETAIL_FULL } };
+	                     { MESSAGE("detail", detail), 0, DETAIL_LIVE, DETAIL_FULL } };
 RECORD_OF(status_request, "a status request");
 
 ROWS(ack) = { { MESSAGE("version", ack.version) }, { MESSAGE("lease_version", ack.lease_version) } };

@@ -141,6 +141,8 @@
 	  "make room in the agent's state_dir, or lower `workers`, and restart the agent", "host", \
 	  "fewer workers run than configured, because `state_dir` is too small") \
 	FINDING(UNKNOWN, "", FAIL, OTHERS, "see the events and the log of the program") \
+	FINDING(VIP_UNKNOWN, "vip-unknown", WARN, VIPS, \
+	  "try the VIP from a client, and bring a leader back: docs/guides/lost-servers.md") \
 	FINDING(DIPS_DOWN, "dips-down", WARN, VIPS, \
 	  "attach the DIPs with `anantactl host attach`, or fix the cause of their failed probes") \
 	TROUBLE(UPLINK_DEGRADED, "uplink-degraded", WARN, OTHERS, \

@@ -23,6 +23,7 @@
 	X(HOLDER_NOT_ELECTED, "holder-not-elected", \
 	  "some VIPs with `serve: holder` have no single, lasting active server, because BGP announces them or a subnet " \
 	  "has more than 64: see docs/guides/holder.md") \
+	X(FROM_COPY, "from-copy", NULL) \
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)

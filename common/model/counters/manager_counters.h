@@ -70,6 +70,7 @@
 	X(queries_whole, COUNTER, "Requests for all objects at once, such as those of anantactl 0.2.0.") \
 	X(nodes_asked, COUNTER, "Status requests sent to muxes and hosts on behalf of clients.") \
 	X(status_reports, COUNTER, "Unsolicited status reports from hosts.") \
+	X(status_links, GAUGE, "Muxes and agents that have no leader, and give their status to this manager.") \
 	X(transactions_staged, GAUGE, "Transactions that are being uploaded, or wait for their commit.") \
 	X(waits, GAUGE, "Clients that wait for muxes and agents to acknowledge a version.") \
 	X(nodes_cut_off, COUNTER, "Connections closed because a mux or agent sent too much.") \
