@@ -193,7 +193,7 @@ static void follow_leader(struct avoidance *a, bool has_leader, struct mono_time
 	if (a->avoided.is_on_its_own == !has_leader || now.us - a->leader_changed_us < AVOIDANCE_ALONE_US)
 		return;
 	a->avoided.is_on_its_own = !has_leader;
-	a->has_new_judge = true;
+	a->has_new_mode = true;
 	a->is_stale |= has_facts;
 	a->reports_expire_us = now.us;
 }
@@ -226,7 +226,7 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 	expire_holder_vips(a, now);
 	if (now.us >= a->reports_expire_us)
 		expire_reports(a, now);
-	return a->is_stale || a->has_new_judge || a->due_vips.n > 0;
+	return a->is_stale || a->has_new_mode || a->due_vips.n > 0;
 }
 
 // ---- their DIPs ----
@@ -335,8 +335,8 @@ static int renew_dips(struct avoidance *a, const struct store *store, struct tab
 	return code;
 }
 
-// These may change with the judge even if nothing is avoided or reported.
-static int add_judged_vips(const struct store *store, struct tables_change *change)
+// These may change with `is_on_its_own`, even if nothing is avoided or reported.
+static int add_vips_with_rules(const struct store *store, struct tables_change *change)
 {
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++) {
@@ -350,9 +350,9 @@ static int add_judged_vips(const struct store *store, struct tables_change *chan
 int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change)
 {
 	int code = a->is_stale ? renew_dips(a, store, change) : 0;
-	if (code == 0 && a->has_new_judge)
-		code = add_judged_vips(store, change);
-	a->has_new_judge = false;
+	if (code == 0 && a->has_new_mode)
+		code = add_vips_with_rules(store, change);
+	a->has_new_mode = false;
 	change->announces = true; // any of them may be withdrawn now
 	for (uint32_t i = 0; code == 0 && i < a->due_vips.n; i++)
 		code = tables_change_note_vip(change, keyed_array_at(&a->due_vips, i));

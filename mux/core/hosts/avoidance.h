@@ -30,7 +30,7 @@ struct avoidance {
 	struct keyed_array due_vips; // whose reports have changed, or whose DIPs may have come to this server or left it
 	uint64_t reports_expire_us; // none does so earlier
 	uint64_t leader_changed_us; // when the leader came or went; 0: before the first step
-	bool has_new_judge; // `avoided.is_on_its_own` has changed
+	bool has_new_mode; // `avoided.is_on_its_own` has changed
 	bool is_stale; // `avoided.dips` does not follow from `hosts` any more
 };
 

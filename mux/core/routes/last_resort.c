@@ -1,19 +1,19 @@
 #include "mux/core/routes/last_resort.h"
 
-struct census {
+struct tally {
 	uint32_t n_lost;
 	uint32_t n_serving;
 };
 
-static void count_peers(const struct election *e, struct census *census)
+static void count_peers(const struct election *e, struct tally *tally)
 {
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
-		census->n_lost += !p->is_alive;
-		census->n_serving += p->is_alive && p->last.level == HELLO_SERVING;
+		tally->n_lost += !p->is_alive;
+		tally->n_serving += p->is_alive && p->last.level == HELLO_SERVING;
 	}
 }
 
-static void count_servers(const struct avoidance *avoidance, const struct store *store, struct census *census)
+static void count_servers(const struct avoidance *avoidance, const struct store *store, struct tally *tally)
 {
 	for (uint32_t i = 0; i < store->muxes.n; i++) {
 		const struct node_info *mux = store_mux(store, i);
@@ -22,20 +22,20 @@ static void count_servers(const struct avoidance *avoidance, const struct store 
 			continue;
 		const struct avoided_dip *server = keyed_array_lookup(&avoidance->avoided.dips, &mux->addr);
 		if (server != NULL && server->reach[REACH_FOR_OTHERS] != REACH_WHOLE)
-			census->n_lost++;
+			tally->n_lost++;
 		else
-			census->n_serving++;
+			tally->n_serving++;
 	}
 }
 
 bool last_resort_is_due(const struct segment segments[2], const struct avoidance *avoidance, const struct store *store,
                         bool was_due)
 {
-	struct census census = { 0 };
+	struct tally tally = { 0 };
 	for (int i = 0; i < 2; i++)
 		if (segments[i].claims.n > 0)
-			count_peers(&segments[i].election, &census);
+			count_peers(&segments[i].election, &tally);
 	if (segments[0].claims.n + segments[1].claims.n == 0)
-		count_servers(avoidance, store, &census);
-	return (was_due || census.n_lost > 0) && census.n_serving == 0;
+		count_servers(avoidance, store, &tally);
+	return (was_due || tally.n_lost > 0) && tally.n_serving == 0;
 }
