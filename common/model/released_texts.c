@@ -78,7 +78,7 @@ enum mark_cause released_read_mark(const char *cause)
 		{ HOST_AWAITED, MARK_CAUSE_AWAITED },       { HOST_DORMANT, MARK_CAUSE_DORMANT },
 		{ MOVE_EVACUATION, MARK_CAUSE_EVACUATION }, { PORT_NO_INTERFACE, MARK_CAUSE_NO_VM },
 		{ PORT_NO_CARRIER, MARK_CAUSE_NO_VM },      { PORT_NO_SOCKET, MARK_CAUSE_NO_VM },
-		{ PORT_NO_LISTENER, MARK_CAUSE_NO_VM },
+		{ PORT_NO_LISTENER, MARK_CAUSE_NO_VM },     { SERVER_DRAIN, MARK_CAUSE_SERVER_DRAIN },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		if (strcmp(cause, rows[i].text) == 0)

@@ -27,6 +27,7 @@ bool released_error_names_vip(const struct error *err, const struct ip_addr *vip
 #define HOST_DORMANT "dormant: it has been gone for long, and no VIP lists it"
 #define HOST_STOPPED "agent stopped" // more follows
 #define MOVE_EVACUATION "evacuation" // a drain that ends when its DIP has moved
+#define SERVER_DRAIN "server drain" // the drain of a mux whose server is about to reboot
 #define PORT_NO_INTERFACE "interface missing"
 #define PORT_NO_CARRIER "interface without carrier: no VM has opened it, or its other end is down"
 #define PORT_NO_SOCKET "no socket at that path: the VM does not run"
@@ -38,6 +39,7 @@ enum mark_cause {
 	MARK_CAUSE_DORMANT,
 	MARK_CAUSE_STOPPED,
 	MARK_CAUSE_EVACUATION,
+	MARK_CAUSE_SERVER_DRAIN,
 	MARK_CAUSE_NO_VM, // a port is closed because no VM is behind it
 };
 

@@ -34,7 +34,9 @@ void membership_want(struct membership *m, uint32_t n, const struct replica_memb
 	m->n_wanted = 0;
 	for (uint32_t i = 0; i < n && i < REPLICA_MEMBERS_MAX; i++) {
 		struct wanted_member *w = &m->wanted[m->n_wanted];
-		*w = (struct wanted_member){ .id = members[i].id, .stands_by = members[i].stands_by };
+		*w = (struct wanted_member){ .id = members[i].id,
+			                         .stands_by = members[i].stands_by,
+			                         .yields = members[i].yields };
 		m->n_wanted += text_copy(w->address, sizeof w->address, members[i].address);
 	}
 }
@@ -139,6 +141,7 @@ static uint32_t list_members(struct membership *m, uint64_t now_ms, struct membe
 			                             .is_stuck = w != NULL && w->stuck_until_ms > now_ms,
 			                             .is_wanted = w != NULL,
 			                             .stands_by = w != NULL && w->stands_by,
+			                             .yields = w != NULL && w->yields,
 			                             .gets_log = c->servers[i].role == RAFT_STANDBY };
 		n_found += w != NULL;
 	}
@@ -151,10 +154,14 @@ static bool is_settled(struct membership *m)
 	const struct raft_configuration *c = &m->raft->configuration;
 	if (m->n_wanted == 0)
 		return true;
-	for (unsigned i = 0; i < c->n; i++)
-		if ((c->servers[i].role != RAFT_VOTER && (c->servers[i].role != RAFT_STANDBY || c->n != 2)) ||
-		    find_wanted(m, c->servers[i].id) == NULL)
+	for (unsigned i = 0; i < c->n; i++) {
+		const struct wanted_member *w = find_wanted(m, c->servers[i].id);
+		const int role = c->servers[i].role;
+		if (w == NULL || (role == RAFT_VOTER && w->yields))
 			return false;
+		if (role != RAFT_VOTER && (role != RAFT_STANDBY || c->n != 2))
+			return false;
+	}
 	return c->n == m->n_wanted;
 }
 

@@ -17,6 +17,7 @@ struct wanted_member {
 	uint64_t id;
 	char address[MEMBERSHIP_ADDRESS_BYTES];
 	bool stands_by;
+	bool yields;
 	uint64_t stuck_until_ms; // it did not catch up
 };
 

@@ -29,10 +29,12 @@ static bool has_step(const struct member *have, uint32_t n, const struct member 
 {
 	uint32_t n_voters = 0;
 	uint32_t n_ready = 0;
-	if (!joiner->stands_by || !joiner->gets_log)
+	if (!joiner->gets_log)
 		return true;
+	if (joiner->yields)
+		return false;
 	for (uint32_t i = 0; i < n; i++) {
-		n_voters += have[i].is_wanted && have[i].votes;
+		n_voters += have[i].is_wanted && have[i].votes && !have[i].yields;
 		n_ready += have[i].is_wanted && !have[i].votes && have[i].is_alive;
 	}
 	return joiner->is_alive && (n_voters != 1 || n_ready >= 2);
@@ -57,16 +59,24 @@ static const struct member *find_heir(const struct member *have, uint32_t n, uin
 static bool is_settled(const struct member *have, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
-		if (!have[i].is_wanted || !have[i].votes)
+		if (!have[i].is_wanted || !have[i].votes || have[i].yields)
 			return false;
 	return true;
 }
 
-static bool is_wanted(const struct member *have, uint32_t n, uint64_t id)
+static const struct member *find_yielder(const struct member *have, uint32_t n, uint64_t self)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (have[i].yields && have[i].votes && have[i].id != self && is_spared(have, n, &have[i]))
+			return &have[i];
+	return NULL;
+}
+
+static bool may_lead(const struct member *have, uint32_t n, uint64_t id)
 {
 	for (uint32_t i = 0; i < n; i++)
 		if (have[i].id == id)
-			return have[i].is_wanted;
+			return have[i].is_wanted && !have[i].yields;
 	return false;
 }
 
@@ -85,7 +95,11 @@ enum membership_step membership_plan(const struct member *have, uint32_t n_have,
 		m = find_leaver(have, n_have, self, true);
 		step = MEMBERSHIP_REMOVE;
 	}
-	if (m == NULL && !is_wanted(have, n_have, self)) {
+	if (m == NULL) {
+		m = find_yielder(have, n_have, self);
+		step = MEMBERSHIP_STAND_BY;
+	}
+	if (m == NULL && !may_lead(have, n_have, self)) {
 		m = find_heir(have, n_have, self);
 		step = MEMBERSHIP_HAND_OVER;
 	}

@@ -7,6 +7,8 @@
 // Two voters stop when either fails. A member that stands by therefore gets the log at once, but becomes a second voter only when a
 // third has caught up, too, or when the first leaves.
 //
+// A member of a pair may yield its vote: the other becomes a voter, takes over, and makes that member its standby.
+//
 // Pure; nothing in it is of the library.
 #pragma once
 
@@ -20,6 +22,7 @@ struct member {
 	bool is_stuck; // did not catch up lately: others go first
 	bool is_wanted;
 	bool stands_by;
+	bool yields;
 	bool gets_log; // although it has no vote
 };
 

@@ -26,6 +26,7 @@ uint32_t replica_get_servers(const struct replica *r, struct replica_server *ret
 	uint32_t n = c->n < REPLICA_SERVERS_MAX ? c->n : REPLICA_SERVERS_MAX;
 	for (uint32_t i = 0; i < n; i++) {
 		ret_servers[i] = (struct replica_server){ .id = c->servers[i].id, .votes = c->servers[i].role == RAFT_VOTER };
+		ret_servers[i].is_standby = c->servers[i].role == RAFT_STANDBY;
 		raft_index match;
 		ret_servers[i].may_be_empty = raft_match_index(&r->raft, c->servers[i].id, &match) == 0 && match == 0;
 		(void)text_copy(ret_servers[i].address, sizeof ret_servers[i].address, c->servers[i].address);

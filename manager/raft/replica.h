@@ -38,6 +38,7 @@ struct replica_member {
 	uint64_t id; // not 0
 	const char *address; // of its Raft port: ADDRESS:PORT
 	bool stands_by; // see membership_plan.h
+	bool yields; // likewise
 };
 
 // A command in the log.
@@ -77,6 +78,7 @@ struct replica_machine {
 struct replica_server {
 	uint64_t id;
 	bool votes; // else it is being brought up to date
+	bool is_standby;
 	bool may_be_empty; // this replica leads, and has had no acknowledgement from it
 	char address[64];
 };

@@ -48,6 +48,12 @@ static uint64_t find_manager(const struct store *s, const struct lost_server *lo
 	return 0;
 }
 
+uint64_t lost_server_manager_of(const struct store *s, const struct node_info *node)
+{
+	const struct lost_server server = describe(node->name, &node->addr, &node->addr6);
+	return find_manager(s, &server);
+}
+
 static bool find_in_tokens(const struct store *s, const char *text, struct lost_server *ret_server)
 {
 	const struct token *latest = NULL;
@@ -210,6 +216,31 @@ int lost_server_move_dips(const struct store *s, const struct ip_addr old[2], co
 		}
 		if (put.vip != NULL && change_list_append(changes, &put) != 0)
 			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// The VIP as the changes put it, after appending such a change if there is none. NULL: out of memory.
+static struct vip_config *edit_vip(const struct vip_config *vip, struct change_list *changes)
+{
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (changes->items[i].key.kind == OBJECT_VIP && ip_addr_equal(&changes->items[i].key.addr, &vip->vip))
+			return changes->items[i].vip;
+	return change_list_append_copy(changes, OBJECT_VIP, vip) == 0 ? changes->items[changes->n - 1].vip : NULL;
+}
+
+int lost_server_move_preferences(const struct store *s, const char *old, const char new[NAME_BYTES],
+                                 struct change_list *changes)
+{
+	if (old[0] == '\0' || strcmp(old, new) == 0)
+		return 0;
+	for (uint32_t i = 0; i < s->vips.n; i++) {
+		if (strcmp(store_vip(s, i)->preferred, old) != 0)
+			continue;
+		struct vip_config *vip = edit_vip(store_vip(s, i), changes);
+		if (vip == NULL)
+			return ERR_NO_MEMORY;
+		memcpy(vip->preferred, new, sizeof vip->preferred);
 	}
 	return 0;
 }

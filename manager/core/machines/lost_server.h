@@ -27,6 +27,9 @@ bool lost_server_find_removed(const struct store *s, const char *name, struct lo
 bool lost_server_find_former(const struct store *s, const struct lineage *l, const char *name_or_address,
                              struct lost_server *lost);
 
+// The manager at an address of this mux or host; 0: none.
+uint64_t lost_server_manager_of(const struct store *s, const struct node_info *node);
+
 // All identities that `init` or `join` can give the server, whichever roles it has now. Returns their number.
 #define LOST_SERVER_IDENTITIES 5
 uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES]);
@@ -38,3 +41,7 @@ NODISCARD int lost_server_remove(const struct lost_server *lost, struct change_l
 // address stays if there is no new one of its family, or if it has been attached again. ERR_NO_MEMORY.
 NODISCARD int lost_server_move_dips(const struct store *s, const struct ip_addr old[2], const struct ip_addr new[2],
                                     struct change_list *changes);
+
+// Follows lost_server_move_dips: the VIPs that prefer the old name now prefer the new one. ERR_NO_MEMORY.
+NODISCARD int lost_server_move_preferences(const struct store *s, const char *old, const char new[NAME_BYTES],
+                                           struct change_list *changes);

@@ -3,6 +3,7 @@
 #include "manager/io/services/members_service.h"
 
 #include "common/io/log.h"
+#include "manager/core/machines/drained_server.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/peer.h"
@@ -44,10 +45,11 @@ static void follow(struct server *s)
 	const struct store *store = &s->machine.state.store;
 	struct replica_member members[REPLICA_MEMBERS_MAX];
 	uint32_t n = 0;
-	for (; n < store->managers.n && n < REPLICA_MEMBERS_MAX; n++)
-		members[n] = (struct replica_member){ .id = store_manager(store, n)->id,
-			                                  .address = store_manager(store, n)->raft,
-			                                  .stands_by = store_manager(store, n)->stands_by };
+	for (; n < store->managers.n && n < REPLICA_MEMBERS_MAX; n++) {
+		const struct manager_info *m = store_manager(store, n);
+		members[n] = (struct replica_member){ .id = m->id, .address = m->raft, .stands_by = m->stands_by };
+		members[n].yields = drained_server_can_yield(store, m->id) && drained_server_has_manager(store, m->id);
+	}
 	replica_want_members(s->replica, n, members);
 }
 
@@ -111,12 +113,15 @@ int members_service_begin(struct server *s, struct change_list *changes)
 static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
 	bool is_new = false;
-	for (uint32_t i = 0; i < changes->n; i++)
-		is_new = is_new || changes->items[i].key.kind == OBJECT_MANAGER;
-	if (!is_new)
-		return;
-	end_alone(s);
-	follow(s);
+	bool may_move_vote = false;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		is_new |= changes->items[i].key.kind == OBJECT_MANAGER;
+		may_move_vote |= changes->items[i].key.kind == OBJECT_MUX_DRAIN;
+	}
+	if (is_new)
+		end_alone(s);
+	if (is_new || (may_move_vote && !s->members->is_alone))
+		follow(s);
 }
 
 void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to)
@@ -166,7 +171,8 @@ static enum member_state state_of(const struct cluster_state *state, const struc
 		return MEMBER_VOTES;
 	// Only one that joins may start without data: the leader never repeats entries that a standby has acknowledged.
 	const bool awaits_later = store->managers.n == 2 || server->id < state->last_manager;
-	return m != NULL && m->stands_by && awaits_later && !server->may_be_empty ? MEMBER_STANDS_BY : MEMBER_JOINS;
+	const bool stands_by = m != NULL && (m->stands_by || server->is_standby);
+	return stands_by && awaits_later && !server->may_be_empty ? MEMBER_STANDS_BY : MEMBER_JOINS;
 }
 
 uint32_t members_service_list(const struct server *s, struct replica_info *ret_infos)

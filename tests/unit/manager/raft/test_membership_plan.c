@@ -8,7 +8,7 @@
 enum { MEMBERS_MAX = 9 };
 
 // "1 2- 3? 4x": 2 does not answer, 3 has no vote yet, 4 is not wanted; 5!: did not catch up lately. Each word may have several.
-// 6s stands by, and 6sl gets the log already.
+// 6s stands by, and 6sl gets the log already. 7y yields its vote.
 static uint32_t parse(const char *text, struct member *members)
 {
 	char copy[64];
@@ -22,6 +22,7 @@ static uint32_t parse(const char *text, struct member *members)
 			                            .is_stuck = strchr(word, '!') != NULL,
 			                            .is_wanted = strchr(word, 'x') == NULL,
 			                            .stands_by = strchr(word, 's') != NULL,
+			                            .yields = strchr(word, 'y') != NULL,
 			                            .gets_log = strchr(word, 'l') != NULL };
 	return n;
 }
@@ -59,6 +60,14 @@ START_TEST(each_step_leaves_a_majority_that_answers)
 		{ "the third follows", "1 2s 3?sl", 0, MEMBERSHIP_PROMOTE, 3 },
 		{ "unless it has died", "1 2s 3?sl-", 0, MEMBERSHIP_WAIT, 0 },
 		{ "a standby succeeds a leader that leaves", "1x 2?sl", 0, MEMBERSHIP_PROMOTE, 2 },
+		{ "a leader that yields keeps its vote while its standby is dead", "1y 2?sl-", 0, MEMBERSHIP_WAIT, 0 },
+		{ "else it promotes the standby", "1y 2?sl", 0, MEMBERSHIP_PROMOTE, 2 },
+		{ "and hands over", "1y 2s", 0, MEMBERSHIP_HAND_OVER, 2 },
+		{ "unless that has died", "1y 2s-", 0, MEMBERSHIP_WAIT, 0 },
+		{ "the new leader takes the old one's vote", "1s 2y", 0, MEMBERSHIP_STAND_BY, 2 },
+		{ "and does not return it", "1s 2?yl", 0, MEMBERSHIP_WAIT, 0 },
+		{ "not even after the drain", "1s 2?l", 0, MEMBERSHIP_WAIT, 0 },
+		{ "until a third has caught up", "1s 2?l 3?sl", 0, MEMBERSHIP_PROMOTE, 2 },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct member members[MEMBERS_MAX];
