@@ -79,8 +79,10 @@ static void hear_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
 	uint16_t status;
 	switch (http_response_read(&s->response, &s->what, bytes, n, &status)) {
 	case HTTP_STATUS_FOUND:
-		if (status < s->what.expect_min || status > s->what.expect_max)
+		if (status < s->what.expect_min || status > s->what.expect_max) {
 			text_format(text, sizeof text, "status %u, not %u-%u", status, s->what.expect_min, s->what.expect_max);
+			http_status_append_check(bytes, n, text);
+		}
 		decide(s, text);
 		break;
 	case HTTP_STATUS_NONE: decide(s, "the answer is not HTTP"); break;

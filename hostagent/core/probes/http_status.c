@@ -68,3 +68,16 @@ enum http_status_outcome http_response_read(struct http_response *r, const struc
 	}
 	return HTTP_STATUS_MORE;
 }
+
+void http_status_append_check(const uint8_t *bytes, size_t n, char text[PROBE_OBJECTION_BYTES])
+{
+	static const char mark[] = "Check: ";
+	const size_t start = HTTP_STATUS_BYTES + sizeof mark - 1;
+	if (n <= start || memcmp(bytes + HTTP_STATUS_BYTES, mark, sizeof mark - 1) != 0)
+		return;
+	size_t end = start;
+	while (end < n && bytes[end] >= ' ' && bytes[end] <= '~')
+		end++;
+	const size_t used = strlen(text);
+	text_format(text + used, PROBE_OBJECTION_BYTES - used, ": %.*s", (int)(end - start), (const char *)bytes + start);
+}

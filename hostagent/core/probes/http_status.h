@@ -33,3 +33,7 @@ struct http_response {
 // As http_status_parse, of the final status. 101 is final, since no HTTP follows it. So is a 1xx that the probe expects.
 enum http_status_outcome http_response_read(struct http_response *r, const struct probe_what *what,
                                             const uint8_t *bytes, size_t n, uint16_t *ret_status);
+
+// Appends ": REASON" to the text if the bytes begin with a status line of `anantactl probe serve`, whose reason phrase
+// is "Check: REASON". Only printable ASCII is taken, as far as it fits.
+void http_status_append_check(const uint8_t *bytes, size_t n, char text[PROBE_OBJECTION_BYTES]);

@@ -25,6 +25,10 @@ static void read_response(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	read_response(data, size);
+	char reason[PROBE_OBJECTION_BYTES] = "status 500";
+	http_status_append_check(data, size, reason);
+	for (const char *c = reason; *c != '\0'; c++)
+		CHECK(*c >= ' ' && *c <= '~');
 	uint16_t status = 0;
 	enum http_status_outcome whole = http_status_parse(data, size, &status);
 	CHECK((whole == HTTP_STATUS_FOUND) == (status >= 100 && status <= 599));

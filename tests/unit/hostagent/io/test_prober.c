@@ -405,6 +405,8 @@ static void expect_http(enum service service, const char *says, const char *repo
 START_TEST(a_broken_service_is_ill_and_the_cause_says_why)
 {
 	expect_http(SERVICE_STATUS, "HTTP/1.1 500 Oops\r\n\r\n", "127.0.1.1:80 http %u /x: status 500, not 200-399");
+	expect_http(SERVICE_STATUS, "HTTP/1.1 500 Check: no disk\r\n\r\n",
+	            "127.0.1.1:80 http %u /x: status 500, not 200-399: no disk");
 	expect_http(SERVICE_STATUS, "220 mail ready\r\n", "127.0.1.1:80 http %u /x: the answer is not HTTP");
 	expect_http(SERVICE_CLOSES, "", "127.0.1.1:80 http %u /x: closed without an answer");
 	expect_http(SERVICE_SILENT, "", "127.0.1.1:80 http %u /x: no answer in 80 ms");
