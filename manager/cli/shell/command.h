@@ -33,6 +33,7 @@ struct cli {
 extern const struct command status_commands[];
 extern const struct command site_commands[];
 extern const struct command server_commands[];
+extern const struct command probe_commands[];
 extern const struct command context_commands[];
 extern const struct command doctor_commands[];
 extern const struct command vip_create_commands[];
