@@ -18,6 +18,10 @@ int nodes_remove_host(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_drain_host(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_show_host_drain(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_undrain_host(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_list_servers(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_drain_server(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_show_server_drain(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_undrain_server(struct api_call *call, json_t *args, json_t **ret_result);
 
 // ---- what they share ----
 

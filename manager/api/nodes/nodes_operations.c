@@ -75,11 +75,25 @@ static const struct shape shapes[] = {
 	  "{host: string, drained: boolean, drain: 'drained'|'evacuated'|null, since: time|null, ...HostLeft, "
 	  "dips: [DipDrain], left: integer|null (Connections; null if the host does not say), end: DrainEnd}",
 	  "The progress of a host's drain." },
+	{ "Server",
+	  "{name: string, address: address, roles: [string], state: 'up'|'degraded'|'down', "
+	  "silent: [string] (The roles that do not answer), manager: 'leader'|'voter'|'standby'|'joining'|'leaving'|null, "
+	  "drained: 'all'|'host'|'mux'|null, "
+	  "holds: [{vip: address, name: string|null}] (Up to 256 of the VIPs for which it answers ARP or ND), "
+	  "n_held: integer}",
+	  "A mux and a host of one name, or one of the two, with the manager at its address." },
+	{ "ServerChange", "{server: string, ...NodeChange, risks?: [string] (Of a drain: the warnings that need `force`)}",
+	  "The result of changing a server." },
+	{ "ServerDrain",
+	  "{server: string, drained: boolean, waits_for: ['manager'|'host'|'mux'] (Empty once it is ready for a reboot), "
+	  "host?: HostDrain, mux?: MuxDrain}",
+	  "The progress of a server's drain." },
 	{ 0 },
 };
 
 #define ARG_MUX ARG("name", ARG_TEXT, IN_PATH, "The mux's name.")
 #define ARG_HOST ARG("name", ARG_TEXT, IN_PATH, "The host's name.")
+#define ARG_SERVER ARG("name", ARG_TEXT, IN_PATH, "The server's name.")
 #define ARG_COUNTERS                                                                                               \
 	ARG("counters", ARG_WORD, IN_QUERY,                                                                            \
 	    "Which counters to include. `own` leaves out those of single VIPs. The default is `none` in a list, else " \
@@ -145,6 +159,21 @@ static const struct operation operations[] = {
 	{ "host.undrain", "DELETE", "/v1/hosts/{name}/drain", "End a host's drain or evacuation",
 	  "DIPs that were drained by hand stay drained.", ARGUMENTS(ARG_HOST, ARGS_EDIT), "HostChange",
 	  .run = nodes_undrain_host },
+	{ "server.list", "GET", "/v1/servers", "List the servers",
+	  "Each page asks all muxes and hosts, so use their own lists on a large site.", ARGUMENTS(ARGS_PAGE),
+	  "Page<Server>", .is_shared = true, .run = nodes_list_servers },
+	{ "server.drain", "PUT", "/v1/servers/{name}/drain", "Drain a server before a reboot",
+	  "This drains its host and its mux, and lets another manager lead. If no other server can serve one of its "
+	  "VIPs, the answer is 409.",
+	  ARGUMENTS(ARG_SERVER, ARG("force", ARG_FLAG, IN_QUERY, "Drain it even if a VIP depends on it."), ARG_DRY_RUN,
+	            ARG_WAIT),
+	  "ServerChange", .run = nodes_drain_server },
+	{ "server.progress", "GET", "/v1/servers/{name}/drain", "Show the progress of a server's drain",
+	  .arguments = ARGUMENTS(ARG_SERVER, ARG_SINCE_VERSION), .result = "ServerDrain", .is_shared = true,
+	  .run = nodes_show_server_drain },
+	{ "server.undrain", "DELETE", "/v1/servers/{name}/drain", "End the drains of a server's host and mux",
+	  .arguments = ARGUMENTS(ARG_SERVER, ARG_DRY_RUN, ARG_WAIT), .result = "ServerChange",
+	  .run = nodes_undrain_server },
 	{ 0 },
 };
 

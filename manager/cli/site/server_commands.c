@@ -6,6 +6,7 @@
 #include "manager/cli/joining/token_commands.h"
 #include "manager/cli/site/expel.h"
 #include "manager/cli/site/removal.h"
+#include "manager/cli/site/server_upkeep.h"
 #include "manager/cli/shell/shared_rows.h"
 #include "manager/core/joining/join_rules.h"
 
@@ -162,7 +163,19 @@ static enum status replace_server(struct cli *cli, const char *operand)
 }
 
 // clang-format off
+#define OPERAND_SERVER OPERAND("SERVER", VALUE_NAME, .argument = "name", .completion = OFFER_HOST)
+
 const struct command server_commands[] = {
+	{ "server", "list", READS, TOPIC_SERVERS, "list the servers with their roles, drains and the VIPs that they hold",
+	  "server list", .operation = "server.list", .print = server_print_list },
+	{ "server", "drain", CHANGES, TOPIC_SERVERS,
+	  "prepare a server for a reboot: drain its host and its mux, and let another manager lead",
+	  "server drain server2 --wait", .operation = "server.drain", .run = server_drain, OPERANDS(OPERAND_SERVER),
+	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until it is ready for a reboot (default: 300 s)"),
+	          FLAG("--yes", "drain it even if no other server can serve one of its VIPs", .argument = "force"),
+	          OPTION_DRY_RUN) },
+	{ "server", "undrain", CHANGES, TOPIC_SERVERS, "put a drained server back into service", "server undrain server2",
+	  .operation = "server.undrain", OPERANDS(OPERAND_SERVER), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
 	{ "server", "replace", CHANGES, TOPIC_SERVERS,
 	  "remove a lost server, and print the command with which a new machine takes its place", "server replace server2",
 	  .operation = "token.create", .run = replace_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)),

@@ -49,6 +49,8 @@ static const char *const story[] = {
 	"pool create public 203.0.113.64/26 --tenants '*'",
 	"mux set mux1 --address 10.0.0.31",
 	"mux set mux2 --address 10.0.0.32",
+	"server drain mux1 --yes",
+	"server undrain mux1",
 	"mux drain mux1",
 	"mux undrain mux1",
 	"mux remove mux1",

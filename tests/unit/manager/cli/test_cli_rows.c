@@ -260,6 +260,8 @@ static const char *const changes[] = {
 	"pool create third 192.0.2.0/28",
 	"pool set spare --rest 1h",
 	"pool delete spare",
+	"server drain mux1 --wait",
+	"server undrain mux2",
 	"mux drain mux1 --wait",
 	"mux undrain mux2",
 	"mux set mux1 --address 10.0.0.33",
