@@ -20,6 +20,11 @@
 	"The health check, as TYPE[:PORT][/PATH], a URL or `none`, or one for each port, with commas between them."
 #define TAKE_OVER_TEXT "Allow another owner or name. It also lets an operator take a resting address of a pool."
 
+#define ARGS_FAILOVER                                                                                        \
+	ARG("prefer", ARG_TEXT, IN_BODY, "The server that holds the address whenever it can serve, or `none`."), \
+		ARG("on_failover", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'"),       \
+		ARG("self_source", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'link-local'|'vip'")
+
 static const struct operation operations[] = {
 	{ "vip.create", "POST", "/v1/vips", "Create a VIP",
 	  "A document with `name` and without `vip` gets an address from a pool. If the VIP exists with another "
@@ -47,7 +52,7 @@ static const struct operation operations[] = {
 		  ARG("private", ARG_FLAG, IN_BODY, "Give the VIP an address of the backends' network."),
 		  ARG("labels", ARG_JSON, IN_BODY, "As in the VIP's document.", .shape = "{*: string}"),
 		  ARG("announce", ARG_TEXT, IN_BODY, "`bgp` or `segment`, as in the VIP's document."),
-		  ARG("serve", ARG_TEXT, IN_BODY, "`all` or `holder`, as in the VIP's document."),
+		  ARG("serve", ARG_TEXT, IN_BODY, "`all` or `holder`, as in the VIP's document."), ARGS_FAILOVER,
 		  ARG("when_all_down", ARG_TEXT, IN_BODY, "`send`, `refuse` or `withdraw`, as in the VIP's document."),
 		  ARG("replace", ARG_FLAG, IN_BODY, "Replace the whole configuration of a VIP that has this name."),
 		  ARG_DRY_RUN, ARG_PREVIEW, ARG_WAIT),
@@ -57,12 +62,12 @@ static const struct operation operations[] = {
 	  "and keeps it. Without `take_over`, a VIP stays in its pool even if the document omits that.",
 	  ARGUMENTS(ARG_VIP, ARG_DOCUMENT, ARG("take_over", ARG_FLAG, IN_QUERY, TAKE_OVER_TEXT), ARGS_CHANGE), "VipChange",
 	  .may_create = true, .has_etag = true, .run = vip_writes_put },
-	{ "vip.set", "PATCH", "/v1/vips/{vip}", "Change a VIP's probes, or which servers serve it",
+	{ "vip.set", "PATCH", "/v1/vips/{vip}", "Change a VIP's probes, which servers serve it, or how it fails over",
 	  "A changed probe keeps its timing. A list of probes follows the order of the endpoints in the VIP's document.",
 	  ARGUMENTS(ARG_VIP, ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT, .most = PROBE_TEXT_MAX),
 	            ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
 	            ARG("serve", ARG_WORD, IN_BODY, "The field `serve` of the VIP's document.", .shape = "'all'|'holder'"),
-	            ARGS_CHANGE),
+	            ARGS_FAILOVER, ARGS_CHANGE),
 	  "VipChange", .has_etag = true, .run = vip_patch_run },
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", NULL, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
 	  .run = vip_writes_delete },

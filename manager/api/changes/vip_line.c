@@ -7,6 +7,7 @@
 #include "common/model/traffic.h"
 #include "common/model/typed_port.h"
 #include "manager/api/changes/probe_text.h"
+#include "manager/api/plan/preferred_server.h"
 #include "manager/api/plan/edit.h"
 
 #define EJECT_AFTER 3
@@ -213,10 +214,13 @@ static int take_name(struct vip_line *line, const char *text, struct error *err)
 // The reader of the document checks their values.
 static void copy_fields(const json_t *args, json_t *document)
 {
-	static const char *const fields[] = { "pool", "tenant", "labels", "announce", "serve", "when_all_down" };
+	static const char *const fields[] = { "pool",  "tenant",        "labels",      "announce",
+		                                  "serve", "when_all_down", "on_failover", "self_source" };
 	const bool is_private = json_get_flag(args, "private");
 	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
 		json_object_set(document, fields[i], json_given(args, fields[i]));
+	if (preferred_server_of(args)[0] != '\0')
+		json_object_set(document, "prefer", json_given(args, "prefer"));
 	if (json_given(args, "address") != NULL)
 		json_object_set(document, is_private ? "private" : "vip", json_given(args, "address"));
 	else if (is_private)

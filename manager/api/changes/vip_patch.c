@@ -9,6 +9,7 @@
 #include "manager/api/names/vip_find.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/edit.h"
+#include "manager/api/plan/preferred_server.h"
 #include "manager/api/plan/versions.h"
 #include "manager/documents/vip_network.h"
 
@@ -117,6 +118,25 @@ static int set_probes(struct api_call *call, const json_t *args, struct vip_conf
 	return api_bad_request(call);
 }
 
+static void set_switch(const json_t *args, const char *field, const char *word, bool *is_on)
+{
+	if (json_given(args, field) != NULL)
+		*is_on = strcmp(json_get_text(args, field), word) == 0;
+}
+
+// A VIP that all servers serve loses its preference, as in vip_edits_resolve.
+static int set_failover(struct api_call *call, const json_t *args, struct vip_config *vip)
+{
+	set_switch(args, "serve", "holder", &vip->stays_at_holder);
+	set_switch(args, "on_failover", "close", &vip->closes_on_failover);
+	set_switch(args, "self_source", "vip", &vip->calls_itself_as_vip);
+	if (json_given(args, "prefer") != NULL || !vip->stays_at_holder) {
+		memset(vip->preferred, 0, sizeof vip->preferred);
+		(void)text_copy(vip->preferred, sizeof vip->preferred, preferred_server_of(args));
+	}
+	return vip_config_validate(vip, &call->err) == 0 ? 0 : api_bad_request(call);
+}
+
 // The change is bound to the version that was read, so it undoes nobody else's.
 static int submit_patch(struct api_call *call, const json_t *args, struct vip_change *c, json_t *warnings)
 {
@@ -128,9 +148,11 @@ static int submit_patch(struct api_call *call, const json_t *args, struct vip_ch
 	if (vip == NULL)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	c->change = (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
-	if (json_given(args, "serve") != NULL)
-		vip->stays_at_holder = strcmp(json_get_text(args, "serve"), "holder") == 0;
-	if (set_probes(call, args, vip, warnings) != 0 || vip_change_review(call, c) != 0)
+	if (set_failover(call, args, vip) != 0)
+		return call->err.code;
+	if (json_given(args, "probe") != NULL && set_probes(call, args, vip, warnings) != 0)
+		return call->err.code;
+	if (vip_change_review(call, c) != 0)
 		return call->err.code;
 	return vip_change_submit(call, args, c);
 }
@@ -151,16 +173,20 @@ static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_resul
 
 int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
+	static const char *const patched[] = { "probe", "prefer", "on_failover", "self_source" };
 	char endpoint[NAME_BYTES];
 	// A null is refused, because a script with an unset variable does not mean all endpoints.
 	const bool has_endpoint = json_object_get(args, "endpoint") != NULL;
 	if (has_endpoint && edit_read_name(args, "endpoint", endpoint, &call->err) != 0)
 		return api_bad_request(call);
-	if (json_given(args, "probe") != NULL)
-		return edit_run(call, args, attempt_patch, ret_result);
-	if (has_endpoint)
+	if (has_endpoint && json_given(args, "probe") == NULL)
 		return api_refuse(call, "endpoint: chooses the endpoint for a probe, but no probe is given");
+	if (preferred_server_check(call, args) != 0)
+		return call->err.code;
+	for (size_t i = 0; i < sizeof patched / sizeof *patched; i++)
+		if (json_given(args, patched[i]) != NULL)
+			return edit_run(call, args, attempt_patch, ret_result);
 	if (json_given(args, "serve") == NULL)
-		return api_refuse(call, "probe: is missing; give it, `serve` or both");
+		return api_refuse(call, "probe: is missing; give it, `serve`, `prefer`, `on_failover` or `self_source`");
 	return vip_editing_set_serve(call, args, ret_result);
 }

@@ -8,6 +8,7 @@
 #include "manager/api/facts/host_nodes.h"
 #include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
+#include "manager/api/plan/preferred_server.h"
 
 struct review {
 	struct client *client;
@@ -19,16 +20,21 @@ struct review {
 	struct store objects; // of the muxes
 };
 
-// Could it be anything but a routed VIP on a site that has routing? A mux's subnet is taken to be at most a /16 or a /64.
-static bool is_doubtful(struct review *r, const struct vip_config *vip)
+static void fetch_muxes(struct review *r)
 {
 	struct error err = { 0 };
-	const struct ip_prefix near = { .addr = vip->vip, .bits = ip_addr_is_v4(&vip->vip) ? 16 : 64 };
-	if (vip->announce != ANNOUNCE_DEFAULT || r->after.settings.announces_on_segment)
-		return true;
 	if (!r->has_objects && client_query(r->client, query_all(OBJECT_MUX, 0), &r->objects, &err) != 0)
 		store_init(&r->objects);
 	r->has_objects = true;
+}
+
+// Could it be anything but a routed VIP on a site that has routing? A mux's subnet is taken to be at most a /16 or a /64.
+static bool is_doubtful(struct review *r, const struct vip_config *vip)
+{
+	const struct ip_prefix near = { .addr = vip->vip, .bits = ip_addr_is_v4(&vip->vip) ? 16 : 64 };
+	if (vip->announce != ANNOUNCE_DEFAULT || r->after.settings.announces_on_segment)
+		return true;
+	fetch_muxes(r);
 	for (uint32_t i = 0; i < r->objects.muxes.n; i++) {
 		const struct node_info *mux = store_mux(&r->objects, i);
 		if (mux->is_shared || ip_prefix_contains(&near, &mux->addr) || ip_prefix_contains(&near, &mux->addr6))
@@ -173,11 +179,24 @@ static void warn_of_aggregate(struct review *r, const struct vip_config *vip, js
 		json_array_append_new(sentences, json_string(text));
 }
 
+static void warn_of_preference(struct review *r, const struct vip_config *vip, json_t *sentences)
+{
+	if (vip->preferred[0] == '\0')
+		return;
+	fetch_muxes(r);
+	if (preferred_server_is_unknown(&r->objects, vip->preferred))
+		json_array_append_new(sentences,
+		                      json_sprintf("prefer has no effect, because no server %s has a mux", vip->preferred));
+	else if (!store_is_on_segment(&r->after, vip))
+		json_array_append_new(sentences, json_string("prefer has no effect with BGP, where routers choose the mux"));
+}
+
 static json_t *review_vip(struct review *r, const struct vip_config *vip, bool is_thorough)
 {
 	json_t *sentences = json_array();
 	const bool is_new_way = takes_new_way(r, vip);
 	warn_of_aggregate(r, vip, sentences);
+	warn_of_preference(r, vip, sentences);
 	if (!is_new_way && !takes_new_ports(r, vip))
 		return sentences;
 	if (!is_thorough && !is_doubtful(r, vip))

@@ -191,7 +191,8 @@ const struct command vip_create_commands[] = {
 	          OPTION("--network", "NAME", VALUE_TEXT, "the private network of the backends, as NAME or NAME@TENANT"),
 	          FLAG("--private", "give the VIP an address of --network, which only its members reach"),
 	          OPTION("--serve", "all|holder", VALUE_TEXT,
-	                 "all servers get connections (the default), or only the one that holds the address")) },
+	                 "all servers get connections (the default), or only the one that holds the address"),
+	          OPTIONS_FAILOVER(OPTIONAL)) },
 	{ 0 },
 };
 // clang-format on

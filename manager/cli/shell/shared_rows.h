@@ -64,5 +64,15 @@
 #define OPTION_VIP OPTION("--vip", "ADDRESS", VALUE_VIP, "only this VIP", .completion = OFFER_VIP)
 #define OPTION_WAIT OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until the affected muxes and agents have the change")
 #define OPTION_YES FLAG("--yes", "confirm a step that cannot be undone")
+#define OPTIONS_FAILOVER(presence_) \
+	OPTION("--prefer", "SERVER|none", VALUE_TEXT, \
+	       "with --serve holder: the server that holds the address whenever it can serve", \
+	       .presence = (presence_), .completion = OFFER_MUX), \
+	OPTION("--on-failover", "keep|close", VALUE_TEXT, \
+	       "keep (the default) or close the connections of a backend that becomes unhealthy or a standby", \
+	       .presence = (presence_)), \
+	OPTION("--self-source", "link-local|vip", VALUE_TEXT, \
+	       "the client address that a server sees if it reaches itself through the VIP (default: link-local)", \
+	       .presence = (presence_))
 #define OPTION_NO_PROMPT FLAG("--yes", "do not ask for confirmation on a terminal")
 // clang-format on

@@ -77,6 +77,8 @@ static int succeed_server(struct cli *cli, const struct join_machine *own, const
 	int code = lost_server_remove(&lost, &changes);
 	if (code == 0)
 		code = lost_server_move_dips(&cli->state, lost.addrs, addrs, &changes);
+	if (code == 0)
+		code = lost_server_move_preferences(&cli->state, lost.name, own->name, &changes);
 	if (code != 0)
 		error_set(err, ERR_NO_MEMORY, "out of memory");
 	else

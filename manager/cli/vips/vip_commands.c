@@ -222,7 +222,7 @@ const struct command vip_commands[] = {
 	  "vip apply -f shop.json --wait", .run = apply_vip,
 	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_VERSION, OPTION_DRY_RUN, OPTION_TAKE_OVER) },
 	{ "vip", "set", CHANGES, TOPIC_PUBLISH,
-	  "change a VIP's health probes, or whether its connections stay at the server that holds its address",
+	  "change a VIP's health probes, which servers serve it, or how it fails over",
 	  "vip set web --probe http/healthz", .operation = "vip.set", OPERANDS(OPERAND_VIP),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION,
 	          OPTION("--serve", "all|holder", VALUE_TEXT,
@@ -231,7 +231,7 @@ const struct command vip_commands[] = {
 	          OPTION("--probe", "TYPE[:PORT][/PATH]", VALUE_TEXT,
 	                 "the health check, as for `vip create`; none removes it. A list gives each endpoint its own, "
 	                 "in the order of `vip show`", .presence = ONE_OF),
-	          OPTION_ENDPOINT, OPTION_DRY_RUN) },
+	          OPTIONS_FAILOVER(ONE_OF), OPTION_ENDPOINT, OPTION_DRY_RUN) },
 	{ "vip", "add-backend", CHANGES, TOPIC_PUBLISH,
 	  "add one backend, by its address or name, to a VIP's endpoints, or set its port and weight",
 	  "vip add-backend shop 10.1.1.13:8080", .operation = "vip.add_backend", .run = change_backend,

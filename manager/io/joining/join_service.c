@@ -90,7 +90,9 @@ static int append_moved_dips(const struct store *store, const struct join *j, st
 		return 0;
 	const struct ip_addr old[2] = { token->replaced_addr, token->replaced_addr6 };
 	const struct ip_addr new[2] = { j->machine.addr, j->machine.addr6 };
-	const int code = lost_server_move_dips(store, old, new, &command->changes);
+	int code = lost_server_move_dips(store, old, new, &command->changes);
+	if (code == 0 && store_lookup_mux(store, token->replaces) == NULL)
+		code = lost_server_move_preferences(store, token->replaces, j->machine.name, &command->changes);
 	if (command->changes.n > 1)
 		command->terms = (struct command_terms){ .since_version = store->version, .reads.extent = READ_LISTED };
 	return code;
