@@ -289,7 +289,8 @@ static const struct field vip_fields[] = {
 	          "others stand by. It cannot be combined with `snat` or `vm`" },
 	{ "prefer", .type = FIELD_TEXT, AT(vip_config, preferred), .example = "\"db1\"", .since = "0.6.0",
 	  .feature = FEATURE_PREFER, .is_alternative = true, .otherwise = "the address stays where it is",
-	  .text = "with `serve: holder`: the server that holds the address whenever it can serve" },
+	  .text = "with `serve: holder`: the server that holds the address whenever it can serve. `server replace` "
+	          "passes this on to the successor. The name of a removed or unknown server has no effect" },
 	{ "sync_group", .type = FIELD_TEXT, AT(vip_config, sync_group), .example = "\"db\"", .since = "0.6.0",
 	  .feature = FEATURE_SYNC_GROUP, .is_alternative = true, .otherwise = "the VIP's name",
 	  .text = "with `serve: holder`: a tenant's VIPs of one group have the same active server" },

@@ -88,6 +88,20 @@ class Nodes(ApiTest):
         eventually(lambda: self.viewer.get(path)["end"] == "empty", "no connection is left")
         self.assertEqual(self.placer.get(path)["vms"], self.lab.ask("host", "evacuate", "host1")["vms"])
 
+    def test_a_server_is_drained_only_by_force_while_a_vip_depends_on_it(self):
+        path = "/v1/servers/host1/drain"
+        self.apply(endpoint(["vm1-1"]))
+        self.addCleanup(self.operator.delete, path)
+        self.assertIn(self.vip, self.operator.put(path, dry_run=True)["risks"][0])
+        self.operator.put(path, expect=409)
+        self.viewer.put(path, force=True, expect=403)
+        self.tenant().put(path, force=True, expect=404)
+        self.assertEqual((self.viewer.get(path)["drained"], self.tenant().get("/v1/servers")["items"]), (False, []))
+        self.assertEqual([self.operator.put(path, force=True)["result"] for _ in range(2)], ["drained", "unchanged"])
+        eventually(lambda: self.viewer.get(path)["waits_for"] == [], "nothing is left to wait for")
+        self.assertEqual([row["name"] for row in self.viewer.pages("/v1/servers", limit=2) if row["drained"]], ["host1"])
+        self.assertEqual(self.operator.delete(path, wait=30)["result"], "undrained")
+
     def test_a_mux_is_drained_and_its_plan_counts_only_muxes_that_announce(self):
         path = "/v1/muxes/mux1/drain"
         self.apply(endpoint(["vm1-1"]))

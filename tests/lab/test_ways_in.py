@@ -180,7 +180,7 @@ class FewServers(OnServers):
 
     def reboot_upgrade_and_remove(self, page):
         """The package of the upgrade is the installed one. test_site_upgrade runs the same commands on an earlier release."""
-        page.run("mux drain")
+        page.run("server list")
         self.second.power_off()
         self.second.power_on()
         self.wait_until_served_by(self.first, self.third)

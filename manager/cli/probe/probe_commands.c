@@ -89,11 +89,16 @@ static enum status serve_script(struct cli *cli, const char *script)
 {
 	static struct script_server s;
 	struct error err = { 0 };
-	s.runner = (struct script_runner){ s.path, INTERVAL_DEFAULT_MS, TIMEOUT_DEFAULT_MS, on_result, &s };
+	s.runner = (struct script_runner){ .path = s.path,
+		                               .interval_ms = INTERVAL_DEFAULT_MS,
+		                               .timeout_ms = TIMEOUT_DEFAULT_MS,
+		                               .on_result = on_result,
+		                               .user = &s };
 	if (open_server(&s, cli->options, script, &err) != 0) {
 		cli_complain("%s", err.text);
 		return STATUS_USAGE;
 	}
+	log_set_level(LOG_INFO);
 	uv_loop_t *loop = uv_default_loop();
 	uv_poll_init(loop, &s.listener, s.fd);
 	s.listener.data = &s;

@@ -185,7 +185,38 @@ START_TEST(vip_set_reads_a_probe_as_vip_create_does)
 }
 END_TEST
 
-SUITE_MAIN("vip create", all_ports_and_snat_need_no_document, the_name_may_have_a_tenant_which_chooses_among_namesakes,
-           vip_set_reads_a_probe_as_vip_create_does, wrong_options_are_named,
-           the_cluster_supplies_pool_family_servers_and_tenant, several_ports_are_mapped_and_each_has_its_probe,
-           a_vip_is_created_once_and_replaced_only_on_request)
+#define FAILOVER_IS(fields)                                                                                           \
+	CHECK_RUN("ctl -o json vip show db | jq -r '[.serve, .prefer, .on_failover, .self_source] | \"<\" + join(\",\") " \
+	          "+ \">\"'",                                                                                             \
+	          0, "<" fields ">")
+
+START_TEST(each_option_of_failover_changes_only_its_field)
+{
+	begin();
+	cluster_must(&cluster, "mux s1 10.0.0.31 ; mux s2 10.0.0.32");
+	PLAN("--port 80 --to vm1 --address 192.0.2.1 --prefer s1", 2, "--prefer: needs `serve: holder`");
+	PLAN("--port 80 --to vm1 --address 192.0.2.1 --serve holder --prefer s3", 2, "--prefer: no server \"s3\"");
+	CREATE("db --port 80 --to vm1 --address 192.0.2.1 --serve holder --prefer s1 --on-failover close --self-source vip",
+	       3, "no effect with BGP");
+	FAILOVER_IS("holder,s1,close,vip");
+	CHECK_RUN("ctl -o json vip show db | ctl vip plan -f -", 0, "");
+	CHECK_RUN("ctl vip set db --prefer s3", 2, "--prefer: no server");
+	CHECK_RUN("ctl vip set db --prefer ''", 2, "--prefer");
+	CHECK_RUN("ctl vip set db --prefer $(printf %064d 1)", 2, "--prefer");
+	CHECK_RUN("ctl vip set db --serve all --prefer s2", 2, "--prefer: needs");
+	CHECK_RUN("ctl vip set db --on-failover drop", 2, "--on-failover");
+	CHECK_RUN("ctl vip set db --prefer s2 && ctl mux remove s2", 0, "removed");
+	CHECK_RUN("ctl vip set db --on-failover keep", 0, "no server s2 has a mux");
+	FAILOVER_IS("holder,s2,,vip");
+	CHECK_RUN("ctl vip set db --prefer none --self-source link-local", 0, "applied");
+	FAILOVER_IS("holder,,,");
+	CHECK_RUN("ctl vip set db --prefer s1 && ctl vip set db --serve all", 0, "applied");
+	FAILOVER_IS(",,,");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("vip create", each_option_of_failover_changes_only_its_field, all_ports_and_snat_need_no_document,
+           the_name_may_have_a_tenant_which_chooses_among_namesakes, vip_set_reads_a_probe_as_vip_create_does,
+           wrong_options_are_named, the_cluster_supplies_pool_family_servers_and_tenant,
+           several_ports_are_mapped_and_each_has_its_probe, a_vip_is_created_once_and_replaced_only_on_request)

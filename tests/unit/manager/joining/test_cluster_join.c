@@ -589,6 +589,7 @@ START_TEST(the_successor_of_a_lost_server_takes_its_place_in_the_vips)
 	ALLOWED(join(machine(3, AGENT)));
 	(void)cluster_must(&cluster, "vip 10.0.0.80 shop web tcp 80 10.0.0.2:81*3 10.0.0.3:80");
 	(void)cluster_must(&cluster, "vip 10.0.0.81 shop web tcp 80 10.0.0.2:82 10.0.0.9:83");
+	CHECK_RUN("ctl vip set 10.0.0.80 --serve holder --prefer s2", 0, "applied");
 	CHECK_RUN("ctl server replace s7", 1, "has no server \"s7\"");
 	CHECK_RUN("ctl server replace 127.0.0.1", 1, "is running");
 	CHECK_RUN("ctl server replace s2", 0, "s2 is removed");
@@ -600,6 +601,7 @@ START_TEST(the_successor_of_a_lost_server_takes_its_place_in_the_vips)
 	          "[[\"10.0.0.3\",80,1],[\"10.0.0.9\",81,3]]");
 	CHECK_RUN("ctl -o json vip show 10.0.0.81 | jq -c '.endpoints[0].dips | map([.dip, .port])'", 0,
 	          "[[\"10.0.0.9\",83]]");
+	CHECK_RUN("ctl -o json vip show 10.0.0.80 | jq .prefer", 0, "s9");
 
 	CHECK_RUN("ctl server replace s3", 0, "as agent until");
 	take_printed_token();
