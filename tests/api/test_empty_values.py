@@ -20,8 +20,8 @@ MAY_BE_NULL = {
     "move.prepare": "mac take_interface",
     "host.set": "addresses outside outside_ports prefixes tenants max_dips",
     "tenant.set": "max_vips max_endpoints max_ports max_groups max_mb max_networks max_addresses",  # a merge patch, in which null removes a quota
-    "vip.publish": "snat probe as_is tenant address pool network labels announce serve prefer on_failover self_source when_all_down replace",
-    "vip.set": "serve prefer on_failover self_source",
+    "vip.publish": "snat probe as_is tenant address pool network labels announce serve prefer sync_group on_failover self_source when_all_down replace",
+    "vip.set": "serve prefer sync_group on_failover self_source",
     "vip.add_backend": "port weight",
     "grant.put": "who max_dips",
     "grant.set": "who max_dips",

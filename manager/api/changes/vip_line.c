@@ -7,7 +7,7 @@
 #include "common/model/traffic.h"
 #include "common/model/typed_port.h"
 #include "manager/api/changes/probe_text.h"
-#include "manager/api/plan/preferred_server.h"
+#include "manager/api/plan/holder_fields.h"
 #include "manager/api/plan/edit.h"
 
 #define EJECT_AFTER 3
@@ -219,8 +219,10 @@ static void copy_fields(const json_t *args, json_t *document)
 	const bool is_private = json_get_flag(args, "private");
 	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
 		json_object_set(document, fields[i], json_given(args, fields[i]));
-	if (preferred_server_of(args)[0] != '\0')
+	if (holder_fields_name(args, "prefer")[0] != '\0')
 		json_object_set(document, "prefer", json_given(args, "prefer"));
+	if (holder_fields_name(args, "sync_group")[0] != '\0')
+		json_object_set(document, "sync_group", json_given(args, "sync_group"));
 	if (json_given(args, "address") != NULL)
 		json_object_set(document, is_private ? "private" : "vip", json_given(args, "address"));
 	else if (is_private)

@@ -9,7 +9,7 @@
 #include "manager/api/names/vip_find.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/edit.h"
-#include "manager/api/plan/preferred_server.h"
+#include "manager/api/plan/holder_fields.h"
 #include "manager/api/plan/versions.h"
 #include "manager/documents/vip_network.h"
 
@@ -124,16 +124,22 @@ static void set_switch(const json_t *args, const char *field, const char *word, 
 		*is_on = strcmp(json_get_text(args, field), word) == 0;
 }
 
-// A VIP that all servers serve loses its preference, as in vip_edits_resolve.
+// A VIP that all servers serve loses these names, as in vip_edits_resolve.
+static void set_holder_name(const json_t *args, const char *field, bool has_holder, char name[NAME_BYTES])
+{
+	if (json_given(args, field) == NULL && has_holder)
+		return;
+	memset(name, 0, NAME_BYTES);
+	(void)text_copy(name, NAME_BYTES, holder_fields_name(args, field));
+}
+
 static int set_failover(struct api_call *call, const json_t *args, struct vip_config *vip)
 {
 	set_switch(args, "serve", "holder", &vip->stays_at_holder);
 	set_switch(args, "on_failover", "close", &vip->closes_on_failover);
 	set_switch(args, "self_source", "vip", &vip->calls_itself_as_vip);
-	if (json_given(args, "prefer") != NULL || !vip->stays_at_holder) {
-		memset(vip->preferred, 0, sizeof vip->preferred);
-		(void)text_copy(vip->preferred, sizeof vip->preferred, preferred_server_of(args));
-	}
+	set_holder_name(args, "prefer", vip->stays_at_holder, vip->preferred);
+	set_holder_name(args, "sync_group", vip->stays_at_holder, vip->sync_group);
 	return vip_config_validate(vip, &call->err) == 0 ? 0 : api_bad_request(call);
 }
 
@@ -173,7 +179,7 @@ static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_resul
 
 int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	static const char *const patched[] = { "probe", "prefer", "on_failover", "self_source" };
+	static const char *const patched[] = { "probe", "prefer", "sync_group", "on_failover", "self_source" };
 	char endpoint[NAME_BYTES];
 	// A null is refused, because a script with an unset variable does not mean all endpoints.
 	const bool has_endpoint = json_object_get(args, "endpoint") != NULL;
@@ -181,12 +187,12 @@ int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 		return api_bad_request(call);
 	if (has_endpoint && json_given(args, "probe") == NULL)
 		return api_refuse(call, "endpoint: chooses the endpoint for a probe, but no probe is given");
-	if (preferred_server_check(call, args) != 0)
+	if (holder_fields_check(call, args) != 0)
 		return call->err.code;
 	for (size_t i = 0; i < sizeof patched / sizeof *patched; i++)
 		if (json_given(args, patched[i]) != NULL)
 			return edit_run(call, args, attempt_patch, ret_result);
 	if (json_given(args, "serve") == NULL)
-		return api_refuse(call, "probe: is missing; give it, `serve`, `prefer`, `on_failover` or `self_source`");
+		return api_refuse(call, "probe: is missing; give it, or another field to change, such as `serve`");
 	return vip_editing_set_serve(call, args, ret_result);
 }

@@ -14,7 +14,7 @@
 #include "manager/api/names/vm_lookup.h"
 #include "manager/api/plan/body.h"
 #include "manager/api/plan/edit.h"
-#include "manager/api/plan/preferred_server.h"
+#include "manager/api/plan/holder_fields.h"
 #include "manager/client/access_client.h"
 #include "manager/client/network_cache.h"
 #include "manager/documents/vip_json.h"
@@ -422,7 +422,7 @@ static int attempt_publication(struct api_call *call, json_t *args, json_t **ret
 // If somebody else takes the name first, the next attempt finds that VIP.
 int vip_publish_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	if (preferred_server_check(call, args) != 0)
+	if (holder_fields_check(call, args) != 0)
 		return call->err.code;
 	return edit_run(call, args, attempt_publication, ret_result);
 }

@@ -8,7 +8,7 @@
 #include "manager/api/facts/host_nodes.h"
 #include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
-#include "manager/api/plan/preferred_server.h"
+#include "manager/api/plan/holder_fields.h"
 
 struct review {
 	struct client *client;
@@ -184,7 +184,7 @@ static void warn_of_preference(struct review *r, const struct vip_config *vip, j
 	if (vip->preferred[0] == '\0')
 		return;
 	fetch_muxes(r);
-	if (preferred_server_is_unknown(&r->objects, vip->preferred))
+	if (holder_fields_is_unknown_server(&r->objects, vip->preferred))
 		json_array_append_new(sentences,
 		                      json_sprintf("prefer has no effect, because no server %s has a mux", vip->preferred));
 	else if (!store_is_on_segment(&r->after, vip))

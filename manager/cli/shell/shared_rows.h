@@ -68,6 +68,8 @@
 	OPTION("--prefer", "SERVER|none", VALUE_TEXT, \
 	       "with --serve holder: the server that holds the address whenever it can serve", \
 	       .presence = (presence_), .completion = OFFER_MUX), \
+	OPTION("--sync-group", "NAME|none", VALUE_TEXT, \
+	       "with --serve holder: a tenant's VIPs of one group have the same active server", .presence = (presence_)), \
 	OPTION("--on-failover", "keep|close", VALUE_TEXT, \
 	       "keep (the default) or close the connections of a backend that becomes unhealthy or a standby", \
 	       .presence = (presence_)), \

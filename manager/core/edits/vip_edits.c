@@ -158,8 +158,10 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
 		draft.stays_at_holder = edit->stays_at_holder;
 	else if (then != NULL)
 		restore(now, then, &draft);
-	if (!draft.stays_at_holder)
+	if (!draft.stays_at_holder) {
 		memset(draft.preferred, 0, sizeof draft.preferred);
+		memset(draft.sync_group, 0, sizeof draft.sync_group);
+	}
 	const bool is_unused = edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0 && !draft.is_reserved;
 	c.is_delete = edit->kind == VIP_EDIT_ROLLBACK ? then == NULL : is_unused;
 	if (!c.is_delete) {

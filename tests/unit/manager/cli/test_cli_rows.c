@@ -202,7 +202,7 @@ START_TEST(a_mistyped_command_gets_a_suggestion)
 		{ "ctl netwrok", "`anantactl help network`?" },
 		{ "ctl backend drain 10.1.1.11", "`anantactl dip drain`?" },
 		{ "ctl help pool craete", "`anantactl pool create`?" },
-		{ "ctl drain", "these have `drain`: mux, host, dip" },
+		{ "ctl drain", "these have `drain`: server, mux, host, dip" },
 		{ "ctl pool status", "pool has: create, set" },
 		{ "ctl frobnicate", "try `anantactl --help`" },
 	};
@@ -367,7 +367,8 @@ START_TEST(a_bound_change_takes_a_version_and_waits)
 END_TEST
 
 // These read the machine or a file, or need packets.
-#define NOT_OF_THE_MANAGERS "version,context show,pki show,vip check,cluster inspect,report,capture,check,router config"
+#define NOT_OF_THE_MANAGERS \
+	"probe serve,version,context show,pki show,vip check,cluster inspect,report,capture,check,router config"
 // A tenant that may only change things still finds the managers and gateways, and sees its own grant and tokens.
 #define NEEDED_FOR_CHANGES "cluster status,gateway list,grant list,access list"
 

@@ -210,6 +210,7 @@ START_TEST(each_option_of_failover_changes_only_its_field)
 	FAILOVER_IS("holder,s2,,vip");
 	CHECK_RUN("ctl vip set db --prefer none --self-source link-local", 0, "applied");
 	FAILOVER_IS("holder,,,");
+	CHECK_RUN("ctl vip set db --sync-group pair && ctl -o json vip show db", 0, "\"sync_group\": \"pair\"");
 	CHECK_RUN("ctl vip set db --prefer s1 && ctl vip set db --serve all", 0, "applied");
 	FAILOVER_IS(",,,");
 	cluster_end(&cluster);
