@@ -110,6 +110,14 @@ static bool bind_source(int fd, const struct probe_what *what, const struct ip_a
 	return bind(fd, &from.any, n) == 0;
 }
 
+// With TCP_QUICKACK off, Linux holds the handshake's last ACK back for 200 ms. A RST in its place ends the attempt in
+// the server's kernel. Services such as MariaDB and sshd would punish a client that connects and does not log in.
+static bool reset_on_close(int fd)
+{
+	const struct linger at_once = { .l_onoff = 1, .l_linger = 0 };
+	return setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once) == 0;
+}
+
 // TCP_QUICKACK off: what the VM sends is acknowledged with the request and with the FIN, three packets in the place of six (tcp(7)).
 // Not where the server writes several times in a row, and Nagle's algorithm would wait for that.
 // IP_BIND_ADDRESS_NO_PORT, which is of both families: the port is chosen with the destination, so that connections that have just
@@ -120,6 +128,8 @@ int probe_open_tcp(const struct probe_what *what, const struct ip_addr *source, 
 	int fd = open_socket(what, SOCK_STREAM, device, err);
 	if (fd < 0)
 		return fd;
+	if (what->type == PROBE_TCP && !reset_on_close(fd))
+		return give_up(fd, "set SO_LINGER", err);
 	if (!(is_one_exchange ? set_option(fd, IPPROTO_TCP, TCP_QUICKACK, 0)
 	                      : set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1)) ||
 	    !set_option(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1) || !bind_source(fd, what, source, 0))

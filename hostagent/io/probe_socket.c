@@ -184,6 +184,11 @@ static void check_connected(struct probe_socket *s)
 		fail_errno(s, cause);
 		return;
 	}
+	if (s->what.type == PROBE_TCP) {
+		close_all(s); // first, since the RST must leave before the delayed ACK
+		report(s, "");
+		return;
+	}
 	s->state = PROBE_SOCKET_TALKING;
 	speak(s);
 }

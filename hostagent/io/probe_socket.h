@@ -4,9 +4,10 @@
 //   TCP   CONNECTING --> TALKING --on_result--> DRAINING --peer closed, or time over--> closed --on_closed
 //   UDP   AWAITING --a datagram or an ICMP error--on_result---------------------------> closed --on_closed
 //
-// After the result what the VM still sends is read and thrown away, so that closing sends no RST: a service's log has no
-// broken connections because of probes. A socket lives as long as the probe's timeout at most; only one of HTTP waits more
-// than a moment after its result.
+// A probe of the type `tcp` answers the SYN-ACK with a RST, so the service never sees a connection.
+// After any other result, what the VM still sends is read and thrown away, so that closing sends no RST: a
+// service's log has no broken connections because of probes. A socket lives as long as the probe's timeout at most;
+// only one of HTTP waits more than a moment after its result.
 // When the loop was late by itself (it opened a VM's port, say), the time that it slept is not the VM's: a probe whose time is
 // over looks once more, and waits as long as the loop was late.
 // Threads: everything on the thread of the loop.

@@ -17,7 +17,7 @@
 #define SOURCE6 "::1"
 #define BODY_BYTES 100000
 
-enum service { SERVICE_STATUS, SERVICE_SILENT, SERVICE_SLOW, SERVICE_CLOSES, SERVICE_TALKS_FIRST };
+enum service { SERVICE_STATUS, SERVICE_SILENT, SERVICE_SLOW, SERVICE_CLOSES };
 
 struct peer { // a connection, at the service
 	uv_tcp_t tcp;
@@ -111,8 +111,7 @@ static void answer(struct peer *p)
 		break;
 	case SERVICE_SLOW: uv_timer_start(&p->slow, on_slow, 1, 1); break;
 	case SERVICE_CLOSES: end(p); break;
-	case SERVICE_SILENT:
-	case SERVICE_TALKS_FIRST: break;
+	case SERVICE_SILENT: break;
 	}
 }
 
@@ -154,8 +153,6 @@ static void on_connection(uv_stream_t *listener, int status)
 		ip_addr_format(&addr, w.from);
 	}
 	w.n_accepted++;
-	if (w.service == SERVICE_TALKS_FIRST)
-		say(p, w.says, strlen(w.says));
 	uv_read_start((uv_stream_t *)&p->tcp, on_alloc, on_read);
 }
 
@@ -283,22 +280,6 @@ static void expect_report(const char *format)
 
 // ---- Services ----
 
-START_TEST(a_service_that_accepts_is_well_and_sees_an_orderly_end)
-{
-	set_up();
-	start_service(SERVICE_SILENT, "");
-	probe_dips(1, &tcp_probe);
-	expect_report("127.0.1.1:80 well");
-	RUN_UNTIL(w.n_ended >= 3);
-	ck_assert_str_eq(w.from, SOURCE);
-	ck_assert_uint_eq(w.n_reset, 0);
-	ck_assert_uint_ge(counter("probes_succeeded"), 3);
-	ck_assert_uint_eq(counter("probes_failed"), 0);
-	ck_assert_uint_eq(w.n_reports, 1); // nothing has changed since
-	tear_down();
-}
-END_TEST
-
 // The loopback has one address of IPv6 only.
 static void probe_dip6(const struct probe *wanted)
 {
@@ -332,15 +313,23 @@ START_TEST(a_service_of_ipv6_is_probed_from_the_address_of_its_family)
 }
 END_TEST
 
-START_TEST(a_service_that_talks_first_sees_an_orderly_end_too)
+// The kernel's delayed ACK runs on the real clock, so a stalled machine may complete a single handshake.
+START_TEST(a_service_that_listens_is_well_and_does_not_see_its_tcp_probes)
 {
-	set_up();
-	start_service(SERVICE_TALKS_FIRST, "SSH-2.0-x\r\n");
-	probe_dips(1, &tcp_probe);
-	expect_report("127.0.1.1:80 well");
-	RUN_UNTIL(w.n_ended >= 2);
-	ck_assert_uint_eq(w.n_reset, 0);
-	tear_down();
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		set_up();
+		start_service(SERVICE_SILENT, "");
+		if (is_ip6)
+			probe_dip6(&tcp_probe);
+		else
+			probe_dips(1, &tcp_probe);
+		expect_report(is_ip6 ? "::1:80 well" : "127.0.1.1:80 well");
+		RUN_UNTIL(counter("probes_succeeded") >= 50);
+		ck_assert_uint_lt(w.n_accepted, 5);
+		ck_assert_uint_eq(counter("probes_failed"), 0);
+		ck_assert_uint_eq(w.n_reports, 1); // nothing has changed since
+		tear_down();
+	}
 }
 END_TEST
 
@@ -373,6 +362,7 @@ START_TEST(a_good_status_is_well_whatever_the_size_of_the_rest)
 	            "GET /x HTTP/1.1\r\nHost: 127.0.1.1:%u\r\nUser-Agent: ananta-probe\r\nConnection: close\r\n\r\n",
 	            w.port);
 	ck_assert_str_eq(w.heard, want);
+	ck_assert_str_eq(w.from, SOURCE);
 	RUN_UNTIL(w.n_ended >= 2);
 	ck_assert_uint_eq(w.n_reset, 0);
 	tear_down();
@@ -627,9 +617,8 @@ START_TEST(what_is_under_way_at_the_end_does_no_harm)
 }
 END_TEST
 
-SUITE_MAIN("agent prober", a_service_that_accepts_is_well_and_sees_an_orderly_end,
+SUITE_MAIN("agent prober", a_service_that_listens_is_well_and_does_not_see_its_tcp_probes,
            a_service_of_ipv6_is_probed_from_the_address_of_its_family,
-           a_service_that_talks_first_sees_an_orderly_end_too,
            a_service_that_ends_is_ill_after_as_many_failures_and_well_again,
            a_good_status_is_well_whatever_the_size_of_the_rest, a_slow_status_is_well_if_it_comes_in_time,
            a_broken_service_is_ill_and_the_cause_says_why, a_full_accept_queue_is_no_answer,
