@@ -105,9 +105,9 @@ ananta_pure_library(agent_core SOURCES
   core/path/scalar/pipeline.c
   core/path/state/fastpath_table.c
   core/path/state/vm_macs.c
+  core/services/bans.c
   core/services/client_flows.c
   core/services/ejections.c
-  core/services/refusers.c
   core/shards/flow_sort.c
   core/snat/hold_queue.c
   core/snat/lease_set.c
@@ -119,6 +119,7 @@ ananta_pure_library(agent_core SOURCES
   core/snat/snat_reports.c
   core/snat/snat_slots.c
   core/snat/snat_tables.c
+  core/traffic/clients.c
   core/traffic/evidence.c
   core/traffic/meters.c
   core/walls/fair_queue.c

@@ -153,7 +153,7 @@ static int send_to_leader(const struct message *m, void *user)
 static void tell_ejections(struct control *c)
 {
 	struct message m = { .type = MESSAGE_HEALTH };
-	ejections_collect(&c->ejections, mono_from_us(uv_now(c->loop) * 1000), &m.health);
+	ejections_collect(&c->ejections, &m.health);
 	if (m.health.n > 0 && manager_link_send(c->link, &m) != 0)
 		ejections_forget(&c->ejections, false);
 	health_report_fini(&m.health);
@@ -179,28 +179,6 @@ static void on_shortage(const char *dip, const char *cause, void *user)
 		node_trouble_end(&c->troubles, TROUBLE_SNAT_EXHAUSTED, dip);
 }
 
-static void on_refusing(const struct snat_report *report, void *user)
-{
-	struct control *c = user;
-	struct probe_result service = { .protocol = report->protocol,
-		                            .port = report->first_port,
-		                            .cause = "udp: port unreachable for several clients" };
-	addr_handles_expand(c->handles, report->dip, service.dip.bytes);
-	addr_handles_expand(c->handles, report->vip, service.vip.bytes);
-	if (ejections_add(&c->ejections, &service, mono_from_us(uv_now(c->loop) * 1000)))
-		tell_ejections(c);
-}
-
-static void tend_traffic(struct control *c)
-{
-	traffic_control_tend(&c->traffic, manager_link_schema(c->link));
-	manager_link_report_failures(c->link, c->traffic.failures, c->traffic.n_failures);
-	for (uint32_t i = 0; i < c->traffic.n_failures; i++)
-		(void)ejections_add_failing(&c->ejections, &c->store, &c->traffic.failures[i],
-		                            mono_from_us(uv_now(c->loop) * 1000));
-	tell_ejections(c);
-}
-
 // Without memory for it, flows of a VM that is down are found by their silence.
 static void order_health(struct control *c, enum snat_order_kind kind, const struct probe_endpoint *endpoint)
 {
@@ -224,6 +202,32 @@ static void on_word(const struct probe_endpoint *endpoint, void *user)
 static void on_failing(const struct probe_endpoint *endpoint, void *user)
 {
 	order_health(user, SNAT_ORDER_FAILING, endpoint);
+}
+
+static void report_ejections_to_muxes(struct control *c)
+{
+	for (uint32_t i = 0; i < c->ejections.n; i++) {
+		const struct traffic_key *k = &c->ejections.items[i].key;
+		const struct probe_endpoint endpoint = {
+			.dip = k->dip, .vip = k->vip, .port = k->port, .protocol = k->protocol
+		};
+		if (c->ejections.items[i].is_out)
+			on_failing(&endpoint, c);
+	}
+}
+
+static void tend_traffic(struct control *c)
+{
+	const struct ejection_facts facts = { .store = &c->store,
+		                                  .schema = manager_link_schema(c->link),
+		                                  .host = c->config->node.name,
+		                                  .probes = prober_probes(c->prober),
+		                                  .now = mono_from_us(uv_now(c->loop) * 1000) };
+	traffic_control_tend(&c->traffic, &c->ejections, facts);
+	manager_link_report_failures(c->link, c->traffic.failures, c->traffic.n_failures);
+	tell_ejections(c);
+	if (!facts.probes->is_up)
+		report_ejections_to_muxes(c);
 }
 
 // "What becomes of this packet here?"
@@ -764,7 +768,6 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	                                                 .dp = dp,
 	                                                 .handles = handles,
 	                                                 .send = send_to_leader,
-	                                                 .on_refusing = on_refusing,
 	                                                 .on_shortage = on_shortage,
 	                                                 .user = c },
 	                  uv_now(loop));

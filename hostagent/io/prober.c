@@ -267,6 +267,11 @@ void prober_on_link(struct prober *p, bool is_up)
 	schedule(p);
 }
 
+const struct probes *prober_probes(const struct prober *p)
+{
+	return &p->probes;
+}
+
 void prober_read_counters(const struct prober *p, struct counter ret_values[PROBER_N_COUNTERS])
 {
 	uint32_t i = 0;

@@ -53,6 +53,8 @@ void prober_set_port(struct prober *p, const struct ip_addr *dip, enum prober_po
 // A link to the leader, with its first update in use, came or went.
 void prober_on_link(struct prober *p, bool is_up);
 
+const struct probes *prober_probes(const struct prober *p);
+
 enum {
 	PROBER_N_COUNTERS = 0
 #define X(name, type, help) +1

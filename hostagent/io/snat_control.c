@@ -221,7 +221,6 @@ void snat_control_on_reports(struct snat_control *s, uint64_t now_ms)
 			note_shortage(s, &report, now_ms);
 			break;
 		case SNAT_REPORT_NEAR_LIMIT: log_near_limit(s, &report, now_ms); break;
-		case SNAT_REPORT_REFUSING: s->config.on_refusing(&report, s->config.user); break;
 		}
 	}
 	ask_end(&a);

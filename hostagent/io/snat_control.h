@@ -43,7 +43,6 @@ struct snat_control_config {
 	struct addr_handles *handles; // of the process; this thread gives them
 	// Sends a message to the leader; may fail while there is none.
 	int (*send)(const struct message *m, void *user);
-	void (*on_refusing)(const struct snat_report *report, void *user); // gets SNAT_REPORT_REFUSING
 	void (*on_shortage)(const char *dip, const char *cause, void *user); // optional; no cause: it is over
 	void *user;
 };

@@ -1,6 +1,8 @@
 #include "hostagent/io/traffic_control.h"
 
 #include "common/base/memory.h"
+#include "common/io/netlink_listeners.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/cache/agent_punts.h"
@@ -10,7 +12,6 @@
 
 struct reading {
 	bool wants_failures;
-	bool wants_early; // an older leader would make findings of them
 	uint32_t last; // the number of the meter that was read last
 	bool is_done;
 	struct ip_addr vip; // whose punts are summed
@@ -20,7 +21,7 @@ struct reading {
 	union {
 		void *items;
 		struct traffic_row *rows;
-		struct traffic_failure *failures;
+		struct dip_failure *failures;
 	};
 };
 
@@ -39,8 +40,7 @@ static bool read_one(const struct agent *a, uint16_t number, struct reading *r)
 	if (agent_config_shard_of(a->config, a->meters->items[number].key.dip) != a->shard.index)
 		return false; // the DIP has left it behind
 	if (r->wants_failures)
-		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]) &&
-		       (r->wants_early || !r->failures[r->n].is_early);
+		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
 	if (!meters_read(a->meters, number, a->config, &r->rows[r->n]))
 		return false;
 	if (a->punts != NULL)
@@ -81,14 +81,55 @@ void traffic_control_fini(struct traffic_control *t)
 	t->n_failures = 0;
 }
 
-void traffic_control_tend(struct traffic_control *t, uint32_t schema)
+static bool needs_listeners(const struct reading *r, const struct ejections *ejections, const struct store *store)
 {
-	struct reading r = { .wants_failures = true, .wants_early = schema >= SCHEMA_SEAMS };
+	for (uint32_t i = 0; i < ejections->n; i++)
+		if (ejections->items[i].is_out && ejections->items[i].was_closed)
+			return true;
+	for (uint32_t i = 0; i < r->n; i++) {
+		const struct traffic_key *key = &r->failures[i].report.key;
+		if (dip_info_is_machine(store_lookup_dip(store, &key->dip)) &&
+		    service_port_of(store, NULL, key) == SERVICE_PORT_UNKNOWN)
+			return true;
+	}
+	return false;
+}
+
+static void count_refusing_service(struct agent *a, void *unused)
+{
+	counter_add(&a->counters.services_refusing, 1);
+}
+
+static void evaluate_failures(struct traffic_control *t, const struct reading *r, struct ejections *ejections,
+                              const struct ejection_facts *facts)
+{
+	traffic_control_fini(t);
+	if (r->n > 0)
+		t->failures = memory_array(r->n, sizeof *t->failures);
+	for (uint32_t i = 0; t->failures != NULL && i < r->n && t->n_failures < TRAFFIC_METERS_MAX; i++) {
+		const struct dip_failure *f = &r->failures[i];
+		if (bans_explain(f, service_port_of(facts->store, facts->listeners, &f->report.key)))
+			continue;
+		if (!f->report.is_early || facts->schema >= SCHEMA_SEAMS) // an older leader would make a finding of it
+			t->failures[t->n_failures++] = f->report;
+		if (ejections_on_failure(ejections, facts, f) && f->report.key.protocol == IP_PROTO_UDP)
+			(void)data_plane_run(t->dp, 0, count_refusing_service, NULL);
+	}
+}
+
+void traffic_control_tend(struct traffic_control *t, struct ejections *ejections, struct ejection_facts facts)
+{
+	struct reading r = { .wants_failures = true };
+	struct listeners listeners = { 0 };
+	struct error err;
 	if (data_plane_has_failures(t->dp) && read_all(t->dp, &r) != 0)
 		return;
-	memory_free(t->failures);
-	t->failures = r.failures;
-	t->n_failures = r.n < TRAFFIC_METERS_MAX ? r.n : TRAFFIC_METERS_MAX;
+	if (needs_listeners(&r, ejections, facts.store) && netlink_list_listeners(&listeners, &err) == 0)
+		facts.listeners = &listeners;
+	ejections_step(ejections, &facts);
+	evaluate_failures(t, &r, ejections, &facts);
+	memory_free(listeners.items);
+	memory_free(r.failures);
 }
 
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/wire/message.h"
+#include "hostagent/core/services/ejections.h"
 #include "hostagent/dpdk/data_plane.h"
 
 struct traffic_control {
@@ -12,8 +13,9 @@ struct traffic_control {
 
 void traffic_control_fini(struct traffic_control *t);
 
-// About once a second. It does not disturb the worker while nothing fails.
-void traffic_control_tend(struct traffic_control *t, uint32_t schema);
+// Updates the failures and the ejections, about once a second. It adds the listeners to the facts.
+// It does not disturb the worker while nothing fails.
+void traffic_control_tend(struct traffic_control *t, struct ejections *ejections, struct ejection_facts facts);
 
 // Adds the rows that the status is asked for, if any. The page stays unknown if the worker does not answer.
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status);

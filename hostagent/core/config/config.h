@@ -143,7 +143,6 @@ struct agent_service {
 	struct agent_endpoint endpoint;
 	struct access_list *access; // whom it answers; NULL: everybody
 	uint16_t last_port; // of a range; 0: it has one port
-	bool is_watched; // endpoint_is_watched
 	bool follows_answers; // that come from another port
 };
 

@@ -99,7 +99,6 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 		const struct agent_service service = { .endpoint = e,
 			                                   .access = access,
 			                                   .last_port = endpoint->last_port,
-			                                   .is_watched = endpoint_is_watched(endpoint),
 			                                   .follows_answers = !endpoint->answers_from_one_port };
 		if (b->code == 0)
 			count_endpoint(b, &service, by);

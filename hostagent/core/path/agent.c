@@ -167,7 +167,7 @@ void agent_snat_order(struct agent *a, const struct snat_order *order)
 
 bool agent_snat_next_report(struct agent *a, struct snat_report *ret_report)
 {
-	return snat_next_report(a->snat, ret_report) || refusers_next_report(&a->refusers, ret_report);
+	return snat_next_report(a->snat, ret_report);
 }
 
 bool agent_snat_next_ready(struct agent *a, uint16_t *ret_slot)

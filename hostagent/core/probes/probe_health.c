@@ -49,6 +49,7 @@ static void set_cause(struct probe_health *h, const char *cause)
 
 bool probe_health_on_failure(struct probe_health *h, const char *cause, struct mono_time now)
 {
+	h->failed_at = now;
 	if (h->verdict == PROBE_UNHEALTHY) {
 		h->streak = 0;
 		set_cause(h, cause);

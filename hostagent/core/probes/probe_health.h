@@ -31,6 +31,7 @@ struct probe_health {
 	uint32_t streak; // results in a row that speak against the verdict
 	uint32_t damping; // 1 to PROBE_DAMPING_MAX; 0 counts as 1
 	struct mono_time changed; // when the verdict did last
+	struct mono_time failed_at; // the latest probe that did; 0: none
 	char cause[CAUSE_BYTES]; // of UNHEALTHY
 };
 

@@ -293,3 +293,14 @@ const struct probe_endpoint *probes_next_word(struct probes *p)
 	p->has_words = false;
 	return NULL;
 }
+
+struct mono_time probes_last_failure(const struct probes *p, const struct traffic_key *key)
+{
+	for (uint32_t i = 0; i < p->n_endpoints; i++) {
+		const struct probe_endpoint *e = &p->endpoints[i];
+		const struct traffic_key probed = { e->vip, e->dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT };
+		if (traffic_key_compare(&probed, key) == 0)
+			return p->targets[e->target].health.failed_at;
+	}
+	return (struct mono_time){ 0 };
+}

@@ -21,6 +21,7 @@
 #pragma once
 
 #include "common/base/due_queue.h"
+#include "common/model/dip_traffic.h"
 #include "common/model/objects/health.h"
 #include "common/model/objects/store.h"
 #include "hostagent/core/config/config_change.h"
@@ -112,6 +113,9 @@ bool probes_next_report(struct probes *p, uint32_t max, struct health_report *re
 
 // What the data plane is to hear next: the endpoint, with its health in `said`; NULL: nothing. One that falls ill is doubted first.
 const struct probe_endpoint *probes_next_word(struct probes *p);
+
+// When this backend's probe has last failed; 0: never. O(n).
+struct mono_time probes_last_failure(const struct probes *p, const struct traffic_key *key);
 
 // Gauges: probes that are due and have not begun; DIPs for which some probe fails.
 uint32_t probes_n_waiting(const struct probes *p, struct mono_time now);

@@ -96,7 +96,6 @@ enum snat_report_kind {
 	SNAT_REPORT_RETURNED, // this lease is not used any more: give it back
 	SNAT_REPORT_EXHAUSTED, // a connection of dip to remote:remote_port found no port (at most one a second and DIP)
 	SNAT_REPORT_NEAR_LIMIT, // dip has leased 80 % of what it may: n_ports of n_wanted
-	SNAT_REPORT_REFUSING, // not of SNAT: dip refuses the clients of the endpoint vip:first_port of `protocol`
 };
 
 struct snat_report {

@@ -1,16 +1,26 @@
 #include "hostagent/core/traffic/evidence.h"
 
 #define SECOND_US 1000000ull
+#define REFUSAL_SPACING_US 900000u // Linux sends each address about one ICMP error a second
 
 static uint64_t client_bit(const struct failed_attempt *attempt)
 {
 	return 1ull << (attempt->client_hash >> 58);
 }
 
-static void tally(struct failure_tally *t, const struct failed_attempt *attempt)
+static uint32_t seconds_between(struct mono_time from, struct mono_time to)
 {
+	return (uint32_t)(mono_elapsed_us(from, to) / SECOND_US);
+}
+
+static void tally(struct failure_tally *t, const struct failed_attempt *attempt, bool was_just_served)
+{
+	const uint16_t tag = client_tag(attempt->client_hash);
 	t->n[attempt->outcome] += t->n[attempt->outcome] < UINT32_MAX / TRAFFIC_OUTCOMES;
-	t->clients |= client_bit(attempt);
+	t->has_relapse |= was_just_served && client_set_has(&t->clients, tag);
+	t->has_sure_failure |= attempt->credibility == CREDIBLE_SURELY;
+	const uint32_t keep_s = attempt->is_datagram ? EVIDENCE_SENDER_S : TRAFFIC_FAILURE_S;
+	client_set_add(&t->clients, tag, (uint32_t)(attempt->begun.us / SECOND_US), keep_s);
 	t->hits_served_client = t->hits_served_client || attempt->is_of_served_client;
 }
 
@@ -27,10 +37,35 @@ void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt
 	if (e->failed_at.us == 0)
 		e->first_tried_at = attempt->begun;
 	e->failed_at = now;
+	const bool was_just_served = served_clients_on_failed(&e->served, client_tag(attempt->client_hash),
+	                                                      (uint32_t)(attempt->begun.us / SECOND_US));
 	if (attempt->credibility == CREDIBLE_SURELY)
-		tally(&e->period.sure, attempt);
-	if (!mono_is_before(attempt->begun, e->served_at))
-		tally(&e->streak, attempt);
+		tally(&e->period.sure, attempt, was_just_served);
+	if (mono_is_before(attempt->begun, e->served_at))
+		return;
+	if (e->streak.clients.n == 0)
+		e->streak_first = attempt->begun;
+	e->streak_last = attempt->begun;
+	tally(&e->streak, attempt, false);
+}
+
+bool evidence_wants_refusal(const struct evidence *e, uint64_t client_hash, struct mono_time now)
+{
+	if (mono_elapsed_us(e->failed_at, now) >= REFUSAL_SPACING_US)
+		return true;
+	return e->streak.clients.n <= CLIENTS_FEW && !client_set_has(&e->streak.clients, client_tag(client_hash));
+}
+
+void evidence_on_client_served(struct evidence *e, struct client client, struct mono_time now)
+{
+	served_clients_note(&e->served, client, (uint32_t)(now.us / SECOND_US));
+}
+
+void evidence_on_open_flow(struct evidence *e, struct client client, uint32_t idle_s)
+{
+	if (idle_s < e->other_flow_s && client_counts_after(client, idle_s) &&
+	    !client_set_has(&e->streak.clients, client.tag))
+		e->other_flow_s = idle_s;
 }
 
 // Pending handshakes show a flood's size as soon as its first attempts time out.
@@ -61,7 +96,7 @@ static uint32_t patience_s(const struct failure_tally *streak)
 {
 	if (streak->hits_served_client)
 		return 1;
-	return __builtin_popcountll(streak->clients) > 2 ? 10 : TRAFFIC_FAILURE_S;
+	return streak->clients.n > 2 ? 10 : TRAFFIC_FAILURE_S;
 }
 
 static void move_on(struct evidence *e, uint64_t n_pending, struct mono_time now)
@@ -78,9 +113,8 @@ static void move_on(struct evidence *e, uint64_t n_pending, struct mono_time now
 	e->period = (struct evidence_period){ .end = mono_add_us(now, EVIDENCE_PERIOD_S * SECOND_US - SECOND_US / 2) };
 }
 
-bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct traffic_failure *ret_failure)
+static bool find_failure(const struct evidence *e, struct mono_time now, struct traffic_failure *ret_failure)
 {
-	move_on(e, n_pending, now);
 	const uint64_t unserved_s = mono_elapsed_us(e->served_at, now) / SECOND_US;
 	*ret_failure = sum_up(e, &e->streak, now);
 	if (ret_failure->n_failed > 0 && (!e->has_served || unserved_s >= patience_s(&e->streak)))
@@ -93,6 +127,39 @@ bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now
 	}
 	ret_failure->is_early = true;
 	return ret_failure->n_failed >= DIP_SAMPLE_FAILURES && unserved_s > 0;
+}
+
+// A real client retransmits its SYN if the way back is broken, and a forger mostly does not.
+static bool may_be_ban(const struct failure_tally *t, enum traffic_outcome cause)
+{
+	if (t->clients.n > CLIENTS_FEW || t->has_relapse)
+		return false;
+	if (cause == TRAFFIC_INCOMPLETE)
+		return !t->has_sure_failure;
+	return cause == TRAFFIC_REFUSED || cause == TRAFFIC_UNANSWERED;
+}
+
+bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct dip_failure *ret_failure)
+{
+	struct traffic_failure report;
+	move_on(e, n_pending, now);
+	if (!find_failure(e, now, &report)) {
+		e->wants_flows = false;
+		return false;
+	}
+	const struct failure_tally *t = report.n_served > 0 ? &e->last_period : &e->streak;
+	*ret_failure = (struct dip_failure){
+		.report = report,
+		.may_be_ban = may_be_ban(t, report.cause),
+		.n_clients = t->clients.n,
+		.span_s = seconds_between(e->streak_first, e->streak_last),
+		.unserved_s = seconds_between(e->served_at, now),
+		.other_served_s = served_clients_age_s(&e->served, &t->clients, (uint32_t)(now.us / SECOND_US)),
+		.other_flow_s = e->wants_flows ? e->other_flow_s : 0, // the benefit of the doubt, until all flows are seen
+	};
+	e->wants_flows = ret_failure->may_be_ban && report.n_served == 0;
+	e->other_flow_s = CLIENTS_NEVER;
+	return true;
 }
 
 // If the DIP has never served a client, the time is rounded up, so that it covers the clients that came with the first.

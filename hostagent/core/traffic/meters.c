@@ -5,6 +5,8 @@
 #include "common/base/memory.h"
 #include "common/model/load.h"
 
+#define FLOWS_WANTED_US 3000000u // longer than a round, even if the worker is late
+
 struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes)
 {
 	CHECK(capacity <= TRAFFIC_METERS_MAX);
@@ -112,6 +114,10 @@ void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c
 	const bool is_failing = ground != NULL && evidence_judge(&meter->evidence, meter->n_pending, now, &meter->failure);
 	counter_add(&m->n_failing, (uint64_t)is_failing - meter->is_failing);
 	meter->is_failing = is_failing;
+	if (is_failing && meter->evidence.wants_flows)
+		m->wants_flows_until = mono_add_us(now, FLOWS_WANTED_US);
+	if (meter->counts.open == 0)
+		meter->failure.other_flow_s = CLIENTS_NEVER;
 	if (ground == NULL && meter->n_flows == 0 && meter->n_unlisted == 0)
 		end(m, number);
 }
@@ -144,10 +150,10 @@ bool meters_read(const struct meters *m, uint16_t number, const struct agent_con
 }
 
 bool meters_read_failure(const struct meters *m, uint16_t number, const struct agent_config *c,
-                         struct traffic_failure *ret_failure)
+                         struct dip_failure *ret_failure)
 {
 	if (number > m->high_water || !m->items[number].is_failing)
 		return false;
 	*ret_failure = m->items[number].failure;
-	return read_key(&m->items[number], c, &ret_failure->key);
+	return read_key(&m->items[number], c, &ret_failure->report.key);
 }

@@ -44,7 +44,7 @@ struct meter {
 	uint32_t n_pending;
 	struct traffic_counts counts; // without the volumes
 	struct evidence evidence;
-	struct traffic_failure failure; // without its key
+	struct dip_failure failure; // without its key
 	uint32_t handover; // of its ground
 	be16 dip_port; // that the evidence is about
 	struct successes successes;
@@ -82,6 +82,7 @@ struct meters {
 	// Of path/conntrack/metering.h, which goes through flows and meters once a second.
 	uint32_t n_waiting_flows;
 	uint32_t round_us;
+	struct mono_time wants_flows_until; // the evidence of some meter does
 	struct meter items[];
 };
 
@@ -134,7 +135,7 @@ void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c
 // False: no meter has this number, or its DIP is not on this host, or it does not fail.
 bool meters_read(const struct meters *m, uint16_t number, const struct agent_config *c, struct traffic_row *ret_row);
 bool meters_read_failure(const struct meters *m, uint16_t number, const struct agent_config *c,
-                         struct traffic_failure *ret_failure);
+                         struct dip_failure *ret_failure);
 
 static inline uint16_t recent_tag(uint64_t hash)
 {

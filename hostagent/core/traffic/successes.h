@@ -5,6 +5,7 @@
 #include "common/model/dip_traffic.h"
 
 #define SUCCESSES_SECONDS 32u
+#define SUCCESSES_BUSY 256u // in a second
 
 _Static_assert(DIP_SAMPLE_S <= SUCCESSES_SECONDS, "the longest window fits");
 
@@ -16,13 +17,16 @@ struct successes {
 	} seconds[SUCCESSES_SECONDS];
 };
 
-static inline void successes_note(struct successes *s, uint64_t client_hash, uint32_t now_s)
+// False: the second is busy, and has probably had this client before.
+static inline bool successes_note(struct successes *s, uint64_t client_hash, uint32_t now_s)
 {
 	struct successes_second *second = &s->seconds[now_s % SUCCESSES_SECONDS];
 	if (second->at_s != now_s)
 		*second = (struct successes_second){ .at_s = now_s };
 	second->n++;
+	const uint64_t before = second->clients;
 	second->clients |= 1ull << (client_hash >> 58);
+	return second->n <= SUCCESSES_BUSY || second->clients != before;
 }
 
 // Fills in n_served and n_clients. The present second counts as a whole one, so nothing older than the window counts.

@@ -102,8 +102,18 @@ static bool is_full(const struct health_view *v, const struct health_host *h)
 	return v->results.n >= HEALTH_RESULTS_MAX || h->n_results >= HEALTH_HOST_RESULTS_MAX;
 }
 
+// An endpoint has changed from a probe to passive health, or back. The former check's result must not come back.
+static void forget_former_check(struct health_view *v, const struct health_host *h, struct probe_result probe)
+{
+	probe.is_passive = !probe.is_passive;
+	struct health_result *r = health_results_lookup(&v->results, h, &probe);
+	if (r != NULL && r->absent_version != 0)
+		health_results_remove(&v->results, r);
+}
+
 static int note_unhealthy(struct health_view *v, struct health_host *h, const struct probe_result *probe)
 {
+	forget_former_check(v, h, *probe);
 	struct health_result *r = health_results_lookup(&v->results, h, probe);
 	if (r == NULL && is_full(v, h)) {
 		v->n_dropped++;
@@ -122,6 +132,7 @@ static int note_unhealthy(struct health_view *v, struct health_host *h, const st
 // Bringing the host in line takes all marks away that no result confirms.
 static int note_healthy(struct health_view *v, struct health_host *h, const struct probe_result *probe)
 {
+	forget_former_check(v, h, *probe);
 	struct health_result *r = health_results_lookup(&v->results, h, probe);
 	if (r == NULL && !h->is_due && is_full(v, h))
 		set_due(v, h, true);
@@ -203,7 +214,13 @@ static bool counts(const struct cluster_state *s, const struct health_result *r,
 	const struct endpoint *e = marks_lookup_endpoint(&s->store, key);
 	if (e == NULL || r->probe.is_outlier)
 		return marks_may_be_unhealthy(&s->store, key);
-	return r->probe.is_passive ? endpoint_is_watched(e) : e->probe.type != PROBE_NONE;
+	if (!r->probe.is_passive)
+		return e->probe.type != PROBE_NONE;
+	if (endpoint_is_watched(e))
+		return true;
+	// A holder gives way. It must be able to take that back after the VIP has changed.
+	const bool is_holder = store_lookup_vip(&s->store, &r->probe.vip)->stays_at_holder;
+	return (is_holder || r->probe.is_healthy) && marks_may_be_unhealthy(&s->store, key);
 }
 
 // What the agent has seen absent it probes anew.
@@ -266,12 +283,16 @@ static int append(const struct object_key *key, const char *cause, struct change
 	return change_list_append(changes, &c);
 }
 
-// The agent's result and the leader's verdict on an outlier share one mark. Does the other one need it?
+// The probe, the agent's passive health and the leader's verdict on an outlier share one mark. Does any need it?
 static bool has_failing_twin(const struct health_view *v, const struct health_host *h, struct probe_result probe)
 {
-	probe.is_outlier = !probe.is_outlier;
-	const struct health_result *twin = health_results_lookup(&v->results, h, &probe);
-	return twin != NULL && !twin->probe.is_healthy && twin->absent_version == 0;
+	const struct health_result *r = NULL;
+	while ((r = health_results_next(&v->results, &probe.dip, &probe.vip, r)) != NULL) {
+		const bool is_twin = r->host == h && r->probe.protocol == probe.protocol && r->probe.port == probe.port;
+		if (is_twin && !r->probe.is_healthy && r->absent_version == 0)
+			return true;
+	}
+	return false;
 }
 
 // Takes a result that may be due. When the state has to change it stays due, as the last one, unless its host does instead.

@@ -102,8 +102,6 @@ static void apply_event(struct agent *a, const struct news *n, struct flow_entry
 	if (event != EVENT_ANSWERED)
 		return;
 	flow_entry_note_isn(flow, n->record->awaited_ack - 1);
-	if (a->refusers.n_used != 0 && n->tuple.protocol == IP_PROTO_UDP)
-		refusers_on_answered(&a->refusers, flow);
 }
 
 // Each event has its own time, so that a handshake takes as long as it did.
@@ -139,7 +137,7 @@ static enum flow_state find_unlisted_state(const struct agent *a, const struct n
 	if (!has_event(n, completing_event(n)) || n->record->hold != HOLD_LOOSE)
 		return FLOW_FREE;
 	if (n->tuple.protocol != IP_PROTO_TCP)
-		return a->refusers.n_used == 0 ? FLOW_UDP : FLOW_FREE;
+		return FLOW_UDP;
 	enum flow_state state = FLOW_ESTABLISHED;
 	for (enum record_event event = EVENT_CLIENT_FIN; event < EVENT_NONE; event++)
 		if (has_event(n, event))
@@ -171,7 +169,7 @@ static uint16_t open_flow(struct agent *a, const struct news *n)
 	const enum flow_state state = find_unlisted_state(a, n);
 	counter_add(&a->counters.cache_opened, 1);
 	if (state != FLOW_FREE && meter != METER_NONE && !needs_entry(a, &n->tuple)) {
-		metering_on_served(a, meter, n->tuple.remote, handshake_us(n));
+		metering_on_served(a, meter, &n->tuple, handshake_us(n));
 		commit_note_opening(a, &n->tuple, OPENS_NEW);
 		unlisted_begin(a, n->record, state, meter);
 		return meter;

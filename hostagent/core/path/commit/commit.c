@@ -55,24 +55,10 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 	counter_add(&a->counters.flows_replaced, d->n_in_way);
 }
 
-// Is the flow one of an endpoint whose refusals count against its DIP?
-static bool is_watched(const struct agent_config *c, const struct flow_entry *flow)
-{
-	uint32_t n;
-	const struct agent_service *s =
-		agent_config_find_services(c, flow->dip, flow->dip_port, flow_entry_protocol(flow), &n);
-	for (uint32_t i = 0; i < n; i++)
-		if (addr_ref_equal(s[i].endpoint.vip, flow->vip) && s[i].endpoint.vip_port == flow->vip_port)
-			return s[i].is_watched;
-	return false;
-}
-
 static void on_refused(struct agent *a, struct flow_entry *flow)
 {
-	metering_on_response(a, flow, TRAFFIC_REFUSED);
+	metering_on_refused(a, flow);
 	unanswered_on_refused(a, flow);
-	if (is_watched(a->config, flow) && refusers_on_refused(&a->refusers, flow, a->now))
-		counter_add(&a->counters.services_refusing, 1);
 }
 
 static void on_idle_answer(struct agent *a, const struct packet *p, struct flow_entry *flow)

@@ -123,7 +123,5 @@ void commit_reply(struct agent *a, const struct agent_packet *io, struct decisio
 		agent_flow_see(a, flow);
 	} else {
 		move_on(a, p, d, flow);
-		if (a->refusers.n_used != 0 && p->ip.protocol == IP_PROTO_UDP)
-			refusers_on_answered(&a->refusers, flow);
 	}
 }

@@ -20,6 +20,19 @@ static uint64_t hash_client(const struct agent *a, struct addr_ref client, uint1
 	return hash_mix64(((uint64_t)meter << 32 | client.value) ^ a->flows.seed);
 }
 
+// `addr6` is read only for IPv6.
+static struct client identify_client(const struct agent *a, struct addr_ref addr, const uint8_t *addr6)
+{
+	struct client client = { .tag = client_tag(hash_client(a, addr, METER_NONE)) };
+	if (a->config == NULL)
+		return client;
+	if (addr_ref_is_ip6(addr))
+		client.is_server = addr_map_lookup(&a->config->encap_sources6, agent_lookup_handle(a, addr6)) != NULL;
+	else
+		client.is_server = addr_map_lookup(&a->config->encap_sources, addr) != NULL;
+	return client;
+}
+
 // ---- Meters of flows ----
 
 void metering_on_adopted(struct agent *a, const struct flow_entry *e)
@@ -84,13 +97,13 @@ static bool is_normal(const struct meter *meter, enum traffic_outcome outcome)
 }
 
 // `attempt` comes with the credibility of its packets, to which this adds what is known of its client.
-static void note_failure(struct agent *a, uint16_t number, struct addr_ref client, struct failed_attempt attempt)
+static void add_evidence(struct agent *a, uint16_t number, struct addr_ref client, struct failed_attempt attempt)
 {
 	struct meters *m = a->meters;
 	struct meter *meter = &m->items[number];
-	meter->counts.outcomes[attempt.outcome]++;
 	if (is_normal(meter, attempt.outcome))
 		return;
+	attempt.is_datagram = meter->key.protocol != IP_PROTO_TCP;
 	attempt.client_hash = hash_client(a, client, METER_NONE);
 	attempt.is_of_served_client = recent_has(&m->served, hash_client(a, client, number));
 	if (attempt.credibility == CREDIBLE_HARDLY && !attempt.is_of_served_client &&
@@ -101,7 +114,14 @@ static void note_failure(struct agent *a, uint16_t number, struct addr_ref clien
 	evidence_on_failed(&meter->evidence, &attempt, a->now);
 }
 
-static void note_success(struct agent *a, uint16_t number, struct addr_ref client, uint32_t took_us)
+static void note_failure(struct agent *a, uint16_t number, struct addr_ref client, struct failed_attempt attempt)
+{
+	a->meters->items[number].counts.outcomes[attempt.outcome]++;
+	add_evidence(a, number, client, attempt);
+}
+
+static void note_success(struct agent *a, uint16_t number, struct addr_ref client, const uint8_t *client6,
+                         uint32_t took_us)
 {
 	struct meter *meter = &a->meters->items[number];
 	uint32_t bucket = 0;
@@ -112,14 +132,15 @@ static void note_success(struct agent *a, uint16_t number, struct addr_ref clien
 	meter->counts.handshake_us += took_us;
 	const uint64_t client_hash = hash_client(a, client, number);
 	(void)recent_note(&a->meters->served, client_hash);
-	successes_note(&meter->successes, client_hash, a->flows.now_s);
 	evidence_on_served(&meter->evidence, a->now);
+	if (successes_note(&meter->successes, client_hash, a->flows.now_s))
+		evidence_on_client_served(&meter->evidence, identify_client(a, client, client6), a->now);
 }
 
-void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client, uint32_t took_us)
+void metering_on_served(struct agent *a, uint16_t meter, const struct flow_tuple *t, uint32_t took_us)
 {
 	a->meters->items[meter].counts.begun++;
-	note_success(a, meter, client, took_us);
+	note_success(a, meter, t->remote, t->remote6, took_us);
 }
 
 void metering_on_asked(struct agent *a, const struct flow_entry *e, struct first_packet attempt)
@@ -145,7 +166,7 @@ static void conclude(struct agent *a, const struct flow_entry *e, enum traffic_o
 	stop_waiting(a, h);
 	a->meters->items[number].n_pending--;
 	if (outcome == TRAFFIC_COMPLETED)
-		note_success(a, number, e->remote, age);
+		note_success(a, number, e->remote, flow_table_addrs(&a->flows, e)->remote, age);
 	else
 		note_failure(a, number, e->remote,
 		             (struct failed_attempt){
@@ -181,6 +202,22 @@ void metering_on_response(struct agent *a, const struct flow_entry *e, enum traf
 	const struct handshake *h = handshake_of(a, e);
 	if (h->phase >= PHASE_ASKED)
 		conclude(a, e, outcome, h->credibility == CREDIBLE_NOT ? CREDIBLE_NOT : CREDIBLE_LIKELY);
+}
+
+void metering_on_refused(struct agent *a, const struct flow_entry *e)
+{
+	const uint16_t number = metering_meter_of(a, e);
+	if (handshake_of(a, e)->phase >= PHASE_ASKED) {
+		metering_on_response(a, e, TRAFFIC_REFUSED);
+		return;
+	}
+	if (number == METER_NONE || a->meters->items[number].key.protocol != IP_PROTO_UDP)
+		return;
+	const struct failed_attempt attempt = { .outcome = TRAFFIC_REFUSED,
+		                                    .credibility = CREDIBLE_LIKELY,
+		                                    .begun = a->now };
+	if (evidence_wants_refusal(&a->meters->items[number].evidence, hash_client(a, e->remote, METER_NONE), a->now))
+		add_evidence(a, number, e->remote, attempt);
 }
 
 // A client's RST is no failure of ours: after a SYN-ACK it even shows that the way back works, as with a half-open scan. Anybody can provoke the
@@ -328,6 +365,19 @@ static void tend_flow(struct agent *a, const struct flow_entry *e)
 	}
 }
 
+// A client with a long connection completes no handshakes, and neither does one that gets no answers.
+static void note_open_flows(struct agent *a, uint32_t from, uint32_t to)
+{
+	for (uint32_t i = from; i < to && i < a->flows.high_water; i++) {
+		struct evidence *evidence = &a->meters->items[a->flows.meters[i]].evidence;
+		if (!evidence->wants_flows || evidence->other_flow_s == 0 || !handshake_at(a, i)->is_open)
+			continue;
+		const struct flow_entry *e = &a->flows.entries[i];
+		const struct client client = identify_client(a, e->remote, flow_table_addrs(&a->flows, e)->remote);
+		evidence_on_open_flow(evidence, client, flow_entry_idle_s(&a->flows, e));
+	}
+}
+
 // Each place is due at its own moment of a round. Returns the first one that is not due before this moment.
 static uint32_t due_at(uint32_t n_places, uint32_t round_us)
 {
@@ -343,6 +393,8 @@ static void tend_between(struct agent *a, uint32_t from_us, uint32_t to_us)
 	for (uint32_t i = due_at(a->flows.capacity, from_us), end = last < n_flows ? last : n_flows; i < end; i++)
 		if (handshakes[i].phase != PHASE_DONE)
 			tend_flow(a, &a->flows.entries[i]);
+	if (mono_is_before(a->now, m->wants_flows_until))
+		note_open_flows(a, due_at(a->flows.capacity, from_us), last);
 	for (uint32_t i = due_at(m->capacity, from_us); i < due_at(m->capacity, to_us) && i < m->high_water; i++)
 		meters_tend(m, (uint16_t)(i + 1), a->config, a->now);
 }

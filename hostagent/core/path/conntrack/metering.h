@@ -82,7 +82,7 @@ void metering_on_state(struct agent *a, const struct flow_entry *e);
 void metering_on_asked(struct agent *a, const struct flow_entry *e, struct first_packet attempt);
 
 // A connection without a flow has begun and completed its handshake.
-void metering_on_served(struct agent *a, uint16_t meter, struct addr_ref client, uint32_t took_us);
+void metering_on_served(struct agent *a, uint16_t meter, const struct flow_tuple *t, uint32_t took_us);
 
 // A connection has got no flow. METER_NONE is fine.
 void metering_on_rejected(struct agent *a, uint16_t meter, struct addr_ref client, struct first_packet attempt,
@@ -100,6 +100,9 @@ bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, c
 
 // The VM has responded in a way that the flow's state does not show.
 void metering_on_response(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome);
+
+// The VM has answered with "port unreachable". For UDP, that is a failure at any age of the flow.
+void metering_on_refused(struct agent *a, const struct flow_entry *e);
 
 // A packet to an endpoint was dropped instead of opening a flow.
 void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const struct packet *p,

@@ -20,7 +20,6 @@
 #include "hostagent/core/path/state/vm_macs.h"
 #include "hostagent/core/probes/probe_ports.h"
 #include "hostagent/core/services/client_flows.h"
-#include "hostagent/core/services/refusers.h"
 #include "hostagent/core/snat/snat.h"
 #include "hostagent/core/traffic/meters.h"
 #include "hostagent/core/walls/refusal_log.h"
@@ -99,7 +98,6 @@ struct agent {
 	struct flow_review review;
 	struct flow_room room;
 	struct pinning pinning;
-	struct refusers refusers;
 	struct probe_ports probe_ports;
 	uint32_t n_moved[AGENT_PORTS_MAX]; // moves_count
 	struct probed_routes probed_routes;

@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "common/base/memory.h"
+#include "common/model/objects/machine.h"
+#include "common/model/schema.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/services/ejections.h"
 #include "tests/support/suite.h"
@@ -11,6 +13,7 @@
 #define DIP "10.1.1.11"
 #define STEP_MS 100u
 #define FORGED 0u // as a sender's address: another one each time
+#define SERVER 999u // a mux's
 
 enum fault { SOUND, PORT_CLOSED, FIREWALL_REJECTS, VM_SILENT, NO_WAY_BACK, WRONG_GROUP };
 
@@ -47,6 +50,10 @@ static struct site {
 	uint32_t n_waiting;
 	struct attempt waiting[1024];
 	struct ejections ejections;
+	uint32_t n_ejections;
+	uint32_t schema;
+	struct probes probes;
+	struct listeners listeners;
 } site;
 
 static const struct sender client = { .address = 1, .every_ms = 200, .patience_ms = 5000 };
@@ -54,6 +61,8 @@ static const struct sender client = { .address = 1, .every_ms = 200, .patience_m
 static void begin(bool is_ip6, uint32_t n_flows)
 {
 	site = (struct site){ .is_ip6 = is_ip6, .vip = VIP, .vip_port = 80, .dip_port = 8080, .fault_percent = 100 };
+	site.schema = SCHEMA_NAMES;
+	probes_init(&site.probes, 1);
 	fixture_init(&f, n_flows);
 	fixture_add_ip6(&f);
 }
@@ -61,6 +70,7 @@ static void begin(bool is_ip6, uint32_t n_flows)
 static void end(void)
 {
 	fixture_check_meters(&f.agent);
+	probes_fini(&site.probes);
 	ejections_fini(&site.ejections);
 	fixture_fini(&f);
 }
@@ -73,6 +83,8 @@ static const char *at(const char *ip4)
 static const char *client_at(uint32_t address)
 {
 	static char text[16];
+	if (address == SERVER)
+		return at("10.0.0.31");
 	snprintf(text, sizeof text, "100.%u.%u.%u", 64 + (address >> 16 & 63), address >> 8 & 255, address & 255);
 	return at(address == client.address ? "192.0.2.1" : text);
 }
@@ -124,8 +136,9 @@ static void reject(const struct attempt *a, bool is_tcp)
 	const struct test_tuple in = { .src = out.dst, .dst = out.src, .src_port = a->port, .dst_port = site.dip_port };
 	const struct test_frame asked = is_tcp ? test_tcp(&in, TCP_SYN, NULL, 0) : test_udp(&in, NULL, 20);
 	const uint8_t prohibited = site.is_ip6 ? 1 : 13;
-	leave(test_icmp_error(&out, site.is_ip6 ? ICMP6_UNREACHABLE : ICMP_UNREACHABLE,
-	                      is_tcp ? prohibited : ICMP_PORT_UNREACHABLE, &asked, UINT32_MAX));
+	const uint8_t closed = site.is_ip6 ? ICMP6_PORT_UNREACHABLE : ICMP_PORT_UNREACHABLE;
+	leave(test_icmp_error(&out, site.is_ip6 ? ICMP6_UNREACHABLE : ICMP_UNREACHABLE, is_tcp ? prohibited : closed,
+	                      &asked, UINT32_MAX));
 }
 
 // False: the client has heard nothing.
@@ -167,13 +180,33 @@ static void pass_ms(uint32_t ms)
 	agent_expire_flows(&f.agent, f.agent.now, ms * 1000ull);
 }
 
+static struct dip_failure unexplained_failure(void)
+{
+	struct dip_failure found;
+	for (uint16_t i = 1; f.agent.meters->n_failing > 0 && i <= FIXTURE_METERS; i++)
+		if (meters_read_failure(f.agent.meters, i, f.config, &found) &&
+		    !bans_explain(&found, service_port_of(&f.store, &site.listeners, &found.report.key)))
+			return found;
+	return (struct dip_failure){ 0 };
+}
+
 static struct traffic_failure failure(void)
 {
-	struct traffic_failure found;
-	for (uint16_t i = 1; f.agent.meters->n_failing > 0 && i <= FIXTURE_METERS; i++)
-		if (meters_read_failure(f.agent.meters, i, f.config, &found) && !found.is_early)
-			return found;
-	return (struct traffic_failure){ 0 };
+	const struct traffic_failure found = unexplained_failure().report;
+	return found.is_early ? (struct traffic_failure){ 0 } : found;
+}
+
+static void update_ejections(void)
+{
+	const struct ejection_facts facts = { &f.store, site.schema, "host1", &site.probes, &site.listeners, f.agent.now };
+	const struct dip_failure found = unexplained_failure();
+	ejections_step(&site.ejections, &facts);
+	site.n_ejections += ejections_on_failure(&site.ejections, &facts, &found);
+}
+
+static bool is_out(void)
+{
+	return site.ejections.n > 0 && site.ejections.items[0].is_out;
 }
 
 // Returns the most failures that the agent has reported at any time.
@@ -193,7 +226,7 @@ static uint32_t run(uint32_t seconds, const struct sender *senders, uint32_t n)
 		}
 		const struct traffic_failure now = failure();
 		most = now.n_failed > most ? now.n_failed : most;
-		(void)ejections_add_failing(&site.ejections, &f.store, &now, f.agent.now);
+		update_ejections();
 	}
 	return most;
 }
@@ -474,7 +507,7 @@ START_TEST(a_high_share_of_failures_is_named_and_a_low_one_is_not)
 		site.fault_percent = i % 2 ? 50 : 5;
 		put_vip("blue", 0, 8080, 3);
 		ck_assert((run(12, &busy, 1) > 0) == i % 2);
-		ck_assert((failure().n_served > 0) == i % 2 && site.ejections.n == 0);
+		ck_assert((failure().n_served > 0) == i % 2 && site.n_ejections == 0);
 		end();
 	}
 }
@@ -513,7 +546,7 @@ START_TEST(an_hour_with_loss_and_scans_raises_nothing)
 	site.loss_percent = 1;
 	site.random = hash_mix64(test_seed());
 	ck_assert_uint_lt(run(3600, senders, 6), 3);
-	ck_assert(site.ejections.n == 0 && counts().outcomes[TRAFFIC_COMPLETED] > 22000 &&
+	ck_assert(site.n_ejections == 0 && counts().outcomes[TRAFFIC_COMPLETED] > 22000 &&
 	          counts().outcomes[TRAFFIC_INCOMPLETE] > 10000);
 	end();
 }
@@ -592,6 +625,285 @@ START_TEST(only_the_vms_own_failures_eject_it_and_only_on_request)
 }
 END_TEST
 
+// ---- Bans ----
+
+#define STANDBY "10.1.2.11"
+
+static const struct sender bystander = { .address = 99, .every_ms = 1000, .patience_ms = 3000 };
+
+// Only the control thread's rules read the changes that tests make in place.
+static struct vip_config *stored_vip(void)
+{
+	return (struct vip_config *)store_lookup_vip(&f.store, (struct ip_addr[]){ test_addr(at(VIP)) });
+}
+
+static void begin_pair(bool is_ip6, uint8_t protocol, bool stays_at_holder)
+{
+	begin(is_ip6, 4096);
+	struct vip_config *vip = test_empty_vip(at(VIP));
+	struct endpoint *e = test_add_endpoint(vip, protocol, 80, 0, at(DIP), 8080);
+	e->dips = memory_resize(e->dips, ++e->n_dips, sizeof *e->dips);
+	e->dips[1] = e->dips[0];
+	e->dips[1].dip = test_addr(at(STANDBY));
+	if (protocol == IP_PROTO_TCP)
+		e->probe = (struct probe){ .type = PROBE_TCP, .interval_ms = 2000, .timeout_ms = 1000, .up = 2, .down = 2 };
+	vip->stays_at_holder = stays_at_holder;
+	fixture_change(&f, test_put_vip(vip));
+	ck_assert_int_eq(probes_configure(&site.probes, &f.store, "host1", f.agent.now), 0);
+	run(1, &client, 0);
+}
+
+START_TEST(a_few_banned_clients_are_no_failure_while_another_is_recent)
+{
+	for (enum fault ban = PORT_CLOSED; ban <= VM_SILENT; ban++)
+		for (uint32_t n = 1; n <= CLIENTS_FEW + 1; n++) {
+			struct sender banned[CLIENTS_FEW + 1];
+			begin_pair(n % 2, IP_PROTO_TCP, true);
+			run(1, &bystander, 1);
+			for (uint32_t i = 0; i < n; i++) {
+				banned[i] = (struct sender){ .address = 1 + i, .every_ms = 1000, .patience_ms = 2000 };
+				start(&banned[i]);
+				banned[i].meets = ban;
+			}
+			ck_assert_int_eq(run(BANS_RECENT_S - 2, banned, n) > 0, n > CLIENTS_FEW);
+			ck_assert_int_eq(site.n_ejections, n > CLIENTS_FEW);
+			ck_assert(run(4, banned, n) > 0 && site.n_ejections == 1);
+			end();
+		}
+}
+END_TEST
+
+START_TEST(a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt)
+{
+	const struct sender senders[] = { { .address = 1, .every_ms = 100, .meets = FIREWALL_REJECTS }, bystander };
+	begin_pair(false, IP_PROTO_TCP, false);
+	start(&client);
+	ck_assert_uint_eq(run(30, senders, 2), 0);
+	site.fault = FIREWALL_REJECTS;
+	ck_assert_uint_gt(run(2, senders, 2), 0);
+	end();
+}
+END_TEST
+
+START_TEST(a_connection_in_use_speaks_for_its_dip_however_old_it_is)
+{
+	begin_pair(false, IP_PROTO_TCP, true);
+	open_one();
+	start(&bystander);
+	site.fault = FIREWALL_REJECTS;
+	for (int i = 0; i < 10; i++) {
+		ck_assert(send_in(&one, TCP_ACK, 10));
+		ck_assert(run(100, &bystander, 1) == 0 && site.n_ejections == 0);
+	}
+	end();
+}
+END_TEST
+
+START_TEST(a_check_from_a_server_hides_an_outage_only_briefly)
+{
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		begin_pair(is_ip6, IP_PROTO_TCP, false);
+		start(&client);
+		start(&(struct sender){ .address = SERVER });
+		site.fault = FIREWALL_REJECTS;
+		ck_assert_uint_eq(run(CLIENTS_SERVER_S - 1, &client, 1), 0);
+		ck_assert_uint_gt(run(2, &client, 1), 0);
+		end();
+	}
+}
+END_TEST
+
+// ---- Holders ----
+
+static void set_generation(const char *dips)
+{
+	fixture_change(&f, fixture_history(VIP, IP_PROTO_TCP, 80, (const char *const[]){ dips, NULL }));
+}
+
+static void begin_failing_holder(bool has_served)
+{
+	begin_pair(false, IP_PROTO_TCP, true);
+	run(1, &client, has_served);
+	site.fault = VM_SILENT;
+}
+
+START_TEST(a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over)
+{
+	for (int has_served = 0; has_served < 2; has_served++) {
+		begin_failing_holder(has_served);
+		run(12, &client, 1);
+		ck_assert(is_out());
+		run(EJECTION_HOLD_DOWN_US / 1000000 - 5, &client, 1);
+		ck_assert(!is_out() && site.n_ejections == 1);
+		run(60, &client, 1);
+		ck_assert_uint_eq(site.n_ejections, 2);
+		open_one();
+		run(13, &client, 1);
+		ck_assert_uint_eq(site.n_ejections, 3);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back)
+{
+	for (int has_served = 0; has_served < 2; has_served++) {
+		begin_failing_holder(has_served);
+		set_generation(DIP);
+		ck_assert(run(60, &client, 1) > 0 && site.n_ejections == 0);
+		set_generation(DIP " " STANDBY);
+		run(2, &client, 1);
+		ck_assert_int_eq(is_out(), has_served);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts)
+{
+	for (int restarts = 0; restarts < 2; restarts++) {
+		begin_failing_holder(true);
+		(void)text_copy(stored_vip()->preferred, NAME_BYTES, "host1");
+		run(12, &client, 1);
+		set_generation(STANDBY);
+		run(500, &client, 0);
+		ck_assert(is_out());
+		if (restarts)
+			(void)probe_health_on_failure(&site.probes.targets[0].health, "refused", f.agent.now);
+		else
+			set_generation(DIP " " STANDBY);
+		run(1, &client, 0);
+		ck_assert(!is_out());
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it)
+{
+	enum { SCAN, FORGERY, PROBE_FAILS, SLOW_PROBE, TURNED_OFF, OLD_SCHEMA, OLD_BEHAVIOUR, WOULD_REFUSE, CASES };
+	const struct sender scan = { .address = FORGED, .every_ms = 500, .patience_ms = 3000 };
+	for (int i = 0; i < CASES; i++) {
+		begin_failing_holder(true);
+		fixture_change(&f, fixture_cluster());
+		site.fault = i == FORGERY ? NO_WAY_BACK : VM_SILENT;
+		stored_vip()->endpoints->probe.interval_ms = i == SLOW_PROBE ? 60000 : 2000;
+		stored_vip()->endpoints->ignores_refusals = i == TURNED_OFF;
+		stored_vip()->when_all_down = i == WOULD_REFUSE ? ALL_DOWN_REFUSE : ALL_DOWN_SEND; // there is no leader
+		site.schema = i == OLD_SCHEMA ? SCHEMA_SEAMS : SCHEMA_NAMES;
+		f.store.cluster.keeps_0_4_0 = i == OLD_BEHAVIOUR;
+		for (int round = 0; round < 25; round++) {
+			run(2, i == SCAN ? &scan : &client, round < 15);
+			if (i == PROBE_FAILS && round < 14)
+				(void)probe_health_on_failure(&site.probes.targets[0].health, "refused", f.agent.now);
+		}
+		ck_assert_msg(site.n_ejections == 0, "case %d", i);
+		end();
+	}
+}
+END_TEST
+
+// ---- UDP ----
+
+// Each sender has one flow, and the first ones are refused.
+static void send_datagrams(uint32_t seconds, uint32_t n_senders, uint32_t n_refused)
+{
+	for (; seconds > 0; seconds--) {
+		for (uint32_t i = 0; i < n_senders; i++) {
+			const struct attempt a = { .address = 1 + i, .port = 5000 };
+			const struct test_tuple in = way_in(&a);
+			ck_assert(arrives(test_udp(&in, NULL, 20)));
+			if (i < n_refused)
+				reject(&a, false);
+		}
+		run(1, &client, 0);
+	}
+}
+
+START_TEST(one_flow_shows_a_dead_udp_service_but_a_restart_does_not)
+{
+	for (int i = 0; i < 8; i++) {
+		const bool is_off = i >= 4;
+		begin_pair(i & 1, IP_PROTO_UDP, i & 2);
+		stored_vip()->endpoints->ignores_refusals = is_off;
+		send_datagrams(10, 1, 0);
+		send_datagrams(2, 1, 1);
+		send_datagrams(70, 1, 0);
+		ck_assert_uint_eq(site.n_ejections, 0);
+		send_datagrams(3, 1, 1);
+		ck_assert_int_eq(is_out(), !is_off);
+		send_datagrams(EJECTION_US / 1000000 + 1, 1, 0);
+		ck_assert(!is_out());
+		end();
+	}
+}
+END_TEST
+
+START_TEST(banned_senders_eject_nothing_beside_one_that_gets_no_answers)
+{
+	begin_pair(false, IP_PROTO_UDP, false);
+	send_datagrams(600, 4, 3);
+	ck_assert(site.n_ejections == 0 && failure().n_failed == 0);
+	send_datagrams(3, 4, 4);
+	ck_assert(is_out());
+	send_datagrams(100, 4, 3);
+	ck_assert(site.n_ejections == 1 && failure().n_failed == 0);
+	end();
+}
+END_TEST
+
+START_TEST(on_a_server_the_socket_distinguishes_a_ban_from_a_dead_service)
+{
+	begin_pair(false, IP_PROTO_UDP, false);
+	struct listener socket = { test_addr(DIP), 8080, IP_PROTO_UDP };
+	struct dip_info *dip = (struct dip_info *)store_lookup_dip(&f.store, &socket.addr);
+	(void)text_copy(dip->interface, sizeof dip->interface, SHARED_MACHINE_PORT);
+	site.listeners = (struct listeners){ 1, &socket };
+	send_datagrams(1, 2, 0);
+	send_datagrams(10, 1, 1);
+	ck_assert_uint_eq(site.n_ejections, 0);
+	site.listeners.n = 0;
+	send_datagrams(1, 1, 1);
+	ck_assert(is_out());
+	site.listeners.n = 1;
+	send_datagrams(1, 1, 0);
+	ck_assert(!is_out());
+	end();
+}
+END_TEST
+
+// 'u' or 'h' for the one result that is due, '-' for none.
+static char collect(void)
+{
+	struct health_report report = { 0 };
+	ejections_collect(&site.ejections, &report);
+	ck_assert(report.n <= 1 && (report.n == 0 || report.items[0].is_passive));
+	const char said = "-uh"[report.n == 0 ? 0 : 1 + report.items[0].is_healthy];
+	health_report_fini(&report);
+	return said;
+}
+
+START_TEST(each_leader_hears_of_an_ejection_and_of_its_end)
+{
+	begin_pair(false, IP_PROTO_UDP, false);
+	send_datagrams(2, 3, 3);
+	ck_assert_int_eq(collect(), '-'); // no leader has the whole report
+	for (int leader = 0; leader < 2; leader++) {
+		ejections_forget(&site.ejections, true);
+		ck_assert_int_eq(collect(), 'u');
+		ck_assert_int_eq(collect(), '-');
+	}
+	run(60, &client, 0);
+	ck_assert_int_eq(collect(), 'h');
+	send_datagrams(2, 3, 3);
+	ck_assert_int_eq(collect(), 'u');
+	ejections_forget(&site.ejections, false);
+	run(60, &client, 0);
+	ck_assert(collect() == '-' && site.ejections.n == 0); // the next whole report ends it
+	end();
+}
+END_TEST
+
 SUITE_MAIN("agent metering", a_connection_counts_its_handshake_its_packets_and_its_end,
            udp_flows_count_as_answered_refused_or_silent_and_silence_is_no_failure,
            later_fragments_count_with_their_endpoint, snat_and_whole_vips_count_their_bytes,
@@ -602,4 +914,15 @@ SUITE_MAIN("agent metering", a_connection_counts_its_handshake_its_packets_and_i
            a_failure_ends_without_traffic_or_with_another_port, an_hour_with_loss_and_scans_raises_nothing,
            no_flood_indicts_a_dip_though_it_may_silence_the_vm, slow_scans_of_an_idle_service_raise_nothing,
            a_range_has_one_meter_and_its_closed_ports_are_no_failure,
-           only_the_vms_own_failures_eject_it_and_only_on_request)
+           only_the_vms_own_failures_eject_it_and_only_on_request,
+           a_few_banned_clients_are_no_failure_while_another_is_recent,
+           a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt,
+           a_connection_in_use_speaks_for_its_dip_however_old_it_is, a_check_from_a_server_hides_an_outage_only_briefly,
+           a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over,
+           a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back,
+           a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts,
+           a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it,
+           one_flow_shows_a_dead_udp_service_but_a_restart_does_not,
+           banned_senders_eject_nothing_beside_one_that_gets_no_answers,
+           on_a_server_the_socket_distinguishes_a_ban_from_a_dead_service,
+           each_leader_hears_of_an_ejection_and_of_its_end)

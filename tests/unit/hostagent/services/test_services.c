@@ -1,8 +1,6 @@
-// Passive health, clients that affinity keeps at their VM, and SCTP through SNAT: packets through the agent.
-#include "common/packet/icmp.h"
+// Clients that affinity keeps at their VM, and SCTP through SNAT: packets through the agent.
 #include "common/packet/sctp.h"
 #include "hostagent/core/chain/chain.h"
-#include "hostagent/core/services/ejections.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 
@@ -29,102 +27,14 @@ static void answer(const char *client, uint16_t port)
 	ck_assert_int_eq(fixture_outbound(&f, 0, &frame).verdict, AGENT_TO_UPLINK);
 }
 
-static void refuse(const char *client, uint16_t port)
-{
-	const struct test_tuple t = vm_tuple(DIP, 0, client, 0);
-	const struct test_frame asked =
-		test_udp(&(struct test_tuple){ .src = client, .dst = DIP, .src_port = port, .dst_port = 4433 }, NULL, 20);
-	ck_assert_int_eq(from_client(client, port).verdict, AGENT_TO_VM);
-	frame = test_icmp_error(&t, ICMP_UNREACHABLE, ICMP_PORT_UNREACHABLE, &asked, UINT32_MAX);
-	ck_assert_int_eq(fixture_outbound(&f, 0, &frame).verdict, AGENT_TO_UPLINK);
-}
-
-static void begin(enum affinity affinity, bool ignores_refusals)
+static void begin(enum affinity affinity)
 {
 	struct vip_config *vip = test_empty_vip(VIP);
 	struct endpoint *e = test_add_endpoint(vip, IP_PROTO_UDP, 443, 0, DIP, 4433);
 	e->affinity = affinity;
-	e->ignores_refusals = ignores_refusals;
 	fixture_init(&f, 256);
 	fixture_change(&f, test_put_valid_vip(vip));
 }
-
-// ---- Passive health ----
-
-static bool is_reported(void)
-{
-	struct snat_report r;
-	if (!refusers_next_report(&f.agent.refusers, &r))
-		return false;
-	ck_assert(r.kind == SNAT_REPORT_REFUSING && r.first_port == 443 && r.protocol == IP_PROTO_UDP);
-	ck_assert(addr_ref_equal(r.vip, test_ref4(VIP)) && addr_ref_equal(r.dip, test_ref4(DIP)));
-	return true;
-}
-
-START_TEST(a_vm_that_refuses_three_clients_is_reported_once)
-{
-	for (int is_off = 0; is_off < 2; is_off++) {
-		begin(AFFINITY_NONE, is_off);
-		for (uint16_t port = 1000; port < 1010; port++)
-			refuse("198.51.100.1", port);
-		refuse("198.51.100.2", 1000);
-		ck_assert(!is_reported());
-		refuse("198.51.100.3", 1000);
-		ck_assert(is_reported() == !is_off && !is_reported());
-		ck_assert_uint_eq(f.agent.counters.services_refusing, !is_off);
-		fixture_fini(&f);
-	}
-}
-END_TEST
-
-START_TEST(refusals_do_not_count_across_an_answer_or_a_long_time)
-{
-	begin(AFFINITY_NONE, false);
-	refuse("198.51.100.1", 1000);
-	refuse("198.51.100.2", 1000);
-	answer("198.51.100.9", 1000);
-	refuse("198.51.100.3", 1000);
-	refuse("198.51.100.4", 1000);
-	fixture_pass(&f, REFUSERS_WINDOW_US / 1000000);
-	refuse("198.51.100.5", 1000);
-	ck_assert(!is_reported());
-	fixture_fini(&f);
-}
-END_TEST
-
-// 'u' or 'h' for the one result that is due at this time, '-' for none.
-static char collect(struct ejections *e, uint64_t us)
-{
-	struct health_report report = { 0 };
-	ejections_collect(e, mono_from_us(us), &report);
-	ck_assert(report.n <= 1 && (report.n == 0 || report.items[0].is_passive));
-	const char said = "-uh"[report.n == 0 ? 0 : 1 + report.items[0].is_healthy];
-	health_report_fini(&report);
-	return said;
-}
-
-START_TEST(each_leader_hears_of_an_ejection_and_of_its_end)
-{
-	const struct probe_result service = {
-		.dip = test_addr(DIP), .vip = test_addr(VIP), .protocol = IP_PROTO_UDP, .port = 443
-	};
-	struct ejections e = { 0 };
-	ck_assert(ejections_add(&e, &service, mono_from_us(0)) && !ejections_add(&e, &service, mono_from_us(9)));
-	ck_assert_int_eq(collect(&e, 10), '-'); // no leader has the whole report
-	ejections_forget(&e, true);
-	ck_assert_int_eq(collect(&e, 11), 'u');
-	ck_assert_int_eq(collect(&e, 12), '-');
-	ejections_forget(&e, true);
-	ck_assert_int_eq(collect(&e, EJECTION_US - 1), 'u');
-	ck_assert_int_eq(collect(&e, EJECTION_US), 'h');
-	ck_assert(ejections_add(&e, &service, mono_from_us(EJECTION_US)));
-	ck_assert_int_eq(collect(&e, EJECTION_US), 'u');
-	ejections_forget(&e, false);
-	ck_assert_int_eq(collect(&e, 2 * EJECTION_US), '-'); // the next whole report ends it
-	ck_assert_uint_eq(e.n, 0);
-	ejections_fini(&e);
-}
-END_TEST
 
 // ---- Affinity ----
 
@@ -161,7 +71,7 @@ static enum agent_verdict by_the_chain(const char *client, uint16_t port)
 
 START_TEST(a_client_whose_port_changes_stays_at_its_vm_though_its_bucket_has_moved)
 {
-	begin(AFFINITY_CLIENT, false);
+	begin(AFFINITY_CLIENT);
 	answer("198.51.100.1", 1000);
 	give_buckets_away(true);
 	for (uint16_t port = 1001; port <= 1010; port++)
@@ -175,7 +85,7 @@ END_TEST
 START_TEST(not_without_affinity_nor_after_a_minute_of_silence)
 {
 	for (int has_affinity = 0; has_affinity < 2; has_affinity++) {
-		begin(has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE, false);
+		begin(has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE);
 		answer("198.51.100.1", 1000);
 		give_buckets_away(has_affinity);
 		fixture_pass(&f, has_affinity ? FLOW_IDLE_S : 0);
@@ -187,7 +97,7 @@ END_TEST
 
 START_TEST(an_agent_that_takes_the_flows_over_keeps_the_client_too)
 {
-	begin(AFFINITY_CLIENT, false);
+	begin(AFFINITY_CLIENT);
 	answer("198.51.100.1", 1000);
 	give_buckets_away(true);
 	const struct flow_table flows = f.agent.flows;
@@ -282,8 +192,6 @@ START_TEST(sctp_leaves_with_a_leased_port_and_its_answers_come_back)
 }
 END_TEST
 
-SUITE_MAIN("agent services", a_vm_that_refuses_three_clients_is_reported_once,
-           refusals_do_not_count_across_an_answer_or_a_long_time, each_leader_hears_of_an_ejection_and_of_its_end,
-           a_client_whose_port_changes_stays_at_its_vm_though_its_bucket_has_moved,
+SUITE_MAIN("agent services", a_client_whose_port_changes_stays_at_its_vm_though_its_bucket_has_moved,
            not_without_affinity_nor_after_a_minute_of_silence, an_agent_that_takes_the_flows_over_keeps_the_client_too,
            sctp_leaves_with_a_leased_port_and_its_answers_come_back)

@@ -618,7 +618,36 @@ START_TEST(an_ejection_ends_when_the_agent_stops_watching_the_endpoint)
 }
 END_TEST
 
-SUITE_MAIN("health_view", an_ejection_ends_when_the_agent_stops_watching_the_endpoint,
+static const char *report_of_holder(bool is_passive, const char *health)
+{
+	struct probe_result result = result_of("11", "web", health);
+	result.is_passive = is_passive;
+	ck_assert_int_eq(health_view_on_report(&view, "host1", &(struct health_report){ .n = 1, .items = &result }), 0);
+	return propose(8, false);
+}
+
+START_TEST(a_holder_is_unhealthy_while_it_gives_way_or_its_probe_fails)
+{
+	begin();
+	change_state("schema 15");
+	struct vip_config *vip = paged_array_at(&state.store.vips, 0);
+	vip->stays_at_holder = true;
+	ck_assert_int_eq(health_view_on_report(&view, "host1", &(struct health_report){ .is_whole = true }), 0);
+	for (int is_passive = 0; is_passive < 2; is_passive++) {
+		ck_assert_str_eq(report_of_holder(is_passive, "down"), "+11 web refused");
+		ck_assert_str_eq(report_of_holder(!is_passive, "down"), "");
+		ck_assert_str_eq(report_of_holder(is_passive, "up"), "");
+		ck_assert_str_eq(report_of_holder(!is_passive, "up"), "-11 web");
+	}
+	ck_assert_str_eq(report_of_holder(true, "down"), "+11 web refused");
+	vip->stays_at_holder = false;
+	ck_assert_str_eq(report_of_holder(true, "up"), "-11 web");
+	end();
+}
+END_TEST
+
+SUITE_MAIN("health_view", a_holder_is_unhealthy_while_it_gives_way_or_its_probe_fails,
+           an_ejection_ends_when_the_agent_stops_watching_the_endpoint,
            a_host_that_says_more_than_there_is_room_for_takes_no_room_from_others,
            ports_of_vms_are_marked_likewise_from_a_schema_on, what_an_agent_reports_becomes_marks_and_they_go_again,
            a_whole_report_brings_the_host_in_line_and_back,

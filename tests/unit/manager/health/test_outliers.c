@@ -121,9 +121,9 @@ static void connect_to(struct backend *b, enum traffic_outcome outcome)
 {
 	const uint64_t client = w.has_one_client ? 0 : (uint64_t)rand_r(&w.seed) << 58;
 	if (outcome != TRAFFIC_COMPLETED) {
-		evidence_on_failed(&b->evidence,
-		                   &(struct failed_attempt){ outcome, CREDIBLE_SURELY, client, !w.has_only_new_clients, w.now },
-		                   w.now);
+		evidence_on_failed(
+			&b->evidence,
+			&(struct failed_attempt){ outcome, CREDIBLE_SURELY, client, !w.has_only_new_clients, w.now, false }, w.now);
 		return;
 	}
 	evidence_on_served(&b->evidence, w.now);
@@ -144,7 +144,9 @@ static void pass(uint32_t seconds)
 		for (uint32_t n = 0; n < w.n_forged_per_s; n++)
 			connect_to(&w.dips[0], TRAFFIC_INCOMPLETE);
 		for (uint32_t i = 0; i < N_DIPS; i++) {
-			w.dips[i].is_failing = evidence_judge(&w.dips[i].evidence, 0, w.now, &items[failures.n]);
+			struct dip_failure found = { 0 };
+			w.dips[i].is_failing = evidence_judge(&w.dips[i].evidence, 0, w.now, &found);
+			items[failures.n] = found.report;
 			items[failures.n].key = key_of(i);
 			failures.n += w.dips[i].is_failing;
 		}
