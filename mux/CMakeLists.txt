@@ -48,12 +48,16 @@ ananta_pure_library(mux_core SOURCES
   core/routes/announcement.c
   core/routes/last_resort.c
   core/routes/vip_probes.c
+  core/segment/bids.c
   core/segment/claims.c
+  core/segment/contact.c
   core/segment/election.c
   core/segment/hello.c
   core/segment/keepers.c
   core/segment/ranking.c
+  core/segment/roles.c
   core/segment/segment.c
+  core/segment/succession.c
   core/tables/dip_users.c
   core/tables/endpoint_table.c
   core/tables/handle_sweep.c
@@ -96,6 +100,7 @@ ananta_library(mux_io SOURCES
   io/explainer.c
   io/last_state.c
   io/path_prober.c
+  io/segment/move_reports.c
   io/segment/segment_speaker.c
   io/source_switch.c
   io/status.c

@@ -20,14 +20,30 @@ static __always_inline bool mux_takes(const struct shared_addr *addr)
 
 // ---- The machine's interface ----
 
+// Neighbors' answers to the machine show the mux that it is connected (mux/core/segment/contact.h).
+static __always_inline bool is_arp_answer_to_machine(struct __sk_buff *skb)
+{
+	struct shared_addr target;
+	__be16 operation;
+	if (!load_arp_addr(skb, ARP_FIELD(target_ip), &target) || !is_own(&target) || is_from_here(skb))
+		return false;
+	return LOAD(skb, ARP_FIELD(operation), &operation) && operation == bpf_htons(ARP_REPLY);
+}
+
 __noinline int receive_non_ip(struct __sk_buff *skb)
 {
-	return arp_ingress(skb, mux_takes);
+	const int verdict = arp_ingress(skb, mux_takes);
+	if (verdict == NOT_OURS && is_arp_answer_to_machine(skb) && !concerns_program(skb, mux_takes))
+		copy_to_program(skb);
+	return verdict;
 }
 
 static __noinline int share_nd(struct __sk_buff *skb, const struct packet *p)
 {
-	return copy_nd(skb, p, mux_takes);
+	if (!is_advertisement(p) || !is_own(&p->dst) || is_from_here(skb))
+		return copy_nd(skb, p, mux_takes);
+	copy_to_program(skb); // an answer to the machine
+	return NOT_OURS;
 }
 
 static __always_inline int pass_to_machine(struct __sk_buff *skb, const struct packet *p)

@@ -127,6 +127,20 @@ static void list_aggregates(struct announce_status *a, const struct routes *rout
 			                                                   .is_announced = routes->counts.n_of_prefix[i] > 0 };
 }
 
+static void list_roles(struct announce_status *a, const struct status_facts *f)
+{
+	a->roles = memory_array(f->segments[0].roles.n + f->segments[1].roles.n, sizeof *a->roles);
+	for (const struct segment *s = f->segments; a->roles != NULL && s < f->segments + 2; s++) {
+		for (uint32_t i = 0; i < s->roles.n; i++)
+			a->roles[a->n_roles++] = roles_describe(&s->roles, &s->roles.items[i]);
+		a->unelected_vips += s->roles.n_beyond;
+	}
+	for (uint32_t i = 0; i < f->store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(f->store, i);
+		a->unelected_vips += vip->stays_at_holder && !store_is_on_segment(f->store, vip);
+	}
+}
+
 void announce_report_fill(struct node_status *status, const struct status_facts *f)
 {
 	struct announce_status *a = &status->announce;
@@ -149,6 +163,7 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 		list_unannounced(a, f);
 	list_undelivered(a, f->vip_probes);
 	list_aggregates(a, f->routes);
+	list_roles(a, f);
 	if (asked == NULL)
 		return;
 	status->arrivals.is_undelivered = vip_probes_is_undelivered(f->vip_probes, vip_slots_lookup(f->slots, &asked->vip));

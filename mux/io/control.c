@@ -481,12 +481,15 @@ static void on_notice(const struct message *m, void *user)
 		                     node_state_name(announcement_state(&c->announcement)), m);
 	else if (m->type == MESSAGE_CAPTURE_REQUEST)
 		capture_node_on_request(c->capture, &m->capture_request);
+	else if (m->type == MESSAGE_VIP_MOVE_REQUEST)
+		segment_speaker_hand_over(c->speaker, &m->vip_move);
 }
 
 static void on_link_state(bool is_up, const struct error *err, void *user)
 {
 	struct control *c = user;
 	c->has_leader = is_up;
+	segment_speaker_set_leader(c->speaker, is_up);
 	if (is_up) {
 		log_info("subscribed", "mux=%s", c->parts.config->node.name);
 		c->lockout.version = 0;

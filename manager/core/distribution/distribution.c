@@ -101,9 +101,10 @@ static void leave_out_disowned(const struct store *store, struct vip_config *vip
 }
 
 // Nodes have no use for these, and Fastpath brings a VIP to the hosts of other tenants.
-static void leave_out_naming(struct vip_config *vip)
+static void leave_out_naming(struct vip_config *vip, bool is_for_mux)
 {
-	memset(vip->name, 0, sizeof vip->name);
+	if (!is_for_mux || !vip->stays_at_holder) // the addresses of one name have one holder
+		memset(vip->name, 0, sizeof vip->name);
 	memset(vip->pool, 0, sizeof vip->pool);
 	memset(vip->owner, 0, sizeof vip->owner);
 	memory_free(vip->labels);
@@ -116,7 +117,7 @@ void distribution_personalise(const struct distribution *d, const struct store *
 	if (c->key.kind == OBJECT_KEYS && !c->is_delete)
 		c->keys = keys_for(d, c->keys);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete)
-		leave_out_naming(c->vip);
+		leave_out_naming(c->vip, d->audience == AUDIENCE_MUX);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete && d->audience == AUDIENCE_AGENT)
 		leave_out_disowned(store, c->vip);
 	if (c->key.kind == OBJECT_HOST && !c->is_delete && d->audience == AUDIENCE_AGENT &&

@@ -10,11 +10,6 @@ enum { LAST_PAUSE = sizeof pauses_us / sizeof *pauses_us - 1 };
 static const uint32_t probe_pauses_us[] = { 1000000, 1000000, 3000000, 5000000, 10000000, 8000000 };
 enum { PROBATION_PROBES = sizeof probe_pauses_us / sizeof *probe_pauses_us + 1 };
 
-static struct mono_time later(struct mono_time a, struct mono_time b)
-{
-	return mono_is_before(a, b) ? b : a;
-}
-
 void claims_init(struct claims *c, struct mono_time now)
 {
 	token_bucket_init(&c->pace, CLAIM_FRAMES_PER_S, CLAIM_BURST, now);
@@ -45,6 +40,7 @@ void claims_set_service(struct claims *c, uint32_t slot, struct vip_service serv
 {
 	struct claim *claim = &c->items[slot];
 	const bool has_same_mode = claim->stays_at_holder == service.stays_at_holder;
+	claim->awaits_agent = service.awaits_agent;
 	if (claim->edition == 0 || (has_same_mode && claim->shortfall == service.shortfall))
 		return;
 	const bool has_failed = service.stays_at_holder && service.shortfall > claim->shortfall && !service.awaits_agent;
@@ -66,11 +62,23 @@ static void begin_series(struct claim *claim)
 		claim->announce_at = mono_from_us(0);
 }
 
-static enum hold hold_of(const struct claim *claim, const struct election *e)
+enum hold claim_find_hold(const struct claim *claim, const struct election *e)
 {
+	if (claim->role != CLAIM_NO_ROLE)
+		return claim->role >= CLAIM_MUTED ? HOLD_FULL : HOLD_NONE;
 	if (claim->is_local && e->level != HELLO_OUT)
 		return HOLD_FULL;
 	return claim->has_keeper ? HOLD_NONE : election_hold(e, claim->hash, claim->edition);
+}
+
+void claim_set_role(struct claim *claim, struct election *e, enum claim_role role)
+{
+	if (claim->role == role)
+		return;
+	if (claim->role == CLAIM_MUTED)
+		begin_series(claim);
+	claim->role = (uint8_t)role;
+	e->recount_from = 0;
 }
 
 void claim_set_local(struct claim *claim, struct election *e, bool is_local)
@@ -101,7 +109,7 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 	for (struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
 		if (claim->edition == 0 || claim->edition < e->recount_from)
 			continue;
-		const enum hold hold = hold_of(claim, e);
+		const enum hold hold = claim_find_hold(claim, e);
 		if (hold != claim->hold) {
 			claim->is_urgent = hold == HOLD_FULL;
 			claim->steady_s = 0;
@@ -111,7 +119,8 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 			begin_series(claim);
 		if (hold == HOLD_FULL && claim->is_standby && claim->is_new) // neighbors may know the last holder already
 			claim->trial_ends = mono_earlier(claim->trial_ends, now);
-		claim->is_standby = hold == HOLD_NONE && e->level != HELLO_OUT;
+		if (claim->role != CLAIM_UNDECIDED)
+			claim->is_standby = hold == HOLD_NONE && e->level != HELLO_OUT;
 		claim->hold = (uint8_t)hold;
 	}
 	c->due = now;
@@ -229,13 +238,15 @@ static struct mono_time announcement_due(const struct claim *claim)
 {
 	if (claim->is_yielded)
 		return claim->is_conflict && claim->has_spoken ? claim->announce_at : never;
+	if (claim->role == CLAIM_MUTED)
+		return never;
 	if (claim->has_keeper && !claim->is_local)
 		return never;
 	if (claim->owes_assertion)
 		return mono_from_us(0);
 	if (claim->is_local && claim->n_announced == LAST_PAUSE) // the kernel would log each one as a conflict
 		return never;
-	return claim->hold == HOLD_FULL ? later(claim->announce_at, claim->trial_ends) : never;
+	return claim->hold == HOLD_FULL ? mono_later(claim->announce_at, claim->trial_ends) : never;
 }
 
 static bool has_probes_left(const struct claim *claim)
@@ -318,6 +329,6 @@ uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action
 		}
 		due = mono_earlier(due, mono_earlier(announcement_due(claim), probe_due(claim)));
 	}
-	c->due = later(due, mono_add_us(now, CLAIM_PAUSE_US));
+	c->due = mono_later(due, mono_add_us(now, CLAIM_PAUSE_US));
 	return n;
 }

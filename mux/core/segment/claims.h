@@ -35,6 +35,15 @@
 #define CLAIM_BURST 256
 #define CLAIM_PAUSE_US 20000 // between walks over the slots, unless a hold changes
 
+// What roles.h has decided. Without a role, election_hold decides.
+enum claim_role {
+	CLAIM_NO_ROLE,
+	CLAIM_UNDECIDED, // no mux is known to be active
+	CLAIM_STANDBY,
+	CLAIM_MUTED, // active, but it may be cut off, so it neither announces the VIP nor answers other machines
+	CLAIM_ACTIVE,
+};
+
 struct claim {
 	struct ip_addr vip;
 	uint64_t hash;
@@ -57,6 +66,8 @@ struct claim {
 	bool is_local : 1; // this mux's machine has the address on an interface, so the mux holds it
 	bool has_keeper : 1; // another mux's machine has it (keepers.h), so this mux does not
 	bool stays_at_holder : 1;
+	bool awaits_agent : 1;
+	uint8_t role; // enum claim_role
 	uint8_t hold; // enum hold
 	uint8_t shortfall; // enum shortfall
 	uint8_t tenure; // enum tenure
@@ -100,7 +111,11 @@ void claims_set_service(struct claims *c, uint32_t slot, struct vip_service serv
 // Carries out what has changed in the election.
 void claims_follow(struct claims *c, struct election *e, struct mono_time now);
 
-// Both take effect with the next claims_follow.
+// The hold that the next claims_follow gives the claim.
+enum hold claim_find_hold(const struct claim *claim, const struct election *e);
+
+// These take effect with the next claims_follow.
+void claim_set_role(struct claim *claim, struct election *e, enum claim_role role);
 void claim_set_local(struct claim *claim, struct election *e, bool is_local);
 void claim_set_keeper(struct claim *claim, struct election *e, const struct mac *keeper); // NULL: it has none
 
@@ -115,11 +130,6 @@ uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action
 
 uint32_t claims_count_held(const struct claims *c);
 uint32_t claims_count_unserved(const struct claims *c); // those with any shortfall
-
-static inline struct mono_time mono_earlier(struct mono_time a, struct mono_time b)
-{
-	return mono_is_before(a, b) ? a : b;
-}
 
 static inline bool claim_is_on_trial(const struct claim *claim, struct mono_time now)
 {

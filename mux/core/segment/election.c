@@ -50,6 +50,20 @@ enum hold election_hold(const struct election *e, uint64_t vip_hash, uint64_t ed
 	return hold;
 }
 
+const struct election_peer *election_find_superior(const struct election *e, uint64_t vip_hash, uint64_t edition)
+{
+	const struct election_peer *best = NULL;
+	uint32_t lowest = UINT32_MAX;
+	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
+		const uint32_t penalty = penalties_lookup(&p->last.penalties, vip_hash);
+		if (p->is_alive && edition <= p->edition && penalty < lowest && outranks(e, p, vip_hash)) {
+			best = p;
+			lowest = penalty;
+		}
+	}
+	return best;
+}
+
 static void recount(struct election *e, uint64_t from_edition)
 {
 	if (from_edition < e->recount_from)
@@ -155,6 +169,29 @@ static bool is_fresh(const struct election *e, const struct election_peer *p, co
 	return h->echo != p->last.echo ? h->echo > p->last.echo : h->stamp > p->last.stamp;
 }
 
+// A fresh hello is at most ELECTION_ECHO_US late, so a larger leap of the same process's stamps is our own pause.
+static void compare_clocks(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now)
+{
+	const uint64_t own_us = mono_elapsed_us(p->compared, now);
+	const bool is_same_process = h->has_bids && h->bids.process_id == p->last.bids.process_id;
+	const bool is_comparable = is_same_process && own_us < ELECTION_SILENT_US;
+	const bool has_leapt = is_comparable && h->stamp > p->compared_stamp + own_us + 2 * ELECTION_ECHO_US;
+	e->was_suspended |= has_leapt;
+	if (!is_comparable || has_leapt || own_us >= ELECTION_ECHO_US) {
+		p->compared = now;
+		p->compared_stamp = h->stamp;
+	}
+}
+
+static void compare_bids(struct election *e, const struct bids *a, const struct bids *b)
+{
+	if (!bids_have_same_roles(a, b))
+		doubt_all(e);
+	for (uint32_t i = 0; i < a->n && i < b->n; i++)
+		if (!bid_equal(&a->items[i], &b->items[i]) || a->items[i].offer != b->items[i].offer)
+			recount(e, 0);
+}
+
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now)
 {
 	const bool counts = is_fresh(e, p, h, now);
@@ -166,6 +203,7 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 	p->mac = h->mac;
 	p->has_mac = true;
 	p->knows_penalties = h->has_penalties;
+	p->knows_bids = h->knows_bids;
 	p->heard = now;
 	if (!counts)
 		return;
@@ -174,6 +212,8 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 		doubt_all(e);
 	if (h->seen_level != p->last.seen_level)
 		recount(e, 0);
+	compare_bids(e, &h->bids, &p->last.bids);
+	compare_clocks(e, p, h, now);
 	p->is_alive = true;
 	p->proved = now;
 	p->last = *h;
@@ -194,7 +234,7 @@ void election_expire(struct election *e, struct mono_time now)
 
 // ---- this mux ----
 
-static void on_new_rank(struct election *e)
+void election_greet_all(struct election *e)
 {
 	recount(e, 0);
 	for (uint32_t i = 0; i < e->n_peers; i++)
@@ -206,7 +246,7 @@ void election_set_level(struct election *e, enum hello_level level)
 	if (level == e->level)
 		return;
 	e->level = level;
-	on_new_rank(e);
+	election_greet_all(e);
 }
 
 void election_set_penalties(struct election *e, const struct penalties *wanted)
@@ -218,7 +258,7 @@ void election_set_penalties(struct election *e, const struct penalties *wanted)
 	if (penalties_equal(wanted, &e->penalties))
 		return;
 	e->penalties = *wanted;
-	on_new_rank(e);
+	election_greet_all(e);
 }
 
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now)
@@ -245,6 +285,8 @@ struct hello election_greet(const struct election *e, struct election_peer *p, s
 		                   .digest = e->digests[e->edition % ELECTION_EDITIONS],
 		                   .version = e->version,
 		                   .has_penalties = true,
+		                   .knows_bids = true,
+		                   .has_bids = p->knows_bids,
 		                   .penalties = p->knows_penalties ? e->penalties : PENALTIES_NEUTRAL };
 }
 

@@ -34,6 +34,7 @@ struct election_peer {
 	bool has_mac;
 	bool is_alive;
 	bool knows_penalties;
+	bool knows_bids;
 	bool is_ahead; // it has a newer configuration, with VIPs that we cannot tell
 	uint8_t n_returns;
 	struct hello last; // that counted
@@ -42,6 +43,8 @@ struct election_peer {
 	struct mono_time heard; // any signed hello
 	struct mono_time proved; // the last one that counted
 	struct mono_time agreed; // the last one with a known digest
+	struct mono_time compared; // when its stamp was `compared_stamp`
+	uint64_t compared_stamp;
 	struct mono_time greet_at;
 	struct mono_time resolve_at; // when the segment may ask for its MAC again
 };
@@ -56,7 +59,8 @@ struct election {
 	uint64_t edition; // numbers our sets of VIPs, from 1
 	uint64_t digests[ELECTION_EDITIONS];
 	uint64_t n_lost;
-	// The owner acts on these two, and clears them.
+	// The owner acts on these three, and clears them.
+	bool was_suspended; // a peer's clock has run on while ours stood still
 	uint64_t
 		recount_from; // election_hold may have changed for VIPs of this edition or a later one; UINT64_MAX: for none
 	bool
@@ -76,6 +80,8 @@ bool election_is_heard_by(const struct election *e, const struct mac *mac, struc
 uint32_t election_count_alive(const struct election *e);
 
 void election_set_level(struct election *e, enum hello_level level);
+
+void election_greet_all(struct election *e); // at the next step
 
 // They count only while all live peers know penalties. An older one ranks without them, so three muxes could each
 // leave a VIP to the next.
@@ -101,3 +107,16 @@ uint64_t election_hash(const struct ip_addr *addr);
 
 // `edition` is the first one that had the VIP.
 enum hold election_hold(const struct election *e, uint64_t vip_hash, uint64_t edition);
+
+// The live peer with the lowest penalty among those that take the VIP from this mux, or NULL.
+const struct election_peer *election_find_superior(const struct election *e, uint64_t vip_hash, uint64_t edition);
+
+static inline struct mono_time mono_earlier(struct mono_time a, struct mono_time b)
+{
+	return mono_is_before(a, b) ? a : b;
+}
+
+static inline struct mono_time mono_later(struct mono_time a, struct mono_time b)
+{
+	return mono_is_before(a, b) ? b : a;
+}

@@ -33,7 +33,26 @@ _Static_assert(sizeof(struct hello_wire) == HELLO_BYTES, "a hello on the wire");
 // The trailer has the usual penalty, the number of listed ones, the list, and a tag over all that precedes it.
 enum { AT_USUAL = HELLO_BYTES, AT_COUNT, AT_LIST, TAG_BYTES = sizeof(uint64_t) };
 
-_Static_assert(AT_LIST + sizeof(be32) * PENALTIES_LISTED_MAX + TAG_BYTES == HELLO_BYTES_MAX, "the longest hello");
+struct bids_wire { // the bids and a tag follow
+	be32 boot_id;
+	be32 process_id;
+	uint8_t is_drained;
+	uint8_t n;
+} PACKED;
+
+struct bid_wire {
+	be32 tag;
+	be32 age_ms;
+	uint8_t flags;
+	uint8_t values; // two bits each, from the lowest: shortfall, contact, offer
+} PACKED;
+
+enum { SHORT_TAG_BYTES = 4, BIDS_BYTES_MAX = sizeof(struct bids_wire) + VIP_ROLES_MAX * sizeof(struct bid_wire) };
+
+_Static_assert(AT_LIST + sizeof(be32) * PENALTIES_LISTED_MAX + TAG_BYTES + SHORT_TAG_BYTES + BIDS_BYTES_MAX +
+                       TAG_BYTES ==
+                   HELLO_BYTES_MAX,
+               "the longest hello");
 
 static uint64_t tag_of(const void *bytes, size_t n_bytes, const struct cluster_key *key)
 {
@@ -65,6 +84,61 @@ static bool read_trailer(const uint8_t *hello, uint32_t n_bytes, const struct cl
 	p->n = hello[AT_COUNT];
 	for (uint32_t i = 0; i < p->n; i++)
 		p->listed[i] = be32_to(load32(hello + AT_LIST + i * sizeof(be32)));
+	return true;
+}
+
+// `at` is the end of the penalties. Returns the length of the whole hello.
+static uint32_t write_bids(const struct hello *h, const struct cluster_key *key, uint8_t *hello, uint32_t at)
+{
+	store32(hello + at, (uint32_t)tag_of(hello, at, key));
+	at += SHORT_TAG_BYTES;
+	if (!h->has_bids)
+		return at;
+	const struct bids *b = &h->bids;
+	const struct bids_wire head = { be32_from(b->boot_id), be32_from(b->process_id), b->is_drained, b->n };
+	memcpy(hello + at, &head, sizeof head);
+	at += sizeof head;
+	for (const struct bid *bid = b->items; bid < b->items + b->n; bid++) {
+		const struct bid_wire w = { be32_from(bid->tag), be32_from(bid->age_ms), bid->flags,
+			                        (uint8_t)(bid->shortfall | bid->contact << 2 | bid->offer << 4) };
+		memcpy(hello + at, &w, sizeof w);
+		at += sizeof w;
+	}
+	store64(hello + at, tag_of(hello, at, key));
+	return at + TAG_BYTES;
+}
+
+static bool read_bids(const uint8_t *hello, uint32_t n_bytes, const struct cluster_key *key, struct hello *h)
+{
+	struct bids_wire head;
+	struct bid_wire w;
+	size_t at = AT_LIST + h->penalties.n * sizeof(be32) + TAG_BYTES;
+	if (n_bytes <= at)
+		return true;
+	if (n_bytes < at + SHORT_TAG_BYTES || load32(hello + at) != (uint32_t)tag_of(hello, at, key))
+		return false;
+	at += SHORT_TAG_BYTES;
+	h->knows_bids = true;
+	if (n_bytes < at + sizeof head)
+		return n_bytes == at;
+	memcpy(&head, hello + at, sizeof head);
+	at += sizeof head;
+	const size_t end = at + head.n * sizeof w;
+	if (head.n > VIP_ROLES_MAX || n_bytes < end + TAG_BYTES || load64(hello + end) != tag_of(hello, end, key))
+		return false;
+	h->has_bids = true;
+	h->bids.boot_id = be32_to(head.boot_id);
+	h->bids.process_id = be32_to(head.process_id);
+	h->bids.is_drained = (head.is_drained & 1) != 0;
+	for (; at < end; at += sizeof w) {
+		memcpy(&w, hello + at, sizeof w);
+		h->bids.items[h->bids.n++] = (struct bid){ .tag = be32_to(w.tag),
+			                                       .age_ms = be32_to(w.age_ms),
+			                                       .flags = w.flags,
+			                                       .shortfall = w.values & 3,
+			                                       .contact = w.values >> 2 & 3,
+			                                       .offer = w.values >> 4 & 3 };
+	}
 	return true;
 }
 
@@ -120,7 +194,9 @@ uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct c
 	const uint32_t l4_off = ETH_BYTES + (is_ip4 ? IP4_BYTES : IP6_BYTES);
 	uint8_t *hello = frame + l4_off + sizeof(struct udp_header);
 	memcpy(hello, &w, sizeof w);
-	const uint32_t n_bytes = h->has_penalties ? write_trailer(&h->penalties, key, hello) : HELLO_BYTES;
+	uint32_t n_bytes = h->has_penalties ? write_trailer(&h->penalties, key, hello) : HELLO_BYTES;
+	if (h->has_penalties && h->knows_bids)
+		n_bytes = write_bids(h, key, hello, n_bytes);
 	const uint16_t udp_bytes = (uint16_t)(sizeof(struct udp_header) + n_bytes);
 	struct udp_header udp = { .src_port = be16_from(HELLO_PORT),
 		                      .dst_port = be16_from(HELLO_PORT),
@@ -164,5 +240,5 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
 		                         .version = __builtin_bswap64(w.version),
 		                         .has_penalties = has_penalties,
 		                         .penalties = penalties };
-	return true;
+	return read_bids(frame + start, end - start, key, ret_hello);
 }

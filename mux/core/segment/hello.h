@@ -2,18 +2,20 @@
 //
 // It is signed with a key that is derived from the cluster's. Where ownership is enforced, agents cannot derive it.
 // The penalties follow in a trailer with a signature of its own. Muxes before 0.5.0 ignore a trailer that lists no VIP,
-// but have no room for a longer one.
+// but have no room for a longer one. A short signature after it says that the sender knows bids, and still fits into
+// the frames of those releases and of 0.5.0. The signed bids follow only for a receiver that has said so.
 // Pure. Fuzz target: tests/fuzz/fuzz_segment.c.
 #pragma once
 
 #include "common/model/cluster_keys.h"
 #include "common/model/ip_addr.h"
 #include "common/packet/parse.h"
+#include "mux/core/segment/bids.h"
 #include "mux/core/segment/penalties.h"
 
 #define HELLO_PORT 7405
 #define HELLO_BYTES 96 // without the trailer
-#define HELLO_BYTES_MAX (HELLO_BYTES + 10 + 4 * PENALTIES_LISTED_MAX)
+#define HELLO_BYTES_MAX (HELLO_BYTES + 10 + 4 * PENALTIES_LISTED_MAX + 22 + 10 * VIP_ROLES_MAX)
 
 // How much a mux wants to hold VIPs. A higher level wins whatever the hashes are.
 enum hello_level { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };
@@ -31,6 +33,9 @@ struct hello {
 	uint64_t version; // of its configuration
 	bool has_penalties; // false: the hello has no trailer, and decodes with PENALTIES_NEUTRAL
 	struct penalties penalties;
+	bool knows_bids; // needs has_penalties
+	bool has_bids; // needs knows_bids
+	struct bids bids;
 };
 
 static inline bool hello_has_port(const struct parsed *p)

@@ -48,6 +48,8 @@ static bool count_second(struct claims *c, const struct election *e)
 		has_any = true;
 		if (claim->steady_s < RANKING_TENURE_S)
 			claim->steady_s++;
+		if (claim->role != CLAIM_NO_ROLE)
+			continue;
 		const enum tenure next = next_tenure(e, claim);
 		c->has_new_ranks |= next != claim->tenure;
 		claim->tenure = (uint8_t)next;

@@ -1,7 +1,7 @@
 // Works out this mux's penalties (penalties.h). Its shortfall for a VIP counts first, and then its tenure.
 //
-// Only a VIP that stays at its holder has a tenure other than FRESH. Moving such a VIP can break its connections, so
-// it returns to a mux that was only restarted, but not to one that has failed:
+// Only a VIP that stays at its holder has a tenure other than FRESH. It decides only where roles.h cannot: beside a mux
+// of 0.5.0, which follows the same rules, and beyond VIP_ROLES_MAX.
 //
 //   FRESH ---- it holds the VIP, and all others stand by -------> ACTIVE
 //   FRESH ---- an ACTIVE mux holds it --------------------------> STANDBY

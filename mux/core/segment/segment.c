@@ -22,6 +22,11 @@ void segment_init(struct segment *s, const struct segment_config *config, struct
 	s->config = *config;
 	election_init(&s->election, &config->subnet.prefix.addr, config->random);
 	claims_init(&s->claims, now);
+	s->roles.claims = &s->claims;
+	s->roles.election = &s->election;
+	s->roles.sibling = config->sibling != NULL ? &config->sibling->roles : NULL;
+	s->roles.boot_id = config->boot_id;
+	s->roles.contact.witnesses[0].addr = config->router;
 }
 
 static bool is_ip4(const struct segment *s)
@@ -49,12 +54,15 @@ void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip
 void segment_commit(struct segment *s, const struct store *store, struct mono_time now)
 {
 	struct ip_addr peers[LIMIT_MUXES];
+	const char *own_name = "";
 	uint32_t n = 0;
 	for (uint32_t i = 0; s->claims.n > 0 && i < store->muxes.n && n < LIMIT_MUXES; i++) {
 		const struct node_info *mux = store_mux(store, i);
 		const struct ip_addr *addr = ip_addr_is_v4(&mux->addr) == is_ip4(s) ? &mux->addr : &mux->addr6;
 		if (!mux->is_revoked && announce_is_on_link(&s->config.subnet, addr) && !ip_addr_equal(addr, &s->election.addr))
 			peers[n++] = *addr;
+		if (ip_addr_equal(addr, &s->election.addr))
+			own_name = mux->name;
 	}
 	s->cluster_id = store->cluster.cluster_id;
 	s->keys = store->keys;
@@ -63,6 +71,7 @@ void segment_commit(struct segment *s, const struct store *store, struct mono_ti
 	if (s->has_new_vips)
 		election_set_digest(&s->election, s->claims.digest, now);
 	s->has_new_vips = false;
+	roles_configure(&s->roles, store, own_name, now);
 }
 
 // The slots may be ahead of the claims during an update.
@@ -105,6 +114,32 @@ bool segment_is_active(const struct segment *s, const struct ip_addr *vip)
 	return slot != VIP_SLOT_NONE && s->claims.items[slot].tenure == TENURE_ACTIVE;
 }
 
+bool segment_is_standby(const struct segment *s, const struct ip_addr *vip)
+{
+	const struct role *role = roles_lookup(&s->roles, vip);
+	return role != NULL && !role->is_active && role->has_active_peer;
+}
+
+bool segment_is_passive(const struct segment *s, const struct ip_addr *vip)
+{
+	const struct role *role = roles_lookup(&s->roles, vip);
+	return role != NULL && role->is_passive;
+}
+
+bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_move *ret_move)
+{
+	for (struct role *role = s->roles.items; role < s->roles.items + s->roles.n; role++) {
+		if (role->succession.move.cause == MOVED_NOT)
+			continue;
+		*ret_vip = role->vip;
+		*ret_move = role->succession.move;
+		role->succession.move.cause = MOVED_NOT;
+		s->counters.moves++;
+		return true;
+	}
+	return false;
+}
+
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now)
 {
 	const uint32_t slot = slot_of(s, vip);
@@ -136,6 +171,7 @@ static bool send_about(struct segment *s, const struct ip_addr *addr, const uint
 struct sender {
 	struct mac mac;
 	bool is_mux;
+	bool is_own; // this mux or its machine
 	bool is_peers_machine; // the frame has another mux's MAC address, but no mark
 	enum claim_frame frame;
 };
@@ -149,6 +185,7 @@ static struct sender sender_of(const struct segment *s, const uint8_t *frame, ui
 	const bool is_marked = (word & FLOW_LABEL_MASK & ~MARK_FRAME_MASK) == mark_of(s, mac);
 	return (struct sender){ .mac = *mac,
 		                    .is_mux = is_own || is_peer || is_marked,
+		                    .is_own = is_own,
 		                    .is_peers_machine = is_peer && !is_marked,
 		                    .frame = is_marked ? word & MARK_FRAME_MASK : UNREMARKABLE };
 }
@@ -159,6 +196,32 @@ static struct sender sender_of(const struct segment *s, const uint8_t *frame, ui
 static bool defends(const struct segment *s, const struct ip_addr *vip, const struct sender *from, struct mono_time now)
 {
 	return is_local(s, vip) || (!from->is_mux && !segment_is_probing(s, vip, now));
+}
+
+// After a pause, requests may be waiting while the roles are still those from before.
+static bool answers_for(const struct segment *s, const struct ip_addr *vip, const struct sender *from,
+                        struct mono_time now)
+{
+	if (!segment_holds(s, vip))
+		return false;
+	const enum claim_role role = s->claims.items[slot_of(s, vip)].role;
+	if (role == CLAIM_NO_ROLE || from->is_own)
+		return true;
+	return role == CLAIM_ACTIVE && mono_elapsed_us(s->roles.contact.stepped, now) < CONTACT_GAP_US;
+}
+
+// A machine that asks for a VIP can later tell us whether clients reach us.
+static void note_client(struct segment *s, const struct ip_addr *vip, const struct ip_addr *client,
+                        const struct sender *from, struct mono_time now)
+{
+	if (from->is_own || slot_of(s, vip) == VIP_SLOT_NONE)
+		return;
+	contact_on_frame(&s->roles.contact, CONTACT_NONE, now);
+	if (s->roles.sibling != NULL) // the VIP's anchor may be there
+		contact_on_frame(&s->roles.sibling->contact, CONTACT_NONE, now);
+	const bool is_neighbor = announce_is_on_link(&s->config.subnet, client) || ip_addr_is_link_local6(client);
+	if (is_neighbor && !from->is_mux && slot_of(s, client) == VIP_SLOT_NONE)
+		contact_add_witness(&s->roles.contact, client, &from->mac);
 }
 
 static void send_answer(struct segment *s, const struct ip_addr *vip, const uint8_t *frame, uint32_t len)
@@ -216,7 +279,11 @@ static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct
 	note_owner(s, &sender, &from, now);
 	note_keeper(s, &sender, &from, arp.sender_ip == arp.target_ip, now);
 	note_mux(s, &target, &from, now);
-	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || !segment_holds(s, &target) ||
+	if (arp.operation == ARP_REQUEST)
+		note_client(s, &target, &sender, &from, now);
+	else if (ip_addr_equal(&target, &s->election.addr))
+		contact_on_answer(&s->roles.contact, &sender, &from.mac, now);
+	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || !answers_for(s, &target, &from, now) ||
 	    (arp.sender_ip == 0 && !defends(s, &target, &from, now)))
 		return;
 	memcpy(reply, frame, sizeof reply);
@@ -228,6 +295,7 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 {
 	struct nd_info nd;
 	struct ip_addr target;
+	struct ip_addr source;
 	uint8_t reply[ND_ADVERTISEMENT_BYTES];
 	if (nd_parse(frame, p, &nd) != DROP_NONE)
 		return;
@@ -239,7 +307,12 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 		note_owner(s, &target, &from, now);
 		note_keeper(s, &target, &from, !nd.is_solicited, now);
 	}
-	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || !segment_holds(s, &target) ||
+	memcpy(source.bytes, nd.src, sizeof source.bytes);
+	if (nd.type == ICMP6_NEIGHBOR_SOLICITATION)
+		note_client(s, &target, &source, &from, now);
+	else if (nd.is_solicited)
+		contact_on_answer(&s->roles.contact, &target, mac, now);
+	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || !answers_for(s, &target, &from, now) ||
 	    (ip6_is_unspecified(nd.src) && !defends(s, &target, &from, now)))
 		return;
 	// RFC 4429 section 3.3: while an address is probed, its answers must not override those of an owner.
@@ -258,6 +331,15 @@ static void on_hello(struct segment *s, const uint8_t *frame, const struct parse
 		return;
 	}
 	election_on_hello(&s->election, peer, &h, now);
+	if (peer->is_alive && peer->proved.us == now.us)
+		contact_on_frame(&s->roles.contact, CONTACT_NEIGHBOR, now);
+	if (s->election.was_suspended) {
+		contact_on_suspension(&s->roles.contact, now);
+		if (s->roles.sibling != NULL)
+			contact_on_suspension(&s->roles.sibling->contact, now);
+		election_greet_all(&s->election);
+	}
+	s->election.was_suspended = false;
 }
 
 void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)
@@ -332,6 +414,7 @@ static void greet(struct segment *s, struct election_peer *peer, struct mono_tim
 	const struct mac *next_hop = s->config.next_hop;
 	struct hello h = election_greet(&s->election, peer, now);
 	h.mac = s->config.mac;
+	roles_fill_bids(&s->roles, &peer->addr, now, &h.bids);
 	if (next_hop == NULL && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
 		peer->resolve_at = mono_add_us(now, RESOLVE_US);
 		ask(s, &s->election.addr, &peer->addr, UNREMARKABLE);
@@ -375,6 +458,27 @@ static struct mono_time step_keepers(struct segment *s, struct mono_time now)
 	return due;
 }
 
+static void poll_witness(struct segment *s, const struct witness *w)
+{
+	uint8_t frame[ND_SOLICITATION_BYTES];
+	const struct mac *to = w->has_mac ? &w->mac : NULL;
+	if (is_ip4(s))
+		arp_write_request(frame, &s->config.mac, ip_addr_to_v4(&s->election.addr), ip_addr_to_v4(&w->addr), to);
+	else
+		nd_write_solicitation(frame, &s->config.mac, s->election.addr.bytes, w->addr.bytes, to);
+	(void)send_about(s, &w->addr, frame, is_ip4(s) ? ARP_FRAME_BYTES : sizeof frame, UNREMARKABLE);
+}
+
+static void step_contact(struct segment *s, struct mono_time now)
+{
+	struct contact *c = &s->roles.contact;
+	const uint32_t n_missing = s->election.n_peers - election_count_alive(&s->election);
+	const uint32_t n_polls = contact_step(c, n_missing, s->roles.n > 0, now);
+	for (const struct witness *w = c->witnesses; w < c->witnesses + n_polls; w++)
+		if (!ip_addr_is_unspecified(&w->addr))
+			poll_witness(s, w);
+}
+
 struct mono_time segment_step(struct segment *s, struct mono_time now)
 {
 	struct claim_action actions[CLAIM_BURST];
@@ -384,6 +488,8 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 	election_expire(e, now);
 	const struct mono_time keepers_due = step_keepers(s, now);
 	const struct mono_time ranking_due = ranking_step(&s->claims, e, now);
+	step_contact(s, now);
+	const struct mono_time ranks_due = mono_earlier(ranking_due, roles_step(&s->roles, now));
 	claims_follow(&s->claims, e, now);
 	for (uint32_t i = 0; i < e->n_peers; i++)
 		if (!mono_is_before(now, e->peers[i].greet_at))
@@ -398,5 +504,5 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 		else
 			announce(s, &actions[i].vip, actions[i].frame);
 	}
-	return mono_earlier(mono_earlier(election_due(e), s->claims.due), mono_earlier(keepers_due, ranking_due));
+	return mono_earlier(mono_earlier(election_due(e), s->claims.due), mono_earlier(keepers_due, ranks_due));
 }

@@ -1,11 +1,12 @@
 // Announces VIPs on the uplink's subnet of one address family: frames and time come in, frames go out (docs/internals/segment.md).
 //
-// election.h says which VIPs this mux holds, and claims.h when it announces them. A segment without VIPs sends nothing.
+// election.h and roles.h say which VIPs this mux holds, and claims.h when it announces them. A segment without VIPs sends nothing.
 // Pure; one owner. Memory: 4 MB, of which only the slots in use are touched.
 #pragma once
 
 #include "mux/core/segment/claims.h"
 #include "mux/core/segment/keepers.h"
+#include "mux/core/segment/roles.h"
 #include "mux/core/segment/segment_ring.h"
 
 struct segment_config {
@@ -13,6 +14,9 @@ struct segment_config {
 	struct mac mac;
 	const struct mac *next_hop; // takes all hellos; NULL: the segment resolves its peers itself
 	uint64_t random;
+	uint32_t boot_id; // the same after a restart of the mux, and another after a reboot; not 0
+	struct ip_addr router; // unspecified: it has none of this family
+	struct segment *sibling; // of the other address family, or NULL
 	const struct cluster_settings *settings;
 	const struct vip_slots *slots;
 	struct segment_ring *out;
@@ -35,6 +39,7 @@ struct segment {
 	struct election election;
 	struct claims claims;
 	struct keepers keepers;
+	struct roles roles;
 };
 
 // `s` is all 0. It borrows what the configuration points to.
@@ -44,7 +49,7 @@ void segment_init(struct segment *s, const struct segment_config *config, struct
 // `is_new`: it has not been in service, so it is announced only after all probes of RFC 5227.
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new);
 
-// Ends a series of segment_set_vip, and takes the keys and the other muxes from the store.
+// Ends a series of segment_set_vip and claims_set_service, and takes the keys and the other muxes from the store.
 void segment_commit(struct segment *s, const struct store *store, struct mono_time now);
 
 // Says which VIPs the mux's machine has on an interface. Call it again after a commit.
@@ -58,6 +63,14 @@ struct mono_time segment_step(struct segment *s, struct mono_time now);
 
 bool segment_holds(const struct segment *s, const struct ip_addr *vip);
 bool segment_is_active(const struct segment *s, const struct ip_addr *vip); // by its tenure (ranking.h)
+
+// A live peer is active for the VIP, and this mux is not. It is passive, too, if that peer has backends of its own and
+// does not merely cover for a restart.
+bool segment_is_standby(const struct segment *s, const struct ip_addr *vip);
+bool segment_is_passive(const struct segment *s, const struct ip_addr *vip);
+
+// Takes a change of the active server that this mux has to report. False: there is none. Call it after each step.
+bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_move *ret_move);
 
 // True until the VIP may be announced.
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now);

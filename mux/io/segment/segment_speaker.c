@@ -1,15 +1,18 @@
 #include "mux/io/segment/segment_speaker.h"
 
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/io/boot_id.h"
 #include "common/io/long_work.h"
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/sharing/shared_uplink.h"
 #include "common/io/uplink/node_groups.h"
+#include "mux/io/segment/move_reports.h"
 
 #define REVIEW_MS 1000
 
@@ -22,6 +25,7 @@ struct segment_speaker {
 	uint32_t overlaps_version; // that the segments know
 	struct segment_port port;
 	struct node_groups groups;
+	struct move_reports moves;
 	struct segment segments[2];
 };
 
@@ -66,6 +70,8 @@ static void step(struct segment_speaker *s)
 	}
 	if (segment_ring_room(&s->port.out) < SEGMENT_RING_FRAMES)
 		dpdk_poller_wake(&s->parts.workers->loops[0]->poller);
+	for (int i = 0; i < 2; i++)
+		move_reports_collect(&s->moves, &s->segments[i]);
 	uv_timer_start(&s->step, on_step, wait_us / 1000 + 1, 0);
 }
 
@@ -139,6 +145,7 @@ static void on_review(uv_timer_t *timer)
 	struct segment_speaker *s = timer->data;
 	review_conflicts(s);
 	review_groups(s);
+	move_reports_on_second(&s->moves);
 	if (has_vips(s))
 		periodic_schedule(timer, on_review, REVIEW_MS);
 }
@@ -186,6 +193,19 @@ void segment_speaker_set_state(struct segment_speaker *s, enum node_state state)
 	step(s);
 }
 
+void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader)
+{
+	move_reports_set_leader(&s->moves, has_leader);
+}
+
+void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request)
+{
+	const struct node_info *to = store_lookup_mux(s->parts.store, request->to);
+	struct roles *roles = &s->segments[!ip_addr_is_v4(&request->vip)].roles;
+	if (to != NULL && !roles_hand_over(roles, &request->vip, &to->addr, now_of_clock()))
+		(void)roles_hand_over(roles, &request->vip, &to->addr6, now_of_clock());
+}
+
 bool segment_speaker_needs_drain(const struct segment_speaker *s)
 {
 	for (int i = 0; i < 2; i++) {
@@ -204,6 +224,19 @@ const struct segment *segment_speaker_segments(const struct segment_speaker *s)
 
 // ---- life ----
 
+// A container that reboots keeps the kernel's boot ID, but gets another network namespace. Linux 5.14 can tell that.
+static uint32_t read_boot_id(void)
+{
+	enum { NETNS_COOKIE = 71 }; // SO_NETNS_COOKIE, which older headers lack
+	uint64_t cookie = 0;
+	const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0) {
+		(void)getsockopt(fd, SOL_SOCKET, NETNS_COOKIE, &cookie, &(socklen_t){ sizeof cookie });
+		close(fd);
+	}
+	return (uint32_t)hash_mix64(boot_id_hash() + cookie) | 1;
+}
+
 static void init_segment(struct segment_speaker *s, bool is_ip6, uint64_t random)
 {
 	static const struct mac kernel = { { SHARED_NEXT_HOP } };
@@ -212,11 +245,15 @@ static void init_segment(struct segment_speaker *s, bool is_ip6, uint64_t random
 	struct segment_config config = { .mac = s->parts.workers->loops[0]->worker.settings.mac,
 		                             .next_hop = node->uplink_is_shared ? &kernel : NULL,
 		                             .random = random,
+		                             .boot_id = read_boot_id(),
+		                             .sibling = &s->segments[!is_ip6],
 		                             .settings = &s->parts.store->settings,
 		                             .slots = s->parts.slots,
 		                             .out = &s->port.out };
 	if (address != NULL && node->n_links == 0) // routed links have no segment
 		config.subnet = (struct optional_prefix){ .prefix = *address, .is_set = true };
+	if (node_config_gateway(node, is_ip6) != NULL)
+		config.router = *node_config_gateway(node, is_ip6);
 	segment_init(&s->segments[is_ip6], &config, now_of_clock());
 }
 
@@ -228,6 +265,8 @@ int segment_speaker_create(uv_loop_t *loop, const struct segment_speaker_parts *
 	if (s == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	s->parts = *parts;
+	s->moves.troubles = parts->troubles;
+	s->moves.store = parts->store;
 	s->port.wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	int code = s->port.wake_fd < 0 ? -errno : uv_random(NULL, NULL, &random, sizeof random, 0, NULL);
 	if (code == 0)

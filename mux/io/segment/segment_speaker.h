@@ -39,6 +39,10 @@ void segment_speaker_set_service(struct segment_speaker *s, uint32_t slot, struc
 void segment_speaker_commit(struct segment_speaker *s);
 
 void segment_speaker_set_state(struct segment_speaker *s, enum node_state state);
+void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader);
+
+// As roles_hand_over. The requester learns the result from the muxes' statuses.
+void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request);
 
 // Should a stopping mux wait until neighbors send their packets elsewhere? Not if it holds a VIP that stays at its
 // holder, because behind a filter that VIP's connections pause until the mux is back.

@@ -67,9 +67,14 @@ void lan_destroy(struct lan *l)
 	free(l);
 }
 
+static struct mono_time clock_of(const struct lan *l, uint32_t mux)
+{
+	return mono_from_us(l->now.us - l->muxes[mux].lag_us);
+}
+
 static void step(struct lan *l, uint32_t mux)
 {
-	l->muxes[mux].due = segment_step(l->muxes[mux].segment, l->now);
+	l->muxes[mux].due = mono_add_us(segment_step(l->muxes[mux].segment, clock_of(l, mux)), l->muxes[mux].lag_us);
 }
 
 void lan_start(struct lan *l, uint32_t mux)
@@ -78,12 +83,15 @@ void lan_start(struct lan *l, uint32_t mux)
 	const struct segment_config config = { .subnet = { { addr_of(l, mux), l->is_ip6 ? 64 : 16 }, true },
 		                                   .mac = mac_of(mux),
 		                                   .random = (uint64_t)rand_r(&l->seed) << 33,
+		                                   .boot_id = m->n_reboots + 1,
+		                                   .router = l->has_router ? addr_of(l, NEIGHBOR) : (struct ip_addr){ { 0 } },
 		                                   .settings = &m->store.settings,
 		                                   .slots = &l->slots,
 		                                   .out = &m->out };
 	free(m->segment);
 	m->segment = calloc(1, sizeof *m->segment);
 	m->is_up = true;
+	m->lag_us = 0;
 	segment_init(m->segment, &config, l->now);
 	for (uint32_t i = 0; i < l->n_vips; i++)
 		segment_set_vip(m->segment, i, &l->slots.slots[i].vip, false);
@@ -99,7 +107,7 @@ void lan_set_local(struct lan *l, uint32_t mux, bool has_vip)
 
 void lan_commit(struct lan *l, uint32_t mux)
 {
-	segment_commit(l->muxes[mux].segment, &l->muxes[mux].store, l->now);
+	segment_commit(l->muxes[mux].segment, &l->muxes[mux].store, clock_of(l, mux));
 	segment_set_local(l->muxes[mux].segment, &l->slots.slots[0].vip, l->muxes[mux].has_vip);
 	step(l, mux);
 }
@@ -131,9 +139,9 @@ void lan_create_vip(struct lan *l, uint32_t vip)
 
 void lan_deliver(struct lan *l, uint32_t mux, const struct segment_frame *frame)
 {
-	if (!l->muxes[mux].is_up)
+	if (!l->muxes[mux].is_up || l->muxes[mux].is_cut || l->muxes[mux].is_paused)
 		return;
-	segment_on_frame(l->muxes[mux].segment, frame->data, frame->len, l->now);
+	segment_on_frame(l->muxes[mux].segment, frame->data, frame->len, clock_of(l, mux));
 	step(l, mux);
 }
 
@@ -183,12 +191,14 @@ static void answer(struct lan *l, uint32_t machine, uint32_t asker, struct segme
 	lan_deliver(l, asker, &f);
 }
 
-// 0.4.0 has room for frames of 188 bytes. IPv6 has no header checksum that would need a correction.
-static void deliver_without_trailer(struct lan *l, uint32_t to, struct segment_frame f)
+// Older muxes have room for shorter frames. IPv6 has no header checksum that would need a correction.
+static void deliver_as_of_old(struct lan *l, uint32_t to, struct segment_frame f, bool has_penalties)
 {
-	if (!l->is_ip6 || f.len > 188)
-		abort();
-	const uint16_t n_bytes = sizeof(struct udp_header) + HELLO_BYTES;
+	if (!l->is_ip6 || f.len > (has_penalties ? 428 : 188))
+		return;
+	uint16_t n_bytes = sizeof(struct udp_header) + HELLO_BYTES;
+	if (has_penalties)
+		n_bytes += (uint16_t)(10 + 4 * f.data[ETH_BYTES + IP6_BYTES + n_bytes + 1]);
 	((struct ip6_header *)(f.data + ETH_BYTES))->payload_length = be16_from(n_bytes);
 	((struct udp_header *)(f.data + ETH_BYTES + IP6_BYTES))->length = be16_from(n_bytes);
 	lan_deliver(l, to, &f);
@@ -204,11 +214,15 @@ static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 	if (slot != VIP_SLOT_NONE && (is_to_all || f->data[5] == NEIGHBOR)) {
 		l->cache[slot] = (int8_t)s.mac.bytes[5];
 		l->n_answers++;
+		l->muxes[from].n_claims++;
 		l->is_override = s.nd.is_override;
 	}
 	CHECK(f->data[11] == from);
 	l->n_announcements += slot == 0 && is_to_all && s.mac.bytes[5] == from;
 	l->n_probes += vip_slots_lookup(&l->slots, &s.asked) == 0;
+	const struct ip_addr neighbor = addr_of(l, NEIGHBOR);
+	if (ip_addr_equal(&s.asked, &neighbor))
+		answer(l, NEIGHBOR, from, *f, &s);
 	if (l->has_squatter && vip_slots_lookup(&l->slots, &s.asked) == 0)
 		answer(l, LAN_SQUATTER, from, *f, &s);
 	for (uint32_t to = 0; to < l->n_muxes; to++) {
@@ -216,7 +230,11 @@ static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 		if (to == from || !(is_to_all || f->data[5] == to) || rand_r(&l->seed) % 100 < l->loss_percent[from][to])
 			continue;
 		if (is_hello && (l->muxes[from].is_old || l->muxes[to].is_old)) {
-			deliver_without_trailer(l, to, *f);
+			deliver_as_of_old(l, to, *f, false);
+			continue;
+		}
+		if (is_hello && (l->muxes[from].is_0_5_0 || l->muxes[to].is_0_5_0)) {
+			deliver_as_of_old(l, to, *f, true);
 			continue;
 		}
 		if (is_hello)
@@ -234,7 +252,7 @@ static void flush(struct lan *l)
 	struct segment_frame f;
 	for (uint32_t m = 0; m < l->n_muxes; m++)
 		while (segment_ring_take(&l->muxes[m].out, &f))
-			if (l->muxes[m].is_up)
+			if (l->muxes[m].is_up && !l->muxes[m].is_cut)
 				carry(l, m, &f);
 }
 
@@ -242,8 +260,11 @@ void lan_run(struct lan *l, uint32_t ms)
 {
 	for (uint32_t i = 0; i < ms; i++) {
 		l->now.us += 1000;
+		for (struct lan_mux *m = l->muxes; m < l->muxes + l->n_muxes; m++)
+			if (m->is_paused && m->has_stopped_clock)
+				m->lag_us += 1000;
 		for (uint32_t m = 0; m < l->n_muxes; m++)
-			if (l->muxes[m].is_up && !mono_is_before(l->now, l->muxes[m].due))
+			if (l->muxes[m].is_up && !l->muxes[m].is_paused && !mono_is_before(l->now, l->muxes[m].due))
 				step(l, m);
 		flush(l);
 	}

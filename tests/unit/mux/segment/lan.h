@@ -15,6 +15,13 @@ struct lan_mux {
 	struct mono_time due;
 	uint64_t n_sent;
 	bool has_vip; // its kernel answers for VIP 0, even while the mux is down
+	bool is_0_5_0; // it neither sends nor reads bids
+	bool is_cut; // off from the switch
+	bool is_paused;
+	bool has_stopped_clock; // while it is paused
+	uint64_t lag_us; // of its clock
+	uint32_t n_reboots;
+	uint32_t n_claims; // frames in which the neighbor heard it claim a VIP
 };
 
 struct lan {
@@ -33,6 +40,7 @@ struct lan {
 	uint32_t n_probes; // for VIP 0
 	uint32_t n_announcements; // of VIP 0, with a mux's MAC address
 	bool has_squatter; // a foreign machine answers probes for VIP 0
+	bool has_router; // muxes that start from now on take the neighbor for their router
 };
 
 // All muxes have just started.

@@ -56,7 +56,7 @@ START_TEST(beside_an_older_mux_all_rank_as_it_does)
 	lan_destroy(l);
 }
 
-// ---- tenure ----
+// ---- tenure, which decides for VIPs without a role ----
 
 static const struct vip_service serving = { .stays_at_holder = true };
 

@@ -1,0 +1,61 @@
+// A mux's bid for each VIP that stays at its holder, as its hellos carry them, and the order of two bids. Pure.
+#pragma once
+
+#include "common/model/routes/vip_role.h"
+
+#define BID_NEVER UINT32_MAX
+
+enum bid_flag {
+	BID_ACTIVE = 1,
+	BID_ABSTAINS = 2, // it will not take the VIP now, so nobody may wait for it
+	BID_HAS_ANCHOR = 4, // it is active for the first VIP of this one's service
+	BID_PREFERRED = 8,
+	BID_STEADY = 16, // it is preferred, and has been able to serve for ROLES_PREFER_US
+	BID_NEW = 32, // the VIP was just created, so being active means only that the update came here first
+	BID_AWAITS_AGENT = 64, // as in struct vip_service
+	BID_COVERS = 128, // it returns the VIP if the former holder turns out to have only restarted
+};
+
+// Why an active mux asks a hello's receiver to take the VIP.
+enum offer { OFFER_NONE, OFFER_OPERATOR, OFFER_PREFERRED, OFFER_RESTARTED };
+
+struct bid {
+	uint32_t tag; // the low half of election_hash
+	// With contact, the time since it became active. Without, the time since it last served. BID_NEVER: it has had
+	// no evidence of being connected since it became active.
+	uint32_t age_ms;
+	uint8_t flags;
+	uint8_t shortfall; // enum shortfall, of the whole service
+	uint8_t contact; // enum contact_grade
+	uint8_t offer; // enum offer
+};
+
+struct bids {
+	uint32_t boot_id;
+	uint32_t process_id;
+	bool is_drained; // by an operator
+	uint8_t n;
+	struct bid items[VIP_ROLES_MAX];
+};
+
+struct bidder {
+	struct bid bid;
+	uint8_t level; // enum hello_level
+	bool is_invited; // by an offer
+	uint64_t hash; // of the mux and the VIP
+};
+
+static inline bool bid_has(const struct bid *bid, enum bid_flag flag)
+{
+	return (bid->flags & flag) != 0;
+}
+
+// NULL: there is none. The search begins at `hint`.
+const struct bid *bids_lookup(const struct bids *bids, uint32_t tag, uint32_t hint);
+
+// These ignore ages and offers.
+bool bid_equal(const struct bid *a, const struct bid *b);
+bool bids_have_same_roles(const struct bids *a, const struct bids *b);
+
+// At most one of two muxes finds that it wins, even if each sees the other's age a little late.
+bool bidder_wins(const struct bidder *own, const struct bidder *other);

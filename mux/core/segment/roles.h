@@ -1,0 +1,64 @@
+// Decides whether this mux is active or stands by, for each VIP that stays at its holder (docs/internals/segment.md).
+//
+//   standby --- its bid beats those of all live peers ---> active
+//   active ---- another ACTIVE mux has a better bid -----> standby
+//
+// So the successor always comes first. The VIPs of one service share their shortfall, and follow their *anchor*: the
+// lowest address, IPv4 first. Each still has its own bids, so muxes that disagree on a service agree on one holder.
+// While a live peer has the VIP but no bid for it, as a mux before 0.6.0, the role follows election_hold.
+// Pure; one owner. Cost: a pass over the roles and the peers after each change, and one every ELECTION_HELLO_US.
+#pragma once
+
+#include "mux/core/segment/claims.h"
+#include "mux/core/segment/contact.h"
+#include "mux/core/segment/succession.h"
+
+#define ROLES_PREFER_US 10000000
+
+struct role {
+	struct claim *claim;
+	struct ip_addr vip;
+	uint64_t service_id;
+	bool is_preferred; // by this VIP's own document
+	bool names_preferred;
+	bool is_active;
+	bool has_active_peer;
+	bool is_passive; // that peer serves the VIP by itself, and will keep it
+	bool has_served; // since it became active
+	struct bid bid;
+	struct mono_time created;
+	struct mono_time active_since;
+	struct mono_time served_at;
+	struct mono_time able_since;
+	struct mono_time peer_active_at;
+	struct succession succession;
+};
+
+struct roles {
+	struct claims *claims;
+	struct election *election;
+	struct roles *sibling; // of the other address family, or NULL
+	struct contact contact;
+	uint32_t boot_id;
+	bool is_drained;
+	struct mono_time due;
+	uint32_t n_beyond; // VIPs for which the list has no room
+	uint32_t n;
+	struct role items[VIP_ROLES_MAX]; // the lowest addresses, ascending
+};
+
+// Brings the list up to date with the claims and the store. `own_name` is the mux's.
+void roles_configure(struct roles *r, const struct store *store, const char *own_name, struct mono_time now);
+
+const struct role *roles_lookup(const struct roles *r, const struct ip_addr *vip); // NULL: it has none
+
+// Call it before each claims_follow. Returns when it is due again.
+struct mono_time roles_step(struct roles *r, struct mono_time now);
+
+void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, struct mono_time now, struct bids *ret_bids);
+
+// Offers the VIP's whole service to a peer, once. The mux's own address ends its cover instead.
+// False: this mux is not active, or that is no peer in the anchor's address family.
+bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip_addr *peer, struct mono_time now);
+
+struct vip_role roles_describe(const struct roles *r, const struct role *role);

@@ -1,0 +1,73 @@
+// From whom this mux has taken a VIP and why, and to whom it offers the VIP (roles.h).
+//
+// A mux *covers* for a holder that may only be restarting, and returns the VIP to it, because behind a filter the open
+// connections survive only there. Pure.
+#pragma once
+
+#include "mux/core/segment/election.h"
+
+#define SUCCESSION_COVER_US 15000000
+#define SUCCESSION_OFFER_US 2000000 // an operator's offer lapses after this time
+
+enum move_cause {
+	MOVED_NOT,
+	MOVED_LOST,
+	MOVED_DRAINED,
+	MOVED_STOPPED,
+	MOVED_AGENT,
+	MOVED_BACKEND,
+	MOVED_OPERATOR,
+	MOVED_PREFERRED,
+	MOVED_RESTARTED,
+	MOVED_REUNITED,
+	MOVED_ELECTED,
+};
+
+struct role_move {
+	struct ip_addr from; // muxes
+	struct ip_addr to;
+	enum move_cause cause;
+};
+
+struct succession {
+	struct ip_addr former; // the peer that was last seen active; unspecified: none was
+	uint32_t boot_id; // its own then; 0: it sent no bids
+	uint32_t process_id;
+	bool former_covered;
+	bool is_apart; // the former holder has not been seen as a standby since it was lost
+	bool is_reported;
+	enum move_cause cause;
+	struct mono_time covers_until;
+	enum offer offer;
+	struct ip_addr offered_to;
+	struct mono_time offer_ends;
+	struct role_move move; // the owner reports it, and clears it
+};
+
+const char *move_cause_text(enum move_cause cause);
+
+// This mux stands by, and the peer is active. `bid` is NULL if it sends none.
+void succession_on_active_peer(struct succession *s, const struct election_peer *p, const struct bid *bid);
+
+void succession_on_takeover(struct succession *s, struct election *e, const struct bid *own, struct mono_time now);
+
+// A takeover counts as a move only once the mux knows that it is connected.
+void succession_confirm(struct succession *s, const struct election *e);
+
+void succession_on_step_down(struct succession *s, const struct election *e, const struct election_peer *winner);
+
+// Renews or ends the offer and the cover of an active mux. `preferred` is a peer with BID_STEADY, or NULL.
+void succession_step(struct succession *s, struct election *e, const struct bid *own,
+                     const struct election_peer *preferred, struct mono_time now);
+
+void succession_offer(struct succession *s, enum offer offer, const struct ip_addr *to, struct mono_time now);
+
+static inline bool succession_covers(const struct succession *s, struct mono_time now)
+{
+	return mono_is_before(now, s->covers_until);
+}
+
+static inline enum offer succession_offer_to(const struct succession *s, const struct ip_addr *peer)
+{
+	return ip_addr_equal(&s->offered_to, peer) ? s->offer : OFFER_NONE;
+}
