@@ -20,6 +20,7 @@ EXCEPTIONS = {
     "manager/documents/yaml_source.c": "libyaml's messages",
     "manager/documents/yaml_tree.c": "it finds the line of the path before the colon, which may quote any key",
     "manager/gateway/gateway.c": REPEATED,
+    "manager/io/services/vip_moves.c": REPEATED,
     "manager/kubernetes/api/answer.c": "the API server's message",
     "manager/kubernetes/core/objects/problem.c": REPEATED,
     "manager/kubernetes/core/sync/status.c": REPEATED,

@@ -86,6 +86,19 @@ enum mark_cause released_read_mark(const char *cause)
 	return skip_start(cause, HOST_STOPPED) != NULL ? MARK_CAUSE_STOPPED : MARK_CAUSE_OTHER;
 }
 
+// Replicas must agree on this, from SCHEMA_NAMES on.
+bool released_probe_was_declined(const char *cause)
+{
+	const char *failure = strrchr(cause, ':');
+	if (failure == NULL)
+		return false;
+	const char *number = skip_start(failure, ": status ");
+	if (number == NULL)
+		return strcmp(failure, ": NOT_SERVING") == 0;
+	const unsigned long status = strtoul(number, NULL, 10);
+	return status >= 200 && status != 500 && status != 502 && status != 504;
+}
+
 // ---- events and troubles ----
 
 // Copies the text up to the first of these characters.

@@ -45,6 +45,10 @@ enum mark_cause {
 
 enum mark_cause released_read_mark(const char *cause);
 
+// Has the service answered its probe with a deliberate no? That is gRPC's NOT_SERVING, or an HTTP status other than
+// 500, 502 and 504, which stand for a broken service.
+bool released_probe_was_declined(const char *cause);
+
 // ---- the causes of events and troubles ----
 
 #define VIP_BACK_IN "; back in " // a mux's overload has diverted or black-holed the VIP; the seconds follow

@@ -23,6 +23,7 @@ MAY_BE_NULL = {
     "vip.publish": "snat probe as_is tenant address pool network labels announce serve prefer sync_group on_failover self_source when_all_down replace",
     "vip.set": "serve prefer sync_group on_failover self_source",
     "vip.add_backend": "port weight",
+    "vip.move": "to",
     "grant.put": "who max_dips",
     "grant.set": "who max_dips",
     "token.create": "tenant roles ttl uses prefixes",  # without a tenant, it takes a certificate

@@ -4,6 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
+#include "common/model/released_texts.h"
 #include "common/packet/headers.h"
 
 void probes_init(struct probes *p, uint64_t seed)
@@ -128,6 +129,15 @@ static struct probe_target *find(struct probes *p, const struct probe_what *what
 	return NULL;
 }
 
+// The leader tells a declared standby from a dead service by the cause.
+static void report_again(struct probes *p, const struct probe_target *t)
+{
+	for (uint32_t i = 0; i < p->n_endpoints; i++)
+		if (&p->targets[p->endpoints[i].target] == t)
+			p->endpoints[i].is_told = false;
+	p->has_updates = true;
+}
+
 const struct probe_target *probes_on_result(struct probes *p, const struct probe_what *what, uint64_t attempt,
                                             enum probe_outcome outcome, const char *cause, struct mono_time now)
 {
@@ -139,6 +149,7 @@ const struct probe_target *probes_on_result(struct probes *p, const struct probe
 	due_queue_put(&p->queue, t->due, (uint32_t)(t - p->targets));
 	bool has_changed = false;
 	bool was_doubted = probe_health_is_doubted(&t->health);
+	const bool was_declined = released_probe_was_declined(t->health.cause);
 	switch (outcome) {
 	case PROBE_SUCCEEDED: has_changed = probe_health_on_success(&t->health, now); break;
 	case PROBE_FAILED: has_changed = probe_health_on_failure(&t->health, cause, now); break;
@@ -148,6 +159,8 @@ const struct probe_target *probes_on_result(struct probes *p, const struct probe
 		note_change(p, t);
 	else if (probe_health_is_doubted(&t->health) != was_doubted)
 		p->has_words = true;
+	if (!has_changed && released_probe_was_declined(t->health.cause) != was_declined)
+		report_again(p, t);
 	return has_changed ? t : NULL;
 }
 

@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "manager/api/facts/dip_health.h"
-#include "manager/core/state/generations.h"
+#include "manager/core/state/vip_health.h"
 #include "manager/documents/json_values.h"
 
 // An endpoint goes on remembering its oldest generation until drain_s after the next one began. 0: it has only one.
@@ -275,9 +275,10 @@ static json_t *make_verdict(const struct store *state, const struct vip_config *
 {
 	struct endpoint_verdict v;
 	const char *down = find_down(state, vip, e, &v);
-	return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "fit", v.n_fit, "drained", v.n_drained, "unhealthy",
+	const uint32_t n_standby = vip_health_count_standbys(state, vip, e);
+	return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:s?, s:o*}", "fit", v.n_fit, "drained", v.n_drained, "unhealthy",
 	                 v.n_unhealthy, "host_gone", v.n_gone, "detached", v.n_detached, "port_closed", v.n_closed,
-	                 "new_connections", down);
+	                 "new_connections", down, "standby", n_standby > 0 ? json_integer(n_standby) : NULL);
 }
 
 json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e)

@@ -4,6 +4,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
+#include "manager/api/facts/role_view.h"
 #include "manager/api/facts/route_view.h"
 #include "manager/api/status/servers.h"
 
@@ -85,6 +86,8 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 	json_t *notes = cluster_notes_make(facts->managers);
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
+	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
+		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
 	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)
 		return notes;
 	const char *server = find_server_without_manager(facts, leader);

@@ -9,7 +9,7 @@
 // "10.1.1.11 detached", "10.1.1.11 unhealthy since ...: tcp 8080: connection refused": the first DIP of the endpoint that gets nothing.
 // Returns its repair, or NULL for the usual one.
 static const char *describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
-                                 char *buf, size_t size)
+                                 bool skips_standbys, char *buf, size_t size)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char health[DIP_HEALTH_TEXT_BYTES];
@@ -21,6 +21,8 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, dip);
 		const char *word = dip_health_word(&h);
 		if (word == NULL || h.is_detached + (h.gone != NULL) + (h.closed != NULL) + (h.unhealthy != NULL) == 0)
+			continue;
+		if (skips_standbys && vip_health_is_standby(state, vip, e, dip))
 			continue;
 		if (n == 0 && h.gone != NULL)
 			repair = "the fault is with the DIP's host: see the finding about that host";
@@ -83,7 +85,9 @@ static int judge_endpoint(const struct status_facts *facts, const struct vip_con
 	char addr[IP_ADDR_TEXT_BYTES];
 	char dips[176];
 	const struct endpoint_verdict v = generations_verdict(state, vip, e);
-	if (endpoint_grade(&v) == GRADE_WHOLE)
+	const bool is_down = endpoint_grade(&v) == GRADE_DOWN;
+	const uint32_t n_unfit = (uint32_t)(v.n_dips - v.n_fit - v.n_drained) - vip_health_count_standbys(state, vip, e);
+	if (!is_down && n_unfit == 0)
 		return 0;
 	ip_addr_format(&vip->vip, addr);
 	(void)text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
@@ -92,12 +96,11 @@ static int judge_endpoint(const struct status_facts *facts, const struct vip_con
 		return findings_advise(
 			f, "add a DIP to the endpoint, or remove the endpoint",
 			findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "it has no DIPs: new connections are refused"));
-	const char *repair = describe_dips(state, vip, e, dips, sizeof dips);
+	const char *repair = describe_dips(state, vip, e, !is_down, dips, sizeof dips);
 	if (v.n_fit > 0 && has_outlier(facts, vip, e))
 		repair = "see the finding about this endpoint's clients. The DIP gets another try within four minutes";
-	const uint32_t n_unfit = v.n_dips - v.n_fit - v.n_drained;
 	int code;
-	if (endpoint_grade(&v) == GRADE_DOWN)
+	if (is_down)
 		code = findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "%s%s", describe_new_connections(&v), dips);
 	else
 		code = findings_add(f, FAULT_DIPS_DOWN, 0, object, command, "%u of %u DIPs get%s no new connections%s", n_unfit,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/schema.h"
+#include "manager/api/facts/role_view.h"
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/api/facts/vip_traffic.h"
 #include "manager/api/plan/schema_step.h"
@@ -127,6 +128,7 @@ static void describe_vips(json_t *vips, const struct status_facts *facts)
 	for (uint32_t i = 0; i < u.vips.n; i++)
 		json_array_append_new(unused, json_from_addr(&u.vips.items[i]));
 	json_object_set_new(vips, "away_vips", make_away(facts->state));
+	json_object_set_new(vips, "roles", role_view_all(facts->nodes));
 	json_object_set_new(vips, "clients_denied", vip_traffic_make_findings(&facts->failing, false));
 	json_object_set_new(vips, "without_packets", unused);
 	json_object_set_new(vips, "more_without_packets", json_boolean(u.may_be_more));

@@ -39,6 +39,7 @@ static const struct shape shapes[] = {
 	  "needs_prefixes: boolean (the cluster is large and lacks the setting hosts.prefixes), "
 	  "needs_snat_never: boolean (many hosts are told of each new DIP, because snat.never lacks its network)}|null, "
 	  "vips: {...VipCounts, away_vips: [{vip: address, what: 'withdrawn'|'diverted'}], "
+	  "roles: [{vip: address, servers: [VipServer]}], "
 	  "clients_denied: [{what: string, object: string, text: string, since: time|null}], without_packets: [address], "
 	  "more_without_packets: boolean (that list may be cut), advice: [string] (about that list)}|null, "
 	  "first_certificate: {of: string, days: integer}|null, programs: {*: integer} (by version), "

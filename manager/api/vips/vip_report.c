@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/limits.h"
+#include "manager/api/facts/role_view.h"
 #include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
 #include "manager/api/facts/vip_arrivals.h"
@@ -16,6 +17,7 @@
 #include "manager/client/network_cache.h"
 #include "manager/client/traffic_fetch.h"
 #include "manager/core/query/query_filter.h"
+#include "manager/core/state/vip_health.h"
 
 #define DIPS_DEFAULT 512
 
@@ -142,6 +144,8 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 	              "weight", (int)d->weight, "start_percent", (int)dip_health_start_percent(r->state, vip, e, &d->dip),
 	              "drained_since", json_from_time(drain != NULL ? drain->info.since_ms : 0), "health",
 	              dip_health_word(&health), "health_text", dip_health_format(&health, false, text)));
+	if (vip_health_is_standby(r->state, r->vip, e, &d->dip))
+		json_object_set_new(item, "standby", json_true());
 	if (drain != NULL)
 		json_object_set_new(item, "drain",
 		                    json_pack("{s:s, s:b}", "of", drain->key.name[0] == '\0' ? "all" : "vip", "by_operator",
@@ -210,6 +214,8 @@ static void annotate_document(const struct report *r, const json_t *status)
 	                                        "traffic", json_object_get(status, "traffic")));
 	if (json_object_get(status, "route") != NULL)
 		json_object_set(notes, "route", json_object_get(status, "route"));
+	if (json_array_size(json_object_get(status, "servers")) > 0)
+		json_object_set(notes, "servers", json_object_get(status, "servers"));
 	if (json_object_size(notes) > 0)
 		json_object_set(json_object_get(status, "document"), "status", notes);
 	json_decref(notes);
@@ -291,6 +297,10 @@ static int ask_nodes(const struct report *r, json_t *status)
 		                              segment_view_format(&call->nodes, &r->vip->vip, text)));
 	if (r->vip->vm.is_direct)
 		put_direct_holder(r, status);
+	if (r->vip->stays_at_holder)
+		json_object_update_new(status,
+		                       json_pack("{s:o, s:s*}", "servers", role_view_servers(&call->nodes, &r->vip->vip),
+		                                 "servers_limit", role_view_explain(&call->nodes, r->state, r->vip)));
 	put_route(r, status);
 	if (wants_traffic && put_traffic(r, status) == 0)
 		put_arrivals(r, status);

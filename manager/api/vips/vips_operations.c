@@ -1,6 +1,7 @@
 #include "common/model/limits.h"
 #include "manager/api/names/vip_find.h"
 #include "manager/api/vips/vip_list.h"
+#include "manager/api/vips/vip_move.h"
 #include "manager/api/vips/vip_report.h"
 
 static int show(struct api_call *call, json_t *args, json_t **ret_result)
@@ -84,6 +85,17 @@ static const struct operation operations[] = {
 	  .arguments = ARGUMENTS(ARG_VIP),
 	  .result = "{vip: address}",
 	  .run = resolve },
+	{ .name = "vip.move",
+	  .method = "POST",
+	  .path = "/v1/vips/{vip}/move",
+	  .summary = "Make another server active for a VIP",
+	  .text = "For a VIP with `serve: holder`, together with those of its name or `sync_group`. It returns when the "
+	          "VIP has moved, and stores nothing.",
+	  .arguments =
+	      ARGUMENTS(ARG_VIP, ARG("to", ARG_TEXT, IN_BODY, "The server. The default is a standby that can serve.",
+	                             .most = NAME_BYTES - 1)),
+	  .result = "{result: 'moved'|'unchanged', vip: address, from: string, to: string}",
+	  .run = vip_move_run },
 	{ 0 },
 };
 
@@ -108,11 +120,15 @@ static const struct shape shapes[] = {
 	  "integer, prealloc_ports: integer, dips: [VipMember]}, "
 	  "segment?: {held_by: [string], text: string}, traffic?: VipTraffic, totals?: {inbound: VipInbound, snat: "
 	  "VipVolume, failed: integer}, "
+	  "servers?: [VipServer] (with `serve: holder`), servers_limit?: string (why no single server stays active), "
 	  "sampled_ms?: integer (when the hosts were asked, since 1970), advice?: [string] (if no packet has come yet), "
 	  "route?: {what: 'undelivered'|'covered', text: string} (if the routers do not deliver it, or an aggregate hides "
 	  "its withdrawal), "
 	  "document?: any (as `anantactl vip show` prints it)}",
 	  "The state of a VIP." },
+	{ "VipServer",
+	  "{name: string, role: 'active'|'standby', preferred: boolean, blocker: string|null (why it cannot serve)}",
+	  "A connected server's role for a VIP with `serve: holder`." },
 	{ "VipAway",
 	  "{what: 'withdrawn'|'diverted', since: time|null, until: time|null, cause: string, only_at?: string (a mux)}",
 	  "A black hole or a diversion." },
@@ -125,7 +141,8 @@ static const struct shape shapes[] = {
 	{ "VipProbe", "{text: string, interval_ms: integer, timeout_ms: integer, up: integer, down: integer}",
 	  "An endpoint's probe." },
 	{ "VipVerdict",
-	  "{fit: integer, drained: integer, unhealthy: integer, host_gone: integer, detached: integer, port_closed: "
+	  "{standby?: integer (those of the unhealthy that are declared standbys), "
+	  "fit: integer, drained: integer, unhealthy: integer, host_gone: integer, detached: integer, port_closed: "
 	  "integer, new_connections: 'sent to all'|'refused'|'as before'|'unanswered'|null (null unless all DIPs are "
 	  "down)}",
 	  "An endpoint's DIPs by their state." },
@@ -139,6 +156,7 @@ static const struct shape shapes[] = {
 	  "100 during a slow start), drained_since: time|null, "
 	  "drain?: {of: 'all'|'vip' (only an undrain without `vip` ends a drain of all its VIPs), "
 	  "by_operator: boolean (no tenant may end it)}, "
+	  "standby?: boolean (it answers its probe as a standby, which is no fault), "
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|null (null without a probe), health_text: "
 	  "string}",
 	  "A DIP of an endpoint." },

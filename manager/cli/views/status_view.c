@@ -185,6 +185,19 @@ static void print_away(const json_t *item, FILE *out)
 	        strcmp(what, "withdrawn") == 0 ? " (black-holed)" : "", vip);
 }
 
+static void print_roles(const json_t *item, FILE *out)
+{
+	const json_t *servers = json_object_get(item, "servers");
+	fputs(member_name_of_field(item, "vip"), out);
+	for (size_t i = 0; i < json_array_size(servers); i++) {
+		const json_t *server = json_array_get(servers, i);
+		fprintf(out, "%s %s %s", i == 0 ? ":" : ",", json_get_text(server, "name"), json_get_text(server, "role"));
+		if (json_given(server, "blocker") != NULL)
+			fputs(" (not ready)", out);
+	}
+	fputc('\n', out);
+}
+
 static void print_denied(const json_t *item, FILE *out)
 {
 	fprintf(out, "vip %s: %s\n", member_names_in_field(item, "object"), member_names_in_field(item, "text"));
@@ -230,6 +243,7 @@ static void print_vips(const json_t *vips, FILE *out)
 		fputs("              no mux announces them, so even healthy ones may be unreachable\n", out);
 	print_first("", json_object_get(vips, "away_vips"), print_away, out);
 	print_unused(vips, out);
+	print_first("roles", json_object_get(vips, "roles"), print_roles, out);
 	print_first("denied", json_object_get(vips, "clients_denied"), print_denied, out);
 }
 

@@ -9,6 +9,7 @@
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/network_names.h"
 #include "manager/cli/vips/vip_reading.h"
+#include "manager/cli/vips/vip_view.h"
 #include "manager/cli/shell/shared_rows.h"
 #include "manager/documents/vip_json.h"
 
@@ -286,6 +287,10 @@ const struct command vip_commands[] = {
 	{ "vip", "rollback", CHANGES, TOPIC_PUBLISH, "restore an earlier version of a VIP, as a new version",
 	  "vip rollback 203.0.113.10 --to 7", .operation = "vip.rollback", OPERANDS(OPERAND_VIP),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION, OPTION_TO_VERSION, OPTION_DRY_RUN) },
+	{ "vip", "move", CHANGES, TOPIC_PUBLISH, "make another server active for a VIP with `serve: holder`",
+	  "vip move db --to server2", .operation = "vip.move", .print = vip_view_print_move,
+	  OPERANDS(OPERAND("VIP", VALUE_TEXT, .argument = "vip", .completion = OFFER_VIP)), // a name may have two addresses
+	  OPTIONS(OPTION("--to", "SERVER", VALUE_TEXT, "the server; by default, a standby that can serve")) },
 	{ "vip", "blackhole", CHANGES, TOPIC_PUBLISH, "withdraw a VIP from all muxes, until it is restored",
 	  "vip blackhole 203.0.113.10", .operation = "vip.blackhole", .outcome = "withdrawn", OPERANDS(OPERAND_VIP),
 	  OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },

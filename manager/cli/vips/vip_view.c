@@ -50,6 +50,27 @@ static void print_policies(const json_t *document, const json_t *segment)
 		printf("announce %s\n", json_get_text(document, "announce"));
 }
 
+static void print_servers(const json_t *status)
+{
+	const json_t *document = json_object_get(status, "document");
+	const json_t *servers = json_object_get(status, "servers");
+	if (json_get_text(document, "sync_group")[0] != '\0')
+		printf("group    %s\n", json_get_text(document, "sync_group"));
+	if (json_get_text(document, "prefer")[0] != '\0')
+		printf("prefer   %s\n", json_get_text(document, "prefer"));
+	if (is_word(document, "on_failover", "close"))
+		puts("failover connections to a backend that becomes unhealthy or a standby are closed");
+	if (is_word(document, "self_source", "vip"))
+		puts("self     a server that calls itself sees the VIP as the client");
+	for (size_t i = 0; i < json_array_size(servers); i++) {
+		const json_t *server = json_array_get(servers, i);
+		printf("%-8s %s%s%s\n", json_get_text(server, "role"), json_get_text(server, "name"),
+		       json_given(server, "blocker") != NULL ? ": " : "", json_get_text(server, "blocker"));
+	}
+	if (json_given(status, "servers_limit") != NULL)
+		printf("limit    no single, lasting active server: %s\n", json_get_text(status, "servers_limit"));
+}
+
 static void print_away(const json_t *marks)
 {
 	for (size_t i = 0; i < json_array_size(marks); i++) {
@@ -231,6 +252,7 @@ void vip_view_print(const json_t *status)
 	       json_get_text(status, "tenant"), number(document, "drain_s"));
 	print_naming(status);
 	print_policies(document, json_object_get(status, "segment"));
+	print_servers(status);
 	print_away(json_object_get(status, "away"));
 	if (json_is_false(json_object_get(document, "fastpath")))
 		puts("fastpath off");
@@ -248,4 +270,13 @@ void vip_view_print(const json_t *status)
 		print_snat(json_object_get(document, "snat"), json_object_get(status, "snat"));
 	traffic_view_print(status);
 	print_advice(status);
+}
+
+void vip_view_print_move(const json_t *result)
+{
+	const char *vip = member_name_of_field(result, "vip");
+	if (is_word(result, "result", "moved"))
+		printf("vip %s moved from %s to %s\n", vip, json_get_text(result, "from"), json_get_text(result, "to"));
+	else
+		printf("vip %s is already active on %s\n", vip, json_get_text(result, "to"));
 }

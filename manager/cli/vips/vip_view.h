@@ -5,3 +5,4 @@
 
 // Takes a VipStatus with its document and all its DIPs.
 void vip_view_print(const json_t *status);
+void vip_view_print_move(const json_t *result); // of vip.move

@@ -303,6 +303,8 @@ static int take_result(struct health_view *v, const struct cluster_state *s, str
 	bool does_count = counts(s, r, &key);
 	bool is_right = (store_lookup_mark(&s->store, &key) == NULL) == r->probe.is_healthy;
 	is_right |= r->probe.is_healthy && has_failing_twin(v, r->host, r->probe);
+	if (!r->probe.is_healthy && !r->probe.is_passive && !r->probe.is_outlier)
+		is_right = marks_has_unhealthy(&s->store, &key, r->probe.cause);
 	if (!does_count && r->absent_version == 0)
 		r->absent_version = s->store.version;
 	if (does_count && !is_right) {

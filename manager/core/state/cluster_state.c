@@ -13,6 +13,7 @@
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/move_rules.h"
 #include "manager/core/state/read_set.h"
+#include "manager/core/state/marks.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/state/vip_doubts.h"
 #include "manager/core/tags/object_tag.h"
@@ -117,7 +118,7 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 	case OBJECT_DRAIN:
 		mark = store_lookup_mark(&s->store, &c->key);
 		return mark != NULL && (mark->info.is_of_operator || !c->mark.is_of_operator || c->mark.cause[0] != '\0');
-	case OBJECT_UNHEALTHY:
+	case OBJECT_UNHEALTHY: return marks_has_unhealthy(&s->store, &c->key, c->mark.cause);
 	case OBJECT_MUX_DRAIN:
 	case OBJECT_VIP_DIVERT:
 	case OBJECT_VIP_BLACKHOLE: return store_lookup_mark(&s->store, &c->key) != NULL;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/released_texts.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/drains.h"
@@ -144,4 +145,12 @@ int marks_check_change(const struct cluster_state *s, const struct change *c, st
 	if (store_lookup_host(&s->store, name) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known", name);
 	return 0;
+}
+
+bool marks_has_unhealthy(const struct store *store, const struct object_key *key, const char *cause)
+{
+	const struct store_mark *mark = store_lookup_mark(store, key);
+	if (mark == NULL || store->schema < SCHEMA_NAMES)
+		return mark != NULL;
+	return released_probe_was_declined(mark->info.cause) == released_probe_was_declined(cause);
 }

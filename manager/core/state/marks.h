@@ -35,3 +35,6 @@ NODISCARD int marks_list_vips(const struct cluster_state *s, const struct object
 
 // The DIPs that the mark of a host may concern: its own, and those that it forwards for. *i is 0 at first. NULL: no more.
 const struct dip_info *marks_next_dip_of_host(const struct cluster_state *s, const char *host, uint32_t *i);
+
+// Is the mark there, and does it need no update for this cause? It does if a declared standby has died or recovered.
+bool marks_has_unhealthy(const struct store *store, const struct object_key *key, const char *cause);

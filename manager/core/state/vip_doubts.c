@@ -22,7 +22,7 @@ static bool has_own_dips(const struct store *store, const struct vip_config *vip
 bool vip_is_sound(const struct store *store, const struct vip_config *vip)
 {
 	const struct vip_health h = vip_health_of(store, vip);
-	return vip_health_grade(&h) == GRADE_WHOLE && h.n_drained == 0 && has_own_dips(store, vip);
+	return vip_health_grade(&h) == GRADE_WHOLE && h.n_drained + h.n_standby == 0 && has_own_dips(store, vip);
 }
 
 static int compare_graded(const void *vip, const void *item)

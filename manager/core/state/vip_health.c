@@ -1,6 +1,8 @@
 #include "manager/core/state/vip_health.h"
 
 #include "common/base/text.h"
+#include "common/model/released_texts.h"
+#include "common/model/schema.h"
 
 struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const struct vip_config *vip,
                                                const struct endpoint *e)
@@ -13,6 +15,28 @@ enum vip_grade endpoint_grade(const struct endpoint_verdict *v)
 	if (v->is_refusing || v->state != ENDPOINT_SERVED)
 		return GRADE_DOWN;
 	return v->n_fit + v->n_drained < v->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
+}
+
+// Before SCHEMA_NAMES, a mark keeps its first cause even if the service dies later.
+bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
+                           const struct ip_addr *dip)
+{
+	if (!vip->stays_at_holder || state->schema < SCHEMA_NAMES)
+		return false;
+	const struct store_mark *mark = store_lookup_unhealthy(state, dip, &vip->vip, e);
+	if (mark == NULL || !released_probe_was_declined(mark->info.cause))
+		return false;
+	if (store_lookup_member(state, &vip->vip, dip) == NULL || store_lookup_drain(state, dip, &vip->vip) != NULL)
+		return false;
+	return store_lookup_gone_host(state, dip) == NULL && store_lookup_closed_port(state, dip) == NULL;
+}
+
+uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; vip->stays_at_holder && i < e->n_dips; i++)
+		n += vip_health_is_standby(state, vip, e, &e->dips[i].dip);
+	return n;
 }
 
 const char *vip_health_away(const struct store *state, const struct ip_addr *vip)
@@ -32,6 +56,7 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 		h.n_dips += v.n_dips;
 		h.n_fit += v.n_fit;
 		h.n_drained += v.n_drained;
+		h.n_standby += vip_health_count_standbys(state, vip, &vip->endpoints[i]);
 	}
 	if (vip_config_has_vm(vip)) { // as one more endpoint, of one DIP
 		const bool is_down = store_lookup_member(state, &vip->vip, &vip->vm.dip) == NULL ||
@@ -64,7 +89,7 @@ enum vip_grade vip_health_grade(const struct vip_health *h)
 		return GRADE_DOWN;
 	if (h->away != NULL)
 		return GRADE_AWAY;
-	return h->n_fit + h->n_drained < h->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
+	return h->n_fit + h->n_drained + h->n_standby < h->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
 }
 
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES])

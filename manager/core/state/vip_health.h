@@ -10,12 +10,19 @@ struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const 
                                                const struct endpoint *e);
 enum vip_grade endpoint_grade(const struct endpoint_verdict *v);
 
+// A declared standby is an undrained DIP of a VIP with "serve": "holder" whose only flaw is that its service answers
+// the probe with a no. It does not make the VIP reduced.
+bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
+                           const struct ip_addr *dip);
+uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e);
+
 struct vip_health {
 	uint32_t n_endpoints;
 	uint32_t n_down; // endpoints without a DIP that is fit for new connections
 	uint32_t n_dips; // in all endpoints: a DIP of two of them counts twice
 	uint32_t n_fit; // for new connections
 	uint32_t n_drained; // by an operator; not fit, and nothing is wrong with them
+	uint32_t n_standby; // likewise
 	bool is_withdrawn; // by "when_all_down". All endpoints count as down then
 	const char *away; // "withdrawn" (black-holed) or "diverted"; NULL: neither
 };

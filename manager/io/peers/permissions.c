@@ -135,6 +135,7 @@ static bool is_for_tokens(const struct message *m)
 	case MESSAGE_SIGHTINGS_REQUEST:
 	case MESSAGE_VERSIONS_REQUEST:
 	case MESSAGE_VIP_EDIT_REQUEST:
+	case MESSAGE_VIP_MOVE_REQUEST:
 	case MESSAGE_WAIT_REQUEST: return true;
 	default: return false;
 	}

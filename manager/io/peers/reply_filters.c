@@ -110,6 +110,7 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	seen.traffic.has_more = status->traffic.has_more;
 	MOVE_SEEN(&seen, status, unused, sight_has_vip(sight, item));
 	MOVE_SEEN(&seen.announce, &status->announce, undelivered, sight_has_vip(sight, item));
+	MOVE_SEEN(&seen.announce, &status->announce, roles, sight_has_vip(sight, &item->vip));
 	seen.arrivals = (struct vip_arrivals){ .is_known = status->arrivals.is_known,
 		                                   .has_more_unused = status->arrivals.has_more_unused,
 		                                   .counted_s = status->arrivals.counted_s };

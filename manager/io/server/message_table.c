@@ -33,6 +33,7 @@
 #include "manager/io/services/state_query.h"
 #include "manager/io/services/traffic_service.h"
 #include "manager/io/services/versions_query.h"
+#include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/issuer_service.h"
 #include "manager/io/trust/shares_query.h"
@@ -249,6 +250,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_VIP_EDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true,
 		                               .is_query = true, .take = on_vip_edit_request },
 		[MESSAGE_TRANSFER_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = on_transfer_request },
+		[MESSAGE_VIP_MOVE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = vip_moves_on_request },
 		[MESSAGE_BACKUP_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .is_query = true,
 		                             .take = on_backup_request }, // it holds keys
 		[MESSAGE_RESTORE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = on_restore_request },

@@ -42,6 +42,7 @@
 #include "manager/io/services/state_query.h"
 #include "manager/io/services/traffic_service.h"
 #include "manager/io/services/trouble_events.h"
+#include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
 #include "manager/io/trust/certificate_watch.h"
@@ -74,6 +75,7 @@ const struct service *const services[] = {
 	&keys_service_hooks,
 	&block_rest_service_hooks,
 	&mux_events_hooks,
+	&vip_moves_hooks,
 	&path_service_hooks,
 	&overload_service_hooks,
 	&trouble_events_hooks,

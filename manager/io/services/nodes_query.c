@@ -92,6 +92,7 @@ static size_t status_max_bytes(const struct node_status *s)
 	       (s->announce.n_uplink_addrs + s->announce.n_other_addrs) * (sizeof(struct ip_addr) + 4) +
 	       s->announce.n_undelivered * (sizeof(struct ip_addr) + 4) +
 	       s->announce.n_aggregates * (sizeof(struct aggregate) + 16) +
+	       s->announce.n_roles * (sizeof(struct vip_role) + 16) + s->announce.n_moves * (sizeof(struct vip_move) + 32) +
 	       s->announce.n_bound_services * (sizeof(struct listener) + 12) +
 	       s->announce.n_unannounced * (sizeof(struct vip_run) + 16) + s->n_talkers * sizeof(struct vip_load) +
 	       s->n_paths * (sizeof(struct host_path) + 16) + s->n_troubles * (sizeof(struct trouble) + 16) +

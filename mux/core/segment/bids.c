@@ -1,6 +1,5 @@
 #include "mux/core/segment/bids.h"
 
-#include "mux/core/segment/contact.h"
 #include "mux/core/tables/service.h"
 
 #define AGE_ERROR_MS 50

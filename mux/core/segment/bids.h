@@ -16,6 +16,9 @@ enum bid_flag {
 	BID_COVERS = 128, // it returns the VIP if the former holder turns out to have only restarted
 };
 
+// Who answers the mux (contact.h).
+enum contact_grade { CONTACT_NONE, CONTACT_NEIGHBOR, CONTACT_ROUTER, CONTACT_GRADES };
+
 // Why an active mux asks a hello's receiver to take the VIP.
 enum offer { OFFER_NONE, OFFER_OPERATOR, OFFER_PREFERRED, OFFER_RESTARTED };
 

@@ -9,6 +9,7 @@
 #include "common/base/mono.h"
 #include "common/model/ip_addr.h"
 #include "common/packet/headers.h"
+#include "mux/core/segment/bids.h"
 
 #define CONTACT_POLL_US 300000 // switches that inspect ARP commonly allow 15 frames a second
 #define CONTACT_ANSWER_US 100000 // for the first poll after the loss of a peer
@@ -16,8 +17,6 @@
 #define CONTACT_LISTEN_US 2000000 // the kernel may need a second to resolve a peer again
 #define CONTACT_STEADY_US 3000000 // longer, so that two active muxes meet before the returned one counts as connected
 #define CONTACT_WITNESSES 3
-
-enum contact_grade { CONTACT_NONE, CONTACT_NEIGHBOR, CONTACT_ROUTER, CONTACT_GRADES };
 
 struct witness {
 	struct ip_addr addr; // unspecified: there is none

@@ -1,6 +1,7 @@
 // Announces VIPs on the uplink's subnet of one address family: frames and time come in, frames go out (docs/internals/segment.md).
 //
-// election.h and roles.h say which VIPs this mux holds, and claims.h when it announces them. A segment without VIPs sends nothing.
+// election.h and roles.h say which VIPs this mux holds, and claims.h when it announces them.
+// A segment without VIPs sends nothing.
 // Pure; one owner. Memory: 4 MB, of which only the slots in use are touched.
 #pragma once
 

@@ -34,15 +34,20 @@ static void take(struct lan *l, const uint8_t *data, size_t size)
 }
 
 // Anybody can append bytes to a signed hello. The frame has its exact size, so that a read beyond it is found.
-static void take_as_trailer(const struct segment *s, const uint8_t *data, size_t size)
+static void take_as_trailer(const struct segment *s, int n_signed_parts, const uint8_t *data, size_t size)
 {
-	enum { L4_OFF = ETH_BYTES + IP6_BYTES, HEAD_BYTES = L4_OFF + sizeof(struct udp_header) + HELLO_BYTES };
+	uint8_t head[SEGMENT_FRAME_BYTES];
+	struct hello h = { .from = s->election.addr,
+		               .stamp = siphash24((const uint8_t *)"a key of sixteen", data, size),
+		               .has_penalties = n_signed_parts > 1,
+		               .knows_bids = n_signed_parts > 2 };
+	const uint32_t n_head = hello_encode(&h, s->cluster_id, &s->keys.signing, &s->config.mac, head);
 	const struct parsed p = { .l3_off = ETH_BYTES,
-		                      .l4_off = L4_OFF,
-		                      .l3_bytes = (uint16_t)(HEAD_BYTES - ETH_BYTES + size) };
-	struct hello h = { .from = s->election.addr, .stamp = siphash24((const uint8_t *)"a key of sixteen", data, size) };
-	uint8_t *frame = malloc(HEAD_BYTES + size);
-	memcpy(frame + hello_encode(&h, s->cluster_id, &s->keys.signing, &s->config.mac, frame), data, size);
+		                      .l4_off = ETH_BYTES + IP6_BYTES,
+		                      .l3_bytes = (uint16_t)(n_head - ETH_BYTES + size) };
+	uint8_t *frame = malloc(n_head + size);
+	memcpy(frame, head, n_head);
+	memcpy(frame + n_head, data, size);
 	CHECK(hello_decode(frame, &p, s->cluster_id, &s->keys, &h) == (size == 0));
 	free(frame);
 }
@@ -57,8 +62,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			lan_run(lans[is_ip6], 60000); // until the probation has ended, it yields to any owner
 		}
 		take(lans[is_ip6], data, size);
-		if (is_ip6)
-			take_as_trailer(lans[is_ip6]->muxes[0].segment, data, size);
+		for (int n = 1; is_ip6 && n <= 3; n++)
+			take_as_trailer(lans[is_ip6]->muxes[0].segment, n, data, size);
 	}
 	return 0;
 }

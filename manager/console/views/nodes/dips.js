@@ -17,9 +17,10 @@ import { dipDrainButton } from "./drains.js";
 /** The part of a health text that follows its state and time. @param {{health_text: string}} dip */
 export const causeOf = ({ health_text: text }) => withNames(/: (.*)/.exec(text)?.[1] ?? "");
 
-/** @param {{health: string | null, health_text: string}} dip @param {boolean} isDrained */
+/** @param {{health: string | null, health_text: string, standby?: boolean}} dip @param {boolean} isDrained */
 export function dipHealth(dip, isDrained) {
   const { health } = dip;
+  if (dip.standby) return [state("idle", "Standby"), h("small", { title: dip.health_text }, causeOf(dip))];
   if (health && health !== "healthy") {
     return [state("fail", label(health) + (isDrained ? ", drained" : "")),
       h("small", { title: dip.health_text }, causeOf(dip))];

@@ -33,7 +33,7 @@ function endpointState(status, { verdict, n_dips: total }) {
   if (!verdict) return null;
   const text = `${count(verdict.fit)} of ${count(total)} serving`;
   if (!verdict.fit) return state("fail", text);
-  if (verdict.fit + verdict.drained < total) return state("warn", text);
+  if (verdict.fit + verdict.drained + (verdict.standby ?? 0) < total) return state("warn", text);
   if (!isReached(status)) return state("idle", text);
   return state(verdict.drained ? "info" : "ok", text);
 }

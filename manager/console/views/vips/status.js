@@ -17,6 +17,7 @@ import { link } from "../links.js";
 import { causeOf } from "../nodes/dips.js";
 import { endpoints, isReached } from "./endpoints.js";
 import { kernelCard } from "./kernel.js";
+import { serversCard } from "./servers.js";
 
 /** @typedef {import("../../data/api.js").Shapes["VipStatus"]} Status */
 
@@ -63,7 +64,7 @@ function endpointNotice(endpoint) {
     const effect = ` New connections ${NEW_CONNECTIONS[verdict.new_connections]}.`;
     return notice("fail", h("p", {}, h("strong", {}, `Endpoint ${name} has no working DIP.`), effect), causes(endpoint));
   }
-  if (!verdict || verdict.fit + verdict.drained >= total) return null;
+  if (!verdict || verdict.fit + verdict.drained + (verdict.standby ?? 0) >= total) return null;
   const title = `Endpoint ${name} has only ${count(verdict.fit)} of ${counted(total, "DIP")} in service.`;
   return notice("warn", h("p", {}, h("strong", {}, title)), causes(endpoint));
 }
@@ -139,6 +140,6 @@ function floatingIp(status) {
 export function statusTab(_vip, status) {
   const events = recentEvents(5, () => (status.data ? { vip: status.data.vip } : null));
   return () => loaded(status, (data) =>
-    [notices(data), floatingIp(data), data.endpoints.length > 0 && figures(data), charts(data), endpoints(data),
+    [notices(data), floatingIp(data), data.endpoints.length > 0 && figures(data), serversCard(data), charts(data), endpoints(data),
       kernelCard(data.traffic?.kernel?.muxes, "muxes"), kernelCard(data.traffic?.kernel?.hosts, "hosts"), events()]);
 }

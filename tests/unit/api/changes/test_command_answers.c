@@ -100,7 +100,7 @@ static const char *const story[] = {
 static const char *const of_absent_objects[] = {
 	"token revoke 01234567",     "access rotate nobody",   "snat revoke 203.0.113.10:2000", "cluster remove 9",
 	"cluster transfer 9",        "kubernetes prune other", "kubernetes remove other --yes", "server replace nobody",
-	"server expel nobody --yes",
+	"server expel nobody --yes", "vip move nobody",
 };
 
 // These change the machine, its files or the managers themselves, or make a new secret each time.

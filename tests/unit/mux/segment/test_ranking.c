@@ -100,9 +100,13 @@ START_TEST(a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
 		struct lan *l = create_site(2);
 		const uint32_t first = holder_after(l, 0);
 		set_service(l, 1 - first, 0,
-		            (struct vip_service){ SHORTFALL_TOTAL, true, is_agent }); // the standby restarts first
+		            (struct vip_service){ .shortfall = SHORTFALL_TOTAL,
+		                                  .stays_at_holder = true,
+		                                  .awaits_agent = is_agent }); // the standby restarts first
 		set_service(l, 1 - first, 0, serving);
-		set_service(l, first, 0, (struct vip_service){ SHORTFALL_TOTAL, true, is_agent });
+		set_service(
+			l, first, 0,
+			(struct vip_service){ .shortfall = SHORTFALL_TOTAL, .stays_at_holder = true, .awaits_agent = is_agent });
 		ck_assert_uint_ne(holder_after(l, 50), first);
 		lan_run(l, 3000);
 		set_service(l, first, 0, serving);
