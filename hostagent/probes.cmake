@@ -5,6 +5,7 @@ target_sources(agent_core PRIVATE
   core/probes/grpc_health.c
   core/probes/http_status.c
   core/probes/ntp_probe.c
+  core/probes/live_rows.c
   core/probes/port_watch.c
   core/probes/probe_health.c
   core/probes/probe_plan.c

@@ -62,6 +62,7 @@ ananta_pure_library(mux_core SOURCES
   core/tables/endpoint_table.c
   core/tables/handle_sweep.c
   core/tables/keyed_array.c
+  core/tables/live_rows.c
   core/tables/next_hops.c
   core/tables/pin_senders.c
   core/tables/snat_map.c

@@ -10,6 +10,7 @@
 #include "common/io/log.h"
 #include "common/io/program.h"
 #include "common/io/renewal.h"
+#include "common/io/status_links.h"
 #include "common/io/status_report.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
@@ -25,6 +26,8 @@
 #define REFUSAL_AGAIN_MS 60000 // the same refusal is logged again
 #define REQUESTS_MAX 1024
 #define REVIEW_MS 500 // of the open connection
+#define OFFER_AFTER_MS 1000 // without a leader, a subscriber opens its status links. Most elections are over by then
+#define COPY_MS 10000 // a client that has read a follower's copy for so long looks for a leader again
 
 enum link_state { LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_WAITING };
 
@@ -96,6 +99,11 @@ struct manager_link {
 	uint64_t next_version;
 	uint64_t next_lease_version;
 	bool is_subscribed; // on the present connection
+	struct status_links status_links;
+	bool offers_status; // until a leader says otherwise
+	uint64_t led_ms; // when the subscriber last had a leader, or began
+	char follower[ENDPOINT_TEXT_BYTES]; // the first manager that has turned this client's search away; "": none
+	uint64_t copy_since_ms; // the first answer from a copy on the present connection; 0: none
 };
 
 static void try_next(struct manager_link *l);
@@ -122,6 +130,7 @@ static void note_leader(struct manager_link *l)
 	l->backoff_ms = BACKOFF_MIN_MS;
 	l->n_redirects = 0;
 	l->n_sought = 0;
+	l->follower[0] = '\0';
 	l->full[0] = '\0';
 }
 
@@ -293,6 +302,8 @@ static void on_reply(struct manager_link *l, struct message *m)
 	if (m->type == MESSAGE_ERROR && m->error.code == ERR_MALFORMED && !l->config.subscribes && l->n_pending == 0)
 		conn_close(l->conn);
 	l->has_networks |= m->has_networks;
+	if (m->copy_of != 0 && l->copy_since_ms == 0)
+		l->copy_since_ms = uv_now(l->loop);
 	if (m->type == MESSAGE_ERROR)
 		p->on_reply(NULL, &m->error, p->user);
 	else
@@ -591,6 +602,9 @@ void manager_link_describe(const struct manager_link *link, struct node_status *
 
 static void fill_status(struct manager_link *l, struct node_status *status, enum status_detail detail)
 {
+	status->live.is_known = detail == DETAIL_LIVE;
+	if (status->live.is_known)
+		detail = DETAIL_BRIEF;
 	status->detail = detail;
 	manager_link_describe(l, status);
 	if (l->config.handler.on_status_request != NULL)
@@ -630,17 +644,15 @@ void manager_link_report_failures(struct manager_link *link, const struct traffi
 	message_fini(&m);
 }
 
-static void send_status(struct manager_link *l, const struct message *request)
+static void send_status(struct manager_link *l, struct conn *c, const struct message *request)
 {
 	struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
-	l->was_asked_briefly |= request->detail == DETAIL_BRIEF;
-	report_status(l, false);
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
 	reply.status.vip_page = request->vip_page;
 	reply.status.traffic_ask = request->traffic.page != 0 ? &request->traffic : NULL;
 	reply.status.arrivals_of = request->arrivals_of;
 	fill_status(l, &reply.status, request->detail);
-	(void)conn_send(l->conn, &reply);
+	(void)conn_send(c, &reply);
 	message_fini(&reply);
 }
 
@@ -709,7 +721,9 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	if (m->type == MESSAGE_REDIRECT) {
 		follow_redirect(l, m->request_id, m->leader);
 	} else if (m->type == MESSAGE_STATUS_REQUEST) {
-		send_status(l, m);
+		l->was_asked_briefly |= m->detail == DETAIL_BRIEF;
+		report_status(l, false);
+		send_status(l, c, m);
 	} else if (m->type == MESSAGE_EXPLAIN_REQUEST) { // answered by the handler
 		if (l->config.handler.on_notice != NULL)
 			l->config.handler.on_notice(m, l->config.user);
@@ -717,6 +731,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		on_reply(l, m);
 	} else if (m->type == MESSAGE_UPDATE && l->config.subscribes) {
 		l->schema = m->schema;
+		l->offers_status = m->wants_status_links;
 		on_update_part(l, &m->update);
 	} else if (m->type == MESSAGE_FENCE || m->type == MESSAGE_SNAT_REPLY || m->type == MESSAGE_PATH_ASK ||
 	           m->type == MESSAGE_CAPTURE_REQUEST || m->type == MESSAGE_SAMPLE_REQUEST ||
@@ -738,32 +753,78 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	}
 }
 
-// Only the date counts: a cluster that is made anew has the same numbers, and must be able to reach this node. False: it is closing.
+// Only the date counts: a cluster that is made anew has the same numbers, and must be able to reach this node.
+static int check_manager(const struct manager_link *l, const struct conn *conn, struct error *err)
+{
+	const struct certificate *c = conn_certificate(conn);
+	const struct standing *standing = store_lookup_standing(&l->revoked, &c->identity);
+	const char *name = c->identity.name;
+	if (standing != NULL && standing_covers(standing, c->from_s, c->fingerprint))
+		return error_set(err, ERR_DENIED, "the certificate of manager/%s is revoked", name);
+	if (!conn_is_trusted(conn))
+		return error_set(err, ERR_DENIED, "the CA of the certificate of manager/%s is no longer in ca.crt", name);
+	if (conn_issuer_status(conn) == ISSUER_RETIRED)
+		return error_set(err, ERR_DENIED, "the issuer of the certificate of manager/%s is retired", name);
+	return 0;
+}
+
+// False: the connection is closing.
 static bool review_manager(struct manager_link *l)
 {
-	const struct certificate *c = conn_certificate(l->conn);
-	const struct standing *standing = store_lookup_standing(&l->revoked, &c->identity);
 	struct error err = { 0 };
-	if (standing != NULL && standing_covers(standing, c->from_s, c->fingerprint))
-		error_set(&err, ERR_DENIED, "the certificate of manager/%s is revoked", c->identity.name);
-	else if (!conn_is_trusted(l->conn))
-		error_set(&err, ERR_DENIED, "the CA of the certificate of manager/%s is no longer in ca.crt", c->identity.name);
-	else if (conn_issuer_status(l->conn) == ISSUER_RETIRED)
-		error_set(&err, ERR_DENIED, "the issuer of the certificate of manager/%s is retired", c->identity.name);
-	else
+	if (check_manager(l, l->conn, &err) == 0)
 		return true;
 	say_refusal(l, "manager-refused", &err);
 	conn_close(l->conn);
 	return false;
 }
 
+static struct ip_addr choose_source(struct manager_link *l, const char *target)
+{
+	struct ip_addr manager;
+	uint16_t port;
+	if (!manager_sources_is_bound(&l->sources, target) || ip_endpoint_parse(target, &manager, &port, NULL) != 0)
+		return (struct ip_addr){ { 0 } };
+	return l->config.sources[!ip_addr_is_v4(&manager)];
+}
+
+static void on_status_link_request(struct conn *c, const struct message *request, void *user)
+{
+	if (check_manager(user, c, &(struct error){ 0 }) == 0)
+		send_status(user, c, request);
+	else
+		conn_close(c);
+}
+
+// An agent that no leader has told about the site's size lets all other connections go first.
+static void update_status_links(struct manager_link *l)
+{
+	if (l->is_up) {
+		l->led_ms = uv_now(l->loop);
+		status_links_close(&l->status_links);
+	}
+	if (!l->offers_status || uv_now(l->loop) - l->led_ms < OFFER_AFTER_MS)
+		return;
+	for (uint32_t i = 0; credentials_are_usable(l->config.credentials) && i < manager_list_n(&l->managers); i++) {
+		const char *manager = manager_list_at(&l->managers, i);
+		const struct conn_config config = { .address = manager,
+			                                .credentials = l->config.credentials,
+			                                .source = choose_source(l, manager),
+			                                .is_patient = l->config.subscribe.role == ROLE_AGENT && l->schema == 0 };
+		status_links_offer(&l->status_links, config);
+	}
+}
+
 static void on_review(uv_timer_t *timer)
 {
 	struct manager_link *l = timer->data;
+	update_status_links(l);
 	if (l->state != LINK_OPEN)
 		return;
 	conn_refresh(l->config.credentials);
-	if (review_manager(l))
+	if (l->copy_since_ms != 0 && l->n_pending == 0 && uv_now(l->loop) - l->copy_since_ms >= COPY_MS)
+		conn_close(l->conn);
+	else if (review_manager(l))
 		report_status(l, l->config.status_varies);
 }
 
@@ -803,6 +864,7 @@ static void on_open(struct conn *c, void *user)
 		return;
 	l->state = LINK_OPEN;
 	l->was_asked_briefly = false;
+	l->copy_since_ms = 0;
 	l->failures = (struct failure_report){ 0 };
 	l->report = (struct status_report){ 0 };
 	l->n_denied = 0;
@@ -867,6 +929,8 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 		note_denial(l, reason);
 	if (reason->code == ERR_NOT_LEADER && l->is_seeking) {
 		l->n_unanswered = 0;
+		if (!l->config.subscribes && l->follower[0] == '\0')
+			memcpy(l->follower, l->target, sizeof l->follower);
 		if (l->config.subscribes && l->n_sought % manager_list_n(&l->managers) == 0) // nobody leads
 			wait_and_retry(l);
 		else
@@ -902,21 +966,15 @@ static bool has_asked_lately(const struct manager_link *l)
 	return l->asked_ms != 0 && uv_now(l->loop) - l->asked_ms < URGENT_MS;
 }
 
-static struct ip_addr choose_source(struct manager_link *l)
-{
-	struct ip_addr manager;
-	uint16_t port;
-	if (!manager_sources_is_bound(&l->sources, l->target) || ip_endpoint_parse(l->target, &manager, &port, NULL) != 0)
-		return (struct ip_addr){ { 0 } };
-	return l->config.sources[!ip_addr_is_v4(&manager)];
-}
-
 static void try_next(struct manager_link *l)
 {
 	l->is_seeking = seeks_leader(l);
 	if (l->redirect[0] != '\0') {
 		memcpy(l->target, l->redirect, sizeof l->target);
 		memset(l->redirect, 0, sizeof l->redirect);
+	} else if (!l->is_seeking && l->follower[0] != '\0') { // it is known to run
+		memcpy(l->target, l->follower, sizeof l->target);
+		l->follower[0] = '\0';
 	} else {
 		(void)text_copy(l->target, sizeof l->target, manager_list_next(&l->managers, l->n_unanswered, l->silent));
 		memset(l->silent, 0, sizeof l->silent);
@@ -934,7 +992,7 @@ static void try_next(struct manager_link *l)
 		                                .credentials = l->config.credentials,
 		                                .handler = &link_handler,
 		                                .user = l,
-		                                .source = choose_source(l),
+		                                .source = choose_source(l, l->target),
 		                                .seeks_leader = l->is_seeking,
 		                                .is_patient = is_agent,
 		                                .is_urgent = is_agent ? has_asked_lately(l) : !l->is_seeking };
@@ -956,6 +1014,9 @@ int manager_link_create(uv_loop_t *loop, const struct manager_link_config *confi
 	l->loop = loop;
 	l->config = *config;
 	l->config.managers = NULL;
+	l->status_links = (struct status_links){ .loop = loop, .on_request = on_status_link_request, .user = l };
+	l->offers_status = config->subscribes;
+	l->led_ms = uv_now(loop);
 	l->config.credentials = credentials_ref(config->credentials);
 	l->backoff_ms = BACKOFF_MIN_MS;
 	int code = manager_list_init(&l->managers, config->n_managers, config->managers, err);
@@ -1000,6 +1061,7 @@ void manager_link_destroy(struct manager_link *link)
 		conn_close(link->conn);
 	}
 	drop_update(link);
+	status_links_close(&link->status_links);
 	uv_close((uv_handle_t *)&link->retry, on_timer_closed);
 	uv_close((uv_handle_t *)&link->deadlines, on_timer_closed);
 	uv_close((uv_handle_t *)&link->review, on_timer_closed);

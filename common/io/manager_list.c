@@ -106,6 +106,11 @@ uint32_t manager_list_n(const struct manager_list *l)
 	return l->n_known > 0 ? l->n_known : l->n_configured;
 }
 
+const char *manager_list_at(const struct manager_list *l, uint32_t i)
+{
+	return l->n_known > 0 ? l->known[i].api : l->configured[i];
+}
+
 const char *manager_list_next(struct manager_list *l, uint32_t n_unanswered, const char *silent)
 {
 	bool knows_better = l->n_known > 0 && n_unanswered < l->n_known;

@@ -44,6 +44,7 @@ void manager_list_forget(struct manager_list *l);
 void manager_list_on_store(struct manager_list *l, const struct store *s);
 
 uint32_t manager_list_n(const struct manager_list *l); // that are tried in turn
+const char *manager_list_at(const struct manager_list *l, uint32_t i); // one of those
 
 // The next one to try. n_unanswered: how many in a row have not answered; `silent`: is passed over, unless it is the only one.
 const char *manager_list_next(struct manager_list *l, uint32_t n_unanswered, const char *silent);

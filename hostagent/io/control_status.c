@@ -139,6 +139,8 @@ void control_fill_status(struct node_status *status, void *user)
 	} else {
 		fill_brief_counters(c, status);
 	}
+	if (status->live.is_known)
+		prober_report_live(c->prober, &status->live);
 	direct_control_fill(&c->direct, status);
 	traffic_control_fill(&c->traffic, status);
 	status_filler_run(&c->uplink_filler, status);

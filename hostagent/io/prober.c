@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/base/token_bucket.h"
 #include "common/io/log.h"
+#include "hostagent/core/probes/live_rows.h"
 #include "hostagent/io/probe_socket.h"
 
 struct job {
@@ -282,6 +283,11 @@ void prober_read_counters(const struct prober *p, struct counter ret_values[PROB
 	ret_values[i++] = counter_of_agent(AGENT_probe_targets, "", p->probes.n_targets);
 	ret_values[i++] = counter_of_agent(AGENT_dips_unhealthy, "", probes_n_unhealthy_dips(&p->probes));
 	ret_values[i] = counter_of_agent(AGENT_ports_closed, "", port_watch_n_closed(&p->ports, time_now()));
+}
+
+void prober_report_live(const struct prober *p, struct live_report *ret_report)
+{
+	agent_live_report(&p->probes, &p->ports, ret_report);
 }
 
 // ---- Life ----

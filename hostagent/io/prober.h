@@ -62,3 +62,4 @@ enum {
 #undef X
 };
 void prober_read_counters(const struct prober *p, struct counter ret_values[PROBER_N_COUNTERS]);
+void prober_report_live(const struct prober *p, struct live_report *ret_report);

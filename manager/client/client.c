@@ -12,6 +12,7 @@
 #include "common/io/manager_link.h"
 #include "common/io/status_report.h"
 #include "manager/client/known_networks.h"
+#include "manager/client/live_view.h"
 
 #define VIP_PAGES_MAX 256 // whatever a mux says
 #define HOSTS_NAMED_MAX 4096 // each page repeats the names, so all hosts are asked instead of more
@@ -25,6 +26,9 @@ struct client {
 	bool has_trust; // and with those of object_is_of_trust
 	struct query_page last_page;
 	struct network_cache networks;
+	struct copy_source copy;
+	bool has_live_view;
+	struct live_view live;
 	bool is_working; // in client_work
 	struct input_limit {
 		bool (*has_room)(size_t n_bytes, void *user); // NULL: there is no limit
@@ -71,6 +75,7 @@ void client_destroy(struct client *c)
 {
 	if (c == NULL)
 		return;
+	client_accept_copy(c, false);
 	network_cache_fini(&c->networks);
 	manager_link_destroy(c->link);
 	uv_run(&c->loop, UV_RUN_DEFAULT);
@@ -100,6 +105,25 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 void client_set_reading(struct client *c, bool is_for_reading)
 {
 	c->config.is_for_reading = is_for_reading;
+}
+
+void client_accept_copy(struct client *c, bool accepts_copy)
+{
+	node_list_fini(&(struct node_list){ c->live.n, c->live.nodes });
+	c->live = (struct live_view){ 0 };
+	c->has_live_view = false;
+	c->copy = (struct copy_source){ 0 };
+	c->config.accepts_copy = accepts_copy;
+}
+
+struct copy_source client_copy_source(const struct client *c)
+{
+	return c->copy;
+}
+
+const struct live_view *client_live_view(const struct client *c)
+{
+	return c->has_live_view ? &c->live : NULL;
 }
 
 bool client_has_lifted_limit(const struct client *c)
@@ -248,6 +272,8 @@ static int take_reply(struct client *c, struct message *m, bool *ret_more)
 {
 	if (m->type != c->answer.type)
 		return ERR_MALFORMED;
+	if (m->copy_of != 0 && m->type != MESSAGE_CLUSTER_REPLY)
+		c->copy = (struct copy_source){ m->copy_of, m->state_version };
 	if (m->type == MESSAGE_UPDATE) {
 		*ret_more = m->update.more;
 		if (!c->keeps_objects && c->state->version != m->update.to_version)
@@ -332,6 +358,7 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	uv_update_time(&c->loop); // it does not run between requests
 	c->answer = (struct message){ .type = answer };
 	struct message sent = *m;
+	sent.accepts_copy = c->config.accepts_copy;
 	sent.bearer = c->config.bearer;
 	sent.is_for_reading = c->config.is_for_reading;
 	const bool was_tolerant = memory_meter_tolerate(true); // a meter must not break the link, or lose an answer
@@ -508,6 +535,20 @@ static int get_pages(struct client *c, const struct query *query, struct error *
 	}
 }
 
+static int replace_stale_marks(struct client *c, struct store *state, struct error *err)
+{
+	if (!c->has_live_view) {
+		struct node_list nodes;
+		const int code = client_list_nodes(c, &(struct nodes_request){ .detail = DETAIL_LIVE }, &nodes, err);
+		if (code != 0)
+			return code;
+		c->live = (struct live_view){ nodes.n, nodes.items };
+		c->has_live_view = true;
+		live_view_sort(&c->live);
+	}
+	return live_view_replace_marks(&c->live, state) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
 static int run_query(struct client *c, struct query query, struct store *state, struct error *err)
 {
 	c->state = state;
@@ -518,7 +559,8 @@ static int run_query(struct client *c, struct query query, struct store *state, 
 		if (code != 0)
 			return code;
 	}
-	return get_pages(c, &query, err);
+	const int code = get_pages(c, &query, err);
+	return code == 0 && c->copy.manager != 0 ? replace_stale_marks(c, state, err) : code;
 }
 
 int client_query(struct client *c, struct query query, struct store *ret_state, struct error *err)

@@ -8,6 +8,7 @@
 #include "common/wire/message.h"
 
 struct client;
+struct live_view;
 
 struct client_config {
 	uint32_t n_managers;
@@ -16,6 +17,7 @@ struct client_config {
 	uint32_t timeout_ms; // for each request
 	struct bearer bearer; // see client_act_for
 	bool is_for_reading; // as in struct message
+	bool accepts_copy; // likewise
 	// api_submit calls it before it raises the cluster's schema, and changes nothing if it returns false. May be NULL.
 	bool (*confirm_raise)(const char *notice, const void *user);
 	const void *user;
@@ -28,6 +30,19 @@ void client_destroy(struct client *c);
 // ERR_UNAUTHENTICATED: the text is no token. Requests fail with that code when the managers refuse the token.
 NODISCARD int client_act_for(struct client *c, const char *token, const struct ip_addr *from, struct error *err);
 void client_set_reading(struct client *c, bool is_for_reading); // for further requests
+
+// Whose copy of the state has answered, since there was no leader.
+struct copy_source {
+	uint64_t manager; // 0: only a leader has answered
+	uint64_t version;
+};
+
+// Begins a new look at the cluster, which may read a copy or not. The next two are about the requests since then.
+void client_accept_copy(struct client *c, bool accepts_copy);
+struct copy_source client_copy_source(const struct client *c);
+
+// Not NULL once a copy has answered a query. The health marks in the answers then follow from this view.
+const struct live_view *client_live_view(const struct client *c);
 
 // Asks `has_room` after each answer, with the bytes of all answers from now on, until a request may have changed
 // something. After a refusal all requests fail. NULL ends this.

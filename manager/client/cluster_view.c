@@ -31,6 +31,7 @@ static int ask_from(const struct client_config *config, bool wants_digest, struc
 {
 	struct message request = { .type = MESSAGE_CLUSTER_REQUEST,
 		                       .bearer = config->bearer,
+		                       .accepts_copy = config->accepts_copy,
 		                       .wants_digest = wants_digest };
 	const char *addresses[2 * REPLICAS_MAX];
 	struct message replies[2 * REPLICAS_MAX];
@@ -43,6 +44,7 @@ static int ask_from(const struct client_config *config, bool wants_digest, struc
 	for (uint32_t i = first; code == 0 && i < v->n; i++) {
 		v->items[i].has_answered = ok[i] && replies[i].type == MESSAGE_CLUSTER_REPLY;
 		v->items[i].err = errs[i];
+		v->items[i].offers_copy = ok[i] && replies[i].copy_of != 0;
 		if (v->items[i].has_answered)
 			v->items[i].reply = replies[i].cluster;
 		if (ok[i])

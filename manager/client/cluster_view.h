@@ -9,6 +9,7 @@ struct replica_view {
 	bool is_member; // as the leader says or, without one, whoever answers
 	bool has_answered;
 	bool has_lost_data; // it runs, but counts as one that has not answered. `reply` is valid all the same
+	bool offers_copy; // it has no leader, and will answer reads that accept its copy
 	struct cluster_reply reply;
 	struct error err; // why not
 };

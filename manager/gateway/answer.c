@@ -35,6 +35,10 @@ void answer_send(struct gateway *g, struct http_request *r, const struct reply *
 	struct http_answer a = begin(g, reply->status, reply->type, extra);
 	const bool is_gzipped = reply->gzipped != NULL && http_accepts(http_request_field(r, "Accept-Encoding"), "gzip");
 	a.body = is_gzipped ? reply->gzipped : reply->body;
+	char copy[64];
+	(void)text_format(copy, sizeof copy, "manager=%llu, version=%llu", (unsigned long long)reply->copy.manager,
+	                  (unsigned long long)reply->copy.version);
+	http_answer_add(&a, "Ananta-Copy", reply->copy.manager != 0 ? copy : NULL);
 	http_answer_add(&a, "ETag", reply->etag);
 	http_answer_add(&a, "Content-Encoding", is_gzipped ? "gzip" : NULL);
 	http_answer_add(&a, "Vary", reply->gzipped != NULL ? "Accept-Encoding" : NULL);

@@ -17,6 +17,9 @@
 // Nodes usually acknowledge within the first look. A longer wait holds no worker.
 enum { FIRST_LOOK_MS = 50, LATER_LOOK_MS = 1 };
 
+// Before it reads a copy, a worker looks for a leader at each manager, and the manager waits out an election.
+enum { COPY_DELAY_MS = 4000 };
+
 // ---- on a worker's thread ----
 
 static bool fail(const struct api_call *api, struct problem *p)
@@ -132,6 +135,9 @@ static bool produce(struct call *c, struct problem *p)
 		return false;
 	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : NULL, &c->peer, &c->api.err) != 0)
 		return fail(&c->api, p);
+	client_accept_copy(c->api.client, c->accepts_copy);
+	if (c->accepts_copy)
+		client_allow_delay(c->api.client, COPY_DELAY_MS);
 	if (is_first)
 		allowance_begin(&c->allowance, c->api.client, changes_nothing(c));
 	if (c->op == &metrics_page_row)
@@ -187,6 +193,8 @@ static void run(struct job *job, struct client *client)
 		reply_fini(&c->reply);
 		c->reply = reply_from_problem(&p);
 	}
+	c->reply.copy = client_copy_source(client);
+	client_accept_copy(client, false);
 	// The answer to a change may hold a secret, which compression could reveal. A strong ETag names one encoding.
 	if (c->wants_gzip && is_read && !c->api.has_etag)
 		reply_compress(&c->reply);
@@ -274,6 +282,7 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 	c->caller = caller_ref(x->caller);
 	memcpy(c->token, x->token, sizeof c->token);
 	c->peer = x->client;
+	c->accepts_copy = x->accepts_copy;
 	c->op = op;
 	c->args = args;
 	c->on_done = on_done;
@@ -303,7 +312,7 @@ bool call_set_path(struct call *c, struct span path)
 	c->path_text = memory_copy(path.at, path.n);
 	c->path = (struct span){ c->path_text, path.n };
 	c->minds_all_paths = caller != NULL && !caller->is_placer && !(is_read && c->allowance.n_tenants == 1) &&
-	                     !(c->op->is_shared && !c->gateway->leader.has_leader);
+	                     !(c->op->is_shared && !c->accepts_copy && !c->gateway->leader.has_leader);
 	return c->path_text != NULL;
 }
 

@@ -25,6 +25,7 @@ struct call {
 	char *path_text; // owned
 	bool minds_all_paths;
 	bool is_behind_proxy;
+	bool accepts_copy;
 	const struct sign_on_claim *unproven; // borrowed. The claim's token may have to be created first
 	const char *sign_out_url; // borrowed; for session.show under sign-on, where it may be ""
 	bool must_create; // If-None-Match: *

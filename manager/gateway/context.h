@@ -77,6 +77,7 @@ struct exchange {
 	uint64_t began_ms;
 	TAILQ_ENTRY(exchange) upload_link;
 	uint64_t max_age_ms; // 0: the answer must be fresh
+	bool accepts_copy; // there is no leader, and the read has "Prefer: copy"
 	bool is_stream;
 	bool is_yaml;
 	bool needs_etag;

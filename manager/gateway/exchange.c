@@ -7,6 +7,7 @@
 #include "manager/api/table/operations.h"
 #include "manager/gateway/answer.h"
 #include "manager/gateway/call.h"
+#include "manager/gateway/metrics_page.h"
 #include "manager/gateway/persons.h"
 #include "manager/gateway/request/arguments.h"
 #include "manager/gateway/request/route.h"
@@ -281,6 +282,7 @@ static void on_verified(struct call *c)
 	x->gateway->counters.sign_on_refusals += c->unproven != NULL && c->reply.status / 100 == 4;
 	if (is_new)
 		move_to_account(x, c->caller);
+	x->accepts_copy &= c->result != NULL; // the managers have just failed to show one
 	if (c->reply.status >= 500 && may_try_without_leader(x))
 		run(x);
 	else if (c->result == NULL)
@@ -296,7 +298,7 @@ static void on_verified(struct call *c)
 
 static void verify(struct exchange *x)
 {
-	if (leader_watch_is_leaderless(&x->gateway->leader) && may_try_without_leader(x)) {
+	if (leader_watch_is_leaderless(&x->gateway->leader) && !x->accepts_copy && may_try_without_leader(x)) {
 		run(x);
 		return;
 	}
@@ -320,6 +322,18 @@ static uint64_t read_max_age_ms(const struct http_request *r)
 	return MIN(seconds, STALE_MAX_S) * 1000;
 }
 
+// A copy may not know of a revocation that this gateway has already seen.
+static bool accepts_copy(const struct exchange *x)
+{
+	char list[HTTP_HEAD_MAX_BYTES];
+	struct span value;
+	if (!http_request_is_read(x->request) || x->is_stream || !leader_watch_is_leaderless(&x->gateway->leader))
+		return false;
+	if (x->op == &metrics_page_row || (x->caller != NULL && x->caller->is_refused))
+		return false;
+	return http_find_pair(span_of(http_request_list(x->request, "Prefer", list)), ',', "copy", &value);
+}
+
 static bool read_head(struct exchange *x, struct problem *p)
 {
 	const struct http_request *r = x->request;
@@ -330,7 +344,8 @@ static bool read_head(struct exchange *x, struct problem *p)
 	const bool may_share = x->op->is_shared && !route_read_vip_name(x->path, &named);
 	x->is_stream = x->op->is_stream && strcmp(r->method, "GET") == 0 &&
 	               http_accepts(http_request_field(r, "Accept"), "text/event-stream");
-	x->max_age_ms = may_share ? read_max_age_ms(r) : 0;
+	x->accepts_copy = accepts_copy(x);
+	x->max_age_ms = may_share && !x->accepts_copy ? read_max_age_ms(r) : 0;
 	x->args = json_object();
 	return check_size(x, r->declared_bytes, p) && arguments_check_range(range, r->declared_bytes, p) &&
 	       arguments_read_path(x->op, x->path, x->args, p) &&

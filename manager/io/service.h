@@ -97,6 +97,8 @@ struct server {
 	struct explain_service *explains;
 	struct capture_service *capture;
 	struct waiting_peers *seekers;
+	struct copy_reads *copy_reads;
+	struct node_links *node_links;
 	struct snat_service *snat;
 	struct snat_watch *snat_watch;
 	struct leases_queries *leases_queries;

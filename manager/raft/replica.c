@@ -45,6 +45,7 @@ int replica_hand_over(struct replica *r, uint64_t to, struct error *err)
 void replica_free(struct replica *r)
 {
 	snapshot_guard_fini(r);
+	boot_log_fini(r);
 	raft_uv_close(&r->io);
 	transport_fini(&r->transport);
 	data_dir_close(r->lock_fd);
@@ -109,6 +110,7 @@ static int init_raft(struct replica *r, const struct replica_config *config, str
 		return code;
 	}
 	r->fsm = state_machine_of(r);
+	boot_log_install(r);
 	log_guard_install(r);
 	snapshot_work_install(r);
 	if (HAS_KNOWN_FAULTS) {
@@ -200,6 +202,7 @@ void replica_step(struct replica *r)
 	replica_step_library(r);
 	r->term = raft_current_term(&r->raft);
 	state_machine_step(r);
+	boot_log_step(r);
 	leadership_step(r);
 	if (replica_leads(r))
 		membership_step(&r->members, uv_hrtime() / 1000000);

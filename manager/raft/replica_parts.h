@@ -65,6 +65,14 @@ struct log_guard {
 	              raft_io_append_cb on_done);
 };
 
+// See boot_log.h.
+struct boot_log {
+	typeof(((struct raft_io *)NULL)->load) load; // the library's own
+	struct boot_record *first;
+	size_t n_bytes;
+	raft_index last_index; // 0: the machine has come so far
+};
+
 // The snapshot that snapshot_work.c holds back from the disk.
 struct snapshot_work {
 	int (*snapshot_put)(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
@@ -145,6 +153,7 @@ struct replica {
 	struct snapshot_work snapshot_work;
 	struct repeat_guard repeat_guard;
 	struct raft_fsm fsm;
+	struct boot_log boot_log;
 	struct transport transport;
 	uint32_t snapshot_threshold;
 	uint32_t snapshot_trailing;
@@ -235,6 +244,12 @@ void leadership_step(struct replica *r); // once in each turn of the loop
 void leadership_lose(struct replica *r);
 void leadership_on_result(struct replica *r, const struct raft_message *m); // of a follower
 void leadership_be_patient(struct raft *raft, uint32_t heartbeat_ms, raft_time *heard_since); // a part of the step
+
+// ---- boot_log.c ----
+
+void boot_log_install(struct replica *r); // before the library starts
+void boot_log_step(struct replica *r); // once in each turn of the loop
+void boot_log_fini(struct replica *r);
 
 // ---- log_guard.c ----
 

@@ -20,6 +20,7 @@
 #include "common/bgp/session_watch.h"
 #include "common/io/long_work.h"
 #include "common/sharing/hop_watch.h"
+#include "mux/core/tables/live_rows.h"
 #include "mux/io/announce_report.h"
 #include "mux/io/source_switch.h"
 #include "mux/io/status.h"
@@ -107,6 +108,10 @@ static void fill_status(struct node_status *s, void *user)
 		                          .vip_probes = path_prober_vips(c->prober),
 		                          .paths = path_prober_paths(c->prober) };
 	status_fill(s, &facts);
+	if (s->live.is_known)
+		mux_live_report(&(struct mux_live_facts){ facts.store, facts.tables, &facts.avoidance->avoided,
+		                                          vip_announcer_attracts, c->announcer },
+		                &s->live);
 	if (s->vip_page <= 1)
 		telemetry_fill(c->telemetry, s);
 	if (s->vip_page <= 1)

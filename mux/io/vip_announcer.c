@@ -262,3 +262,15 @@ void vip_announcer_destroy(struct vip_announcer *a)
 	uv_close((uv_handle_t *)&a->slices, on_closed);
 	uv_close((uv_handle_t *)&a->retry, on_closed);
 }
+
+bool vip_announcer_attracts(const struct vip_config *vip, const void *announcer)
+{
+	const struct vip_announcer *a = announcer;
+	const struct vip_announcer_parts *p = &a->parts;
+	if (store_is_on_segment(p->store, vip))
+		return segment_holds(&segment_speaker_segments(p->speaker)[!ip_addr_is_v4(&vip->vip)], &vip->vip);
+	const uint32_t slot = vip_slots_lookup(&p->tables->slots, &vip->vip);
+	if (slot == VIP_SLOT_NONE || announcement_state(p->announcement) == NODE_ISOLATED)
+		return false;
+	return a->routes[slot].is_announced && a->routes[slot].vip.way != VIP_BLACKHOLED;
+}

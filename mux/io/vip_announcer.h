@@ -43,3 +43,6 @@ NODISCARD int vip_announcer_restore(struct vip_announcer *a, struct error *err);
 
 // Are slices left? The loop keeps turning until none is.
 bool vip_announcer_is_busy(const struct vip_announcer *a);
+
+// Does the mux hold this VIP on the segment, or offer the routers a route that brings its packets?
+bool vip_announcer_attracts(const struct vip_config *vip, const void *announcer);

@@ -70,17 +70,17 @@ const CASES = {
     for (const mux of ["mux1", "mux2"]) labCommand("start", mux);
   },
 
-  async "without a leader, old data are grey and called stale"(page) {
+  async "without a manager, old data are grey and called stale"(page) {
     await go(page, "vips");
     await green(page.getByRole("main")).first().waitFor();
-    for (const manager of ["mgr1", "mgr2"]) labCommand("kill", manager, "KILL");
+    for (const manager of ["mgr1", "mgr2", "mgr3"]) labCommand("kill", manager, "KILL");
     await see(page, "This page is stale");
     assert.equal(await page.locator("main > .card").evaluate((card) => getComputedStyle(card).filter), "grayscale(1)");
     await titled(page, "✖");
     await page.reload();
     await page.locator(".loading, .empty").first().waitFor();
     assert.equal(await green(page).count(), 0);
-    for (const manager of ["mgr1", "mgr2"]) labCommand("start", manager);
+    for (const manager of ["mgr1", "mgr2", "mgr3"]) labCommand("start", manager);
   },
 };
 

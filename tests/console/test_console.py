@@ -88,6 +88,11 @@ class Browser(ApiTest):
         scene.run_script("faults.js", lab=self.lab)
 
     @long_tier
+    @elects
+    def test_without_a_leader_a_token_signs_in_and_pages_show_the_live_nodes(self):
+        scene.run_script("no-leader.js", os.environ.get("CONSOLE_PICTURES", ""), lab=self.lab)
+
+    @long_tier
     def test_axe_accepts_every_combination_of_view_theme_and_width(self):
         scene.run_script("appearance.js", "all", lab=self.lab)
 

@@ -3,12 +3,21 @@
 #include <string.h>
 
 #include "manager/client/client.h"
+#include "manager/client/live_view.h"
 #include "manager/documents/json_values.h"
 #include "common/io/utc.h"
 #include "common/model/released_texts.h"
 
+static const struct store_mark *find_unknown(const struct store *state, const struct ip_addr *dip)
+{
+	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
+	(void)text_copy(key.name, sizeof key.name, LIVE_UNKNOWN_MARK);
+	return store_lookup_mark(state, &key);
+}
+
 static void find_gone(const struct store *state, const struct ip_addr *dip, struct dip_health *h)
 {
+	h->is_unknown = find_unknown(state, dip) != NULL;
 	h->gone = store_lookup_gone_host(state, dip);
 	h->is_route_gone = h->gone != NULL && strcmp(h->gone->key.name, store_lookup_dip(state, dip)->host) != 0;
 }
@@ -68,7 +77,7 @@ struct dip_health dip_health_of_all(const struct store *state, const struct ip_a
 	const struct store_mark *m;
 	find_gone(state, dip, &h);
 	for (uint32_t i = 0; (m = dip_health_mark(state, OBJECT_UNHEALTHY, dip, i)) != NULL; i++)
-		if (m != h.closed && h.n_unhealthy++ == 0)
+		if (m != h.closed && m != find_unknown(state, dip) && h.n_unhealthy++ == 0)
 			h.unhealthy = m;
 	return h;
 }
@@ -83,25 +92,37 @@ const char *dip_health_word(const struct dip_health *h)
 		return "port-closed";
 	if (h->unhealthy != NULL)
 		return "unhealthy";
+	if (h->is_unknown)
+		return "unknown";
 	return h->is_probed ? "healthy" : NULL;
+}
+
+#define SINCE_BYTES (UTC_TEXT_BYTES + 8)
+
+// The marks of a live view have no time.
+static const char *format_since(uint64_t ms, char buf[SINCE_BYTES])
+{
+	char time[UTC_TEXT_BYTES];
+	(void)text_format(buf, SINCE_BYTES, " since %s", utc_format(ms, time));
+	return ms != 0 ? buf : "";
 }
 
 static void format_unhealthy(const struct dip_health *h, bool names_endpoint, char *buf)
 {
-	char time[UTC_TEXT_BYTES];
+	char time[SINCE_BYTES];
 	char where[NAME_BYTES + 32] = "";
 	const struct mark_info *info = &h->unhealthy->info;
 	if (names_endpoint && h->n_unhealthy > 1)
 		(void)text_format(where, sizeof where, " (%s, and %u more)", h->unhealthy->key.name, h->n_unhealthy - 1);
 	else if (names_endpoint)
 		(void)text_format(where, sizeof where, " (%s)", h->unhealthy->key.name);
-	(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "unhealthy since %s%s%s%s", utc_format(info->since_ms, time),
+	(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "unhealthy%s%s%s%s", format_since(info->since_ms, time),
 	                  info->cause[0] != '\0' ? ": " : "", info->cause, where);
 }
 
 const char *dip_health_format(const struct dip_health *h, bool names_endpoint, char *buf)
 {
-	char time[UTC_TEXT_BYTES];
+	char time[SINCE_BYTES];
 	if (h->why_detached != NULL)
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "detached: %s", h->why_detached);
 	else if (h->is_detached)
@@ -109,15 +130,17 @@ const char *dip_health_format(const struct dip_health *h, bool names_endpoint, c
 	else if (store_mark_is_awaited(h->gone))
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "host %s: %s", h->gone->key.name, HOST_AWAITED);
 	else if (h->gone != NULL && h->is_route_gone)
-		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "routed to %s, host gone since %s", h->gone->key.name,
-		                  utc_format(h->gone->info.since_ms, time));
+		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "routed to %s, host gone%s", h->gone->key.name,
+		                  format_since(h->gone->info.since_ms, time));
 	else if (h->gone != NULL)
-		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "host gone since %s", utc_format(h->gone->info.since_ms, time));
+		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "host gone%s", format_since(h->gone->info.since_ms, time));
 	else if (h->closed != NULL)
-		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "port closed since %s: %s",
-		                  utc_format(h->closed->info.since_ms, time), h->closed->info.cause);
+		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "port closed%s: %s", format_since(h->closed->info.since_ms, time),
+		                  h->closed->info.cause);
 	else if (h->unhealthy != NULL)
 		format_unhealthy(h, names_endpoint, buf);
+	else if (h->is_unknown)
+		(void)text_copy(buf, DIP_HEALTH_TEXT_BYTES, "unknown: its agent has not reported on it");
 	else
 		(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "%s", h->is_probed ? "healthy" : "");
 	return buf;

@@ -13,6 +13,7 @@ struct dip_health {
 	bool is_route_gone; // the latter
 	const struct store_mark *closed; // the port of its VM
 	bool is_detached;
+	bool is_unknown; // there is no leader, and its agent has not reported on it
 	const char *why_detached; // NULL: no VM has the address
 };
 
@@ -30,7 +31,8 @@ struct dip_health dip_health_of_all(const struct store *state, const struct ip_a
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip);
 
-// "healthy", "unhealthy", "host-gone", "port-closed", "detached"; NULL without probes, when nothing is known against it.
+// "healthy", "unhealthy", "host-gone", "port-closed", "detached", "unknown".
+// NULL without probes, when nothing is known against it.
 const char *dip_health_word(const struct dip_health *health);
 
 // "healthy", "detached", "host gone since TIME", "port closed since TIME: interface missing", "unhealthy since TIME: tcp 8080: connection refused", behind which stands which endpoint, and how

@@ -53,6 +53,10 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 		(void)text_copy(buf, HOST_REACH_TEXT_BYTES, gone != NULL ? HOST_AWAITED : "");
 		return buf;
 	}
+	if (gone != NULL && gone->info.since_ms == 0) { // from a live view
+		(void)text_format(buf, HOST_REACH_TEXT_BYTES, "gone: %s", gone->info.cause);
+		return buf;
+	}
 	if (n_muxes > 0)
 		(void)text_format(muxes, sizeof muxes, "%u of %u muxes reach it", paths->n_reaching, n_muxes);
 	if (paths->n_small_only > 0)

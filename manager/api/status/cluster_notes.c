@@ -5,6 +5,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 #include "manager/api/facts/role_view.h"
+#include "manager/api/facts/copy_source.h"
 #include "manager/api/facts/route_view.h"
 #include "manager/api/status/servers.h"
 
@@ -84,6 +85,11 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 {
 	const struct cluster_reply *leader = cluster_view_best(facts->managers);
 	json_t *notes = cluster_notes_make(facts->managers);
+	char text[COPY_SOURCE_TEXT_BYTES];
+	if (facts->live != NULL)
+		json_array_insert_new(notes, 0,
+		                      json_pack("{s:s, s:s}", "what", note_rows[CLUSTER_NOTE_FROM_COPY].word, "text",
+		                                copy_source_format(facts->copy, text)));
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
 	if (facts->state != NULL && role_view_has_unelected(facts->nodes))

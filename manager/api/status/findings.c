@@ -149,7 +149,7 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 	if (code == 0 && facts->state != NULL)
 		code = judge_announcing(facts, &f);
 	if (code == 0 && facts->state != NULL)
-		code = judge_vips(facts, &f);
+		code = facts->live != NULL ? evaluate_live_vips(facts, &f) : judge_vips(facts, &f);
 	if (code == 0 && facts->networks != NULL)
 		code = evaluate_networks(facts, &f);
 	if (code == 0)

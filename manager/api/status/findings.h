@@ -19,10 +19,12 @@ struct moment {
 	uint64_t to_ms;
 };
 
-// What there is to judge. Without a leader the managers' own words are all.
+// What there is to judge. Without a leader or a copy, the managers' own words are all.
 struct status_facts {
 	const struct cluster_view *managers;
-	const struct store *state; // NULL: no leader has answered
+	const struct store *state; // NULL: neither a leader nor a copy has answered
+	const struct live_view *live; // NULL unless the state is a copy. It then has all VIPs
+	struct copy_source copy;
 	const struct error *refusal; // set if the leader has refused the caller the state
 	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise

@@ -170,6 +170,10 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	facts->state = &call->state;
 	facts->nodes = &call->nodes;
 	facts->failing = call->failing;
+	facts->live = client_live_view(call->client);
+	facts->copy = client_copy_source(call->client);
+	if (facts->live != NULL)
+		return 0;
 	get_events(g, call);
 	get_networks(g, call, extent);
 	return 0;
@@ -193,6 +197,32 @@ static void name_other_vips(struct api_call *call, struct findings *f)
 	addr_list_fini(&vips);
 }
 
+static bool is_copy_offered(const struct cluster_view *view)
+{
+	for (uint32_t i = 0; i < view->n; i++)
+		if (view->items[i].offers_copy)
+			return cluster_view_hidden_leader(view) == NULL;
+	return false;
+}
+
+// A manager waits out an election before it shows its copy, so a new leader may answer instead.
+static int ask_state(struct gathering *g, struct api_call *call, enum gather_extent extent)
+{
+	if (cluster_view_leader(g->managers) != NULL) {
+		client_accept_copy(call->client, false);
+		return ask_leader(g, call, extent);
+	}
+	if (!is_copy_offered(g->managers))
+		return 0;
+	client_accept_copy(call->client, true);
+	int code = ask_leader(g, call, GATHER_ALL);
+	if (code == 0 && g->facts.live == NULL) {
+		code = ask_managers(call, extent, g->managers);
+		g->facts.managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	}
+	return code;
+}
+
 int gathering_init(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	struct status_facts *facts = &g->facts;
@@ -206,7 +236,7 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 		return call->err.code;
 	facts->managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	facts->is_partial = cluster_reply_is_filtered(cluster_view_best(g->managers));
-	const int code = cluster_view_leader(g->managers) != NULL ? ask_leader(g, call, extent) : 0;
+	const int code = ask_state(g, call, extent);
 	if (caller_is_refused(call, &call->err) || (code == ERR_DENIED && caller_has_token(call)))
 		return code;
 	if (code == ERR_DENIED) {

@@ -114,7 +114,7 @@ int judge_announcing(const struct status_facts *facts, struct findings *f)
 	for (uint32_t i = 0; code == 0 && i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
 		const struct node_status *mux = &nodes->items[i];
 		code = judge_unheard(nodes, mux, f);
-		for (uint32_t k = 0; code == 0 && k < mux->announce.n_unannounced; k++) {
+		for (uint32_t k = 0; code == 0 && facts->live == NULL && k < mux->announce.n_unannounced; k++) {
 			struct vip_run run = mux->announce.unannounced[k];
 			if (has_say(mux, &run) && intersect(nodes, i, &run))
 				code = add_run(nodes, &run, f);

@@ -30,7 +30,7 @@ int judge_certificate(struct findings *f, const struct counter *counters, uint32
 // Only a site of `init` and `join` has a standby, and such a site announces its VIPs on the segment.
 static bool can_be_replaced(const struct status_facts *facts, const struct replica_view *r)
 {
-	if (facts->state == NULL || !r->is_member)
+	if (facts->state == NULL || facts->live != NULL || !r->is_member)
 		return false;
 	return r->info.state == MEMBER_STANDS_BY || facts->state->settings.announces_on_segment;
 }
@@ -66,7 +66,8 @@ static int report_absent_manager(const struct status_facts *facts, const struct 
 		                  ip_addr_format(&addr, text));
 	const int code = findings_add(f, FAULT_MANAGER_DOWN, 0, object, "cluster status", "does not answer at %s: %s%s",
 	                              r->info.api, r->err.text, advice);
-	return findings_blame(f, server, findings_advise(f, findings_manager_repair(&r->err), code));
+	return findings_blame(f, facts->live == NULL ? server : NULL,
+	                      findings_advise(f, findings_manager_repair(&r->err), code));
 }
 
 // The log has room allotted ahead, so changes work for a while after the disk has filled.
@@ -248,7 +249,7 @@ static void list_missing_managers(struct findings *f)
 			(void)text_copy(missing->cause, sizeof missing->cause, "managers");
 }
 
-static int report_lost_majority(struct findings *f)
+static int report_lost_majority(const struct status_facts *facts, struct findings *f)
 {
 	static const char repair[] =
 		"start the missing managers. If they are lost, run `anantactl cluster recover` on a surviving server";
@@ -256,7 +257,8 @@ static int report_lost_majority(struct findings *f)
 	const int code =
 		findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
 	                 "there is no leader: nothing can be changed. If the others are lost, run `anantactl cluster "
-	                 "recover` on a surviving server. VIPs keep working, but no new SNAT ports are leased");
+	                 "recover` on a surviving server. No new SNAT ports are leased%s",
+	                 facts->state == NULL ? ", and the state of the VIPs is unknown" : "");
 	return findings_advise(f, repair, code);
 }
 
@@ -284,7 +286,7 @@ int judge_managers(const struct status_facts *facts, struct findings *f)
 	if (code == 0 && hidden != NULL)
 		code = report_hidden_leader(hidden, f);
 	else if (code == 0 && !is_split && has_lost_majority(view))
-		code = report_lost_majority(f);
+		code = report_lost_majority(facts, f);
 	else if (code == 0)
 		code = judge_leader(facts, n_answering, f);
 	if (code == 0)

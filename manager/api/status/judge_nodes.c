@@ -79,8 +79,8 @@ static int judge_absent_mux(const struct status_facts *facts, const struct node_
 		how = ": it closed its connection without shutting down";
 		repair = "it may no longer hear the managers: check its firewall, and run `anantactl doctor --local` there";
 	}
-	const int code =
-		findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "it is not connected to the managers%s", how);
+	const char *what = facts->live != NULL ? "it does not report" : "it is not connected to the managers";
+	const int code = findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "%s%s", what, how);
 	return findings_blame(f, mux->name, findings_advise(f, repair, code));
 }
 
@@ -123,7 +123,7 @@ static int judge_muxes_together(const struct status_facts *facts, struct finding
 		n_muxes += facts->nodes->items[i].role == ROLE_MUX;
 		n += facts->nodes->items[i].role == ROLE_MUX && is_announcing(&facts->nodes->items[i]);
 	}
-	if (n > 0 || status_facts_totals(facts).n_vips == 0)
+	if (n > 0 || facts->live != NULL || status_facts_totals(facts).n_vips == 0)
 		return 0;
 	const char *repair =
 		n_muxes > 0 ? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
@@ -335,6 +335,22 @@ static void report_server_down(const char *name, struct findings *f)
 	(void)text_copy(last->server, sizeof last->server, name);
 }
 
+// Without a leader, nobody can tell a dead host from one that serves other clients behind a partition.
+static int report_missing_host(const struct status_facts *facts, const char *name, struct findings *f)
+{
+	const struct node_words w = words_of(ROLE_AGENT, name);
+	if (find_gone(facts->state, name) == NULL)
+		return findings_add(f, FAULT_HOST_AWAY, 0, w.object, w.command, "its agent does not report");
+	if (server_shows_life(facts, name))
+		return findings_add(f, FAULT_HOST_GONE, 0, w.object, w.command,
+		                    "its agent does not report, and answers no mux");
+	const int code =
+		findings_add(f, FAULT_HOST_GONE, 0, w.object, w.command, "it is down or cut off: no mux reaches it");
+	if (code == 0)
+		f->items[f->n - 1].is_server_down = true;
+	return findings_blame(f, name, findings_advise(f, "check its power and network", code));
+}
+
 static int judge_host(const struct status_facts *facts, const json_t *affected, const struct node_status *host,
                       struct findings *f)
 {
@@ -343,6 +359,8 @@ static int judge_host(const struct status_facts *facts, const json_t *affected, 
 	const struct store_mark *gone = find_gone(facts->state, host->name);
 	if (gone != NULL ? mark_is_dormant(&gone->info) : !node_is_unreachable(host))
 		return 0;
+	if (facts->live != NULL && !store_mark_is_awaited(gone))
+		return report_missing_host(facts, host->name, f);
 	const struct diagnosis d = diagnose_host(facts, host);
 	const json_t *is_machine = json_object_get(affected, host->name);
 	const char *who = "its VMs";

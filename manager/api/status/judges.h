@@ -18,6 +18,9 @@ NODISCARD int judge_announcing(const struct status_facts *facts, struct findings
 // What VIPs have left of their DIPs. Needs a state.
 NODISCARD int judge_vips(const struct status_facts *facts, struct findings *f);
 
+// The same without a leader. Needs `live`.
+NODISCARD int evaluate_live_vips(const struct status_facts *facts, struct findings *f);
+
 // The next hops and resolvers that private networks depend on. Needs `networks`.
 NODISCARD int evaluate_networks(const struct status_facts *facts, struct findings *f);
 

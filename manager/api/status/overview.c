@@ -76,7 +76,7 @@ static int ask_hosts(struct api_call *call, const struct status_facts *facts, st
 			n += 1 + call->nodes.items[i].n_alike;
 	if (n == 0 || n > MAP_HOSTS_MAX)
 		return 0;
-	return facts->is_partial ? ask_rows(call, facts->totals.n_vips, ret_hosts)
+	return facts->is_partial ? ask_rows(call, status_facts_totals(facts).n_vips, ret_hosts)
 	                         : client_list_nodes(call->client, &which, ret_hosts, &call->err);
 }
 

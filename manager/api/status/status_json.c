@@ -4,6 +4,7 @@
 
 #include "common/model/schema.h"
 #include "manager/api/facts/role_view.h"
+#include "manager/api/facts/copy_source.h"
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/api/facts/vip_traffic.h"
 #include "manager/api/plan/schema_step.h"
@@ -101,6 +102,8 @@ void status_json_put_counts(json_t *document, const struct status_summary *s, bo
 	                              (int)s->n_vips_whole, "reduced", (int)s->n_vips_reduced, "down", (int)s->n_vips_down,
 	                              "failing", (int)s->n_vips_failing, "away", (int)s->n_vips_away, "announced",
 	                              s->n_announcing > 0));
+	if (s->n_vips_unknown > 0)
+		json_object_set_new(json_object_get(document, "vips"), "unknown", json_integer(s->n_vips_unknown));
 }
 
 static void describe_hosts(json_t *hosts, const struct status_facts *facts, const struct status_summary *s)
@@ -171,6 +174,8 @@ json_t *status_json_make(const struct status_facts *facts, const struct findings
 	json_object_set_new(document, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "rollback", make_rollback(facts->managers));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
+	if (facts->live != NULL)
+		json_object_set_new(document, "copy", copy_source_make(facts->copy));
 	json_object_set_new(document, "notes", cluster_notes_of_site(facts, &s));
 	return document;
 }

@@ -22,6 +22,8 @@ static const struct shape shapes[] = {
 	  "Something that is wrong." },
 	{ "FindingLink", "{kind: 'vip'|'mux'|'host'|'pool', name: string}", "The object that a finding is about." },
 	{ "ClusterNote", "{what: string, text: string}", "A condition that is not a fault, such as an open wall." },
+	{ "Copy", "{manager: integer, version: integer}",
+	  "There is no leader. The configuration is from this manager's copy, and the health from the live nodes." },
 	{ "ManagerCounts", "{members: integer, answering: integer, leader: integer|null}", "The managers." },
 	{ "MuxCounts", "{known: integer, states: {*: integer}, bgp_sessions: integer, bgp_sessions_up: integer}",
 	  "The muxes by state. The BGP sessions of a mux that does not answer count as not up." },
@@ -30,6 +32,7 @@ static const struct shape shapes[] = {
 	{ "VipCounts",
 	  "{configured: integer, healthy: integer, reduced: integer (some DIPs are down), down: integer (an endpoint has "
 	  "no working DIP), failing: integer (connections of clients fail), away: integer (withdrawn or diverted), "
+	  "unknown?: integer (only without a leader), "
 	  "announced: boolean (false if no mux announces VIPs, so that even healthy ones may be unreachable)}",
 	  "The VIPs by health. Each VIP counts once." },
 	{ "Status",
@@ -44,8 +47,9 @@ static const struct shape shapes[] = {
 	  "more_without_packets: boolean (that list may be cut), advice: [string] (about that list)}|null, "
 	  "first_certificate: {of: string, days: integer}|null, programs: {*: integer} (by version), "
 	  "rollback: {possible: boolean, oldest_release: string|null (that knows the schema), schema: integer}|null, "
-	  "foreign_dips: [{vip: address, tenant: string, dip: address, owner: string}], notes: [ClusterNote]}",
-	  "The state of the cluster. Without a leader, `muxes`, `hosts` and `vips` are null." },
+	  "foreign_dips: [{vip: address, tenant: string, dip: address, owner: string}], notes: [ClusterNote], "
+	  "copy?: Copy}",
+	  "The state of the cluster. Without a leader or a copy, `muxes`, `hosts` and `vips` are null." },
 	{ "MapTraffic",
 	  "{at_ms: integer (when they were read; only differences have a meaning), packets_in: integer, bytes_in: integer, "
 	  "packets_out: integer, bytes_out: integer}",
@@ -80,7 +84,8 @@ static const struct shape shapes[] = {
 	  "hosts: [MapHost] (all of up to 24 hosts, or else the worst 12 that have findings), host_groups: "
 	  "[MapHostGroup]}, "
 	  "busiest: [BusyVip] (at most 10)}",
-	  "A summary of bounded size. Without a leader, `muxes`, `hosts` and `vips` are null and the map is empty." },
+	  "A summary of bounded size. Without a leader or a copy, `muxes`, `hosts` and `vips` are null "
+	  "and the map is empty." },
 	{ 0 },
 };
 

@@ -6,6 +6,7 @@
 #include "common/io/status_report.h"
 #include "common/model/node_state.h"
 #include "manager/api/facts/host_nodes.h"
+#include "manager/client/live_view.h"
 #include "manager/core/state/vip_health.h"
 
 static void count(struct tally *t, const char *word, uint32_t n)
@@ -114,6 +115,18 @@ static void take_census(const struct vip_census *c, struct status_summary *s)
 	s->n_vips_whole = c->n_vips - c->n_down - c->n_away - c->n_failing - c->n_reduced;
 }
 
+static void count_live_vips(const struct status_facts *facts, struct status_summary *s)
+{
+	uint32_t n[LIVE_SERVED + 1] = { 0 };
+	for (uint32_t i = 0; i < facts->state->vips.n; i++)
+		n[live_view_vip(facts->live, facts->state, store_vip(facts->state, i)).grade]++;
+	s->n_vips_whole = n[LIVE_SERVED];
+	s->n_vips_reduced = n[LIVE_REDUCED];
+	s->n_vips_unknown = n[LIVE_UNKNOWN];
+	s->n_vips_down = n[LIVE_DOWN];
+	s->n_vips_away = 0;
+}
+
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary)
 {
 	struct status_summary s = { .certificate_days = UINT64_MAX };
@@ -126,6 +139,8 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 		summarise_state(facts->state, status_facts_totals(facts), &s);
 		summarise_failing(facts->state, &facts->failing, &s);
 	}
+	if (facts->state != NULL && facts->live != NULL)
+		count_live_vips(facts, &s);
 	if (facts->failing.census.is_known)
 		take_census(&facts->failing.census, &s);
 	*ret_summary = s;

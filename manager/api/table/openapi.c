@@ -124,8 +124,10 @@ static void add_arguments(const struct writer *w, const struct operation *op, js
 	}
 	if (json_object_get(body, "properties") != NULL)
 		set_body(described, NULL, json_object_get(body, "required") != NULL, json_incref(body));
-	if (op->is_shared)
+	if (op->is_shared) {
 		add_header(described, "Cache-Control", "With `max-stale=N`, accept an answer that is up to N seconds old.");
+		add_header(described, "Prefer", "With `copy`, accept a manager's copy of the state while there is no leader.");
+	}
 	if (op->etag_covers_result)
 		add_header(described, "If-None-Match", "Get 304 and no body if the object still has this ETag.");
 	if (op->is_stream)

@@ -6,6 +6,7 @@
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/api/names/vip_find.h"
 #include "manager/client/traffic_fetch.h"
+#include "manager/client/live_view.h"
 #include "manager/core/query/query_filter.h"
 #include "manager/core/state/vip_health.h"
 
@@ -56,6 +57,31 @@ void vip_list_put_health(json_t *item, const struct store *troubled, const struc
 	                              h.is_withdrawn ? json_true() : NULL));
 }
 
+void vip_list_put_live_health(json_t *item, const struct live_view *live, const struct store *state,
+                              const struct vip_config *vip)
+{
+	static const char *const words[] = {
+		[LIVE_DOWN] = "down", [LIVE_UNKNOWN] = "unknown", [LIVE_REDUCED] = "reduced", [LIVE_SERVED] = "healthy"
+	};
+	char buf[VIP_HEALTH_TEXT_BYTES];
+	if (live == NULL)
+		return;
+	const struct live_verdict verdict = live_view_vip(live, state, vip);
+	struct vip_health h = vip_health_of(state, vip);
+	h.is_withdrawn = false; // that is what a leader would do
+	h.n_fit = verdict.n_healthy;
+	h.n_down = vip_config_has_vm(vip) && live_view_vm(live, state, vip).grade == LIVE_DOWN;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		h.n_down += live_view_endpoint(live, state, vip, &vip->endpoints[i]).grade == LIVE_DOWN;
+	const bool has_counts = verdict.grade != LIVE_UNKNOWN && h.n_endpoints > 0;
+	const char *text = has_counts ? vip_health_format(&h, buf) : words[verdict.grade];
+	json_object_del(json_object_get(item, "health"), "withdrawn");
+	json_object_set_new(item, "state", json_string(words[verdict.grade]));
+	json_object_update_new(json_object_get(item, "health"),
+	                       json_pack("{s:s, s:i, s:i, s:s}", "text", text, "dips_fit", (int)h.n_fit, "endpoints_down",
+	                                 (int)h.n_down, "observed", verdict.cause));
+}
+
 // "tcp/80,udp/53", cut with "..." where it would be long.
 static void format_endpoints(const struct vip_config *vip, char *buf, size_t size)
 {
@@ -94,6 +120,7 @@ static bool append_item(const struct listing *l, const struct vip_config *vip, c
 		json_object_set_new(item, "status", json_object());
 	json_t *status = is_brief ? item : json_object_get(item, "status");
 	vip_list_put_health(status, l->troubled, &l->call->failing, vip);
+	vip_list_put_live_health(status, client_live_view(l->call->client), l->troubled, vip);
 	if (unused->is_known)
 		json_object_set_new(json_object_get(status, "health"), "no_packets",
 		                    json_boolean(unused_vips_has(unused, &vip->vip)));

@@ -9,3 +9,7 @@ NODISCARD int vip_list_run(struct api_call *call, json_t *args, json_t **ret_res
 // Adds "state" and "health". `troubled` is as for vip_health_among.
 void vip_list_put_health(json_t *item, const struct store *troubled, const struct traffic_findings *findings,
                          const struct vip_config *vip);
+
+// Corrects them by what the nodes say, unless `live` is NULL. The store has the VIP's DIPs.
+void vip_list_put_live_health(json_t *item, const struct live_view *live, const struct store *state,
+                              const struct vip_config *vip);

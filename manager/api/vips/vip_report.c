@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/limits.h"
 #include "manager/api/facts/role_view.h"
+#include "manager/api/facts/copy_source.h"
 #include "manager/api/facts/route_view.h"
 #include "manager/api/facts/segment_view.h"
 #include "manager/api/facts/vip_arrivals.h"
@@ -16,6 +17,7 @@
 #include "manager/api/vips/vip_list.h"
 #include "manager/client/network_cache.h"
 #include "manager/client/traffic_fetch.h"
+#include "manager/client/live_view.h"
 #include "manager/core/query/query_filter.h"
 #include "manager/core/state/vip_health.h"
 
@@ -177,6 +179,18 @@ static void put_lists(const struct report *r, json_t *status)
 	}
 }
 
+// The verdicts so far say what a leader would do. Without one, only the muxes know what happens to new connections.
+static void put_live_verdicts(const struct report *r, const struct live_view *live, json_t *status)
+{
+	vip_list_put_live_health(status, live, r->state, r->vip);
+	for (uint32_t i = 0; i < r->vip->n_endpoints; i++) {
+		const struct live_verdict seen = live_view_endpoint(live, r->state, r->vip, &r->vip->endpoints[i]);
+		json_t *verdict = json_object_get(json_array_get(json_object_get(status, "endpoints"), i), "verdict");
+		json_object_update_new(verdict, json_pack("{s:i, s:s?}", "fit", (int)seen.n_healthy, "new_connections",
+		                                          seen.is_refused ? "refused" : NULL));
+	}
+}
+
 static const char *or_null(const char *text)
 {
 	return text[0] != '\0' ? text : NULL;
@@ -198,6 +212,8 @@ static json_t *make_status(const struct report *r, uint64_t version)
 	if (r->state->has_cluster)
 		vip_list_put_health(status, r->state, &r->call->failing, vip);
 	put_lists(r, status);
+	if (r->state->has_cluster && client_live_view(r->call->client) != NULL)
+		put_live_verdicts(r, client_live_view(r->call->client), status);
 	if (json_get_flag(r->args, "document"))
 		json_object_set_new(status, "document", vip_find_document(r->call, vip));
 	return status;
@@ -216,6 +232,12 @@ static void annotate_document(const struct report *r, const json_t *status)
 		json_object_set(notes, "route", json_object_get(status, "route"));
 	if (json_array_size(json_object_get(status, "servers")) > 0)
 		json_object_set(notes, "servers", json_object_get(status, "servers"));
+	if (client_live_view(r->call->client) != NULL) {
+		json_object_del(notes, "down");
+		json_object_set_new(notes, "copy", copy_source_make(client_copy_source(r->call->client)));
+		json_object_set(notes, "state", json_object_get(status, "state"));
+		json_object_set(notes, "observed", json_object_get(json_object_get(status, "health"), "observed"));
+	}
 	if (json_object_size(notes) > 0)
 		json_object_set(json_object_get(status, "document"), "status", notes);
 	json_decref(notes);

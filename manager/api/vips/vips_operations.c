@@ -100,12 +100,13 @@ static const struct operation operations[] = {
 };
 
 static const struct shape shapes[] = {
-	{ "VipState", "'healthy'|'reduced'|'failing'|'away'|'down'",
+	{ "VipState", "'healthy'|'reduced'|'failing'|'away'|'down'|'unknown'",
 	  "reduced: DIPs are down. failing: clients fail. away: black-holed or diverted. down: an endpoint has no DIP "
-	  "left." },
+	  "left. unknown: there is no leader, and a node has not reported." },
 	{ "VipHealth",
 	  "{text: string|null, dips: integer, dips_fit: integer, endpoints_down: integer, away?: 'withdrawn'|'diverted', "
-	  "failing?: string, withdrawn?: boolean, no_packets?: boolean}",
+	  "failing?: string, withdrawn?: boolean, no_packets?: boolean, "
+	  "observed?: string (what the nodes say, while there is no leader)}",
 	  "How many DIPs get new connections. A DIP counts once for each endpoint." },
 	{ "VipListed", "{...VipDocument, status: {health: VipHealth}}",
 	  "A document with its health. PUT ignores `status`." },
@@ -157,8 +158,8 @@ static const struct shape shapes[] = {
 	  "drain?: {of: 'all'|'vip' (only an undrain without `vip` ends a drain of all its VIPs), "
 	  "by_operator: boolean (no tenant may end it)}, "
 	  "standby?: boolean (it answers its probe as a standby, which is no fault), "
-	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|null (null without a probe), health_text: "
-	  "string}",
+	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|'unknown'|null (null without a probe), "
+	  "health_text: string}",
 	  "A DIP of an endpoint." },
 	{ "VipPackets", "{packets_in: integer, packets_out: integer, bytes_in: integer, bytes_out: integer}",
 	  "Counters of agents. They restart with the agent." },

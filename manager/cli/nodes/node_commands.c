@@ -53,10 +53,11 @@ static enum status show_node(struct cli *cli, const char *name)
 
 const struct command mux_commands[] = {
 	{ "mux", "list", READS, TOPIC_SERVERS, "list the muxes, with their state and packets", "mux list",
-	  .operation = "mux.list", .run = list_nodes,
+	  .operation = "mux.list", .run = list_nodes, .reads_copy = true,
 	  .columns = "NAME ADDRESS STATE <VERSION <LAG <PACKETS <DROPS BGP" },
 	{ "mux", "show", READS, TOPIC_SERVERS, "show a mux with all its counters", "mux show mux1", .operation = "mux.show",
-	  .run = show_node, .print = node_view_print, OPERANDS(OPERAND_MUX) },
+	  .run = show_node, .print = node_view_print, .reads_copy = true,
+	  OPERANDS(OPERAND_MUX) },
 	{ "mux", "drain", CHANGES, TOPIC_SERVERS, "shift a mux's traffic to the other muxes, then withdraw its routes",
 	  "mux drain mux1 --wait", .operation = "mux.drain", .run = drain_mux, OPERANDS(OPERAND_MUX),
 	  OPTIONS(OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until no more packets arrive"),
@@ -75,10 +76,11 @@ const struct command mux_commands[] = {
 
 const struct command host_commands[] = {
 	{ "host", "list", READS, TOPIC_SERVERS, "list the hosts, with their state, DIPs, flows and packets", "host list",
-	  .operation = "host.list", .run = list_nodes,
+	  .operation = "host.list", .run = list_nodes, .reads_copy = true,
 	  .columns = "NAME ADDRESS STATE <VERSION <VMS <FLOWS <PACKETS <DROPS REACH" },
 	{ "host", "show", READS, TOPIC_SERVERS, "show a host with all its agent's counters", "host show host1",
-	  .operation = "host.show", .run = show_node, .print = node_view_print, OPERANDS(OPERAND_HOST_NAME) },
+	  .operation = "host.show", .run = show_node, .print = node_view_print, .reads_copy = true,
+	  OPERANDS(OPERAND_HOST_NAME) },
 	{ "host", "set", CHANGES, TOPIC_SERVERS,
 	  "change a host's rights, address or outside address. The value \"none\" clears an option",
 	  "host set host1 --prefixes 10.1.1.0/24,2001:db8:1:1::/64", .operation = "host.set", OPERANDS(OPERAND_HOST_NAME),

@@ -165,12 +165,21 @@ static bool confirm_raise(const char *notice, const void *user)
 	return is_yes;
 }
 
+// With a longer --timeout than usual, a script waits for a leader. `status` has never done that.
+static bool accepts_copy(const struct cli *cli)
+{
+	if (cli->command == NULL || !cli->command->reads_copy)
+		return false;
+	return cli->options->timeout_ms <= DEFAULT_TIMEOUT_MS || cli->command->reports_outage;
+}
+
 struct client_config cli_managers(const struct cli *cli)
 {
 	struct client_config config = { .n_managers = cli->n_managers,
 		                            .credentials = cli->credentials,
 		                            .timeout_ms = cli->options->timeout_ms,
 		                            .is_for_reading = cli->only_reads,
+		                            .accepts_copy = accepts_copy(cli),
 		                            .confirm_raise = confirm_raise,
 		                            .user = cli };
 	memcpy(config.managers, cli->managers, sizeof config.managers);

@@ -118,6 +118,8 @@ struct command {
 	const char *columns; // prints a list as a table (table.h)
 	void (*print)(const json_t *result);
 	const char *outcome; // replaces a change's "result", since scripts expect this word also when nothing has changed
+	bool reads_copy; // without a leader, it shows a manager's copy, and still exits with STATUS_UNREACHABLE
+	bool reports_outage; // it never waits for a leader, and its own output says that there is none
 	bool refuses_empty_values; // although it only reads
 	// It prints bare private addresses, which look like DIPs if their subnet overlaps `networks.prefixes`.
 	bool has_private_addresses;

@@ -7,6 +7,7 @@
 #include "common/base/text.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/api/base/private_addresses.h"
+#include "manager/api/facts/copy_source.h"
 #include "manager/api/table/openapi.h"
 #include "manager/cli/shell/binding.h"
 #include "manager/cli/shell/help.h"
@@ -324,6 +325,18 @@ static bool keeps_earlier_release(struct cli *cli)
 	       (compatibility_is_on(&cli->state) || compatibility_keeps_0_3_0(&cli->state));
 }
 
+// Even "not found" may be out of date in a copy, so the exit code is always that of a missing leader.
+static enum status report_copy(const struct cli *cli, enum status status)
+{
+	char text[COPY_SOURCE_TEXT_BYTES];
+	if (cli->client == NULL || client_copy_source(cli->client).manager == 0)
+		return status;
+	(void)fflush(stdout);
+	if (!cli->command->reports_outage)
+		cli_complain("%s", copy_source_format(client_copy_source(cli->client), text));
+	return STATUS_UNREACHABLE;
+}
+
 static enum status run_command(const struct command *c, int n_words, const struct options *o)
 {
 	struct options resolved = *o;
@@ -355,6 +368,7 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		status = binding_read(&cli, operands);
 	if (status == STATUS_DONE)
 		status = c->run != NULL ? c->run(&cli, operands[0]) : binding_run(&cli);
+	status = report_copy(&cli, status);
 	member_names_end();
 	cli_fini(&cli);
 	if (status == STATUS_DONE)

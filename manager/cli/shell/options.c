@@ -5,7 +5,7 @@
 #include "common/base/quantity.h"
 #include "common/base/text.h"
 
-enum { DEFAULT_TIMEOUT_MS = 5000, TIMEOUT_MAX_MS = 3600000 };
+enum { TIMEOUT_MAX_MS = 3600000 };
 
 struct given_option *options_find(const struct options *o, const char *name)
 {

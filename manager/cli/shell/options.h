@@ -12,6 +12,8 @@
 #define FILES_MAX 256 // that -f may name
 
 // An option of a command that was given once or more.
+#define DEFAULT_TIMEOUT_MS 5000
+
 struct given_option {
 	const struct parameter *row; // of any command that has such an option
 	const char *value; // the last one, until option_values_merge joins a list. NULL: it has none

@@ -451,12 +451,12 @@ static void warn_of_two_servers(const struct site_request *r, struct site_plan *
 		return;
 	if ((p->site.pending & MANAGER) != 0)
 		site_plan_warn(p,
-		               "with two servers, VIPs keep working when either is lost, but changes may be impossible until "
+		               "with two servers, VIPs can fail over when either is lost, but changes may be impossible until "
 		               "you run `anantactl cluster recover` on the survivor. With a third server, changes go on by "
 		               "themselves");
 	else if (join_roles_have(p->site.pending, JOIN_MUX) && (p->site.roles & MANAGER) == 0)
-		site_plan_warn(p, "the site has only one manager. If its server is lost, VIPs keep working, but nothing can be "
-		                  "changed until you restore a backup");
+		site_plan_warn(p, "the site has only one manager. If its server is lost, VIPs can fail over, but nothing can "
+		                  "be changed until you restore a backup");
 }
 
 static int check_port(const struct site_request *r, const struct site_facts *f, unsigned roles, struct error *err)
@@ -585,8 +585,8 @@ static int plan_exit(const struct site_facts *f, struct site_plan *p, struct err
 	if (lives_on && c->is_member)
 		site_plan_add(p, STEP_LEAVE, MANAGER, "remove the manager from the cluster");
 	if (lives_on && c->is_member && c->n_others == 2)
-		site_plan_warn(p, "two managers remain. If either is lost, VIPs keep working, but changes are impossible until "
-		                  "you run `anantactl cluster recover` on the other");
+		site_plan_warn(p, "two managers remain. If either is lost, VIPs can fail over, but changes are impossible "
+		                  "until you run `anantactl cluster recover` on the other");
 	if (has_manager && f->roles[JOIN_MANAGER].is_installed)
 		site_plan_add(p, STEP_STOP, MANAGER, "stop and disable ananta-manager.service");
 	if (has_manager && !lives_on)

@@ -234,12 +234,14 @@ static void print_vips(const json_t *vips, FILE *out)
 	else
 		fprintf(out, "%u: %u healthy, %u with fewer DIPs, %u down", count_of(vips, "configured"),
 		        count_of(vips, "healthy"), count_of(vips, "reduced"), count_of(vips, "down"));
+	if (count_of(vips, "unknown") > 0)
+		fprintf(out, ", %u unknown", count_of(vips, "unknown"));
 	if (count_of(vips, "failing") > 0)
 		fprintf(out, ", %u with failing clients", count_of(vips, "failing"));
 	if (count_of(vips, "away") > 0)
 		fprintf(out, ", %u withdrawn or diverted", count_of(vips, "away"));
 	fputc('\n', out);
-	if (count_of(vips, "configured") > 0 && !json_get_flag(vips, "announced"))
+	if (count_of(vips, "configured") > count_of(vips, "unknown") && !json_get_flag(vips, "announced"))
 		fputs("              no mux announces them, so even healthy ones may be unreachable\n", out);
 	print_first("", json_object_get(vips, "away_vips"), print_away, out);
 	print_unused(vips, out);

@@ -251,6 +251,9 @@ void vip_view_print(const json_t *status)
 	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", member_name_of_field(status, "vip"),
 	       json_get_text(status, "tenant"), number(document, "drain_s"));
 	print_naming(status);
+	const json_t *health = json_object_get(status, "health");
+	if (json_given(health, "observed") != NULL)
+		printf("live     %s: %s\n", json_get_text(status, "state"), member_names_in_field(health, "observed"));
 	print_policies(document, json_object_get(status, "segment"));
 	print_servers(status);
 	print_away(json_object_get(status, "away"));

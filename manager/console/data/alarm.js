@@ -29,7 +29,7 @@ export function forgetSite() {
 }
 
 /** A VIP's own state says nothing about the muxes. */
-export const lacksMuxes = () => poll?.data?.vips?.announced === false;
+export const lacksMuxes = () => poll?.data?.vips?.announced === false && !poll.data.vips.unknown;
 
 export const isSiteWell = () => poll?.data?.verdict === "ok" && !poll.isStale;
 

@@ -23,6 +23,20 @@ const WRITE_TIMEOUT_MS = 60000;
 /** Emits "changed" after each write, and "unauthorized" when the session has ended. */
 export const gateway = new EventTarget();
 
+/**
+ * While there is no leader, reads come from one manager's copy, and no session can be created.
+ * @type {{copy?: {manager: string, version: string}, token?: string}} The token stands in for a session, in this tab
+ */
+export const outage = {};
+
+/** @param {Response} response */
+function noteCopy(response) {
+  const match = /manager=(\d+), version=(\d+)/.exec(response.headers.get("Ananta-Copy") ?? "");
+  outage.copy = match ? { manager: match[1], version: match[2] } : undefined;
+}
+
+const readHeaders = () => ({ Prefer: "copy", ...(outage.token && { Authorization: `Bearer ${outage.token}` }) });
+
 export class Problem extends Error {
   /** @param {number} status 0 without an answer @param {string} detail @param {string} [field] */
   constructor(status, detail, field) {
@@ -71,11 +85,17 @@ const parseAnswer = (text) => JSON.parse(text, text.includes('"reference"') ? hi
  */
 export async function request(method, path, args, { body, headers } = {}) {
   const isChange = method !== "get" && !Object(args).dry_run && path !== "/v1/session";
+  if (outage.token && method !== "get" && path !== "/v1/session") throw new Problem(503, "Nothing can be changed without a leader.");
   const response = await fetch(urlOf(path, args), {
     method: method.toUpperCase(), // The browser does not do this for PATCH.
     body,
     redirect: "manual", // The gateway never redirects these, but a sign-on proxy does when its session has ended.
-    headers: { Accept: "application/json", ...(body && { "Content-Type": "application/json" }), ...headers },
+    headers: {
+      Accept: "application/json",
+      ...(method === "get" && readHeaders()),
+      ...(body && { "Content-Type": "application/json" }),
+      ...headers,
+    },
     signal: AbortSignal.timeout(method === "get" ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS),
   }).catch(() => undefined);
   const data = await response?.text().then(parseAnswer).catch(() => undefined);
@@ -89,5 +109,6 @@ export async function request(method, path, args, { body, headers } = {}) {
   }
   if (response.status === 401 && !(method === "post" && path === "/v1/session")) gateway.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw new Problem(response.status, data?.detail ?? `The gateway answered with status ${response.status}.`, data?.field);
+  if (method === "get") noteCopy(response);
   return { data, etag: response.headers.get("ETag") ?? "", ageMs: 1000 * Number(response.headers.get("Age")) };
 }

@@ -2,7 +2,7 @@
 // A browser has six connections to a server for all its tabs, so only a visible tab holds a stream, and only one.
 
 import { redraw } from "../base/dom.js";
-import { urlOf } from "./api.js";
+import { outage, urlOf } from "./api.js";
 import { expireName } from "./names.js";
 import { Poll } from "./poll.js";
 
@@ -39,6 +39,7 @@ export function followEvents(tail, filter = () => ({})) {
   function follow(page) {
     closeStream();
     if (document.hidden) return;
+    if (outage.copy || outage.token) return restartIn(RETRY_MS); // A stream needs a leader and a session.
     stream = new EventSource(urlOf("/v1/events", { ...filter(), after: page.last_seq }));
     const openedAt = Date.now();
     // Under sign-on, the gateway ends every stream after some seconds. Only a stream that fails at once needs a pause.

@@ -5,6 +5,7 @@ import { capital, clock, duration } from "../base/format.js";
 import { route } from "../base/route.js";
 import { recall, remember } from "../base/storage.js";
 import { alarm, isSiteWell } from "../data/alarm.js";
+import { outage } from "../data/api.js";
 import { delayMs, isUnanswered, stalePoll } from "../data/poll.js";
 import { session } from "../data/session.js";
 import { icon } from "../widgets/icons.js";
@@ -47,6 +48,10 @@ function signedIn({ who, person_name: person, tenant, name, role }) {
     h("span", {}, person ?? tenant ?? name), h("small", {}, capital(role), person && tenant && ` ${tenant}`));
 }
 
+const copyNotice = () =>
+  outage.copy && notice("warn", h("strong", {}, "There is no leader, so nothing can be changed. "),
+    `This page shows the copy of manager ${outage.copy.manager} (version ${outage.copy.version}) and the live nodes.`);
+
 const navigation = () =>
   h("nav", { "aria-label": "Sections" }, [...SECTIONS].map(([path, section]) => section.icon && isListed(section) &&
     h("a", { href: `#/${path}`, "aria-current": path === (route().path[0] ?? "") && "page" }, icon(section.icon), section.title)));
@@ -70,7 +75,7 @@ export function frame({ key, title }, content) {
         caller && signedIn(caller),
         iconButton("theme", `Switch to the ${otherTheme()} theme`, switchTheme),
         maySignOut() && iconButton("leave", "Sign out", signOut)),
-      h("div", { "aria-live": "assertive" }, stale && notice("warn",
+      h("div", { "aria-live": "assertive" }, !stale && copyNotice(), stale && notice("warn",
         h("strong", {}, `This page is stale. Its last update was at ${clock(stale.answeredAt)}. `),
         capital(stale.problem?.message ?? "The gateway is slow to answer.")))),
     h("main.stack", { key, id: "main", tabindex: -1, class: stale && "stale" }, content),

@@ -2,7 +2,7 @@
 
 import { h, redraw } from "../base/dom.js";
 import { recall, remember } from "../base/storage.js";
-import { asProblem, Problem, request } from "../data/api.js";
+import { asProblem, outage, Problem, request } from "../data/api.js";
 import { allowReload, claimDrafts } from "../data/drafts.js";
 import { session } from "../data/session.js";
 import { Task } from "../data/task.js";
@@ -44,12 +44,27 @@ const identify = (caller) => (caller?.sign_on ? `${caller.person} ${caller.who} 
 export function setCaller(caller) {
   const isOther = !caller || identify(caller) !== identify(session.caller);
   session.caller = caller;
+  if (!caller) outage.token = undefined;
+  if (outage.token && !outage.copy) replaceTokenBySession(outage.token);
   check.data = true;
   if (caller) {
     hasProxy = Boolean(caller.sign_on);
     claimDrafts(caller.person ? `person ${caller.person}` : `token ${caller.name} ${caller.who}`);
   }
   if (isOther) notify();
+}
+
+/** A leader is back. After a failure, the next look at the session tries again. @param {string} token */
+async function replaceTokenBySession(token) {
+  const answer = await request("post", "/v1/session", {}, { body: JSON.stringify({ token }) }).catch(asProblem);
+  if (!(answer instanceof Problem)) outage.token = undefined;
+}
+
+/** @param {string} token */
+async function signInWithoutLeader(token) {
+  const { data } = await request("get", "/v1/session", {}, { headers: { Authorization: `Bearer ${token}` } });
+  outage.token = token;
+  setCaller(data);
 }
 
 function signOnAgain() {
@@ -76,7 +91,7 @@ async function resume() {
   if (signOuts !== before) return; // The answer may be older than the sign-out.
   if (!(answer instanceof Problem)) return setCaller(answer.data);
   refusal = answer.field === "sign_on" ? answer : undefined;
-  if (!answer.isTransient) return setCaller(undefined);
+  if (!answer.isTransient || (answer.field === "token" && !session.caller)) return setCaller(undefined);
   check.problem = answer;
   retry = setTimeout(resume, RETRY_MS);
   redraw();
@@ -88,7 +103,10 @@ function signIn(typed) {
   const code = /#code=(\S*)/.exec(secret)?.[1];
   farewell = "";
   return signingIn.run(async () => {
-    await request("post", "/v1/session", {}, { body: JSON.stringify(code === undefined ? { token: secret } : { code }) });
+    const body = JSON.stringify(code === undefined ? { token: secret } : { code });
+    const answer = await request("post", "/v1/session", {}, { body }).catch(asProblem);
+    if (answer instanceof Problem && answer.status >= 500 && code === undefined) return signInWithoutLeader(secret);
+    if (answer instanceof Problem) throw answer;
     await resume();
     if (!session.caller) throw new Problem(401, "The browser did not keep the session. Allow cookies for this site.");
     tabs.postMessage("changed");
@@ -128,6 +146,7 @@ function forgetCaller() {
 
 /** Under sign-on the request only ends the person's event streams, so the proxy's sign-out follows even if it fails. */
 export async function signOut() {
+  if (outage.token) return forgetCaller();
   const url = session.caller?.sign_on?.sign_out_url;
   isSigningOut = true;
   const answer = await request("delete", "/v1/session", {}).catch(asProblem);

@@ -22,6 +22,7 @@ struct reply {
 	unsigned status;
 	const char *type;
 	char etag[REPLY_ETAG_BYTES]; // may be ""
+	struct copy_source copy;
 	struct http_body *body;
 	struct http_body *gzipped; // may be NULL
 };

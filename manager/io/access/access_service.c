@@ -10,6 +10,7 @@
 #include "manager/core/access/access_rules.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/snat_stats.h"
@@ -23,7 +24,7 @@ struct access_service {
 
 static const struct store *store_of(const struct peer *p)
 {
-	return &p->server->machine.state.store;
+	return &server_readable_state(p->server)->store;
 }
 
 // NULL: it has shown a certificate. The peer's guard has just checked the expiry.

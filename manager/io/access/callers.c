@@ -6,9 +6,11 @@
 #include "manager/core/access/access_rules.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/requests.h"
 #include "manager/io/peers/shares.h"
+#include "manager/io/trust/admission.h"
 
 // NULL: the message has no token that is valid for it.
 static const struct access_token *find_token(struct server *s, const struct message *m)
@@ -16,9 +18,9 @@ static const struct access_token *find_token(struct server *s, const struct mess
 	char id[ACCESS_ID_BYTES];
 	const uint64_t now_ms = server_state_ms(s);
 	const struct access_token *t =
-		access_lookup(&s->machine.state.store, access_secret_id(m->bearer.secret, id), now_ms);
+		access_lookup(&server_readable_state(s)->store, access_secret_id(m->bearer.secret, id), now_ms);
 	if (t == NULL)
-		t = access_lookup(&s->machine.state.store, access_secret_rotated_id(m->bearer.secret, id), now_ms);
+		t = access_lookup(&server_readable_state(s)->store, access_secret_rotated_id(m->bearer.secret, id), now_ms);
 	if (t == NULL || !access_secret_matches(m->bearer.secret, t, now_ms))
 		return NULL;
 	const bool signs_in = m->type == MESSAGE_ACCESS_REQUEST && m->access_request.step == ACCESS_SIGN_IN;
@@ -29,8 +31,15 @@ static const struct access_token *find_token(struct server *s, const struct mess
 static void refuse(struct peer *p, const struct message *m)
 {
 	struct error err = { 0 };
+	if (m->type != MESSAGE_CLUSTER_REQUEST && server_answers_from_copy(p, m)) {
+		error_set(&err, ERR_UNAVAILABLE, "token: it is not valid in the last known state, and there is no leader");
+		p->server->n_unauthenticated++;
+		audit_service_peer_refusal(p, message_type_name(m->type), &err);
+		server_send_error(p, m->request_id, &err);
+		return;
+	}
 	if (!server_is_serving(p->server)) {
-		server_send_redirect(p, m->request_id);
+		server_refer_to_leader(p, m);
 		return;
 	}
 	access_refuse(&err);
@@ -61,6 +70,11 @@ static bool admit(struct peer *p, const struct message *m)
 	struct server *s = p->server;
 	struct error err = { 0 };
 	const bool has_bearer = m->bearer.secret[0] != '\0';
+	const bool is_node = (TO(p->certificate.identity.role) & TO_NODES) != 0;
+	if (m->accepts_copy && !is_node && copy_reads_prepare(s))
+		admission_review(s);
+	if (p->state == PEER_CLOSING)
+		return false;
 	if (p->certificate.identity.role != IDENTITY_GATEWAY) {
 		if (!has_bearer)
 			return true;
@@ -70,9 +84,10 @@ static bool admit(struct peer *p, const struct message *m)
 	}
 	if (m->type == MESSAGE_PING)
 		return false;
-	// A manager that is cut off from the leader does not hear of revocations. It only describes itself.
-	const bool may_judge =
-		m->type == MESSAGE_CLUSTER_REQUEST || server_is_serving(s) || server_leader_api(s)[0] != '\0';
+	// A manager that is cut off from the leader does not hear of revocations. It only describes itself, or
+	// shows its copy.
+	const bool may_judge = m->type == MESSAGE_CLUSTER_REQUEST || server_is_serving(s) ||
+	                       server_leader_api(s)[0] != '\0' || server_answers_from_copy(p, m);
 	const struct access_token *t = has_bearer && may_judge ? find_token(s, m) : NULL;
 	if (switch_caller(p, t) != 0) {
 		server_close_peer(p, NULL);

@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "common/io/log.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/seekers.h"
 #include "manager/io/peers/shares.h"
@@ -34,16 +35,18 @@ void waiting_peers_remove(struct waiting_peers *list, struct peer *p)
 
 static bool has_networks(const struct server *s)
 {
-	return s->machine.state.store.settings.n_network_prefixes > 0;
+	return server_readable_state(s)->store.settings.n_network_prefixes > 0;
 }
 
 int server_send(struct peer *p, struct message *m)
 {
 	struct server *s = p->server;
 	m->term = replica_term(s->replica);
-	m->state_version = s->machine.state.store.version;
-	m->schema = s->machine.state.store.schema;
+	m->state_version = server_readable_state(s)->store.version;
+	m->schema = server_readable_state(s)->store.schema;
 	m->has_networks = has_networks(s);
+	m->copy_of = p->reads_copy ? s->config.id : 0;
+	m->wants_status_links = p->state == PEER_SUBSCRIBED && copy_reads_are_affordable(&s->machine.state.store);
 	m->fencing_token.term = p->fencing_token.term;
 	return conn_send(p->conn, m);
 }

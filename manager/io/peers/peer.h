@@ -56,6 +56,7 @@ struct peer {
 	uint64_t renewed_generation; // likewise
 	uint64_t issuer_generation; // of its list of issuers; 0: it takes none
 	struct explain_trail trail; // of a tenant
+	bool reads_copy; // its latest request is answered without a leader (copy_reads.h)
 	bool has_acked; // an update
 	uint32_t busy_ms; // how much longer it may be silent, since it takes in an update
 	struct account *account; // of `who`; NULL: it was not let in

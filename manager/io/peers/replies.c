@@ -9,6 +9,7 @@
 #include "manager/core/distribution/sight.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/vip_context.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/object_streams.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
@@ -113,7 +114,7 @@ void replies_filter_objects(const struct peer *p, bool wants_trust, bool wants_o
 
 void replies_send_state(struct peer *p, struct message *request)
 {
-	const struct cluster_state *state = &p->server->machine.state;
+	const struct cluster_state *state = server_readable_state(p->server);
 	struct update u = { .to_version = state->store.version };
 	if (ip_addr_is_unspecified(&request->state_request.vip)) {
 		object_streams_add_reader(p, request);
@@ -130,7 +131,7 @@ void replies_send_state(struct peer *p, struct message *request)
 
 void replies_send_events(struct peer *p, uint64_t request_id, uint64_t after_seq)
 {
-	const struct event_ring *ring = &p->server->machine.state.events;
+	const struct event_ring *ring = &server_readable_state(p->server)->events;
 	struct message m = { .type = MESSAGE_EVENTS_REPLY, .request_id = request_id };
 	m.last_seq = ring->last_seq;
 	m.n_lost = event_ring_count_lost(ring, after_seq);

@@ -9,11 +9,12 @@
 #include "common/model/event_object.h"
 #include "common/model/schema.h"
 #include "manager/core/trust/rights.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 
 struct sight peer_sight(const struct peer *p)
 {
-	return sight_of(&p->server->machine.state, &p->who);
+	return sight_of(server_readable_state(p->server), &p->who);
 }
 
 // Moves the elements of an array for which `is_seen` holds, an expression of `item`, from one status to the other.
@@ -43,6 +44,20 @@ static bool has_trouble(const struct sight *sight, const struct trouble *t)
 		return sight_has_vip(sight, &o.addr);
 	// The cause names a destination of the VM, which only its owner may know.
 	return trouble_is(t, TROUBLE_SNAT_EXHAUSTED) && rights_has_dip(&sight->state->store, sight->grant, &o.addr);
+}
+
+static bool has_live_row(const struct sight *sight, const struct live_row *row)
+{
+	return ip_addr_is_unspecified(&row->vip) ? sight_has_dip(sight, &row->dip) : sight_has_vip(sight, &row->vip);
+}
+
+static void move_live_rows(const struct sight *sight, struct live_report *to, struct live_report *from)
+{
+	*to = (struct live_report){ .is_known = from->is_known, .rows = from->rows };
+	for (uint32_t i = 0; i < from->n; i++)
+		if (has_live_row(sight, &from->rows[i]))
+			memmove(&to->rows[to->n++], &from->rows[i], sizeof *to->rows);
+	from->rows = NULL;
 }
 
 // Plans and drains need the states and flow counts of DIPs. Traffic, refusals and destinations take the verb "read".
@@ -104,6 +119,7 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	if (!sight_has_verb(sight, GRANT_READ))
 		keep_only_dips(&seen, status);
 	MOVE_SEEN(&seen, status, counters, has_counter(sight, item));
+	move_live_rows(sight, &seen.live, &status->live);
 	MOVE_SEEN(&seen, status, talkers, sight_has_vip(sight, &item->vip));
 	MOVE_SEEN(&seen.traffic, &status->traffic, rows, sight_has_vip(sight, &item->key.vip));
 	seen.traffic.is_known = status->traffic.is_known;

@@ -2,6 +2,7 @@
 
 #include "common/io/log.h"
 #include "manager/io/peers/audit_service.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/permissions.h"
@@ -45,6 +46,24 @@ static bool may_report(struct peer *p)
 	return false;
 }
 
+bool server_answers_from_copy(const struct peer *p, const struct message *m)
+{
+	if (m->type == MESSAGE_ACCESS_REQUEST && m->access_request.step != ACCESS_SHOW)
+		return false;
+	if (m->type == MESSAGE_STATE_REQUEST && m->state_request.query.kind == 0) // the whole state, as a stream
+		return false;
+	return message_rules_of(m->type)->is_in_copy && copy_reads_cover(p->server, m);
+}
+
+void server_refer_to_leader(struct peer *p, const struct message *m)
+{
+	static const struct error no_leader = { .code = ERR_UNAVAILABLE, .text = "the managers have no leader" };
+	if (m->type != MESSAGE_CLUSTER_REQUEST && copy_reads_cover(p->server, m))
+		server_send_error(p, m->request_id, &no_leader);
+	else
+		server_send_redirect(p, m->request_id);
+}
+
 void server_take_message(struct peer *p, struct message *m)
 {
 	const struct message_rules *rules = message_rules_of(m->type);
@@ -52,6 +71,8 @@ void server_take_message(struct peer *p, struct message *m)
 		return;
 	if (!p->guard->confirm(p, m))
 		return;
+	if (m->request_id != 0)
+		p->reads_copy = server_answers_from_copy(p, m);
 	const bool is_node = p->state == PEER_SUBSCRIBED;
 	const bool is_from_other = rules->from != ROLE_NONE && (!is_node || p->node->role != rules->from);
 	if (is_from_other || (rules->take == NULL && rules->take_of_node == NULL))
@@ -72,15 +93,16 @@ static bool is_for_expired(const struct peer *p, const struct message *m)
 void server_route_message(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
+	const bool needs_leader = message_rules_of(m->type)->needs_leader && !server_answers_from_copy(p, m);
 	if (p->has_expired && !is_for_expired(p, m))
 		error_set(&err, ERR_DENIED, "the certificate of %s has expired",
 		          identity_format(&p->certificate.identity, (char[IDENTITY_TEXT_BYTES]){ 0 }));
-	if (err.code != 0 || permissions_check(&p->who, m, &p->server->machine.state.store, &err) != 0)
+	if (err.code != 0 || permissions_check(&p->who, m, &server_readable_state(p->server)->store, &err) != 0)
 		refuse_denied(p, m, &err);
 	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
 		seekers_add(p, m);
-	else if (message_rules_of(m->type)->needs_leader && !server_is_serving(p->server))
-		server_send_redirect(p, m->request_id);
-	else if (message_rules_of(m->type)->needs_leader ? !read_barriers_hold(p, m) : !questions_hold(p, m))
+	else if (needs_leader && !server_is_serving(p->server))
+		server_refer_to_leader(p, m);
+	else if (needs_leader ? !read_barriers_hold(p, m) : !questions_hold(p, m))
 		server_take_message(p, m);
 }

@@ -19,6 +19,7 @@ struct message_rules {
 	unsigned roles; // that may send it: a bit for each identity_role
 	uint32_t verbs; // a tenant's grant needs one of these; 0: the handler or the state decides
 	bool needs_leader; // only the leader can answer
+	bool is_in_copy; // unless there is none, and the request accepts a copy (copy_reads.h)
 	bool is_report; // counts for what a node may report in a second
 	enum node_role from; // only such a subscriber may send it; ROLE_NONE: anybody
 	bool is_for_expired; // a node whose certificate waits to be renewed may send it
@@ -29,6 +30,11 @@ struct message_rules {
 };
 
 const struct message_rules *message_rules_of(enum message_type type);
+
+bool server_answers_from_copy(const struct peer *p, const struct message *m);
+
+// Answers a request that needs the leader. The reader of a copy gets an error, and keeps its connection.
+void server_refer_to_leader(struct peer *p, const struct message *m);
 
 // Refuses a message, sends it to the leader, queues it or takes it.
 void server_route_message(struct peer *p, struct message *m);

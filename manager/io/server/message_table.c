@@ -26,6 +26,7 @@
 #include "manager/io/services/leases_query.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/services/mux_events.h"
+#include "manager/io/services/node_links.h"
 #include "manager/io/services/nodes_query.h"
 #include "manager/io/services/overload_service.h"
 #include "manager/io/services/path_service.h"
@@ -49,10 +50,11 @@ static void on_ack(struct peer *p, struct message *m)
 	subscriptions_on_ack(p, m->ack.version, m->ack.lease_version);
 }
 
-static void on_status_reply(struct node *node, struct message *m)
+static void on_status_reply(struct peer *p, struct message *m)
 {
-	SERVICES_CALL(node_status, node, &m->status);
-	nodes_query_on_status(node, m->request_id, &m->status); // last, since it takes what the status owns
+	if (p->state == PEER_SUBSCRIBED)
+		SERVICES_CALL(node_status, p->node, &m->status);
+	nodes_query_on_status(p, m->request_id, &m->status); // last, since it takes what the status owns
 }
 
 static void on_command_request(struct peer *p, struct message *m)
@@ -152,6 +154,8 @@ static void on_transfer_request(struct peer *p, struct message *m)
 
 static void on_cluster_request(struct peer *p, struct message *m)
 {
+	if (node_links_on_offer(p, m))
+		return;
 	clock_service_on_sender(p, &m->sender);
 	if (p->has_expired) {
 		clock_service_send_time(p, m->request_id);
@@ -212,11 +216,11 @@ const struct message_rules *message_rules_of(enum message_type type)
 	static const struct message_rules rules[] = {
 		[MESSAGE_PING] = { TO_ALL, .is_for_expired = true, .take = on_ping },
 		[MESSAGE_ERROR] = { TO_ALL, .is_for_expired = true, .take = on_error },
-		[MESSAGE_CLUSTER_REQUEST] = { TO_ALL, .take = on_cluster_request },
+		[MESSAGE_CLUSTER_REQUEST] = { TO_ALL, .is_in_copy = true, .take = on_cluster_request },
 		[MESSAGE_SUBSCRIBE] = { TO_NODES, .is_for_expired = true, .take = on_subscribe },
 		[MESSAGE_ACK] = { TO_NODES, .take = on_ack },
 		[MESSAGE_STALE] = { TO_NODES, .take = on_stale },
-		[MESSAGE_STATUS_REPLY] = { TO_NODES, .is_report = true, .take_of_node = on_status_reply },
+		[MESSAGE_STATUS_REPLY] = { TO_NODES, .is_report = true, .take = on_status_reply },
 		[MESSAGE_OVERLOAD] = { TO(IDENTITY_MUX), .needs_leader = true, .is_report = true, .from = ROLE_MUX,
 		                       .take_of_node = on_overload },
 		[MESSAGE_PATH_REPORT] = { TO(IDENTITY_MUX), .needs_leader = true, .is_report = true, .from = ROLE_MUX,
@@ -231,15 +235,16 @@ const struct message_rules *message_rules_of(enum message_type type)
 		// The leader answers without a read barrier: muxes and agents say it, not the state.
 		[MESSAGE_EXPLAIN_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .is_query = true, .take = on_explain_request },
 		[MESSAGE_STATE_REQUEST] = { TO_CLIENTS, .verbs = GRANT_STATE_VERBS, .needs_leader = true, .is_query = true,
-		                            .take = state_query_answer },
+		                            .is_in_copy = true, .take = state_query_answer },
 		[MESSAGE_NODES_REQUEST] = { TO_CLIENTS | TO(IDENTITY_GATEWAY), .verbs = GRANT_STATE_VERBS, .needs_leader = true,
-		                            .is_query = true, .take = nodes_query_begin },
+		                            .is_query = true, .is_in_copy = true, .take = nodes_query_begin },
 		[MESSAGE_LEASES_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
 		                             .take = on_leases_request },
 		[MESSAGE_EVENTS_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
-		                             .take = on_events_request },
+		                             .is_in_copy = true, .take = on_events_request },
 		[MESSAGE_VERSIONS_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ | GRANT_APPLY | GRANT_GROUPS,
-		                               .needs_leader = true, .is_query = true, .take = on_versions_request },
+		                               .needs_leader = true, .is_query = true, .is_in_copy = true,
+		                               .take = on_versions_request },
 		[MESSAGE_WAIT_REQUEST] = { TO_CLIENTS | TO(IDENTITY_MUX), .needs_leader = true, .is_query = true,
 		                           .take = on_wait_request }, // mux/io/source_switch.h
 		[MESSAGE_COMMAND_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_AGENT) | TO(IDENTITY_PLACER) |
@@ -262,15 +267,15 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true,
 		                                .is_query = true, .take = on_sightings_request },
 		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
-		                             .take = shares_query_on_request },
+		                             .is_in_copy = true, .take = shares_query_on_request },
 		[MESSAGE_FINDINGS_REQUEST] = { TO_CLIENTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
-		                               .take = traffic_service_answer },
+		                               .is_in_copy = true, .take = traffic_service_answer },
 		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = on_audit_request },
 		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
 		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT) | TO(IDENTITY_GATEWAY), .needs_leader = true,
 		                           .is_for_expired = true, .is_query = true, .take = tenant_renewal_on_request },
 		[MESSAGE_ACCESS_REQUEST] = { TO_CLIENTS & ~TO(IDENTITY_MANAGER), .needs_leader = true, .is_query = true,
-		                             .take = access_service_on_request },
+		                             .is_in_copy = true, .take = access_service_on_request },
 		[MESSAGE_ISSUER_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = issuer_service_on_request },
 		[MESSAGE_REPAIR_REQUEST] = { TO(IDENTITY_OPERATOR), .take = rival_service_on_repair },
 		// What only managers say is not expected, as the server says itself.

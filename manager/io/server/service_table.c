@@ -7,6 +7,7 @@
 #include "manager/io/peers/agent_queue.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/read_barriers.h"
@@ -34,6 +35,7 @@
 #include "manager/io/services/leases_query.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/services/mux_events.h"
+#include "manager/io/services/node_links.h"
 #include "manager/io/services/nodes_query.h"
 #include "manager/io/services/overload_service.h"
 #include "manager/io/services/path_service.h"
@@ -58,6 +60,8 @@ const struct service *const services[] = {
 	&explain_service_hooks,
 	&capture_service_hooks,
 	&seekers_hooks,
+	&copy_reads_hooks,
+	&node_links_hooks,
 	&roster_hooks,
 	&subscriptions_hooks,
 	&snat_service_hooks,

@@ -21,6 +21,7 @@
 enum { BATCH_WORK = 16384, LOOK_WORK = 4, ROW_WORK = 8, ASK_WORK = 160, VIP_WORK = 2 };
 #define COUNTED_VIPS 4096 // about so many have counters in a mux's status
 #define SAMPLES_MAX 16
+#define LIVE_REPORTS_MAX 32 // in a batch
 
 struct lister {
 	struct nodes_batch *batch;
@@ -209,9 +210,9 @@ void nodes_batch_take(struct node_status *item, const struct node *node, struct 
 	taken.census = item->census;
 	taken.is_report = item->is_report;
 	taken.n_alike = 0;
-	if (taken.version < node_version(node))
+	if (node != NULL && taken.version < node_version(node))
 		taken.version = node_version(node);
-	if (item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name))
+	if (node != NULL && item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name))
 		(void)text_copy(taken.state, sizeof taken.state, node_state_name(NODE_FENCED));
 	node_status_fini(item);
 	*item = taken;
@@ -266,6 +267,8 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 		item->census = take_census(l, info);
 	item->census.drain = info->drain;
 	l->work += node != NULL && report == NULL ? work_of_asking(l, node) : ROW_WORK;
+	if (l->detail == DETAIL_LIVE)
+		l->work += BATCH_WORK / LIVE_REPORTS_MAX;
 	if (report == NULL)
 		return 0;
 	struct node_status copy;

@@ -10,11 +10,13 @@
 #include "common/io/status_report.h"
 #include "manager/core/distribution/sight.h"
 #include "manager/core/health/traffic_judge.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/roster.h"
 #include "manager/io/peers/shares.h"
+#include "manager/io/services/node_links.h"
 #include "manager/io/services/nodes_batch.h"
 #include "manager/io/snat_stats.h"
 
@@ -98,7 +100,8 @@ static size_t status_max_bytes(const struct node_status *s)
 	       s->n_paths * (sizeof(struct host_path) + 16) + s->n_troubles * (sizeof(struct trouble) + 16) +
 	       s->n_sessions * (sizeof(struct bgp_session) + 16) + s->n_groups * (sizeof(struct group_refusals) + 16) +
 	       s->n_gateways * (sizeof(struct gateway_status) + 16) + s->n_uplinks * (sizeof(struct uplink_status) + 48) +
-	       s->n_refused * (sizeof(struct refusal) + 32) + s->traffic.n_rows * 2 * sizeof(struct traffic_row);
+	       s->live.n * (sizeof(struct live_row) + 32) + s->n_refused * (sizeof(struct refusal) + 32) +
+	       s->traffic.n_rows * 2 * sizeof(struct traffic_row);
 }
 
 static void filter(struct nodes_query *q)
@@ -159,6 +162,15 @@ static void on_deadline(uv_timer_t *timer)
 	finish_batch(timer->data);
 }
 
+// The node's subscription, or its status link while this manager does not lead. NULL: it is not connected.
+static struct peer *find_peer(const struct server *s, const struct node_status *item)
+{
+	if (!server_is_serving(s))
+		return node_links_lookup(s, item->role, item->name);
+	const struct node *node = roster_lookup(s->roster, item->role, item->name);
+	return node != NULL ? node->peer : NULL;
+}
+
 static void ask_nodes(struct nodes_query *q)
 {
 	struct server *s = q->server;
@@ -166,7 +178,7 @@ static void ask_nodes(struct nodes_query *q)
 	s->next_request_id += q->batch.n;
 	for (uint32_t i = 0; i < q->batch.n; i++) {
 		const struct node_status *item = &q->batch.items[i];
-		struct node *node = item->is_report ? NULL : roster_lookup(s->roster, item->role, item->name);
+		struct peer *node = item->is_report ? NULL : find_peer(s, item);
 		if (node == NULL)
 			continue;
 		struct message m = { .type = MESSAGE_STATUS_REQUEST,
@@ -176,7 +188,7 @@ static void ask_nodes(struct nodes_query *q)
 			                 .traffic = q->request.traffic,
 			                 .vip_page = q->request.vip_page };
 		(void)text_copy(m.interface, sizeof m.interface, q->request.interface);
-		q->is_awaited[i] = node_send(node, &m) == 0;
+		q->is_awaited[i] = server_send(node, &m) == 0;
 		q->n_unanswered += q->is_awaited[i];
 	}
 	if (q->asker->who.role != IDENTITY_GATEWAY) // it samples for itself
@@ -279,23 +291,23 @@ static struct nodes_query *find_query(const struct server *s, uint64_t status_id
 	return q;
 }
 
-void nodes_query_on_status(struct node *node, uint64_t request_id, struct node_status *status)
+void nodes_query_on_status(struct peer *p, uint64_t request_id, struct node_status *status)
 {
-	struct nodes_query *q = find_query(node->server, request_id);
-	node->server->queries->n_reports += status->is_report;
+	struct nodes_query *q = find_query(p->server, request_id);
+	p->server->queries->n_reports += status->is_report;
 	if (q == NULL)
 		return; // too late
 	uint32_t i = (uint32_t)(request_id - q->first_status_id);
 	struct node_status *item = &q->batch.items[i];
-	if (!q->is_awaited[i] || item->role != node->role || strcmp(item->name, node->name) != 0)
+	if (!q->is_awaited[i] || find_peer(p->server, item) != p)
 		return;
 	q->is_awaited[i] = false;
 	node_status_trim(status, q->request.detail);
 	status->failures.n = 0;
-	if (node->role != ROLE_AGENT)
+	if (item->role != ROLE_AGENT)
 		status->traffic.n_rows = 0;
-	traffic_judge_filter_rows(&node->server->machine.state.store, node->name, &status->traffic);
-	nodes_batch_take(item, node, status);
+	traffic_judge_filter_rows(&server_readable_state(p->server)->store, item->name, &status->traffic);
+	nodes_batch_take(item, p->node, status);
 	if (--q->n_unanswered == 0)
 		finish_batch(q);
 }

@@ -5,6 +5,7 @@
 #include "manager/core/pools/pool_search.h"
 #include "manager/core/query/query_answer.h"
 #include "manager/io/peers/commands.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/replies.h"
@@ -39,7 +40,8 @@ static void resume_later(struct peer *p, struct message *request, const struct q
 
 static void add_pool_usage(struct server *s, struct change_list *objects)
 {
-	const struct pool_facts facts = state_index_pool_facts(&s->machine.state.index, &s->machine.state.store);
+	const struct pool_facts facts =
+		state_index_pool_facts(&server_readable_state(s)->index, &server_readable_state(s)->store);
 	for (uint32_t i = 0; i < objects->n; i++) {
 		struct change *c = &objects->items[i];
 		for (int family = 0; c->key.kind == OBJECT_POOL && family < 2; family++)
@@ -50,7 +52,7 @@ static void add_pool_usage(struct server *s, struct change_list *objects)
 // Notes the resolvers that the query names. Returns a bit for each one that has been silent for too long.
 static uint32_t check_resolvers(struct server *s, const struct query *q)
 {
-	const struct cluster_settings *settings = &s->machine.state.store.settings;
+	const struct cluster_settings *settings = &server_readable_state(s)->store.settings;
 	const uint64_t now_ms = uv_now(s->loop);
 	uint32_t silent = 0;
 	for (uint32_t i = 0; i < settings->n_resolvers; i++) {
@@ -83,6 +85,14 @@ static struct ip_addr find_former_vip(struct peer *p, const struct query *q)
 	return former_vip_find(&sight, q->addrs, server_state_ms(p->server));
 }
 
+// The marks of a copy are stale, so any VIP may be in trouble.
+static void ignore_stored_health(struct query *q)
+{
+	q->filter.is_impaired = false;
+	if (q->kind == OBJECT_VIP && q->by == QUERY_TROUBLE)
+		q->by = q->n_addrs > 0 ? QUERY_KEY : QUERY_ALL;
+}
+
 void state_query_answer(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
@@ -93,13 +103,15 @@ void state_query_answer(struct peer *p, struct message *request)
 		replies_send_state(p, request);
 		return;
 	}
-	if (query_answer(&s->machine.state, &p->who, &request->state_request.query, &a, &err) != 0) {
+	if (p->reads_copy)
+		ignore_stored_health(&request->state_request.query);
+	if (query_answer(server_readable_state(s), &p->who, &request->state_request.query, &a, &err) != 0) {
 		server_send_error(p, request->request_id, &err);
 		return;
 	}
 	s->state_queries->n_pages++;
 	a.page.totals.judges_traffic = true;
-	if (request->state_request.query.kind == OBJECT_NETWORK)
+	if (request->state_request.query.kind == OBJECT_NETWORK && !p->reads_copy)
 		a.page.silent_resolvers = check_resolvers(s, &request->state_request.query);
 	a.page.former_vip = find_former_vip(p, &request->state_request.query);
 	add_pool_usage(s, &a.objects);
@@ -107,9 +119,10 @@ void state_query_answer(struct peer *p, struct message *request)
 		resume_later(p, request, &a.page.next);
 	} else {
 		s->state_queries->n_objects += a.objects.n;
-		server_send_update(
-			p, request->request_id,
-			&(struct update){ .to_version = s->machine.state.store.version, .changes = a.objects, .page = a.page });
+		server_send_update(p, request->request_id,
+		                   &(struct update){ .to_version = server_readable_state(s)->store.version,
+		                                     .changes = a.objects,
+		                                     .page = a.page });
 	}
 	change_list_fini(&a.objects);
 }

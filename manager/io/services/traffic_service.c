@@ -102,7 +102,7 @@ void traffic_service_answer(struct peer *p, struct message *request)
 	const struct sight sight = peer_sight(p);
 	struct message reply = { .type = MESSAGE_FINDINGS_REPLY, .request_id = request->request_id };
 	const struct traffic_judge *judge = &p->server->traffic->judge;
-	const int code = request->findings_request.wants_census
+	const int code = request->findings_request.wants_census && !p->reads_copy
 	                     ? vip_census_take(&p->server->machine.state, &sight, judge, &reply.findings)
 	                     : traffic_judge_list(judge, &sight, &request->findings_request, &reply.findings);
 	if (code == 0)

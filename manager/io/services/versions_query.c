@@ -7,6 +7,7 @@
 #include "manager/core/state/precheck.h"
 #include "manager/core/trust/share.h"
 #include "manager/io/peers/commands.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/shares.h"
@@ -174,7 +175,7 @@ static int make_change(const struct sight *sight, const struct vip_edit *edit, s
 
 void versions_query_edit(struct peer *p, uint64_t request_id, const struct vip_edit *edit)
 {
-	const struct cluster_state *state = &p->server->machine.state;
+	const struct cluster_state *state = server_readable_state(p->server);
 	const struct ip_addr *vip = &edit->vip;
 	struct change change;
 	struct error err = { 0 };

@@ -10,6 +10,7 @@
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/shares.h"
@@ -32,7 +33,7 @@ struct admission {
 
 static int check_standing(const struct server *s, const struct certificate *c, struct error *err)
 {
-	const struct store *store = &s->machine.state.store;
+	const struct store *store = &server_readable_state(s)->store;
 	const int code = standing_check(tenant_rules_lookup_standing(store, &c->identity), c->from_s, c->fingerprint, err);
 	// The standing of a revoked host does not show that it was removed afterwards.
 	if (code != 0 && c->identity.role == IDENTITY_AGENT && store_lookup_host(store, c->identity.name) == NULL)
@@ -143,7 +144,8 @@ static void refuse(struct peer *p, const struct error *err)
 		return;
 	}
 	// A follower may be behind. With its version, a node that was admitted again can tell.
-	struct message refusal = { .type = MESSAGE_ERROR, .state_version = p->server->machine.state.store.version };
+	struct message refusal = { .type = MESSAGE_ERROR,
+		                       .state_version = server_readable_state(p->server)->store.version };
 	refusal.error = *err;
 	(void)conn_send(p->conn, &refusal);
 	server_close_peer(p, NULL);

@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "manager/core/distribution/sight.h"
 #include "manager/core/query/query_filter.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/shares.h"
@@ -33,7 +34,7 @@ static struct tenant_share *row_of(struct listing *l, const char *tenant)
 
 static void collect(const struct server *s, struct listing *l)
 {
-	const struct cluster_state *state = &s->machine.state;
+	const struct cluster_state *state = server_readable_state(s);
 	const struct name_table *accounts = &s->shares->roles[IDENTITY_TENANT].accounts;
 	struct tenant_share *row;
 	for (uint32_t i = 0; i < state->index.tenants.n; i++) {

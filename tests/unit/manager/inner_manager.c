@@ -13,6 +13,7 @@
 #include "manager/io/clock/clock_watch.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
+#include "manager/raft/boot_log.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/ports.h"
@@ -229,6 +230,16 @@ uint64_t replica_last_term(const struct replica *r)
 uint64_t replica_log_room_bytes(const struct replica *r)
 {
 	return 0;
+}
+
+enum boot_log_state replica_boot_log_state(const struct replica *r)
+{
+	return BOOT_LOG_APPLIED;
+}
+
+int replica_replay_boot_log(const struct replica *r, const struct replica_machine *machine, struct error *err)
+{
+	abort();
 }
 
 // ---- the manager ----

@@ -15,6 +15,7 @@ const NAMES = new Intl.Collator("en", { numeric: true });
  */
 export function conditionOf({ state, health, drains, vips }) {
   if (state === "stopped") return { tone: vips.length ? "warn" : "idle", name: state };
+  if (health === "unknown") return { tone: "warn", name: health };
   if (health && health !== "healthy") return { tone: "fail", name: health };
   if (state === "pending" || state === "host-unreachable") return { tone: "warn", name: state };
   if (state !== "attached" && state !== "draining") return { tone: "fail", name: state };

@@ -82,9 +82,9 @@ function summary(overview, isStale) {
 const byState = (states) => Object.entries(states).filter(([, n]) => n).map(([name, n]) => `${count(n)}\u00a0${name}`).join(", ");
 
 /** @param {NonNullable<Overview["vips"]>} vips */
-function vipStates({ configured, announced, healthy, down, failing, away, reduced }) {
-  if (configured && !announced) return state("fail", "not announced");
-  const troubled = byState({ down, failing, away, reduced });
+function vipStates({ configured, announced, healthy, down, failing, away, reduced, unknown = 0 }) {
+  if (configured > unknown && !announced) return state("fail", "not announced");
+  const troubled = byState({ down, failing, unknown, away, reduced });
   if (!troubled) return byState({ healthy });
   return h("a", { href: href(["vips"], { show: "trouble" }) }, state(down || failing ? "fail" : "warn", troubled));
 }
@@ -136,7 +136,7 @@ export function overview() {
     loaded(poll, (data) => [
       summary(data, poll.isStale),
       counts(data),
-      // Without a leader, nothing is known about nodes and traffic.
+      // Without a leader or a copy, nothing is known about nodes and traffic.
       data.muxes && h("div.split", {},
         h("div.stack", {},
           card("Network", mapLegend(), networkMap(data.map)),

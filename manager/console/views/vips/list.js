@@ -11,7 +11,7 @@ import { link, showsTenants } from "../links.js";
 
 /** @import {Result, Shapes} from "../../data/api.js" */
 
-const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", away: "warn", failing: "fail", down: "fail" });
+const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", unknown: "warn", away: "warn", failing: "fail", down: "fail" });
 
 /** @param {{state?: Shapes["VipState"], health?: Shapes["VipHealth"], n_snat_dips?: number, snat?: object}} vip */
 export function vipState({ state: name, health, n_snat_dips: snatDips, snat }) {

@@ -70,8 +70,9 @@ function endpointNotice(endpoint) {
 }
 
 /** @param {Status} status */
-function notices({ vip, away, endpoints, traffic, advice, health, vm }) {
+function notices({ vip, away, endpoints, traffic, advice, health, vm, state: name }) {
   const all = [
+    health?.observed && notice(name === "down" ? "fail" : "info", h("strong", {}, "The live nodes say: "), withNames(health.observed), "."),
     lacksMuxes() && notice("fail", "No mux is announcing VIPs, so no traffic reaches this one through a mux."),
     vm?.trouble && notice("fail", h("strong", {}, "The VM with this address is down. "), capital(vm.trouble)),
     ...away.map(({ what, until, cause, only_at: mux }) => notice("warn", h("div.row", {},

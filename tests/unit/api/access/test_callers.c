@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/tls/token_text.h"
+#include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/requests.h"
 #include "manager/io/peers/shares.h"
@@ -364,6 +365,75 @@ START_TEST(a_manager_without_a_leader_only_describes_itself)
 }
 END_TEST
 
+static int ask_copy(struct bearer bearer, struct message request)
+{
+	request.accepts_copy = true;
+	return ask(gateway, bearer, request);
+}
+
+static void wait_for_copy(void)
+{
+	const uint64_t end_ms = uv_now(&m.loop) + COPY_AFTER_MS;
+	RUN_UNTIL(&m.loop, uv_now(&m.loop) >= end_ms);
+}
+
+START_TEST(a_copy_is_only_read_on_request_after_the_time_of_an_election_and_with_the_usual_rights)
+{
+	begin();
+	const struct bearer admin = create(ACCESS(.name = "admin"));
+	const struct bearer shop = create(ACCESS(.tenant = "shop"));
+	const struct bearer revoked = create(ACCESS(.name = "revoked"));
+	const struct bearer expired = create(ACCESS(.name = "expired", .ttl_s = 2));
+	ck_assert_int_eq(ask(alice, nobody, revocation(revoked)), 0);
+	inner_manager_lead(false);
+	ck_assert_int_eq(ask_copy(admin, QUERY(OBJECT_VIP)), ERR_NOT_LEADER);
+	wait_for_copy();
+	ck_assert(ask_copy(admin, QUERY(OBJECT_VIP)) == 0 && gateway->n_items == 2);
+	ck_assert(ask_copy(shop, QUERY(OBJECT_VIP)) == 0 && gateway->n_items == 1);
+	ck_assert_int_eq(ask_copy(shop, ACCESS(.step = ACCESS_SHOW)), 0);
+	ck_assert_int_eq(ask(gateway, admin, QUERY(OBJECT_VIP)), ERR_NOT_LEADER);
+	ck_assert_int_eq(ask_copy(nobody, QUERY(OBJECT_VIP)), ERR_DENIED);
+	ck_assert_int_eq(ask_copy(revoked, QUERY(OBJECT_VIP)), ERR_UNAVAILABLE);
+	ck_assert_int_eq(ask_copy(expired, QUERY(OBJECT_VIP)), ERR_UNAVAILABLE);
+	ck_assert_int_eq(ask_copy(admin, revocation(shop)), ERR_UNAVAILABLE);
+	ck_assert_int_eq(ask_copy(admin, ACCESS(.step = ACCESS_LIST)), ERR_UNAVAILABLE);
+	ck_assert_int_eq(ask_copy(admin, (struct message){ .type = MESSAGE_AUDIT_REQUEST }), ERR_UNAVAILABLE);
+	end();
+}
+END_TEST
+
+static void add_host_or_vip(bool is_host, uint32_t i)
+{
+	char text[128];
+	if (is_host)
+		(void)text_format(text, sizeof text, "host h%u 10.8.%u.%u", i, i / 200, 1 + i % 200);
+	else
+		(void)text_format(text, sizeof text, "vip 198.18.%u.%u shop web tcp 80 10.1.1.11:%u", i / 200, 1 + i % 200,
+		                  1000 + i);
+	inner_manager_commit(&m, text);
+}
+
+static void check_largest_copy(bool is_of_hosts, uint32_t n_more)
+{
+	begin();
+	const struct bearer admin = create(ACCESS(.name = "admin"));
+	inner_manager_lead(false);
+	wait_for_copy();
+	for (uint32_t i = 0; i < n_more; i++)
+		add_host_or_vip(is_of_hosts, i);
+	ck_assert_int_eq(ask_copy(admin, QUERY(OBJECT_MUX)), 0);
+	add_host_or_vip(is_of_hosts, n_more);
+	ck_assert_int_eq(ask_copy(admin, QUERY(OBJECT_MUX)), ERR_NOT_LEADER);
+	end();
+}
+
+START_TEST(a_site_with_too_many_hosts_or_vips_shows_no_copy)
+{
+	check_largest_copy(true, COPY_HOSTS_MAX);
+	check_largest_copy(false, COPY_VIPS_MAX - 2);
+}
+END_TEST
+
 static struct message backend_edit(enum vip_edit_kind kind, uint32_t n)
 {
 	char dip[IP_ADDR_TEXT_BYTES];
@@ -478,4 +548,5 @@ SUITE_MAIN("callers", edits_of_backends_that_arrive_together_all_succeed_and_del
            a_tenant_over_its_rate_holds_four_connections_with_all_its_tokens,
            a_gateway_has_256_connections_beside_those_of_operators,
            bad_tokens_cost_no_barrier_and_only_the_gateways_part_of_the_audit_record,
-           a_manager_without_a_leader_only_describes_itself)
+           a_manager_without_a_leader_only_describes_itself, a_site_with_too_many_hosts_or_vips_shows_no_copy,
+           a_copy_is_only_read_on_request_after_the_time_of_an_election_and_with_the_usual_rights)

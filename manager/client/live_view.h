@@ -1,0 +1,45 @@
+// Whether a VIP is served, by what the muxes and agents say at this moment (common/model/objects/live_report.h).
+//
+//   served    a mux attracts the VIP, and sends new connections to a DIP that its agent finds healthy
+//   reduced   likewise, but another DIP or another such mux does not serve. A drained DIP does not count
+//   down      no mux attracts it, or those that do refuse connections or send them only to failing or lost DIPs
+//   unknown   the answer depends on a node that has not reported, and that the muxes have not lost either
+//
+// The store gives only the configuration: VIPs, DIPs and drains. Pure.
+#pragma once
+
+#include "common/model/objects/store.h"
+#include "common/wire/message.h"
+
+// The name of an OBJECT_UNHEALTHY that only a reader's store has: nothing is known about this DIP.
+#define LIVE_UNKNOWN_MARK "unknown"
+
+struct live_view {
+	uint32_t n;
+	struct node_status *nodes; // all muxes and agents, including those that have not answered
+};
+
+enum live_grade { LIVE_DOWN, LIVE_UNKNOWN, LIVE_REDUCED, LIVE_SERVED }; // the worst first
+
+struct live_verdict {
+	enum live_grade grade;
+	bool is_refused;
+	uint32_t n_healthy; // DIPs
+	char cause[320]; // a clause for people, with any grade
+};
+
+// Once, before the other functions.
+void live_view_sort(struct live_view *v);
+
+// Only whether a mux attracts the VIP's packets.
+struct live_verdict live_view_address(const struct live_view *v, const struct store *store,
+                                      const struct vip_config *vip);
+struct live_verdict live_view_endpoint(const struct live_view *v, const struct store *store,
+                                       const struct vip_config *vip, const struct endpoint *e);
+struct live_verdict live_view_vm(const struct live_view *v, const struct store *store, const struct vip_config *vip);
+
+// The worst of the above.
+struct live_verdict live_view_vip(const struct live_view *v, const struct store *store, const struct vip_config *vip);
+
+// Replaces the marks of unhealthy DIPs and gone hosts in a reader's store. New marks have no time. ERR_NO_MEMORY.
+NODISCARD int live_view_replace_marks(const struct live_view *v, struct store *store);

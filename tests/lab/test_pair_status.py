@@ -1,0 +1,71 @@
+"""Without a leader, anantactl and the gateway say what the clients see."""
+
+import json
+
+from classes import long_tier
+from harness import eventually
+from test_bare_site import VIP6
+from test_cold_boot import cut_power, wait_until_saved
+from test_lost_servers import VIP, Site
+
+NO_LEADER = 3
+
+
+@long_tier
+class WithoutLeader(Site):
+    def read(self, server, *words):
+        done = server.anantactl(*words, "-o", "json", check=False)
+        self.assertEqual(done.returncode, NO_LEADER, done.stderr)
+        return json.loads(done.stdout)
+
+    def wait_for_findings(self, server, kind, cause):
+        """Both VIPs get one finding of this kind."""
+        def has_them():
+            found = [f for f in self.read(server, "status")["findings"] if "vip" in f]
+            self.assertEqual([(f["what"], cause in f["text"]) for f in found], [(kind, True)] * 2, found)
+            return True
+
+        eventually(has_them, f"status reports {kind}")
+
+    def fetch_vips(self, server, token, *options):
+        """Returns the status and the header that names the copy."""
+        return server.run("curl", "-ks", "-o", "/dev/null", "-w", "%{http_code} %header{ananta-copy}", "-H", f"Authorization: Bearer {token}",
+                          *options, f"{self.url}/v1/vips").stdout
+
+    def check_survivor(self, n_servers):
+        *others, survivor = self.make_site(n_servers, (VIP, VIP6))
+        self.url = survivor.ask("console")["url"].replace(others[0].address, survivor.address)
+        valid, revoked = (survivor.ask("access", "create", name, "--role", "viewer") for name in ("valid", "revoked"))
+        survivor.anantactl("access", "revoke", revoked["id"])
+        survivor.systemctl("stop", "nginx")
+        eventually(lambda: survivor.anantactl("vip", "list").stdout.count(f"{n_servers - 1} of {n_servers}") == 2, "the leader has marked the DIPs")
+        wait_until_saved(survivor)
+        for server in others:
+            server.power_off()
+        self.wait_for_findings(survivor, "endpoint-down", "refused")
+
+        survivor.systemctl("start", "nginx")
+        for reboots in (False, True):
+            if reboots:
+                cut_power(survivor)
+            self.wait_until_served_by(survivor)
+            self.wait_for_findings(survivor, "dips-down", f"mux {survivor.name} serves it")
+            seen = self.read(survivor, "vip", "show", "web0")["status"]
+            self.assertEqual((seen["held_by"], seen["unhealthy"], seen["copy"]["manager"]), ([survivor.name], [], n_servers))
+            self.assertEqual([vip["status"]["health"]["dips_fit"] for vip in self.read(survivor, "vip", "list")], [1, 1])
+            eventually(lambda: self.fetch_vips(survivor, valid["token"], "-H", "Prefer: copy").startswith(f"200 manager={n_servers},"), "the gateway reads")
+            self.assertRegex(self.fetch_vips(survivor, valid["token"]), r"^50[34] $")
+            self.assertEqual(self.fetch_vips(survivor, revoked["token"], "-H", "Prefer: copy"), "503 ")
+
+        survivor.systemctl("stop", "ananta-mux")
+        self.wait_for_findings(survivor, "vip-unknown", "does not report")
+        survivor.systemctl("start", "ananta-mux")
+        for server in others:
+            server.power_on()
+        self.wait_until_well(survivor, n_servers)
+
+    def test_the_standby_of_a_pair_sees_what_clients_see_also_after_a_reboot(self):
+        self.check_survivor(2)
+
+    def test_the_last_of_three_servers_does_too(self):
+        self.check_survivor(3)
