@@ -5,7 +5,7 @@ file(GLOB test_dirs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/support/CMakeL
      ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/property/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/golden/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/bench/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/CMakeLists.txt
-     ${CMAKE_CURRENT_SOURCE_DIR}/chaos/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/histories/CMakeLists.txt)
+     ${CMAKE_CURRENT_SOURCE_DIR}/chaos/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/histories/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/pair/CMakeLists.txt)
 foreach(list IN LISTS test_dirs)
   get_filename_component(dir ${list} DIRECTORY)
   add_subdirectory(${dir})

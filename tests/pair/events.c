@@ -1,0 +1,120 @@
+#include "tests/pair/events.h"
+
+#include "common/base/text.h"
+#include "tests/pair/os/processes.h"
+#include "tests/pair/site.h"
+
+#define SETTLE_US (20 * SECOND_US) // longer than a boot without a leader and the 15 s that end a takeover
+#define FIRMWARE_US (8 * SECOND_US) // a reboot is shorter than health.host_dead_s, and a loss of power is longer
+
+static const char *const names[N_EVENT_KINDS] = { "stop", "start", "off",     "on",     "cut",
+	                                              "plug", "drain", "undrain", "reboot", "rollback" };
+
+static struct server *const voter = &servers[0];
+static struct server_record records[N_SERVERS];
+static bool has_drained;
+static bool has_rolled_back;
+
+const struct server_record *events_record(const struct server *s)
+{
+	return &records[s - servers];
+}
+
+bool events_are_drains_uncertain(void)
+{
+	return has_drained && has_rolled_back;
+}
+
+struct pair_event event_at(int index)
+{
+	return (struct pair_event){ (enum event_kind)(index / N_SERVERS), &servers[index % N_SERVERS] };
+}
+
+const char *event_format(struct pair_event e, char buf[EVENT_NAME_BYTES])
+{
+	(void)text_format(buf, EVENT_NAME_BYTES, "%s%td", names[e.kind], e.server - servers + 1);
+	return buf;
+}
+
+bool event_is_possible(struct pair_event e)
+{
+	const struct server *s = e.server;
+	switch (e.kind) {
+	case SERVICE_STOPS: return s->has_service;
+	case SERVICE_STARTS: return !s->has_service;
+	case POWER_GOES:
+	case REBOOT: return s->has_power;
+	case POWER_RETURNS: return !s->has_power;
+	case LINK_GOES: return s->has_link;
+	case LINK_RETURNS: return !s->has_link;
+	case DRAIN: return voter->has_power && !events_record(s)->is_drained;
+	case UNDRAIN: return voter->has_power && events_record(s)->is_drained;
+	case ROLLBACK:
+	case N_EVENT_KINDS: break;
+	}
+	return true;
+}
+
+static void set_drained(const struct server *s, bool is_drained)
+{
+	const char *verb = is_drained ? "drain" : "undrain";
+	has_drained = true;
+	if (site_ctl(voter, NULL, "mux %s %s", verb, s->name) == 0 &&
+	    site_ctl(voter, NULL, "host %s %s", verb, s->name) == 0)
+		records[s - servers].is_drained = is_drained;
+}
+
+static void reboot_server(struct server *s)
+{
+	site_shut_down(s);
+	fiber_sleep(FIRMWARE_US);
+	site_power_on(s);
+}
+
+static void roll_back(struct server *s)
+{
+	site_power_off(s);
+	site_restore_snapshot(s);
+	records[s - servers].is_behind = true;
+	has_rolled_back = true;
+	fiber_sleep(FIRMWARE_US);
+	site_power_on(s);
+}
+
+void event_apply(struct pair_event e)
+{
+	struct server *s = e.server;
+	trace("==== %s ====", event_format(e, (char[EVENT_NAME_BYTES]){ 0 }));
+	records[s - servers].n_events++;
+	switch (e.kind) {
+	case SERVICE_STOPS: s->has_service = false; break;
+	case SERVICE_STARTS: s->has_service = true; break;
+	case POWER_GOES: site_power_off(s); break;
+	case POWER_RETURNS: site_power_on(s); break;
+	case LINK_GOES: s->has_link = false; break;
+	case LINK_RETURNS: s->has_link = true; break;
+	case DRAIN: set_drained(s, true); break;
+	case UNDRAIN: set_drained(s, false); break;
+	case REBOOT: reboot_server(s); break;
+	case ROLLBACK: roll_back(s); break;
+	case N_EVENT_KINDS: break;
+	}
+	records[s - servers].had_service |= s->has_service;
+}
+
+void events_settle(void)
+{
+	fiber_sleep(SETTLE_US);
+	if (!server_is_connected(&servers[0]) || !server_is_connected(&servers[1]))
+		return;
+	EACH_SERVER (s)
+		records[s - servers].is_behind &= events_record(server_peer(s))->is_behind;
+}
+
+void events_reset_counts(void)
+{
+	EACH_SERVER (s) {
+		records[s - servers].n_events = 0;
+		records[s - servers].had_service = s->has_service;
+	}
+}

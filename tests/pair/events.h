@@ -1,0 +1,46 @@
+// The events that can happen to a server, and the facts that the operator knows from them.
+#pragma once
+
+#include "tests/pair/os/server.h"
+
+enum event_kind {
+	SERVICE_STOPS,
+	SERVICE_STARTS,
+	POWER_GOES,
+	POWER_RETURNS,
+	LINK_GOES,
+	LINK_RETURNS,
+	DRAIN,
+	UNDRAIN,
+	REBOOT,
+	ROLLBACK,
+	N_EVENT_KINDS
+};
+
+enum { N_EVENTS = N_EVENT_KINDS * N_SERVERS, EVENT_NAME_BYTES = 16 };
+
+struct pair_event {
+	enum event_kind kind;
+	struct server *server;
+};
+
+struct server_record {
+	bool is_drained;
+	bool is_behind; // it was rolled back, and has not met a server with the newer data since
+	uint32_t n_events; // since the last check
+	bool had_service; // at any time since then
+};
+
+const struct server_record *events_record(const struct server *s);
+
+// Has a rollback left it open who is drained?
+bool events_are_drains_uncertain(void);
+
+struct pair_event event_at(int index); // below N_EVENTS
+const char *event_format(struct pair_event e, char buf[EVENT_NAME_BYTES]); // as in "stop1"
+bool event_is_possible(struct pair_event e);
+void event_apply(struct pair_event e);
+
+// Lets all timers of the product run out.
+void events_settle(void);
+void events_reset_counts(void);

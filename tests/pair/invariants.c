@@ -1,0 +1,167 @@
+#include "tests/pair/invariants.h"
+
+#include "tests/pair/clients.h"
+#include "tests/pair/events.h"
+#include "tests/pair/os/processes.h"
+#include "tests/pair/report.h"
+
+static const struct server *last_active[VIPS_MAX];
+
+static bool is_whole(void)
+{
+	return server_is_connected(&servers[0]) && server_is_connected(&servers[1]);
+}
+
+static bool knows_vip(const struct server *s, const struct vip *v)
+{
+	return !v->is_newer || !events_record(s)->is_behind;
+}
+
+// A drained server is the last resort when the other server is lost, but not when only that one's service fails.
+static bool can_serve(const struct server *s, const struct vip *v)
+{
+	if (events_record(s)->is_drained && is_whole())
+		return false;
+	return server_is_connected(s) && s->has_service && knows_vip(s, v);
+}
+
+static bool is_in_service(const struct server *s, const struct vip *v)
+{
+	return can_serve(s, v) && !events_record(s)->is_drained && !events_are_drains_uncertain();
+}
+
+static bool is_served(const struct outcome *o)
+{
+	return o->n_served_by[0] + o->n_served_by[1] == o->n_tried;
+}
+
+// NULL: no single server has served all clients.
+static const struct server *find_active(const struct outcome *o)
+{
+	EACH_SERVER (s)
+		if (o->n_served_by[s - servers] == o->n_tried)
+			return s;
+	return NULL;
+}
+
+// ---- The clients ----
+
+static void check_service(const struct vip *v, const struct outcome *o)
+{
+	if (!is_served(o) && (can_serve(&servers[0], v) || can_serve(&servers[1], v)))
+		report_violation("clients fail although a server can serve", v->name);
+	if (o->is_claimed_by[0] && o->is_claimed_by[1])
+		report_violation("both servers answer for the address", v->name);
+	if (is_served(o) && !o->is_claimed_by[o->holder - servers])
+		report_violation("the router sends to a server that does not answer for the address", v->name);
+	EACH_SERVER (s)
+		if (events_record(s)->is_drained && o->n_served_by[s - servers] > 0 && is_in_service(server_peer(s), v))
+			report_violation("a drained server gets clients although the other can serve", v->name);
+}
+
+static bool must_stay_at(const struct server *s, const struct vip *v)
+{
+	if (s == NULL || events_record(s)->n_events > 0)
+		return false;
+	return is_in_service(s, v) && v->preferred != server_peer(s);
+}
+
+static void check_active(const struct vip *v, const struct outcome *o, const struct outcome *meanwhile)
+{
+	const struct server *before = last_active[v - vips];
+	const struct server *active = find_active(o);
+	last_active[v - vips] = active;
+	if (!is_served(o))
+		return;
+	if (active != o->holder)
+		report_violation("the standby gets clients", v->name);
+	if (v->preferred != NULL && active != v->preferred && is_in_service(v->preferred, v))
+		report_violation("the preferred server can serve, but is not active", v->name);
+	if (!must_stay_at(before, v))
+		return;
+	if (active != before)
+		report_violation("an event at the standby has moved the address", v->name);
+	else if (meanwhile->n_moves > 0)
+		report_violation("an event at the standby has moved the address for a moment", v->name);
+	else if (meanwhile->n_served_by[before - servers] != meanwhile->n_tried)
+		report_violation("an event at the standby has cost the active server clients", v->name);
+}
+
+// Its service may be a replica, which would accept the client.
+static void check_refusal(const struct vip *v, const struct outcome *meanwhile)
+{
+	EACH_SERVER (s)
+		if (meanwhile->n_refused_by[s - servers] > 0 && !events_record(s)->had_service)
+			report_violation("a client reaches a service whose probe has long been failing", v->name);
+}
+
+// ---- status ----
+
+static const char *text_of(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+	return text != NULL ? text : "";
+}
+
+static bool reports_failure(const json_t *findings, const struct vip *v)
+{
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		const json_t *f = json_array_get(findings, i);
+		if (strcasecmp(text_of(f, "severity"), "fail") == 0 && strcmp(text_of(f, "vip"), v->address) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool is_faultless(void)
+{
+	EACH_SERVER (s)
+		if (!s->has_service || events_record(s)->is_drained)
+			return false;
+	return is_whole() && !events_are_drains_uncertain();
+}
+
+static void check_status(const struct server *s, const struct outcome *outcomes)
+{
+	json_t *status;
+	const int code = site_ctl(s, &status, "status");
+	const json_t *findings = json_object_get(status, "findings");
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		const json_t *f = json_array_get(findings, i);
+		trace("  %s %s %s: %s", text_of(f, "severity"), text_of(f, "what"), text_of(f, "object"), text_of(f, "text"));
+	}
+	if (code != 0 && is_faultless())
+		report_violation("status reports a fault although all is well", s->name);
+	if (code == 0 && !is_whole())
+		report_violation("status misses the loss of a server", s->name);
+	EACH_VIP (v) {
+		const bool works = is_served(&outcomes[v - vips]);
+		if (works && reports_failure(findings, v))
+			report_violation("status says that a VIP fails, but it serves", v->name);
+		if (!works && !reports_failure(findings, v) && knows_vip(s, v))
+			report_violation("status does not say that a VIP fails", v->name);
+	}
+	json_decref(status);
+}
+
+void invariants_check(void)
+{
+	struct outcome outcomes[VIPS_MAX];
+	struct outcome meanwhile[VIPS_MAX];
+	clients_try(meanwhile, outcomes);
+	EACH_VIP (v) {
+		const struct outcome *o = &outcomes[v - vips];
+		trace("clients: %-16s of %2u, server1 serves %2u and server2 %2u; claimed by%s%s", v->name, o->n_tried,
+		      o->n_served_by[0], o->n_served_by[1], o->is_claimed_by[0] ? " server1" : "",
+		      o->is_claimed_by[1] ? " server2" : "");
+		check_service(v, o);
+		if (v->stays_at_holder)
+			check_active(v, o, &meanwhile[v - vips]);
+		if (strcmp(v->when_all_down, "refuse") == 0)
+			check_refusal(v, &meanwhile[v - vips]);
+	}
+	EACH_SERVER (s)
+		if (server_is_connected(s))
+			check_status(s, outcomes);
+	events_reset_counts();
+}
