@@ -20,6 +20,7 @@
 #include "manager/io/clock/clock_watch.h"
 #include "manager/io/formation.h"
 #include "manager/io/lineage/departure.h"
+#include "manager/io/lineage/rollback_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/server/server.h"
 #include "manager/io/services/members_service.h"
@@ -32,6 +33,8 @@ enum {
 // lost by ending than by a kill.
 #define STOP_MS 5000
 
+#define RUN_AGAIN (-1) // in the place of an exit status
+
 #define OTHER_DESCRIPTORS 256 // of the log, the other managers and the loop
 
 struct program {
@@ -43,6 +46,7 @@ struct program {
 	struct server *server; // NULL: not yet
 	bool is_stopping;
 	bool is_removed;
+	bool must_restart;
 };
 
 static void on_overdue(uv_timer_t *timer)
@@ -77,6 +81,13 @@ static void on_removed(void *user)
 {
 	struct program *p = user;
 	p->is_removed = true;
+	stop(p);
+}
+
+static void on_restart(void *user)
+{
+	struct program *p = user;
+	p->must_restart = true;
 	stop(p);
 }
 
@@ -150,12 +161,15 @@ static int find_site_time(struct program *p, const struct manager_config *config
 // Without data it must be found out first how to begin.
 static int start_server(struct program *p, const struct manager_config *config, bool is_alone, struct error *err)
 {
+	const bool takes_over = !is_alone && rollback_service_must_take_over(config);
 	struct server_start start = {
 		.formation = formation_noted(config),
 		.max_conns = raise_descriptor_limit(),
-		.is_alone = is_alone,
+		.is_alone = is_alone || takes_over,
+		.takes_over = takes_over,
 		.clock = &p->clock,
 		.on_removed = on_removed,
+		.on_restart = on_restart,
 		.user = p,
 	};
 	int code = load_credentials(config, &start.credentials, err);
@@ -163,6 +177,8 @@ static int start_server(struct program *p, const struct manager_config *config, 
 		code = find_site_time(p, config, start.credentials, err);
 	if (code == 0)
 		renew_certificate(config, start.credentials);
+	if (code == 0)
+		code = departure_prepare_copy(config, start.credentials, err);
 	if (code == 0 && !is_alone)
 		code = formation_settle(&p->loop, config, start.credentials, &p->is_stopping, &start.formation, err);
 	if (code == 0)
@@ -178,6 +194,7 @@ static int run(const struct manager_config *config, const char *path, bool is_al
 {
 	static struct program p;
 	struct error err = { 0 };
+	memset(&p, 0, sizeof p);
 	// glibc raises these with each large block that is freed, and each thread would then keep the memory of its last snapshot.
 	mallopt(M_MMAP_THRESHOLD, 4 << 20);
 	mallopt(M_TRIM_THRESHOLD, 8 << 20);
@@ -197,6 +214,8 @@ static int run(const struct manager_config *config, const char *path, bool is_al
 	uv_loop_close(&p.loop);
 	reload_fini(&p.reload);
 	log_info("stopped", "replica=%llu", (unsigned long long)config->id);
+	if (p.must_restart)
+		return RUN_AGAIN;
 	return p.is_removed ? EXIT_NOT_A_MEMBER : EXIT_SUCCESS;
 }
 
@@ -290,5 +309,7 @@ int main(int argc, char **argv)
 	if (departure_has_work(&config))
 		return depart(&config);
 	status = run(&config, o.config, flag.given != NULL || members_service_must_go_alone(&config));
+	while (status == RUN_AGAIN)
+		status = run(&config, o.config, false);
 	return status == EXIT_NOT_A_MEMBER && departure_has_work(&config) ? depart(&config) : status;
 }

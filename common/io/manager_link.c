@@ -479,6 +479,7 @@ static void finish_update(struct manager_link *l)
 		return;
 	}
 	note_cluster(l, &u->changes, is_snapshot);
+	l->cluster.position = u->position;
 	const uint64_t version = l->next_version = u->to_version;
 	l->next_lease_version = u->lease_version;
 	l->is_applying = true;
@@ -498,7 +499,8 @@ static void on_bookmark(struct conn *c, uint64_t version, void *user)
 	struct subscribe *self = &l->config.subscribe;
 	struct update u = { .from_version = self->have_version,
 		                .to_version = version,
-		                .lease_version = self->have_lease_version };
+		                .lease_version = self->have_lease_version,
+		                .position = l->cluster.position };
 	if (self->role != ROLE_AGENT || self->have_version == 0 || version <= self->have_version)
 		return;
 	if (l->config.handler.on_update(&u, l->config.user) == 0)
@@ -833,6 +835,7 @@ static void subscribe(struct manager_link *l)
 	l->is_subscribed = true;
 	l->told_term = l->fencing_token.term;
 	l->config.subscribe.is_compatible = compatibility_resolve(&l->cluster, l->compatibility);
+	l->config.subscribe.position = l->cluster.position;
 	if (l->config.handler.on_subscribe != NULL)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
 	const struct issuer_list *issuers = credentials_issuers(l->config.credentials);

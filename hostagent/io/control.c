@@ -413,6 +413,7 @@ static int use_update(struct control *c, struct update *u, bool *ret_is_config, 
 	const bool has_arrival = move_control_merge(c->moves, &u->changes);
 	attach_guard_on_update(&c->attachments, &c->store, &u->changes, uv_now(c->loop));
 	code = store_apply_update(&c->store, &u->changes, is_snapshot, u->to_version);
+	c->store.cluster.position = u->position;
 	const bool has_vms = concerns_vms(c, &change);
 	if (code == 0 && has_vms && c->runs.deferred.n > 0) {
 		change.is_all = true; // further DIPs may change
@@ -573,6 +574,7 @@ static bool load_last(struct control *c)
 		return false;
 	if (control_has_used_boot_state(c)) // its connections cannot wait
 		return use_saved(c, &c->for_boot);
+	c->store.cluster.position = control_read_boot_position(c); // a leader that was rolled back must not replace it
 	uv_timer_start(&c->boot_wait, on_boot_wait, BOOT_WAIT_MS, 0);
 	return true;
 }

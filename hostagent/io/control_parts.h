@@ -121,6 +121,7 @@ void control_save_for_boot(struct control *c);
 void control_save_seen(struct control *c);
 
 bool control_has_boot_state(const struct control *c);
+struct log_position control_read_boot_position(const struct control *c); // all 0 if it cannot be read
 bool control_has_used_boot_state(const struct control *c); // in an earlier process of this boot
 
 // Fills the empty store and saved_leases from one of the two files, and says how long ago the agent had a leader.

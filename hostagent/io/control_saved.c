@@ -131,6 +131,21 @@ bool control_has_used_boot_state(const struct control *c)
 	return file_is_accessible(state_dir_path(c->dir, USED_FILE, path), F_OK);
 }
 
+struct log_position control_read_boot_position(const struct control *c)
+{
+	const struct store_copy copy = locate_boot_state(&c->config->node);
+	struct snat_image leases = { 0 };
+	struct store store;
+	store_init(&store);
+	struct error err = { 0 };
+	if (store_file_load_copy(&copy, &store, &leases, &err) != 0)
+		log_warn("last-config-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
+	const struct log_position position = store.cluster.position;
+	snat_image_fini(&leases);
+	store_fini(&store);
+	return position;
+}
+
 static int load_boot_state(struct control *c, struct error *err)
 {
 	char path[STATE_PATH_BYTES];

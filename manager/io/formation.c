@@ -303,7 +303,8 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
                      const bool *is_stopping, struct formation_outcome *ret_outcome, struct error *err)
 {
 	bool was_ready = data_dir_has_note(config->data_dir, FORMATION_NOTE);
-	if (!was_ready && !data_dir_is_empty(config->data_dir)) {
+	const bool is_copying = data_dir_has_note(config->data_dir, REPLICA_COPY_NOTE);
+	if (is_copying || (!was_ready && !data_dir_is_empty(config->data_dir))) {
 		*ret_outcome = formation_noted(config);
 		return 0;
 	}

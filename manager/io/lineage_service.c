@@ -4,13 +4,16 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
+#include "common/io/clock.h"
 #include "common/io/input_file.h"
 #include "common/io/log.h"
 #include "manager/core/lineage/lineage_rules.h"
+#include "manager/core/lineage/log_stamps.h"
 #include "manager/raft/data_dir.h"
 
 #define LINEAGE_FILE "lineage" // in data_dir: an Envelope with a ClusterReply
 #define WENT_ALONE_NOTE "went-alone" // likewise: all that 0.4.0 kept of a recovery
+#define RESET_TERM_MAX (1ull << 40) // no clock gets that far, and a peer that claims more must not use up the numbers
 
 struct lineage_service {
 	struct lineage lineage;
@@ -36,6 +39,14 @@ void lineage_service_describe(const struct server *s, struct cluster_reply *ret_
 	ret_reply->cluster_id = l->cluster_id != 0 ? l->cluster_id : state->store.cluster.cluster_id;
 	ret_reply->last_manager = MAX(l->last_manager, state->last_manager);
 	ret_reply->lineage = l->lineage;
+}
+
+struct log_position lineage_service_position(const struct server *s)
+{
+	return (struct log_position){ .cluster_id = s->machine.state.store.cluster.cluster_id,
+		                          .command = stamp_list_last(&s->machine.stamps.commands),
+		                          .change = stamp_list_last(&s->machine.stamps.changes),
+		                          .reset_term = s->lineage->lineage.reset_term };
 }
 
 // ---- the file ----
@@ -100,6 +111,20 @@ void lineage_service_set(struct server *s, const struct lineage *next)
 	save(s);
 }
 
+static void raise_reset_term(struct lineage *l, uint64_t other_term)
+{
+	const uint64_t now = clock_ms(CLOCK_REALTIME) / 100;
+	other_term = MIN(other_term, RESET_TERM_MAX);
+	l->reset_term = MAX(l->reset_term, other_term) + 1;
+	l->reset_term = MAX(l->reset_term, now);
+}
+
+void lineage_service_reset(struct server *s, uint64_t other_term)
+{
+	raise_reset_term(&s->lineage->lineage, other_term);
+	save(s);
+}
+
 // Each start applies the log again, so the version tells whether the restore is new.
 void lineage_service_on_adopted(const struct lineage *former, void *server)
 {
@@ -109,6 +134,7 @@ void lineage_service_on_adopted(const struct lineage *former, void *server)
 	if (state->store.version <= l->lineage.restored_version)
 		return;
 	l->lineage.restored_version = state->store.version;
+	raise_reset_term(&l->lineage, 0);
 	for (uint32_t i = 0; i < former->n_managers; i++)
 		lineage_remember(&l->lineage, former->managers[i].id, former->managers[i].api);
 	remember_members(s, &l->lineage);
@@ -191,6 +217,8 @@ static void start(struct server *s)
 		return;
 	l->began_term = replica_term(s->replica);
 	l->recovered_by = s->config.id;
+	if (!s->start.takes_over)
+		raise_reset_term(l, 0);
 	remember_members(s, l);
 	follow_state(s);
 	save(s);

@@ -12,6 +12,12 @@ struct lineage lineage_service_load(const struct manager_config *config);
 // leader has applied nothing, so the cluster's identity and its last number then come from the file.
 void lineage_service_describe(const struct server *s, struct cluster_reply *ret_reply);
 
+struct log_position lineage_service_position(const struct server *s);
+
+// An operator has accepted that this history lacks changes, so the nodes that hold them may join it. That covers all
+// earlier resets, and in any case those up to `other_term`.
+void lineage_service_reset(struct server *s, uint64_t other_term);
+
 // Replaces the lineage, with the leader's or with a changed copy.
 void lineage_service_set(struct server *s, const struct lineage *next);
 

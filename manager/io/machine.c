@@ -3,11 +3,13 @@
 #include <malloc.h>
 #include <string.h>
 
+#include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/io/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/wire/changes.h"
+#include "manager/core/lineage/log_stamps.h"
 
 // A snapshot copies staged transactions and the parts of a backup on the loop's thread, so it waits while they are more than this.
 #define BUSY_PARTS 8
@@ -46,12 +48,14 @@ static void clear_load(struct machine_load *load)
 {
 	cluster_state_fini(&load->state);
 	state_part_fini(&load->restore);
+	log_stamps_fini(&load->stamps);
 	load->state = (struct cluster_state){ 0 };
 }
 
 void machine_fini(struct machine *m)
 {
 	cluster_state_fini(&m->state);
+	log_stamps_fini(&m->stamps);
 	clear_load(&m->load);
 	forget_parts(m);
 }
@@ -225,6 +229,16 @@ static void tell_authored(const struct machine *m, const struct authored_command
 		m->on_authored(done, m->user);
 }
 
+// Returns `code`, the command's result, unless memory is short.
+static int stamp_entry(struct machine *m, const struct replica_entry *entry, bool is_change, int code,
+                       struct error *err)
+{
+	const struct stamp stamp = { entry->index, hash_bytes(entry->bytes, entry->n, 0) };
+	if (log_stamps_add(&m->stamps, stamp, code == 0 && is_change) != 0)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	return code;
+}
+
 static int apply(const struct replica_entry *entry, uint64_t *ret_version, struct error *err, void *user)
 {
 	struct machine *m = user;
@@ -243,6 +257,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	code = check_schema(m, command.terms.schema, err);
 	if (code == 0 && command.restore.id != 0) {
 		code = apply_restore(m, &command, entry->is_checked, ret_version, err);
+		code = stamp_entry(m, entry, command.restore.is_last, code, err);
 		if (code == 0)
 			tell_authored(m, &done);
 		state_command_fini(&command);
@@ -253,6 +268,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 		if (code == ERR_VERSION) // every replica refuses a feature that comes too early, so none must stop for it
 			code = err->code = ERR_INVALID;
 	}
+	code = stamp_entry(m, entry, result.is_changed && log_stamps_is_client(command.author), code, err);
 	if (m->state.store.vips.n > 0)
 		forget_parts(m); // it was given up: there is nothing any more that it could become
 	if (code == 0) {
@@ -261,8 +277,8 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 		tell_authored(m, &done);
 		if (is_new && m->on_applied != NULL)
 			m->on_applied(&command.changes, &result, m->user);
-		apply_result_fini(&result);
 	}
+	apply_result_fini(&result);
 	state_command_fini(&command);
 	return code;
 }
@@ -290,6 +306,10 @@ static int freeze(void *user)
 		return ERR_NO_MEMORY;
 	}
 	m->frozen.copied.restore = parts;
+	if (log_stamps_copy(&m->stamps, &m->frozen.copied.stamps) != 0) {
+		state_view_fini(&m->frozen);
+		return ERR_NO_MEMORY;
+	}
 	m->is_frozen = true;
 	m->n_snapshots++;
 	return 0;
@@ -405,6 +425,7 @@ static int load(const uint8_t *bytes, size_t n, struct error *err, void *user)
 		code = snapshot_decode_objects(bytes, n, restore_object, &m->load.state, err);
 	if (code == 0)
 		code = cluster_state_restore_end(&m->load.state, &rest);
+	m->load.stamps = log_stamps_take(&rest);
 	m->load.restore = rest.restore;
 	rest.restore = (struct state_part){ 0 };
 	state_snapshot_fini(&rest);
@@ -424,6 +445,8 @@ static int restore(const uint8_t *bytes, size_t n, struct error *err, void *user
 	cluster_state_fini(&m->state);
 	m->state = m->load.state;
 	m->restore = m->load.restore;
+	log_stamps_fini(&m->stamps);
+	m->stamps = m->load.stamps;
 	m->load = (struct machine_load){ 0 };
 	if (m->on_restored != NULL)
 		m->on_restored(m->user);

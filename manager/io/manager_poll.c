@@ -172,6 +172,18 @@ void manager_poll_add(struct manager_poll *p, const char *address)
 	(void)text_copy(m->address, sizeof m->address, address);
 }
 
+void manager_poll_hurry(struct manager_poll *p, const char *address)
+{
+	manager_poll_add(p, address);
+	struct polled *m = find_slot(p, address);
+	if (m == NULL || address[0] == '\0')
+		return;
+	if (m->is_open)
+		ask(m);
+	else if (m->conn == NULL)
+		connect_to(m);
+}
+
 void manager_poll_ask_now(struct manager_poll *p)
 {
 	for (struct polled *m = p->items; m < p->items + MANAGER_POLL_MAX; m++)

@@ -32,6 +32,9 @@ NODISCARD int manager_poll_create(uv_loop_t *loop, struct credentials *credentia
 // ADDRESS:PORT is asked in the next few rounds. One that has no room is left out.
 void manager_poll_add(struct manager_poll *p, const char *address);
 
+// Adds ADDRESS:PORT, and asks it without the usual pause, because it is known to be back.
+void manager_poll_hurry(struct manager_poll *p, const char *address);
+
 // Asks those that are connected, between two rounds.
 void manager_poll_ask_now(struct manager_poll *p);
 

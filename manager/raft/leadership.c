@@ -186,12 +186,12 @@ bool replica_leads(const struct replica *r)
 	return r->leads && !r->is_stopping && raft_state(raft) == RAFT_LEADER && raft_current_term(raft) == r->led_term;
 }
 
-static bool stands_by(const struct replica *r)
+bool replica_has_role(const struct replica *r, int role)
 {
 	const struct raft_configuration *c = &r->raft.configuration;
 	for (unsigned i = 0; i < c->n; i++)
 		if (c->servers[i].id == r->id)
-			return c->servers[i].role == RAFT_STANDBY;
+			return c->servers[i].role == role;
 	return false;
 }
 
@@ -201,8 +201,8 @@ uint64_t replica_leader_id(const struct replica *r)
 	raft_id id = 0;
 	const char *address;
 	raft_leader((struct raft *)&r->raft, &id, &address);
-	const bool is_silent = uv_now(r->loop) - r->appended_ms > 2ull * r->election_ms;
-	return id != r->id && is_silent && stands_by(r) ? 0 : id;
+	const bool is_silent = r->appended_ms == 0 || uv_now(r->loop) - r->appended_ms > 2ull * r->election_ms;
+	return id != r->id && is_silent && replica_has_role(r, RAFT_STANDBY) ? 0 : id;
 }
 
 uint64_t replica_leader_heard_ms(const struct replica *r)

@@ -60,6 +60,7 @@ static void run_library(struct replica *r)
 {
 	r->own.is_running = true;
 	uv_run(r->loop, UV_RUN_NOWAIT);
+	rollback_guard_flush(r); // before any client hears of the commit
 	r->own.is_running = false;
 }
 

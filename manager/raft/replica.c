@@ -68,6 +68,7 @@ void replica_stop(struct replica *r, void (*on_stopped)(void *user), void *user)
 	r->on_stopped_user = user;
 	leadership_lose(r);
 	proposals_fail_waiting(r);
+	rollback_guard_flush(r);
 	raft_loop_flush(r);
 	raft_close(&r->raft, on_raft_closed); // fails what is submitted
 	snapshot_work_stop(r);
@@ -102,6 +103,8 @@ static int init_raft(struct replica *r, const struct replica_config *config, str
 	transport_init(&r->transport, r->loop, config->credentials);
 	r->transport.members = &r->raft.configuration;
 	r->transport.admits = config->admits;
+	r->transport.may_link = config->may_link;
+	r->transport.on_unlink = config->on_unlink;
 	r->transport.user = config->user;
 	int status = raft_uv_init(&r->io, r->loop, config->data_dir, &r->transport.raft);
 	if (status != 0) {
@@ -117,6 +120,7 @@ static int init_raft(struct replica *r, const struct replica_config *config, str
 		snapshot_guard_install(r);
 		repeat_guard_install(r);
 	}
+	rollback_guard_install(r);
 	r->raft.data = r;
 	status = raft_init(&r->raft, &r->io, &r->fsm, r->id, r->address);
 	if (status != 0) {
@@ -177,7 +181,8 @@ static int start_raft(struct replica *r, const struct replica_config *config, st
 		return replica_set_error("raft cannot start", status, raft_errmsg(&r->raft), err);
 	r->is_started = true;
 	r->term = raft_current_term(&r->raft);
-	raft_loop_flush(r); // the only member has committed its log
+	rollback_guard_step(r);
+	raft_loop_flush(r); // a lone voter has committed its log, and so has its standby
 	code = data_dir_check_whole(config->data_dir, r->id, err);
 	return code != 0 ? code : check_own_address(r, err);
 }
@@ -193,6 +198,7 @@ static int find_own_address(struct replica *r, const struct replica_config *conf
 void replica_step_library(struct replica *r)
 {
 	snapshot_guard_step(r);
+	rollback_guard_step(r);
 	if (HAS_KNOWN_FAULTS)
 		leadership_be_patient(&r->raft, r->heartbeat_ms, &r->heard_since);
 }
@@ -237,6 +243,8 @@ int replica_create(uv_loop_t *loop, const struct replica_config *config, struct 
 	int code = find_own_address(r, config, err);
 	if (code == 0)
 		code = data_dir_open(config->data_dir, r->id, &r->lock_fd, err);
+	if (code == 0)
+		code = rollback_guard_open(r, config->data_dir, err);
 	if (code == 0)
 		code = init_raft(r, config, err);
 	if (code != 0) {

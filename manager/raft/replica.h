@@ -108,10 +108,11 @@ struct replica_config {
 	uint32_t snapshot_threshold; // entries between snapshots, or 64 MB of them; 0: 65536, and the replicas take turns
 	uint32_t snapshot_trailing; // entries kept behind a snapshot, for followers that are late; 0: 4096
 	replica_admits_fn admits; // NULL: every manager is
-	// May the only voter open a connection to this replica, or accept one? Either of them may have been rolled back,
-	// and Raft would take their logs for equal. NULL: always
+	// May a connection to or from this replica be used? After a rollback, Raft would take two different logs for
+	// equal. NULL: always
 	bool (*may_link)(uint64_t id, void *user);
-	void *user; // of these two
+	void (*on_unlink)(uint64_t id, void *user); // such a connection has ended. May be NULL
+	void *user; // of these three
 	struct replica_machine machine;
 };
 
@@ -136,8 +137,8 @@ NODISCARD int replica_propose(struct replica *r, const uint8_t *bytes, size_t n,
 
 uint32_t replica_n_pending(const struct replica *r); // proposals that have no result yet
 
-// Lets Raft send and receive, in the middle of long work of the machine or the program. Of the callbacks only `admits`
-// and `may_link` are called.
+// Lets Raft send and receive, in the middle of long work of the machine or the program. Of the callbacks only `admits`,
+// `may_link` and `on_unlink` are called.
 // Afterwards this replica may no longer lead, but replica_term is as before. False: Raft cannot run now.
 bool replica_yield(struct replica *r);
 
@@ -165,6 +166,7 @@ void replica_want_members(struct replica *r, uint32_t n, const struct replica_me
 uint32_t replica_get_servers(const struct replica *r, struct replica_server *ret_servers);
 
 uint64_t replica_lone_voter(const struct replica *r); // by its own log; 0: there are several, or none
+uint64_t replica_members_index(const struct replica *r); // of its last entry about members
 
 // Is it a voter, or the standby of a lone voter? Not while it joins, or copies the log anew.
 bool replica_is_established(const struct replica *r);

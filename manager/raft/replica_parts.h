@@ -1,6 +1,7 @@
 // What the files of a replica share: the replica itself. Included by manager/raft only.
 #pragma once
 
+#include <limits.h>
 #include <raft.h>
 #include <raft/uv.h>
 #include <sys/queue.h>
@@ -130,6 +131,21 @@ struct repeat_guard {
 	struct sent_entries sent[REPLICA_SERVERS_MAX];
 };
 
+// The same of rollback_guard.c, and what it remembers.
+struct rollback_guard {
+	int (*start)(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb on_tick, raft_io_recv_cb on_received);
+	int (*send)(struct raft_io *io, struct raft_io_send *request, const struct raft_message *message,
+	            raft_io_send_cb on_sent);
+	raft_io_tick_cb on_tick;
+	raft_io_recv_cb on_message;
+	STAILQ_HEAD(, deferred_send) deferred;
+	raft_id regressed_id; // a follower that refuses entries which it has acknowledged; 0: none
+	uint64_t regressed_ms; // of the loop: since when
+	bool is_copying; // see REPLICA_COPY_NOTE
+	raft_index copy_index; // the copy is complete with this entry; 0: no leader has spoken yet
+	char data_dir[PATH_MAX];
+};
+
 // What a follower's log has allotted ahead on its disk, as it has said last; `id` 0: none.
 struct log_room {
 	raft_id id;
@@ -152,6 +168,7 @@ struct replica {
 	struct snapshot_guard snapshot_guard;
 	struct snapshot_work snapshot_work;
 	struct repeat_guard repeat_guard;
+	struct rollback_guard rollback_guard;
 	struct raft_fsm fsm;
 	struct boot_log boot_log;
 	struct transport transport;
@@ -241,6 +258,7 @@ void snapshot_work_free_bytes(struct replica *r); // the library is done with th
 // ---- leadership.c ----
 
 void leadership_step(struct replica *r); // once in each turn of the loop
+bool replica_has_role(const struct replica *r, int role); // by its own log
 void leadership_lose(struct replica *r);
 void leadership_on_result(struct replica *r, const struct raft_message *m); // of a follower
 void leadership_be_patient(struct raft *raft, uint32_t heartbeat_ms, raft_time *heard_since); // a part of the step
@@ -264,6 +282,13 @@ void snapshot_guard_fini(struct replica *r);
 // ---- repeat_guard.c ----
 
 void repeat_guard_install(struct replica *r); // before the library starts
+
+// ---- rollback_guard.c ----
+
+NODISCARD int rollback_guard_open(struct replica *r, const char *data_dir, struct error *err); // once it is locked
+void rollback_guard_install(struct replica *r); // after the other guards, which must not see its own messages
+void rollback_guard_step(struct replica *r); // once in each turn of the loop
+void rollback_guard_flush(struct replica *r); // sends the entries that are stored by now, or drops all at the stop
 
 // ---- birth.c ----
 

@@ -83,8 +83,11 @@ static void on_pipe_closed(uv_handle_t *handle)
 
 static void end_stream(struct pump *p)
 {
-	if (p->has_stream && !uv_is_closing((uv_handle_t *)&p->pipe))
-		uv_close((uv_handle_t *)&p->pipe, on_pipe_closed);
+	if (!p->has_stream || uv_is_closing((uv_handle_t *)&p->pipe))
+		return;
+	uv_close((uv_handle_t *)&p->pipe, on_pipe_closed);
+	if (p->transport->on_unlink != NULL)
+		p->transport->on_unlink(p->id, p->transport->user);
 }
 
 // ---- from the library to the other replica ----
@@ -188,6 +191,11 @@ static void refuse(struct pump *p, struct conn *c)
 	conn_close(c);
 }
 
+static bool may_link(const struct pump *p)
+{
+	return p->transport->may_link == NULL || p->transport->may_link(p->id, p->transport->user);
+}
+
 // Its first words are where it is itself; who it is its certificate says.
 static void on_open(struct conn *c, void *user)
 {
@@ -195,6 +203,10 @@ static void on_open(struct conn *c, void *user)
 	uint64_t id = 0;
 	if (!text_parse_u64(conn_certificate(c)->identity.name, 1, UINT64_MAX, &id) || id != p->id) {
 		refuse(p, c);
+		return;
+	}
+	if (!may_link(p)) {
+		conn_close(c);
 		return;
 	}
 	conn_set_liveness(c, TRANSPORT_PING_MS, TRANSPORT_DEAD_MS);
@@ -264,7 +276,7 @@ static void introduce(struct pump *p, const uint8_t *bytes, size_t n)
 		conn_close(p->conn);
 		return;
 	}
-	uv_stream_t *stream = is_impostor(p->transport, p->id, address) ? NULL : open_stream(p);
+	uv_stream_t *stream = is_impostor(p->transport, p->id, address) || !may_link(p) ? NULL : open_stream(p);
 	if (stream != NULL)
 		p->transport->on_accept(&p->transport->raft, p->id, address, stream);
 	else

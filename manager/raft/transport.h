@@ -38,6 +38,8 @@ struct transport {
 	bool is_closer_closed;
 	const struct raft_configuration *members; // the library's; NULL: not known
 	replica_admits_fn admits; // NULL: every manager
+	bool (*may_link)(uint64_t id, void *user); // see replica_config
+	void (*on_unlink)(uint64_t id, void *user);
 	void *user;
 	struct pump *pumps;
 };

@@ -82,6 +82,8 @@ static void finish(struct updater *u, int code)
 		u->lease_version = u->update.lease_version;
 	else if (u->update.leases.n > 0) // some of them may have changed the live maps
 		review_leases(u);
+	if (code == 0 && u->file == NULL && !u->is_local)
+		u->store.cluster.position = u->update.position;
 	u->snat_totals = u->tables.snat;
 	u->is_busy = false;
 	u->is_broken = code != 0;

@@ -34,6 +34,13 @@ class Contacts:
         """Its next manager may get its certificate from a side that has expelled somebody."""
         self.records[machine] = Record(may_distrust=self.has_expelled)
 
+    def copy_record(self, machine):
+        return dataclasses.replace(self.records[machine], known=set(self.records[machine].known))
+
+    def roll_back(self, machine, record):
+        """The others may have gone on without its manager since."""
+        self.records[machine] = dataclasses.replace(record, known=set(record.known), may_have_exited=machine not in self.members)
+
     def repair(self, machine):
         """Its side may have dropped members, even if the command has failed."""
         self.members = set()

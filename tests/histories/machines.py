@@ -19,6 +19,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 BIN = pathlib.Path(os.environ["ANANTA_BIN"]).resolve()
 DATA = "var/lib/ananta/manager"
+DISK = ("etc/ananta", "etc/wants", "var/lib", "var/log", "var/backups")
 SAFE = "/var/safe"  # the operator's copy of the CA and the backups, which every machine sees
 ROLES = ("--roles", "manager,mux")
 
@@ -87,12 +88,17 @@ class Machine:
         assert self.holder.stdout.readline() == b"ready\n"
         self.namespace = os.readlink(f"/proc/{self.holder.pid}/ns/net")
 
-    def connect(self, n_machines):
+    def connect(self):
+        shell(f"ip link add cable{self.number} up type veth peer eth0 netns {self.holder.pid}")
+        self.must("sh", "-ec", "ip link set lo up; ip link set eth0 addrgenmode none up")
+        self.take_addresses_of(self)
+
+    def take_addresses_of(self, machine):
         """Neighbours are permanent, because ARP runs on the kernel's clock."""
         mac = "02:00:00:00:00:{:02x}".format
-        shell(f"ip link add cable{self.number} up type veth peer eth0 address {mac(self.number)} netns {self.holder.pid}")
-        neighbours = "".join(f"ip neighbour add 192.0.2.{10 + n} lladdr {mac(n)} dev eth0; " for n in range(1, n_machines + 1))
-        self.must("sh", "-ec", f"ip link set lo up; ip link set eth0 addrgenmode none up; ip address add {self.address}/24 dev eth0; {neighbours}")
+        neighbours = "".join(f"ip neighbour replace {m.address} lladdr {mac(m.number)} dev eth0; " for m in self.world.machines)
+        self.must("sh", "-ec", f"ip address flush dev eth0; ip link set eth0 address {mac(machine.number)}; "
+                               f"ip address add {machine.address}/24 dev eth0; {neighbours}")
 
     # ---- programs ----
 
@@ -170,9 +176,21 @@ class Machine:
 
     def wipe(self):
         assert not self.is_on
-        for folder in ("etc/ananta", "etc/wants", "var/lib", "var/log", "var/backups"):
+        for folder in DISK:
             empty(self.root / folder)
         (self.root / "etc/logrotate.d/ananta-site").unlink(missing_ok=True)
+
+    def copy_disk(self):
+        """Replaces this machine's snapshot, and returns its folder."""
+        snapshot = self.world.root / f"snapshot-of-{self.name}"
+        self.signal_all(signal.SIGSTOP)
+        shell(f"rm -rf {snapshot}; mkdir {snapshot}; cd {self.root}; cp -a --sparse=always --parents {' '.join(DISK)} {snapshot}")
+        self.signal_all(signal.SIGCONT)
+        return snapshot
+
+    def put_disk(self, snapshot):
+        self.wipe()
+        shell(f"cd {snapshot}; cp -a --parents {' '.join(DISK)} {self.root}")
 
     # ---- its power ----
 
@@ -186,15 +204,19 @@ class Machine:
                 if int(name) != self.holder.pid and os.readlink(f"/proc/{name}/ns/net") == self.namespace:
                     yield int(name)
 
+    def signal_all(self, number):
+        pids = list(self.processes())
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        return pids
+
     def power_off(self):
         if not self.is_on:
             return
         self.is_on = False
         self.plug(self.side)
-        while pids := list(self.processes()):
-            for pid in pids:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
+        while self.signal_all(signal.SIGKILL):
             sleep(0.001)
         empty(self.root / "run/units")
 
@@ -227,7 +249,7 @@ class World:
                             "OPENSSL_CONF": "/dev/null", "LD_PRELOAD": preloaded, "ANANTA_INTERRUPT": str(self.root / "interrupt")}
         self.machines = [Machine(self, number) for number in range(1, n_machines + 1)]
         for machine in self.machines:
-            machine.connect(n_machines)
+            machine.connect()
 
     def install(self, name, source):
         """As a package does it: a running program keeps the old file, which no longer has a name."""

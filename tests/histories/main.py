@@ -2,6 +2,7 @@
 
   tests/histories/run model [--count N] [--seed N]             random histories (model.py)
   tests/histories/run splits [NAME...]                         fixed histories that end in rare splits (splits.py)
+  tests/histories/run rollbacks [--count N] [NAME...]          fixed and random histories with rollbacks (rollbacks.py)
   tests/histories/run repeats [--sample] [--seed N] [NAME...]     interrupted repairs (repeats.py)
   tests/histories/run clocks [--sample] [--seed N] [NAME...]      wrong clocks, expired CAs, and eleven years (clocks.py)
 
@@ -19,12 +20,13 @@ import traceback
 import clocks
 import model
 import repeats
+import rollbacks
 import splits
 from machines import World, Wrong
 
 N_MACHINES = 5
 FAILURES_MAX = 5
-NAMES = {"model": (), "splits": splits.STORIES, "repeats": repeats.REPAIRS, "clocks": clocks.STORIES}
+NAMES = {"model": (), "splits": splits.STORIES, "rollbacks": rollbacks.NAMES, "repeats": repeats.REPAIRS, "clocks": clocks.STORIES}
 
 
 def keep_evidence(world, name):
@@ -70,6 +72,8 @@ def main():
         cases = model.cases(world, range(args.seed, args.seed + args.count), counts)
     elif args.kind == "splits":
         cases = splits.cases(world, args.names, counts)
+    elif args.kind == "rollbacks":
+        cases = rollbacks.cases(world, args.names, range(args.seed, args.seed + args.count), counts)
     elif args.kind == "clocks":
         cases = clocks.cases(world, args.names, args.sample, args.seed)
     elif args.sample:

@@ -1,8 +1,9 @@
-"""A random history of a site: losses of power and of disks, partitions, and repairs on any side of them.
+"""A random history of a site: losses of power and of disks, rollbacks, partitions, and repairs on any side of them.
 
 After each healing the site must have one leader, or `status` must fail on each side and name another. The command that it prints must end the split.
 Only contacts.py can excuse a side's silence, and only in a few histories. Such a split must be repaired like any other.
 An acknowledged change may be missing only if a command has warned of that, or if a manager that yielded has saved it.
+A rollback excuses only the loss of a change that no other disk had, whether in a log or in the state of a mux.
 """
 
 import collections
@@ -22,7 +23,7 @@ EXCUSED = "history with an excused split"
 
 
 def is_in_log(vip, folder):
-    mark = f"change-{vip.split('.')[3]}-".encode()
+    mark = f"change-{vip.split('.')[-1]}-".encode()
     return any(mark in path.read_bytes() for path in folder.glob("*-*"))
 
 
@@ -34,6 +35,10 @@ def read_report(machine, leaders, *options):
     texts = " ".join(f["text"] for f in (done.json() or {}).get("findings", ()) if f["what"] == "site-split")
     commands = [(machine, *words.split()) for words in re.findall(r"`anantactl cluster keep ([^`]+)`", texts)]
     return bool(commands) and any(other.api in texts for other in leaders if other is not machine), commands
+
+
+def read_findings(machine):
+    return {f["what"]: f["text"] for f in (machine.ask("status") or {}).get("findings", ())}
 
 
 class History:
@@ -49,6 +54,8 @@ class History:
         self.left_with = collections.defaultdict(set)  # by a removed server's name: those that its remover had, and that it need not save
         self.lost_managers = set()  # their addresses
         self.half_joined = set()  # the names of machines whose `join` failed, and which therefore may never have started a mux
+        self.snapshots = {}  # by machine: the folder with its disk, and its record of contacts
+        self.has_rolled_back = False
         self.contacts = Contacts(())
         self.excuses = set()
         self.is_parted = False
@@ -66,6 +73,10 @@ class History:
 
     def changes_on(self, machine):
         return {vip for vip in self.acknowledged if is_in_log(vip, machine.root / DATA)}
+
+    def changes_only_on(self, machine):
+        disks = {m: self.changes_on(m) | (m.mux_vips() or set()) for m in self.world.machines}
+        return disks.pop(machine).difference(*disks.values())
 
     def count(self, what, done):
         self.counts[what if done.code == 0 else f"{what} (refused)"] += 1
@@ -104,6 +115,8 @@ class History:
         self.fault(what, machine)
         self.read_saved_files(machine)
         self.destroyed |= self.changes_on(machine)
+        self.destroyed |= self.changes_only_on(machine)
+        self.snapshots.pop(machine, None)
         self.lost_managers.add(machine.api)
         self.contacts.erase(machine)
 
@@ -137,6 +150,24 @@ class History:
         if machine := machine or self.choose(self.world.running()):
             self.destroy("loss of a machine", machine)
             machine.wipe()
+
+    def take_snapshot(self, machine=None):
+        if machine := machine or self.choose(self.managers()):
+            self.fault("snapshot", machine)
+            self.snapshots[machine] = (machine.copy_disk(), self.contacts.copy_record(machine))
+
+    def roll_back(self, machine=None):
+        if machine := machine or self.choose(list(self.snapshots)):
+            disk, record = self.snapshots[machine]
+            machine.power_off()
+            self.fault("rollback", machine)
+            self.read_saved_files(machine)
+            at_risk = self.changes_only_on(machine)
+            machine.put_disk(disk)
+            self.destroyed |= at_risk - self.changes_on(machine)
+            self.contacts.roll_back(machine, record)
+            self.has_rolled_back = True
+            machine.power_on()
 
     def part(self):
         servers = self.world.running()
@@ -334,6 +365,30 @@ class History:
             sleep(MEETING_S / 2)
         raise Wrong("`cluster keep` does not end the split")
 
+    def end_split_of_pair(self):
+        """A voter and its standby have different changes. There is only one leader, but both must report that."""
+        for leader in self.world.leaders() if self.has_rolled_back else ():
+            _, commands = read_report(leader, ())
+            others = [m for m in (self.machine_at(command[1]) for command in commands) if m is not leader]
+            if not others:
+                continue
+            if not self.contacts.may_distrust(leader, others[0]):
+                eventually(lambda: read_report(others[0], [leader])[0] or not read_report(leader, others)[0], "both sides report the split")
+            self.counts["split after a rollback that an operator decides"] += 1
+            if untrusted := self.keep((), *self.random.choice(commands)):
+                self.reset(untrusted)
+            sleep(MEETING_S)
+
+    def release_newer_nodes(self, leader):
+        """The warning of `status` covers only the changes that the muxes have kept."""
+        if "anantactl cluster reset-nodes --yes" not in read_findings(leader).get("rolled-back", ""):
+            return
+        if not self.has_rolled_back and not self.lost_managers:
+            raise Wrong("status reports a rollback, although no manager has lost any data")
+        for machine in self.world.running():
+            self.warned_of |= machine.mux_vips() or set()
+        self.count("cluster reset-nodes", leader.must_ctl("cluster", "reset-nodes", "--yes"))
+
     def heal(self):
         self.world.tell("the network is whole")
         self.counts["healing"] += 1
@@ -342,6 +397,7 @@ class History:
             machine.plug(0)
         sleep(MEETING_S)
         self.end_split()
+        self.end_split_of_pair()
 
     def find_leader(self):
         """Repairs a site that has none, as `status` advises."""
@@ -363,7 +419,9 @@ class History:
         return eventually(self.world.leaders, "the repaired site has a leader")[0]
 
     def read_saved_files(self, machine):
-        for path in [*machine.root.glob(f"{DATA}/yielded.ananta"), *machine.root.glob(f"var/backups/*/{DATA}/yielded.ananta")]:
+        for path in [*machine.root.glob(f"{DATA}/yielded.ananta*"), *machine.root.glob(f"var/backups/*/{DATA}/yielded.ananta*")]:
+            if path.suffix == ".new":
+                continue
             shutil.copy(path, self.world.safe / "yielded")
             self.saved |= {row["vip"] for row in machine.must("anantactl", "cluster", "inspect", f"{SAFE}/yielded").json()["vips"]}
 
@@ -409,15 +467,21 @@ class History:
 
     # ---- the whole ----
 
-    def step(self):
+    def weights(self):
         weights = {self.change: 4, self.back_up: 1, self.lose_power: 3, self.boot: 2, self.reboot: 1, self.lose_data: 1.5, self.lose_machine: 0.7,
-                   self.recover: 4, self.remove: 1.5, self.replace: 2.5, self.expel: 0.3, self.restore: 2, self.restore_in_place: 1, self.rejoin: 1.5}
+                   self.recover: 4, self.remove: 1.5, self.replace: 2.5, self.expel: 0.3, self.restore: 2, self.restore_in_place: 1, self.rejoin: 1.5,
+                   self.take_snapshot: 1, self.roll_back: 3}
         weights[self.heal if self.is_parted else self.part] = 1.5 if self.is_parted else 10
+        return weights
+
+    def step(self):
+        weights = self.weights()
         self.random.choices(list(weights), list(weights.values()))[0]()
         sleep(self.random.choice((0, 0, 0.3, 2)))
 
     def run(self):
         self.begin(self.random.choice((1, 2, 2, 2, 3, 3, 3)))
+        self.take_snapshot()
         for _ in range(self.random.randint(4, 10)):
             self.step()
         self.finish()
@@ -435,10 +499,13 @@ class History:
                 machine.power_on()
         self.heal()
         leader = self.find_leader()
+        self.release_newer_nodes(leader)
         eventually(lambda: self.change(leader), "the healed site takes a change")
         vips = leader.vips()
         self.check_muxes(leader, vips)
         self.check_changes(vips)
+        if not self.has_rolled_back and any("taking-over" in machine.journal() for machine in self.world.machines):
+            raise Wrong("a standby has taken over, although nothing was rolled back")
         if len(self.world.leaders()) != 1:
             raise Wrong("the site had one leader, and has another number of them at the end")
 

@@ -1,9 +1,13 @@
 // Takes the place of ananta-mux on the virtual clock, which DPDK does not follow. It has the mux's link to the
-// managers, forwards nothing, and writes the VIPs that it holds into the file `config` of its state_dir.
+// managers, forwards nothing, and writes the VIPs that it holds into the file `config` of its state_dir. The file
+// `position` has their position in the log.
+#include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/check.h"
 #include "common/io/json_reader.h"
@@ -15,9 +19,48 @@ enum { CONFIG_BYTES = 1 << 16 };
 static struct store store;
 static const char *state_dir;
 
+// A test may look too late to see that a VIP was missing for a moment, so the journal says it.
+static void report_dropped(const char *text)
+{
+	char path[PATH_MAX];
+	char line[IP_ADDR_TEXT_BYTES + 1];
+	CHECK(text_format(path, sizeof path, "%s/config", state_dir));
+	FILE *old = fopen(path, "re");
+	if (old == NULL)
+		return;
+	while (fgets(line, sizeof line, old) != NULL)
+		if (strstr(text, line) == NULL)
+			fprintf(stderr, "the mux drops a VIP: %s", line);
+	(void)fclose(old);
+}
+
 static void save(const char *text)
 {
+	report_dropped(text);
 	CHECK(credentials_write_text(state_dir, "config", text, false, &(struct error){ 0 }) == 0);
+}
+
+static int open_position(int flags)
+{
+	char path[PATH_MAX];
+	CHECK(text_format(path, sizeof path, "%s/position", state_dir));
+	return open(path, flags | O_CLOEXEC, 0600);
+}
+
+static void save_position(const struct log_position *position)
+{
+	const int fd = open_position(O_WRONLY | O_CREAT);
+	CHECK(fd >= 0 && write(fd, position, sizeof *position) == sizeof *position);
+	close(fd);
+}
+
+static void on_subscribe(struct subscribe *subscribe, void *user)
+{
+	const int fd = store.version == 0 ? open_position(O_RDONLY) : -1;
+	if (fd < 0)
+		return;
+	CHECK(read(fd, &subscribe->position, sizeof subscribe->position) >= 0);
+	close(fd);
 }
 
 static int on_update(struct update *u, void *user)
@@ -32,6 +75,7 @@ static int on_update(struct update *u, void *user)
 	if (strcmp(text, saved) != 0)
 		save(text);
 	memcpy(saved, text, sizeof saved);
+	save_position(&u->position);
 	return 0;
 }
 
@@ -63,7 +107,7 @@ int main(int argc, char **argv)
 		.managers_dir = text_of(file, "tls"),
 		.subscribes = true,
 		.subscribe = { .role = ROLE_MUX, .node = { .addr = address.addr, .is_shared = true } },
-		.handler = { .on_update = on_update, .on_status_request = on_status_request },
+		.handler = { .on_update = on_update, .on_subscribe = on_subscribe, .on_status_request = on_status_request },
 	};
 	const json_t *list = json_object_get(file, "managers");
 	for (; config.n_managers < json_array_size(list); config.n_managers++)

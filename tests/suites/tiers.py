@@ -18,7 +18,8 @@ CHECKS = ["format", "lint", "workflow", "bench", "asan", "fuzz", "sim-rest", "gr
           "kubernetes", "console-lint", "console-lab", "manual"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
-LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth-networks", "histories", "splits", "repeats", "clocks", "behaviour", "doors",
+LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth-networks", "histories", "splits", "rollbacks", "repeats", "clocks",
+        "behaviour", "doors",
         "lab-sharp", "kubernetes", "console-lab",
         "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "machine-cost", "behaviour-long",
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
@@ -82,6 +83,7 @@ COMMANDS = {
     "histories": ("tests/histories/run model --count 8", LAB, ["histories"]),
     "histories-long": ("tests/histories/run model --count 1000", LAB, ["histories"]),
     "splits": ("tests/histories/run splits", LAB, ["histories"]),
+    "rollbacks": ("tests/histories/run rollbacks --count 30", LAB, ["histories"]),
     "repeats": ("tests/histories/run repeats --sample", LAB, ["histories"]),
     "repeats-long": ("tests/histories/run repeats", LAB, ["histories"]),
     "clocks": ("tests/histories/run clocks --sample", LAB, ["histories"]),

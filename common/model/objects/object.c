@@ -199,14 +199,15 @@ static const struct field keys_fields[] = {
 };
 const struct record keys_record = { "keys", RECORD(keys_fields) };
 
-static const struct field stamp_fields[] = { { NUMBER(stamp, index) }, { NUMBER(stamp, hash) } };
+static const struct field stamp_fields[] = { { NUMBER(stamp, index), .feature = FEATURE_IGNORABLE },
+	                                         { NUMBER(stamp, hash), .feature = FEATURE_IGNORABLE } };
 const struct record stamp_record = { "a stamp", RECORD(stamp_fields) };
 
 static const struct field log_position_fields[] = {
-	{ NUMBER(log_position, cluster_id) },
-	{ .type = FIELD_BLOCK, AT(log_position, command), .record = &stamp_record },
-	{ .type = FIELD_BLOCK, AT(log_position, change), .record = &stamp_record },
-	{ NUMBER(log_position, reset_term) },
+	{ NUMBER(log_position, cluster_id), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_BLOCK, AT(log_position, command), .record = &stamp_record, .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_BLOCK, AT(log_position, change), .record = &stamp_record, .feature = FEATURE_IGNORABLE },
+	{ NUMBER(log_position, reset_term), .feature = FEATURE_IGNORABLE },
 };
 const struct record log_position_record = { "a position", RECORD(log_position_fields) };
 

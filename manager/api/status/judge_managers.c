@@ -178,6 +178,18 @@ static int judge_foreign_nodes(const struct cluster_reply *leader, struct findin
 	                    n, hold);
 }
 
+static int report_newer_nodes(const struct cluster_reply *leader, struct findings *f)
+{
+	const unsigned long long n = cluster_reply_counter(leader, "newer_nodes", 0);
+	if (n == 0)
+		return 0;
+	return findings_add(f, FAULT_ROLLED_BACK, 0, "managers", "events",
+	                    "their data is older than that of %llu node%s, as after a rollback. Start any manager that has "
+	                    "the newer data. Otherwise apply the missing changes, and run `anantactl cluster reset-nodes "
+	                    "--yes`",
+	                    n, n == 1 ? "" : "s");
+}
+
 // Has a member survived, but too few of those that vote?
 static bool has_lost_majority(const struct cluster_view *view)
 {
@@ -291,6 +303,8 @@ int judge_managers(const struct status_facts *facts, struct findings *f)
 		code = judge_leader(facts, n_answering, f);
 	if (code == 0)
 		code = judge_foreign_nodes(cluster_view_best(facts->managers), f);
+	if (code == 0 && !is_split)
+		code = report_newer_nodes(cluster_view_best(facts->managers), f);
 	if (code == 0 && facts->own != NULL)
 		code = add_certificate(f, certificate_days_left(facts->own, facts->now_ms / 1000),
 		                       facts->now_ms / 1000 >= certificate_warn_s(facts->own), "you", "pki show");

@@ -58,6 +58,7 @@ struct decision {
 	struct cluster_reply kept;
 	struct lineage others; // has only the managers of the other sides
 	json_t *yielded;
+	bool keeps_member; // a manager that yields stays a member, as after a rollback
 };
 
 static int describe(const struct cli *cli, const char *api, struct cluster_reply *ret_reply, struct error *err)
@@ -106,6 +107,22 @@ static void print_side(const char *verb, const char *api, const struct cluster_r
 	        (unsigned long long)side->version, (unsigned long long)cluster_reply_counter(side, "used_vips", 0));
 }
 
+static bool lists_number(const struct cluster_reply *side, uint64_t id)
+{
+	for (uint32_t i = 0; i < side->n_replicas; i++)
+		if (side->replicas[i].id == id)
+			return true;
+	return false;
+}
+
+// Neither has removed the other.
+static bool stays_member(const struct cluster_reply *kept, const struct cluster_reply *other)
+{
+	if (kept->cluster_id != other->cluster_id || kept->id == other->id || !lists_number(kept, other->id))
+		return false;
+	return lists_number(other, kept->id) || kept->id > other->last_manager;
+}
+
 // All managers of a side are told, or those that are left would elect another leader.
 static void find_others(const struct cli *cli, struct decision *d)
 {
@@ -118,6 +135,7 @@ static void find_others(const struct cli *cli, struct decision *d)
 			continue;
 		}
 		print_side("yields", r->api, &other);
+		d->keeps_member |= stays_member(&d->kept, &other);
 		for (const struct replica_info *m = other.replicas; m < other.replicas + other.n_replicas; m++)
 			if (!cluster_reply_has_member_at(&d->kept, m->api))
 				lineage_remember(&d->others, m->id, m->api);
@@ -152,20 +170,39 @@ static enum status make_yield(const struct cli *cli, struct decision *d, const c
 	return repair_send(cli, d->keeper, REPAIR_FORGET, api, &err) == 0 ? STATUS_DONE : cli_report(&err);
 }
 
+static bool follows(const struct cluster_reply *other, const struct cluster_reply *kept)
+{
+	return !other->is_yielding && other->leader_id == kept->id && other->term == kept->term;
+}
+
 // A manager answers for a moment after it has agreed to yield. It saves its state as soon as it has stopped.
 static bool has_one_side(const struct cli *cli, const struct decision *d)
 {
 	static struct cluster_reply other;
 	for (size_t i = 0; i < json_array_size(d->yielded); i++)
-		if (describe(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){ 0 }) == 0)
+		if (describe(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){ 0 }) == 0 &&
+		    !follows(&other, &d->kept))
 			return false;
 	return d->kept.n_rivals == 0;
+}
+
+// A standby restarts as the voter once that has yielded to it.
+static int await_takeover(const struct cli *cli, struct decision *d, struct error *err)
+{
+	struct polling polling = polling_begin(100, 500, SETTLE_MS);
+	do {
+		if (describe(cli, d->keeper, &d->kept, &(struct error){ 0 }) == 0 && d->kept.is_leader)
+			return 0;
+	} while (polling_pause(&polling));
+	return error_set(err, ERR_TIMEOUT, "the manager at %s does not take over; see `anantactl status`", d->keeper);
 }
 
 static enum status await_end_of_split(const struct cli *cli, struct decision *d)
 {
 	struct error err = { 0 };
 	struct polling polling = polling_begin(100, 500, SETTLE_MS);
+	if (d->keeps_member && d->kept.log.lone_voter != 0 && await_takeover(cli, d, &err) != 0)
+		return cli_report(&err);
 	if (d->kept.is_leader && repair_send(cli, d->keeper, REPAIR_SUPERSEDE, "", &err) != 0)
 		return cli_report(&err);
 	do {
@@ -201,8 +238,8 @@ static void print_decision(const struct cli *cli, const struct decision *d)
 	} else if (is_changed) {
 		printf("The site has one history again, that of %s.\n"
 		       "Each manager that has yielded saves its state as " MANAGER_YIELDED_FILE " in its data_dir, which "
-		       "`anantactl cluster inspect` prints. `anantactl rejoin` gives its server a new manager.\n",
-		       d->keeper);
+		       "`anantactl cluster inspect` prints.%s\n",
+		       d->keeper, d->keeps_member ? "" : " `anantactl rejoin` gives its server a new manager.");
 	} else {
 		printf("The manager at %s knows of no other history, so nothing was changed.\n", d->keeper);
 	}

@@ -53,6 +53,11 @@ static bool has_given_up(const struct side *b, const struct side *a)
 	return has_removed(b, a->self->id) || (!share_history(a, b) && has_removed(b, a->lineage->recovered_by));
 }
 
+bool side_may_copy(const struct side *own, const struct side *other)
+{
+	return side_lists(other, own->self) && !has_given_up(own, other);
+}
+
 // Somebody may restore a backup elsewhere only to test it. Neither the copy nor the original must end for that.
 static bool may_coexist(const struct side *a, const struct side *b)
 {
@@ -135,7 +140,7 @@ bool lineage_equal(const struct lineage *a, const struct lineage *b)
 {
 	if (a->began_term != b->began_term || a->recovered_by != b->recovered_by ||
 	    a->restored_version != b->restored_version || a->may_be_copy != b->may_be_copy ||
-	    a->n_managers != b->n_managers)
+	    a->reset_term != b->reset_term || a->n_managers != b->n_managers)
 		return false;
 	for (uint32_t i = 0; i < a->n_managers; i++)
 		if (a->managers[i].id != b->managers[i].id || strcmp(a->managers[i].api, b->managers[i].api) != 0)

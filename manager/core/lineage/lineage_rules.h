@@ -8,6 +8,7 @@
 struct side {
 	const struct replica_info *self;
 	bool leads;
+	bool follows; // it hears from a leader
 	bool has_vips; // only replies say so, and requests do not
 	uint64_t cluster_id; // 0: it has no state
 	uint64_t term;
@@ -15,6 +16,7 @@ struct side {
 	uint32_t n_members;
 	const struct replica_info *members;
 	const struct lineage *lineage;
+	const struct log_report *log; // only for rollback_rules.h
 };
 
 enum rivalry {
@@ -32,6 +34,9 @@ bool side_lists(const struct side *side, const struct replica_info *m);
 
 // Does it have a member of any number at this manager's address?
 bool side_has_address(const struct side *side, const struct replica_info *m);
+
+// Could the manager of `own` stay a member, with a copy of the other's log? Not if either has removed the other.
+bool side_may_copy(const struct side *own, const struct side *other);
 
 // ---- the list of managers ----
 

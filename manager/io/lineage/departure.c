@@ -1,6 +1,10 @@
 #include "manager/io/lineage/departure.h"
 
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
@@ -15,6 +19,7 @@
 
 #define REMOVED_NOTE "removed"
 #define UNSAVED_NOTE "unsaved"
+#define SAVE_AND_COPY_NOTE "saves-then-copies"
 #define SUCCESSORS_NOTE MANAGER_LIST_FILE // their addresses, one a line
 
 enum { ASK_MS = 500 };
@@ -38,6 +43,11 @@ void departure_note(const struct manager_config *config, const struct departure 
 		log_warn("removed-not-noted", "text=\"%s\"", err.text);
 	if (data_dir_note(config->data_dir, REMOVED_NOTE, &err) != 0)
 		log_warn("removed-not-noted", "text=\"%s\"", err.text);
+}
+
+int departure_note_copy(const struct manager_config *config, bool must_save, struct error *err)
+{
+	return data_dir_note(config->data_dir, must_save ? SAVE_AND_COPY_NOTE : REPLICA_COPY_NOTE, err);
 }
 
 int departure_check(const struct manager_config *config, struct error *err)
@@ -125,24 +135,58 @@ static int write_backup(const char *dir, struct machine *m, struct error *err)
 	return code;
 }
 
-void departure_save(const struct manager_config *config, struct credentials *credentials)
+// A manager that stays a member can yield more than once.
+static int keep_earlier_backup(const char *dir, struct error *err)
+{
+	char path[PATH_MAX];
+	char kept[PATH_MAX];
+	uint32_t n = 1;
+	(void)text_format(path, sizeof path, "%s/" MANAGER_YIELDED_FILE, dir);
+	while (text_format(kept, sizeof kept, "%s.kept-%u", path, n) && access(kept, F_OK) == 0)
+		n++;
+	if (rename(path, kept) == 0 || errno == ENOENT)
+		return 0;
+	return error_set(err, ERR_IO, "data_dir: cannot rename %s: %s", path, strerror(errno));
+}
+
+static int save_state(const struct manager_config *config, struct credentials *credentials, struct error *err)
 {
 	static struct machine m;
-	struct error err = { 0 };
-	if (!is_due(config, UNSAVED_NOTE))
-		return;
-	if (machine_init(&m, config->schema_known) != 0)
-		error_set(&err, ERR_NO_MEMORY, "out of memory");
-	else if (apply_log(config, credentials, &m, &err) == 0 && write_backup(config->data_dir, &m, &err) == 0)
-		(void)!data_dir_forget(config->data_dir, UNSAVED_NOTE, &err);
-	if (err.code != 0)
-		log_error("history-not-saved", "text=\"%s; the next start tries again\"", err.text);
-	else
+	int code = machine_init(&m, config->schema_known) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (code == 0)
+		code = apply_log(config, credentials, &m, err);
+	if (code == 0)
+		code = keep_earlier_backup(config->data_dir, err);
+	if (code == 0)
+		code = write_backup(config->data_dir, &m, err);
+	if (code == 0)
 		log_warn("history-saved",
 		         "file=%s/" MANAGER_YIELDED_FILE " version=%llu text=\"the site may lack its last changes; `anantactl "
 		         "cluster inspect` prints the file\"",
 		         config->data_dir, (unsigned long long)m.state.store.version);
 	machine_fini(&m);
+	return code;
+}
+
+void departure_save(const struct manager_config *config, struct credentials *credentials)
+{
+	struct error err = { 0 };
+	if (!is_due(config, UNSAVED_NOTE))
+		return;
+	if (save_state(config, credentials, &err) != 0 || data_dir_forget(config->data_dir, UNSAVED_NOTE, &err) != 0)
+		log_error("history-not-saved", "text=\"%s; the next start tries again\"", err.text);
+}
+
+int departure_prepare_copy(const struct manager_config *config, struct credentials *credentials, struct error *err)
+{
+	const char *dir = config->data_dir;
+	if (!data_dir_has_note(dir, SAVE_AND_COPY_NOTE))
+		return 0;
+	if (!data_dir_has_note(dir, REPLICA_COPY_NOTE) && save_state(config, credentials, err) != 0)
+		return err->code;
+	if (data_dir_note(dir, REPLICA_COPY_NOTE, err) != 0)
+		return err->code;
+	return data_dir_forget(dir, SAVE_AND_COPY_NOTE, err);
 }
 
 // ---- guiding ----

@@ -6,12 +6,15 @@
 #include "common/model/conditions/conditions.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/lineage/rival_table.h"
+#include "manager/core/lineage/rollback_rules.h"
 #include "manager/io/lineage/departure.h"
+#include "manager/io/lineage/rollback_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/manager_poll.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/peer.h"
+#include "manager/io/peers/recovery.h"
 #include "manager/io/peers/roster.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/snat_stats.h"
@@ -30,6 +33,7 @@ enum {
 struct rival_service {
 	uv_timer_t timer;
 	uint64_t led_ms; // when there was a leader last
+	uint64_t awaited_id; // a manager whose Raft connection waits for a comparison; 0: none
 	struct manager_poll *poll; // NULL: this manager has no reason to look
 	struct rival_table rivals;
 	struct rival_table foreigners; // never reported
@@ -53,19 +57,22 @@ static void describe_self(const struct server *s, struct cluster_reply *ret_repl
 	lineage_service_describe(s, ret_reply);
 	ret_reply->n_replicas = members_service_list(s, ret_reply->replicas);
 	ret_reply->is_yielding = s->rivals->is_yielding;
+	rollback_service_describe(s, &ret_reply->log);
 }
 
 // `self` is NULL if the manager is no member even in its own eyes.
 static struct side side_of(const struct cluster_reply *r)
 {
 	struct side side = { .leads = r->is_leader,
+		                 .follows = r->leader_id != 0 && r->leader_id != r->id,
 		                 .has_vips = counter_value(r->counters, r->n_counters, "used_vips", 0) > 0,
 		                 .cluster_id = r->cluster_id,
 		                 .term = r->term,
 		                 .last_manager = r->last_manager,
 		                 .n_members = r->n_replicas,
 		                 .members = r->replicas,
-		                 .lineage = &r->lineage };
+		                 .lineage = &r->lineage,
+		                 .log = &r->log };
 	for (uint32_t i = 0; i < r->n_replicas; i++)
 		if (r->replicas[i].id == r->id)
 			side.self = &r->replicas[i];
@@ -128,6 +135,7 @@ static void yield_to(struct server *s, const struct side *own, const struct side
 {
 	struct departure d = { .has_own_history = own->leads || own->lineage->began_term != other->lineage->began_term };
 	bool is_known = false;
+	d.has_own_history |= rollback_match(other, own) == LOG_LACKS_CHANGES;
 	for (uint32_t i = 0; i < other->n_members; i++) {
 		is_known |= side_has_address(own, &other->members[i]);
 		lineage_remember(&d.successors, other->members[i].id, other->members[i].api);
@@ -199,9 +207,9 @@ static bool is_other_site(const struct side *own, const struct side *other)
 	return own->leads && other->leads && own->cluster_id != other->cluster_id && other->has_vips;
 }
 
-static void evaluate(struct server *s, const struct side *own, const struct side *other, bool is_trusted)
+static void evaluate(struct server *s, const struct side *own, const struct side *other, enum rivalry rivalry,
+                     bool is_trusted)
 {
-	const enum rivalry rivalry = lineage_compare(own, other);
 	if (rivalry == RIVALRY_LOST && is_trusted)
 		yield_to(s, own, other);
 	else if (rivalry != RIVALRY_NONE)
@@ -225,27 +233,78 @@ static uint64_t certified_id(const struct conn *c)
 	return who->role == IDENTITY_MANAGER && text_parse_u64(who->name, 1, UINT64_MAX, &id) ? id : 0;
 }
 
+// Has another history given it the number of one of this side's members?
+static bool has_number_of_member(const struct server *s, const struct replica_info *other)
+{
+	struct replica_server servers[REPLICA_SERVERS_MAX];
+	const uint32_t n = replica_get_servers(s->replica, servers);
+	for (uint32_t i = 0; other != NULL && i < n; i++)
+		if (servers[i].id == other->id)
+			return strcmp(servers[i].address, other->raft) != 0;
+	return false;
+}
+
+// A repair by an operator goes before the comparison of logs.
+static enum rivalry compare_sides(struct server *s, const struct side *own, const struct side *other, bool has_log)
+{
+	const enum rivalry rivalry = lineage_compare(own, other);
+	if (!has_log || rivalry == RIVALRY_LOST || s->rivals->is_removed)
+		return rivalry;
+	const bool is_split = rollback_service_evaluate(s, own, other);
+	return is_split && rivalry == RIVALRY_NONE ? RIVALRY_UNDECIDED : rivalry;
+}
+
+// A member that has dropped its log names neither itself nor its cluster. It may have yielded to this standby.
+static void evaluate_empty(struct server *s, const struct side *own, const struct cluster_reply *reply)
+{
+	struct side other = side_of(reply);
+	other.cluster_id = own->cluster_id;
+	for (uint32_t i = 0; i < own->n_members; i++)
+		if (own->members[i].id == reply->id)
+			other.self = &own->members[i];
+	if (other.self == NULL || s->rivals->is_removed)
+		return;
+	rival_table_remove(&s->rivals->rivals, other.self->api);
+	if (other.lineage->began_term == own->lineage->began_term && lineage_lookup(other.lineage, own->self->api) != NULL)
+		(void)rollback_service_evaluate(s, own, &other);
+}
+
+// Its nodes hold the changes that it saves, and must join this side all the same.
+static void succeed_side(struct server *s, const struct side *own, const struct side *other)
+{
+	remember_side(s, other);
+	if (other->lineage->reset_term >= own->lineage->reset_term)
+		lineage_service_reset(s, other->lineage->reset_term);
+}
+
 static void on_reply(const struct conn *c, const struct cluster_reply *reply, void *user)
 {
 	struct server *s = user;
 	struct cluster_reply description = { 0 };
-	describe_self(s, &description);
-	struct side own = side_of(&description);
 	const struct side other = side_of(reply);
-	own.self = own_info(s);
-	if (other.self == NULL || reply->stage != STAGE_MEMBER || reply->id == 0 || certified_id(c) != reply->id ||
-	    strcmp(other.self->raft, own.self->raft) == 0)
+	if (reply->stage != STAGE_MEMBER || reply->id == 0 || certified_id(c) != reply->id)
 		return;
 	const bool is_trusted = admission_trusts(s, c);
+	const bool has_log = is_trusted && !reply->is_yielding && !has_number_of_member(s, other.self);
+	if (has_log)
+		rollback_service_note(s, reply);
+	describe_self(s, &description);
+	struct side own = side_of(&description);
+	own.self = own_info(s);
+	if (has_log && reply->n_replicas == 0)
+		evaluate_empty(s, &own, reply);
+	if (other.self == NULL || strcmp(other.self->raft, own.self->raft) == 0)
+		return;
+	const enum rivalry rivalry = compare_sides(s, &own, &other, has_log);
 	const bool is_own_leader = other.leads && reply->id == description.leader_id && side_lists(&own, other.self);
 	if (is_trusted)
 		note_vouches(s, &own, &other);
 	if (reply->is_yielding && is_trusted && server_is_serving(s) && own.cluster_id == other.cluster_id)
-		remember_side(s, &other);
+		succeed_side(s, &own, &other);
 	if (reply->is_yielding && is_trusted)
 		note_yielding(s, other.self);
 	else if (decides(s))
-		evaluate(s, &own, &other, is_trusted);
+		evaluate(s, &own, &other, rivalry, is_trusted);
 	else if (is_own_leader && is_trusted && reply->term == own.term && reply->lineage.n_managers > 0)
 		lineage_service_set(s, &reply->lineage);
 }
@@ -363,7 +422,7 @@ static bool must_leader_look(const struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
 	const struct lineage *l = lineage_service_get(s);
-	if (l->began_term != 0 || l->n_managers > store->managers.n)
+	if (l->began_term != 0 || l->reset_term != 0 || l->n_managers > store->managers.n)
 		return true;
 	for (uint32_t i = 0; i < store->managers.n; i++) {
 		const uint64_t id = store_manager(store, i)->id;
@@ -388,12 +447,31 @@ static void on_timer(uv_timer_t *timer)
 	}
 	if (!is_leaderless(s))
 		r->led_ms = now_ms(s);
-	const bool must_look = server_is_serving(s) ? must_leader_look(s) : decides(s);
+	bool must_look = server_is_serving(s) ? must_leader_look(s) : decides(s);
+	must_look |= r->awaited_id != 0;
 	const bool needs_vouch = admission_take_unknown(s) && replica_leader_id(s->replica) == 0;
 	if ((must_look || needs_vouch) && r->poll == NULL)
 		start_looking(s);
 	else if (!must_look && replica_leader_id(s->replica) != 0)
 		stop_looking(s);
+	if (r->poll != NULL && r->awaited_id != 0)
+		manager_poll_hurry(r->poll, server_api_of(s, r->awaited_id));
+	r->awaited_id = 0;
+}
+
+// This may run in the middle of other work, so the timer sends the request.
+bool rival_service_may_link(uint64_t id, void *server)
+{
+	struct server *s = server;
+	if (s->replica == NULL || s->is_stopping)
+		return false;
+	if (replica_lone_voter(s->replica) != s->config.id || rollback_service_may_link(s, id))
+		return true;
+	if (!rollback_service_has_met(s, id) && !s->rivals->is_removed) {
+		s->rivals->awaited_id = id;
+		uv_timer_start(&s->rivals->timer, on_timer, 0, ASK_MS);
+	}
+	return false;
 }
 
 // ---- operators ----
@@ -409,6 +487,7 @@ static int repair(struct server *s, const struct repair_request *r, struct error
 	if (r->step == REPAIR_SUPERSEDE) {
 		next.may_be_copy = false;
 		lineage_service_set(s, &next);
+		recovery_admit_newer_nodes(s);
 		return 0;
 	}
 	if (r->step != REPAIR_YIELD && r->step != REPAIR_FORGET)
@@ -419,6 +498,8 @@ static int repair(struct server *s, const struct repair_request *r, struct error
 		forget_address(s, r->address);
 		return 0;
 	}
+	if (!s->rivals->is_removed && rollback_service_yield(s, r->address))
+		return 0;
 	if (!has_member_at(s, r->address))
 		lineage_remember(&d.successors, 0, r->address);
 	if (!s->rivals->is_removed)
@@ -450,6 +531,7 @@ void rival_service_describe(const struct server *s, struct cluster_reply *reply)
 {
 	reply->lineage = *lineage_service_get(s);
 	reply->is_yielding = s->rivals->is_yielding;
+	rollback_service_describe(s, &reply->log);
 	reply->n_rivals = list_rivals(s, reply->rivals);
 }
 

@@ -8,7 +8,10 @@
 void rival_service_on_sender(struct peer *p, const struct cluster_reply *sender);
 void rival_service_on_repair(struct peer *p, struct message *m);
 
-// Sets the reply's lineage, `is_yielding` and rivals.
+// For the replica. A lone voter speaks Raft only with managers whose logs it has just compared with its own.
+bool rival_service_may_link(uint64_t id, void *server);
+
+// Sets the reply's lineage, log, `is_yielding` and rivals.
 void rival_service_describe(const struct server *s, struct cluster_reply *reply);
 
 extern const struct service rival_service_hooks;

@@ -335,9 +335,11 @@ static bool is_reset_of_nodes(const struct peer *p, const struct change_list *ch
 
 static void on_nodes_reset(struct peer *p, uint64_t request_id, const struct error *err, uint64_t result)
 {
-	if (err->code == 0)
+	if (err->code == 0) {
+		recovery_admit_newer_nodes(p->server);
 		audit_service_note(p->server, AUDIT_ACCESS, p->author, conn_peer(p->conn), event_words[EVENT_NODES_RESET],
 		                   "cluster", "");
+	}
 	commands_answer(p, request_id, err, result);
 }
 

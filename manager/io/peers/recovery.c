@@ -5,6 +5,8 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/core/health/foreign_nodes.h"
+#include "manager/core/lineage/rollback_rules.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/snat_stats.h"
 
 #define FORMER_CLUSTERS_MAX 8
@@ -13,6 +15,8 @@ enum decision { DECISION_NONE, DECISION_RESTORE, DECISION_RESET };
 
 struct recovery {
 	struct foreign_nodes nodes;
+	struct foreign_nodes newer; // those of this cluster that hold changes which it lacks
+	uint64_t newer_reset_term; // the highest of theirs
 	uint32_t n_subscribed;
 	bool has_emptied_nodes; // they have joined without waiting, and the cluster has had no VIP since
 	uint64_t seen_seq; // events up to this one were searched for a decision
@@ -104,6 +108,47 @@ int recovery_check_subscription(struct server *s, const struct subscribe *sub, u
 	return 0;
 }
 
+// An agent's boot state lies beside its certificate, so it stays when only the data of a server is put back. On the
+// leader's own server, the mux's state decides.
+static bool is_own_boot_state(const struct server *s, const struct subscribe *sub)
+{
+	struct ip_addr own;
+	uint16_t port;
+	if (sub->cluster_id != 0 || ip_endpoint_parse(server_api_of(s, s->config.id), &own, &port, NULL) != 0)
+		return false;
+	return sub->role == ROLE_AGENT && ip_addr_equal(&own, &sub->node.addr);
+}
+
+bool recovery_has_newer_nodes(const struct server *s)
+{
+	return foreign_nodes_count(&s->recovery->newer) > 0;
+}
+
+int recovery_check_position(struct server *s, const struct subscribe *sub, struct error *err)
+{
+	struct recovery *r = s->recovery;
+	const struct log_position own = lineage_service_position(s);
+	const struct foreign_attempt attempt = { .name = sub->node.name, .is_mux = sub->role == ROLE_MUX };
+	const char *role = attempt.is_mux ? "mux" : "host";
+	const bool is_newer = rollback_is_node_newer(&s->machine.stamps, &own, &sub->position);
+	if (!is_newer || sub->is_compatible || is_own_boot_state(s, sub)) {
+		foreign_nodes_remove(&r->newer, attempt.is_mux, attempt.name);
+		return 0;
+	}
+	(void)foreign_nodes_on_attempt(&r->newer, &attempt, count_own(s));
+	if (r->newer_reset_term < sub->position.reset_term)
+		r->newer_reset_term = sub->position.reset_term;
+	return error_set(err, ERR_CONFLICT,
+	                 "%s \"%s\" keeps its state, because the managers' data is older; see `anantactl status`", role,
+	                 attempt.name);
+}
+
+void recovery_admit_newer_nodes(struct server *s)
+{
+	lineage_service_reset(s, s->recovery->newer_reset_term);
+	foreign_nodes_fini(&s->recovery->newer);
+}
+
 int recovery_check_change(const struct server *s, const struct change *c, struct error *err)
 {
 	if (c->key.kind != OBJECT_VIP || c->is_delete || !needs_restore(s))
@@ -117,6 +162,7 @@ int recovery_check_change(const struct server *s, const struct change *c, struct
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "foreign_nodes", admits_all(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
+	snat_stats_put(counters, n, "newer_nodes", foreign_nodes_count(&s->recovery->newer));
 	// It keeps `cluster backup` from replacing a good backup with an empty one.
 	const bool is_emptied = s->recovery->has_emptied_nodes && s->machine.state.store.vips.n == 0 && !admits_all(s);
 	snat_stats_put(counters, n, "restore_needed", needs_restore(s) || is_emptied);
@@ -137,11 +183,13 @@ static void on_tick(struct server *s)
 static void on_second(struct server *s)
 {
 	foreign_nodes_step(&s->recovery->nodes, count_own(s));
+	foreign_nodes_step(&s->recovery->newer, count_own(s));
 }
 
 static void reset(struct server *s)
 {
 	foreign_nodes_fini(&s->recovery->nodes);
+	foreign_nodes_fini(&s->recovery->newer);
 	s->recovery->seen_seq = 0;
 }
 

@@ -14,6 +14,11 @@
 NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema,
                                           struct error *err);
 
+// Once the leadership is proven. ERR_CONFLICT: the node holds changes that the managers have lost by a rollback.
+NODISCARD int recovery_check_position(struct server *s, const struct subscribe *sub, struct error *err);
+bool recovery_has_newer_nodes(const struct server *s);
+void recovery_admit_newer_nodes(struct server *s); // an operator gives up those changes
+
 // ERR_CONFLICT: the change applies a VIP while a restore is needed.
 NODISCARD int recovery_check_change(const struct server *s, const struct change *c, struct error *err);
 

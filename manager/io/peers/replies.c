@@ -9,6 +9,7 @@
 #include "manager/core/distribution/sight.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/vip_context.h"
+#include "manager/io/lineage_service.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/object_streams.h"
 #include "manager/io/peers/peer.h"
@@ -47,6 +48,8 @@ void server_send_update(struct peer *p, uint64_t request_id, const struct update
 	struct update rest = *update;
 	bool has_more;
 	int code;
+	if (p->state == PEER_SUBSCRIBED && request_id == 0)
+		rest.position = lineage_service_position(p->server);
 	do {
 		struct message m = { .type = MESSAGE_UPDATE, .request_id = request_id };
 		m.update = take_part(&rest);

@@ -179,4 +179,5 @@ void reply_filters_cluster(const struct sight *sight, struct cluster_reply *repl
 	reply->n_subscribers = 0;
 	reply->lineage = (struct lineage){ 0 };
 	reply->n_rivals = 0;
+	reply->log = (struct log_report){ 0 };
 }

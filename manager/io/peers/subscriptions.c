@@ -9,6 +9,7 @@
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/joining/tenant_rules.h"
+#include "manager/core/lineage/log_stamps.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -183,6 +184,10 @@ static void accept_subscription(struct peer *p)
 	struct server *s = p->server;
 	const struct subscribe *sub = &p->subscribe;
 	struct error err = { 0 };
+	if (recovery_check_position(s, sub, &err) != 0) {
+		refuse(p, &err);
+		return;
+	}
 	replace_older(p);
 	p->node = node_create(p);
 	if (p->node == NULL || roster_insert(s->roster, p->node) != 0) {
@@ -197,6 +202,8 @@ static void accept_subscription(struct peer *p)
 		!fencing_token_is_stale(&p->fencing_token, replica_term(s->replica), s->machine.state.store.version);
 	if (p->fencing_token.term < lineage_service_get(s)->began_term)
 		is_of_us = false; // an earlier history may have given the same versions to other changes
+	if (stamp_list_lacks(&s->machine.stamps.commands, sub->position.command))
+		is_of_us = false; // so may this one, before a rollback
 	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
 	p->distribution.schema = p->schema;

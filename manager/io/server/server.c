@@ -8,6 +8,8 @@
 #include "common/model/objects/compatibility.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage/departure.h"
+#include "manager/io/lineage/rival_service.h"
+#include "manager/io/lineage/rollback_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -254,6 +256,8 @@ static int start_replica(struct server *s, const struct server_start *start, str
 		.heartbeat_ms = s->config.heartbeat_ms,
 		.election_ms = s->config.election_ms,
 		.admits = admission_admits_replica,
+		.may_link = rival_service_may_link,
+		.on_unlink = rollback_service_on_unlink,
 		.user = s,
 		.machine = machine_callbacks(&s->machine),
 	};

@@ -4,6 +4,7 @@
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/lineage/rival_service.h"
+#include "manager/io/lineage/rollback_service.h"
 #include "manager/io/peers/agent_queue.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
@@ -74,6 +75,7 @@ const struct service *const services[] = {
 	&members_service_hooks,
 	&lineage_service_hooks,
 	&rival_service_hooks,
+	&rollback_service_hooks,
 	&history_watch_hooks,
 	&history_bounds_hooks,
 	&keys_service_hooks,

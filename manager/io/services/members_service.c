@@ -40,6 +40,17 @@ bool members_service_must_go_alone(const struct manager_config *config)
 
 // ---- the leader's part ----
 
+// The first manager has not joined with a token, but it stands by too once another has taken over its vote.
+static bool may_stand_by(const struct store *store, uint64_t id)
+{
+	for (uint32_t i = 0; i < store->managers.n; i++) {
+		const struct manager_info *m = store_manager(store, i);
+		if (m->stands_by && m->id >= id)
+			return true;
+	}
+	return false;
+}
+
 static void follow(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
@@ -47,7 +58,8 @@ static void follow(struct server *s)
 	uint32_t n = 0;
 	for (; n < store->managers.n && n < REPLICA_MEMBERS_MAX; n++) {
 		const struct manager_info *m = store_manager(store, n);
-		members[n] = (struct replica_member){ .id = m->id, .address = m->raft, .stands_by = m->stands_by };
+		members[n] =
+			(struct replica_member){ .id = m->id, .address = m->raft, .stands_by = may_stand_by(store, m->id) };
 		members[n].yields = drained_server_can_yield(store, m->id) && drained_server_has_manager(store, m->id);
 	}
 	replica_want_members(s->replica, n, members);
@@ -217,7 +229,7 @@ static void tick(struct server *s)
 
 static int init(struct server *s)
 {
-	s->members->is_alone = s->start.is_alone;
+	s->members->is_alone = s->start.is_alone && !s->start.takes_over;
 	return 0;
 }
 

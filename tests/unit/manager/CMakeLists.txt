@@ -42,6 +42,7 @@ ananta_test(manager-object-types PURE SOURCES state/test_object_types.c DEPENDS 
 ananta_test(manager-queries PURE SOURCES query/test_queries.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-site-clock PURE SOURCES clock/test_site_clock.c DEPENDS manager_core)
 ananta_test(manager-lineage PURE SOURCES lineage/test_lineage.c DEPENDS manager_core)
+ananta_test(manager-rollback-rules PURE SOURCES lineage/test_rollback_rules.c DEPENDS manager_core)
 ananta_test(manager-change-log PURE SOURCES state/test_change_log.c DEPENDS manager_core)
 ananta_test(manager-groups PURE SOURCES state/test_groups.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-schema-servers PURE SOURCES state/test_schema_servers.c DEPENDS test_objects test_vips wire)

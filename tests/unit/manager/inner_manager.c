@@ -222,6 +222,21 @@ uint64_t replica_last_index(const struct replica *r)
 	return 1;
 }
 
+uint64_t replica_lone_voter(const struct replica *r)
+{
+	return 0;
+}
+
+uint64_t replica_members_index(const struct replica *r)
+{
+	return 1;
+}
+
+bool replica_is_established(const struct replica *r)
+{
+	return true;
+}
+
 uint64_t replica_last_term(const struct replica *r)
 {
 	return 1;

@@ -1,0 +1,231 @@
+// Raft assumes that no disk ever goes back in time. This file, between the library and its network, lets the replicas
+// notice and survive it when one does (docs/internals/histories.md).
+//
+//   lone voter  sends an entry only once it has stored it, so a loss of power never leaves its standby ahead of it
+//   standby     may therefore apply its whole log without a leader, and so can say what it has
+//   leader      begins a new term if a follower has lost acknowledged entries, which the library would never send again
+//   copier      has dropped its log, and keeps out of elections, although the first entries may name it alone
+#include "common/base/memory.h"
+#include "common/base/text.h"
+#include "common/io/log.h"
+#include "manager/raft/data_dir.h"
+#include "manager/raft/replica_parts.h"
+
+enum { REGRESSED_HEARTBEATS = 3 }; // a single refusal may answer an outdated message
+
+struct deferred_send {
+	STAILQ_ENTRY(deferred_send) next;
+	struct raft_io_send *request;
+	struct raft_message message; // the library keeps its entries until on_sent
+	char address[ADDRESS_BYTES];
+	raft_io_send_cb on_sent;
+};
+
+// ---- roles ----
+
+static const struct raft_server *find_lone_voter(const struct replica *r)
+{
+	const struct raft_configuration *c = &r->raft.configuration;
+	const struct raft_server *voter = NULL;
+	for (unsigned i = 0; i < c->n; i++) {
+		if (c->servers[i].role != RAFT_VOTER)
+			continue;
+		if (voter != NULL)
+			return NULL;
+		voter = &c->servers[i];
+	}
+	return r->rollback_guard.is_copying ? NULL : voter;
+}
+
+uint64_t replica_lone_voter(const struct replica *r)
+{
+	const struct raft_server *voter = find_lone_voter(r);
+	return voter != NULL ? voter->id : 0;
+}
+
+uint64_t replica_members_index(const struct replica *r)
+{
+	const raft_index uncommitted = r->raft.configuration_uncommitted_index;
+	return uncommitted != 0 ? uncommitted : r->raft.configuration_committed_index;
+}
+
+bool replica_is_established(const struct replica *r)
+{
+	if (replica_has_role(r, RAFT_STANDBY))
+		return find_lone_voter(r) != NULL;
+	return replica_has_role(r, RAFT_VOTER) && !r->rollback_guard.is_copying;
+}
+
+// ---- lone voter ----
+
+static bool is_stored(const struct replica *r, const struct raft_append_entries *m)
+{
+	return m->prev_log_index + m->n_entries <= r->raft.last_stored;
+}
+
+// A heartbeat must not overtake the entries that it follows.
+static bool must_defer(const struct replica *r, const struct raft_message *m)
+{
+	if (m->type != RAFT_APPEND_ENTRIES || r->is_stopping)
+		return false;
+	if (!STAILQ_EMPTY(&r->rollback_guard.deferred))
+		return true;
+	return replica_lone_voter(r) == r->id && !is_stored(r, &m->append_entries);
+}
+
+static int send_message(struct raft_io *io, struct raft_io_send *request, const struct raft_message *m,
+                        raft_io_send_cb on_sent)
+{
+	struct replica *r = ((struct raft *)io->data)->data;
+	if (!must_defer(r, m))
+		return r->rollback_guard.send(io, request, m, on_sent);
+	struct deferred_send *d = memory_array(1, sizeof *d);
+	if (d == NULL)
+		return RAFT_NOMEM;
+	*d = (struct deferred_send){ .request = request, .message = *m, .on_sent = on_sent };
+	(void)text_copy(d->address, sizeof d->address, m->server_address);
+	d->message.server_address = d->address;
+	STAILQ_INSERT_TAIL(&r->rollback_guard.deferred, d, next);
+	return 0;
+}
+
+void rollback_guard_flush(struct replica *r)
+{
+	struct rollback_guard *g = &r->rollback_guard;
+	const bool leads = !r->is_stopping && raft_state(&r->raft) == RAFT_LEADER;
+	for (struct deferred_send *d; (d = STAILQ_FIRST(&g->deferred)) != NULL;) {
+		if (leads && !is_stored(r, &d->message.append_entries))
+			return;
+		STAILQ_REMOVE_HEAD(&g->deferred, next);
+		const int status = leads ? g->send(&r->io, d->request, &d->message, d->on_sent) : RAFT_CANCELED;
+		if (status != 0)
+			d->on_sent(d->request, status);
+		memory_free(d);
+	}
+}
+
+// ---- standby ----
+
+// The library commits only on a leader's word, so this is a heartbeat in the voter's name.
+static void commit_whole_log(struct replica *r)
+{
+	const struct raft_server *voter = find_lone_voter(r);
+	const raft_index last = raft_last_index(&r->raft);
+	if (voter == NULL || !replica_has_role(r, RAFT_STANDBY) || replica_leader_id(r) != 0)
+		return;
+	if (r->raft.commit_index >= last || r->raft.last_stored != last || r->raft.snapshot.installing)
+		return;
+	struct raft_message m = {
+		.type = RAFT_APPEND_ENTRIES,
+		.server_id = voter->id,
+		.server_address = voter->address,
+		.append_entries = { .term = raft_current_term(&r->raft),
+		                    .prev_log_index = last,
+		                    .prev_log_term = replica_last_term(r),
+		                    .leader_commit = last },
+	};
+	r->rollback_guard.on_message(&r->io, &m);
+}
+
+// ---- leader ----
+
+static bool has_regressed(const struct replica *r, const struct raft_message *m)
+{
+	const struct raft_append_entries_result *result = &m->append_entries_result;
+	raft_index match;
+	if (result->rejected == 0 || result->term != raft_current_term(&r->raft))
+		return false;
+	return raft_match_index(&r->raft, m->server_id, &match) == 0 && result->last_log_index < match;
+}
+
+// The library would abort on such a refusal, so it only gets a sign of life. A higher term makes it step down, and
+// the next leader knows nothing of the lost acknowledgements.
+static void screen_result(struct replica *r, struct raft_message *m)
+{
+	struct rollback_guard *g = &r->rollback_guard;
+	struct raft_append_entries_result *result = &m->append_entries_result;
+	const uint64_t now_ms = uv_now(r->loop);
+	if (!has_regressed(r, m)) {
+		if (g->regressed_id == m->server_id)
+			g->regressed_id = 0;
+		return;
+	}
+	result->rejected = result->last_log_index = 0;
+	if (g->regressed_id == 0) {
+		g->regressed_id = m->server_id;
+		g->regressed_ms = now_ms;
+	}
+	if (now_ms - g->regressed_ms < (uint64_t)REGRESSED_HEARTBEATS * r->heartbeat_ms)
+		return;
+	log_warn("follower-rolled-back", "replica=%llu text=\"it has lost entries, and gets them after an election\"",
+	         (unsigned long long)m->server_id);
+	g->regressed_id = 0;
+	result->term++;
+}
+
+// ---- copier ----
+
+static void end_copy_if_complete(struct replica *r)
+{
+	struct rollback_guard *g = &r->rollback_guard;
+	struct error err = { 0 };
+	if (!g->is_copying || g->copy_index == 0 || r->raft.last_stored < g->copy_index)
+		return;
+	if (data_dir_forget(g->data_dir, REPLICA_COPY_NOTE, &err) != 0)
+		replica_die(r, "a note cannot be removed", &err);
+	g->is_copying = false;
+}
+
+static void on_tick(struct raft_io *io)
+{
+	struct replica *r = ((struct raft *)io->data)->data;
+	if (r->rollback_guard.is_copying)
+		r->raft.election_timer_start = io->time(io);
+	r->rollback_guard.on_tick(io);
+}
+
+// ---- life ----
+
+static void on_message(struct raft_io *io, struct raft_message *m)
+{
+	struct replica *r = ((struct raft *)io->data)->data;
+	struct rollback_guard *g = &r->rollback_guard;
+	if (m->type == RAFT_APPEND_ENTRIES_RESULT)
+		screen_result(r, m);
+	if (m->type == RAFT_APPEND_ENTRIES && g->copy_index == 0)
+		g->copy_index = m->append_entries.leader_commit;
+	if (m->type != RAFT_REQUEST_VOTE || !g->is_copying)
+		g->on_message(io, m);
+}
+
+void rollback_guard_step(struct replica *r)
+{
+	rollback_guard_flush(r);
+	end_copy_if_complete(r);
+	commit_whole_log(r);
+}
+
+static int start_io(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb on_ticked, raft_io_recv_cb on_received)
+{
+	struct replica *r = ((struct raft *)io->data)->data;
+	r->rollback_guard.on_tick = on_ticked;
+	r->rollback_guard.on_message = on_received;
+	return r->rollback_guard.start(io, tick_ms, on_tick, on_message);
+}
+
+int rollback_guard_open(struct replica *r, const char *data_dir, struct error *err)
+{
+	struct rollback_guard *g = &r->rollback_guard;
+	STAILQ_INIT(&g->deferred);
+	(void)text_copy(g->data_dir, sizeof g->data_dir, data_dir);
+	g->is_copying = data_dir_has_note(data_dir, REPLICA_COPY_NOTE);
+	return g->is_copying ? data_dir_clear(data_dir, err) : 0;
+}
+
+void rollback_guard_install(struct replica *r)
+{
+	r->rollback_guard.start = r->io.start;
+	r->rollback_guard.send = r->io.send;
+	r->io.start = start_io;
+	r->io.send = send_message;
+}

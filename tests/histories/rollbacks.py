@@ -1,0 +1,377 @@
+"""Histories in which a server goes back to a snapshot. Each must end with one leader and equal copies.
+
+The random ones have no repairs, whose warnings would excuse the loss of a change.
+"""
+
+import functools
+import itertools
+import json
+
+from machines import DATA, ROLES, Wrong, eventually, sleep
+from model import MEETING_S, History, read_findings, read_report
+
+LARGE_COMMANDS_MAX = 500
+
+# ---- steps and demands ----
+
+
+def change(history, machine):
+    eventually(lambda: history.change(machine), f"{machine.name} takes a change")
+    sleep(1)
+
+
+def begin(history, n_servers, machine):
+    """A site with a change that the machine's snapshot lacks."""
+    history.begin(n_servers)
+    await_equal_copies(history)
+    history.take_snapshot(machine)
+    change(history, machine)
+
+
+def join(history, leader, machine, roles=ROLES):
+    machine.power_on()
+    if history.world.join(machine, leader.ask("token", "create", *roles), *roles).code != 0:
+        raise Wrong(f"{machine.name} cannot join")
+    history.contacts.join(machine, leader)
+
+
+def reboot(machine):
+    machine.power_off()
+    machine.power_on()
+
+
+def is_well(machine):
+    """The VIPs have no hosts here, so `status` never succeeds."""
+    return not any(f["object"].startswith(("site", "manager", "mux")) for f in machine.ask("status")["findings"])
+
+
+def await_equal_copies(history):
+    def are_equal():
+        rows = (history.managers()[0].ask("cluster", "status", "--digest") or {}).get("replicas", ())
+        digests = [row.get("digest") for row in rows if row["member"] in ("yes", "standby")]
+        return len(digests) == len(history.managers()) and len(set(digests)) == 1 and digests[0] and len(history.world.leaders()) == 1
+
+    eventually(are_equal, "there is one leader, and all managers have the same state")
+    eventually(lambda: all(map(is_well, history.managers())), "status finds no fault of a manager or a mux")
+
+
+def expect_healing(history, leader=None, has_event=True):
+    """Nobody helps, and no mux drops a VIP meanwhile."""
+    await_equal_copies(history)
+    leader = leader or history.world.leaders()[0]
+    if not leader.leads() or leader.vips() != history.acknowledged:
+        raise Wrong(f"{leader.name} does not lead with all changes")
+    if ("manager-rolled-back" in leader.must("anantactl", "events").out) != has_event:
+        raise Wrong("no event tells of the rollback" if has_event else "an event tells of a rollback")
+    expect_no_dropped_vip(history)
+
+
+def expect_no_dropped_vip(history):
+    for machine in history.world.machines:
+        if "drops a VIP" in machine.journal():
+            raise Wrong(f"the mux of {machine.name} has dropped a VIP")
+
+
+def expect_split(history, keeper, other):
+    for machine in (keeper, other):
+        eventually(lambda machine=machine: read_report(machine, [keeper, other])[0], f"status on {machine.name} reports the split")
+    expect_no_dropped_vip(history)
+    kept = keeper.mux_vips()
+    other.must_ctl("cluster", "keep", keeper.api, "--yes")
+    await_equal_copies(history)
+    if keeper.vips() != kept:
+        raise Wrong(f"the site lacks the history of {keeper.name}")
+
+
+# ---- fixed histories ----
+
+
+def voter(history, first, second, *_):
+    begin(history, 2, first)
+    history.roll_back(first)
+    expect_healing(history, second)
+
+
+def restarted_voter(history, first, second, *_):
+    begin(history, 2, first)
+    reboot(first)
+    change(history, first)
+    history.roll_back(first)
+    expect_healing(history, second)
+
+
+def late_standby(history, first, second, *_):
+    """The voter's log grows longer than the standby's, but has no change."""
+    begin(history, 2, first)
+    second.power_off()
+    history.roll_back(first)
+    eventually(first.leads, "the voter leads without its standby", 3)
+    for _ in range(30):
+        first.vips()
+    second.power_on()
+    expect_healing(history, second)
+
+
+def compacted(history, first, second, *_):
+    """Both managers start from snapshots of Raft, which must have the stamps."""
+    def has_compacted(machine):
+        return any((machine.root / DATA).glob("snapshot-*.meta"))
+
+    begin(history, 2, first)
+    dips = [{"dip": f"fd00:1::{n + 1:x}", "port": 80} for n in range(4096)]
+    large = {"vip": "2001:db8::1", "tenant": "t", "endpoints": [{"name": f"p{port}", "protocol": "tcp", "port": port, "dips": dips} for port in (80, 81)]}
+    history.acknowledged.add(large["vip"])
+    for _ in range(LARGE_COMMANDS_MAX):
+        first.must("anantactl", "vip", "apply", "-f", "-", stdin=json.dumps(large))
+        if has_compacted(first) and has_compacted(second):
+            break
+    else:
+        raise Wrong("the managers do not compact their logs")
+    second.power_off()
+    history.roll_back(first)
+    second.power_on()
+    expect_healing(history, second)
+    history.take_snapshot(second)
+    change(history, second)
+    history.roll_back(second)
+    expect_healing(history, first)
+
+
+def both_changed(history, first, second, *_, keeps_voter):
+    begin(history, 2, first)
+    history.part_into([0, 1, 0, 0, 0])
+    history.roll_back(first)
+    change(history, first)
+    history.part_into([0] * 5)
+    expect_split(history, *((first, second) if keeps_voter else (second, first)))
+
+
+def no_change_missing(history, first, second, *_):
+    begin(history, 2, first)
+    history.take_snapshot(first)
+    reboot(first)
+    await_equal_copies(history)
+    second.power_off()
+    history.roll_back(first)
+    change(history, first)
+    second.power_on()
+    expect_healing(history, first)
+
+
+def with_memory(history, first, second, twin, *_):
+    """A twin lives the time that is undone, so the first server's processes go on without a start.
+
+    After `reset-nodes` the voter keeps asking its standby, so it always remembers a recent comparison.
+    """
+    begin(history, 2, first)
+    first.must_ctl("cluster", "reset-nodes", "--yes")
+    sleep(2)
+    first.plug(1)
+    twin.put_disk(first.copy_disk())
+    try:
+        twin.take_addresses_of(first)
+        twin.power_on()
+        change(history, twin)
+        eventually(lambda: history.changes_on(second) == history.acknowledged == second.mux_vips(), "the second server has the change")
+    finally:
+        twin.power_off()
+        twin.wipe()
+        twin.take_addresses_of(twin)
+    history.has_rolled_back = True
+    first.plug(0)
+    expect_healing(history, second)
+
+
+def standby(history, first, second, *_):
+    begin(history, 2, second)
+    history.roll_back(second)
+    expect_healing(history, first, has_event=False)
+
+
+def one_of_three(history, first, *_, leads):
+    begin(history, 3, first)
+    machine = next(m for m in history.managers() if m.leads() == leads)
+    history.take_snapshot(machine)
+    change(history, machine)
+    history.roll_back(machine)
+    expect_healing(history, has_event=False)
+
+
+def before_second_joined(history, first, second, *_):
+    begin(history, 1, first)
+    join(history, first, second)
+    change(history, first)
+    history.roll_back(first)
+    expect_healing(history, second)
+
+
+def before_third_joined(history, first, second, third, *_, n_servers):
+    begin(history, n_servers, first)
+    for machine in (first, second, third)[n_servers:]:
+        join(history, first, machine)
+    await_equal_copies(history)
+    history.roll_back(first)
+    expect_healing(history)
+
+
+def before_vote_moved(history, first, second, *_):
+    """Both believe that they have the vote, and then neither does."""
+    begin(history, 2, first)
+    history.take_snapshot(second)
+    for machine, leader in ((first, second), (first, second), (second, first)):
+        history.roll_back(machine)
+        expect_healing(history, leader)
+
+
+def drain(machine):
+    machine.ctl("server", "drain", machine.name, "--yes", "--timeout", "3")
+
+
+def before_drain(history, first, second, *_):
+    """The drain moves the vote, and does so again after a takeover."""
+    begin(history, 2, first)
+    history.take_snapshot(second)
+    drain(first)
+    for machine in (first, second):
+        eventually(second.leads, "the vote moves")
+        change(history, second)
+        history.roll_back(machine)
+        sleep(MEETING_S)
+        expect_healing(history, second)
+
+
+def third_after_takeover(history, first, second, third, *_):
+    voter(history, first, second)
+    join(history, second, third)
+    await_equal_copies(history)
+    second.power_off()
+    change(history, first)
+
+
+def newer_nodes(history, first, second, *_):
+    """The only manager takes so many changes that its version passes the mux's."""
+    history.begin(1)
+    join(history, first, second, ("--roles", "mux"))
+    history.take_snapshot(first)
+    change(history, first)
+    second.power_off()
+    history.roll_back(first)
+    for _ in range(3):
+        change(history, first)
+    second.power_on()
+    eventually(lambda: "rolled-back" in read_findings(first), "status reports the rollback")
+    expect_no_dropped_vip(history)
+
+
+def power_losses(history, first, second, *_):
+    begin(history, 2, first)
+    for machines in ((first,), (second,), (first, second), (second, first)):
+        history.change(first)
+        for machine in machines:
+            machine.power_off()
+        for machine in machines:
+            machine.power_on()
+            sleep(MEETING_S / 2)
+        expect_healing(history, first, has_event=False)
+    if any("copying-log" in machine.journal() for machine in (first, second)):
+        raise Wrong("a manager has dropped its log")
+
+
+STORIES = {
+    "voter": voter,
+    "restarted-voter": restarted_voter,
+    "late-standby": late_standby,
+    "compacted": compacted,
+    "voter-kept": functools.partial(both_changed, keeps_voter=True),
+    "standby-kept": functools.partial(both_changed, keeps_voter=False),
+    "no-change-missing": no_change_missing,
+    "with-memory": with_memory,
+    "standby": standby,
+    "leader-of-three": functools.partial(one_of_three, leads=True),
+    "follower-of-three": functools.partial(one_of_three, leads=False),
+    "before-second-joined": before_second_joined,
+    "before-third-joined": functools.partial(before_third_joined, n_servers=2),
+    "before-both-joined": functools.partial(before_third_joined, n_servers=1),
+    "before-vote-moved": before_vote_moved,
+    "before-drain": before_drain,
+    "third-after-takeover": third_after_takeover,
+    "newer-nodes": newer_nodes,
+    "power-losses": power_losses,
+}
+
+
+def run_story(history, story):
+    story(history, *history.world.machines)
+    history.finish()
+    await_equal_copies(history)
+
+
+# ---- a manager is killed before each durable write ----
+
+
+def interrupted_takeover(history, first, second, interrupt):
+    history.part_into([0, 1, 0, 0, 0])
+    history.roll_back(first)
+    eventually(first.leads, "the voter leads")
+    interrupt()
+    history.part_into([0] * 5)
+
+
+def interrupted_drain(history, first, second, interrupt):
+    interrupt()
+    drain(first)
+
+
+INTERRUPTED = {"interrupted-takeover": interrupted_takeover, "interrupted-drain": interrupted_drain}
+
+
+def run_interrupted(world, story, victim, counts):
+    for write in itertools.count(1):
+        history = History(world, 1, counts)
+        first, second = world.machines[:2]
+        begin(history, 2, first)
+        world.tell(f"the manager of {victim.name} is killed at write {write}")
+        story(history, first, second, lambda write=write: world.plan_interruption(write, victim.pid("ananta-manager")))
+        sleep(MEETING_S / 2)
+        has_happened = world.end_interruption()
+        await_equal_copies(history)
+        expect_no_dropped_vip(history)
+        if first.vips() != history.acknowledged:
+            raise Wrong("a change is lost")
+        if not has_happened:
+            return
+
+
+# ---- random histories ----
+
+
+class PairHistory(History):
+    def weights(self):
+        weights = {self.change: 6, self.lose_power: 2, self.boot: 2, self.reboot: 1, self.take_snapshot: 2, self.roll_back: 4}
+        weights[self.heal if self.is_parted else self.part] = 2
+        return weights
+
+    def recover(self, machine=None):
+        raise Wrong("the pair has no leader, although both servers run")
+
+
+def random_steps(history, first, second, *_):
+    begin(history, 2, first)
+    history.take_snapshot(second)
+    for _ in range(history.random.randint(4, 12)):
+        history.step()
+
+
+NAMES = (*STORIES, *INTERRUPTED, "random")
+
+
+def cases(world, names, seeds, counts):
+    for name in names or NAMES:
+        if name in STORIES:
+            yield f"rollback {name}", functools.partial(run_story, History(world, 1, counts), STORIES[name])
+        elif name in INTERRUPTED:
+            for victim in world.machines[:2]:
+                yield f"rollback {name} {victim.name}", functools.partial(run_interrupted, world, INTERRUPTED[name], victim, counts)
+        else:
+            for seed in seeds:
+                yield f"rollback {seed}", functools.partial(run_story, PairHistory(world, seed, counts), random_steps)
