@@ -109,6 +109,7 @@ static int drain_mux_of_server(struct api_call *call, const struct server_facts 
 		s.changes = (struct change_list){ 1, 1, &changes[1] };
 	const int code = api_submit(call, NULL, &s);
 	all->version = s.version;
+	all->is_unchanged &= s.is_unchanged;
 	return code;
 }
 
@@ -116,6 +117,7 @@ static int drain_mux_of_server(struct api_call *call, const struct server_facts 
 static int carry_out_drain(struct api_call *call, const struct server_facts *f, struct submission *all)
 {
 	all->terms.is_dry_run = false;
+	all->is_unchanged = f->step != QUORUM_TRANSFER;
 	if (f->has_host && run_step(call, f, nodes_drain_host, all, NULL) != 0)
 		return call->err.code;
 	if (f->has_mux && !f->is_drained && drain_mux_of_server(call, f, all) != 0)
