@@ -5,7 +5,7 @@ import json
 from classes import long_tier
 from guide import Reader, blocks
 from harness import eventually
-from test_lost_servers import Site
+from test_lost_servers import Site, manager_exit_code
 from test_ways_in import in_home
 
 SCRIPTS_PAGE = "docs/guides/check-scripts.md"
@@ -47,6 +47,19 @@ class Drains(Site):
             self.assertEqual(server.ask("server", "undrain", server.name)["result"], result)
         self.wait_until_well(server, len(self.segment.servers))
         self.wait_until_served_by(server, other)
+        eventually(lambda: column(other, "state") == ["up", "up"], "the list shows the return")
+
+    def test_the_first_server_can_be_recovered_as_a_standby(self):
+        first, second = self.make_site(2)
+        first.anantactl("server", "drain", "server1", "--wait")
+        second.power_off()
+        self.wait_until_served_by(first)
+        first.anantactl("cluster", "recover", "--yes")
+        first.anantactl("server", "undrain", "server1")
+        second.power_on()
+        eventually(lambda: manager_exit_code(second) == "3", "the lost leader gives way")
+        second.anantactl("rejoin", "--yes")
+        self.wait_until_well(first, 2)
 
     def test_the_vote_waits_for_a_stopped_manager_and_a_third_server_gives_all_a_vote(self):
         first, second = self.make_site(2)

@@ -65,7 +65,7 @@ static json_t *make_held(const struct store *state, const struct node_status *mu
 	return held;
 }
 
-static json_t *make_server(const struct api_call *call, const struct node_list *hosts, const struct cluster_view *view,
+static json_t *make_server(const struct api_call *call, const struct cluster_view *view,
                            const struct node_info *node)
 {
 	const struct store *state = &call->state;
@@ -79,7 +79,7 @@ static json_t *make_server(const struct api_call *call, const struct node_list *
 	if (mux != NULL)
 		add_role(&p, "mux", node_answers(mux_status));
 	if (host != NULL)
-		add_role(&p, "agent", node_answers(node_list_lookup(hosts, ROLE_AGENT, node->name)));
+		add_role(&p, "agent", node_answers(node_list_lookup(&call->nodes, ROLE_AGENT, node->name)));
 	return json_pack("{s:s, s:o, s:o, s:s, s:o, s:s?, s:s?, s:o, s:i}", "name", node->name, "address",
 	                 json_from_addr(&node->addr), "roles", p.roles, "state", describe_state(&p), "silent", p.silent,
 	                 "manager", describe_manager(view, manager), "drained", describe_drain(state, mux, host), "holds",
@@ -87,14 +87,12 @@ static json_t *make_server(const struct api_call *call, const struct node_list *
 	                 mux_status != NULL ? (int)mux_status->announce.held_vips : 0);
 }
 
-// call->nodes gets the muxes. A brief status would lack the VIPs that they hold.
-static int fetch_servers(struct api_call *call, struct node_list *hosts, struct cluster_view *view)
+// A brief list would lack the VIPs that the muxes hold, and most of the hosts that are well.
+static int fetch_servers(struct api_call *call, struct cluster_view *view)
 {
-	const struct nodes_request of_muxes = { .role = ROLE_MUX, .detail = DETAIL_NONZERO, .vip_page = 1 };
-	const struct nodes_request of_hosts = { .role = ROLE_AGENT, .detail = DETAIL_BRIEF };
+	const struct nodes_request which = { .detail = DETAIL_NONZERO, .vip_page = 1 };
 	if (cluster_view_ask(call->managers, false, view, &call->err) != 0 ||
-	    client_list_nodes(call->client, &of_muxes, &call->nodes, &call->err) != 0 ||
-	    client_list_nodes(call->client, &of_hosts, hosts, &call->err) != 0 ||
+	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0 ||
 	    api_query(call, query_all(OBJECT_MUX, 0)) != 0 || api_query_more(call, query_all(OBJECT_HOST, 0)) != 0 ||
 	    api_query_more(call, query_all(OBJECT_MANAGER, 0)) != 0)
 		return call->err.code;
@@ -110,19 +108,17 @@ static int fetch_servers(struct api_call *call, struct node_list *hosts, struct 
 int nodes_list_servers(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct store *state = &call->state;
-	struct node_list hosts = { 0 };
 	struct cluster_view *view = memory_array(1, sizeof *view);
 	if (view == NULL)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	const int code = fetch_servers(call, &hosts, view);
+	const int code = fetch_servers(call, view);
 	json_t *items = json_array();
 	for (uint32_t i = 0; code == 0 && i < state->muxes.n; i++)
-		json_array_append_new(items, make_server(call, &hosts, view, store_mux(state, i)));
+		json_array_append_new(items, make_server(call, view, store_mux(state, i)));
 	for (uint32_t i = 0; code == 0 && i < state->hosts.n; i++)
 		if (store_lookup_mux(state, store_host(state, i)->name) == NULL)
-			json_array_append_new(items, make_server(call, &hosts, view, store_host(state, i)));
+			json_array_append_new(items, make_server(call, view, store_host(state, i)));
 	*ret_result = page_cut(items, args, "name");
-	node_list_fini(&hosts);
 	memory_free(view);
 	return code;
 }

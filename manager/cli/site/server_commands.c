@@ -1,4 +1,5 @@
-// anantactl server remove, replace and expel: take a server out of the cluster, invite its successor, or end its keys.
+// The rows of anantactl server. Its verbs remove, replace and expel take a server out of the cluster, invite its
+// successor, or end its keys.
 #include <string.h>
 
 #include "common/model/node_state.h"
@@ -167,7 +168,7 @@ static enum status replace_server(struct cli *cli, const char *operand)
 
 const struct command server_commands[] = {
 	{ "server", "list", READS, TOPIC_SERVERS, "list the servers with their roles, drains and the VIPs that they hold",
-	  "server list", .operation = "server.list", .print = server_print_list },
+	  "server list", .operation = "server.list", .print = server_print_list, .reads_copy = true },
 	{ "server", "drain", CHANGES, TOPIC_SERVERS,
 	  "prepare a server for a reboot: drain its host and its mux, and let another manager lead",
 	  "server drain server2 --wait", .operation = "server.drain", .run = server_drain, OPERANDS(OPERAND_SERVER),
