@@ -114,6 +114,20 @@ class PairHealth(unittest.TestCase):
         self.set_firewall(standby, "iif != lo tcp dport 8080 reject")
         eventually(lambda: self.serving(remote) == [holder], "the address moves without a leader", 90)
 
+    def test_a_preferred_holder_gives_way_and_a_successor_that_fails_too_keeps_the_address(self):
+        client = self.segment.client
+        self.publish("--port", "80:8080", "--serve", "holder", "--prefer", "server1")
+        eventually(lambda: self.serving(client) == [self.first], "the preferred server serves")
+        for server in self.servers:
+            self.set_firewall(server, "iif != lo tcp dport 8080 reject")
+        eventually(lambda: not self.serving(client) and self.segment.holder_of(self.vip) is self.second, "the address moves", 90)
+        for _ in range(25):  # longer than an ordinary ejection
+            self.curl(client, 11, "--rate", "5/s")
+            self.assertIs(self.segment.holder_of(self.vip), self.second)
+        self.set_firewall(self.first, "accept")
+        self.first.systemctl("restart", "ananta-agent")
+        eventually(lambda: self.serving(client) == [self.first], "the repaired server takes the address back", 90)
+
     def test_one_flow_leaves_a_dead_udp_service_with_a_leader_and_without(self):
         for server in self.servers:
             self.start_collector(server)
