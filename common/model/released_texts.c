@@ -89,7 +89,7 @@ enum mark_cause released_read_mark(const char *cause)
 // Replicas must agree on this, from SCHEMA_NAMES on.
 bool released_probe_was_declined(const char *cause)
 {
-	const char *failure = strrchr(cause, ':');
+	const char *failure = strstr(cause, ": "); // the first one, since a check script's reason may follow
 	if (failure == NULL)
 		return false;
 	const char *number = skip_start(failure, ": status ");

@@ -6,6 +6,7 @@
 #include "common/base/sorted.h"
 #include "common/base/text.h"
 #include "common/model/node_state.h"
+#include "common/model/released_texts.h"
 #include "common/model/objects/health.h"
 #include "manager/core/joining/dormant.h"
 
@@ -167,6 +168,7 @@ static void append_dip(char *buf, size_t size, const struct ip_addr *dip, const 
 struct dip_counts {
 	uint32_t n_used[DIP_STATES];
 	uint32_t n_healthy;
+	uint32_t n_faulty; // a declared standby is neither
 	bool is_refused;
 	char faults[256];
 };
@@ -185,6 +187,8 @@ static bool count_dips(const struct live_view *v, const struct store *store, con
 		if (!row->is_used && store_lookup_drain(store, &row->dip, &vip->vip) != NULL)
 			continue;
 		counts->n_healthy += dip.state == DIP_HEALTHY;
+		const bool is_standby = vip->stays_at_holder && !row->is_used && released_probe_was_declined(dip.cause);
+		counts->n_faulty += dip.state != DIP_HEALTHY && !is_standby;
 		if (dip.state != DIP_HEALTHY)
 			append_dip(counts->faults, sizeof counts->faults, &row->dip, dip.cause);
 	}
@@ -196,7 +200,7 @@ static struct live_verdict evaluate_counts(const struct node_status *mux, const 
 	if (c->is_refused)
 		return verdict_of_mux(LIVE_DOWN, mux, "refuses new connections", c->faults);
 	if (c->n_used[DIP_HEALTHY] > 0)
-		return verdict_of_mux(c->faults[0] == '\0' ? LIVE_SERVED : LIVE_REDUCED, mux, "serves it", c->faults);
+		return verdict_of_mux(c->n_faulty == 0 ? LIVE_SERVED : LIVE_REDUCED, mux, "serves it", c->faults);
 	if (c->n_used[DIP_UNKNOWN] > 0)
 		return verdict_of_mux(LIVE_UNKNOWN, mux, "sends new connections to DIPs of unknown health", c->faults);
 	return verdict_of_mux(LIVE_DOWN, mux, "sends new connections to no healthy DIP", c->faults);

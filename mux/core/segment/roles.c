@@ -44,7 +44,7 @@ static struct role make_role(const struct claim *claim, struct mono_time now)
 {
 	return (struct role){ .vip = claim->vip,
 		                  .is_active = claim->hold != HOLD_NONE,
-		                  .created = now,
+		                  .new_until = mono_add_us(now, claim->is_new && !claim->is_announced ? ELECTION_GRACE_US : 0),
 		                  .active_since = now,
 		                  .able_since = now,
 		                  .peer_active_at = now };
@@ -61,6 +61,8 @@ void roles_configure(struct roles *r, const struct store *store, const char *own
 		items[i] = old != NULL ? *old : make_role(claims[i], now);
 		items[i].claim = claims[i];
 		read_document(&items[i], store_lookup_vip(store, &claims[i]->vip), own_name);
+		if (old == NULL || old->service_id != items[i].service_id)
+			items[i].joined = now;
 	}
 	for (uint32_t i = 0; i < r->n; i++) {
 		uint32_t k = 0;
@@ -87,13 +89,23 @@ struct service {
 	bool awaits_agent;
 };
 
-static void add_members(struct roles *r, uint64_t service_id, struct service *s)
+// A VIP that joins a service follows it first, so that it does not draw the service to another server.
+static bool is_better_anchor(const struct role *a, const struct role *b, struct mono_time now)
+{
+	const bool has_settled = mono_elapsed_us(a->joined, now) >= 2 * ELECTION_GRACE_US;
+	if (has_settled != (mono_elapsed_us(b->joined, now) >= 2 * ELECTION_GRACE_US))
+		return has_settled;
+	if (ip_addr_is_v4(&a->vip) != ip_addr_is_v4(&b->vip))
+		return ip_addr_is_v4(&a->vip);
+	return ip_addr_compare(&a->vip, &b->vip) < 0;
+}
+
+static void add_members(struct roles *r, uint64_t service_id, struct service *s, struct mono_time now)
 {
 	for (struct role *member = r->items; member < r->items + r->n; member++) {
 		if (member->service_id != service_id)
 			continue;
-		const bool is_same_family = r == s->home;
-		if (is_same_family ? member < s->anchor : ip_addr_is_v4(&member->vip)) {
+		if (is_better_anchor(member, s->anchor, now)) {
 			s->home = r;
 			s->anchor = member;
 		}
@@ -106,12 +118,12 @@ static void add_members(struct roles *r, uint64_t service_id, struct service *s)
 	}
 }
 
-static struct service service_of(struct roles *r, struct role *role)
+static struct service service_of(struct roles *r, struct role *role, struct mono_time now)
 {
 	struct service s = { .home = r, .anchor = role, .shortfall = role->claim->shortfall };
-	add_members(r, role->service_id, &s);
+	add_members(r, role->service_id, &s, now);
 	if (r->sibling != NULL)
-		add_members(r->sibling, role->service_id, &s);
+		add_members(r->sibling, role->service_id, &s, now);
 	return s;
 }
 
@@ -167,7 +179,7 @@ static void update_bid(const struct roles *r, struct role *role, const struct se
 		flags |= BID_PREFERRED;
 	if (is_preferred && mono_elapsed_us(steady_since, now) >= ROLES_PREFER_US)
 		flags |= BID_STEADY;
-	if (role->claim->is_new && !role->claim->is_announced && mono_elapsed_us(role->created, now) < ELECTION_GRACE_US)
+	if (mono_is_before(now, s->anchor->new_until))
 		flags |= BID_NEW;
 	if (s->awaits_agent)
 		flags |= BID_AWAITS_AGENT;
@@ -316,7 +328,7 @@ static void apply_role(struct roles *r, const struct role *role, const struct se
 static bool step_role(struct roles *r, struct role *role, struct mono_time now)
 {
 	const struct bid before = role->bid;
-	const struct service s = service_of(r, role);
+	const struct service s = service_of(r, role, now);
 	update_bid(r, role, &s, now);
 	const struct rivals rivals = find_rivals(r, role);
 	const bool goes_by_bids = !rivals.lacks_bid && !role->claim->is_local && !role->claim->has_keeper;
@@ -369,9 +381,10 @@ bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip
 	const struct role *role = roles_lookup(r, vip);
 	if (role == NULL)
 		return false;
-	const struct service s = service_of(r, &r->items[role - r->items]);
+	const struct service s = service_of(r, &r->items[role - r->items], now);
 	if (!s.anchor->is_active)
 		return false;
+	s.anchor->new_until = s.home->due = now;
 	if (ip_addr_equal(peer, &s.home->election->addr)) {
 		s.anchor->succession.covers_until = now;
 		return true;

@@ -26,7 +26,8 @@ struct role {
 	bool is_passive; // that peer serves the VIP by itself, and will keep it
 	bool has_served; // since it became active
 	struct bid bid;
-	struct mono_time created;
+	struct mono_time new_until; // BID_NEW
+	struct mono_time joined; // its service
 	struct mono_time active_since;
 	struct mono_time served_at;
 	struct mono_time able_since;

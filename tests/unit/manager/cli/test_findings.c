@@ -162,6 +162,44 @@ static void check_cluster(const char *commands, void (*spoil)(struct node_status
 	cluster_state_fini(&state);
 }
 
+START_TEST(a_standby_is_no_fault_while_it_declines_its_probe)
+{
+	static const struct {
+		const char *dip;
+		const char *cause;
+		const char *want;
+	} steps[] = {
+		{ "10.1.1.11", "status+503,+not+200-399", "" },
+		{ "10.1.1.11", "connection+refused", "dips-down" },
+		{ "10.1.1.11", "NOT_SERVING", "" },
+		{ "10.1.1.11", "status+500,+not+200-399", "dips-down" },
+		{ "10.1.1.11", "status+404,+not+200-399:+replica", "" },
+		{ "10.1.2.11", "status+503,+not+200-399", "endpoint-down" },
+	};
+	struct cluster_state state;
+	struct node_status items[] = { mux_in("mux1", "announcing"), host_in("host1", "ready"), host_in("host2", "ready") };
+	const struct status_facts facts = { .managers = &managers,
+		                                .state = &state.store,
+		                                .nodes = &(struct node_list){ 3, items } };
+	ck_assert_int_eq(cluster_state_init(&state), 0);
+	must_apply(&state, two_hosts);
+	must_apply(&state, "schema 15");
+	((struct vip_config *)store_vip(&state.store, 0))->stays_at_holder = true;
+	play_managers(3, 3, 1);
+	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+		char command[128];
+		struct findings f;
+		(void)text_format(command, sizeof command, "unhealthy %s 203.0.113.10 tcp 80 cause=http+80:+%s", steps[i].dip,
+		                  steps[i].cause);
+		must_apply(&state, command);
+		ck_assert_int_eq(findings_make(&facts, &f), 0);
+		ck_assert_str_eq(f.n > 0 ? f.items[0].what : "", steps[i].want);
+		findings_fini(&f);
+	}
+	cluster_state_fini(&state);
+}
+END_TEST
+
 START_TEST(vips_are_judged_by_the_dips_that_they_have_left)
 {
 	static const struct {
@@ -968,6 +1006,7 @@ SUITE_MAIN("findings", a_dead_server_is_one_finding_with_one_repair,
            many_troubles_of_a_newer_program_do_not_hide_its_other_ones,
            doctor_does_not_call_well_what_only_a_leader_knows, managers_are_judged_by_what_each_says,
            certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
+           a_standby_is_no_fault_while_it_declines_its_probe,
            muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say, an_empty_cluster_is_well,
            neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
            the_screen_stays_short_with_20000_vips, json_has_the_same_keys_with_and_without_a_leader,

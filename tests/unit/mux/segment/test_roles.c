@@ -264,6 +264,36 @@ START_TEST(a_group_moves_together_up_to_the_limit_and_further_vips_have_one_hold
 	lan_destroy(l);
 }
 
+static void create_first_vip(void)
+{
+	lan_create_vip(l, 0);
+	for (uint32_t m = 0; m < l->n_muxes; m++)
+		set_service(m, 0, SHORTFALL_NONE, false);
+}
+
+START_TEST(a_new_address_follows_its_service_even_if_it_is_the_lowest)
+{
+	uint32_t active = create_site(false, true, 2, 2);
+	for (int i = 0; i < 2; i++) {
+		create_first_vip();
+		ck_assert_uint_eq(active_after(5000), active);
+		hand_over(active, 1 - active);
+		active = active_after(100);
+	}
+	lan_destroy(l);
+}
+
+START_TEST(a_move_of_a_new_vip_lasts)
+{
+	(void)create_site(false, true, 2, 1);
+	create_first_vip();
+	const uint32_t first = active_after(200);
+	hand_over(first, 1 - first);
+	ck_assert_uint_ne(active_after(2000), first);
+	ck_assert_int_eq(take_cause(1 - first), MOVED_OPERATOR);
+	lan_destroy(l);
+}
+
 START_TEST(after_any_faults_and_disagreements_each_address_has_one_lasting_holder)
 {
 	unsigned seed = test_seed();
@@ -292,7 +322,8 @@ START_TEST(after_any_faults_and_disagreements_each_address_has_one_lasting_holde
 	lan_destroy(l);
 }
 
-SUITE_MAIN("roles", a_standby_that_returns_never_claims_the_address,
+SUITE_MAIN("roles", a_new_address_follows_its_service_even_if_it_is_the_lowest, a_move_of_a_new_vip_lasts,
+           a_standby_that_returns_never_claims_the_address,
            a_former_holder_gets_the_address_back_only_after_a_short_restart,
            the_active_server_stays_when_the_switch_restarts, of_two_connected_servers_the_senior_stays,
            the_preferred_server_takes_over_once_it_has_been_steady, a_move_to_a_server_that_cannot_serve_lapses,
