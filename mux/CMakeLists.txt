@@ -11,6 +11,7 @@ ananta_pure_library(mux_core SOURCES
   core/hosts/avoidance.c
   core/hosts/path_loss.c
   core/hosts/path_probes.c
+  core/hosts/role_notices.c
   core/hosts/source_test.c
   core/overload/fair_share.c
   core/overload/heavy_sources.c

@@ -7,7 +7,9 @@
 #include "common/io/periodic.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
+#include "mux/core/hosts/role_notices.h"
 #include "mux/core/path/host_probe.h"
+#include "mux/io/updater.h"
 
 #define PROBES_PER_STEP (PATH_PROBES_URGENT_PER_S / 5)
 #define LOSSY_HOSTS_NAMED 8 // leaves room for the mux's other troubles
@@ -21,6 +23,7 @@ struct path_prober {
 	bool reports; // the leader has asked
 	bool is_whole; // the next report
 	struct vip_probes vips;
+	struct role_notices roles;
 };
 
 static struct mono_time now_of_clock(void)
@@ -109,6 +112,52 @@ static void tell_loss(struct path_prober *p)
 	p->paths.has_loss_changed = troubles->list.n == TROUBLES_MAX; // one may have found no room
 }
 
+// ---- role notices ----
+
+static enum vip_presence find_presence(const struct vip_config *vip, const void *user)
+{
+	const struct path_prober *p = user;
+	const struct updater *u = p->parts.updater;
+	const struct announcement *announcement = p->parts.announcement;
+	if (!store_is_on_segment(&u->store, vip)) {
+		if (node_state_has_routes(announcement_state(announcement)))
+			return PRESENCE_SHARED;
+		return announcement->is_marked ? PRESENCE_CEDED : PRESENCE_AWAY;
+	}
+	const struct segment *segment = &segment_speaker_segments(u->parts.speaker)[!ip_addr_is_v4(&vip->vip)];
+	if (segment_holds(segment, &vip->vip))
+		return segment_is_active(segment, &vip->vip) ? PRESENCE_SETTLED : PRESENCE_INTERIM;
+	return segment_is_passive(segment, &vip->vip) ? PRESENCE_CEDED : PRESENCE_AWAY;
+}
+
+static struct role_source role_source_of(const struct path_prober *p)
+{
+	const struct updater *u = p->parts.updater;
+	return (struct role_source){ &u->store, u->tables.live, &u->avoidance.avoided, find_presence, p };
+}
+
+// A notice that finds the ring full is repeated like a lost one.
+static uint32_t send_notices(struct path_prober *p, struct mono_time now)
+{
+	struct path_note notes[ROLE_NOTICES_PER_STEP];
+	if (p->parts.updater == NULL)
+		return 0;
+	const struct role_source from = role_source_of(p);
+	const uint32_t n = role_notices_step(&p->roles, &from, now, notes);
+	for (uint32_t i = 0; i < n; i++)
+		(void)path_notes_put(&p->parts.workers->path_probes, &notes[i]);
+	return n;
+}
+
+static void follow_roles(struct path_prober *p, const struct tables_change *change)
+{
+	if (p->parts.updater == NULL)
+		return;
+	const struct role_source from = role_source_of(p);
+	if (role_notices_follow(&p->roles, &from, change) != 0)
+		log_warn("roles-not-sent", "text=\"out of memory\"");
+}
+
 // ---- probes ----
 
 // A ring that is full: the worker hangs, and all is lost.
@@ -162,7 +211,8 @@ static void on_timer(uv_timer_t *timer)
 	const uint32_t n = path_probes_step(&p->paths, now, notes, PROBES_PER_STEP);
 	send_probes(p, notes, n);
 	const uint32_t n_pings = send_pings(p, now);
-	if (n + n_pings > 0 && w->n > 0)
+	const uint32_t n_notices = send_notices(p, now);
+	if (n + n_pings + n_notices > 0 && w->n > 0)
 		dpdk_poller_wake(&w->loops[0]->poller);
 	report(p);
 	if (p->paths.has_loss_changed)
@@ -179,6 +229,7 @@ void path_prober_on_hosts(struct path_prober *p, const struct store *store, cons
 		uv_timer_start(&p->timer, on_timer, 0, 0);
 	if (path_probes_change(&p->paths, store, change) != 0)
 		log_warn("hosts-not-probed", "text=\"out of memory for %u hosts\"", store->hosts.n);
+	follow_roles(p, change);
 }
 
 void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts)
@@ -238,6 +289,7 @@ int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, s
 	if (p == NULL)
 		return ERR_NO_MEMORY;
 	p->parts = *parts;
+	role_notices_init(&p->roles);
 	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
 	if (parts->routed_node != NULL)
 		p->vips.config = configure_pings(parts->routed_node, parts->workers);
@@ -252,6 +304,7 @@ static void on_closed(uv_handle_t *handle)
 {
 	struct path_prober *p = handle->data;
 	path_probes_fini(&p->paths);
+	role_notices_fini(&p->roles);
 	memory_free(p);
 }
 

@@ -3,7 +3,7 @@
 //   timer, each PATH_PROBES_STEP_US: answers --> path_probes --> probes --> the first worker
 //                                                  '--> PATH_REPORT --> leader
 //
-// The pings to VIPs (mux/core/routes/vip_probes.h) use the same timer and rings.
+// The pings to VIPs (mux/core/routes/vip_probes.h) and the role notices use the same timer and rings.
 // Threads: the control thread.
 #pragma once
 
@@ -18,9 +18,11 @@
 #include "mux/dpdk/workers.h"
 
 struct path_prober;
+struct updater;
 
 struct path_prober_parts { // borrowed; they outlive the prober
 	struct workers *workers;
+	const struct updater *updater; // NULL: no role notices are sent
 	struct node_troubles *troubles;
 	bool has_ip4; // whether the mux has an address of each family; neither: nothing is probed
 	bool has_ip6;
@@ -37,7 +39,7 @@ NODISCARD int path_prober_create(uv_loop_t *loop, const struct path_prober_parts
                                  struct path_prober **ret_prober); // ERR_NO_MEMORY
 void path_prober_destroy(struct path_prober *p); // NULL is fine
 
-// Other hosts may be in the store now.
+// The live tables have this change now.
 void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change);
 
 // A PATH_ASK came, after which reports are welcome; the connection is gone, and they are not.

@@ -21,6 +21,7 @@ struct path_note {
 	uint32_t cookie;
 	union {
 		uint32_t load;
+		uint32_t notice_flags; // of a role notice, which also has `next` (role_notice.h)
 		bool is_unroutable; // of the answer to a ping: it is a router's error
 		struct { // of a probe
 			bool is_full; // as large as tenants' packets get

@@ -1,6 +1,7 @@
 #include "mux/core/path/host_probe.h"
 
 #include "common/packet/encap.h"
+#include "common/packet/signed/role_notice.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/vip_ping.h"
 
@@ -26,17 +27,23 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 	    !speakers_find_key(&t->speakers, &t->keys.signing, &probe->addr, &key))
 		return 0;
 	uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
-	if (probe->is_full)
+	const bool is_notice = probe->cookie == ROLE_NOTICE_COOKIE;
+	if (!is_notice && probe->is_full)
 		n_bytes = host_probe_full_bytes(s->mtu, is_ip6) - overhead;
-	const struct path_probe p = {
+	struct path_probe p = {
 		.kind = PATH_PROBE,
 		.key_id = t->keys.signing.id,
 		.cluster_id = t->cluster_id,
 		.stamp_us = probe->stamp_us,
 		.sender = is_ip6 ? pin_addr_from_ip6(s->address6) : pin_addr_from_ip4(s->address),
 		.cookie = probe->cookie,
-		.flags = probe->asks_pins ? PATH_ASKS_PINS : 0,
 	};
+	if (is_notice) {
+		p.next = probe->next;
+		p.flags = probe->notice_flags;
+	} else if (probe->asks_pins) {
+		p.flags = PATH_ASKS_PINS;
+	}
 	uint8_t *outer = frame + ETH_BYTES;
 	if (is_ip6) {
 		eth_write_ip6(frame, gateway, &s->mac);
@@ -47,7 +54,7 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 		eth_write_ip4(frame, gateway, &s->mac);
 		encap_write_ip4(outer, &template, ip4_begin(0, n_bytes), 0);
 	}
-	if (probe->source != 0)
+	if (!is_notice && probe->source != 0)
 		encap_sources_set(&s->encap_sources, outer, probe->source - 1u);
 	path_probe_write(&p, cluster_key_own_bytes(&key), &probe->addr, n_bytes, outer + overhead);
 	return ETH_BYTES + overhead + n_bytes;

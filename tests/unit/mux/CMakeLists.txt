@@ -2,6 +2,7 @@ ananta_pure_library(mux_fixture SOURCES fixture.c DEPENDS mux_core test_support 
 ananta_test(mux-path-probes PURE SOURCES hosts/test_path_probes.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-live-rows PURE SOURCES tables/test_live_rows.c DEPENDS mux_fixture)
 ananta_test(mux-avoidance PURE SOURCES hosts/test_avoidance.c DEPENDS mux_fixture)
+ananta_test(mux-role-notices PURE SOURCES hosts/test_role_notices.c DEPENDS mux_fixture)
 ananta_test(mux-pipeline PURE SOURCES path/test_pipeline.c DEPENDS mux_fixture)
 ananta_test(mux-pipeline6 PURE SOURCES path/test_pipeline6.c DEPENDS mux_fixture)
 ananta_test(mux-encap-sources PURE SOURCES path/test_encap_sources.c DEPENDS mux_fixture)

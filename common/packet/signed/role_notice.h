@@ -1,0 +1,78 @@
+// A role notice tells an agent how a mux uses one of its backends (docs/internals/passive-backends.md).
+// It travels as a small path probe (path_probe.h), and needs no answer:
+//
+//   next    the VIP
+//   stamp   the DIP's tag (32 bits) | the mux's monotonic clock in ms (32)
+//   cookie  ROLE_NOTICE_COOKIE
+//   flags   the endpoint's port (16) | its protocol (8) | the role (4) | the flags of a probe, all 0 (4)
+//
+// An agent of 0.5.0 answers it like any probe. The mux ignores that answer, because the cookie names no path.
+#pragma once
+
+#include "common/base/hash.h"
+#include "common/packet/addr_handles.h"
+#include "common/packet/signed/path_probe.h"
+
+#define ROLE_NOTICE_COOKIE 0x00ffffffu
+#define ROLE_NOTICE_REPEAT_US 400000u
+
+// The numbers are on the wire. Agents ignore those that they do not know.
+enum backend_role {
+	BACKEND_ROLE_NONE,
+	BACKEND_ROLE_SERVING, // the mux gives it new connections
+	BACKEND_ROLE_UNUSED, // the mux gives them to others, or refuses them
+	BACKEND_ROLE_STANDBY, // the datagrams of its clients go elsewhere, too
+	BACKEND_ROLE_REPLACED, // another server holds the VIP, and not only during a restart
+	BACKEND_ROLES,
+};
+
+// A DIP's part in an endpoint. It has no padding.
+struct role_subject {
+	struct pin_addr vip;
+	uint32_t dip_tag;
+	uint16_t port;
+	uint16_t protocol;
+};
+
+struct role_notice {
+	struct role_subject subject;
+	uint32_t stamp_ms;
+	uint32_t role; // enum backend_role
+};
+
+// An authentic notice on its way to an agent's control thread. One without a role only shows that its mux runs.
+struct heard_notice {
+	struct role_notice notice;
+	uint32_t mux_tag; // role_notice_tag of its sender
+	bool is_from_own_mux;
+};
+
+// It only has to tell one host's DIPs in one endpoint apart. DIPs of one /96 never share a tag.
+static inline uint32_t role_notice_tag(const uint8_t dip[IP6_ADDR_BYTES])
+{
+	return (uint32_t)hash_mix64(hash_mix64(load64(dip)) ^ load32(dip + 8)) ^ load32(dip + 12);
+}
+
+// Leaves the key, the cluster and the sender to the caller.
+static inline struct path_probe role_notice_to_probe(const struct role_notice *n)
+{
+	return (struct path_probe){
+		.kind = PATH_PROBE,
+		.next = n->subject.vip,
+		.stamp_us = (uint64_t)n->subject.dip_tag << 32 | n->stamp_ms,
+		.cookie = ROLE_NOTICE_COOKIE,
+		.flags = (uint32_t)n->subject.port << 16 | (uint32_t)n->subject.protocol << 8 | n->role << 4,
+	};
+}
+
+static inline struct role_notice role_notice_of_probe(const struct path_probe *p)
+{
+	return (struct role_notice){
+		.subject = { .vip = p->next,
+		             .dip_tag = (uint32_t)(p->stamp_us >> 32),
+		             .port = (uint16_t)(p->flags >> 16),
+		             .protocol = (uint8_t)(p->flags >> 8) },
+		.stamp_ms = (uint32_t)p->stamp_us,
+		.role = p->flags >> 4 & 0xf,
+	};
+}
