@@ -543,6 +543,7 @@ static int watch_hosts(struct control *c, struct error *err)
 	const bool is_on = c->parts.config->probes_hosts;
 	const bool pings_vips = c->parts.config->probes_vips && c->parts.config->routing != ROUTING_NONE;
 	const struct path_prober_parts parts = { .workers = c->parts.workers,
+		                                     .updater = &c->updater,
 		                                     .troubles = &c->troubles,
 		                                     .has_ip4 = is_on && node_config_address(node, false) != NULL,
 		                                     .has_ip6 = is_on && node_config_address(node, true) != NULL,
