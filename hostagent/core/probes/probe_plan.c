@@ -190,6 +190,12 @@ static int compare_endpoints(const void *a, const void *b)
 	return order != 0 ? order : (int)x->port - y->port;
 }
 
+bool probes_is_unhealthy(const struct probes *p, const struct probe_endpoint *key)
+{
+	const struct probe_endpoint *e = sorted_lookup(key, p->endpoints, p->n_endpoints, sizeof *e, compare_endpoints);
+	return e != NULL && p->targets[e->target].health.verdict == PROBE_UNHEALTHY;
+}
+
 static void keep_endpoint(const struct probes *p, struct probe_endpoint *e)
 {
 	const struct probe_endpoint *old =

@@ -117,6 +117,9 @@ const struct probe_endpoint *probes_next_word(struct probes *p);
 // When this backend's probe has last failed; 0: never. O(n).
 struct mono_time probes_last_failure(const struct probes *p, const struct traffic_key *key);
 
+// By DIP, VIP, protocol and port. False for an endpoint without a probe.
+bool probes_is_unhealthy(const struct probes *p, const struct probe_endpoint *key);
+
 // Gauges: probes that are due and have not begun; DIPs for which some probe fails.
 uint32_t probes_n_waiting(const struct probes *p, struct mono_time now);
 uint32_t probes_n_unhealthy_dips(const struct probes *p);
