@@ -45,6 +45,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/commit/commit.c
   core/path/commit/follow.c
   core/path/conntrack/datagrams.c
+  core/path/conntrack/failover.c
   core/path/conntrack/flows.c
   core/path/conntrack/idle_resets.c
   core/path/conntrack/metering.c
@@ -83,6 +84,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/moves/move_wire.c
   core/path/moves/moves.c
   core/path/network/port.c
+  core/path/network/self_source.c
   core/path/outbound.c
   core/path/output/count.c
   core/path/output/egress.c
@@ -108,6 +110,7 @@ ananta_pure_library(agent_core SOURCES
   core/services/bans.c
   core/services/client_flows.c
   core/services/ejections.c
+  core/services/modes.c
   core/shards/flow_sort.c
   core/snat/hold_queue.c
   core/snat/lease_set.c
@@ -167,6 +170,7 @@ ananta_library(agent_io SOURCES
   io/config.c
   io/control.c
   io/control_alarms.c
+  io/control_modes.c
   io/control_saved.c
   io/control_status.c
   io/flow_file.c

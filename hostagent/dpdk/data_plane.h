@@ -24,6 +24,7 @@
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
+#include "hostagent/core/services/passive.h"
 #include "hostagent/core/snat/snat.h"
 
 struct data_plane;
@@ -171,6 +172,9 @@ struct agent;
 
 // The shard's worker calls `work` between two turns, while this thread waits. False: it did not come to it.
 bool data_plane_run(struct data_plane *dp, uint32_t shard, void (*work)(struct agent *a, void *arg), void *arg);
+
+// Takes the table, and returns when the workers and the flow cache follow it.
+void data_plane_set_passive(struct data_plane *dp, struct passive_table table);
 
 uint32_t data_plane_flow_capacity(const struct data_plane *dp); // of one shard
 

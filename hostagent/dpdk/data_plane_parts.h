@@ -15,6 +15,7 @@ struct data_plane {
 	struct agent_config *config; // in use, owned
 	struct view *view; // likewise
 	uint64_t generation;
+	struct passive_table passive; // the workers borrow it
 	bool has_room6; // the flow tables have memory for the addresses of IPv6
 	bool is_growth_stuck; // as was logged
 	uint32_t n_running;

@@ -1,6 +1,7 @@
 // The calls of data_plane.h that read the workers' state, or ask them.
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "hostagent/core/path/cache/agent_punts.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/dpdk/data_plane_parts.h"
@@ -290,6 +291,21 @@ void data_plane_review_cache(struct data_plane *dp)
 		return;
 	while (!data_plane_run(dp, HOST_SHARD, review_cache, NULL))
 		continue; // a worker that hangs is the watchdog's finding
+}
+
+static void use_passive(struct agent *a, void *arg)
+{
+	agent_use_passive(a, arg);
+}
+
+void data_plane_set_passive(struct data_plane *dp, struct passive_table table)
+{
+	for (uint32_t i = 0; i < dp->n_shards; i++)
+		while (!data_plane_run(dp, i, use_passive, &table))
+			continue; // a worker that hangs is the watchdog's finding
+	memory_free(dp->passive.items);
+	dp->passive = table;
+	data_plane_review_cache(dp);
 }
 
 uint32_t data_plane_flow_capacity(const struct data_plane *dp)

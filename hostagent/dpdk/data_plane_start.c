@@ -381,6 +381,7 @@ void data_plane_stop(struct data_plane *dp)
 	free(dp->view);
 	dpdk_rcu_fini(&dp->rcu);
 	agent_config_destroy(dp->config);
+	memory_free(dp->passive.items);
 	if (dp->eal.pool != NULL)
 		dpdk_eal_stop(&dp->eal);
 	memory_free(dp);

@@ -12,6 +12,7 @@
 #include "common/packet/bgp_book.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
 #include "hostagent/dpdk/exchange.h"
@@ -288,6 +289,9 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 		look_for_own_mac(l, mbufs, n, port);
 	if (l->agent.cache != NULL && port == l->agent.config->machine_port)
 		show_cache(l, mbufs, n, CACHE_REPLY);
+	if (self_source_is_used(&l->agent, port))
+		for (uint16_t i = 0; i < n; i++)
+			self_source_from_machine(&l->agent, rte_pktmbuf_mtod(mbufs[i], uint8_t *), mbufs[i]->data_len);
 	l->sender = (uint16_t)(1 + port);
 	loop_submit_from_vm(l, mbufs, n, port);
 	loop_send_all(l);
@@ -414,6 +418,8 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	if (l->agent.cache != NULL)
 		update_cache(l);
 	loop_tend(l, now);
+	if (__builtin_expect(l->agent.idle_resets.n > 0, 0))
+		loop_send_resets(l);
 	loop_submit_ready(l);
 	n += agent_renew_pins(&l->agent);
 	loop_send_pins(l);

@@ -58,8 +58,11 @@ void loop_free_orphans(struct loop *l, bool is_all);
 
 // ---- loop_tend.c ----
 
+#define LOOP_POLL_US 10000 // next hops and flow expiry, while packets come
+
 uint32_t loop_take_orders(struct loop *l);
 void loop_send_reports(struct loop *l);
 void loop_relay(struct loop *l, const struct agent_packet *p); // sends the copies of a frame with AGENT_RELAY
+void loop_send_resets(struct loop *l); // the queries and RSTs of idle and aborted connections
 void loop_send_pins(struct loop *l);
 void loop_tend(struct loop *l, struct mono_time now);

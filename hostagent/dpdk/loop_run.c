@@ -3,7 +3,7 @@
 #include "common/io/clock.h"
 #include "common/io/watchdog_counter.h"
 #include "hostagent/core/path/cache/news.h"
-#include "hostagent/dpdk/loop.h"
+#include "hostagent/dpdk/loop_parts.h"
 
 struct mono_time loop_now(void)
 {
@@ -25,6 +25,8 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 	const struct shaper *shaper = &l->agent.shaper;
 	if (shaper->n > 0)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
+	if (failover_is_busy(&l->agent))
+		return LOOP_POLL_US;
 	if (l->agent.cache != NULL && news_may_come(&l->agent)) // news wakes nobody
 		return RTE_MAX(1u, news_due_in_us(&l->agent));
 	const bool is_idle = l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;

@@ -6,6 +6,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/packet/bgp_book.h"
+#include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
 
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n)
@@ -122,6 +123,9 @@ static void send_vm(struct loop *l, uint16_t number)
 	}
 	if (loop_is_member(l, number))
 		b->n = loop_swap_to_member(l, b->frames, b->n, number);
+	if (self_source_is_used(&l->agent, number))
+		for (uint16_t i = 0; i < b->n; i++)
+			self_source_to_machine(&l->agent, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
 	if (port->wants_large)
 		b->n = large_frames_merge(b->frames, b->n);
 	counter_add(&l->vms[number].tx_packets, send_frames(l, b, port));

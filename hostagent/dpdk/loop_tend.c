@@ -7,7 +7,6 @@
 #include "hostagent/dpdk/exchange.h"
 #include "hostagent/dpdk/host_state.h"
 
-#define TEND_US 10000 // next hops and flow expiry, while packets come
 #define MACS_US 1000000 // between questions for a VM's MAC
 #define ORDERS_BURST 64
 #define ORDERS_TURN 1024 // orders carried out in a turn: some 100 us
@@ -115,12 +114,11 @@ void loop_relay(struct loop *l, const struct agent_packet *p)
 			counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
 }
 
-// Both ends of connections that were silent for too long.
-static void send_idle_frames(struct loop *l)
+void loop_send_resets(struct loop *l)
 {
 	uint8_t frame[AGENT_FRAME_BYTES_MAX];
 	struct agent_packet p;
-	for (uint32_t i = 0; i < AGENT_BURST && agent_next_idle_frame(&l->agent, frame, &p); i++) {
+	for (uint32_t i = 0; i < IDLE_WORDS_MAX && agent_next_idle_frame(&l->agent, frame, &p); i++) {
 		if (!write_own(l, &p))
 			break; // the flow is forgotten all the same
 	}
@@ -189,14 +187,13 @@ static void tend_host(struct loop *l, struct mono_time now)
 void loop_tend(struct loop *l, struct mono_time now)
 {
 	uint64_t elapsed_us = mono_elapsed_us(l->tended, now);
-	if (elapsed_us < TEND_US)
+	if (elapsed_us < LOOP_POLL_US)
 		return;
 	l->tended = now;
 	if (loop_serves_host(l))
 		tend_host(l, now);
 	advertise(l);
 	agent_expire_flows(&l->agent, now, elapsed_us);
-	send_idle_frames(l);
 	agent_expire_fragments(&l->agent, now);
 	loop_submit_fragments(l);
 	agent_snat_tend(&l->agent, now, elapsed_us);

@@ -96,6 +96,8 @@ static int use_store(struct control *c, const struct config_change *change)
 	walls_add_gateways(config->walls, c->config->node.gateways, c->config->node.n_gateways);
 	if (has_vms || probes_are_concerned(&c->store, c->config->node.name, change))
 		code = prober_configure(c->prober, &c->store);
+	if (code == 0 && (has_vms || modes_are_concerned(&c->store, change)))
+		code = control_configure_modes(c);
 	if (code == 0)
 		code = steered_follow(c->shared, &c->store, config, change, has_vms);
 	if (code == 0 && has_vms)
@@ -137,6 +139,8 @@ static void on_reports(uv_poll_t *poll, int status, int events)
 	struct control *c = poll->data;
 	uint64_t n_returned = c->snat.counters.snat_leases_returned;
 	snat_control_on_reports(&c->snat, uv_now(c->loop));
+	if (c->has_new_notices)
+		control_update_modes(c);
 	if (c->snat.counters.snat_leases_returned != n_returned)
 		control_save(c);
 }
@@ -354,6 +358,7 @@ static void on_tend(uv_timer_t *timer)
 	tend_traffic(c);
 	tend_attachments(c);
 	vm_runs_tend(&c->runs);
+	control_update_modes(c);
 	if (c->snat.orders.n > 0) { // a VM's packets come after its leases
 		uv_timer_start(timer, on_tend, ORDERS_MS, 0);
 		return;
@@ -771,6 +776,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	                                                 .handles = handles,
 	                                                 .send = send_to_leader,
 	                                                 .on_shortage = on_shortage,
+	                                                 .on_role_notice = control_on_role_notice,
 	                                                 .user = c },
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);
@@ -845,6 +851,7 @@ static void on_handle_closed(uv_handle_t *handle)
 		return;
 	agent_config_destroy(c->spare);
 	vm_runs_fini(&c->runs);
+	modes_fini(&c->modes);
 	store_fini(&c->store);
 	snat_image_fini(&c->saved_leases);
 	snat_control_fini(&c->snat);

@@ -13,6 +13,7 @@
 #include "common/model/objects/store.h"
 #include "hostagent/core/handle_sweeper.h"
 #include "hostagent/core/services/ejections.h"
+#include "hostagent/core/services/modes.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/announcer.h"
 #include "hostagent/io/attach_guard.h"
@@ -58,6 +59,8 @@ struct control {
 	struct prober *prober;
 	struct ejections ejections;
 	struct traffic_control traffic;
+	struct modes modes;
+	bool has_new_notices;
 	struct saved_file for_restart;
 	struct saved_file for_boot;
 	struct snat_image saved_leases; // as they were loaded, until the first update
@@ -108,6 +111,17 @@ void control_update_prober(struct control *c, bool is_settled);
 
 // Raises and clears the alarms about the certificate, addresses, interfaces, workers and the flow table.
 void control_update_alarms(struct control *c);
+
+// ---- control_modes.c ----
+
+// Call it before the workers get the store's configuration. ERR_NO_MEMORY.
+NODISCARD int control_configure_modes(struct control *c);
+
+// user is the struct control.
+void control_on_role_notice(const struct heard_notice *heard, void *user);
+
+// Gives the workers the backends' modes if they have changed. Call it after notices, and every second.
+void control_update_modes(struct control *c);
 
 // ---- control_saved.c ----
 

@@ -44,6 +44,7 @@ struct snat_control_config {
 	// Sends a message to the leader; may fail while there is none.
 	int (*send)(const struct message *m, void *user);
 	void (*on_shortage)(const char *dip, const char *cause, void *user); // optional; no cause: it is over
+	void (*on_role_notice)(const struct heard_notice *heard, void *user);
 	void *user;
 };
 

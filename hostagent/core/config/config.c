@@ -224,7 +224,7 @@ static void set_walls(struct config_build *b)
 
 static int allocate(struct agent_config *c, const struct store *store)
 {
-	struct addr_map *maps[] = { &c->local_dips, &c->snat_dips, &c->fastpath_vips, &c->move_ways };
+	struct addr_map *maps[] = { &c->local_dips, &c->snat_dips, &c->fastpath_vips, &c->vip_options, &c->move_ways };
 	const uint32_t n_dips = c->own.n;
 	int code = 0;
 	c->ports = memory_array(c->n_ports, sizeof *c->ports);
@@ -423,6 +423,7 @@ void agent_config_destroy(struct agent_config *c)
 		                    c->local_dips.slots,
 		                    c->snat_dips.slots,
 		                    c->fastpath_vips.slots,
+		                    c->vip_options.slots,
 		                    c->local_vias.slots,
 		                    c->grounds.slots };
 	for (uint32_t i = 0; i < c->n_networks; i++)

@@ -364,6 +364,7 @@ struct agent_config {
 	// By family and first byte: may an address lie in network_prefixes, or in a subnet of `networks`? False is certain.
 	// It is also true of martians, so that the burst path asks once for both.
 	bool is_unusual[2][256];
+	struct addr_map vip_options; // VIP -> enum vip_option, if it has any
 	// agent_config_place fills these (placement.h). They are all 0 with one shard.
 	uint8_t shard_of_port[AGENT_PORTS_MAX];
 	uint8_t shard_of_block[2][(UINT16_MAX + 1) / AGENT_BLOCK_UNIT]; // by family, and port of the outside address
@@ -573,6 +574,17 @@ bool agent_config_is_inside(const struct agent_config *c, be32 addr);
 
 // The same of an IPv6 address, 16 bytes, and of its handle (0: it has none).
 bool agent_config_is_inside6(const struct agent_config *c, const uint8_t *addr, struct addr_ref handle);
+
+enum vip_option {
+	VIP_RESETS_STRAYS = 1, // it stays at its holder, and closes connections on failover
+	VIP_IS_SELF_SOURCE = 2, // path/network/self_source.h
+};
+
+static inline bool agent_config_vip_has(const struct agent_config *c, struct addr_ref vip, enum vip_option option)
+{
+	const struct addr_slot *slot = addr_map_lookup(&c->vip_options, vip);
+	return slot != NULL && (slot->value & option) != 0;
+}
 
 // May connections of this VIP, which a DIP here serves or is SNATed with, leave the muxes?
 static inline bool agent_config_has_fastpath(const struct agent_config *c, struct addr_ref vip)

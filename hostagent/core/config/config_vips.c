@@ -188,6 +188,22 @@ static void count_idle(struct config_build *b, const struct vip_config *vip, int
 
 // ---- all of it ----
 
+// With SNAT, the VIP's ports belong to real clients.
+static void count_options(struct config_build *b, const struct vip_config *vip, int by)
+{
+	uint16_t options = 0;
+	if (vip->stays_at_holder && vip->closes_on_failover)
+		options |= VIP_RESETS_STRAYS;
+	if (vip->calls_itself_as_vip && vip->n_snat_dips == 0)
+		options |= VIP_IS_SELF_SOURCE;
+	if (options == 0)
+		return;
+	if (by > 0)
+		config_map_insert(b, &b->config->vip_options, config_handle(b, &vip->vip), options);
+	else
+		config_map_remove(&b->config->vip_options, config_handle(b, &vip->vip));
+}
+
 void config_count_vip(struct config_build *b, const struct vip_config *vip, const struct vip_history *history, int by)
 {
 	if (by > 0)
@@ -207,6 +223,7 @@ void config_count_vip(struct config_build *b, const struct vip_config *vip, cons
 	if (vip->stays_at_holder)
 		b->config->holder_digest ^= (uint32_t)hash_bytes(&vip->vip, sizeof vip->vip, 0);
 	count_idle(b, vip, by);
+	count_options(b, vip, by);
 	config_count_fastpath(b, vip, by);
 	config_count_whole(b, vip, by);
 	config_count_grounds(b, vip, history, by);

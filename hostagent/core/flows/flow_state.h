@@ -79,9 +79,9 @@ enum flow_state {
 	FLOW_ANSWERED, // ... and its answer
 	FLOW_QUERY_AGAIN, // ... and a second question of the same socket, answered or not
 	FLOW_UDP_DOUBTED, // the VM used to answer: does it still?
-	FLOW_UDP_LOST, // as far as is known, nobody answers there
+	FLOW_UDP_LOST, // as far as is known, nobody answers there, or a passive backend may not
 	FLOW_PINGED, // an echo request to a DIP with walls, and the VM's replies
-	FLOW_FORBIDDEN, // TCP without translation that the walls allow no longer
+	FLOW_FORBIDDEN, // TCP that the walls allow no longer. If it is translated, a failover has closed it
 	FLOW_STATE_COUNT // the numbers are in saved tables: new ones go to the end
 };
 

@@ -565,6 +565,12 @@ static inline bool flow_entry_is_forbidden(const struct flow_entry *e)
 	       addr_ref_equal(e->vip, e->dip);
 }
 
+// Is it a connection that a failover has closed, and whose backend may still have it (path/conntrack/failover.h)?
+static inline bool flow_entry_is_aborted(const struct flow_entry *e)
+{
+	return flow_entry_state(e) == FLOW_FORBIDDEN && !addr_ref_equal(e->vip, e->dip);
+}
+
 // The state of a flow that is not of SNAT; of one that is, none of enum flow_state.
 static inline uint32_t flow_entry_served_state(const struct flow_entry *e)
 {

@@ -8,6 +8,7 @@
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
+#include "hostagent/core/path/local/mux_probe.h"
 #include "hostagent/core/path/lookup/lookup.h"
 #include "hostagent/core/path/output/egress.h"
 #include "hostagent/core/path/scalar/pipeline.h"
@@ -92,6 +93,7 @@ void agent_expire_flows(struct agent *a, struct mono_time now, uint64_t elapsed_
 	uint64_t budget = (uint64_t)a->flows.high_water * elapsed_us / FLOW_SWEEP_US + 1;
 	flow_table_set_now(&a->flows, now);
 	agent_flows_go_on_ending(a, FLOWS_END_BUDGET);
+	failover_poll(a, elapsed_us);
 	unanswered_go_on(a, UNANSWERED_BUDGET);
 	unanswered_look(a, (uint32_t)budget);
 	metering_tend(a, elapsed_us);
@@ -167,6 +169,8 @@ void agent_snat_order(struct agent *a, const struct snat_order *order)
 
 bool agent_snat_next_report(struct agent *a, struct snat_report *ret_report)
 {
+	if (mux_probe_next_report(a, ret_report))
+		return true;
 	return snat_next_report(a->snat, ret_report);
 }
 

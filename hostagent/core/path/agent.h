@@ -46,6 +46,7 @@
 #pragma once
 
 #include "hostagent/core/path/conntrack/datagrams.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/fastpath/fastpath.h"

@@ -44,6 +44,7 @@
 #include "common/base/mono.h"
 #include "common/model/ip_addr.h"
 #include "common/packet/addr_ref.h"
+#include "common/packet/signed/role_notice.h"
 
 #define SNAT_HOLD_US 3000000u // how long the edge holds a packet
 #define SNAT_HOLD_PACKETS 1024 // and how many of a DIP: a burst of connections that finds no port
@@ -96,6 +97,7 @@ enum snat_report_kind {
 	SNAT_REPORT_RETURNED, // this lease is not used any more: give it back
 	SNAT_REPORT_EXHAUSTED, // a connection of dip to remote:remote_port found no port (at most one a second and DIP)
 	SNAT_REPORT_NEAR_LIMIT, // dip has leased 80 % of what it may: n_ports of n_wanted
+	SNAT_REPORT_ROLE, // not of SNAT: a mux's notice
 };
 
 struct snat_report {
@@ -111,6 +113,7 @@ struct snat_report {
 	uint32_t epoch;
 	uint64_t seq;
 	enum error_code code; // of SNAT_REPORT_EXHAUSTED: what the last answer said; 0: the limit of the configuration
+	struct heard_notice heard; // of SNAT_REPORT_ROLE
 };
 
 struct snat;

@@ -311,6 +311,23 @@ static void begin_step_at(json_t *steps, const struct dip_info *dip)
 		begin_step(steps, "vm", dip != NULL ? dip->vm : NULL);
 }
 
+// The sender is a backend of the endpoint that it calls.
+static void say_own_call(json_t *steps, const struct explain_trace *t)
+{
+	if (t->vip == NULL)
+		return;
+	const struct endpoint *e = vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
+	if (e == NULL || endpoint_lookup_dip(e, &t->query.src) == NULL)
+		return;
+	const bool is_server = dip_info_is_machine(store_lookup_dip(t->state, &t->query.src));
+	const char *client = "the VIP as the client";
+	if (is_server && t->vip->n_snat_dips > 0)
+		client = "a link-local client";
+	else if (is_server && !e->as_is && !t->vip->calls_itself_as_vip)
+		client = "a link-local client; `anantactl vip set --self-source vip` shows it the VIP instead";
+	say(steps, "itself", "the sender serves %s, too: if it gets its own connection, it sees %s", e->name, client);
+}
+
 static void say_vm(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
 	char place[IP_ENDPOINT_TEXT_BYTES];
@@ -327,6 +344,8 @@ static void say_vm(json_t *steps, const struct explain_trace *t, const struct ex
 	else
 		say(steps, "VM", "%s gets it at %s, interface %s%s", dip != NULL ? dip->vm : "the VM", place, a->interface,
 		    port);
+	if (dip_info_is_machine(dip))
+		say_own_call(steps, t);
 	say_health(steps, t, &a->dip);
 	if (a->back == EXPLAIN_SENT || a->back == EXPLAIN_DELIVERED) {
 		say(steps, "back", "replies leave the host as %s and bypass the muxes",
@@ -482,11 +501,8 @@ static void say_onward(json_t *steps, const struct explain_trace *t, const struc
 		begin_step(steps, "router", NULL);
 		conclude(steps, "passed", "the network routes the packet to %s", ip_addr_format(&t->query.dst, addr));
 	}
-	const struct endpoint *e =
-		t->vip == NULL ? NULL : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
-	if (!is_translated(t, a) && e != NULL && endpoint_lookup_dip(e, &t->query.src) != NULL)
-		say(steps, "itself", "the sender serves %s, too: if it gets its own connection, it sees the VIP as the client",
-		    e->name);
+	if (!is_translated(t, a))
+		say_own_call(steps, t);
 	if (!t->has_mux && t->err.code == 0)
 		say(steps, "back", "replies reach %s without passing a mux",
 		    ip_addr_format(is_translated(t, a) ? &a->vip : &t->query.src, addr));

@@ -56,6 +56,16 @@ static uint32_t count_dips(const struct check *c)
 	return n;
 }
 
+static bool has_failed_own_call(const struct check *c)
+{
+	if (c->config == NULL || c->config->calls_itself_as_vip || c->config->n_snat_dips > 0)
+		return false;
+	for (const struct check_connection *k = c->connections; k < c->connections + c->n; k++)
+		if (k->outcome != CHECK_CONNECTED && k->is_server && ip_addr_equal(&k->dip, &c->local))
+			return true;
+	return false;
+}
+
 static json_t *make_notes(const struct check *c, const struct check_verdict *v)
 {
 	char text[IP_ADDR_TEXT_BYTES];
@@ -78,6 +88,9 @@ static json_t *make_notes(const struct check *c, const struct check_verdict *v)
 	if (e != NULL && n_dips > 0 && n_dips < e->n_dips)
 		json_array_append_new(notes,
 		                      json_sprintf("the connections tested %u of the endpoint's %u DIPs", n_dips, e->n_dips));
+	if (has_failed_own_call(c))
+		json_array_append_new(notes, json_string("this server sees its own calls from a link-local address. If it "
+		                                         "admits only its subnet, use `anantactl vip set --self-source vip`"));
 	if (c->has_limit_drops && v->n_succeeded == c->n)
 		json_array_append_new(notes, json_string("the VIP's limits dropped packets during the check"));
 	return notes;

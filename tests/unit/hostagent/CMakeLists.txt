@@ -50,6 +50,8 @@ ananta_test(agent-snat-demand PURE SOURCES snat/test_snat_demand.c DEPENDS agent
 ananta_test(agent-look-ups PURE SOURCES snat/test_look_ups.c DEPENDS agent_fixture)
 ananta_test(agent-unanswered PURE SOURCES path/test_unanswered.c DEPENDS agent_fixture)
 ananta_test(agent-snat-paths PURE SOURCES path/test_snat_paths.c DEPENDS agent_fixture)
+ananta_test(agent-failover PURE SOURCES path/test_failover.c DEPENDS agent_fixture)
+ananta_test(agent-modes PURE SOURCES test_modes.c DEPENDS agent_fixture)
 ananta_test(agent-snat-model PURE SOURCES snat/test_snat_model.c DEPENDS agent_fixture)
 ananta_test(agent-dhcp PURE SOURCES services/test_dhcp.c DEPENDS agent_fixture)
 ananta_test(agent-services PURE SOURCES services/test_services.c DEPENDS agent_fixture)

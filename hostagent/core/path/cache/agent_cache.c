@@ -14,7 +14,7 @@ static enum punt_reason decide(void *user, struct cache_trial *t)
 	    egress_is_limited(a, &(struct agent_packet){ .port = a->config->machine_port }, 1))
 		return PUNT_RATE_LIMIT;
 	if (t->entry.key.action == CACHE_SERVE)
-		return services_decide(a, t) ? PUNT_NONE : PUNT_NO_ENDPOINT;
+		return services_decide(a, t);
 	return special_flows_decide(a, t);
 }
 

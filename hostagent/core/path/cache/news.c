@@ -3,6 +3,7 @@
 #include "common/cache/punt_counts.h"
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/packet/keys.h"
 
 #define AGE_MAX_US 1000000u // an older event counts as so old, or its handshake would time out before its answer
@@ -107,6 +108,8 @@ static void apply_event(struct agent *a, const struct news *n, struct flow_entry
 // Each event has its own time, so that a handshake takes as long as it did.
 static void apply_events(struct agent *a, const struct news *n, struct flow_entry *flow, bool has_just_opened)
 {
+	if (failover_is_muted(a, flow)) // a reply from before that must not revive it
+		return;
 	const struct mono_time now = a->now;
 	for (enum record_event event = EVENT_ASKED; n->reading.events != 0 && event < EVENT_NONE; event++) {
 		if (!has_event(n, event))

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/cache/services.h"
 
 #include "hostagent/core/flows/delivered.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
 #include "hostagent/core/path/conntrack/review.h"
@@ -135,19 +136,21 @@ bool services_find_translation(const struct agent *a, struct cache_entry *e, str
 	return true;
 }
 
-bool services_decide(const struct agent *a, struct cache_trial *t)
+enum punt_reason services_decide(const struct agent *a, struct cache_trial *t)
 {
 	struct cache_entry *e = &t->entry;
 	struct flow_tuple flow;
 	if (!services_find_translation(a, e, &flow))
-		return false;
+		return PUNT_NO_ENDPOINT;
+	if (failover_stops(a, &flow))
+		return PUNT_FLOW_STATE;
 	e->mtu = services_machine_mtu(a);
 	e->reply_mtu = a->uplink_mtu;
 	e->mss = rewrite_mss(a, a->config->machine_port, flow.dip);
 	e->may_open = !agent_flows_were_refused(a) && !may_have_earlier_flows(a, t, &flow) &&
 	              walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
 	t->is_volatile = !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
-	return true;
+	return PUNT_NONE;
 }
 
 static void keep_prefixes(struct cache_kept kept[2], const struct agent_prefixes *p)

@@ -14,7 +14,7 @@
 #include "hostagent/core/path/state/state.h"
 
 // The trial of a CACHE_SERVE entry.
-bool services_decide(const struct agent *a, struct cache_trial *t);
+enum punt_reason services_decide(const struct agent *a, struct cache_trial *t);
 
 // Its first step, which fills in the entry's address and ports. The flow has no client. False: there is no endpoint.
 bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow);

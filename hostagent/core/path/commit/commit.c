@@ -2,6 +2,7 @@
 
 #include "hostagent/core/path/commit/follow.h"
 #include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 #include "hostagent/core/path/conntrack/review.h"
@@ -134,6 +135,7 @@ void commit(struct agent *a, const struct agent_packet *io, struct decision *d)
 	case OP_REFUSED: on_refused(a, flow_to_change(a, d->flow)); break;
 	case OP_REJECTED: metering_on_response(a, d->flow, TRAFFIC_REFUSED); break;
 	case OP_IDLE_RESET: on_idle_answer(a, p, flow_to_change(a, d->flow)); break;
+	case OP_ABORTED: failover_on_segment(a, p, flow_to_change(a, d->flow)); break;
 	case OP_OPEN:
 	case OP_TRY_OPEN: open_flow(a, io, d); return;
 	case OP_OPEN_SNAT: (void)commit_open(a, io, d, true); break;

@@ -2,17 +2,15 @@
 
 #include "hostagent/core/path/fastpath/fastpath.h"
 
-static bool push(struct idle_resets *r, const struct idle_word *word)
+bool idle_resets_queue(struct agent *a, const struct flow_entry *e, enum idle_word_kind kind, be32 seq)
 {
+	struct idle_resets *r = &a->idle_resets;
 	if (r->n == IDLE_WORDS_MAX)
 		return false;
-	r->words[(r->first + r->n++) % IDLE_WORDS_MAX] = *word;
+	r->words[(r->first + r->n++) % IDLE_WORDS_MAX] = (struct idle_word){
+		.entry_idx = (uint32_t)(e - a->flows.entries), .check = e->check, .seq = seq, .kind = (uint8_t)kind
+	};
 	return true;
-}
-
-static struct idle_word word_about(const struct agent *a, const struct flow_entry *e)
-{
-	return (struct idle_word){ .entry_idx = (uint32_t)(e - a->flows.entries), .check = e->check };
 }
 
 static uint16_t open_port_of(const struct agent *a, struct addr_ref dip)
@@ -27,9 +25,7 @@ bool idle_resets_ask(struct agent *a, struct flow_entry *e)
 	    !flow_idles_want_reset(&a->config->idles, e->vip) || open_port_of(a, e->dip) == AGENT_NO_PORT)
 		return false;
 	(void)fastpath_unpack(a, e);
-	struct idle_word word = word_about(a, e);
-	word.is_question = true;
-	if (!push(&a->idle_resets, &word))
+	if (!idle_resets_queue(a, e, WORD_QUERY_VM, 0))
 		return true;
 	e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_ASKED); // neither is evictable
 	flow_entry_see(&a->flows, e);
@@ -38,9 +34,8 @@ bool idle_resets_ask(struct agent *a, struct flow_entry *e)
 
 void idle_resets_on_answer(struct agent *a, const struct packet *p, const struct flow_entry *e)
 {
-	struct idle_word word = word_about(a, e);
-	word.seq = packet_tcp(p)->seq;
-	(void)push(&a->idle_resets, &word); // no room: the remote learns it from the VM, when it speaks again
+	// Without room, the remote gets its RST from the VM when it sends again.
+	(void)idle_resets_queue(a, e, WORD_RESET_REMOTE, packet_tcp(p)->seq);
 	counter_add(&a->counters.idle_resets, 1);
 }
 
@@ -52,7 +47,8 @@ const struct flow_entry *idle_resets_next(struct agent *a, struct idle_word *ret
 		r->first = (r->first + 1) % IDLE_WORDS_MAX;
 		r->n--;
 		const struct flow_entry *e = &a->flows.entries[ret_word->entry_idx];
-		if (e->check == ret_word->check && flow_entry_state(e) == (ret_word->is_question ? FLOW_ASKED : FLOW_RESET))
+		const enum flow_state expected = ret_word->kind == WORD_QUERY_VM ? FLOW_ASKED : FLOW_RESET;
+		if (e->check == ret_word->check && (flow_entry_state(e) == expected || flow_entry_is_aborted(e)))
 			return e;
 	}
 	return NULL;

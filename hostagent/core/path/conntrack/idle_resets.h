@@ -16,6 +16,9 @@
 
 #include "hostagent/core/path/packet/addresses.h"
 
+// Queues a frame about an idle flow, or an aborted one (failover.h). False: there is no room.
+bool idle_resets_queue(struct agent *a, const struct flow_entry *e, enum idle_word_kind kind, be32 seq);
+
 // A flow has expired. True: it is to stay, for its VM is asked, or will be.
 bool idle_resets_ask(struct agent *a, struct flow_entry *e);
 

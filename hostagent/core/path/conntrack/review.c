@@ -1,5 +1,6 @@
 #include "hostagent/core/path/conntrack/review.h"
 
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
 
@@ -114,6 +115,8 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	if (!holds(a, g, completed_handover(&a->review)) || crosses_border(a, e, &tuple))
 		return true;
+	if (flow_entry_is_balanced(e) && failover_stops(a, &tuple))
+		return true;
 	const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
 	return meets_walls(a, e) && walls_judge(a->config, &admitted, flow_first_direction(e)) != DROP_NONE;
 }
@@ -121,6 +124,8 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 bool flow_review_allows(const struct agent *a, const struct flow_tuple *t)
 {
 	if (!holds(a, agent_config_ground_of_flow(a->config, t, false), completed_handover(&a->review)))
+		return false;
+	if (failover_stops(a, t))
 		return false;
 	return a->config->walls == NULL || walls_judge(a->config, t, FLOW_INBOUND) == DROP_NONE;
 }
@@ -145,6 +150,7 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	if (a->cache != NULL && tuple.protocol == IP_PROTO_UDP)
 		note_earlier_port(a, &tuple);
+	failover_review(a, e);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
 	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
 	if (a->config->had_routes && flow_review_note_route(a, e)) {

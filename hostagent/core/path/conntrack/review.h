@@ -2,6 +2,7 @@
 //
 //   its ground is gone, or has had a handover (config/grounds.h)  -->  it is removed
 //   the walls forbid it (filter/walls.c)                          -->  it is removed, or remembered as forbidden
+//   its backend is passive (failover.h)                           -->  it is muted or aborted
 //
 // A pass always runs to the end of the table, and another one follows if the configuration has changed meanwhile: frequent changes starve no flow.
 // A flow does not say when it began, so one that begins between a handover and the end of its pass may end, too.

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
 
@@ -47,7 +48,7 @@ static void carry_out(struct agent *a, struct flow_entry *e)
 	const struct unanswered_service *s = find_service(u, e->vip, e->dip, port, protocol);
 	enum flow_state before = flow_entry_state(e);
 	enum flow_state after = s->protocol != 0 && u->n_seen <= s->until ? state_by(s, before) : before;
-	if (after != before)
+	if (after != before && !failover_is_muted(a, e))
 		agent_flow_turn(a, e, after);
 }
 

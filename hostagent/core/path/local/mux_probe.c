@@ -52,6 +52,44 @@ static bool is_direct(const struct packet *p, const struct pin_addr *mux)
 	return pin_addr_equal(&source, mux);
 }
 
+static bool is_own_mux(const struct agent *a, const struct pin_addr *mux)
+{
+	if (pin_addr_is_ip4(mux))
+		return pin_addr_to_ip4(mux) == a->settings.address;
+	return ip6_addr_equal(mux->bytes, a->settings.address6);
+}
+
+// False: there is no room.
+static bool queue_notice(struct agent *a, const struct pin_addr *mux, struct role_notice notice)
+{
+	struct heard_notices *q = &a->notices;
+	if (q->n == HEARD_NOTICES_MAX)
+		return false;
+	q->items[(q->first + q->n++) % HEARD_NOTICES_MAX] =
+		(struct heard_notice){ notice, role_notice_tag(mux->bytes), is_own_mux(a, mux) };
+	return true;
+}
+
+// A mux of 0.5.0 sends no notices, so only its probes show that it runs.
+static void note_own_mux(struct agent *a, const struct pin_addr *mux)
+{
+	if (a->config->holder_digest == 0 || !is_own_mux(a, mux) || mono_is_before(a->now, a->notices.own_mux_due))
+		return;
+	if (queue_notice(a, mux, (struct role_notice){ .role = BACKEND_ROLE_NONE }))
+		a->notices.own_mux_due = mono_add_us(a->now, ROLE_NOTICE_REPEAT_US);
+}
+
+bool mux_probe_next_report(struct agent *a, struct snat_report *ret_report)
+{
+	struct heard_notices *q = &a->notices;
+	if (q->n == 0)
+		return false;
+	*ret_report = (struct snat_report){ .kind = SNAT_REPORT_ROLE, .heard = q->items[q->first] };
+	q->first = (q->first + 1) % HEARD_NOTICES_MAX;
+	q->n--;
+	return true;
+}
+
 void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	const struct packet *p = &io->in;
@@ -72,6 +110,12 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 		decide_hand_over(d, HOST_SHARD, FROM_NETWORK, p->dip, 0);
 		return;
 	}
+	if (probe.cookie == ROLE_NOTICE_COOKIE) {
+		const bool has_room = queue_notice(a, &probe.sender, role_notice_of_probe(&probe));
+		decide_drop(d, has_room ? DROP_NONE : DROP_PATH_PROBE_LIMITED);
+		return;
+	}
+	note_own_mux(a, &probe.sender);
 	if (!token_bucket_take(&a->mux_probe_limit, a->now)) {
 		decide_drop(d, DROP_PATH_PROBE_LIMITED);
 		return;

@@ -22,3 +22,6 @@ static inline bool mux_probe_is_one(const struct packet *p)
 }
 
 void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d);
+
+// The next role notice for the control thread. False: there is none.
+bool mux_probe_next_report(struct agent *a, struct snat_report *ret_report);

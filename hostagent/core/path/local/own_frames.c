@@ -53,9 +53,9 @@ bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_i
 
 // ---- Idle flows ----
 
-// In the remote's name. The numbers are right by chance only.
-static void write_question(const struct agent *a, const struct flow_entry *e, uint8_t *frame, struct agent_packet *io,
-                           struct decision *d)
+// In the remote's name. The numbers of a query are right by chance only.
+static void write_to_vm(const struct agent *a, const struct flow_entry *e, const struct idle_word *word, uint8_t *frame,
+                        struct agent_packet *io, struct decision *d)
 {
 	const struct flow_addrs *addrs = flow_table_addrs(&a->flows, e);
 	struct tcp_header tcp = { .src_port = flow_entry_port_at_vm(e),
@@ -64,6 +64,10 @@ static void write_question(const struct agent *a, const struct flow_entry *e, ui
 		                      .ack = ~e->check,
 		                      .flags = TCP_ACK,
 		                      .window = 0xffff };
+	if (word->kind == WORD_RESET_VM)
+		tcp = (struct tcp_header){
+			.src_port = tcp.src_port, .dst_port = tcp.dst_port, .seq = word->seq, .flags = TCP_RST
+		};
 	bool is_ip6 = flow_entry_is_ip6(e);
 	const struct addr_ref to = flow_entry_addr_at_vm(e);
 	uint32_t n = is_ip6 ? tcp_write_segment6(frame + ETH_BYTES, addrs->remote, agent_addr6(a, to), &tcp)
@@ -103,8 +107,8 @@ bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *re
 	const struct flow_entry *e = idle_resets_next(a, &word);
 	if (e == NULL)
 		return false;
-	if (word.is_question)
-		write_question(a, e, room, ret_io, ret_d);
+	if (word.kind != WORD_RESET_REMOTE)
+		write_to_vm(a, e, &word, room, ret_io, ret_d);
 	else
 		write_reset(a, e, word.seq, room, ret_io, ret_d);
 	return true;

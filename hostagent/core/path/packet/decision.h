@@ -45,6 +45,7 @@ enum flow_op {
 	OP_REFUSED, // the VM has refused a packet of the flow
 	OP_REJECTED, // its firewall has, with another "unreachable" than that of a closed port
 	OP_IDLE_RESET, // the VM has answered the question about an idle flow
+	OP_ABORTED, // the segment belongs to a connection that a failover has closed
 	OP_OPEN, // a flow begins with `tuple` and `state`; without room the packet is dropped
 	OP_TRY_OPEN, // without room the packet goes on
 	OP_OPEN_SNAT, // on a leased port; without one the packet is held or refused

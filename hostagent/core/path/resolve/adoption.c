@@ -1,5 +1,6 @@
 #include "hostagent/core/path/resolve/adoption.h"
 
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/conntrack/owners.h"
 
@@ -30,6 +31,12 @@ static bool is_reachable(const struct agent *a, const struct packet *p, const st
 	return network_allows_destination(a, p, agent_addr_bytes(a, &e->vip));
 }
 
+// A shared machine's kernel sends nothing but replies to the agent.
+static bool is_reply(const struct agent *a, const struct packet *p)
+{
+	return p->port == a->config->machine_port;
+}
+
 // ---- A server without connections speaks first (SIP, games, WireGuard) ----
 //
 // Its flow has been forgotten, or there never was one, and the remote knows the server as VIP:port. From there the packet leaves when the
@@ -54,7 +61,7 @@ static bool is_snat_vip(const struct agent_config *c, const struct agent_endpoin
 }
 
 // Of several VIPs the highest one speaks: whose bucket is here goes before whose bucket was, then the DIP's VIP for SNAT. 0: none of
-// them.
+// them. A passive backend ranks last, and its packet is dropped.
 static uint32_t rank_of(const struct agent *a, const struct packet *p, const struct agent_service *s)
 {
 	const struct flow_tuple tuple = tuple_of_endpoint(p, &s->endpoint);
@@ -62,6 +69,8 @@ static uint32_t rank_of(const struct agent *a, const struct packet *p, const str
 	if (is_to_itself || !answers(s, p) || !is_reachable(a, p, &s->endpoint) || is_known_inbound(a, &tuple))
 		return 0;
 	const enum chain_way way = chain_way_back(a, &tuple);
+	if (failover_mode(a, &tuple) != MODE_ACTIVE)
+		return way != CHAIN_NOT_BACK || is_reply(a, p);
 	return way == CHAIN_NOT_BACK ? 0 : 2 * (uint32_t)way + is_snat_vip(a->config, &s->endpoint);
 }
 
@@ -134,12 +143,6 @@ static bool has_affinity(const struct agent_config *c, const struct flow_tuple *
 	return e != NULL && e->keeps_clients;
 }
 
-// A shared machine's kernel sends nothing but replies to the agent.
-static bool is_reply(const struct agent *a, const struct packet *p)
-{
-	return p->port == a->config->machine_port;
-}
-
 static bool adopt(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_endpoint *e)
 {
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
@@ -147,6 +150,8 @@ static bool adopt(const struct agent *a, const struct packet *p, struct decision
 	d->tuple = tuple_of_endpoint(p, e);
 	if (has_walls && !is_tcp && walls_judge_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
 		return false; // the VM is a client then
+	if (!is_tcp && failover_mode(a, &d->tuple) != MODE_ACTIVE)
+		return decide_drop(d, DROP_BACKEND_PASSIVE);
 	if (!opening_plan(a, d, CLAIM_UNUSED, flow_state_first(p->ip.protocol, FLOW_REPLY, p->ip.tcp_flags),
 	                  is_tcp ? OPENS_ADOPTED : OPENS_BY_SERVICE))
 		return false;

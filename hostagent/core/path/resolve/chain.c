@@ -420,6 +420,9 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 		find_kept_target(a, p, d, owners, ret_target);
 	if (ret_target->endpoint == NULL || !is_adoption(p))
 		return false;
+	// A holder leaves the mark off when no other backend can have the connection.
+	if (p->mark == 0 && agent_config_vip_has(a->config, p->ip.dst, VIP_RESETS_STRAYS))
+		return false;
 	d->notes |= NOTE_STRAY;
 	if (!strays_are_due(&a->strays, p->hash, a->now))
 		return decide_drop(d, DROP_CHAIN_SKEW);

@@ -1,5 +1,6 @@
 // The resolvers of packets on their way to a VM. Their order is at the end of the file.
 #include "common/packet/sctp.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
@@ -86,6 +87,14 @@ static bool may_be_next_connection(const struct agent *a, const struct packet *p
 	       (flow_entry_idle_s(&a->flows, flow) >= CHAIN_ENDED_S || !metering_is_client_end(a, flow, p));
 }
 
+COLD_PATH static bool aborted_flow(const struct packet *p, struct decision *d, uint16_t port)
+{
+	deliver(d, port, OP_ABORTED);
+	if ((p->ip.tcp_flags & TCP_RST) == 0)
+		decide_drop(d, DROP_FAILOVER_CLOSED);
+	return true;
+}
+
 // A known flow goes to its own DIP, whatever the endpoint's DIPs are by now, and whichever of this host's DIPs the mux chose. One whose VM has
 // left this host gives way to whoever serves the endpoint now. The copy of a flow whose VM moves counts as none.
 APART static bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
@@ -99,8 +108,14 @@ APART static bool known_flow(const struct agent *a, const struct packet *p, stru
 	}
 	if (flow_state_is_steady(flow_entry_state(flow), FLOW_INBOUND, p->ip.tcp_flags))
 		return deliver(d, port, OP_FOLLOW);
+	if (flow_entry_is_aborted(flow))
+		return aborted_flow(p, d, port);
 	if (unanswered_is_doubtful(flow) && unanswered_ends(a, flow)) {
 		decide_stale(d, flow_entry_state(flow) == FLOW_UDP_LOST ? NOTE_LEFT_LOST : NOTE_LEFT_SILENT);
+		return false;
+	}
+	if (failover_is_muted(a, flow)) { // a client that still comes here gets its answer
+		decide_stale(d, NOTE_REPLACED);
 		return false;
 	}
 	if (flow_entry_is_half_open(flow) ? split_handshake(a, p, d)

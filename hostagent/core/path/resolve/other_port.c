@@ -1,5 +1,6 @@
 #include "hostagent/core/path/resolve/other_port.h"
 
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/opening.h"
 
 #include "hostagent/core/path/packet/read_only.h"
@@ -56,6 +57,8 @@ bool other_port_follow(const struct agent *a, const struct packet *p, struct dec
 		n > 0 && agent_config_lookup_service(a->config, p->ip.src, p->ip.src_port, IP_PROTO_UDP) != NULL;
 	for (uint32_t i = 0; i < n; i++) {
 		d->flow = find_asker(a, p, &services[i], is_served);
+		if (d->flow != NULL && failover_is_muted(a, d->flow))
+			return decide_drop(d, DROP_BACKEND_PASSIVE);
 		if (d->flow != NULL)
 			return move(a, p, d, p->ip.src_port, services[i].endpoint.keeps_clients) &&
 			       decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);

@@ -1,6 +1,7 @@
 // The resolvers of a VM's packets. Their order is at the end of the file.
 #include "common/packet/icmp.h"
 #include "common/packet/sctp.h"
+#include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/resolve/adoption.h"
@@ -20,6 +21,14 @@ static HOT_PATH bool route(const struct agent *a, const struct packet *p, struct
 
 // ---- A known flow ----
 
+COLD_PATH static bool aborted_flow(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	d->flow_op = OP_ABORTED;
+	if ((p->ip.tcp_flags & TCP_RST) == 0)
+		return decide_drop(d, DROP_FAILOVER_CLOSED);
+	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
+}
+
 // To the outside, a SNATed DIP has no connection of its own: what came from there came by mistake.
 static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, struct decision *d)
 {
@@ -35,6 +44,12 @@ static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, s
 		return packet_snat(a, p) != NULL ? decide_refusal(p, d, DROP_SNAT_NO_FLOW) : plain_send(a, p, d);
 	}
 	d->by = BY_FLOW;
+	if (__builtin_expect(flow_entry_is_aborted(flow), 0))
+		return aborted_flow(a, p, d);
+	if (failover_is_muted(a, flow)) {
+		d->flow_op = OP_SEE; // without the flow, later datagrams might leave from another address
+		return decide_drop(d, DROP_BACKEND_PASSIVE);
+	}
 	if (idle_resets_is_answer(p, flow)) {
 		d->flow_op = OP_IDLE_RESET;
 		return decide_to_vm(d, p->port, REWRITE_RESET, COUNT_NOTHING);

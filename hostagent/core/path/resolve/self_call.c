@@ -13,11 +13,15 @@ static struct flow_tuple without_remote(const struct agent *a, struct flow_tuple
 	return t;
 }
 
-static bool follow(struct decision *d, const struct flow_entry *flow, uint16_t port)
+static bool follow(const struct packet *p, struct decision *d, const struct flow_entry *flow, uint16_t port)
 {
 	d->by = BY_SELF_CALL;
 	d->dip = flow->dip;
 	d->flow = flow;
+	if (flow_entry_is_aborted(flow) && (p->ip.tcp_flags & TCP_RST) == 0) {
+		decide_drop(d, DROP_FAILOVER_CLOSED);
+		return decide_to_vm(d, port, REWRITE_RESET, COUNT_NOTHING);
+	}
 	d->flow_op = OP_TOUCH;
 	d->tuple = (struct flow_tuple){ .vip = flow->vip,
 		                            .dip = flow->dip,
@@ -35,7 +39,7 @@ bool self_call_known(const struct agent *a, const struct packet *p, struct decis
 	const struct flow_entry *flow = port != AGENT_NO_PORT ? flow_of_tuple(a, &t, FLOW_INBOUND) : NULL;
 	if (flow == NULL || !addr_ref_equal(flow->dip, caller))
 		return false;
-	return !(tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(flow))) && follow(d, flow, port);
+	return !(tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(flow))) && follow(p, d, flow, port);
 }
 
 // The walls judge the call with the DIP as its remote, which the flow's tuple lacks. A refusal is left to the filter.
@@ -71,5 +75,5 @@ const struct flow_entry *self_call_flow_of_reply(const struct agent *a, const st
 
 bool self_call_reply(const struct packet *p, struct decision *d, const struct flow_entry *flow)
 {
-	return flow != NULL && follow(d, flow, p->port);
+	return flow != NULL && follow(p, d, flow, p->port);
 }

@@ -7,6 +7,7 @@
 #include "common/base/mono.h"
 #include "common/base/token_bucket.h"
 #include "common/packet/addr_ref.h"
+#include "hostagent/core/services/passive.h"
 
 // DIPs whose VMs are gone, while some of their flows are still there (conntrack/flows.h).
 #define ENDING_DIPS_MAX 16u
@@ -20,18 +21,50 @@ struct ending_dips {
 
 #define IDLE_WORDS_MAX 256u
 
+enum idle_word_kind { WORD_QUERY_VM, WORD_RESET_VM, WORD_RESET_REMOTE };
+
 // What is to be said, about a flow that may have gone since.
 struct idle_word {
 	uint32_t entry_idx;
 	uint32_t check; // of the entry
-	be32 seq; // of the RST to the remote
-	bool is_question; // to the VM
+	be32 seq; // of a RST
+	uint8_t kind; // enum idle_word_kind
 };
 
 struct idle_resets {
 	uint32_t first;
 	uint32_t n;
 	struct idle_word words[IDLE_WORDS_MAX];
+};
+
+// ---- conntrack/failover.h ----
+
+struct failover {
+	struct passive_table passive; // borrowed
+	uint32_t sweep_at; // the entry at which the search for new flows of passive backends goes on
+	struct mono_time review_due; // 0: that search has found none
+	uint32_t n_rounds; // of queries that remain
+	uint32_t query_at; // the entry at which the present round goes on
+	struct mono_time query_due;
+};
+
+// ---- local/mux_probe.h ----
+
+#define HEARD_NOTICES_MAX 256u
+
+struct heard_notices {
+	uint32_t first;
+	uint32_t n;
+	struct mono_time own_mux_due; // from then on, a probe of the own mux is worth a report
+	struct heard_notice items[HEARD_NOTICES_MAX];
+};
+
+// ---- network/self_source.h ----
+
+// Later fragments follow the last packet with ports.
+struct self_source {
+	struct addr_ref shown[2]; // by family, the VIP of the one to the machine; 0: none may be shown
+	bool is_reply; // the one from the machine was for the machine itself
 };
 
 // ---- conntrack/unanswered.h ----

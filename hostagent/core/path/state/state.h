@@ -112,6 +112,9 @@ struct agent {
 	struct vacancy vacancies[VACANCIES];
 	uint64_t n_cached[2]; // packets that it has carried, by direction
 	uint64_t n_scalar; // frames that took the scalar path
+	struct failover failover;
+	struct heard_notices notices;
+	struct self_source self_source;
 };
 
 // Does this shard serve the VM port? There is a configuration, here and below.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "hostagent/core/path/local/mux_probe.h"
 #include "mux/core/path/host_probe.h"
 #include "mux/core/tables/tables_pair.h"
 #include "tests/unit/hostagent/fixture.h"
@@ -320,8 +321,33 @@ START_TEST(a_probe_of_full_size_fills_a_jumbo_frame)
 }
 END_TEST
 
-SUITE_MAIN("mux_probe", a_probe_of_full_size_fills_a_jumbo_frame,
-           a_probe_comes_back_from_a_dip_and_from_the_host_itself,
+START_TEST(signed_role_notices_reach_the_control_thread_as_long_as_there_is_room)
+{
+	begin();
+	const struct role_notice notice = { { addr_of("203.0.113.10", true), 7, 65535, IP_PROTO_UDP },
+		                                9,
+		                                BACKEND_ROLE_REPLACED };
+	const struct path_probe p = role_notice_to_probe(&notice);
+	struct path_note note = { .next = p.next, .stamp_us = p.stamp_us, .cookie = p.cookie, .notice_flags = p.flags };
+	for (uint32_t i = 0; i <= HEARD_NOTICES_MAX; i++) {
+		note.addr = addr_of("10.0.0.21", i % 2 == 1);
+		struct test_frame frame = sent(&note);
+		struct test_frame changed = frame;
+		test_data(&changed)[changed.len - PIN_TAG_BYTES - 1] ^= 0x10;
+		ck_assert_int_eq(fixture_inbound(&f, &changed).reason, DROP_PATH_PROBE_FORGED);
+		ck_assert_int_eq(fixture_inbound(&f, &frame).verdict, AGENT_DROP);
+	}
+	ck_assert_uint_eq(f.agent.counters.drops[DROP_PATH_PROBE_LIMITED], 1);
+	uint32_t n = 0;
+	for (struct snat_report report; mux_probe_next_report(&f.agent, &report); n++)
+		ck_assert_mem_eq(&report.heard.notice, &notice, sizeof notice);
+	ck_assert_uint_eq(n, HEARD_NOTICES_MAX);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("mux_probe", signed_role_notices_reach_the_control_thread_as_long_as_there_is_room,
+           a_probe_of_full_size_fills_a_jumbo_frame, a_probe_comes_back_from_a_dip_and_from_the_host_itself,
            the_hosts_shard_answers_for_the_others_and_tells_their_load, the_next_probe_goes_the_way_of_the_dips_packets,
            a_probe_does_not_reach_the_kernel_before_the_first_configuration, only_signed_probes_of_muxes_are_answered,
            the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_accepted,

@@ -1,0 +1,56 @@
+// Applies the modes of passive backends to their flows (docs/internals/passive-backends.md).
+//
+//   datagrams  --MODE_STANDBY--> UDP_LOST, *muted* while the mode lasts  --the client speaks--> a new flow
+//   TCP        --MODE_CLOSING--> FORBIDDEN, *aborted* for good           --the backend's RST--> RESET
+//
+// Neither state is steady, so the burst path and the filters need no check. The review (review.h) changes the states.
+// Threads: the worker.
+#pragma once
+
+#include "hostagent/core/path/packet/addresses.h"
+
+#define FAILOVER_GRACE_US 1000000u // a new flow may be ahead of the notice that makes its backend active
+#define FAILOVER_ROUNDS 3u
+#define FAILOVER_ROUND_US 1000000u // between rounds. Linux answers one query of a connection in 500 ms
+#define FAILOVER_QUERIES 32u // of one call of failover_poll
+#define FAILOVER_ENTRIES 4096u // that each of its two searches looks at
+
+// The agent borrows the table's items. The flow cache needs a review afterwards.
+void agent_use_passive(struct agent *a, const struct passive_table *table);
+
+enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tuple *t);
+
+// The mode of the backend of a flow through an endpoint.
+static inline enum backend_mode failover_mode(const struct agent *a, const struct flow_tuple *t)
+{
+	return a->failover.passive.n == 0 ? MODE_ACTIVE : failover_find_mode(a, t);
+}
+
+// Is such a flow to be muted or aborted?
+static inline bool failover_stops(const struct agent *a, const struct flow_tuple *t)
+{
+	return failover_mode(a, t) >= (t->protocol == IP_PROTO_TCP ? MODE_CLOSING : MODE_STANDBY);
+}
+
+static inline bool failover_is_muted(const struct agent *a, const struct flow_entry *e)
+{
+	if (__builtin_expect(flow_entry_state(e) != FLOW_UDP_LOST, 1))
+		return false;
+	const struct flow_tuple t = flow_entry_tuple(&a->flows, e);
+	return failover_mode(a, &t) >= MODE_UNKNOWN;
+}
+
+// Mutes or aborts the flow if its backend's mode calls for that.
+void failover_review(struct agent *a, struct flow_entry *e);
+
+// Either end has sent a segment of an aborted connection.
+void failover_on_segment(struct agent *a, const struct packet *p, struct flow_entry *e);
+
+// Queries the backends of aborted connections, and looks for flows that have begun at passive backends.
+void failover_poll(struct agent *a, uint64_t elapsed_us);
+
+// True: the worker should call failover_poll at its shortest interval.
+static inline bool failover_is_busy(const struct agent *a)
+{
+	return a->failover.n_rounds > 0;
+}
