@@ -24,7 +24,7 @@ await visit("operator", async (page) => {
   await look(page, "vips/storefront", "serves it");
   await look(page, "hosts", "host1");
   await look(page, "muxes/mux1", "Announcing");
-  await look(page, "dips", "vm1-1");
+  await look(page, "backends", "vm1-1");
 });
 
 await visit("tenant", async (page) => {
