@@ -63,6 +63,16 @@ static bool is_stored(const struct replica *r, const struct raft_append_entries 
 	return m->prev_log_index + m->n_entries <= r->raft.last_stored;
 }
 
+// Would this leader be the only voter after a crash? The promotion of a second one may not be on its disk yet.
+static bool may_restart_alone(const struct replica *r)
+{
+	const struct raft_configuration *c = &r->raft.configuration;
+	uint32_t n_voters = 0;
+	for (unsigned i = 0; i < c->n; i++)
+		n_voters += c->servers[i].role == RAFT_VOTER;
+	return n_voters == 1 || (n_voters == 2 && replica_members_index(r) > r->raft.last_stored);
+}
+
 // A heartbeat must not overtake the entries that it follows.
 static bool must_defer(const struct replica *r, const struct raft_message *m)
 {
@@ -70,7 +80,7 @@ static bool must_defer(const struct replica *r, const struct raft_message *m)
 		return false;
 	if (!STAILQ_EMPTY(&r->rollback_guard.deferred))
 		return true;
-	return replica_lone_voter(r) == r->id && !is_stored(r, &m->append_entries);
+	return may_restart_alone(r) && !is_stored(r, &m->append_entries);
 }
 
 static int send_message(struct raft_io *io, struct raft_io_send *request, const struct raft_message *m,

@@ -73,7 +73,7 @@ def main():
     elif args.kind == "splits":
         cases = splits.cases(world, args.names, counts)
     elif args.kind == "rollbacks":
-        cases = rollbacks.cases(world, args.names, range(args.seed, args.seed + args.count), counts)
+        cases = rollbacks.cases(world, args.names, range(args.seed, args.seed + args.count), args.steps, counts)
     elif args.kind == "clocks":
         cases = clocks.cases(world, args.names, args.sample, args.seed)
     elif args.sample:

@@ -325,8 +325,8 @@ def interrupted_drain(history, first, second, interrupt):
 INTERRUPTED = {"interrupted-takeover": interrupted_takeover, "interrupted-drain": interrupted_drain}
 
 
-def run_interrupted(world, story, victim, counts):
-    for write in itertools.count(1):
+def run_interrupted(world, story, victim, steps, counts):
+    for write in itertools.count(*steps):
         history = History(world, 1, counts)
         first, second = world.machines[:2]
         begin(history, 2, first)
@@ -365,13 +365,13 @@ def random_steps(history, first, second, *_):
 NAMES = (*STORIES, *INTERRUPTED, "random")
 
 
-def cases(world, names, seeds, counts):
+def cases(world, names, seeds, steps, counts):
     for name in names or NAMES:
         if name in STORIES:
             yield f"rollback {name}", functools.partial(run_story, History(world, 1, counts), STORIES[name])
         elif name in INTERRUPTED:
             for victim in world.machines[:2]:
-                yield f"rollback {name} {victim.name}", functools.partial(run_interrupted, world, INTERRUPTED[name], victim, counts)
+                yield f"rollback {name} {victim.name}", functools.partial(run_interrupted, world, INTERRUPTED[name], victim, steps, counts)
         else:
             for seed in seeds:
                 yield f"rollback {seed}", functools.partial(run_story, PairHistory(world, seed, counts), random_steps)

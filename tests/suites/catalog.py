@@ -26,7 +26,7 @@ ROWS = {
     "ownership": Row("minutes", "random lives of VMs, hosts and VIPs against a model", variants={"networks": "networks"}),
     "histories": Row("30 s", "random faults and repairs leave a site with one history", "histories-long"),
     "splits": Row("1 min", "rare splits of a site are reported and repaired"),
-    "rollbacks": Row("6 min", "a server that is rolled back loses nothing"),
+    "rollbacks": Row("10 min", "a server that is rolled back loses nothing"),
     "repeats": Row("30 s", "an interrupted repair can be repeated", "repeats-long"),
     "clocks": Row("1 min", "wrong clocks and expired CAs", "clocks-long"),
     "doors": Row("3 min", "each kind of object through each command and operation, under ASan"),
