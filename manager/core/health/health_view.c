@@ -366,7 +366,7 @@ int health_view_next_changes(struct health_view *v, const struct cluster_state *
 {
 	uint32_t most = changes->n + max;
 	int code = 0;
-	for (uint32_t n = v->n_due_hosts; code == 0 && n > 0 && changes->n < most; n--) {
+	for (uint32_t n = v->n_due_hosts; code == 0 && n > 0 && v->first_due != NULL && changes->n < most; n--) {
 		struct health_host *h = v->first_due;
 		uint32_t n_before = changes->n;
 		set_due(v, h, true); // stays so until nothing is left to do
