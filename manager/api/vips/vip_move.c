@@ -10,14 +10,9 @@
 #define POLL_MS 100
 #define WAIT_MS 5000 // the mux's offer has lapsed by then
 
-// A name may stand for an IPv4 and an IPv6 VIP. If they move together, either will do. NULL: see call->err.
-static const struct vip_config *find_service(struct api_call *call, const char *text)
+const struct vip_config *vip_move_choose_family(struct api_call *call)
 {
-	struct found_vip found;
-	const int code = vip_find(call, text, 0, &found);
-	if (code == 0)
-		return found.config;
-	if (code != ERR_CONFLICT || call->state.vips.n != 2)
+	if (call->err.code != ERR_CONFLICT || call->state.vips.n != 2)
 		return NULL;
 	const struct vip_config *a = store_vip(&call->state, 0);
 	const struct vip_config *b = store_vip(&call->state, 1);
@@ -25,6 +20,13 @@ static const struct vip_config *find_service(struct api_call *call, const char *
 		return NULL;
 	call->err = (struct error){ 0 };
 	return a->stays_at_holder ? a : b;
+}
+
+// NULL: see call->err.
+static const struct vip_config *find_service(struct api_call *call, const char *text)
+{
+	struct found_vip found;
+	return vip_find(call, text, 0, &found) == 0 ? found.config : vip_move_choose_family(call);
 }
 
 struct candidate {

@@ -76,6 +76,7 @@ struct parameter {
 	char letter; // 'f' for -f
 	bool is_list; // it has commas between its items, and a repeated option adds to it
 	bool is_many; // the operand takes all further words, or each occurrence of -f counts
+	bool names_service; // a VIP's name may stand for an IPv4 and an IPv6 VIP that move together
 	enum empty_rule on_empty;
 	enum empty_rule (*on_empty_for)(const char *operand); // instead, if the rule depends on the first operand
 	// The operation's argument. An option has its own name by default, with underscores, and an operand has none.

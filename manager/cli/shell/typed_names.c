@@ -9,6 +9,7 @@
 #include "manager/api/base/private_addresses.h"
 #include "manager/api/changes/vip_editing.h"
 #include "manager/api/names/name_lookup.h"
+#include "manager/api/vips/vip_move.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/member_names.h"
 
@@ -57,8 +58,13 @@ static enum status look_up(struct resolution *r, enum name_kind kind, const char
 	cli_prefix_complaints(kind == NAME_INTERFACE ? "" : prefix);
 	enum status status = cli_connect(r->cli);
 	struct api_call call = { .client = r->cli->client };
-	if (status == STATUS_DONE && name_lookup(&call, kind, name, &r->context, ret_found) != 0)
-		status = report_failure(r, kind, name, &call.err);
+	if (status == STATUS_DONE && name_lookup(&call, kind, name, &r->context, ret_found) != 0) {
+		const struct vip_config *vip = r->row->names_service ? vip_move_choose_family(&call) : NULL;
+		if (vip != NULL)
+			ret_found->addr = vip->vip;
+		else
+			status = report_failure(r, kind, name, &call.err);
+	}
 	api_call_clear(&call);
 	cli_prefix_complaints("");
 	return status;

@@ -290,7 +290,7 @@ const struct command vip_commands[] = {
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION, OPTION_TO_VERSION, OPTION_DRY_RUN) },
 	{ "vip", "move", CHANGES, TOPIC_PUBLISH, "make another server active for a VIP with `serve: holder`",
 	  "vip move db --to server2", .operation = "vip.move", .print = vip_view_print_move,
-	  OPERANDS(OPERAND("VIP", VALUE_TEXT, .argument = "vip", .completion = OFFER_VIP)), // a name may have two addresses
+	  OPERANDS(OPERAND("VIP", VALUE_VIP, .argument = "vip", .completion = OFFER_VIP, .names_service = true)),
 	  OPTIONS(OPTION("--to", "SERVER", VALUE_TEXT, "the server; by default, a standby that can serve")) },
 	{ "vip", "blackhole", CHANGES, TOPIC_PUBLISH, "withdraw a VIP from all muxes, until it is restored",
 	  "vip blackhole 203.0.113.10", .operation = "vip.blackhole", .outcome = "withdrawn", OPERANDS(OPERAND_VIP),
