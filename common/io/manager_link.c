@@ -99,8 +99,8 @@ struct manager_link {
 	uint64_t next_version;
 	uint64_t next_lease_version;
 	bool is_subscribed; // on the present connection
-	struct status_links status_links;
 	bool offers_status; // until a leader says otherwise
+	struct status_links status_links;
 	uint64_t led_ms; // when the subscriber last had a leader, or began
 	char follower[ENDPOINT_TEXT_BYTES]; // the first manager that has turned this client's search away; "": none
 	uint64_t copy_since_ms; // the first answer from a copy on the present connection; 0: none

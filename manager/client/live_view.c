@@ -5,9 +5,10 @@
 
 #include "common/base/sorted.h"
 #include "common/base/text.h"
+#include "common/io/utc.h"
 #include "common/model/node_state.h"
-#include "common/model/released_texts.h"
 #include "common/model/objects/health.h"
+#include "common/model/released_texts.h"
 #include "manager/core/joining/dormant.h"
 
 enum dip_state { DIP_HEALTHY, DIP_UNKNOWN, DIP_FAILING, DIP_LOST, DIP_STATES };
@@ -121,7 +122,13 @@ static struct dip_verdict evaluate_dip(const struct live_view *v, const struct s
 static bool attracts(const struct node_status *mux, const struct vip_config *vip)
 {
 	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
-	return mux->role == ROLE_MUX && row != NULL && row->is_used;
+	return mux->role == ROLE_MUX && row != NULL && row->is_used && !row->is_lost;
+}
+
+static bool is_cut_off(const struct node_status *mux, const struct vip_config *vip)
+{
+	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
+	return row != NULL && row->is_lost;
 }
 
 static struct live_verdict verdict_of_mux(enum live_grade grade, const struct node_status *mux, const char *action,
@@ -148,6 +155,8 @@ struct live_verdict live_view_address(const struct live_view *v, const struct st
 		const size_t used = strlen(verdict.cause);
 		if (mux->role != ROLE_MUX)
 			continue;
+		if (is_cut_off(mux, vip))
+			return verdict_of_mux(LIVE_UNKNOWN, mux, "has no contact with its network, and another may serve it", "");
 		if (!mux->live.is_known && !is_host_lost(v, store, mux->name))
 			return verdict_of_mux(LIVE_UNKNOWN, mux, "does not report, and no other mux is seen to announce it", "");
 		if (node_state_parse(mux->state) != NODE_ANNOUNCING)
@@ -257,6 +266,24 @@ struct live_verdict live_view_vm(const struct live_view *v, const struct store *
 	return verdict;
 }
 
+// Only a leader can make an event of a move.
+static void append_last_move(const struct live_view *v, const struct vip_config *vip, struct live_verdict *verdict)
+{
+	char time[UTC_TEXT_BYTES];
+	const struct vip_move *last = NULL;
+	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++) {
+		for (uint32_t i = 0; mux->role == ROLE_MUX && i < mux->announce.n_moves; i++) {
+			const struct vip_move *move = &mux->announce.moves[i];
+			if (ip_addr_equal(&move->vip, &vip->vip) && (last == NULL || move->time_ms >= last->time_ms))
+				last = move;
+		}
+	}
+	const size_t used = strlen(verdict->cause);
+	if (last != NULL)
+		(void)text_format(verdict->cause + used, sizeof verdict->cause - used, "; it moved from %s to %s at %s: %s",
+		                  last->from, last->to, utc_format(last->time_ms, time), last->cause);
+}
+
 struct live_verdict live_view_vip(const struct live_view *v, const struct store *store, const struct vip_config *vip)
 {
 	struct live_verdict worst = live_view_vm(v, store, vip);
@@ -268,6 +295,7 @@ struct live_verdict live_view_vip(const struct live_view *v, const struct store 
 			worst = verdict;
 	}
 	worst.n_healthy = n_healthy;
+	append_last_move(v, vip, &worst);
 	return worst;
 }
 

@@ -1,9 +1,10 @@
 // Whether a VIP is served, by what the muxes and agents say at this moment (common/model/objects/live_report.h).
 //
 //   served    a mux attracts the VIP, and sends new connections to a DIP that its agent finds healthy
-//   reduced   likewise, but another DIP or another such mux does not serve. A drained DIP does not count
+//   reduced   likewise, but another DIP does not serve. Drains and standbys do not count
 //   down      no mux attracts it, or those that do refuse connections or send them only to failing or lost DIPs
-//   unknown   the answer depends on a node that has not reported, and that the muxes have not lost either
+//   unknown   the answer depends on a node that has not reported, and that the muxes have not lost either,
+//             or on what a mux that is cut off from its network cannot see
 //
 // The store gives only the configuration: VIPs, DIPs and drains. Pure.
 #pragma once

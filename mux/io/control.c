@@ -82,6 +82,25 @@ static uint64_t vip_packets(const struct control *c)
 
 // ---- status ----
 
+// The status has its uplinks already.
+static void fill_live_report(const struct control *c, const struct status_facts *f, struct node_status *s)
+{
+	struct mux_live_facts facts = { .store = f->store,
+		                            .tables = f->tables,
+		                            .avoided = &f->avoidance->avoided,
+		                            .attracts = vip_announcer_attracts,
+		                            .user = c->announcer };
+	bool has_link = s->n_uplinks == 0;
+	for (uint32_t i = 0; i < s->n_uplinks; i++)
+		has_link |= s->uplinks[i].has_link;
+	for (int i = 0; i < 2; i++) {
+		const struct roles *roles = &f->segments[i].roles;
+		facts.is_cut_off[i] = !has_link || (roles->n > 0 && contact_is_muted(&roles->contact, f->now));
+	}
+	mux_live_report(&facts, &s->live);
+	segment_speaker_list_moves(c->speaker, &s->announce);
+}
+
 static void fill_status(struct node_status *s, void *user)
 {
 	struct control *c = user;
@@ -108,14 +127,12 @@ static void fill_status(struct node_status *s, void *user)
 		                          .vip_probes = path_prober_vips(c->prober),
 		                          .paths = path_prober_paths(c->prober) };
 	status_fill(s, &facts);
-	if (s->live.is_known)
-		mux_live_report(&(struct mux_live_facts){ facts.store, facts.tables, &facts.avoidance->avoided,
-		                                          vip_announcer_attracts, c->announcer },
-		                &s->live);
 	if (s->vip_page <= 1)
 		telemetry_fill(c->telemetry, s);
 	if (s->vip_page <= 1)
 		status_filler_run(&c->uplink_filler, s);
+	if (s->live.is_known)
+		fill_live_report(c, &facts, s);
 	node_trouble_check_certificate(&c->troubles);
 	node_troubles_fill(&c->troubles, s);
 	session_watch_fill(c->sessions, s);

@@ -69,3 +69,15 @@ class WithoutLeader(Site):
 
     def test_the_last_of_three_servers_does_too(self):
         self.check_survivor(3)
+
+    def test_a_server_without_a_link_claims_nothing_and_a_survivor_shows_the_move(self):
+        first, second = self.make_site(2, (VIP, VIP6))
+        self.segment.switch.ip(f"link set {second.name} down")
+        self.wait_for_findings(second, "vip-unknown", "no contact with its network")
+        self.segment.switch.ip(f"link set {second.name} up")
+        self.wait_until_well(first, 2)
+        first.anantactl("vip", "set", "web0", "--serve", "holder", "--prefer", first.name, "--wait")
+        self.wait_until_served_by(first)
+        first.power_off()
+        eventually(lambda: "moved from server1 to server2" in self.read(second, "vip", "show", "web0")["status"]["observed"], "vip show has the move")
+        self.assertEqual([server["name"] for server in self.read(second, "server", "list")], [first.name, second.name])

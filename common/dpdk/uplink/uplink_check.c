@@ -105,7 +105,7 @@ static uint32_t read_uplinks(struct uplink_check *c, struct uplink_status *uplin
 static void fill_status(struct node_status *status, void *user)
 {
 	struct uplink_check *c = user;
-	if (status->detail == DETAIL_BRIEF)
+	if (status->detail == DETAIL_BRIEF && !status->live.is_known)
 		return;
 	status->uplinks = memory_array(c->n_links, sizeof *status->uplinks);
 	if (status->uplinks != NULL)

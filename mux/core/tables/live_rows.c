@@ -56,7 +56,9 @@ void mux_live_report(const struct mux_live_facts *facts, struct live_report *ret
 	report.is_known = report.rows != NULL;
 	for (uint32_t i = 0; report.is_known && i < n_vips; i++) {
 		const struct vip_config *vip = store_vip(facts->store, i);
-		report.rows[report.n++] = (struct live_row){ .vip = vip->vip, .is_used = facts->attracts(vip, facts->user) };
+		report.rows[report.n++] = (struct live_row){ .vip = vip->vip,
+			                                         .is_used = facts->attracts(vip, facts->user),
+			                                         .is_lost = facts->is_cut_off[!ip_addr_is_v4(&vip->vip)] };
 	}
 	for (uint32_t i = 0; report.is_known && i < n_vips; i++) {
 		const struct vip_config *vip = store_vip(facts->store, i);

@@ -11,6 +11,7 @@ struct mux_live_facts {
 	const struct avoided *avoided;
 	bool (*attracts)(const struct vip_config *vip, const void *user); // the mux holds the VIP, or has a route for it
 	const void *user;
+	bool is_cut_off[2]; // by is_ip6: the mux may not reach its network. The rows of its VIPs then have `is_lost`
 };
 
 // The rows are the caller's. If memory is short, the report is not known.

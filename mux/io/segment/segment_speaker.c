@@ -198,6 +198,12 @@ void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader)
 	move_reports_set_leader(&s->moves, has_leader);
 }
 
+void segment_speaker_list_moves(const struct segment_speaker *s, struct announce_status *status)
+{
+	status->moves = memory_copy(s->moves.items, sizeof s->moves.items);
+	status->n_moves = status->moves != NULL ? s->moves.n : 0;
+}
+
 void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request)
 {
 	const struct node_info *to = store_lookup_mux(s->parts.store, request->to);

@@ -41,6 +41,9 @@ void segment_speaker_commit(struct segment_speaker *s);
 void segment_speaker_set_state(struct segment_speaker *s, enum node_state state);
 void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader);
 
+// Copies the moves that it keeps for a leader.
+void segment_speaker_list_moves(const struct segment_speaker *s, struct announce_status *status);
+
 // As roles_hand_over. The requester learns the result from the muxes' statuses.
 void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request);
 

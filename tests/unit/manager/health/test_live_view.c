@@ -104,6 +104,30 @@ START_TEST(only_the_agent_of_a_dip_can_call_it_healthy)
 }
 END_TEST
 
+START_TEST(a_mux_that_is_cut_off_proves_nothing)
+{
+	begin();
+	ck_assert_int_eq(grade_of(RUNS | HOLDS | IS_HEALTHY | IS_USED, 0), LIVE_REDUCED);
+	rows[0][0].is_lost = true; // that of the VIP, after sorting
+	ck_assert_int_eq(live_view_vip(&view, &state.store, vip).grade, LIVE_UNKNOWN);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_declared_standby_is_no_fault)
+{
+	begin();
+	struct vip_config at_holder = *vip;
+	at_holder.stays_at_holder = true;
+	(void)grade_of(RUNS | HOLDS | IS_HEALTHY | IS_USED, RUNS);
+	ck_assert_int_eq(live_view_vip(&view, &state.store, &at_holder).grade, LIVE_REDUCED);
+	(void)text_copy(rows[3][1].cause, CAUSE_BYTES, "http 80 /primary: status 503, not 200-399");
+	ck_assert_int_eq(live_view_vip(&view, &state.store, &at_holder).grade, LIVE_SERVED);
+	ck_assert_int_eq(live_view_vip(&view, &state.store, vip).grade, LIVE_REDUCED);
+	cluster_state_fini(&state);
+}
+END_TEST
+
 static const char *health_of_second(unsigned facts)
 {
 	(void)grade_of(RUNS, facts);
@@ -171,4 +195,5 @@ END_TEST
 
 SUITE_MAIN("live-view", the_verdict_agrees_with_the_clients_and_is_unknown_only_if_a_node_is_hidden,
            only_the_agent_of_a_dip_can_call_it_healthy, live_marks_replace_the_stored_ones,
+           a_mux_that_is_cut_off_proves_nothing, a_declared_standby_is_no_fault,
            a_tenant_gets_only_the_rows_of_its_own_vips, the_largest_report_fits_into_a_message)

@@ -19,7 +19,10 @@ static const char *format_report(const struct fixture *f)
 	struct avoidance avoidance;
 	struct live_report report;
 	avoidance_init(&avoidance);
-	mux_live_report(&(struct mux_live_facts){ &f->store, f->tables, &avoidance.avoided, attracts_all, NULL }, &report);
+	const struct mux_live_facts facts = {
+		.store = &f->store, .tables = f->tables, .avoided = &avoidance.avoided, .attracts = attracts_all
+	};
+	mux_live_report(&facts, &report);
 	for (uint32_t i = 0; i < report.n; i++)
 		letters[i] = "-ur?"[report.rows[i].is_used + 2 * report.rows[i].is_refused];
 	letters[report.n] = '\0';
