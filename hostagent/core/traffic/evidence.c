@@ -24,6 +24,14 @@ static void tally(struct failure_tally *t, const struct failed_attempt *attempt,
 	t->hits_served_client = t->hits_served_client || attempt->is_of_served_client;
 }
 
+// Bans hit one client at a time, while an outage hits all active ones together.
+static void note_lost_client(struct failure_tally *streak, const struct failed_attempt *attempt)
+{
+	if (streak->lost_client_at.us != 0 && seconds_between(streak->lost_client_at, attempt->begun) < EVIDENCE_TOGETHER_S)
+		streak->has_joint_failure = true;
+	streak->lost_client_at = attempt->begun;
+}
+
 void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt, struct mono_time now)
 {
 	if (attempt->credibility <= CREDIBLE_HARDLY) {
@@ -46,6 +54,8 @@ void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt
 	if (e->streak.clients.n == 0)
 		e->streak_first = attempt->begun;
 	e->streak_last = attempt->begun;
+	if (was_just_served)
+		note_lost_client(&e->streak, attempt);
 	tally(&e->streak, attempt, false);
 }
 
@@ -132,7 +142,7 @@ static bool find_failure(const struct evidence *e, struct mono_time now, struct 
 // A real client retransmits its SYN if the way back is broken, and a forger mostly does not.
 static bool may_be_ban(const struct failure_tally *t, enum traffic_outcome cause)
 {
-	if (t->clients.n > CLIENTS_FEW || t->has_relapse)
+	if (t->clients.n > CLIENTS_FEW || t->has_relapse || t->has_joint_failure)
 		return false;
 	if (cause == TRAFFIC_INCOMPLETE)
 		return !t->has_sure_failure;

@@ -15,6 +15,7 @@
 #define EVIDENCE_FLOOD_ATTEMPTS 100u // doubtful ones in a period,
 #define EVIDENCE_FLOOD_CLIENTS 8u // or so many of their sources
 #define EVIDENCE_FLOOD_S 10u // the VM recovers from a flood within this time
+#define EVIDENCE_TOGETHER_S 10u
 #define EVIDENCE_SENDER_S 10u // a refused sender counts as failing for so long, since no answer may ever clear it
 
 // How likely it is that a failed attempt was a real client's.
@@ -40,6 +41,8 @@ struct failure_tally {
 	bool hits_served_client;
 	bool has_relapse; // a client was served between two of its failures
 	bool has_sure_failure;
+	bool has_joint_failure; // two clients that had been served began to fail within EVIDENCE_TOGETHER_S
+	struct mono_time lost_client_at; // when the last such client began to fail
 };
 
 // A failure with the details that stay on this host.

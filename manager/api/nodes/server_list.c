@@ -65,8 +65,7 @@ static json_t *make_held(const struct store *state, const struct node_status *mu
 	return held;
 }
 
-static json_t *make_server(const struct api_call *call, const struct cluster_view *view,
-                           const struct node_info *node)
+static json_t *make_server(const struct api_call *call, const struct cluster_view *view, const struct node_info *node)
 {
 	const struct store *state = &call->state;
 	const struct node_info *mux = store_lookup_mux(state, node->name);

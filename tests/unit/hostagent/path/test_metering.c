@@ -662,7 +662,8 @@ START_TEST(a_few_banned_clients_are_no_failure_while_another_is_recent)
 			run(1, &bystander, 1);
 			for (uint32_t i = 0; i < n; i++) {
 				banned[i] = (struct sender){ .address = 1 + i, .every_ms = 1000, .patience_ms = 2000 };
-				start(&banned[i]);
+				if (i == 0)
+					start(&banned[i]);
 				banned[i].meets = ban;
 			}
 			ck_assert_int_eq(run(BANS_RECENT_S - 2, banned, n) > 0, n > CLIENTS_FEW);
@@ -670,6 +671,21 @@ START_TEST(a_few_banned_clients_are_no_failure_while_another_is_recent)
 			ck_assert(run(4, banned, n) > 0 && site.n_ejections == 1);
 			end();
 		}
+}
+END_TEST
+
+START_TEST(an_idle_client_hides_no_outage_that_hits_two_others_together)
+{
+	const struct sender senders[] = { { .address = 1, .every_ms = 1000 }, { .address = 2, .every_ms = 1000 } };
+	for (uint32_t gap_s = EVIDENCE_TOGETHER_S - 1; gap_s <= EVIDENCE_TOGETHER_S + 1; gap_s += 2) {
+		begin_pair(false, IP_PROTO_TCP, false);
+		start(&bystander);
+		run(1, senders, 2);
+		site.fault = FIREWALL_REJECTS;
+		ck_assert_uint_eq(run(gap_s, senders, 1), 0);
+		ck_assert_int_eq(run(5, senders, 2) > 0, gap_s < EVIDENCE_TOGETHER_S);
+		end();
+	}
 }
 END_TEST
 
@@ -917,7 +933,9 @@ SUITE_MAIN("agent metering", a_connection_counts_its_handshake_its_packets_and_i
            only_the_vms_own_failures_eject_it_and_only_on_request,
            a_few_banned_clients_are_no_failure_while_another_is_recent,
            a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt,
-           a_connection_in_use_speaks_for_its_dip_however_old_it_is, a_check_from_a_server_hides_an_outage_only_briefly,
+           a_connection_in_use_speaks_for_its_dip_however_old_it_is,
+           an_idle_client_hides_no_outage_that_hits_two_others_together,
+           a_check_from_a_server_hides_an_outage_only_briefly,
            a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over,
            a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back,
            a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts,
