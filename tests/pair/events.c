@@ -10,7 +10,6 @@
 static const char *const names[N_EVENT_KINDS] = { "stop", "start", "off",     "on",     "cut",
 	                                              "plug", "drain", "undrain", "reboot", "rollback" };
 
-static struct server *const voter = &servers[0];
 static struct server_record records[N_SERVERS];
 static bool has_drained;
 static bool has_rolled_back;
@@ -47,21 +46,23 @@ bool event_is_possible(struct pair_event e)
 	case POWER_RETURNS: return !s->has_power;
 	case LINK_GOES: return s->has_link;
 	case LINK_RETURNS: return !s->has_link;
-	case DRAIN: return voter->has_power && !events_record(s)->is_drained;
-	case UNDRAIN: return voter->has_power && events_record(s)->is_drained;
+	case DRAIN: return !events_record(s)->is_drained;
+	case UNDRAIN: return events_record(s)->is_drained;
 	case ROLLBACK:
 	case N_EVENT_KINDS: break;
 	}
 	return true;
 }
 
-static void set_drained(const struct server *s, bool is_drained)
+// Either server may have the vote. Without a leader the command fails.
+static void set_drained(const struct server *target, bool is_drained)
 {
-	const char *verb = is_drained ? "drain" : "undrain";
 	has_drained = true;
-	if (site_ctl(voter, NULL, "mux %s %s", verb, s->name) == 0 &&
-	    site_ctl(voter, NULL, "host %s %s", verb, s->name) == 0)
-		records[s - servers].is_drained = is_drained;
+	EACH_SERVER (s)
+		if (s->has_power && site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
+			records[target - servers].is_drained = is_drained;
+			return;
+		}
 }
 
 static void reboot_server(struct server *s)

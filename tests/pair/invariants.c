@@ -87,6 +87,14 @@ static void check_active(const struct vip *v, const struct outcome *o, const str
 		report_violation("an event at the standby has cost the active server clients", v->name);
 }
 
+static void check_group(const struct vip *v, const struct outcome *outcomes)
+{
+	const struct outcome *o = &outcomes[v - vips];
+	EACH_VIP (other)
+		if (other->sync_group == v->sync_group && is_served(o) && outcomes[other - vips].holder != o->holder)
+			report_violation("the addresses of one service are at different servers", v->name);
+}
+
 // Its service may be a replica, which would accept the client.
 static void check_refusal(const struct vip *v, const struct outcome *meanwhile)
 {
@@ -157,6 +165,8 @@ void invariants_check(void)
 		check_service(v, o);
 		if (v->stays_at_holder)
 			check_active(v, o, &meanwhile[v - vips]);
+		if (v->sync_group != NULL)
+			check_group(v, outcomes);
 		if (strcmp(v->when_all_down, "refuse") == 0)
 			check_refusal(v, &meanwhile[v - vips]);
 	}

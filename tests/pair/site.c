@@ -25,8 +25,10 @@ static const struct vip all_vips[] = {
 	{ "all-ip6", "2001:db8::240", "refuse", .has_udp = true },
 	{ "holder-send", "192.0.2.243", "send", .stays_at_holder = true, .has_udp = true },
 	{ "holder-refuse", "192.0.2.244", "refuse", .stays_at_holder = true },
-	{ "holder-withdraw", "192.0.2.245", "withdraw", .stays_at_holder = true },
-	{ "holder-ip6", "2001:db8::241", "withdraw", .stays_at_holder = true, .has_udp = true },
+	{ "holder-withdraw", "192.0.2.245", "withdraw", .stays_at_holder = true, .sync_group = "db" },
+	{ "holder-ip6", "2001:db8::241", "withdraw", .stays_at_holder = true, .has_udp = true, .sync_group = "db" },
+	{ "prefer1", "192.0.2.246", "refuse", .stays_at_holder = true, .preferred = &servers[0] },
+	{ "prefer2", "192.0.2.247", "send", .stays_at_holder = true, .preferred = &servers[1] },
 	{ "newer", "192.0.2.248", "send", .stays_at_holder = true, .is_newer = true },
 };
 
@@ -151,16 +153,18 @@ static void install_servers(void)
 static void create_vip(const struct vip *v)
 {
 	char udp[32] = "";
-	char prefer[32] = "";
+	char more[64] = "";
 	if (v->has_udp)
 		(void)text_format(udp, sizeof udp, ",%d:%d/udp", VIP_UDP_PORT, SERVICE_PORT);
 	if (v->preferred != NULL)
-		(void)text_format(prefer, sizeof prefer, " --prefer %s", v->preferred->name);
+		(void)text_format(more, sizeof more, " --prefer %s", v->preferred->name);
+	else if (v->sync_group != NULL)
+		(void)text_format(more, sizeof more, " --sync-group %s --on-failover close", v->sync_group);
 	require_success(site_ctl(&servers[0], NULL,
 	                         "vip create %s --address %s --port %d:%d%s --to server1,server2 --probe tcp:%d "
 	                         "--when-all-down %s --serve %s%s",
 	                         v->name, v->address, VIP_TCP_PORT, SERVICE_PORT, udp, SERVICE_PORT, v->when_all_down,
-	                         v->stays_at_holder ? "holder" : "all", prefer));
+	                         v->stays_at_holder ? "holder" : "all", more));
 }
 
 static void create_vips(bool are_newer)

@@ -15,6 +15,7 @@ struct vip {
 	bool has_udp;
 	bool is_newer; // than the servers' snapshots
 	const struct server *preferred;
+	const char *sync_group;
 	struct ip_addr addr;
 };
 
