@@ -181,9 +181,16 @@ static bool is_revoked(const struct store *store, const struct ip_addr *addr)
 	       (store_host_is_revoked(store, dip->host) || store_host_is_revoked(store, dip->move.first_host));
 }
 
-static void look_at_dips(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
+// An active server that only the managers have lost keeps its role. Its agent reports failing probes to the muxes.
+static bool is_left_to_muxes(const struct store *store, const struct vip_config *vip, const struct ip_addr *dip)
+{
+	return store->schema >= SCHEMA_NAMES && vip->stays_at_holder && dip_info_is_machine(store_lookup_dip(store, dip));
+}
+
+static void look_at_dips(const struct store *store, const struct vip_config *config, const struct endpoint *e,
                          struct verdict_work *w)
 {
+	const struct ip_addr *vip = &config->vip;
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
 	bool has_unhealthy = store->unhealthy.n > 0 && endpoint_has_health(e, store->schema);
 	if (has_unhealthy)
@@ -196,10 +203,12 @@ static void look_at_dips(const struct store *store, const struct ip_addr *vip, c
 		if (has_unhealthy && is_unhealthy(store, &key, dip))
 			w->dips[i] |= DIP_UNHEALTHY;
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
-		if (gone != NULL)
-			w->dips[i] |= gone->info.silence >= HOST_SILENT ? DIP_GONE | DIP_LOST : DIP_GONE;
+		if (gone != NULL && gone->info.silence >= HOST_SILENT)
+			w->dips[i] |= DIP_GONE | DIP_LOST;
+		else if (gone != NULL && !is_left_to_muxes(store, config, dip))
+			w->dips[i] |= DIP_GONE;
 		if (gone != NULL && (is_revoked(store, dip) || store_mark_is_awaited(gone)))
-			w->dips[i] |= DIP_REVOKED;
+			w->dips[i] |= DIP_GONE | DIP_REVOKED;
 		if (store->schema < SCHEMA_ATTACHED)
 			continue;
 		if (store_lookup_member(store, vip, dip) == NULL)
@@ -221,7 +230,7 @@ static void judge(const struct store *store, const struct vip_config *vip, const
                   struct verdict_work *w)
 {
 	const struct step *step = steps;
-	look_at_dips(store, &vip->vip, e, w);
+	look_at_dips(store, vip, e, w);
 	while (step->against != 0 && count_dips(w, e->n_dips, 0, step->against) == 0)
 		step++;
 	w->against = step->against;

@@ -76,6 +76,12 @@ static enum backend_rank rank_after_leader(const struct stand_in_source *from, c
 	return b->is_present ? RANK_USUAL : RANK_SPARE;
 }
 
+static bool is_at_active_server(const struct stand_in_source *from, const struct backend *b)
+{
+	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip);
+	return from->vip->stays_at_holder && !b->is_remote && held != NULL && held->is_held;
+}
+
 static enum backend_rank rank_on_own(const struct stand_in_source *from, const struct backend *b)
 {
 	if (!b->is_present && (!b->is_listed || b->lasting_reach == REACH_LOST))
@@ -87,9 +93,7 @@ static enum backend_rank rank_on_own(const struct stand_in_source *from, const s
 	if (b->reach == REACH_RETURNING)
 		return RANK_RETURNING;
 	// A spare that has become the active server stays so when the leader's choice recovers.
-	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip);
-	const bool is_active = from->vip->stays_at_holder && !b->is_remote && held != NULL && held->is_held;
-	return b->is_present || is_active ? RANK_USUAL : RANK_SPARE;
+	return b->is_present || is_at_active_server(from, b) ? RANK_USUAL : RANK_SPARE;
 }
 
 static int compare_members(const void *dip, const void *member)
@@ -129,6 +133,9 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		b.lasting_reach = avoided->reach[REACH_FOR_OTHERS];
 		b.reach = from->config->protocol == IP_PROTO_TCP ? avoided->reach[REACH_FOR_TCP] : b.lasting_reach;
 	}
+	if (v->may_avoid && b.is_listed && !b.fails && b.reach == REACH_WHOLE && is_at_active_server(from, &b))
+		b.is_wrongly_lost = backend_is_written_off(v, dip);
+	b.is_present |= b.is_wrongly_lost;
 	b.rank = from->avoided->is_on_its_own ? rank_on_own(from, &b) : rank_after_leader(from, &b);
 	return b;
 }

@@ -85,6 +85,7 @@ struct backend {
 	enum backend_rank rank;
 	uint16_t weight;
 	bool is_present;
+	bool is_wrongly_lost; // by a leader that was itself cut off: it runs on this server, which is active
 	bool is_listed; // by the configuration, and attached to a host with an agent
 	bool fails;
 	bool has_failed;

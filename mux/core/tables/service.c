@@ -36,6 +36,18 @@ static bool follows_leader(const struct avoided *avoided)
 	return avoided == NULL || (avoided->has_leader && !avoided->is_on_its_own);
 }
 
+static bool has_wrongly_lost_dip(const struct stand_in_source *from)
+{
+	if (from->avoided == NULL || !from->vip->stays_at_holder)
+		return false;
+	struct endpoint_view v = backends_view(from);
+	v.may_avoid = backends_may_be_avoided(from);
+	for (uint32_t i = 0; i < from->config->n_dips; i++)
+		if (backend_of(&v, &from->config->dips[i].dip).is_wrongly_lost)
+			return true;
+	return false;
+}
+
 struct endpoint_service service_of_endpoint(const struct stand_in_source *from)
 {
 	struct endpoint_view v = backends_view(from);
@@ -43,6 +55,8 @@ struct endpoint_service service_of_endpoint(const struct stand_in_source *from)
 	const bool was_down = service.is_refusing || vip_history_is_withdrawn(v.vip);
 	v.may_avoid = !follows_leader(from->avoided) && backends_may_be_avoided(from);
 	service.may_answer = v.may_avoid ? has_usable_dip(&v, was_down) : !was_down;
+	if (!service.may_answer)
+		service.may_answer = has_wrongly_lost_dip(from);
 	if (from->vip->when_all_down == ALL_DOWN_REFUSE)
 		service.is_refusing = !service.may_answer;
 	return service;
@@ -50,7 +64,7 @@ struct endpoint_service service_of_endpoint(const struct stand_in_source *from)
 
 static bool is_withdrawn(const struct store *store, const struct avoided *avoided, const struct vip_config *vip)
 {
-	if (vip->when_all_down != ALL_DOWN_WITHDRAW || follows_leader(avoided))
+	if (vip->when_all_down != ALL_DOWN_WITHDRAW || (follows_leader(avoided) && !vip->stays_at_holder))
 		return vip_history_is_withdrawn(store_lookup_history(store, &vip->vip));
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		if (service_of_endpoint(&(struct stand_in_source){ store, avoided, vip, &vip->endpoints[i] }).may_answer)
