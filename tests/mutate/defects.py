@@ -113,7 +113,7 @@ class Tests:
             if program not in self.programs:
                 raise ListError(f"{defect.name}: no CMakeLists.txt of tests/ has {program}")
         for lab in defect.labs:
-            if not any(re.search(lab, name) for name in self.labs):
+            if not lab.startswith("pair ") and not any(re.search(lab, name) for name in self.labs):
                 raise ListError(f"{defect.name}: no lab test matches '{lab}'")
         if not defect.programs and not defect.labs:
             raise ListError(f"{defect.name}: `tests:` is missing")

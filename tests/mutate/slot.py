@@ -30,6 +30,8 @@ cd "$1"
 
 
 def targets_of(lab):
+    if lab.startswith("pair "):
+        return ("ananta-pair",)
     return ("histories",) if lab.startswith("splits ") else PROGRAMS
 
 
@@ -142,6 +144,8 @@ class Slot:
         argv = [sys.executable, f"{self.tree}/tests/mutate/lab.py", programs, pattern]
         if pattern.startswith("splits "):
             argv = [HISTORIES, *pattern.split()]
+        if pattern.startswith("pair "):
+            argv = ["tests/pair/run", *pattern.split()[1:]]
         with ONE_LAB:
             code, said = self.children.run(argv, self.tree, LAB_TIMEOUT_S, env={**os.environ, "ANANTA_BIN": programs})
         failed = re.search(r"^(?:FAIL|WRONG:) +(.*)", said, re.M)

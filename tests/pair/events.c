@@ -59,7 +59,8 @@ static void set_drained(const struct server *target, bool is_drained)
 {
 	has_drained = true;
 	EACH_SERVER (s)
-		if (s->has_power && site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
+		if (s->has_power &&
+		    site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
 			records[target - servers].is_drained = is_drained;
 			return;
 		}

@@ -111,6 +111,14 @@ static const char *text_of(const json_t *object, const char *key)
 	return text != NULL ? text : "";
 }
 
+static const json_t *find_row(const json_t *rows, const char *key, const char *value)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (strcmp(text_of(json_array_get(rows, i), key), value) == 0)
+			return json_array_get(rows, i);
+	return NULL;
+}
+
 static bool reports_failure(const json_t *findings, const struct vip *v)
 {
 	for (size_t i = 0; i < json_array_size(findings); i++) {
@@ -119,6 +127,13 @@ static bool reports_failure(const json_t *findings, const struct vip *v)
 			return true;
 	}
 	return false;
+}
+
+static bool calls_active(const json_t *status, const struct vip *v, const struct server *s)
+{
+	const json_t *roles = json_object_get(json_object_get(status, "vips"), "roles");
+	const json_t *rows = json_object_get(find_row(roles, "vip", v->address), "servers");
+	return strcmp(text_of(find_row(rows, "name", s->name), "role"), "active") == 0;
 }
 
 static bool is_faultless(void)
@@ -148,6 +163,9 @@ static void check_status(const struct server *s, const struct outcome *outcomes)
 			report_violation("status says that a VIP fails, but it serves", v->name);
 		if (!works && !reports_failure(findings, v) && knows_vip(s, v))
 			report_violation("status does not say that a VIP fails", v->name);
+		const struct server *active = last_active[v - vips];
+		if (active != NULL && (!calls_active(status, v, active) || calls_active(status, v, server_peer(active))))
+			report_violation("status does not name the active server", v->name);
 	}
 	json_decref(status);
 }

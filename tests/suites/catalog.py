@@ -25,6 +25,7 @@ ROWS = {
     "sim": Row("15 s", "every eighth case of the simulator; --long has new seeds", "sim-long", {"rest": "sim-rest"}),
     "ownership": Row("minutes", "random lives of VMs, hosts and VIPs against a model", variants={"networks": "networks"}),
     "histories": Row("30 s", "random faults and repairs leave a site with one history", "histories-long"),
+    "pair": Row("15 s", "sequences of faults on two servers, on a simulated system", "pair-long"),
     "splits": Row("1 min", "rare splits of a site are reported and repaired"),
     "rollbacks": Row("10 min", "a server that is rolled back loses nothing"),
     "repeats": Row("30 s", "an interrupted repair can be repeated", "repeats-long"),

@@ -14,7 +14,7 @@ DETERMINISTIC = ["runner", "layers", "loops", "house", "docs", "docs-rules", "re
                  "sim", "corpus", "tenant-memory", "openapi"]
 STEADY = ["real", "lab-steady", "api-lab"]
 SHARP = ["timed", "lab-sharp"]
-CHECKS = ["format", "lint", "workflow", "bench", "asan", "fuzz", "sim-rest", "growth", "lab-lengthy", "lab-ci", "released", "doors",
+CHECKS = ["format", "lint", "workflow", "bench", "asan", "fuzz", "sim-rest", "growth", "lab-lengthy", "lab-ci", "released", "doors", "pair",
           "kubernetes", "console-lint", "console-lab", "manual"]
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
@@ -25,7 +25,7 @@ LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
-        "oversized", "soak-servers", "soak-cloud", "defects"]
+        "oversized", "pair-long", "soak-servers", "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -82,6 +82,8 @@ COMMANDS = {
     "broken-disks": ("tests/chaos/run --seconds 10 --faults broken_disk --name chaosio", LAB, [*PROGRAMS, "ananta-faults"]),
     "histories": ("tests/histories/run model --count 8", LAB, ["histories"]),
     "histories-long": ("tests/histories/run model --count 1000", LAB, ["histories"]),
+    "pair": ("tests/pair/run", CALCULATES, ["ananta-pair"]),
+    "pair-long": ("tests/pair/run --long", ALONE, ["ananta-pair"]),
     "splits": ("tests/histories/run splits", LAB, ["histories"]),
     "rollbacks": ("tests/histories/run rollbacks --count 30", LAB, ["histories"]),
     "repeats": ("tests/histories/run repeats --sample", LAB, ["histories"]),
@@ -138,7 +140,8 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud"}
+HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud",
+              "pair-long"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
