@@ -181,10 +181,13 @@ static bool is_revoked(const struct store *store, const struct ip_addr *addr)
 	       (store_host_is_revoked(store, dip->host) || store_host_is_revoked(store, dip->move.first_host));
 }
 
-// An active server that only the managers have lost keeps its role. Its agent reports failing probes to the muxes.
+// A server that only the managers have lost keeps its clients, if the alternative may be a standby or a replica.
+// Its agent reports failing probes to the muxes.
 static bool is_left_to_muxes(const struct store *store, const struct vip_config *vip, const struct ip_addr *dip)
 {
-	return store->schema >= SCHEMA_NAMES && vip->stays_at_holder && dip_info_is_machine(store_lookup_dip(store, dip));
+	if (!vip->stays_at_holder && vip->when_all_down == ALL_DOWN_SEND)
+		return false;
+	return store->schema >= SCHEMA_NAMES && dip_info_is_machine(store_lookup_dip(store, dip));
 }
 
 static void look_at_dips(const struct store *store, const struct vip_config *config, const struct endpoint *e,
