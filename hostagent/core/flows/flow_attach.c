@@ -196,7 +196,8 @@ void flow_table_leave(struct flow_table *t)
 		return;
 	for (uint32_t i = 0; i < t->high_water; i++) {
 		const struct flow_entry *e = &t->entries[i];
-		if (flow_entry_is_forbidden(e) || flow_entry_is_begun_by_vm(e) != flow_entry_is_snat(e))
+		if (flow_entry_is_forbidden(e) || flow_entry_is_aborted(e) ||
+		    flow_entry_is_begun_by_vm(e) != flow_entry_is_snat(e))
 			return;
 	}
 	for (uint32_t i = 0; i < t->high_water; i++)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/base/memory.h"
 #include "common/base/text.h"
 
 void fake_data_plane_init(struct data_plane *dp)
@@ -277,4 +278,9 @@ void data_plane_probe_tunnel(struct data_plane *dp, const struct dip_info *dip, 
 
 void data_plane_announce(struct data_plane *dp, const struct ip_addr *addr)
 {
+}
+
+void data_plane_set_passive(struct data_plane *dp, struct passive_table table)
+{
+	memory_free(table.items);
 }
