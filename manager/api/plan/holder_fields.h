@@ -1,7 +1,7 @@
 // Checks the fields `prefer` and `sync_group` of a VIP.
 //
-// The managers accept any name in `prefer`, because a document may come before its server or
-// outlive it. So a command refuses an unknown name as a typing error, and a document only gets a warning.
+// The managers accept any name in `prefer`, because a document may come before its server or outlive it. So a
+// command refuses an unknown name as a typing error, and a document only gets a warning.
 #pragma once
 
 #include "manager/api/base/operation.h"
