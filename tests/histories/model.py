@@ -3,7 +3,7 @@
 After each healing the site must have one leader, or `status` must fail on each side and name another. The command that it prints must end the split.
 Only contacts.py can excuse a side's silence, and only in a few histories. Such a split must be repaired like any other.
 An acknowledged change may be missing only if a command has warned of that, or if a manager that yielded has saved it.
-A rollback excuses only the loss of a change that no other disk had, whether in a log or in the state of a mux.
+A rollback excuses only the loss of a change that no other disk had, in a log or in the state of a mux, or that only one more of three managers had.
 """
 
 import collections
@@ -23,7 +23,7 @@ EXCUSED = "history with an excused split"
 
 
 def is_in_log(vip, folder):
-    mark = f"change-{vip.split('.')[-1]}-".encode()
+    mark = f"change-{vip.split('.')[3]}-".encode()
     return any(mark in path.read_bytes() for path in folder.glob("*-*"))
 
 
@@ -77,6 +77,11 @@ class History:
     def changes_only_on(self, machine):
         disks = {m: self.changes_on(m) | (m.mux_vips() or set()) for m in self.world.machines}
         return disks.pop(machine).difference(*disks.values())
+
+    def changes_of_bare_majority(self, machine):
+        """Three voters do not compare their logs, so they keep a change only while two of them have it."""
+        logs = [self.changes_on(m) for m in self.world.machines if m is not machine and m.has_manager()]
+        return {vip for vip in self.changes_on(machine) if len(logs) >= 2 and sum(vip in log for log in logs) < 2}
 
     def count(self, what, done):
         self.counts[what if done.code == 0 else f"{what} (refused)"] += 1
@@ -162,7 +167,7 @@ class History:
             machine.power_off()
             self.fault("rollback", machine)
             self.read_saved_files(machine)
-            at_risk = self.changes_only_on(machine)
+            at_risk = self.changes_only_on(machine) | self.changes_of_bare_majority(machine)
             machine.put_disk(disk)
             self.destroyed |= at_risk - self.changes_on(machine)
             self.contacts.roll_back(machine, record)

@@ -5,12 +5,10 @@ The random ones have no repairs, whose warnings would excuse the loss of a chang
 
 import functools
 import itertools
-import json
+from unittest import mock
 
 from machines import DATA, ROLES, Wrong, eventually, sleep
 from model import MEETING_S, History, read_findings, read_report
-
-LARGE_COMMANDS_MAX = 500
 
 # ---- steps and demands ----
 
@@ -113,28 +111,23 @@ def late_standby(history, first, second, *_):
 
 
 def compacted(history, first, second, *_):
-    """Both managers start from snapshots of Raft, which must have the stamps."""
-    def has_compacted(machine):
-        return any((machine.root / DATA).glob("snapshot-*.meta"))
-
-    begin(history, 2, first)
-    dips = [{"dip": f"fd00:1::{n + 1:x}", "port": 80} for n in range(4096)]
-    large = {"vip": "2001:db8::1", "tenant": "t", "endpoints": [{"name": f"p{port}", "protocol": "tcp", "port": port, "dips": dips} for port in (80, 81)]}
-    history.acknowledged.add(large["vip"])
-    for _ in range(LARGE_COMMANDS_MAX):
-        first.must("anantactl", "vip", "apply", "-f", "-", stdin=json.dumps(large))
-        if has_compacted(first) and has_compacted(second):
-            break
-    else:
-        raise Wrong("the managers do not compact their logs")
-    second.power_off()
-    history.roll_back(first)
-    second.power_on()
-    expect_healing(history, second)
-    history.take_snapshot(second)
-    change(history, second)
-    history.roll_back(second)
-    expect_healing(history, first)
+    """The changes are only in Raft's snapshots, which must therefore have the stamps."""
+    history.begin(2)  # the site that later histories copy keeps its whole log
+    with mock.patch.dict(first.environment, ANANTA_SHORT_LOGS="1"), mock.patch.dict(second.environment, ANANTA_SHORT_LOGS="1"):
+        for machine in (first, second):
+            reboot(machine)
+        for older, newer in ((first, second), (second, first)):
+            await_equal_copies(history)
+            history.take_snapshot(older)
+            change(history, older)
+            for _ in range(20):
+                older.vips()
+            if not any((newer.root / DATA).glob("snapshot-*.meta")):
+                raise Wrong("the standby does not compact its log")
+            newer.power_off()
+            history.roll_back(older)
+            newer.power_on()
+            expect_healing(history, newer)
 
 
 def both_changed(history, first, second, *_, keeps_voter):

@@ -175,7 +175,9 @@ static void report_rollback(struct server *s, uint64_t older, uint64_t newer, co
 static void report_newer_nodes(struct server *s)
 {
 	if (recovery_has_newer_nodes(s) && !s->rollbacks->had_newer_nodes)
-		add_event(s, s->config.id, "some muxes or agents, which keep their state");
+		add_event(s, s->config.id,
+		          recovery_guards_nodes(s) ? "some muxes or agents, which keep their state"
+		                                   : "some muxes or agents, which have dropped their later changes");
 	s->rollbacks->had_newer_nodes = recovery_has_newer_nodes(s);
 }
 

@@ -119,6 +119,11 @@ static bool is_own_boot_state(const struct server *s, const struct subscribe *su
 	return sub->role == ROLE_AGENT && ip_addr_equal(&own, &sub->node.addr);
 }
 
+bool recovery_guards_nodes(const struct server *s)
+{
+	return s->config.is_of_site && replica_lone_voter(s->replica) == s->config.id;
+}
+
 bool recovery_has_newer_nodes(const struct server *s)
 {
 	return foreign_nodes_count(&s->recovery->newer) > 0;
@@ -136,6 +141,8 @@ int recovery_check_position(struct server *s, const struct subscribe *sub, struc
 		return 0;
 	}
 	(void)foreign_nodes_on_attempt(&r->newer, &attempt, count_own(s));
+	if (!recovery_guards_nodes(s))
+		return 0;
 	if (r->newer_reset_term < sub->position.reset_term)
 		r->newer_reset_term = sub->position.reset_term;
 	return error_set(err, ERR_CONFLICT,
@@ -162,7 +169,7 @@ int recovery_check_change(const struct server *s, const struct change *c, struct
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "foreign_nodes", admits_all(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
-	snat_stats_put(counters, n, "newer_nodes", foreign_nodes_count(&s->recovery->newer));
+	snat_stats_put(counters, n, "newer_nodes", recovery_guards_nodes(s) ? foreign_nodes_count(&s->recovery->newer) : 0);
 	// It keeps `cluster backup` from replacing a good backup with an empty one.
 	const bool is_emptied = s->recovery->has_emptied_nodes && s->machine.state.store.vips.n == 0 && !admits_all(s);
 	snat_stats_put(counters, n, "restore_needed", needs_restore(s) || is_emptied);

@@ -14,9 +14,12 @@
 NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema,
                                           struct error *err);
 
+// Is this the lone voter of a site of `init` and `join`? Elsewhere, older data counts as a deliberate restore.
+bool recovery_guards_nodes(const struct server *s);
+
 // Once the leadership is proven. ERR_CONFLICT: the node holds changes that the managers have lost by a rollback.
 NODISCARD int recovery_check_position(struct server *s, const struct subscribe *sub, struct error *err);
-bool recovery_has_newer_nodes(const struct server *s);
+bool recovery_has_newer_nodes(const struct server *s); // whether they are refused, or have joined lately
 void recovery_admit_newer_nodes(struct server *s); // an operator gives up those changes
 
 // ERR_CONFLICT: the change applies a VIP while a restore is needed.

@@ -204,6 +204,8 @@ static void accept_subscription(struct peer *p)
 		is_of_us = false; // an earlier history may have given the same versions to other changes
 	if (stamp_list_lacks(&s->machine.stamps.commands, sub->position.command))
 		is_of_us = false; // so may this one, before a rollback
+	if (sub->role == ROLE_AGENT && recovery_guards_nodes(s))
+		is_of_us = false; // bookmarks raise its version without a position, so nothing vouches for that version
 	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
 	p->distribution.schema = p->schema;
