@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/model/objects/log_position.h"
+#include "common/model/log_position.h"
 
 #define ENDPOINT_TEXT_BYTES 64
 #define REPLICAS_MAX 9

@@ -17,7 +17,7 @@
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/dip_sharing.h"
 #include "common/model/objects/former_dip.h"
-#include "common/model/objects/log_position.h"
+#include "common/model/log_position.h"
 #include "common/model/objects/outside.h"
 #include "common/model/pools/pool.h"
 #include "common/model/settings.h"
