@@ -40,6 +40,7 @@ class Site:
         self.nics = ["eth0"]  # all that lead out of a server
         self.when_started = []  # steps that need the agents
         self.serve_field = "all"  # of the VIPs
+        self.vip_fields = {}  # further ones, of all VIPs
         self.is_filtered = False  # a connection cannot go on when its packets arrive at another server
         self.is_stateful = False
 
@@ -191,6 +192,11 @@ def holder(site):
     site.serve_field = "holder"
 
 
+def database(site):
+    """The VIPs have the fields of a database. Only a move of a holder's address may close connections, and no restart."""
+    site.vip_fields = {"on_failover": "close", "self_source": "vip", "when_all_down": "refuse"}
+
+
 def second_nic(site):
     """The servers' default routes leave by another NIC than the one on which the VIPs arrive."""
     site.nics.append("eth1")
@@ -284,4 +290,4 @@ def xdp(site):
     site.configure("mux", lambda config: config["uplink"].update(xdp=config["uplink"].get("cache_entries") != 0))
 
 
-ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, holder, second_nic, real_wire, plugin, as_is, members, no_cache, xdp)
+ROWS = (plain, bridge, firewall, stateful_filter, no_tunnels, holder, database, second_nic, real_wire, plugin, as_is, members, no_cache, xdp)

@@ -82,7 +82,7 @@ class Surroundings(unittest.TestCase):
         for service, family in itertools.product(self.site.services, range(2)):
             dips = [{"dip": service.dips[server][family], **({} if service.as_is else {"port": service.port})} for server in servers]
             endpoints = [{"name": name, "protocol": name, "port": service.port, "dips": dips, "as_is": service.as_is} for name in ("tcp", "udp")]
-            fields = {"announce": "segment", "serve": self.site.serve_field, **service.of_vip}
+            fields = {"announce": "segment", "serve": self.site.serve_field, **self.site.vip_fields, **service.of_vip}
             documents.append({**document(service.vips[family], *endpoints, tenant="default"), **fields})
         self.lab.anantactl("--timeout", STEADY_DEADLINE_S, "apply", "-f", "-", "--wait", stdin=json.dumps(documents))
         self.backends = servers
@@ -99,8 +99,9 @@ class Surroundings(unittest.TestCase):
 
         if self.site.serve_field == "holder":
             before, self.holders = self.holders, eventually(find_holders, "each VIP has one holder, which can serve it")
+            closes = self.site.is_filtered or "on_failover" in self.site.vip_fields
             for vip, server in before.items():
-                if self.site.is_filtered and server != self.holders[vip]:
+                if closes and server != self.holders[vip]:
                     self.clients.give_up(server)
 
     def find_holder(self, vip):
