@@ -114,12 +114,6 @@ bool segment_is_active(const struct segment *s, const struct ip_addr *vip)
 	return slot != VIP_SLOT_NONE && s->claims.items[slot].tenure == TENURE_ACTIVE;
 }
 
-bool segment_is_standby(const struct segment *s, const struct ip_addr *vip)
-{
-	const struct role *role = roles_lookup(&s->roles, vip);
-	return role != NULL && !role->is_active && role->has_active_peer;
-}
-
 bool segment_is_passive(const struct segment *s, const struct ip_addr *vip)
 {
 	const struct role *role = roles_lookup(&s->roles, vip);

@@ -65,9 +65,7 @@ struct mono_time segment_step(struct segment *s, struct mono_time now);
 bool segment_holds(const struct segment *s, const struct ip_addr *vip);
 bool segment_is_active(const struct segment *s, const struct ip_addr *vip); // by its tenure (ranking.h)
 
-// A live peer is active for the VIP, and this mux is not. It is passive, too, if that peer has backends of its own and
-// does not merely cover for a restart.
-bool segment_is_standby(const struct segment *s, const struct ip_addr *vip);
+// A live peer is active for the VIP instead, has backends of its own, and does not merely cover for a restart.
 bool segment_is_passive(const struct segment *s, const struct ip_addr *vip);
 
 // Takes a change of the active server that this mux has to report. False: there is none. Call it after each step.
