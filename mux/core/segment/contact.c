@@ -34,6 +34,7 @@ void contact_on_answer(struct contact *c, const struct ip_addr *from, const stru
 	if (w == NULL || ip_addr_is_unspecified(from))
 		return;
 	*w = (struct witness){ *from, *mac, true };
+	c->has_returned |= mono_elapsed_us(c->heard[CONTACT_NEIGHBOR], now) >= CONTACT_GAP_US;
 	contact_on_frame(c, w == c->witnesses ? CONTACT_ROUTER : CONTACT_NEIGHBOR, now);
 }
 
@@ -68,7 +69,7 @@ static uint32_t count_due_polls(struct contact *c, struct mono_time now)
 	return CONTACT_WITNESSES;
 }
 
-uint32_t contact_step(struct contact *c, uint32_t n_missing, bool is_needed, struct mono_time now)
+uint32_t contact_step(struct contact *c, uint32_t n_missing, struct mono_time now)
 {
 	const bool has_lost_peer = n_missing > c->n_missing;
 	const uint64_t stalled_us = mono_elapsed_us(c->stepped, now);
@@ -83,7 +84,7 @@ uint32_t contact_step(struct contact *c, uint32_t n_missing, bool is_needed, str
 		listen_for(c, CONTACT_LISTEN_US, now);
 	else if (has_lost_peer && stalled_us >= ELECTION_DEAD_US - ELECTION_HELLO_US) // the fault may be ours
 		listen_for(c, ELECTION_DEAD_US, now);
-	if (!is_needed || !contact_has_witness(c)) {
+	if (!contact_has_witness(c)) {
 		contact_on_frame(c, CONTACT_NONE, now);
 		return 0;
 	}

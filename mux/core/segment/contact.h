@@ -33,6 +33,7 @@ struct contact {
 	struct mono_time speaks_until;
 	struct mono_time poll_at;
 	uint32_t n_missing; // peers
+	bool has_returned; // a witness has answered after a gap. The owner clears it
 };
 
 // A frame has come from another machine. Only an answer proves both directions, so others have CONTACT_NONE.
@@ -45,8 +46,8 @@ bool contact_has_witness(const struct contact *c);
 // The machine was suspended, and its clock with it.
 void contact_on_suspension(struct contact *c, struct mono_time now);
 
-// Returns how many of the first witnesses to poll now. Unless `is_needed`, it polls none and assumes the best.
-uint32_t contact_step(struct contact *c, uint32_t n_missing, bool is_needed, struct mono_time now);
+// Returns how many of the first witnesses to poll now.
+uint32_t contact_step(struct contact *c, uint32_t n_missing, struct mono_time now);
 
 // The best evidence that has lasted for CONTACT_STEADY_US.
 enum contact_grade contact_grade(const struct contact *c, struct mono_time now);

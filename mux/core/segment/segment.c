@@ -467,7 +467,12 @@ static void step_contact(struct segment *s, struct mono_time now)
 {
 	struct contact *c = &s->roles.contact;
 	const uint32_t n_missing = s->election.n_peers - election_count_alive(&s->election);
-	const uint32_t n_polls = contact_step(c, n_missing, s->roles.n > 0, now);
+	const uint32_t n_polls = contact_step(c, n_missing, now);
+	if (c->has_returned) { // a peer may have announced our VIPs meanwhile, and died since
+		c->has_returned = false;
+		s->election.doubts_caches = true;
+		s->election.recount_from = 0;
+	}
 	for (const struct witness *w = c->witnesses; w < c->witnesses + n_polls; w++)
 		if (!ip_addr_is_unspecified(&w->addr))
 			poll_witness(s, w);
