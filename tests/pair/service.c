@@ -13,7 +13,7 @@ void service_on_frame(struct server *s, const uint8_t *frame, uint32_t n)
 		return;
 	const struct ip_addr dst = frame_dst(frame);
 	const uint8_t flags = p.tcp_flags & (TCP_SYN | TCP_FIN);
-	if (server_at(&dst) != s)
+	if (!ip_addr_equal(&dst, &s->addrs[p.is_ip6]))
 		return;
 	if (!s->has_service)
 		clients_on_refused(s, frame);
