@@ -48,12 +48,11 @@ class Sockets(unittest.TestCase):
                 self.assertEqual(receiver.recv(9), b"x")
 
     def assert_reset(self, connections, cause):
-        """Neither end sends anything."""
         began = time.monotonic()
         self.assertTrue(connections)
         for end in (end for ends in connections for end in ends):
             self.assertRaises(ConnectionResetError, end.recv, 9)
-        report(f"{len(connections)} idle connections are reset {time.monotonic() - began:.1f} s after {cause}")
+        report(f"{len(connections)} connections are reset {time.monotonic() - began:.1f} s after {cause}")
 
 
 @long_tier
@@ -194,6 +193,24 @@ class PairPassive(Sockets):
         self.first.systemctl("stop", "ananta-manager")
         self.promote(self.first)
         self.assert_reset(held, "the roles have changed without a leader")
+
+    def test_a_move_a_stopped_mux_and_a_lost_holder_reset_their_clients(self):
+        self.publish(serve="holder", on_failover="close", sync_group="db")
+        self.second.run("touch", ROLE)
+        held = self.hold()
+        eventually(lambda: self.first.anantactl("vip", "move", VIPS[0]), "the second server can take the address")
+        self.assert_reset(held, "a move")
+        self.assert_only_sender(self.second, "that")
+        held = self.hold()
+        self.second.systemctl("stop", "ananta-mux")
+        self.assert_reset(held, "the mux has stopped")
+        self.second.systemctl("start", "ananta-mux")
+        self.wait_for(self.first)
+        clients = [ends[:1] for ends in self.hold()]
+        self.first.power_off()
+        for client, in clients:
+            client.send(b"x")
+        self.assert_reset(clients, "the loss of the holder and leader")
 
     def test_nothing_is_reset_until_another_backend_is_healthy(self):
         self.turn_cache_off()
