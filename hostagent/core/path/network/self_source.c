@@ -11,20 +11,22 @@ static struct addr_ref ref_of(const struct agent *a, const uint8_t *bytes)
 	return agent_lookup_ref(a, &addr);
 }
 
-// False: the frame's source is not the machine's own address.
-static bool read_own_frame(const struct agent *a, const uint8_t *frame, uint32_t n_bytes, struct capture_headers *h)
+static bool has_own_source(const struct agent *a, const uint8_t *frame, uint32_t n_bytes)
 {
 	if (n_bytes < ETH_BYTES + IP4_BYTES)
 		return false;
 	const uint8_t *ip = frame + ETH_BYTES;
-	if (frame_ether_type(frame) == be16_from(ETHER_IP4)) {
-		if (ip[0] >> 4 != 4 || ((const struct ip4_header *)ip)->src != a->settings.address)
-			return false;
-	} else if (frame_ether_type(frame) != be16_from(ETHER_IP6) || n_bytes < ETH_BYTES + IP6_BYTES) {
+	if (frame_ether_type(frame) == be16_from(ETHER_IP4))
+		return ip[0] >> 4 == 4 && ((const struct ip4_header *)ip)->src == a->settings.address;
+	if (frame_ether_type(frame) != be16_from(ETHER_IP6) || n_bytes < ETH_BYTES + IP6_BYTES)
 		return false;
-	} else if (ip[0] >> 4 != 6 || !ip6_addr_equal(((const struct ip6_header *)ip)->src, a->settings.address6)) {
+	return ip[0] >> 4 == 6 && ip6_addr_equal(((const struct ip6_header *)ip)->src, a->settings.address6);
+}
+
+static bool read_own_frame(const struct agent *a, const uint8_t *frame, uint32_t n_bytes, struct capture_headers *h)
+{
+	if (!has_own_source(a, frame, n_bytes))
 		return false;
-	}
 	capture_read_headers(frame, n_bytes, h);
 	return h->n > 0;
 }
