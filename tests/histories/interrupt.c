@@ -2,8 +2,6 @@
 //
 // The file $ANANTA_INTERRUPT holds three numbers of 64 bits, which the test sets: the writes so far, the write to
 // interrupt, and the argument of kill().
-//
-// With $ANANTA_SHORT_LOGS, it also makes the Raft library compact its log after a few entries.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -42,26 +40,6 @@ static void count_write(void)
 }
 
 #define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
-
-enum { SHORT_LOG_ENTRIES = 8 };
-
-void raft_set_snapshot_threshold(void *raft, unsigned n);
-void raft_set_snapshot_trailing(void *raft, unsigned n);
-
-static unsigned shorten_log(unsigned n)
-{
-	return getenv("ANANTA_SHORT_LOGS") != NULL ? SHORT_LOG_ENTRIES : n;
-}
-
-void raft_set_snapshot_threshold(void *raft, unsigned n)
-{
-	REAL(raft_set_snapshot_threshold)(raft, shorten_log(n));
-}
-
-void raft_set_snapshot_trailing(void *raft, unsigned n)
-{
-	REAL(raft_set_snapshot_trailing)(raft, shorten_log(n));
-}
 
 // The C library names its parameters with reserved identifiers.
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)

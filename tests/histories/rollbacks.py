@@ -5,9 +5,8 @@ The random ones have no repairs, whose warnings would excuse the loss of a chang
 
 import functools
 import itertools
-from unittest import mock
 
-from machines import DATA, ROLES, Wrong, eventually, sleep
+from machines import BIN, DATA, ROLES, Wrong, eventually, sleep
 from model import MEETING_S, History, read_findings, read_report
 
 # ---- steps and demands ----
@@ -113,7 +112,8 @@ def late_standby(history, first, second, *_):
 def compacted(history, first, second, *_):
     """The changes are only in Raft's snapshots, which must therefore have the stamps."""
     history.begin(2)  # the site that later histories copy keeps its whole log
-    with mock.patch.dict(first.environment, ANANTA_SHORT_LOGS="1"), mock.patch.dict(second.environment, ANANTA_SHORT_LOGS="1"):
+    history.world.install("ananta-manager", BIN / "ananta-manager-short-logs")
+    try:
         for machine in (first, second):
             reboot(machine)
         for older, newer in ((first, second), (second, first)):
@@ -128,6 +128,8 @@ def compacted(history, first, second, *_):
             history.roll_back(older)
             newer.power_on()
             expect_healing(history, newer)
+    finally:
+        history.world.install("ananta-manager", BIN / "ananta-manager")
 
 
 def both_changed(history, first, second, *_, keeps_voter):
