@@ -109,6 +109,8 @@ static bool is_set(const struct field *f, const void *object)
 		(void)field_items(f, object, &n);
 	if (f->type == FIELD_ADDR)
 		return !ip_addr_is_unspecified((const struct ip_addr *)((const char *)object + f->offset));
+	if (f->type == FIELD_BLOCK)
+		return f->is_required && fields_are_set(f->record, (const char *)object + f->offset);
 	if (f->type == FIELD_TEXT) // an optional text alone does not make its block present
 		return f->is_required && ((const char *)object)[f->offset] != '\0';
 	return n > 0 || (is_number(f) && field_number(f, object) != 0);

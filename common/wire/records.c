@@ -421,7 +421,8 @@ ROWS(stamp_list) = {
 };
 RECORD_OF(stamp_list, "a list of stamps");
 
-ROWS(log_stamps) = { { BLOCK(stamp_list, log_stamps, commands) }, { BLOCK(stamp_list, log_stamps, changes) } };
+ROWS(log_stamps) = { { BLOCK(stamp_list, log_stamps, commands), .is_required = true },
+	                 { BLOCK(stamp_list, log_stamps, changes) } };
 RECORD_OF(log_stamps, "the stamps of a log");
 
 ROWS(snapshot) = {

@@ -114,5 +114,5 @@ enum log_match log_stamps_match(const struct log_stamps *s, uint64_t applied_ind
 		return LOG_LACKS_CHANGES;
 	if (contains_log(s, last_index, other))
 		return LOG_CONTAINED;
-	return change.index != 0 && change.index <= s->changes.horizon ? LOG_TOO_OLD : LOG_LACKS_ENTRIES;
+	return change.index <= s->changes.horizon ? LOG_TOO_OLD : LOG_LACKS_ENTRIES;
 }

@@ -67,12 +67,12 @@ static enum rollback_step step_of(const struct copy *c)
 	return rollback_decide(&c->side, c == &voter ? &standby.side : &voter.side);
 }
 
-// Every log of up to four entries behind a first command has a number.
+// Every log of up to four entries behind a first change has a number.
 enum { N_LOGS = 1 + 4 + 16 + 64 + 256 };
 
 static void spell_log(uint32_t number, char *text)
 {
-	*text++ = 'x';
+	*text++ = 'X';
 	for (; number > 0; number = (number - 1) / 4)
 		*text++ = "ABh."[(number - 1) % 4];
 	*text = '\0';
@@ -107,7 +107,7 @@ START_TEST(any_two_short_logs_are_decided_as_by_reading_both_whole)
 				ck_abort_msg("the link of %s and %s", a, b);
 		}
 	}
-	ck_assert_str_eq(a, "x....");
+	ck_assert_str_eq(a, "X....");
 }
 END_TEST
 
