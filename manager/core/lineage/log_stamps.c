@@ -57,7 +57,7 @@ struct log_stamps log_stamps_take(struct state_snapshot *snapshot)
 {
 	struct log_stamps s = snapshot->stamps;
 	snapshot->stamps = (struct log_stamps){ 0 };
-	if (s.commands.n == 0)
+	if (s.commands.n == 0 && snapshot->version != 0)
 		s.commands.horizon = s.changes.horizon = UNKNOWN_PAST;
 	return s;
 }

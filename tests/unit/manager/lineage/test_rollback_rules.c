@@ -167,7 +167,7 @@ END_TEST
 
 START_TEST(a_snapshot_without_stamps_denies_nothing_that_it_may_hold)
 {
-	static struct state_snapshot snapshot;
+	static struct state_snapshot snapshot = { .version = 1 };
 	struct log_stamps s = log_stamps_take(&snapshot);
 	ck_assert(!stamp_list_lacks(&s.changes, (struct stamp){ 100, 1 }));
 	ck_assert_int_eq(log_stamps_add(&s, (struct stamp){ 100, 2 }, false), 0);
