@@ -25,7 +25,7 @@ struct server {
 	uint64_t avoided_until_us;
 };
 
-struct failover {
+struct server_faults {
 	struct random random;
 	bool is_in_plan;
 	uint64_t apart_until_us;
@@ -47,7 +47,7 @@ static uint32_t n_servers(const struct sim *s)
 
 void failover_create(struct sim *s)
 {
-	struct failover *f = s->failover = memory_array(1, sizeof *f);
+	struct server_faults *f = s->failover = memory_array(1, sizeof *f);
 	CHECK(f != NULL);
 	f->random = random_make(s->options.seed, 12);
 	f->failing_vm = NONE;
@@ -72,7 +72,7 @@ bool failover_is_in_plan(const struct sim *s)
 
 bool failover_is_cut(const struct sim *s, uint32_t from, uint32_t to)
 {
-	const struct failover *f = s->failover;
+	const struct server_faults *f = s->failover;
 	if (f->one_way_until_us != 0 && from == f->one_way_from && to == f->one_way_to)
 		return true;
 	return f->apart_until_us != 0 && f->servers[from].is_apart != f->servers[to].is_apart;
@@ -138,7 +138,7 @@ static void stop_mux(struct sim *s, uint64_t until_us)
 
 static void split(struct sim *s, uint64_t until_us)
 {
-	struct failover *f = s->failover;
+	struct server_faults *f = s->failover;
 	const uint32_t first = any_server(s);
 	const uint32_t n = 1 + (uint32_t)random_below(&f->random, s->options.n_hosts / 2);
 	if (f->apart_until_us != 0)
@@ -155,7 +155,7 @@ static void split(struct sim *s, uint64_t until_us)
 
 static void lose_one_way(struct sim *s, uint64_t until_us)
 {
-	struct failover *f = s->failover;
+	struct server_faults *f = s->failover;
 	if (f->one_way_until_us != 0)
 		return;
 	f->one_way_until_us = until_us;
@@ -165,7 +165,7 @@ static void lose_one_way(struct sim *s, uint64_t until_us)
 
 static void fail_probe(struct sim *s, uint64_t until_us)
 {
-	struct failover *f = s->failover;
+	struct server_faults *f = s->failover;
 	if (f->failing_vm != NONE)
 		return;
 	f->failing_vm = (uint32_t)random_below(&f->random, s->options.n_dips);
@@ -267,7 +267,7 @@ static struct addr_ref ref_of(const struct sim *s, be32 number)
 // The VM goes on serving, as one does whose operator has made its probe fail.
 static void report_failing(struct sim *s)
 {
-	struct failover *f = s->failover;
+	struct server_faults *f = s->failover;
 	const struct sim_vm *vm = &s->vms[f->failing_vm];
 	f->vm_avoided_until_us[f->failing_vm] = s->now_us + AVOIDANCE_FAILS_US + REPORT_US;
 	if (agent_has_leader(s, vm->host) || !host_is_up(s, vm->host))
@@ -298,7 +298,7 @@ static bool is_cut_from_any(const struct sim *s, uint32_t server)
 
 void failover_on_tick(struct sim *s)
 {
-	struct failover *f = s->failover;
+	struct server_faults *f = s->failover;
 	if (!f->is_in_plan)
 		return;
 	if (is_due(s, &f->apart_until_us))
@@ -320,7 +320,7 @@ void failover_on_tick(struct sim *s)
 
 bool failover_was_avoided(const struct sim *s, uint32_t vm, uint64_t since_us)
 {
-	const struct failover *f = s->failover;
+	const struct server_faults *f = s->failover;
 	return f->servers[s->vms[vm].host].avoided_until_us >= since_us || f->vm_avoided_until_us[vm] >= since_us;
 }
 
@@ -336,7 +336,7 @@ static bool is_calm(const struct sim *s, const struct connection *c)
 // A mux that is cut off from other servers may have no better choice, or may not hear of the probe.
 void failover_on_opened(struct sim *s, uint32_t connection)
 {
-	const struct failover *f = s->failover;
+	const struct server_faults *f = s->failover;
 	const struct connection *c = &s->connections[connection];
 	if (c->vm == NONE || c->vm != f->failing_vm || f->apart_until_us != 0 || f->one_way_until_us != 0)
 		return;

@@ -284,7 +284,7 @@ struct sim {
 	struct explained *explained; // NULL: nobody is asked
 	struct links *links;
 	struct migrations *migrations;
-	struct failover *failover;
+	struct server_faults *failover;
 	uint32_t *servers; // heads of the chains of servers' halves
 	uint64_t ends_us; // when all connections are over, and what waits has had time to settle; 0: not yet
 
