@@ -101,7 +101,7 @@ void event_apply(struct pair_event e)
 	case ROLLBACK: roll_back(s); break;
 	case N_EVENT_KINDS: break;
 	}
-	records[s - servers].had_service |= s->has_service;
+	records[s - servers].had_service |= s->has_service || e.kind == ROLLBACK; // its snapshot says so
 }
 
 void events_settle(void)

@@ -28,7 +28,7 @@ static const char usage[] =
 	"  --after EVENTS   begin each sequence with these further events, such as stop1,off1\n"
 	"  --replay EVENTS  run one sequence, and print the programs' logs\n"
 	"  --gap-ms N       wait only so long between events, and check only after the last\n"
-	"  --outages        add steady clients, and losses of link or power of 0.1 to 20 s as last events\n"
+	"  --outages        add steady clients, and losses of link or power of 50 ms to 20 s as last events\n"
 	"  --no-tunnels     the switch drops IP-in-IP\n"
 	"  --seed N         for keys, timeouts and the order in which programs start (default: 1)\n"
 	"  --show N         print so many sequences for each broken rule (default: 5)\n"
@@ -132,7 +132,7 @@ static void try_event(const struct checkpoint *c, struct pair_event e, uint64_t 
 // The lengths lie on both sides of the product's timeouts.
 static void try_outages(const struct checkpoint *c, struct pair_event loss, enum event_kind return_kind)
 {
-	static const uint64_t lengths_ms[] = { 100,  200,  400,  700,   1100,  1600,  2200,
+	static const uint64_t lengths_ms[] = { 50,   200,  400,  700,   1100,  1600,  2200,
 		                                   3000, 4500, 7000, 11000, 14500, 16500, 20000 };
 	const struct pair_event end = { return_kind, loss.server };
 	const size_t n = strlen(sequence);

@@ -93,6 +93,9 @@ static enum shortfall assess_endpoint(const struct stand_in_source *from, bool *
 	}
 	if (best.is_remote || best.rank > RANK_RETURNING)
 		return SHORTFALL_TOTAL;
+	// A leader that was cut off may have found all DIPs down, while a mux on the other side has a healthy one.
+	if (!from->vip->stays_at_holder && follows_leader(from->avoided) && v.history != NULL && v.history->is_down)
+		return SHORTFALL_PARTIAL;
 	return best.is_present || best.rank == RANK_USUAL ? SHORTFALL_NONE : SHORTFALL_PARTIAL;
 }
 

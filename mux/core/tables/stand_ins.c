@@ -138,10 +138,14 @@ static uint32_t list_members(const struct draft *d, bool are_present, struct mag
 	return n;
 }
 
-// Agents ask an earlier owner about a new flow, unless the managers have said that it cannot answer.
+// Agents ask an earlier owner about a new flow, unless the managers have said that it cannot answer. One that
+// has just returned with the leader may believe that it owns all buckets.
 static bool would_swallow(const struct draft *d, uint16_t idx)
 {
-	return d->backends[idx].reach == REACH_LOST && !backend_is_written_off(&d->view, &d->dips[idx]);
+	const struct backend *b = &d->backends[idx];
+	if (d->view.from->avoided->is_on_its_own && !b->is_present && b->lasting_reach == REACH_RETURNING)
+		return true;
+	return b->reach == REACH_LOST && !backend_is_written_off(&d->view, &d->dips[idx]);
 }
 
 static int fold_owners(struct draft *d, struct maglev_member *room)
