@@ -87,7 +87,7 @@ static const struct operation operations[] = {
 	  .run = resolve },
 	{ .name = "vip.move",
 	  .method = "POST",
-	  .path = "/v1/vips/{vip}/move",
+	  .path = "/v1/vips/{vip}/serve/move",
 	  .summary = "Make another server active for a VIP",
 	  .text = "For a VIP with `serve: holder`, together with those of its name or `sync_group`. It returns when the "
 	          "VIP has moved, and stores nothing.",

@@ -53,6 +53,8 @@ uint32_t share_document_bytes(const struct vip_config *vip, const struct securit
 		n += NAMING + LABEL * vip->n_labels;
 	if (vip->network[0] != '\0')
 		n += sizeof vip->network;
+	if (vip->preferred[0] != '\0' || vip->sync_group[0] != '\0')
+		n += sizeof vip->preferred + sizeof vip->sync_group;
 	return n + VIP + SHARE_ENTRY_BYTES * (vip->n_snat_dips + vip->vm.n_access) + vip->n_unknown;
 }
 

@@ -17,7 +17,7 @@ const confirmMove = ({ vip, name }, to) =>
     title: `Move ${name ?? vip} to ${to}?`,
     verb: "Move",
     preview: () => Promise.resolve(`New connections to all addresses of the service go to ${to}. Open ones may end.`),
-    apply: () => request("post", "/v1/vips/{vip}/move", { vip }, { body: JSON.stringify({ to }) })
+    apply: () => request("post", "/v1/vips/{vip}/serve/move", { vip }, { body: JSON.stringify({ to }) })
       .then(() => `${to} is active for ${name ?? vip}.`),
   });
 

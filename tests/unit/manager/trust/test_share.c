@@ -65,6 +65,7 @@ START_TEST(every_part_of_a_document_counts_with_at_least_its_memory)
 		struct vip_config vip = rows[i].vip;
 		const size_t n_bytes = sizeof vip + rows[i].n_bytes;
 		ck_assert_uint_ge(share_quota_bytes(&vip, NULL), n_bytes);
+		vip.preferred[0] = 'a';
 		ck_assert_uint_ge(share_document_bytes(&vip, NULL), n_bytes - sizeof vip.name - sizeof vip.network);
 		vip.network[0] = 'a';
 		ck_assert_uint_ge(share_document_bytes(&vip, NULL), n_bytes - sizeof vip.name);
