@@ -48,6 +48,7 @@ struct proposal {
 };
 
 struct replica {
+	uint64_t n_entries;
 	struct replica_machine machine;
 	uv_timer_t turn; // in which what is not held comes
 	bool leads;
@@ -70,7 +71,7 @@ static void carry_out(struct proposal *p)
 {
 	struct error err = { 0 };
 	uint64_t result = 0;
-	struct replica_entry entry = { .bytes = p->bytes, .n = p->n, .index = 1, .is_checked = true };
+	struct replica_entry entry = { .bytes = p->bytes, .n = p->n, .index = ++raft.n_entries, .is_checked = true };
 	int code = raft.machine.apply(&entry, &result, &err, raft.machine.user);
 	CHECK(code != ERR_NO_MEMORY && code != ERR_MALFORMED && code != ERR_VERSION);
 	raft.n_pending--;
@@ -286,7 +287,7 @@ void inner_manager_commit(struct inner_manager *m, const char *text)
 	size_t n;
 	(void)text_copy(command.author, sizeof command.author, "operator/other");
 	CHECK(command_encode(&command, &bytes, &n) == 0);
-	struct replica_entry entry = { .bytes = bytes, .n = n, .index = 1, .is_checked = true };
+	struct replica_entry entry = { .bytes = bytes, .n = n, .index = ++raft.n_entries, .is_checked = true };
 	if (raft.machine.apply(&entry, &result, &err, raft.machine.user) != 0) {
 		fprintf(stderr, "%s: %s\n", text, err.text);
 		abort();
