@@ -289,10 +289,12 @@ static const struct field vip_fields[] = {
 	          "others stand by. It cannot be combined with `snat` or `vm`" },
 	{ "prefer", .type = FIELD_TEXT, AT(vip_config, preferred), .example = "\"db1\"", .since = "0.6.0",
 	  .feature = FEATURE_PREFER, .is_alternative = true, .otherwise = "the address stays where it is",
+	  .if_null = "no server is preferred; if that is intended, omit it",
 	  .text = "with `serve: holder`: the server that holds the address whenever it can serve. `server replace` "
 	          "passes this on to the successor. The name of a removed or unknown server has no effect" },
 	{ "sync_group", .type = FIELD_TEXT, AT(vip_config, sync_group), .example = "\"db\"", .since = "0.6.0",
 	  .feature = FEATURE_SYNC_GROUP, .is_alternative = true, .otherwise = "the VIP's name",
+	  .if_null = "the VIP may be active on another server than its group; if that is intended, omit it",
 	  .text = "with `serve: holder`: a tenant's VIPs of one group have the same active server" },
 	{ "on_failover", .type = FIELD_WORD, AT(vip_config, closes_on_failover), .words = failover_words,
 	  .example = "\"close\"", .since = "0.6.0", .feature = FEATURE_ON_FAILOVER,
