@@ -65,8 +65,8 @@ struct announce_status {
 	uint32_t undelivered_vips; // that it announces, and that the routers do not deliver
 	uint32_t n_undelivered;
 	struct ip_addr *undelivered; // the lowest of them, ascending
-	uint32_t n_aggregates;
 	struct aggregate *aggregates;
+	uint32_t n_aggregates;
 	uint32_t n_roles;
 	struct vip_role *roles;
 	uint32_t unelected_vips; // VIPs with "serve": "holder" that it announces without a role
