@@ -483,6 +483,8 @@ class Networks(InLab):
             wait_master("vm1-1")
             master.terminate()
             wait_master("vm2-1")
+            page.run_until("db.yaml")
+            page.commands.clear()  # Cloud runs the rest
 
 
 @long_tier
@@ -612,7 +614,9 @@ class Cloud(InLab):
             self.lab.spawn(vm, "python3", "-m", "http.server", "--directory", self.home / vm, 8008)
         for manager in ("mgr1", "mgr2", "mgr3"):
             self.lab.exec(manager, "ip", "route", "add", "10.1.0.0/16", "via", "10.0.0.1")
-        self.page("tenant-clusters").finish()
+        with self.page("shared-addresses") as page:
+            while "db.yaml" not in page.commands[0].script:  # Networks runs these
+                page.commands.pop(0)
 
     def test_common_services(self):
         for vm in ("vm1-1", "vm2-1"):
