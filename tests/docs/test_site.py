@@ -17,7 +17,7 @@ sys.dont_write_bytecode = True
 from repository import Page  # noqa: E402
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-WAYS_IN = ["A few servers", "Kubernetes", "A cloud of VMs"]
+WAYS_IN = ["A cloud of VMs", "A few servers", "Kubernetes"]
 
 
 def copy_sources(pages: dict[str, str] | None = None) -> Path:
