@@ -72,7 +72,7 @@ class Mail(Trial):
         eventually(lambda: sum(self.log(vm).count("status=sent") for vm in VMS) == ATTEMPTS, "all mail is delivered")
         self.assertEqual(self.answers('curl -sSk -m 20 -u ann:secret "imaps://$VIP/INBOX;MAILINDEX=1"'), VMS)
         self.assertIn(f"connect from unknown[{self.client}]", self.log(VMS[0]))
-        self.assertIn("lost connection after CONNECT from unknown[169.254.1.1]", self.log(VMS[0]))
+        self.assertNotIn("connect from unknown[169.254.1.1]", self.log(VMS[0]))  # a tcp probe never completes its handshake
 
 
 class Infrastructure(Trial):
@@ -234,7 +234,7 @@ class Databases(Trial):
         self.assertEqual(self.answers("mariadb -h $VIP -u ann -psecret -Ne 'select @@hostname'"), VMS)
         self.assert_quiet_probes()
         self.lab.apply(document(self.vip, {**endpoint(VMS, 3306, 3306), "probe": {"type": "tcp"}}, tenant="shop"))
-        eventually(lambda: self.log(VMS[0]).count("Aborted connection") >= 2, "each probe of the database's own port is a warning in its log")
+        self.assert_quiet_probes()  # a completed handshake would be logged as an aborted connection
 
     def test_redis(self):
         self.serve("redis", "exec redis-server --protected-mode no --dbfilename $VM", "tcp/6379")
