@@ -616,9 +616,7 @@ class Lab:
         return True
 
     def _take_down(self):
-        names = namespaces.of_lab(self.prefix)
-        processes.kill_all_in(names)
-        namespaces.delete(names)
+        processes.kill_all_in(namespaces.of_lab(self.prefix), deletes=True)
         if os.path.ismount(self.directory):
             subprocess.run(["umount", "--lazy", self.directory], check=False)
         shutil.rmtree(self.directory, ignore_errors=True)

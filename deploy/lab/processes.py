@@ -131,8 +131,10 @@ def _is_inside(pid, identities):
     return (stat.st_dev, stat.st_ino) in identities
 
 
-def kill_all_in(names, timeout_s=10):
-    """Ends every process inside namespaces, whoever started it, the caller and his ancestors excepted."""
+def kill_all_in(names, timeout_s=10, deletes=False):
+    """Ends every process inside namespaces, whoever started it, the caller and his ancestors excepted.
+
+    With `deletes`, it then deletes the namespaces, and ends the processes that have entered them meanwhile."""
     # Held open, a namespace keeps its identity to itself even when its last process and its name go.
     held = []
     try:
@@ -145,17 +147,34 @@ def kill_all_in(names, timeout_s=10):
             held.append(fd)
             stat = os.fstat(fd)
             identities.add((stat.st_dev, stat.st_ino))
-        spared = _self_and_ancestors()
-        while True:
-            dying = [dead for pid in _all_pids() - spared if (dead := _kill_inside(pid, identities))]
-            if not dying:
-                return
-            for pid, fd in dying:
-                if not wait_for_end(fd, timeout_s):
-                    raise ProcessError(f"process {pid} does not end by SIGKILL")
+        _kill_until_empty(identities, timeout_s)
+        if deletes:
+            namespaces.delete(names)
+            _kill_until_empty(identities, timeout_s)
     finally:
         for fd in held:
             os.close(fd)
+
+
+def _kill_until_empty(identities: set[tuple[int, int]], timeout_s: float) -> None:
+    spared = _self_and_ancestors()
+    while dying := [dead for pid in _all_pids() - spared if (dead := _kill_inside(pid, identities))]:
+        for pid, fd in dying:
+            if not wait_for_end(fd, timeout_s):
+                raise ProcessError(f"process {pid} does not end by SIGKILL")
+
+
+def kill_children(group: int) -> None:
+    """Ends the caller's children in a process group. kill_all_in() misses a child that has yet to enter or make its namespace."""
+    def is_chosen(pid: int) -> bool:
+        fields = _stat_fields(pid)
+        return fields is not None and int(fields[1]) == os.getpid() and int(fields[2]) == group
+
+    while children := list(filter(is_chosen, _all_pids())):  # a subreaper inherits their children
+        for pid in children:
+            with contextlib.suppress(ProcessLookupError, ChildProcessError):
+                os.kill(pid, signal.SIGKILL)
+                os.waitpid(pid, 0)
 
 
 def _kill_inside(pid, identities):
@@ -170,7 +189,8 @@ def _kill_inside(pid, identities):
     if not _is_inside(pid, identities):
         os.close(fd)
         return None
-    signal.pidfd_send_signal(fd, signal.SIGKILL)
+    with contextlib.suppress(ProcessLookupError):  # Ctrl-C has ended it just now
+        signal.pidfd_send_signal(fd, signal.SIGKILL)
     return pid, fd
 
 

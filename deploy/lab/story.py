@@ -532,10 +532,11 @@ def run(lab, keeps_lab):
     try:
         bring_up(lab)
         story.tell()
-        keep = keeps_lab
         good(f"\nall steps ran on the real programs and passed their checks, in {time.monotonic() - began:.0f} s")
-        if keep:
+        if keeps_lab:
             the_end(lab)
+        lifecycle.uninterrupted()
+        keep = keeps_lab  # only now has the user seen how to remove it
         return 0
     except KeyboardInterrupt:
         say("\ninterrupted")
