@@ -12,6 +12,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import shlex
 import signal
 import subprocess
@@ -49,6 +50,8 @@ CHI_SQUARE_LIMIT = {1: 23.9, 2: 27.6, 3: 30.7, 4: 33.4, 5: 35.9}
 
 # The prefix carries the repository's path: two clones on one machine do not meet.
 PREFIX = os.environ.get("ANANTA_TEST_LAB") or "t" + hashlib.sha256(REPOSITORY.encode()).hexdigest()[:5]
+# A lab worker appends its slot to the prefix. Machines, which are in no lab, then append a letter and a pid.
+WORKERS_NAMESPACE = re.compile(rf"{PREFIX}\d([a-z]\d+)?(-|$)")
 
 processes.allow_many_descriptors()
 
@@ -538,7 +541,10 @@ class Labs:
         """Takes away what a test run that was killed has left."""
         for prefix in lifecycle.all_prefixes():
             if prefix.startswith(PREFIX):
-                Lab(prefix).down()
+                lifecycle.Lab(prefix).down()
+        others = [name for name in namespaces.existing() if name.startswith(PREFIX) and WORKERS_NAMESPACE.match(name)]
+        if others:
+            processes.kill_all_in(others, deletes=True)
 
     @classmethod
     def drop_shared(cls):
