@@ -4,6 +4,7 @@ import dataclasses
 import functools
 import os
 import pathlib
+import tempfile
 
 from suites import conda_programs, fuzz, gate, sim, unit
 from suites.lab import KUBERNETES_TESTS, PROGRAMS, LabSuite, name_of
@@ -241,8 +242,10 @@ class Plan:
 
     def command_job(self, name, argv, lane, timeout_s=TIMEOUT_S, preset="release"):
         def carry_out():
-            done = run([*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]], timeout_s,
-                       env={**os.environ, "ANANTA_BIN": programs_of(preset)})
+            env = {**os.environ, "ANANTA_BIN": programs_of(preset)}
+            if lane != ALONE:  # some of those enter systems with a /tmp of their own
+                env["TMPDIR"] = tempfile.gettempdir()
+            done = run([*(CALMLY if lane == CALCULATES else []), os.path.join(REPOSITORY, argv[0]), *argv[1:]], timeout_s, env=env)
             self.report.add("ok" if done.code == 0 else "FAIL", name, done.seconds, "" if done.code == 0 else done.said)
 
         return Job(name, carry_out, lane, expected_s=60)

@@ -74,7 +74,8 @@ def run_program(report, name, path, is_calm):
     with tempfile.TemporaryDirectory() as scratch:
         tap_file = os.path.join(scratch, "tap")
         limits = {"CK_DEFAULT_TIMEOUT": str(TEST_CPU_S), "CK_TIMEOUT_MULTIPLIER": str(CALM_TIMEOUT_FACTOR if is_calm else 1)}
-        done = run(command(path, is_calm), env={**os.environ, **limits, "CK_TAP_LOG_FILE_NAME": tap_file, "TSAN_OPTIONS": TSAN_OPTIONS})
+        paths = {"CK_TAP_LOG_FILE_NAME": tap_file, "TMPDIR": tempfile.gettempdir()}
+        done = run(command(path, is_calm), env={**os.environ, **limits, **paths, "TSAN_OPTIONS": TSAN_OPTIONS})
         try:
             with open(tap_file, encoding="utf-8", errors="replace") as tap:
                 lines = tap.read().splitlines()
