@@ -11,13 +11,12 @@ import threading
 
 sys.dont_write_bytecode = True
 
-from suites import catalog, ledger, long_tier, tiers  # noqa: E402
-from suites.processes import REPOSITORY, RUNNING  # noqa: E402
+from suites import catalog, cleaner, ledger, long_tier, tiers  # noqa: E402
+from suites.processes import REPOSITORY, RUNNING, SIGNALS  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import Schedule  # noqa: E402
 
 INSTALL = f"{REPOSITORY}/deploy/install-deps"
-SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 SEED = 1  # the same for every commit, so that only a change of the code changes a result
 HELP = f"""
 --list shows each SUITE with its purpose and its time. These groups stand for several:
@@ -116,6 +115,13 @@ def interrupted(*_):
     raise KeyboardInterrupt
 
 
+def install_build_packages() -> bool:
+    process = RUNNING.start([INSTALL], stdin=subprocess.DEVNULL)
+    code: int = process.wait()
+    RUNNING.forget(process)
+    return code == 0
+
+
 class Runner:
     """Runs one set of suites after the other, each with a schedule of its own."""
 
@@ -132,7 +138,7 @@ class Runner:
         if suites & tiers.NEED_BROWSER:
             needs.append("--browser")
         is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0
-        if not is_installed and subprocess.run([INSTALL], check=False).returncode != 0:
+        if not is_installed and not install_build_packages():
             raise SystemExit("the packages for the build are missing")
         self.schedule = Schedule(self.report)
         plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep, self.args.is_gate)
@@ -151,25 +157,26 @@ def main():
     book = open_ledger(args) if args.is_long else None
     args.seed = book.seed if book else args.seed or SEED
     os.environ.update(ANANTA_TEST_SEED=str(args.seed), OPENSSL_CONF="/dev/null")  # the machine's own may choose other algorithms
-    for number in SIGNALS:  # SIGINT, too: who is started in the background ignores it
-        signal.signal(number, interrupted)
     runner = Runner(args, report)
     is_over = threading.Event()
     progress = threading.Thread(target=report.show_progress, args=(runner.describe, is_over), daemon=True)
-    progress.start()
     code = 0
-    try:
-        if book:
-            long_tier.run_suites(args.suites, book, report, lambda suite: runner.run({suite}))
-        else:
-            runner.run(set(args.suites))
-    except (KeyboardInterrupt, SystemExit) as error:
-        report.note(str(error) or "interrupted")
-        code = 130 if isinstance(error, KeyboardInterrupt) else 2
-    finally:  # also if the output is gone, so that printing fails
-        ignore_signals()
-        RUNNING.interrupt()
-    is_over.set()
+    with cleaner.guard_run():
+        progress.start()
+        try:
+            for number in SIGNALS:  # SIGINT, too: who is started in the background ignores it
+                signal.signal(number, interrupted)
+            if book:
+                long_tier.run_suites(args.suites, book, report, lambda suite: runner.run({suite}))
+            else:
+                runner.run(set(args.suites))
+        except (KeyboardInterrupt, SystemExit) as error:
+            ignore_signals()
+            report.note(str(error) or "interrupted")
+            code = 130 if isinstance(error, KeyboardInterrupt) else 2
+        finally:
+            ignore_signals()
+            is_over.set()
     progress.join()
     if code == 0 and report.passed + report.failed + report.skipped == 0 and not (book and book.tests):
         report.add("FAIL", f"no test of {' '.join(args.named)} matches '{args.filter}'; --list shows the suites")

@@ -11,6 +11,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 import unittest
 
@@ -20,9 +21,11 @@ sys.path[:0] = [os.path.join(TESTS, "lab"), TESTS]
 
 import harness  # noqa: E402  (found through the line above)
 from profiles import PROFILES  # noqa: E402
+from suites.processes import SCRATCH, SIGNALS  # noqa: E402
 
 PR_SET_CHILD_SUBREAPER = 36
-SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+REAPER_SIGNALS = (*SIGNALS, signal.SIGCHLD, signal.SIGALRM)
+UNWIND_S = 5  # for an interrupted test, which may wait for its threads or commands
 
 
 class Result(unittest.TestResult):
@@ -74,47 +77,75 @@ def run(test, ids):
     return "ok", seconds, printed.getvalue()
 
 
+def ignore_signals() -> None:
+    """The commands that remove a lab inherit this, so a second Ctrl-C does not stop them."""
+    for number in SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+
+
 def interrupted(*_):
+    ignore_signals()
     raise KeyboardInterrupt  # unittest would take any other exception for a failure of the test, and go on
 
 
+def wait_for_worker(worker: int) -> int:
+    """Returns its exit code. Signals go to the whole process group, and the worker is killed if it does not end soon after the first."""
+    is_interrupted = False
+    while True:
+        pid, status = os.waitpid(-1, os.WNOHANG)
+        if pid == worker:
+            return os.waitstatus_to_exitcode(status)
+        if pid != 0:
+            continue
+        number = signal.sigwait(REAPER_SIGNALS)
+        if number == signal.SIGALRM:
+            os.kill(worker, signal.SIGKILL)
+        elif number in SIGNALS and not is_interrupted:
+            is_interrupted = True
+            signal.alarm(UNWIND_S)
+
+
 def fork_below_reaper():
-    """Returns in a child. The parent reaps the labs' programs in place of init, so that its processor time includes theirs."""
+    """Returns in a child. The parent removes the labs that the child leaves, however that ends.
+
+    It also reaps the labs' programs in place of init, so that its processor time includes theirs."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, REAPER_SIGNALS)
     worker = os.fork()
     if worker == 0:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         return
-    for number in SIGNALS:  # they go to the whole process group
-        signal.signal(number, signal.SIG_IGN)
-    pid = status = 0
-    while pid != worker:
-        pid, status = os.wait()
+    code = wait_for_worker(worker)
+    ignore_signals()
+    if not harness.Labs.keep:
+        harness.processes.kill_children(os.getpgrp())  # one of them may still be making a lab
+        harness.Labs.remove_leftovers()
     with contextlib.suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG)[0] != 0:
             pass
-    sys.exit(os.waitstatus_to_exitcode(status))
+    sys.exit(code)
 
 
 def main():
-    fork_below_reaper()
-    for number in SIGNALS:  # SIGINT, too: who is started in the background ignores it
-        signal.signal(number, interrupted)
     profile, slot, *ids = (word for word in sys.argv[1:] if word != "--keep")
     harness.PREFIX += slot
     harness.Lab.profile = PROFILES[profile]
     harness.Labs.keep = "--keep" in sys.argv
+    tempfile.tempdir = os.environ.get(SCRATCH)  # TMPDIR would also reach machines that have a /tmp of their own
+    fork_below_reaper()
     try:
+        for number in SIGNALS:  # SIGINT, too: who is started in the background ignores it
+            signal.signal(number, interrupted)
         harness.Labs.remove_leftovers()  # of the last job in this slot, with --keep
         for name in ids:
             print(json.dumps(run(*unittest.TestLoader().loadTestsFromName(name), ids)), flush=True)
     except KeyboardInterrupt:
         pass  # the runner says so
     finally:
-        for number in SIGNALS:  # a second Ctrl-C does not keep labs standing
-            signal.signal(number, signal.SIG_IGN)
+        ignore_signals()
         harness.Labs.close()
-        if not harness.Labs.keep:
-            harness.Labs.remove_leftovers()  # a lab that was interrupted while it came up
+        if harness.Labs.keep and harness.Labs.shared is None:
+            harness.Labs.remove_leftovers()  # half a lab is not worth keeping
 
 
 if __name__ == "__main__":

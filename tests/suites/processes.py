@@ -14,6 +14,8 @@ REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__
 TIMEOUT_S = 3600  # only ends a command that hangs
 OUTPUT_WAIT_S = 10
 INTERRUPT_S = 60
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+SCRATCH = "ANANTA_TEST_SCRATCH"  # the variable by which cleaner.py knows the processes of a run
 # Before a command that only calculates: it gives way to what has real time in it, but does not starve. Where the kernel shares the processors among
 # sessions first (autogroups), the command's session must give way, too.
 CALMLY = ["nice", "-n", "5", "sh", "-c", '{ nice > /proc/self/autogroup; } 2> /dev/null; exec "$@"', "sh"]
@@ -33,12 +35,15 @@ class Running:
         self.lock = threading.Lock()
         self.processes = set()
         self.is_ending = False
+        self.scratch = ""  # the run's directory
 
-    def start(self, argv, **more):
+    def start(self, argv, env=os.environ, **more):
+        if self.scratch:
+            env = {**env, SCRATCH: self.scratch}
         with self.lock:
             if self.is_ending:
                 sys.exit()  # ends the thread that asks
-            process = subprocess.Popen(argv, start_new_session=True, **more)
+            process = subprocess.Popen(argv, start_new_session=True, env=env, **more)
             self.processes.add(process)
         return process
 
@@ -113,8 +118,7 @@ def run(argv, timeout_s=TIMEOUT_S, on_line=lambda line: None, **more):
         process.wait()
         code = 124
         said.append(f"\nstill running after {timeout_s} s\n")
-    finally:
-        RUNNING.forget(process)
+    RUNNING.forget(process)  # not after KeyboardInterrupt, when the command still has to be ended
     if RUNNING.is_ending:
         sys.exit()  # ends this thread: a command that was interrupted has not failed
     seconds = time.monotonic() - began

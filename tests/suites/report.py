@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import sys
 import threading
 
@@ -33,6 +34,16 @@ def read_durations():
             return json.load(file)
     except (FileNotFoundError, ValueError):
         return {}
+
+
+def write(text: str) -> None:
+    """Interrupts the run if the output is gone, as after `| head`. An exception would end only the calling thread."""
+    try:
+        print(text, end="", flush=True)
+    except OSError:
+        with open(os.devnull, "wb") as null:
+            os.dup2(null.fileno(), sys.stdout.fileno())
+        os.kill(os.getpid(), signal.SIGINT)
 
 
 class Report:
@@ -103,12 +114,12 @@ class Report:
 
     def _print(self, text):
         """Above the status line."""
-        print(f"\r\033[K{text}\n{self.status}" if self.status else f"{text}\n", end="", flush=True)
+        write(f"\r\033[K{text}\n{self.status}" if self.status else f"{text}\n")
 
     def _set_status(self, text):
         with self.lock:
             self.status = text[:shutil.get_terminal_size().columns - 1]
-            print(f"\r\033[K{self.status}", end="", flush=True)
+            write(f"\r\033[K{self.status}")
 
     def clock(self):
         return minutes(self.accounts.elapsed_s())
