@@ -11,10 +11,10 @@ import threading
 
 sys.dont_write_bytecode = True
 
-from suites import catalog, cleaner, ledger, long_tier, tiers  # noqa: E402
+from suites import catalog, cleaner, estimate, ledger, long_tier, tiers  # noqa: E402
 from suites.processes import REPOSITORY, RUNNING, SIGNALS  # noqa: E402
 from suites.report import Report  # noqa: E402
-from suites.schedule import Schedule  # noqa: E402
+from suites.schedule import Schedule, programs_of  # noqa: E402
 
 INSTALL = f"{REPOSITORY}/deploy/install-deps"
 SEED = 1  # the same for every commit, so that only a change of the code changes a result
@@ -130,7 +130,20 @@ class Runner:
         self.schedule = None
 
     def describe(self):
-        return self.schedule.describe() if self.schedule else "starting"
+        if self.schedule is None:
+            return "starting"
+        left_s = self.schedule.seconds_left(self.report.accounts.elapsed_s())
+        if left_s is None:
+            return self.schedule.describe()
+        scope = " in this suite" if self.args.is_long else ""
+        return f"{estimate.in_words(left_s)}{scope}; {self.schedule.describe()}"
+
+    def weights_of(self, suites: set[str]) -> dict[str, float]:
+        """The catalog's weights hold only for suites that run much as they do in the gate."""
+        is_as_in_gate = self.args.is_gate or suites <= {*tiers.GROUPS["all"], *tiers.GROUPS["unit"]}
+        if not is_as_in_gate or self.report.is_filtered or self.args.preset != "release":
+            return {}
+        return catalog.weights_of(suites, lambda preset, program: os.path.exists(f"{programs_of(preset)}/{program}"))
 
     def run(self, suites):
         has_guests = suites & tiers.NEED_GUESTS and not self.args.is_gate
@@ -140,7 +153,7 @@ class Runner:
         is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0
         if not is_installed and not install_build_packages():
             raise SystemExit("the packages for the build are missing")
-        self.schedule = Schedule(self.report)
+        self.schedule = Schedule(self.report, self.weights_of(suites))
         plan = tiers.Plan(self.schedule, suites, self.args.preset, self.args.keep, self.args.is_gate)
         if not is_installed:
             plan.install([INSTALL, *needs])

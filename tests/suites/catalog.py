@@ -1,6 +1,8 @@
 """The suites as a contributor sees them: one row each, with its purpose, its time and its variants. tiers.py says how they run."""
 
+import collections
 import dataclasses
+from collections.abc import Callable
 
 from suites import gate, tiers
 
@@ -11,18 +13,19 @@ class Row:
     purpose: str
     long: str = ""  # the suite that --long runs instead
     variants: dict[str, str] = dataclasses.field(default_factory=dict)  # the same for each word of --with
+    cpu_s: int = 5  # of its part in the gate, from the table "where the time went". It is the suite's weight in the estimate of the time left.
 
 
 ROWS = {
-    "pure": Row("1 min", "unit, golden and property tests without a clock"),
-    "virtual": Row("3 min", "real managers and anantactl on the virtual clock"),
-    "real": Row("2 min", "unit tests with threads, disks, BPF or DPDK"),
+    "pure": Row("1 min", "unit, golden and property tests without a clock", cpu_s=100),
+    "virtual": Row("3 min", "real managers and anantactl on the virtual clock", cpu_s=210),
+    "real": Row("2 min", "unit tests with threads, disks, BPF or DPDK", cpu_s=90),
     "timed": Row("10 s", "unit tests that bound real time"),
-    "asan": Row("1 min", "the cores and parsers under ASan and UBSan; --long has all unit tests", "asan-all"),
+    "asan": Row("1 min", "the cores and parsers under ASan and UBSan; --long has all unit tests", "asan-all", cpu_s=55),
     "tsan": Row("minutes", "the unit tests with threads, under ThreadSanitizer"),
     "corpus": Row("10 s", "the stored inputs of each fuzz target"),
-    "fuzz": Row("1 min", "new inputs from libFuzzer, with sanitizers", "fuzz-long"),
-    "sim": Row("15 s", "every eighth case of the simulator; --long has new seeds", "sim-long", {"rest": "sim-rest"}),
+    "fuzz": Row("1 min", "new inputs from libFuzzer, with sanitizers", "fuzz-long", cpu_s=95),
+    "sim": Row("15 s", "every eighth case of the simulator; --long has new seeds", "sim-long", {"rest": "sim-rest"}, cpu_s=20),
     "ownership": Row("minutes", "random lives of VMs, hosts and VIPs against a model", variants={"networks": "networks"}),
     "histories": Row("30 s", "random faults and repairs leave a site with one history", "histories-long"),
     "pair": Row("15 s", "sequences of faults on two servers, on a simulated system", "pair-long"),
@@ -30,32 +33,32 @@ ROWS = {
     "rollbacks": Row("10 min", "a server that is rolled back loses nothing"),
     "repeats": Row("30 s", "an interrupted repair can be repeated", "repeats-long"),
     "clocks": Row("1 min", "wrong clocks and expired CAs", "clocks-long"),
-    "doors": Row("3 min", "each kind of object through each command and operation, under ASan"),
+    "doors": Row("3 min", "each kind of object through each command and operation, under ASan", cpu_s=75),
     "oversized": Row("minutes", "oversized input is refused with its cause"),
-    "lab-steady": Row("4 min", "the real programs in network namespaces", variants={"noise": "noisy", "slow-disks": "slow-disks"}),
-    "lab-lengthy": Row("8 min", "lab tests of ten seconds or more"),
-    "lab-sharp": Row("5 min", "lab tests of failure detectors and bounds on time"),
-    "lab-ci": Row("15 min", "lab tests of servers, packages, guests and earlier releases"),
+    "lab-steady": Row("4 min", "the real programs in network namespaces", variants={"noise": "noisy", "slow-disks": "slow-disks"}, cpu_s=360),
+    "lab-lengthy": Row("8 min", "lab tests of ten seconds or more", cpu_s=50),
+    "lab-sharp": Row("5 min", "lab tests of failure detectors and bounds on time", cpu_s=80),
+    "lab-ci": Row("15 min", "lab tests of servers, packages, guests and earlier releases", cpu_s=290),
     "surroundings": Row("30 min", "each pair of firewalls, bridges, plugins and features"),
     "machines": Row("hours", "systemd, libvirt, reboots, other kernels, unusual hardware and failing routers"),
     "cards": Row("minutes", "the mux and the agent on emulated NICs"),
     "chaos": Row("minutes", "random faults of managers under concurrent changes", variants={"broken-disks": "broken-disks"}),
     "soak-servers": Row("1 h", "random faults of three servers that hold connections"),
     "soak-cloud": Row("1 h", "an upgrade and random faults of a cloud, under ASan"),
-    "kubernetes": Row("4 min", "the controller and the chart with a real API server; --long has kubelets", "kubernetes-long"),
+    "kubernetes": Row("4 min", "the controller and the chart with a real API server; --long has kubelets", "kubernetes-long", cpu_s=45),
     "openapi": Row("5 s", "the OpenAPI description is valid"),
-    "api-lab": Row("2 min", "the HTTP API in a lab", "api-long", {"nginx": "api-nginx", "haproxy": "api-haproxy", "debian13": "api-debian13"}),
-    "console-lab": Row("4 min", "the console in Chromium", "console-long", {"nginx": "console-nginx", "haproxy": "console-haproxy"}),
+    "api-lab": Row("2 min", "the HTTP API in a lab", "api-long", {"nginx": "api-nginx", "haproxy": "api-haproxy", "debian13": "api-debian13"}, cpu_s=95),
+    "console-lab": Row("4 min", "the console in Chromium", "console-long", {"nginx": "console-nginx", "haproxy": "console-haproxy"}, cpu_s=15),
     "sign-on": Row("minutes", "single sign-on through oauth2-proxy"),
     "opentofu": Row("minutes", "the example for OpenTofu"),
-    "released": Row("1 min", "the stored data, commands and outputs of each release still work"),
+    "released": Row("1 min", "the stored data, commands and outputs of each release still work", cpu_s=65),
     "behaviour": Row("1 min", "random steps give the same results as in the last release", "behaviour-long", {"0.3.0": "behaviour-0.3.0"}),
     "reasons": Row("10 s", "the refusals of each release's manager are understood"),
-    "bench": Row("2 min", "the instructions that a packet costs"),
-    "growth": Row("20 s", "a change costs no more in a larger cloud", variants={"ip6": "growth-ip6", "networks": "growth-networks"}),
+    "bench": Row("2 min", "the instructions that a packet costs", cpu_s=25),
+    "growth": Row("20 s", "a change costs no more in a larger cloud", variants={"ip6": "growth-ip6", "networks": "growth-networks"}, cpu_s=20),
     "pod-change": Row("minutes", "the instructions that a pod's change costs the controller"),
     "tenant-cost": Row("minutes", "a tenant's most expensive changes"),
-    "tenant-memory": Row("15 s", "the cores free the memory of a tenant's deleted objects"),
+    "tenant-memory": Row("15 s", "the cores free the memory of a tenant's deleted objects", cpu_s=15),
     "manager-memory": Row("minutes", "a manager's memory reaches a plateau"),
     "gateway-memory": Row("minutes", "tenants cannot exhaust a gateway's memory"),
     "machine-cost": Row("3 min", "the filters carry each load, at a bounded CPU time"),
@@ -65,16 +68,16 @@ ROWS = {
     "architectures": Row("hours", "arm64 and x86-64-v2 under QEMU"),
     "downloads": Row("hours", "two clones build the same bytes for a release"),
     "compile": Row("0 s", "every target compiles, also the benchmarks"),
-    "format": Row("20 s", "clang-format, shellcheck and the layout of Python"),
-    "lint": Row("2 min", "clang-tidy, flake8 and mypy on new code; --long has all code", "lint-all"),
-    "console-lint": Row("30 s", "ESLint and tsc"),
+    "format": Row("20 s", "clang-format, shellcheck and the layout of Python", cpu_s=30),
+    "lint": Row("2 min", "clang-tidy, flake8 and mypy on new code; --long has all code", "lint-all", cpu_s=300),
+    "console-lint": Row("30 s", "ESLint and tsc", cpu_s=20),
     "workflow": Row("1 s", "actionlint on the workflow that calls .ci/run"),
     "layers": Row("5 s", "folders include only what they may"),
     "loops": Row("1 s", "packet loops reach no slow call"),
     "house": Row("5 s", "no figure of tests/house.json rises"),
     "docs": Row("10 s", "the manual's links, examples and generated pages"),
     "manual": Row("10 s", "the manual as a static site", variants={"browser": "manual-browser"}),
-    "monitoring": Row("30 s", "each fault raises its alert"),
+    "monitoring": Row("30 s", "each fault raises its alert", cpu_s=20),
     "defects": Row("hours", "the tests catch each planted defect"),
     "mutate": Row("5 s", "the planted defects still fit the sources"),
     "runner": Row("5 s", "tests of tests/run itself"),
@@ -83,6 +86,28 @@ ROWS = {
     "report": Row("1 s", "tests of the benchmarks' report"),
 }
 FORMER_NAMES = {"history": "chaos-checker", "everything": "compile"}
+# The large builds, by preset and name: their CPU seconds in that table with empty caches, one of their programs, and the suites that need them.
+BUILDS = {
+    ("release", "programs"): (350, "ananta-mux", set(tiers.LABS) | set(tiers.GATEWAY_LABS)),
+    ("release", "unit tests"): (350, "test-base", {"pure", "virtual", "real"}),
+    ("release", "simulator"): (20, "ananta-sim", {"sim"}),
+    ("release", "fuzz targets"): (30, "fuzz-parse", {"corpus"}),
+    (gate.ASAN_PRESET, "unit tests"): (280, "test-base", {"asan"}),
+    (gate.ASAN_PRESET, "fuzz targets"): (60, "fuzz-parse", {"fuzz"}),
+}
+
+
+def weights_of(suites: set[str], is_built: Callable[[str, str], bool]) -> dict[str, float]:
+    """The weight of each account of a run. `is_built` takes a preset and a program. A variant weighs as much as its suite."""
+    weights: dict[str, float] = collections.defaultdict(float)
+    for name, row in ROWS.items():
+        for suite in suites & {name, *row.variants.values()}:
+            account = f"unit {tiers.UNITS[suite][0] or 'release'}" if suite in tiers.UNITS else suite
+            weights[account] += row.cpu_s
+    for (preset, what), (cpu_s, program, users) in BUILDS.items():
+        if suites & users and not is_built(preset, program):
+            weights[f"build {preset}: {what}"] = cpu_s
+    return dict(weights)
 
 
 def suites_of(word: str) -> list[str]:

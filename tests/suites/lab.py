@@ -117,7 +117,7 @@ class LabSuite:
                 self.slots.put(slot)
             self.report.add_duration(name, time.monotonic() - began)
 
-        return Job(name, carry_out, kind, expected_s)
+        return Job(name, carry_out, kind, expected_s, tests=[name_of(test, profile) for test in tests])
 
     def _run(self, tests, profile, slot, proxy):
         argv = [sys.executable, WORKER, profile, slot, *(["--keep"] if self.keep else []), *(test.id() for test in tests)]

@@ -15,14 +15,17 @@ import re
 import threading
 import typing
 
+from suites import estimate
 from suites.processes import CALMLY, REPOSITORY, run
 
 CALCULATES, WAITS, LAB, ALONE, FILLS = "calculates", "waits", "lab", "alone", "fills"
 N_PROCESSORS = os.cpu_count() or 1
-STEP = re.compile(r"\[(\d+/\d+)\]")  # of ninja
+STEP = re.compile(r"\[(\d+)/(\d+)\]")  # of ninja
 # A lab also uses processor time while its test waits for a processor, so more labs at once would make the run longer.
 WIDTHS = {CALCULATES: N_PROCESSORS, WAITS: N_PROCESSORS, LAB: min(2 * N_PROCESSORS, 10), ALONE: 0, FILLS: 0}
 FILLS_NICENESS = 5  # on top of CALMLY
+LAB_TEST_S = 5  # where no earlier run has told
+RUNNING_SHARE = 0.9  # a job that still runs is at most this far
 
 
 @dataclasses.dataclass
@@ -34,6 +37,9 @@ class Job:
     kind: str = CALCULATES
     expected_s: float = 1  # where no earlier run has told
     account: str = ""  # Schedule.add() sets it
+    tests: typing.Sequence[str] = ()  # of a lab, which reports them one by one
+    began_s: float | None = None
+    is_done: bool = False
 
 
 class Lane:
@@ -85,21 +91,29 @@ class Lane:
 
     def _work(self):
         while (job := self._take()) is not None:
+            job.began_s = self.report.accounts.elapsed_s()
             try:
                 with self.report.accounts.charge(job.account):
                     job.run()
             except Exception as error:  # pylint: disable=broad-except  (a mistake in a suite must not end as a run without failures)
                 self.report.add("FAIL", job.name, text=f"{type(error).__name__}: {error}")
             with self.changed:
+                job.is_done = True
                 self.running.remove(job)
 
 
 class Schedule:
-    def __init__(self, report):
+    def __init__(self, report, weights=None):
+        """`weights`: of the accounts that the run will have. Without them, it estimates its time only once all jobs are queued."""
         self.report = report
         self.lanes = {kind: Lane(width, report) for kind, width in WIDTHS.items()}
         self.configured = {}  # preset: whether that went well
         self.building = {}  # what: how far it is
+        self.weights = weights or {}
+        self.jobs = collections.defaultdict(list)  # by account
+        self.build_shares = {}  # by account, from 0 to 1
+        self.is_all_queued = False
+        self.pace = estimate.Pace()
 
     def add(self, account, jobs):
         """They may begin at once. The report shows their time under the name `account`."""
@@ -107,18 +121,23 @@ class Schedule:
         for job in jobs:
             by_kind[job.kind].append(dataclasses.replace(job, account=f"{account}, alone" if job.kind == ALONE else account))
         for kind, of_kind in by_kind.items():
+            self.jobs[account] += of_kind
             self.lanes[kind].put(of_kind)
 
     def make(self, what, argv):
         """Runs a step of a build; False and a failure in the report when it fails. A job may call it, too."""
         def on_line(line):
             if match := STEP.match(line):
-                self.building[what] = f"{what} {match[1]}"
+                self.building[what] = f"{what} {match[1]}/{match[2]}"
+                if "Re-" not in line:  # ninja counts the steps that check and run CMake on their own
+                    self.build_shares[account] = max(self.build_shares.get(account, 0), int(match[1]) / int(match[2]))
 
+        account = f"build {what}"
         self.building[what] = what
-        with self.report.accounts.charge(f"build {what}"):
+        with self.report.accounts.charge(account):
             done = run([*CALMLY, *argv], on_line=on_line)
         self.building.pop(what, None)
+        self.build_shares[account] = 1
         if done.code != 0:
             self.report.add("FAIL", f"build {what}", done.seconds, "\n".join([line for line in done.said.splitlines() if not STEP.match(line)][-60:]))
         elif done.seconds >= 5:
@@ -143,11 +162,37 @@ class Schedule:
         return self.configure(preset) and self.make(f"{preset}: {what}", ["ninja", "-C", f"build/{preset}", *targets])
 
     def finish(self):
+        self.is_all_queued = True
         for kind in (CALCULATES, WAITS, LAB):
             self.lanes[kind].finish()
         self.lanes[FILLS].start(N_PROCESSORS, FILLS_NICENESS)
         self.lanes[ALONE].finish()
         self.lanes[FILLS].finish()
+
+    def progress_of(self, job: Job, weight: float, now_s: float) -> tuple[float, float]:
+        """How many of its expected seconds are done, and how many it has. `weight` is 0 unless the job is a whole suite."""
+        done = 0.0
+        if job.tests:
+            sizes = {test: self.report.seconds_before(test, LAB_TEST_S) for test in job.tests}
+            size = sum(sizes.values())
+            done = sum(sizes[test] for test in sizes if test in self.report.durations)
+        else:
+            size = self.report.seconds_before(job.name, weight or job.expected_s)
+            if job.began_s is not None and (weight or job.name in self.report.before):
+                done = min(now_s - job.began_s, RUNNING_SHARE * size)
+        return size if job.is_done else done, size
+
+    def seconds_left(self, now_s: float) -> float | None:
+        if not self.weights and not self.is_all_queued:
+            return None
+        shares, sizes = dict(self.build_shares), {}
+        for account, jobs in list(self.jobs.items()):
+            weight = self.weights.get(account, 0) if len(jobs) == 1 else 0
+            progress = [self.progress_of(job, weight, now_s) for job in jobs]
+            sizes[account] = sum(size for _, size in progress)
+            if sizes[account] > 0:
+                shares[account] = sum(done for done, _ in progress) / sizes[account]
+        return self.pace.seconds_left(now_s, *estimate.weigh(self.weights or sizes, shares, self.is_all_queued))
 
     def describe(self):
         """What is done and what goes on, for a line of progress."""

@@ -26,7 +26,7 @@ import runner  # noqa: E402
 import sentences  # noqa: E402
 import command_rows  # noqa: E402
 from lint_cache import LintCache  # noqa: E402
-from suites import catalog, conda_programs, fuzz, gate, ledger, long_tier, sim, tiers, unit  # noqa: E402
+from suites import catalog, conda_programs, estimate, fuzz, gate, ledger, long_tier, sim, tiers, unit  # noqa: E402
 from suites.accounts import Accounts  # noqa: E402
 from suites.lab import flatten  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
@@ -125,6 +125,38 @@ class Times(unittest.TestCase):
             run([sys.executable, "-c", "import time\nwhile time.process_time() < 0.2: pass"])
         self.assertGreater(accounts.by_name["build"].cpu_s, 0.1)
         self.assertEqual(accounts.by_name["suite"].cpu_s, 0)
+
+
+class Estimates(unittest.TestCase):
+    def test_a_steady_pace_gives_the_true_time_on_any_machine_once_enough_is_known(self) -> None:
+        for whole_s in (120, 7200):
+            pace = estimate.Pace()
+            left = [pace.seconds_left(now_s, now_s / whole_s, 1 - now_s / whole_s) for now_s in range(whole_s)]
+            self.assertEqual(set(left[:max(20, whole_s // 50)]), {None})
+            self.assertAlmostEqual(left[whole_s // 2] or 0, whole_s / 2)
+
+    def test_a_quick_start_is_forgotten_and_a_standstill_gives_no_estimate(self) -> None:
+        pace = estimate.Pace()
+        left = [pace.seconds_left(now_s, done, 1000 - done) for now_s, done in ((0, 0), (30, 500), (90, 560), (120, 560))]
+        self.assertEqual(left[2:], [440, None])
+
+    def test_a_first_run_counts_the_suites_that_are_not_queued_yet(self) -> None:
+        schedule = Schedule(Report(), {"build programs": 100, "lab": 300})
+        self.assertIsNone(schedule.seconds_left(0))
+        schedule.make("programs", ["echo", "[1/7] Building"])
+        self.assertEqual(schedule.seconds_left(60), 180)
+        schedule.finish()
+        self.assertIsNone(schedule.seconds_left(90))
+
+    def test_a_filtered_run_counts_its_own_tests_by_their_last_durations(self) -> None:
+        schedule = Schedule(Report("a|b"))
+        schedule.report.before = {"a": 10, "b": 30}
+        schedule.add("lab", [Job("lab", lambda: None, ALONE, math.inf, tests=["a", "b"])])
+        self.assertIsNone(schedule.seconds_left(0))
+        schedule.is_all_queued = True
+        self.assertIsNone(schedule.seconds_left(100))
+        schedule.report.add_duration("a", 20)
+        self.assertEqual(schedule.seconds_left(120), 60)
 
 
 class IdleLab(harness.Lab):
@@ -494,6 +526,13 @@ class Plans(unittest.TestCase):
             self.plan(line)
             self.assertEqual({call.args[0] for call in self.schedule.build.call_args_list}, presets)
             self.schedule.make.assert_not_called()
+
+    def test_each_weight_belongs_to_a_suite_or_a_build_of_the_gate(self) -> None:
+        self.plan("ci")
+        accounts = {call.args[0] for call in self.schedule.add.call_args_list}
+        builds = {"build {}: {}".format(*call.args) for call in self.schedule.build.call_args_list}
+        self.assertLessEqual(set(catalog.weights_of(set(tiers.GROUPS["ci"]), lambda *_: False)), accounts | builds)
+        self.assertLessEqual(set(catalog.weights_of(set(tiers.GROUPS["ci"]), lambda *_: True)), accounts)
 
     def test_a_filter_that_matches_nothing_builds_nothing(self):
         self.assertEqual(self.plan(f"{' '.join(tiers.SUITES)} no-such-test"), set())
