@@ -4,13 +4,13 @@
 
 #include <stdint.h>
 
-#include "common/base/simd.h"
-
-#ifdef __x86_64__
-#define crc32c_add8(crc, x) _mm_crc32_u8(crc, x)
-#define crc32c_add32(crc, x) _mm_crc32_u32(crc, x)
-#define crc32c_add64(crc, x) ((uint32_t)_mm_crc32_u64(crc, x))
+#ifdef __x86_64__ // the builtins of gcc and clang spare hundreds of files the intrinsics' headers
+#define crc32c_add8(crc, x) __builtin_ia32_crc32qi(crc, x)
+#define crc32c_add32(crc, x) __builtin_ia32_crc32si(crc, x)
+#define crc32c_add64(crc, x) ((uint32_t)__builtin_ia32_crc32di(crc, x))
 #else
+#include <arm_acle.h>
+
 #define crc32c_add8(crc, x) __crc32cb(crc, x)
 #define crc32c_add32(crc, x) __crc32cw(crc, x)
 #define crc32c_add64(crc, x) __crc32cd(crc, x)

@@ -1,6 +1,6 @@
 // The intrinsics that this code uses: SSE 4.2 and AVX2 on x86-64, NEON and CRC32 on arm64.
 //
-// <immintrin.h> also declares those of AVX-512, which costs 0.7 s in each of some 300 files. Compilers that are known to allow it get the
+// <immintrin.h> also declares those of AVX-512, which costs 0.7 s in each file. Compilers that are known to allow it get the
 // parts alone; the whole may still be included later, as DPDK does.
 #pragma once
 

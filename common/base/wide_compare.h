@@ -6,7 +6,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+// For SSE, the builtins of gcc and clang spare hundreds of files the intrinsics' headers.
+#if defined(__AVX2__) || !defined(__x86_64__)
 #include "common/base/simd.h"
+#endif
 
 typedef uint16_t u16x8 __attribute__((vector_size(16), aligned(1)));
 typedef uint32_t u32x4 __attribute__((vector_size(16), aligned(1)));
@@ -21,19 +24,23 @@ static inline u64x2 wide_load(const void *at, size_t half)
 // bit for each lane of 32 bits.
 #ifdef __x86_64__
 
+typedef char sse_bytes __attribute__((vector_size(16)));
+typedef float sse_floats __attribute__((vector_size(16)));
+typedef long long sse_quads __attribute__((vector_size(16)));
+
 static inline bool wide_is_zero(u64x2 x)
 {
-	return _mm_testz_si128((__m128i)x, (__m128i)x) != 0;
+	return __builtin_ia32_ptestz128((sse_quads)x, (sse_quads)x) != 0;
 }
 
 static inline uint32_t wide_set16(u16x8 holds)
 {
-	return (uint32_t)_mm_movemask_epi8((__m128i)holds);
+	return (uint32_t)__builtin_ia32_pmovmskb128((sse_bytes)holds);
 }
 
 static inline uint32_t wide_set32(u32x4 holds)
 {
-	return (uint32_t)_mm_movemask_ps((__m128)holds);
+	return (uint32_t)__builtin_ia32_movmskps((sse_floats)holds);
 }
 
 #else
