@@ -33,7 +33,8 @@ struct advertisement {
 
 // The managers derive this for each copy of a VIP that they hand out. It is never part of the replicated state.
 struct vip_announcement {
-	// A mux gets the advertisements that apply to it, and an agent those of the segment. They have no muxes and no selector.
+	// A mux gets the advertisements that apply to it, and an agent those that are for the segment or name interfaces.
+	// They have no muxes and no selector.
 	struct advertisement *own;
 	uint32_t n_own;
 	uint32_t placement; // the same for all VIPs of a pool to which the same advertisements of the segment apply

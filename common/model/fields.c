@@ -478,8 +478,9 @@ static const struct field settings_fields[] = {
 	  .if_null = maybe_open,
 	  .text = "`closed`: VMs cannot begin connections to 169.254.0.0/16, except to the services in `open`" },
 	{ "egress_pps", NUMBER(cluster_settings, egress_pps), 1, LIMIT_EGRESS_PPS, 0, "packets/s", "500000",
-	  "the maximum packet rate of each DIP that has no limit of its own (`drop_over_dip_pps`)", "0.2.0",
-	  .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },
+	  "the maximum packet rate of each DIP that has no limit of its own (`drop_over_dip_pps`). The DIPs of one "
+	  "interface and address family share it",
+	  "0.2.0", .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },
 	{ "egress_bps", NUMBER(cluster_settings, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS, 0, "bit/s",
 	  "2000000000", "the maximum bit rate of such a DIP, counted from the IP header (`drop_over_dip_bps`)", "0.2.0",
 	  .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },

@@ -73,7 +73,8 @@
 	FINDING(ISOLATED, "isolated", FAIL, BGP, \
 	  "repair the BGP sessions of the mux: `birdc show protocols` there has the details") \
 	TROUBLE(BIRD_DOWN, "bird-down", FAIL, BGP, \
-	  "start BIRD on the mux: `systemctl restart bird`; its log says why it stopped", "mux", "BIRD does not answer") \
+	  "start BIRD on the node: `systemctl restart bird`; its log says why it stopped", "mux, host", \
+	  "BIRD does not answer") \
 	TROUBLE(UPLINK_DOWN, "uplink-down", FAIL, GATEWAYS, \
 	  "check the cable, the module, and the speed and FEC mode of the switch port", "mux, host", \
 	  "its DPDK device has had [no link](../guides/nics.md#check-the-uplink) for 3 s") \
@@ -103,9 +104,9 @@
 	FINDING(LARGE_PACKETS_LOST, "large-packets-lost", FAIL, PATHS, \
 	  "raise the MTU of the links between muxes and hosts to at least that of the uplinks") \
 	TROUBLE(BGP_DOWN, "bgp-down", FAIL, BGP, \
-	  "compare address, AS number and password with the router's; TCP port 179 must be open", "mux", \
+	  "compare address, AS number and password with the router's; TCP port 179 must be open", "mux, host", \
 	  "a [BGP session](../guides/routers.md#sessions) is down") \
-	TROUBLE(BFD_DOWN, "bfd-down", FAIL, BGP, "enable BFD on the router; UDP port 3784 must be open", "mux", \
+	TROUBLE(BFD_DOWN, "bfd-down", FAIL, BGP, "enable BFD on the router; UDP port 3784 must be open", "mux, host", \
 	  "a BFD session is down") \
 	FINDING(MUX_DOWN, "mux-down", FAIL, MUXES, LOOK_THERE) \
 	FINDING(MUX_WITHDRAWN, "mux-withdrawn", FAIL, MUXES, \

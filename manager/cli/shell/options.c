@@ -56,7 +56,7 @@ const struct parameter global_options[] = {
 	[OUTPUT] = OPTION("--output", "text|json", VALUE_TEXT, "the output format (default: text)", .letter = 'o'),
 	[TIMEOUT] = OPTION("--timeout", "SECONDS", VALUE_NUMBER,
 	                   "the time limit for finding the leader and getting an answer, like 30 or 2m (default: 5). "
-	                   "With --wait, it limits the wait"),
+	                   "Commands that set up or reset a machine wait longer. With --wait, it limits the wait"),
 	[HELP] = FLAG("--help", "print help for anantactl, a noun or a command", .letter = 'h'),
 	[VERSION] = FLAG("--version", "print the version"),
 	[N_GLOBAL] = { 0 },
