@@ -1,8 +1,10 @@
 """Holds answers against the OpenAPI description, and remembers which operations have succeeded."""
 
 import datetime
+import functools
 import json
 import re
+import threading
 
 import jsonschema
 
@@ -27,6 +29,7 @@ class Description:
         templates = sorted(document["paths"], key=lambda template: template.count("{"))  # a literal segment wins
         self.patterns = {template: re.compile("[^/]+".join(map(re.escape, re.split(r"\{\w+\}", template)))) for template in templates}
         self.components = {"schemas": {name: self.closed(schema) for name, schema in document["components"]["schemas"].items()}}
+        self.lock = threading.Lock()  # a validator has state while it follows a reference
 
     def operations(self):
         return {f"{method.upper()} {template}" for template, item in self.document["paths"].items() for method in METHODS if method in item}
@@ -52,9 +55,16 @@ class Description:
             schema[key] = [self.closed(choice) for choice in schema[key]]
         return schema
 
+    @functools.cache
+    def validator_of(self, schema_text: str) -> jsonschema.Draft202012Validator:
+        """A new validator searches all components, which costs far more than checking an answer."""
+        schema = self.closed(json.loads(schema_text))
+        return jsonschema.Draft202012Validator({**schema, "components": self.components}, format_checker=FORMATS)
+
     def faults_of_value(self, value, schema):
-        validator = jsonschema.Draft202012Validator({**self.closed(schema), "components": self.components}, format_checker=FORMATS)
-        return [f"{error.json_path}: {error.message[-200:]}" for outer in validator.iter_errors(value) for error in outer.context or [outer]]
+        with self.lock:
+            errors = list(self.validator_of(json.dumps(schema)).iter_errors(value))
+        return [f"{error.json_path}: {error.message[-200:]}" for outer in errors for error in outer.context or [outer]]
 
     def faults(self, method, path, status, media_type, body):
         """How an answer departs from the description. `body` is None for a stream."""
