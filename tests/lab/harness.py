@@ -27,6 +27,8 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 REPOSITORY = os.path.dirname(os.path.dirname(HERE))
 TOOLS = os.path.join(HERE, "tools")
 LAB = os.path.join(REPOSITORY, "deploy", "lab", "lab")
+# Compiling the lab's sources costs more than most of its commands. -E ignores PYTHONDONTWRITEBYTECODE.
+CACHING_PYTHON = [sys.executable, "-E", "-X", f"pycache_prefix={REPOSITORY}/build/pycache"]
 sys.path.insert(0, os.path.dirname(LAB))
 
 import cli  # noqa: E402  (found through the line above)
@@ -101,7 +103,7 @@ class Lab:
     # --- the lab command
 
     def lab(self, *arguments, check=True, timeout_s=120, stdin=""):
-        return self._run([sys.executable, LAB, "--name", self.prefix, *map(str, arguments)], check, timeout_s, stdin)
+        return self._run([*CACHING_PYTHON, LAB, "--name", self.prefix, *map(str, arguments)], check, timeout_s, stdin)
 
     @staticmethod
     def _run(argv, check, timeout_s, stdin, **more):
