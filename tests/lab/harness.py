@@ -7,6 +7,8 @@ Connections stay for minutes, as flows and as sockets in TIME_WAIT, so every tes
 below 32768, where the kernel chooses none.
 """
 
+import contextlib
+import functools
 import hashlib
 import itertools
 import json
@@ -20,8 +22,10 @@ import sys
 import time
 import unittest
 
+import setns
 from classes import may_elect
 from profiles import PROFILES
+from tools import http_load
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 REPOSITORY = os.path.dirname(os.path.dirname(HERE))
@@ -45,6 +49,7 @@ POLL_S, LONGEST_POLL_S = 0.05, 1
 DEADLINE_S = 30
 STEADY_DEADLINE_S = 90  # an election takes up to 20 s there, and may need a second round
 SUBNETS = ("10.0.0.0/24", f"{topology.FABRIC6}::/64")  # of private networks: the fabric's own
+NETWORK_ONLY = ("anantactl", "birdc", "ip", "nft")  # they do without the /sys of `ip netns exec`, which costs as much as they do
 WARNINGS = 12  # among the last words of a lab
 
 # Not exceeded by chance in one of a million runs: chi-square by degrees of freedom.
@@ -83,6 +88,17 @@ def describe(error):
     if isinstance(error, subprocess.CalledProcessError):
         return f"{shlex.join(map(str, error.cmd))}: exit code {error.returncode}: {(error.stderr or error.stdout or '').strip()}"
     return f"{type(error).__name__}: {error}"
+
+
+def network_of(node: topology.Node) -> contextlib.AbstractContextManager:
+    """In this block, the thread's new sockets and processes are in the node's network."""
+    assert node.kind != "guest", f"{node.name} has a kernel of its own"
+    return setns.inside(f"{namespaces.NETNS_DIR}/{node.namespace}")
+
+
+@functools.cache
+def checksum_of_file(path: str, _modified_ns: int) -> str:
+    return hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest()
 
 
 class Lab:
@@ -215,8 +231,6 @@ class Lab:
         lab = lifecycle.Lab(self.prefix)
         program = sys.executable if argv[0] == "python3" else argv[0]
         words, namespace = [str(program), *map(str, argv[1:])], lab.node(node).namespace
-        if program == "anantactl":  # it needs the network alone, and a /sys of its own takes longer to make than most commands
-            return ["nsenter", f"--net={namespaces.NETNS_DIR}/{namespace}", *words], lab.environment(lab.node(node).cluster)
         return namespaces.inside(namespace, *words), lab.environment(lab.node(node).cluster)
 
     def exec(self, node, *argv, check=True, timeout_s=120, stdin=""):
@@ -224,6 +238,9 @@ class Lab:
         lab = lifecycle.Lab(self.prefix)
         if (of := lab.node(node)).kind == "guest":
             return lab.guest(of).run(shlex.join(map(str, argv)), check, timeout_s, stdin)
+        if argv[0] in NETWORK_ONLY:
+            with network_of(of):
+                return self._run(list(map(str, argv)), check, timeout_s, stdin, env=lab.environment(of.cluster))
         command, environment = self._inside(node, argv)
         return self._run(command, check, timeout_s, stdin, env=environment)
 
@@ -361,8 +378,11 @@ class Lab:
 
     def http(self, vip, connections=1, requests=1, client="client1", port=80, sequential=False, timeout=15):
         """http_load against a VIP: {"answers": {...}, "errors": [...]}."""
-        return self.tool(client, "http_load", f"{in_url(vip)}:{port}", "--connections", connections, "--requests", requests, "--timeout", timeout,
-                         *(["--sequential"] if sequential else []))
+        argv = [f"{in_url(vip)}:{port}", f"--connections={connections}", f"--requests={requests}", f"--timeout={timeout}"]
+        if sequential:
+            argv.append("--sequential")
+        with network_of(self.node(client)):
+            return http_load.run(argv, deadline_s=120)
 
     def start_download(self, vip, path="/slow/big", client="client1"):
         """A download beside the test; checksum_of() waits for it."""
@@ -375,7 +395,7 @@ class Lab:
 
     def big_checksum(self):
         """What every whole download must have."""
-        return hashlib.sha256(pathlib.Path(self.big_file()).read_bytes()).hexdigest()
+        return checksum_of_file(self.big_file(), os.stat(self.big_file()).st_mtime_ns)
 
     def big_file(self):
         return f"{self.directory}/big"

@@ -12,6 +12,7 @@ import argparse
 import asyncio
 import collections
 import json
+import sys
 
 
 async def request(reader, writer, host, path, last):
@@ -34,11 +35,13 @@ async def one(args, opened, outcome):
     writer = None
     try:
         try:
-            reader, writer = await asyncio.wait_for(asyncio.open_connection(host, int(port)), args.timeout)
+            async with asyncio.timeout(args.timeout):
+                reader, writer = await asyncio.open_connection(host, int(port))
         finally:
             await opened()
         for n in range(args.requests):
-            answer = await asyncio.wait_for(request(reader, writer, host, args.path, n == args.requests - 1), args.timeout)
+            async with asyncio.timeout(args.timeout):
+                answer = await request(reader, writer, host, args.path, n == args.requests - 1)
             outcome["answers"][answer] += 1
     except (OSError, asyncio.IncompleteReadError, asyncio.TimeoutError) as error:
         outcome["errors"].append(f"{type(error).__name__}: {error}")
@@ -68,7 +71,7 @@ async def load(args):
     return outcome
 
 
-def main():
+def run(argv: list[str], deadline_s: float | None = None) -> dict:
     parser = argparse.ArgumentParser()
     parser.add_argument("target")
     parser.add_argument("--connections", type=int, default=1)
@@ -76,7 +79,9 @@ def main():
     parser.add_argument("--path", default="/whoami")
     parser.add_argument("--timeout", type=float, default=15)
     parser.add_argument("--sequential", action="store_true")
-    print(json.dumps(asyncio.run(load(parser.parse_args()))))
+    outcome = asyncio.run(asyncio.wait_for(load(parser.parse_args(argv)), deadline_s))
+    return {**outcome, "answers": dict(outcome["answers"])}
 
 
-main()
+if __name__ == "__main__":
+    print(json.dumps(run(sys.argv[1:])))
