@@ -8,6 +8,7 @@ The tests of one `variant`, which is a data path, share a job.
 import dataclasses
 import fcntl
 import functools
+import inspect
 import itertools
 import json
 import math
@@ -26,6 +27,7 @@ KUBERNETES_TESTS = os.path.join(REPOSITORY, "tests", "kubernetes")
 WORKER = os.path.join(REPOSITORY, "tests", "suites", "lab_worker.py")
 PROGRAMS = ["ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-gateway", "ananta-kubernetes"]
 BYTES_A_LAB = 16000  # of test files. A lab takes as long to make as some tests to run, and a long file takes long.
+STEADY_TESTS_A_LAB = 50  # these are short, whatever the size of their file
 
 
 def variant_of(test):
@@ -38,6 +40,15 @@ def name_of(test, profile):
     where = package or ("lab" if profile in ("steady", "sharp") else f"lab ({profile})")
     name = f"{where} {module}: " + test.id().rpartition(".")[2].removeprefix("test_").replace("_", " ")
     return f"{name}, on {variant_of(test)}" if variant_of(test) else name
+
+
+def weight_of(tests: list[unittest.TestCase]) -> int:
+    """The part of BYTES_A_LAB that these tests of one file take."""
+    import classes
+
+    if all(classes.class_of(test) == "steady" for test in tests):
+        return len(tests) * BYTES_A_LAB // STEADY_TESTS_A_LAB
+    return os.path.getsize(inspect.getfile(type(tests[0])))
 
 
 def flatten(suite):
@@ -88,7 +99,8 @@ class LabSuite:
         apart = [test for test in tests if getattr(test, "has_own_lab", False)]
         groups = []  # [bytes, files, tests]
         for module, of_file in itertools.groupby((test for test in tests if test not in apart and not variant_of(test)), lambda test: type(test).__module__):
-            n_bytes = os.path.getsize(sys.modules[module].__file__)
+            of_file = list(of_file)
+            n_bytes = weight_of(of_file)
             group = next((group for group in groups if group[0] + n_bytes <= BYTES_A_LAB), None)
             if group is None:
                 groups.append(group := [0, [], []])
