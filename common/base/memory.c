@@ -75,7 +75,7 @@ void *memory_tolerated(size_t n_bytes)
 void *memory_ring(size_t n, size_t size)
 {
 	struct memory_meter *own = memory_meter_swap(NULL);
-	void *ring = memory_array(n, size);
+	void *ring = memory_resize(NULL, n, size);
 	meter = own;
 	return ring;
 }

@@ -29,5 +29,6 @@ bool memory_meter_tolerate(bool tolerates);
 void *memory_tolerated(size_t n_bytes);
 
 // For a ring whose pages stay untouched until it fills. No meter counts it, so it has its own function to free it.
+// The ring is not zeroed.
 void *memory_ring(size_t n, size_t size);
 void memory_ring_free(void *ring);
