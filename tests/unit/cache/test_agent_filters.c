@@ -143,6 +143,8 @@ static void offer_input(const uint8_t *data, size_t n, bool is_reply)
 		at += frame.len;
 		struct test_frame copy = frame;
 		(void)scalar(&copy, &w);
+		if (frame.len == 0) // most frames of the corpus are empty, and the rig passes no such frame to a filter
+			continue;
 		if (is_reply)
 			offer(w, frame);
 		else
