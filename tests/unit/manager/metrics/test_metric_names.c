@@ -11,6 +11,8 @@
 #include "common/base/text.h"
 #include "manager/api/metrics/metric_names.h"
 
+#define OUTDATED "docs/reference/metrics.md is outdated (test-manager-metric-names --print prints it): "
+
 static void print_row(FILE *out, enum metric_subject subject, const char *name, const char *label, const char *type,
                       const char *help)
 {
@@ -72,7 +74,7 @@ static void print_page(FILE *out)
 	print_counters(out, OF_MANAGER, COUNTERS_OF_MANAGER);
 }
 
-START_TEST(the_page_says_nothing_else_than_the_tables)
+START_TEST(the_page_is_what_the_tables_print)
 {
 	static char line[2048];
 	char *page = NULL;
@@ -83,14 +85,14 @@ START_TEST(the_page_says_nothing_else_than_the_tables)
 	fclose(out);
 	FILE *file = fopen(METRICS_PAGE, "r");
 	ck_assert_ptr_nonnull(file);
+	const char *rest = page;
 	while (fgets(line, sizeof line, file) != NULL) {
 		n_rows += strncmp(line, "| `ananta_", 10) == 0;
-		ck_assert_msg(
-			strstr(page, line) != NULL,
-			"docs/reference/metrics.md is outdated (test-manager-metric-names --print > docs/reference/metrics.md): %s",
-			line);
+		ck_assert_msg(strncmp(rest, line, strlen(line)) == 0, OUTDATED "it has %s instead of %.100s", line, rest);
+		rest += strlen(line);
 	}
 	fclose(file);
+	ck_assert_msg(*rest == '\0', OUTDATED "it ends before %.100s", rest);
 	ck_assert_uint_gt(n_rows, 100);
 	free(page);
 }
@@ -113,8 +115,7 @@ END_TEST
 
 int main(int argc, char **argv)
 {
-	const TTest *const tests[] = { the_page_says_nothing_else_than_the_tables,
-		                           counters_have_the_names_that_prometheus_wants };
+	const TTest *const tests[] = { the_page_is_what_the_tables_print, counters_have_the_names_that_prometheus_wants };
 	if (argc == 2 && strcmp(argv[1], "--print") == 0) {
 		print_page(stdout);
 		return 0;
