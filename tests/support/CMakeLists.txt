@@ -4,6 +4,12 @@ ananta_pure_library(test_vips SOURCES cloud.c vip_builder.c wall_builder.c DEPEN
 ananta_library(test_pki SOURCES test_pki.c DEPENDS tls)
 ananta_library(test_newer SOURCES newer_vip.c DEPENDS wire)
 
+# For programs that run many muxes and agents in one thread.
+add_library(maglev_cache INTERFACE)
+add_library(maglev_cache_object OBJECT maglev_cache.c)
+target_link_libraries(maglev_cache INTERFACE maglev_cache_object $<TARGET_OBJECTS:maglev_cache_object> model)
+target_link_options(maglev_cache INTERFACE -Wl,--wrap=maglev_build,--undefined=maglev_build)
+
 # What a VIRTUAL test program links (virtual_time/virtual_time.h). The shared library is also preloaded into programs without sanitizers.
 add_library(ananta-virtual-time SHARED virtual_time/interpose.c)
 target_compile_options(ananta-virtual-time PRIVATE -fno-sanitize=all -U_FORTIFY_SOURCE)

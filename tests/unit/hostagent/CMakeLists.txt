@@ -71,7 +71,7 @@ ananta_test(agent-idle-resets PURE SOURCES path/test_idle_resets.c DEPENDS agent
 ananta_test(agent-flow-room PURE SOURCES path/test_flow_room.c DEPENDS agent_fixture)
 ananta_test(agent-handshake PURE SOURCES path/test_handshake.c DEPENDS agent_fixture)
 ananta_test(agent-pin-reports PURE SOURCES chain/test_pin_reports.c DEPENDS agent_core test_support)
-ananta_test(agent-chain-model PURE SOURCES chain/test_chain_model.c DEPENDS agent_fixture)
+ananta_test(agent-chain-model PURE SOURCES chain/test_chain_model.c DEPENDS agent_fixture maglev_cache)
 ananta_test(agent-ip6 PURE SOURCES path/test_ip6.c DEPENDS agent_fixture)
 ananta_test(agent-fastpath PURE SOURCES path/test_fastpath.c DEPENDS agent_fixture)
 ananta_test(agent-contract REAL SOURCES test_contract.c DEPENDS agent_io agent_fixture)
