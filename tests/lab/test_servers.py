@@ -67,8 +67,9 @@ class Servers(unittest.TestCase):
     @classmethod
     def bring_up(cls):
         cls.lab = Labs.make("1", managers=1, muxes=0, hosts=0, servers=3, mtu=1500).up()
+        # UDP flows stay only if their agent is back within host_gone_ms. That exceeds the clients' patience, since a restart depends on the machine.
         cls.lab.anantactl("settings", "set", "security.ownership=enforced", "walls.infrastructure=closed", "walls.dips=closed", "hosts.prefixes=10.0.0.0/24",
-                          "health.host_gone_ms=10000", "health.host_dead_s=0", "--wait")
+                          "health.host_gone_ms=120000", "health.host_dead_s=0", "--wait")
 
     def setUp(self):
         if self.lab is None:
