@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from sentences import TOKEN, arguments
+from sentences import TOKEN, arguments, without_comments
 
 LIBC, LIST, STRICT = "the C library's parsers", "commas", "the strict parsers"
 ADVICE = {
@@ -80,7 +80,7 @@ def has_comma(code: str, given: str) -> bool:
 
 def findings(path: str, code: str) -> Iterator[tuple[str, int]]:
     """The rule and the line number of each place where the file parses by itself."""
-    code = TOKEN.sub(lambda token: "" if token[0].startswith("//") else token[0], code)
+    code = without_comments(code)
     found = [(LIBC, call) for call in LIBC_CALL.finditer(code)]
     found += [(LIST, call) for call in SEARCH_CALL.finditer(code) if has_comma(code, arguments(code, call.end()))]
     found += [(LIST, comparison) for comparison in COMMA_COMPARISON.finditer(code)]

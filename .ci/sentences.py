@@ -2,6 +2,7 @@
 It also finds code that takes the object of an event, a trouble or a finding apart.
 """
 
+import functools
 import re
 from collections.abc import Iterator
 
@@ -50,6 +51,11 @@ SCRIPT_SCAN = re.compile(r"\.object\??\.\w+\(|\.(?:test|exec)\(\w+\.object\)")
 FUNCTION = re.compile(r"^\w[^\n(]*\b(\w+)\(([^{};]*)\)\n\{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
 
 
+@functools.cache
+def without_comments(code: str) -> str:
+    return TOKEN.sub(lambda token: "" if token[0].startswith("//") else token[0], code)
+
+
 def arguments(code: str, start: int) -> str:
     """Of the call whose parenthesis opens just before `start`."""
     depth = 1
@@ -62,7 +68,9 @@ def arguments(code: str, start: int) -> str:
 
 def searches(code: str, error_names: set[str]) -> Iterator[int]:
     """The line numbers of the calls that read a sentence."""
-    code = TOKEN.sub(lambda token: "" if token[0].startswith("//") else token[0], code)
+    code = without_comments(code)
+    if not SEARCH.search(code):
+        return
     text = rf"\b(?:{'|'.join(sorted(error_names))})(?:\[\w*\])?(?:\.|->)text\b|(?:\.|->)cause\b(?!->| [!=]= NULL)"
     aliases = re.findall(rf"char \*(\w+) = [^;(]*(?:{text})", code) + re.findall(r"char \*(cause)\b", code)
     aliases += re.findall(rf"#define (\w+) {PHRASE.pattern}", code)
@@ -113,7 +121,7 @@ def scans(code: str, text: str, helpers: set[str]) -> Iterator[int]:
 def object_breaches(sources: dict[str, str]) -> Iterator[str]:
     """`sources` has the text of each file, in C or JavaScript. Comparing or copying a whole object is allowed."""
     for path, code in sources.items():
-        code = TOKEN.sub(lambda token: "" if token[0].startswith("//") else token[0], code)
+        code = without_comments(code)
         if path in OBJECT_OWNERS or not re.search(OBJECT, code):
             found = []
         elif path.endswith(".js"):

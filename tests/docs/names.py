@@ -14,6 +14,7 @@ PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent")
 def words_of(text):
     """Both `a.b` and its parts. A word with dashes or underscores stays whole."""
     text = re.sub(r"\\[nt]", " ", text)
+    text = " ".join(set(text.split()))  # most words repeat
     return set(re.findall(r"\w[\w-]*", text)) | set(re.findall(r"\w[\w.-]*\w", text))
 
 
@@ -77,7 +78,7 @@ class Names:
 
     def has_path(self, path):
         """A path may begin below the root, as `core/path/inbound.c` does on the agent's page."""
-        return any(fnmatch.filter(self.paths, pattern) for pattern in (path, f"*/{path}"))
+        return path in self.paths or any(fnmatch.filter(self.paths, pattern) for pattern in (path, f"*/{path}"))
 
     def is_ours(self, path):
         return path.split("/")[0] in self.paths or path.endswith((".c", ".h"))

@@ -9,6 +9,7 @@ import tempfile
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 RULES = os.path.join(REPOSITORY, "deploy/prometheus/ananta.rules.yml")
 KEPT = os.path.join(REPOSITORY, "build", "tools", "promtool")
+GO_RUNTIME = {"GOGC": "800", "GOMAXPROCS": "1"}  # by default, the garbage collector takes a third of the time
 
 
 def call(*argv, **more):
@@ -47,7 +48,7 @@ def path():
 
 def run(*argv):
     """What it says is wrong; "": nothing."""
-    done = call(path(), *argv)
+    done = call(path(), *argv, env={**os.environ, **GO_RUNTIME})
     return "" if done.returncode == 0 else done.stdout
 
 

@@ -1,6 +1,6 @@
 """Defects as search-and-replace edits, and the lists that hold them (README.md has the format)."""
 
-import bisect
+import collections
 import dataclasses
 import glob
 import os
@@ -51,33 +51,39 @@ class Sources:
 
     def __init__(self, root):
         self.files = {}  # {path: text}, as they were now
-        self.paths, self.starts, texts, length = [], [], [], 0
+        self.words = {}  # {path: words_of(text)}
+        self.paths_by_name = collections.defaultdict(list)
         for folder in FOLDERS:
             for path in sorted(glob.glob(f"{folder}/**/*.*", root_dir=root, recursive=True)):
                 if not path.endswith((".c", ".h", ".proto")):
                     continue
                 with open(os.path.join(root, path), encoding="utf-8") as file:
                     self.files[path] = file.read()
-                text = words_of(self.files[path]) + "\0"
-                self.paths.append(path)
-                self.starts.append(length)
-                texts.append(text)
-                length += len(text)
-        self.text = "".join(texts)
+                self.words[path] = words_of(self.files[path])
+                for name in set(re.findall(r"\w+", self.words[path])):
+                    self.paths_by_name[name].append(path)
+
+    def candidates(self, wanted: str) -> list[str]:
+        """The files with the text's rarest name. A name at either end does not count, as it may be part of a longer one."""
+        names = re.split(r"\W+", wanted)[1:-1]
+        return min((self.paths_by_name[name] for name in names), key=len, default=list(self.files))
 
     def find(self, defect, edit):
         """The one file that has the text."""
         wanted = words_of("\n".join(edit.old))
         if not wanted:
             raise ListError(f"{defect.area}:{edit.line}: the edit has no text to look for")
-        found, at = [], self.text.find(wanted)
-        while at >= 0:
-            path = self.paths[bisect.bisect_right(self.starts, at) - 1]
-            if path.startswith(defect.folder):
+        found = []
+        for path in self.candidates(wanted):
+            if not path.startswith(defect.folder):
+                continue
+            text = self.words[path]
+            at = text.find(wanted)
+            while at >= 0:
                 found.append(path)
-                if re.fullmatch(r"\w\w", self.text[at - 1:at + 1]):
+                if re.fullmatch(r"\w\w", text[at - 1:at + 1]):
                     raise ListError(f"{defect.area}:{edit.line}: the text begins in the middle of a name in {path}: {wanted[:100]}")
-            at = self.text.find(wanted, at + 1)
+                at = text.find(wanted, at + 1)
         if len(found) != 1:
             where = f" ({', '.join(sorted(set(found))[:5])}); add lines around it, or `in:`" if found else ""
             raise ListError(f"{defect.area}:{edit.line}: the text occurs {len(found)} times{where}: {wanted[:100]}")
