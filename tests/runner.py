@@ -148,6 +148,8 @@ class Runner:
     def run(self, suites):
         has_guests = suites & tiers.NEED_GUESTS and not self.args.is_gate
         needs = ["--guests" if has_guests else "--tests", *(["--kubelet"] if "kubernetes-long" in suites else [])]
+        if suites <= set(tiers.GROUPS["all"]) and self.args.preset == "release":
+            needs = ["--short-tests"]
         if suites & tiers.NEED_BROWSER:
             needs.append("--browser")
         is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0
