@@ -60,6 +60,16 @@ def flatten(suite):
 
 
 @functools.cache
+def discover(directory: str) -> list[unittest.TestCase]:
+    loader = unittest.TestLoader()
+    is_package = os.path.exists(f"{directory}/__init__.py")
+    tests = flatten(loader.discover(directory, top_level_dir=os.path.dirname(directory) if is_package else directory))
+    if loader.errors:
+        raise SystemExit("\n".join(loader.errors))
+    return list(tests)
+
+
+@functools.cache
 def lock_labs() -> None:
     """Until this process ends."""
     try:
@@ -87,12 +97,7 @@ class LabSuite:
     def choose(self, test_classes, profile, directory=LAB_TESTS):
         import classes
 
-        loader = unittest.TestLoader()
-        is_package = os.path.exists(f"{directory}/__init__.py")
-        tests = flatten(loader.discover(directory, top_level_dir=os.path.dirname(directory) if is_package else directory))
-        if loader.errors:
-            raise SystemExit("\n".join(loader.errors))
-        return [test for test in tests if classes.class_of(test) in test_classes and self.report.wants(name_of(test, profile))]
+        return [test for test in discover(directory) if classes.class_of(test) in test_classes and self.report.wants(name_of(test, profile))]
 
     def side_by_side(self, tests, profile, where):
         """`where` tells these jobs from others of the same files."""
