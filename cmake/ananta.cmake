@@ -81,18 +81,26 @@ pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22)
 pkg_check_modules(CHECK REQUIRED IMPORTED_TARGET check)
 pkg_check_modules(DPDK REQUIRED libdpdk>=22.11)
 
-# Makes a program one file that needs no library of the machine. Sanitizers cannot do that: with them it is as others.
-function(ananta_link_alone program)
+# Links a program with the archives of its libraries, apart from the C library. Sanitizers keep the shared libraries.
+function(ananta_link_archives program)
   if(NOT ANANTA_SANITIZE)
-    set_target_properties(${program} PROPERTIES ANANTA_ALONE TRUE) # hardening.cmake links it with -static-pie
-    target_sources(${program} PRIVATE ${PROJECT_SOURCE_DIR}/common/io/static_nss.c)
+    set_target_properties(${program} PROPERTIES ANANTA_LINKS_ARCHIVES TRUE)
     target_link_options(${program} PRIVATE -Wl,--gc-sections)
     # Debian 13's mold reuses an existing file and leaves unused relocations unwritten. Their old bytes crash the program at its start.
     add_custom_command(TARGET ${program} PRE_LINK COMMAND ${CMAKE_COMMAND} -E rm -f $<TARGET_FILE:${program}>)
   endif()
 endfunction()
 
-# Such a program takes the archives of these libraries, where others take the shared ones. "a|b": whichever there is.
+# Makes a program one file that needs no library of the machine. Sanitizers cannot do that: with them it is as others.
+function(ananta_link_alone program)
+  if(NOT ANANTA_SANITIZE)
+    set_target_properties(${program} PROPERTIES ANANTA_ALONE TRUE) # hardening.cmake links it with -static-pie
+    target_sources(${program} PRIVATE ${PROJECT_SOURCE_DIR}/common/io/static_nss.c)
+    ananta_link_archives(${program})
+  endif()
+endfunction()
+
+# Such programs take the archives of these libraries, where others take the shared ones. "a|b": whichever there is.
 function(ananta_offer_archives library)
   get_target_property(shared PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
   set(archives "")
@@ -107,7 +115,7 @@ function(ananta_offer_archives library)
     set_property(GLOBAL APPEND PROPERTY ANANTA_ARCHIVES ${archives}) # deploy/CMakeLists.txt ships their notices
   endif()
   set_target_properties(PkgConfig::${library} PROPERTIES INTERFACE_LINK_LIBRARIES
-                        "$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,${archives},${shared}>")
+                        "$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_LINKS_ARCHIVES>>,${archives},${shared}>")
 endfunction()
 ananta_offer_archives(CHECK check_pic subunit m)
 ananta_offer_archives(UV "uv_a|uv") # Debian 12, and later

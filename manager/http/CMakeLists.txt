@@ -15,7 +15,7 @@ add_library(microhttpd_plain STATIC IMPORTED GLOBAL)
 set_target_properties(microhttpd_plain PROPERTIES IMPORTED_LOCATION ${ANANTA_microhttpd_ARCHIVE} INTERFACE_LINK_LIBRARIES no_gnutls)
 
 ananta_library(http SOURCES body.c listener.c request.c server.c syntax.c
-  DEPENDS io "$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,microhttpd_plain,PkgConfig::MHD>")
+  DEPENDS io "$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_LINKS_ARCHIVES>>,microhttpd_plain,PkgConfig::MHD>")
 ananta_library(metrics_page SOURCES page_server.c DEPENDS http metrics_text)
 
 pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET GLOBAL gnutls)

@@ -1,8 +1,11 @@
 ananta_library(test_objects SOURCES objects.c DEPENDS manager_core)
 ananta_library(test_ports SOURCES ports.c)
 
-# The release's anantactl is linked statically, so it would not load the virtual clock. Tests run a dynamically linked twin.
+# The release's anantactl is linked statically, so it would not load the virtual clock. Tests run a twin with a shared C library.
 ananta_program(anantactl-dynamic SOURCES ${PROJECT_SOURCE_DIR}/manager/cli/shell/anantactl.c DEPENDS manager_cli)
+if(CMAKE_BUILD_TYPE MATCHES "^Rel")
+  ananta_link_archives(anantactl-dynamic)
+endif()
 
 # Runs anantactl.
 ananta_library(test_ctl SOURCES ctl.c DEPENDS base)
