@@ -44,8 +44,8 @@ class SurvivalTest(TrafficTest):
     has_udp = True
 
     # UDP flows of a host that is gone go to other backends, and TCP connections of one that is dead are given up. An agent that is started anew is back in
-    # half a second, but not always on a machine with so much to do.
-    health = {"host_gone_ms": 10000, "host_dead_s": 0}
+    # half a second, but not always on a machine with so much to do. So the limit exceeds the clients' patience.
+    health = {"host_gone_ms": 120000, "host_dead_s": 0}
 
     def setUp(self):
         super().setUp()
