@@ -48,7 +48,7 @@ ALL_BUT = {
         "lab test_withdrawal.",
     ),
 }
-LENGTHY_PROGRAMS = {"test-api-vips", "test-manager-upgrade"}  # of unit.LENGTHY
+LENGTHY_PROGRAMS = {*unit.KERNEL_TWINS, "test-api-vips", "test-manager-cli-names", "test-manager-upgrade"}  # of unit.LENGTHY
 # The broadest of the quick tests of the cores and the parsers. All fuzz targets run with sanitizers, too.
 SANITIZED_PROGRAMS = {f"test-{name}" for name in """
     base json-reader values model model-network wire-txn wire-known-bytes tls packet packet6 packet-answers fragments fragments6 segments nd

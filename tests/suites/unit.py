@@ -15,9 +15,11 @@ DETERMINISTIC = ("PURE", "VIRTUAL")
 # A deterministic test may wait for a processor longer than it runs. Its limit is one of processor time; that of the clock only ends one that hangs.
 TEST_CPU_S = 120
 CALM_TIMEOUT_FACTOR = 10
+# These repeat the frames of three pure tests in the kernel.
+KERNEL_TWINS = {"test-cache-agent-filters-kernel", "test-cache-first-packets-kernel", "test-cache-mux-filters-kernel"}
 # These take longest in the release build. `tests/run unit` and the long tier run them, but a plain `tests/run` does not, and CI only a few.
 LENGTHY = {
-    "test-manager-many-muxes",
+    *KERNEL_TWINS, "test-manager-cli-names", "test-manager-many-muxes",
     "test-api-callers", "test-api-changes", "test-api-cluster-access", "test-api-private-addresses", "test-api-vips", "test-gateway-upkeep",
     "test-kubernetes-clusters", "test-manager-cli-scale", "test-manager-cluster-backup", "test-manager-cluster-disks", "test-manager-cluster-health",
     "test-manager-cluster-issuers", "test-manager-cluster-join", "test-manager-cluster-members", "test-manager-cluster-pools",
