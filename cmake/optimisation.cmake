@@ -9,7 +9,7 @@ set(ANANTA_OPTIMISATION_LEVELS
     "(manager|mux/io|hostagent/io|common/(bgp|io|sharing|tls))/ -O1"
     "tests/unit/(api|io|kubernetes|manager|model|tls|wire)/ -O0"
     "tests/unit/cache/ -O1"
-    "tests/(fuzz|golden|property|unit)/ -Og"
+    "tests/(fuzz/|golden/|property/|unit/|.*/test_) -Og"
     "tests/pair/ -O1")
 
 function(ananta_choose_optimisation)
