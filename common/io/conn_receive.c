@@ -6,9 +6,27 @@
 #include "common/io/conn_parts.h"
 #include "common/model/released_texts.h"
 
-// Of encrypted bytes; libuv reads into it and gives them out before it asks for another one.
+// A thread's connections share one buffer for encrypted bytes. TLS borrows them while the handlers run, and a handler
+// may run another loop (common/base/yield.h). The reads of that loop then get a buffer from the heap.
 #define SCRATCH_BYTES 65536
-static _Thread_local uint8_t scratch[SCRATCH_BYTES];
+static _Thread_local char scratch[SCRATCH_BYTES];
+static _Thread_local bool is_scratch_taken;
+
+static uv_buf_t take_scratch(void)
+{
+	if (is_scratch_taken)
+		return uv_buf_init(memory_resize(NULL, SCRATCH_BYTES, 1), SCRATCH_BYTES);
+	is_scratch_taken = true;
+	return uv_buf_init(scratch, SCRATCH_BYTES);
+}
+
+static void release_scratch(const uv_buf_t *buf)
+{
+	if (buf->base == scratch)
+		is_scratch_taken = false;
+	else
+		memory_free(buf->base);
+}
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
@@ -16,7 +34,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 	if (conn_slices_defers_read(c))
 		*buf = uv_buf_init(NULL, 0); // on_read is told that there is no buffer
 	else if (c->tls != NULL)
-		*buf = uv_buf_init((char *)scratch, sizeof scratch);
+		*buf = take_scratch();
 	else
 		*buf = uv_buf_init((char *)c->rx + c->rx_n, (unsigned)(c->rx_capacity - c->rx_n));
 }
@@ -157,7 +175,7 @@ static void receive(struct conn *c, const uint8_t *bytes, size_t n)
 
 // ---- the socket ----
 
-static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+static void process_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
 	struct conn *c = stream->data;
 	if (n == UV_ENOBUFS && conn_slices_defer(c))
@@ -195,6 +213,15 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		c->rx_n += (size_t)n;
 		consume_frames(c);
 	}
+}
+
+static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+	const struct conn *c = stream->data;
+	const bool has_scratch = c->tls != NULL; // these bytes may begin a session
+	process_read(stream, n, buf);
+	if (has_scratch)
+		release_scratch(buf);
 }
 
 void conn_pause(struct conn *c)
