@@ -27,6 +27,7 @@ struct client {
 	struct query_page last_page;
 	struct network_cache networks;
 	struct copy_source copy;
+	bool awaits_leader; // it was created to accept a copy, and has not yet spent its timeout on waiting for a leader
 	bool has_live_view;
 	struct live_view live;
 	bool is_working; // in client_work
@@ -67,6 +68,7 @@ int client_create(const struct client_config *config, struct client **ret_client
 		return code;
 	}
 	c->config = *config;
+	c->awaits_leader = config->accepts_copy;
 	*ret_client = c;
 	return 0;
 }
@@ -114,6 +116,7 @@ void client_accept_copy(struct client *c, bool accepts_copy)
 	c->has_live_view = false;
 	c->copy = (struct copy_source){ 0 };
 	c->config.accepts_copy = accepts_copy;
+	c->awaits_leader = false;
 }
 
 struct copy_source client_copy_source(const struct client *c)
@@ -344,8 +347,8 @@ static int check_input(struct client *c, struct error *err)
 }
 
 // What c->answer owns is then the caller's; after a failure it owns nothing.
-static int request_for(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
-                       struct error *err)
+static int exchange_messages(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
+                             struct error *err)
 {
 	if (check_input(c, err) != 0)
 		return ERR_NO_MEMORY;
@@ -374,6 +377,24 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	message_fini(&c->answer);
 	*err = c->err;
 	return err->code;
+}
+
+// The same, but a first answer from a copy stands only if no leader is elected within the timeout. Scripts start a
+// manager and read at once.
+static int request_for(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
+                       struct error *err)
+{
+	uv_update_time(&c->loop);
+	const uint64_t deadline_ms = uv_now(&c->loop) + timeout_ms;
+	const int code = exchange_messages(c, m, answer, timeout_ms, err);
+	if (code != 0 || c->copy.manager == 0 || !c->awaits_leader || uv_now(&c->loop) >= deadline_ms)
+		return code;
+	message_fini(&c->answer);
+	client_accept_copy(c, false);
+	if (exchange_messages(c, m, answer, (uint32_t)(deadline_ms - uv_now(&c->loop)), &(struct error){ 0 }) == 0)
+		return 0;
+	client_accept_copy(c, true);
+	return exchange_messages(c, m, answer, timeout_ms, err);
 }
 
 static int request(struct client *c, const struct message *m, enum message_type answer, struct error *err)

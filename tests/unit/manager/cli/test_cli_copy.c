@@ -65,6 +65,17 @@ START_TEST(a_restarted_manager_shows_its_whole_log_until_a_leader_is_back)
 }
 END_TEST
 
+START_TEST(a_read_waits_for_a_leader_that_is_elected_within_its_timeout)
+{
+	begin();
+	lose_majority();
+	CHECK_RUN("ctl vip list", 3, FROM_COPY);
+	cluster_start(&cluster, 0);
+	CHECK_RUN("ctl vip list", 0, "203.0.113.10");
+	cluster_end(&cluster);
+}
+END_TEST
+
 static uint64_t count_status_links(void)
 {
 	struct cluster_reply reply;
@@ -93,4 +104,5 @@ END_TEST
 
 SUITE_MAIN("cli-copy", reads_show_the_copy_and_keep_their_exit_code,
            a_restarted_manager_shows_its_whole_log_until_a_leader_is_back,
+           a_read_waits_for_a_leader_that_is_elected_within_its_timeout,
            a_node_has_status_links_only_while_it_has_no_leader)
