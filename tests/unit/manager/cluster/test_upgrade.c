@@ -231,6 +231,17 @@ START_TEST(the_fourth_defaults_hold_when_all_files_name_that_release_or_an_earli
 }
 END_TEST
 
+START_TEST(an_older_cluster_reserves_a_name_with_a_slash_literally)
+{
+	begin_with(NULL);
+	begin_anew(ADD_FOURTH_DEFAULTS "$DIR/m?.json");
+	CHECK_RUN("ctl settings set compatibility.release=current", 0, "");
+	CHECK_RUN("ctl pool create default 203.0.113.64/26 --tenants '*' && ctl vip reserve web@shop", 0, "");
+	CHECK_RUN("ctl vip reserve shop/vpn && ctl vip show shop/vpn@default", 0, "write vpn@shop");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(the_first_defaults_open_no_cluster_that_exists)
 {
 	begin_with(NULL);
@@ -310,7 +321,8 @@ SUITE_MAIN("upgrade", a_full_history_is_reported_until_the_upgrade_is_final,
            the_second_defaults_hold_when_all_files_say_so_and_files_that_differ_still_form_a_cluster,
            the_third_defaults_hold_when_all_files_say_so,
            the_fourth_defaults_hold_when_all_files_name_that_release_or_an_earlier_one,
-           the_first_defaults_open_no_cluster_that_exists, a_new_cluster_begins_at_what_all_of_its_managers_know,
+           an_older_cluster_reserves_a_name_with_a_slash_literally, the_first_defaults_open_no_cluster_that_exists,
+           a_new_cluster_begins_at_what_all_of_its_managers_know,
            a_document_with_a_field_of_the_next_schema_takes_the_cluster_there,
            managers_go_to_the_next_version_and_back_one_by_one,
            after_the_upgrade_is_final_the_version_before_is_refused)
