@@ -60,13 +60,15 @@ static inline enum compatibility_setting compatibility_of_schema(uint32_t schema
 }
 
 // Would the cluster have the defaults from before 0.5.0 with this setting? One that 0.5.0 has finalized has worked with
-// the new ones since. Its history does not bring the old ones back, even if it keeps an earlier release otherwise.
+// the new ones since. Only the value 0.4.0 brings the old ones back, even if it keeps an earlier release otherwise.
 static inline bool compatibility_is_before_0_5_0(const struct store *s, uint8_t setting)
 {
 	if (!s->has_cluster || s->schema == SCHEMA_SEAMS)
 		return false;
-	if (setting != COMPATIBILITY_DEFAULT && s->schema >= SCHEMA_STAYS)
-		return setting != COMPATIBILITY_CURRENT;
+	if (setting == COMPATIBILITY_CURRENT && s->schema >= SCHEMA_STAYS)
+		return false;
+	if (setting == COMPATIBILITY_0_4_0 || (setting != COMPATIBILITY_DEFAULT && s->cluster.began_with_0_6_0))
+		return true;
 	return s->schema < SCHEMA_SEAMS || s->cluster.keeps_0_4_0;
 }
 

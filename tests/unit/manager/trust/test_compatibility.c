@@ -81,7 +81,13 @@ START_TEST(a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it
 		expect_history(rows[i].release, rows[i].ejects, i);
 		for (uint32_t setting = COMPATIBILITY_0_2_0; setting <= COMPATIBILITY_0_4_0; setting++) {
 			ck_assert_int_eq(compatibility_release(&state.store, setting), setting);
-			ck_assert(compatibility_is_before_0_5_0(&state.store, setting) == (setting != COMPATIBILITY_CURRENT));
+			const bool is_earlier = setting != COMPATIBILITY_CURRENT;
+			const bool is_released = setting != COMPATIBILITY_0_4_0; // so an upgrade must not change its effect
+			const bool ejects = !is_earlier || (is_released && rows[i].ejects);
+			ck_assert(compatibility_is_before_0_5_0(&state.store, setting) == !ejects);
+			struct store new_site = state.store;
+			new_site.cluster.began_with_0_6_0 = true;
+			ck_assert(compatibility_is_before_0_5_0(&new_site, setting) == is_earlier);
 		}
 		state_snapshot_fini(&backup);
 		cluster_state_fini(&state);
