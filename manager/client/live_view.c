@@ -10,6 +10,7 @@
 #include "common/model/objects/health.h"
 #include "common/model/released_texts.h"
 #include "manager/core/joining/dormant.h"
+#include "manager/core/state/vip_health.h"
 
 enum dip_state { DIP_HEALTHY, DIP_UNKNOWN, DIP_FAILING, DIP_LOST, DIP_STATES };
 
@@ -196,7 +197,8 @@ static bool count_dips(const struct live_view *v, const struct store *store, con
 		if (!row->is_used && store_lookup_drain(store, &row->dip, &vip->vip) != NULL)
 			continue;
 		counts->n_healthy += dip.state == DIP_HEALTHY;
-		const bool is_standby = vip->stays_at_holder && !row->is_used && released_probe_was_declined(dip.cause);
+		const bool is_standby =
+			vip_health_expects_standbys(vip) && !row->is_used && released_probe_was_declined(dip.cause);
 		counts->n_faulty += dip.state != DIP_HEALTHY && !is_standby;
 		if (dip.state != DIP_HEALTHY)
 			append_dip(counts->faults, sizeof counts->faults, &row->dip, dip.cause);

@@ -95,6 +95,7 @@ class PairRoles(unittest.TestCase):
         self.wait_for_pair(self.second)
         self.wait_for_event("from server1 to server2 .* stopped answering")
 
+        self.publish(on_failover="close")
         self.first.run("rm", ROLE)
         eventually(lambda: "status 404" in self.first.anantactl("vip", "show", VIP).stdout, "the leader knows of the standby")
         eventually(lambda: f"{VIP}: server2 active, server1 standby (not ready)" in self.first.anantactl("status").stdout, "status is well")

@@ -2,7 +2,6 @@
 
 #include "common/base/text.h"
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
 
 struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const struct vip_config *vip,
                                                const struct endpoint *e)
@@ -17,11 +16,10 @@ enum vip_grade endpoint_grade(const struct endpoint_verdict *v)
 	return v->n_fit + v->n_drained < v->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
 }
 
-// Before SCHEMA_NAMES, a mark keeps its first cause even if the service dies later.
 bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
                            const struct ip_addr *dip)
 {
-	if (!vip->stays_at_holder || state->schema < SCHEMA_NAMES)
+	if (!vip_health_expects_standbys(vip))
 		return false;
 	const struct store_mark *mark = store_lookup_unhealthy(state, dip, &vip->vip, e);
 	if (mark == NULL || !released_probe_was_declined(mark->info.cause))

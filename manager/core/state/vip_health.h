@@ -10,8 +10,14 @@ struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const 
                                                const struct endpoint *e);
 enum vip_grade endpoint_grade(const struct endpoint_verdict *v);
 
-// A declared standby is an undrained DIP of a VIP with "serve": "holder" whose only flaw is that its service answers
-// the probe with a no. It does not make the VIP reduced.
+// "serve": "holder" alone is not enough, since scripts of 0.5.0 learn from `status` that such a VIP's standby fails.
+static inline bool vip_health_expects_standbys(const struct vip_config *vip)
+{
+	return vip->stays_at_holder && (vip->closes_on_failover || vip->preferred[0] != '\0');
+}
+
+// A declared standby is an undrained DIP of such a VIP whose only flaw is that its service answers the probe with a no.
+// It does not make the VIP reduced.
 bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
                            const struct ip_addr *dip);
 uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e);

@@ -184,7 +184,8 @@ START_TEST(a_standby_is_no_fault_while_it_declines_its_probe)
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	must_apply(&state, two_hosts);
 	must_apply(&state, "schema 15");
-	((struct vip_config *)store_vip(&state.store, 0))->stays_at_holder = true;
+	struct vip_config *vip = (struct vip_config *)store_vip(&state.store, 0);
+	vip->stays_at_holder = true;
 	play_managers(3, 3, 1);
 	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
 		char command[128];
@@ -192,6 +193,11 @@ START_TEST(a_standby_is_no_fault_while_it_declines_its_probe)
 		(void)text_format(command, sizeof command, "unhealthy %s 203.0.113.10 tcp 80 cause=http+80:+%s", steps[i].dip,
 		                  steps[i].cause);
 		must_apply(&state, command);
+		vip->closes_on_failover = false; // a document of 0.5.0 declares no standby
+		ck_assert_int_eq(findings_make(&facts, &f), 0);
+		ck_assert_uint_gt(f.n, 0);
+		findings_fini(&f);
+		vip->closes_on_failover = true;
 		ck_assert_int_eq(findings_make(&facts, &f), 0);
 		ck_assert_str_eq(f.n > 0 ? f.items[0].what : "", steps[i].want);
 		findings_fini(&f);

@@ -119,6 +119,7 @@ START_TEST(a_declared_standby_is_no_fault)
 	begin();
 	struct vip_config at_holder = *vip;
 	at_holder.stays_at_holder = true;
+	(void)text_copy(at_holder.preferred, sizeof at_holder.preferred, "server1");
 	(void)grade_of(RUNS | HOLDS | IS_HEALTHY | IS_USED, RUNS);
 	ck_assert_int_eq(live_view_vip(&view, &state.store, &at_holder).grade, LIVE_REDUCED);
 	(void)text_copy(rows[3][1].cause, CAUSE_BYTES, "http 80 /primary: status 503, not 200-399");
