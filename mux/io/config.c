@@ -107,6 +107,7 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	json_reader_bool_or(&r, "probe_hosts", &ret_config->probes_hosts);
 	ret_config->probes_vips = ret_config->probes_hosts;
 	json_reader_bool_or(&r, "probe_vips", &ret_config->probes_vips);
+	ret_config->names_probe_vips = json_reader_has(&r, "probe_vips");
 	json_reader_string_or(&r, "state_dir", ret_config->state_dir, sizeof ret_config->state_dir);
 	if (json_reader_has(&r, "state_dir") && ret_config->state_dir[0] != '/')
 		json_reader_fail(&r, "state_dir", "must be an absolute path");

@@ -25,6 +25,7 @@ struct mux_config {
 	uint64_t max_pps; // for VIPs, of each worker; 0: no limit
 	uint32_t watchdog_ms; // without a turn, after which the mux is killed; 0: never
 	bool probes_vips;
+	bool names_probe_vips;
 	bool probes_hosts;
 };
 

@@ -568,6 +568,7 @@ static int watch_hosts(struct control *c, struct error *err)
 		                                     .has_ip6 = is_on && node_config_address(node, true) != NULL,
 		                                     .mtu = node->mtu,
 		                                     .routed_node = pings_vips ? node : NULL,
+		                                     .are_pings_allowed = c->parts.config->names_probe_vips,
 		                                     .announcement = &c->announcement,
 		                                     .link = &c->link,
 		                                     .on_step = on_probes,

@@ -28,6 +28,7 @@ struct path_prober_parts { // borrowed; they outlive the prober
 	bool has_ip6;
 	uint32_t mtu; // of the uplink
 	const struct node_config *routed_node; // the mux's configuration if it pings its VIPs, else NULL
+	bool are_pings_allowed; // see vip_probes_config
 	const struct announcement *announcement;
 	struct manager_link *const *link;
 	void (*tell)(const struct message *m, void *user); // the leader

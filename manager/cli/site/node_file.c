@@ -44,6 +44,8 @@ static bool add_options(json_t *config, enum join_role role, const struct fabric
 	add_router_id(config);
 	if (role == JOIN_AGENT && wanted->as != 0)
 		add_restart_time(json_object_get(config, "bgp"));
+	if (role == JOIN_MUX && wanted->as != 0 && json_given(config, "probe_vips") == NULL)
+		json_object_set_new(config, "probe_vips", json_true());
 	return differs;
 }
 

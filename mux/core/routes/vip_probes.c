@@ -229,7 +229,9 @@ bool vip_probes_is_undelivered(const struct vip_probes *p, uint32_t slot)
 		return false;
 	const struct probed_vip *v = &p->vips[slot];
 	const struct probed_family *family = &p->families[family_of(&v->addr)];
-	if (family->is_filtered || (v->n_counted < COUNTED_LOSSES && !has_routing_error(p, family)))
+	const bool should_reply = v->has_replied || p->config.are_pings_allowed;
+	const bool stands_out = should_reply && v->n_counted >= COUNTED_LOSSES;
+	if (family->is_filtered || (!stands_out && !has_routing_error(p, family)))
 		return false;
 	return count_packets(p, slot) == v->n_packets;
 }

@@ -4,7 +4,8 @@
 // A VIP is undelivered when VIP_PROBES_DECISIVE pings are lost in a row. Since a network may filter pings, that needs
 // one of these two signs in its family:
 //
-//   - Another VIP has answered in the same rounds. The one that answered last gets a control ping for that.
+//   - Another VIP has answered in the same rounds. The one that answered last gets a control ping for that. A filter
+//     may drop the pings of only some VIPs, so this one must have answered before, unless `are_pings_allowed`.
 //   - A router says by ICMP that it cannot route such a VIP. Routers limit these errors, so one speaks for all.
 //
 // No VIP of a family is undelivered while one of them gets packets of clients, but no pings.
@@ -45,6 +46,7 @@ struct vip_probes_config {
 	struct optional_prefix subnets[2]; // the mux's addresses of IPv4 and IPv6; without one, the family is not probed
 	uint64_t (*count_packets)(uint32_t slot, const void *user); // of clients; it never falls
 	const void *user;
+	bool are_pings_allowed; // the operator says that the network passes them to every VIP
 };
 
 struct probed_family {

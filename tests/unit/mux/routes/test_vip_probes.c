@@ -102,6 +102,16 @@ START_TEST(a_network_that_passes_no_ping_raises_no_alarm)
 }
 END_TEST
 
+START_TEST(a_filter_for_the_pings_of_one_idle_vip_raises_no_alarm)
+{
+	set_up(2);
+	net.loses[0] = true;
+	ck_assert_uint_eq(run_for(100), 0);
+	probes.config.are_pings_allowed = true;
+	ck_assert_uint_eq(run_for(0), 1);
+}
+END_TEST
+
 START_TEST(clients_of_one_vip_reveal_a_filter_for_its_family_only)
 {
 	const struct ip_addr vip6 = test_addr("2001:db8:100::1");
@@ -154,6 +164,7 @@ START_TEST(at_the_limit_of_vips_the_rate_is_bounded_and_a_new_one_goes_first)
 	enum { SWEEP_S = VIP_SLOTS_MAX / VIP_PROBES_PER_ROUND + 1, LAST = VIP_SLOTS_MAX - 1 };
 	struct ip_addr lowest[ANNOUNCE_UNDELIVERED_MAX];
 	set_up(LAST);
+	probes.config.are_pings_allowed = true;
 	ck_assert_uint_eq(run_for(SWEEP_S), 0);
 	ck_assert_uint_le(probes.n_sent, SWEEP_S * VIP_PROBES_PER_ROUND);
 	for (uint32_t slot = 0; slot < LAST; slot++)
@@ -177,6 +188,7 @@ START_TEST(whatever_the_routers_change_the_verdicts_follow)
 	unsigned seed = test_seed();
 	uint32_t age_s[N] = { 0 };
 	set_up(N + 1); // one always works
+	probes.config.are_pings_allowed = true;
 	for (uint32_t second = 0; second < 5000; second++) {
 		const uint32_t changed = (uint32_t)rand_r(&seed) % N;
 		net.loses[changed] = !net.loses[changed];
@@ -195,6 +207,7 @@ END_TEST
 
 SUITE_MAIN("VIP probes", the_only_vip_is_undelivered_until_its_ping_returns,
            earlier_clients_do_not_hide_a_route_that_is_refused_later, a_network_that_passes_no_ping_raises_no_alarm,
+           a_filter_for_the_pings_of_one_idle_vip_raises_no_alarm,
            clients_of_one_vip_reveal_a_filter_for_its_family_only,
            only_announced_vips_beyond_the_subnet_of_a_mux_in_service_count,
            an_old_reply_or_one_from_the_slots_former_vip_proves_nothing,
