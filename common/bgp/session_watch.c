@@ -242,7 +242,8 @@ static void use_answer(struct session_watch *w)
 		add_configured(w, i);
 		tell_session(w, i);
 	}
-	if (uv_now(w->loop) >= w->ports_due_ms)
+	const bool has_other_speaker = w->parts.bgp->bgp.listen_port != 0; // otherwise only bfd-down is a fault
+	if (has_other_speaker && uv_now(w->loop) >= w->ports_due_ms)
 		check_bfd_ports(w);
 	judge(w);
 }
