@@ -173,7 +173,7 @@ static void apply_defaults(struct announcer *a)
 {
 	const bool is_older = !a->config->bgp.names_restart_s && !a->store->cluster.began_with_0_6_0;
 	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
-	a->wanted.omits_unused_prefixes = is_older;
+	a->wanted.omits_unused_prefixes = !a->config->bgp.names_restart_s || a->wanted.restart_s == 0;
 	if (a->config->bgp_book != NULL)
 		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0);
 }

@@ -123,12 +123,18 @@ class Moves(RoutesTest):
         self.wait_answers(vm)
 
     def test_only_a_vm_away_from_home_has_its_own_route(self) -> None:
+        self.configure_bgp("host1", restart_s=30)
         for host, hops, n_displaced in ("host2", LEAVES["host2"], 1), ("host1", [], 0):
             self.lab.lab("migrate", "vm1-1", host)
             self.wait_hops("spine1", dips("vm1-1"), hops)
             self.wait_answers("vm1-1")
             self.wait_hops("spine1", PREFIXES, LEAVES["host1"])
             self.assertEqual(self.lab.counters("host", "host2")["vms_displaced"], n_displaced)
+
+    def test_a_file_of_0_5_0_announces_a_prefix_only_while_a_vm_uses_it(self) -> None:
+        self.lab.configure("host1", "agent", routes={"interface": "ananta-routes", "prefixes": ["10.1.9.0/24"]})
+        self.wait_hops("spine1", dips("vm1-1"), LEAVES["host1"])
+        self.assertEqual(self.lab.next_hops("leaf1", "10.1.9.0/24"), [])
 
     def test_a_vm_that_goes_home_beats_its_stale_route(self) -> None:
         self.configure_bgp("host2", restart_s=FOREVER_S)
