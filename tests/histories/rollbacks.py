@@ -6,7 +6,7 @@ The random ones have no repairs, whose warnings would excuse the loss of a chang
 import functools
 import itertools
 
-from machines import BIN, DATA, ROLES, Wrong, eventually, sleep
+from machines import BIN, DATA, ROLES, Wrong, eventually, shell, sleep
 from model import MEETING_S, History, read_findings, read_report
 
 # ---- steps and demands ----
@@ -258,6 +258,23 @@ def newer_nodes(history, first, second, *_):
     expect_no_dropped_vip(history)
 
 
+def data_put_back(history, first, *_, n_servers):
+    """The operator puts only the managers' data back, which is a released way to undo changes."""
+    history.begin(n_servers)
+    await_equal_copies(history)
+    earlier = first.vips()
+    disks = {machine: machine.copy_disk() for machine in history.managers()}
+    change(history, first)
+    for machine, disk in disks.items():
+        machine.power_off()
+        shell(f"rm -r {machine.root / DATA}; cp -a {disk / DATA} {machine.root / DATA}")
+    history.destroyed |= history.acknowledged - earlier
+    for machine in disks:
+        machine.power_on()
+    eventually(lambda: all(machine.mux_vips() == earlier for machine in disks), "the muxes follow the managers")
+    eventually(lambda: "manager-rolled-back" in first.must("anantactl", "events").out, "an event tells of the rollback")
+
+
 def power_losses(history, first, second, *_):
     begin(history, 2, first)
     for machines in ((first,), (second,), (first, second), (second, first)):
@@ -291,6 +308,8 @@ STORIES = {
     "before-drain": before_drain,
     "third-after-takeover": third_after_takeover,
     "newer-nodes": newer_nodes,
+    "data-of-one-put-back": functools.partial(data_put_back, n_servers=1),
+    "data-of-both-put-back": functools.partial(data_put_back, n_servers=2),
     "power-losses": power_losses,
 }
 

@@ -174,6 +174,8 @@ static void report_rollback(struct server *s, uint64_t older, uint64_t newer, co
 
 static void report_newer_nodes(struct server *s)
 {
+	if (recovery_take_restore(s))
+		add_event(s, s->config.id, "its own server's mux or agent, so all nodes drop their later changes");
 	if (recovery_has_newer_nodes(s) && !s->rollbacks->had_newer_nodes)
 		add_event(s, s->config.id,
 		          recovery_guards_nodes(s) ? "some muxes or agents, which keep their state"

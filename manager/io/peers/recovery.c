@@ -18,6 +18,7 @@ struct recovery {
 	struct foreign_nodes newer; // those of this cluster that hold changes which it lacks
 	uint64_t newer_reset_term; // the highest of theirs
 	uint32_t n_subscribed;
+	bool has_unreported_restore;
 	bool has_emptied_nodes; // they have joined without waiting, and the cluster has had no VIP since
 	uint64_t seen_seq; // events up to this one were searched for a decision
 	enum decision decision; // the latest
@@ -108,15 +109,39 @@ int recovery_check_subscription(struct server *s, const struct subscribe *sub, u
 	return 0;
 }
 
+static bool is_on_own_server(const struct server *s, const struct subscribe *sub)
+{
+	struct ip_addr own;
+	uint16_t port;
+	if (ip_endpoint_parse(server_api_of(s, s->config.id), &own, &port, NULL) != 0)
+		return false;
+	return ip_addr_equal(&own, &sub->node.addr);
+}
+
 // An agent's boot state lies beside its certificate, so it stays when only the data of a server is put back. On the
 // leader's own server, the mux's state decides.
 static bool is_own_boot_state(const struct server *s, const struct subscribe *sub)
 {
-	struct ip_addr own;
-	uint16_t port;
-	if (sub->cluster_id != 0 || ip_endpoint_parse(server_api_of(s, s->config.id), &own, &port, NULL) != 0)
-		return false;
-	return sub->role == ROLE_AGENT && ip_addr_equal(&own, &sub->node.addr);
+	return sub->cluster_id == 0 && sub->role == ROLE_AGENT && is_on_own_server(s, sub);
+}
+
+// A snapshot takes a server's nodes back, too. So if one of those is newer, an operator has put data_dir back.
+// A standby that acknowledges entries has no newer data either.
+static bool is_deliberate_restore(const struct server *s, const struct subscribe *newer)
+{
+	struct replica_server servers[REPLICA_SERVERS_MAX];
+	const uint32_t n = replica_get_servers(s->replica, servers);
+	for (uint32_t i = 0; i < n; i++)
+		if (servers[i].id != s->config.id && servers[i].may_be_empty)
+			return false;
+	return is_on_own_server(s, newer);
+}
+
+bool recovery_take_restore(struct server *s)
+{
+	const bool has_restore = s->recovery->has_unreported_restore;
+	s->recovery->has_unreported_restore = false;
+	return has_restore;
 }
 
 bool recovery_guards_nodes(const struct server *s)
@@ -145,6 +170,11 @@ int recovery_check_position(struct server *s, const struct subscribe *sub, struc
 		return 0;
 	if (r->newer_reset_term < sub->position.reset_term)
 		r->newer_reset_term = sub->position.reset_term;
+	if (is_deliberate_restore(s, sub)) {
+		s->recovery->has_unreported_restore = true;
+		recovery_admit_newer_nodes(s);
+		return 0;
+	}
 	return error_set(err, ERR_CONFLICT,
 	                 "%s \"%s\" keeps its state, because the managers' data is older; see `anantactl status`", role,
 	                 attempt.name);

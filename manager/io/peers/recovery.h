@@ -21,6 +21,7 @@ bool recovery_guards_nodes(const struct server *s);
 NODISCARD int recovery_check_position(struct server *s, const struct subscribe *sub, struct error *err);
 bool recovery_has_newer_nodes(const struct server *s); // whether they are refused, or have joined lately
 void recovery_admit_newer_nodes(struct server *s); // an operator gives up those changes
+bool recovery_take_restore(struct server *s); // true once, after an operator has done so by putting data_dir back
 
 // ERR_CONFLICT: the change applies a VIP while a restore is needed.
 NODISCARD int recovery_check_change(const struct server *s, const struct change *c, struct error *err);
