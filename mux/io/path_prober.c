@@ -293,6 +293,7 @@ int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, s
 	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
 	if (parts->routed_node != NULL)
 		p->vips.config = configure_pings(parts->routed_node, parts->workers);
+	p->vips.config.are_pings_allowed = parts->are_pings_allowed;
 	uv_timer_init(loop, &p->timer);
 	p->timer.data = p;
 	periodic_schedule(&p->timer, on_timer, PATH_PROBES_STEP_US / 1000);
