@@ -27,9 +27,9 @@ struct client {
 	struct query_page last_page;
 	struct network_cache networks;
 	struct copy_source copy;
+	struct live_view live;
 	bool awaits_leader; // it was created to accept a copy, and has not yet spent its timeout on waiting for a leader
 	bool has_live_view;
-	struct live_view live;
 	bool is_working; // in client_work
 	struct input_limit {
 		bool (*has_room)(size_t n_bytes, void *user); // NULL: there is no limit
