@@ -95,6 +95,8 @@ static struct announce_gaps observe_gaps(struct report *r, const struct vip_conf
 		gaps.segment = (uint8_t)observe_links(f, &vip->vip, slot, gaps.segment);
 	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot))
 		gaps.route = GAP_UNDELIVERED;
+	if (gaps.route == GAP_ON_LINK) // clients behind the routers reach it, and scripts wait for that before they send any
+		gaps.route = GAP_ON_LINK_ACCEPTED;
 	if (gaps.route == GAP_NO_BGP && gaps.segment == GAP_UNUSED && is_brought(r, &vip->vip, slot))
 		gaps.route = GAP_NONE;
 	return gaps;
@@ -125,22 +127,17 @@ static bool allocate_runs(struct announce_status *a)
 }
 
 // Clients' packets for one address show that the network also brings its neighbors that have the same gap.
-// In a site from before 0.6.0, a script may wait for a routed VIP of the muxes' subnet before it sends any.
 static void accept_reached(struct announce_status *a, const struct status_facts *f)
 {
 	for (uint32_t i = 0; i < a->n_impaired; i++) {
 		const struct vip_run reached = a->impaired[i];
 		const struct ip_prefix near = { reached.first, ip_addr_is_v4(&reached.first) ? 24 : 64 };
-		const bool is_unproven = reached.segment_gap == GAP_OFF_LINK || reached.route_gap == GAP_ON_LINK;
-		if (reached.route_gap == GAP_ON_LINK && !f->store->cluster.began_with_0_6_0)
-			a->impaired[i].route_gap = GAP_ON_LINK_ACCEPTED;
-		if (!is_unproven || !has_packets(f, vip_slots_lookup(f->slots, &reached.first)))
+		if (reached.segment_gap != GAP_OFF_LINK || !has_packets(f, vip_slots_lookup(f->slots, &reached.first)))
 			continue;
 		for (struct vip_run *run = a->impaired; run < a->impaired + a->n_impaired; run++) {
 			if (run->route_gap != reached.route_gap || !ip_prefix_contains(&near, &run->first))
 				continue;
 			run->segment_gap = (uint8_t)announce_gap_accept(run->segment_gap);
-			run->route_gap = (uint8_t)announce_gap_accept(run->route_gap);
 		}
 	}
 }

@@ -3,13 +3,21 @@
 #include <net/if.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/memory.h"
+
+// Of a bridge, a bond or a VRF.
+static bool is_port(const char *name)
+{
+	char master[64];
+	return text_format(master, sizeof master, "/sys/class/net/%s/master", name) && access(master, F_OK) == 0;
+}
 
 static bool is_usable(const struct ifaddrs *at)
 {
 	const unsigned wanted = IFF_UP | IFF_RUNNING;
-	return at->ifa_addr != NULL && (at->ifa_flags & (wanted | IFF_LOOPBACK | IFF_NOARP | IFF_SLAVE)) == wanted;
+	return at->ifa_addr != NULL && (at->ifa_flags & (wanted | IFF_LOOPBACK | IFF_NOARP)) == wanted;
 }
 
 static uint8_t count_bits(const void *mask, size_t size)
@@ -67,9 +75,9 @@ void interface_report_fill(struct announce_status *a, const struct node_config *
 	if (!node->uplink_is_shared)
 		return;
 	for (const struct ifaddrs *at = all; at != NULL; at = at->ifa_next)
-		if (is_usable(at) && subnet_of(at).is_set)
+		if (is_usable(at) && subnet_of(at).is_set && !is_port(at->ifa_name))
 			add_interface(a, at->ifa_name, subnet_of(at));
 	for (const struct ifaddrs *at = all; at != NULL; at = at->ifa_next)
-		if (is_usable(at) && !is_internal(at->ifa_name))
+		if (is_usable(at) && !is_internal(at->ifa_name) && !is_port(at->ifa_name))
 			add_interface(a, at->ifa_name, (struct optional_prefix){ 0 });
 }

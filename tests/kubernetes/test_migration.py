@@ -68,9 +68,10 @@ class Reach(KubernetesTest):
             done = self.lab.anantactl("vip", "apply", "--dry-run", "-f", "-", stdin=other, check=False)
             self.assertIn(words, done.stdout + done.stderr)
 
-        for interface, reason in ("end9", "Ready"), ("port9", "Unreachable"):
+        for interface, reason, outcome in ("end9", "Ready", "keeps"), ("port9", "Unreachable", "unreachable"):
             self.lab.anantactl("pool", "set", "public", "--announce", "segment", "--interfaces", interface)
             self.wait_says("web", reason, address)
+            self.assertEqual(self.plan()[1], outcome)
 
         self.lab.anantactl("pool", "set", "public", "--announce", "bgp", "--muxes", "server2")
         self.wait_says("web", "Ready", "serves")
@@ -83,16 +84,14 @@ class Reach(KubernetesTest):
         self.wait_says("web", "Unreachable", "selects no mux")
         self.assertEqual(len(self.unannounced()), 1)
 
-    def test_a_routed_address_of_the_muxes_subnet_is_ready_once_clients_come(self):
+    def test_a_routed_address_of_the_muxes_subnet_is_ready_before_any_client_comes(self):
+        self.lab.exec("router1", "ip", "route", "add", "10.0.0.150", "via", "10.0.0.201")  # its filter refuses the muxes' route
         self.lab.anantactl("pool", "create", "lan", "10.0.0.150", "--tenants", "prod")
         self.begin()
         self.add_service("web", {"ananta.io/pool": "lan"})
-        self.wait_says("web", "Unreachable", "pools.lan.announce=segment")
-        self.assertEqual(self.addresses("web"), ["10.0.0.150"])
-        self.assertEqual(self.plan()[:2], (5, "unreachable"))
-        self.lab.exec("router1", "ip", "route", "add", "10.0.0.150", "via", "10.0.0.201")  # its filter refuses the muxes' route
-        self.lab.exec("client1", "curl", "-m", "0.5", "http://10.0.0.150", check=False)
         self.wait_says("web", "Ready", "pools.lan.announce=segment")
+        self.assertEqual(self.addresses("web"), ["10.0.0.150"])
+        self.assertRegex(str(self.plan()), "0, 'keeps', .*pools.lan.announce=segment")
 
 
 @long_tier

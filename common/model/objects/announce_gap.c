@@ -56,8 +56,6 @@ const struct announce_gap_row *announce_gap_row(enum announce_gap gap)
 
 enum announce_gap announce_gap_accept(enum announce_gap gap)
 {
-	if (gap == GAP_ON_LINK)
-		return GAP_ON_LINK_ACCEPTED;
 	return gap == GAP_OFF_LINK ? GAP_OFF_LINK_ACCEPTED : gap;
 }
 

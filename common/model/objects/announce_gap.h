@@ -21,7 +21,7 @@ enum announce_gap {
 	GAP_SESSION_FAMILY,
 	GAP_UNDELIVERED,
 	GAP_ON_LINK, // only BGP announces an address of the mux's subnet
-	GAP_ON_LINK_ACCEPTED, // likewise, but its document asks for that, or clients do come through a router
+	GAP_ON_LINK_ACCEPTED, // likewise, as a mere note: its document asks for that, or a mux reports it
 	GAP_OFF_LINK, // the mux answers on its uplink for an address outside its subnets
 	GAP_OFF_LINK_ACCEPTED, // likewise, and clients do come there
 	GAP_NO_HOST_ADDRESS,

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/model/node_state.h"
-#include "common/model/objects/announced.h"
 #include "manager/api/facts/gap_view.h"
 #include "manager/cli/kubernetes/cluster.h"
 #include "manager/cli/kubernetes/listing.h"
@@ -49,10 +48,10 @@ static enum reach note_gap(const struct migration *m, const struct vip_config *v
 	}
 	if (!has_mux) {
 		json_array_append_new(notes, json_sprintf("%s: no mux is in service; `anantactl status` shows why", addr));
-		return REACH_NONE;
+		return REACH_UNVERIFIED;
 	}
 	enum announce_gap gap = announce_gaps_worst(gaps);
-	if (gap == GAP_ON_LINK && announced_pool_of(site, vip) != NULL)
+	if (gap == GAP_ON_LINK)
 		gap = GAP_ON_LINK_ACCEPTED;
 	if (gap == GAP_OFF_LINK && m->metallb.values != NULL && !has_unnumbered_link(m->muxes))
 		gap = GAP_OFF_LINK_ACCEPTED;
@@ -63,11 +62,10 @@ static enum reach note_gap(const struct migration *m, const struct vip_config *v
 	return announce_gap_row(gap)->level == LEVEL_REACHABLE ? REACH_CERTAIN : REACH_NONE;
 }
 
-// A site that has no mux yet shows nothing about its network.
 static enum reach note_reach(const struct migration *m, const struct preview_service *v, const struct vip_config *vip,
                              json_t *notes)
 {
-	const enum reach reach = m->muxes->n > 0 ? note_gap(m, vip, notes) : REACH_CERTAIN;
+	const enum reach reach = note_gap(m, vip, notes);
 	json_t *lost = metallb_find_lost_method(m->metallb.values, &m->preview.state.store, vip, v->object);
 	if (lost == NULL)
 		return reach;
@@ -152,13 +150,19 @@ static const char *name_outcome(const struct preview_service *v, size_t n_before
 {
 	if (!v->after.has_condition)
 		return "skipped";
-	if (n_lost == 0 && reach != REACH_CERTAIN)
-		return reach == REACH_NONE ? "unreachable" : "unverified";
+	if (n_lost == 0 && reach == REACH_NONE)
+		return "unreachable";
 	if (n_before == 0)
 		return n_after > 0 ? "gets" : "waits";
 	if (n_lost == 0)
-		return "keeps";
+		return reach == REACH_CERTAIN ? "keeps" : "unverified";
 	return n_after > n_before - n_lost ? "changes" : "loses";
+}
+
+// A script for 0.5.0 passes only Services, and waits for exit code 0 while the old load balancer has the sessions.
+static bool counts_as_problem(const struct migration *m, enum reach reach)
+{
+	return reach == REACH_NONE || (reach == REACH_UNVERIFIED && m->metallb.values != NULL);
 }
 
 // Sets *is_harmed if the Service has an address, and would lose it or have a problem.
@@ -205,7 +209,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 			json_sprintf(
 				"if the load balancer that you replace serves the class %s, add that to the controller's setting class",
 				cli_shown(s->class)));
-	*is_harmed |= json_array_size(before) > 0 && (n_lost > 0 || has_problem || reach != REACH_CERTAIN);
+	*is_harmed |= json_array_size(before) > 0 && (n_lost > 0 || has_problem || counts_as_problem(m, reach));
 	const char *outcome = name_outcome(v, json_array_size(before), json_array_size(after), n_lost, reach);
 	return json_pack("{s:s, s:s, s:s?, s:o, s:o, s:s?, s:s, s:s?, s:o}", "namespace", s->meta.namespace, "service",
 	                 s->meta.name, "class", s->class, "before", before, "after", after, "pool", pool, "outcome",
@@ -251,9 +255,6 @@ static enum status report(const struct cli *cli, const struct migration *m)
 	json_decref(rows);
 	if (m->metallb.values != NULL)
 		report_metallb(cli, m);
-	if (m->muxes->n == 0)
-		cli_complain(
-			"warning: the site has no mux yet, so the plan has not checked that it can announce the addresses");
 	return is_harmed ? STATUS_WRONG : STATUS_DONE;
 }
 

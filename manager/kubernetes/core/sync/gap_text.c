@@ -19,7 +19,6 @@ static const struct {
 	                     "the router; `anantactl status` has the errors",
 	                     NULL },
 	[GAP_TTL_SECURITY] = { "set the chart's value bgp.peers[N].ttl_security=false", NULL },
-	[GAP_ON_LINK] = { "set the chart's value ", "=segment" },
 	[GAP_ON_LINK_ACCEPTED] = { "if it has such clients, set the chart's value ", "=segment" },
 	[GAP_OFF_LINK] = { "check the pool's addresses, or name the interfaces in the chart's value ", "" },
 	[GAP_OFF_LINK_ACCEPTED] = { "for clients on another link, name the interfaces in the chart's value ", "" },

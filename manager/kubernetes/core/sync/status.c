@@ -148,13 +148,12 @@ static bool needs_no_check(const struct kube_condition *c)
 	return was_well(c) && strstr(c->message, REMARK_WORDS) == NULL;
 }
 
-// A mux that restarts or takes over has seen no client, so the condition is the record that clients come. Releases up
-// to 0.5.0 wrote no remark for GAP_ON_LINK.
+// A mux that restarts or takes over has seen no client, so the condition is the record that clients come.
 static bool was_accepted(const struct kube_service *service, const struct sync_slot *slot)
 {
 	if (!was_well(&service->condition) || !sync_service_claims(service, &slot->vip->vip))
 		return false;
-	return slot->gap == GAP_ON_LINK || !needs_no_check(&service->condition);
+	return !needs_no_check(&service->condition);
 }
 
 static void add_gap(const struct sync_entry *e, enum kube_family f, struct kube_problems *problems,

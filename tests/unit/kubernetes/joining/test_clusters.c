@@ -246,9 +246,9 @@ START_TEST(a_plan_says_what_each_service_would_get_and_changes_nothing)
 	            "'loadBalancerClass': 'kube-vip.io/kube-vip-class'", AT(5));
 	CHECK_RUN(PLAN, 1, "no cluster");
 	CHECK_RUN("ctl kubernetes add prod && " PLAN, 0, "");
-	CHECK_RUN(PLAN " | tr -s ' '", 0, "tcp 203.0.113.1 203.0.113.1 public keeps",
-	          "udp 203.0.113.1 203.0.113.1 public keeps", "new - 203.0.113.3 public gets",
-	          "cloud 203.0.113.2 - - skipped", "vip 203.0.113.5 203.0.113.5 public keeps",
+	CHECK_RUN(PLAN " | tr -s ' '", 0, "tcp 203.0.113.1 203.0.113.1 public unverified",
+	          "udp 203.0.113.1 203.0.113.1 public unverified", "new - 203.0.113.3 public gets",
+	          "cloud 203.0.113.2 - - skipped", "vip 203.0.113.5 203.0.113.5 public unverified",
 	          "serves the class example.com/other", "shop/vip: add kube-vip.io/kube-vip-class",
 	          "does not read the annotation kube-vip.io/forwardUPNP");
 	add_service("far", "", "", AT(99));
@@ -299,9 +299,9 @@ START_TEST(a_plan_compares_the_site_with_metallb)
 	CHECK_RUN("ctl kubernetes add prod && " METALLB "cat - $DIR/services.json >$DIR/all", 0, "");
 	CHECK_RUN("ctl kubernetes plan prod <$DIR/all", 5, "unreachable", "MetalLB announces 203.0.113.1 on the segment",
 	          "such as 203.0.113.0", "only the site announces the pool public by BGP", "serve: holder");
-	CHECK_RUN("ctl pool set public --announce segment --interfaces eth1 && ctl kubernetes plan prod <$DIR/all", 0,
-	          "keeps", "waits", "only the site announces the pool public on the segment of the interface eth1",
-	          "has no mux yet");
+	CHECK_RUN("ctl pool set public --announce segment --interfaces eth1 && ctl kubernetes plan prod <$DIR/all", 5,
+	          "unverified", "waits", "only the site announces the pool public on the segment of the interface eth1",
+	          "no mux is in service");
 	end();
 }
 END_TEST

@@ -219,9 +219,7 @@ START_TEST(a_gap_names_the_value_that_mends_it_and_outlasts_a_restart)
 		const char *reason, *words;
 	} steps[] = {
 		{ GAP_NO_INTERFACE, "Unreachable", "interfaces in the chart's value pools.public.announce" },
-		{ GAP_ON_LINK, "Unreachable", "pools.public.announce=segment" },
 		{ GAP_ON_LINK_ACCEPTED, "Ready", "pools.public.announce=segment" },
-		{ GAP_ON_LINK, "Ready", "pools.public.announce=segment" },
 		{ GAP_TTL_SECURITY, "Unreachable", "ttl_security=false" },
 		{ GAP_NONE, "Ready", "" },
 		{ GAP_OFF_LINK, "Unreachable", "no mux's subnet" },
