@@ -63,7 +63,7 @@ spec:
             failureThreshold: 100000000
           readinessProbe:
             exec: { command: [anantactl, kubernetes, ready, /run/ananta, --skip-joined] }
-            periodSeconds: 60
+            periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 2
           # No limits: a throttled agent drops packets, and its tables have fixed sizes. It sleeps when idle and needs no hugepages.

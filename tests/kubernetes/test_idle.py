@@ -10,12 +10,12 @@ from classes import long_tier
 from kubernetes.chart import ChartTest
 from kubernetes.cluster import SYSTEM
 
-WINDOW_S = 60  # the longest period of a probe
+WINDOW_S = 60  # a multiple of the probes' periods
 COLUMNS = ("MB", *footprint.CHARGED, "rings", "files", "PSS", "millicores", "exec probes", "wake-ups")
 MOST_MB = 100 + footprint.MB_PER_CPU * (os.cpu_count() - 2)
 # A second. A slow machine only has fewer.
 MOST_WAKE_UPS = {"agent": 35, "console": 18, "controller": 25, "egress": 6, "manager": 180, "mux": 220, "site": 14}
-MOST_EXEC_PROBES = 3  # a minute
+MOST_EXEC_PROBES = 12  # a minute
 
 
 def containers_of(node):

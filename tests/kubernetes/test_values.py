@@ -64,6 +64,10 @@ class Values(unittest.TestCase):
             self.assertIn("ananta-mux", text)
             self.assertEqual("run, --ready" in text, has_probe, image)
 
+    def test_only_new_values_let_the_site_drain_muxes(self):
+        for values, follows in (("", None), ("followNodes=true", True), ("announce=segment", True), ("announce=segment,followNodes=false", None)):
+            self.assertEqual(field(render(f"{POOL},{values}").stdout, "site.json").get("follow_nodes"), follows, values)
+
     def test_spaces_separate_the_addresses_of_a_pool(self):
         self.assertEqual(field(render("pool=192.0.2.240/28 192.0.2.1 - 192.0.2.9").stdout, "site.json")["apply"]["pools"],
                          {"default": ["192.0.2.240/28", "192.0.2.1-192.0.2.9"]})

@@ -117,14 +117,17 @@ startupProbe:
   failureThreshold: 100000000
 {{- end }}
 
-{{/* Takes a list: a handler, its period after the start, and the failures that count. Each run of a command costs the node about 70 ms. */}}
+{{/*
+Takes a handler. Each run of a command costs the node about 70 ms, but a kubelet that has just started waits up to a period before the first.
+One failure must not count: it may be an election, and a rollout replaces all unready pods at once.
+*/}}
 {{- define "ananta.probes" -}}
-{{ include "ananta.startupProbe" (first .) }}
+{{ include "ananta.startupProbe" . }}
 readinessProbe:
-  {{ first . }}
-  periodSeconds: {{ index . 1 }}
+  {{ . }}
+  periodSeconds: 10
   timeoutSeconds: 5
-  failureThreshold: {{ last . }}
+  failureThreshold: 2
 {{- end }}
 
 {{/* What a mux or an agent needs of its node. */}}

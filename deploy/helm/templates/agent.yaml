@@ -45,7 +45,7 @@ spec:
             - {{ include "ananta.fields" . }}
             {{- end }}
           {{- $check := printf "exec: { command: [anantactl, kubernetes, ready, /run/ananta%s] }" (ternary ", --skip-joined" "" .Values.outsideSite) }}
-          {{- include "ananta.probes" (list $check 60 2) | nindent 10 }}
+          {{- include "ananta.probes" $check | nindent 10 }}
           # No limits: a throttled agent drops packets, and its tables have fixed sizes. It sleeps when idle and needs no hugepages.
           resources: {{- toYaml .Values.agent.resources | nindent 12 }}
           {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}

@@ -32,7 +32,7 @@ spec:
             {{- if not (contains ":8443" (toJson .Values.console.config)) }}
             - { name: ANANTA_CONSOLE_PORT, value: "7408" }
             {{- end }}
-          {{- include "ananta.probes" (list "exec: { command: [ananta-kubernetes, site, --ready] }" 30 1) | nindent 10 }}
+          {{- include "ananta.probes" "exec: { command: [ananta-kubernetes, site, --ready] }" | nindent 10 }}
           resources:
             requests: { cpu: 10m, memory: 16Mi }
           {{- include "ananta.nodeRights" (list $ "") | nindent 10 }}

@@ -28,7 +28,9 @@
 {{- $peered := list }}
 {{- range .Values.bgp.peers }}{{ with .nodeSelectors }}{{ $peered = append $peered (dict "by" "bgp" "node_selectors" .) }}{{ end }}{{ end }}
 {{- with $peered }}{{ $_ := set $site "peers" (uniq .) }}{{ end }}
-{{- if kindIs "bool" .Values.followNodes }}{{ $_ := set $site "follow_nodes" .Values.followNodes }}{{ end }}
+{{- /* Values that were written for 0.5.0 have no `announce`, and expect muxes on their control planes. */}}
+{{- if kindIs "bool" .Values.followNodes | ternary .Values.followNodes .Values.advertisements }}{{ $_ := set $site "follow_nodes" true }}{{ end }}
+{{- if or .Values.mux.config.bgp .Values.mux.config.routes }}{{ $_ := set $site "own_routing" true }}{{ end }}
 {{- with .Values.consolePort }}{{ $_ := set $site "console_port" (int . | toString) }}{{ end }}
 {{- with include "ananta.nodeLabels" . }}{{ $_ := set $site "nodes" . }}{{ end }}
 {{- if not (include "ananta.isOn" .Values.console) }}{{ $_ := set $site "console" false }}{{ end }}

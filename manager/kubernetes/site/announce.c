@@ -153,7 +153,9 @@ static void follow_subnets(struct review *v, const struct pool *old)
 	}
 	enum pool_location location = POOL_ON_LINK;
 	const bool has_peers = strcmp(kube_answer_text(json_object_get(r->values, "apply"), "announce"), "bgp") == 0;
-	if (!has_peers && r->state.settings.announces_on_segment)
+	// Such a site's Services choose BGP by their annotation, which an advertisement for the segment would rule out.
+	const bool has_own_routing = json_is_true(json_object_get(r->values, "own_routing"));
+	if (!has_peers && !has_own_routing && r->state.settings.announces_on_segment)
 		location = locate_pool(v, old);
 	if (location == POOL_UNLOCATED && !was_by_values)
 		return;

@@ -16,7 +16,7 @@ static bool is_guest(const char *id)
 	return suffix != NULL && strcmp(suffix, GUEST_SUFFIX) == 0;
 }
 
-bool site_is_guest(const struct site_round *r)
+static bool site_is_guest(const struct site_round *r)
 {
 	return is_guest(kube_answer_text(r->record, "id"));
 }

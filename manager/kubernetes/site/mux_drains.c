@@ -8,17 +8,10 @@
 #include "common/model/node_state.h"
 #include "manager/kubernetes/site/round.h"
 
-// An earlier installation would lose the muxes of its control planes by a mere upgrade, so it must ask for this.
-static bool follows_nodes(const struct site_round *r)
-{
-	const json_t *given = json_object_get(r->values, "follow_nodes");
-	return given != NULL ? json_is_true(given) : site_is_guest(r);
-}
-
 // With the value followNodes off, all Nodes are alike, so the site's drains end.
 static const struct kube_node *find_node(const struct site_round *r, const char *name)
 {
-	if (!follows_nodes(r))
+	if (!json_is_true(json_object_get(r->values, "follow_nodes")))
 		return NULL;
 	for (uint32_t i = 0; i < r->n_nodes; i++)
 		if (strcmp(r->nodes[i].name, name) == 0)

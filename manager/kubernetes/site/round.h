@@ -179,7 +179,6 @@ const char *site_id_suffix(const struct site_round *r); // for a new site, which
 const char *site_console_port(const struct site_round *r); // "": anantactl's default
 
 // Was the site first installed with 0.6.0 or later?
-bool site_is_guest(const struct site_round *r);
 void site_describe_node(const struct site_round *r); // in POD_NODE_FILE
 
 // ---- announce.c ----

@@ -263,6 +263,7 @@ int site_check_values(const char *path, struct error *err)
 	json_reader_string_or(&r, "console_port", text, sizeof text);
 	json_reader_bool_or(&r, "console", &(bool){ false });
 	json_reader_bool_or(&r, "follow_nodes", &(bool){ false });
+	json_reader_bool_or(&r, "own_routing", &(bool){ false });
 	(void)json_reader_object(&r, "servers", false);
 	(void)json_reader_value(&r, "nodes", false);
 	json_t *pools = json_object_get(json_reader_object(&r, "apply", true), "pools");
