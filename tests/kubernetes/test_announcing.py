@@ -70,6 +70,35 @@ class Announcing(ChartTest):
         for node in servers:
             self.wait_for_ports(node, 7408)
 
+    def test_the_ports_of_0_5_0_work_in_a_new_installation_until_another_program_listens(self):
+        def fetch(machine, scheme):
+            return machine.run("curl", "-sk", "-m", "5", f"{scheme}://{node.address}:8443").stdout
+
+        def rules():
+            return node.run("nft", "list", "table", "inet", "ananta-egress", check=False).stdout
+
+        only_connects = ROUTER.replace("local 192.0.2.1", "connect delay time 1; connect retry time 1; local 192.0.2.1 port 1179")
+        (self.scratch / "bird.conf").write_text(only_connects, encoding="ascii")
+        self.start_program("bird", self.segment.router, "bird", "-f", "-c", "bird.conf", "-s", "bird.ctl")
+        self.install(1, BGP, "pool=203.0.113.16/28")
+        [node] = self.nodes
+        self.wait_for_ports(node, 7408, 7409)
+        self.wait(lambda: "8443" in rules(), "the port is redirected")
+        for machine in self.segment.client, node:
+            self.assertIn("<html", fetch(machine, "https"))
+        other = self.start_program("other", node, "python3", "-m", "http.server", "8443")
+        self.wait(lambda: "Directory listing" in fetch(self.segment.client, "http"), "the other program has the port")
+        other.kill()
+        self.wait(lambda: "<html" in fetch(self.segment.client, "https"), "the console has it again")
+        self.shell(f"kubectl -n {SYSTEM} delete daemonset ananta-egress")
+        self.wait(lambda: not rules(), "no redirect outlives the pod")
+
+    def test_a_pool_outside_the_subnet_stays_off_the_segment_if_the_muxes_have_routes_of_their_own(self):
+        self.install(1, "pools.far.addresses=203.0.113.16/28")
+        self.wait_for_pools(default=[], far=[SEGMENT])
+        self.change_values("mux.config.routes.interface=ananta-own,mux.config.routes.table=100")
+        self.wait_for_pools(default=[], far=[])
+
     def test_an_installation_of_0_5_0_keeps_its_ports_and_its_schema(self):
         def apply(chart, more=""):
             self.shell(f"helm template ananta {chart} --set 'pool={POOL},{BGP}{more}' | kubectl apply -f -", f"kubectl -n {SYSTEM} rollout status daemonset")

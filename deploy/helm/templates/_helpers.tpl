@@ -130,6 +130,16 @@ readinessProbe:
   failureThreshold: 2
 {{- end }}
 
+{{/* The ports of 0.5.0, each with its successor. A BGP password signs the port, so such a session cannot be redirected. */}}
+{{- define "ananta.redirects" -}}
+{{- $pairs := list }}
+{{- if and (include "ananta.isOn" .Values.console) (not .Values.consolePort) }}{{ $pairs = append $pairs "8443:7408" }}{{ end }}
+{{- $hasPlainPeer := false }}
+{{- range .Values.bgp.peers }}{{ if not (or .password $.Values.bgp.passwordSecret) }}{{ $hasPlainPeer = true }}{{ end }}{{ end }}
+{{- if and $hasPlainPeer (not .Values.bgp.listen_port) }}{{ $pairs = append $pairs "179:7409" }}{{ end }}
+{{- if not .Values.outsideSite }}{{ join "," $pairs }}{{ end }}
+{{- end }}
+
 {{/* What a mux or an agent needs of its node. */}}
 {{- define "ananta.packetMounts" -}}
 - { name: dpdk, mountPath: /run/dpdk }

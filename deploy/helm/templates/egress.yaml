@@ -34,6 +34,9 @@ spec:
           env:
             - name: NODE_NAME
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            {{- with include "ananta.redirects" . }}
+            - { name: ANANTA_REDIRECTS, value: {{ quote . }} }
+            {{- end }}
           readinessProbe:
             httpGet: { host: 127.0.0.1, port: 7481, path: /readyz }
             periodSeconds: 2

@@ -49,6 +49,7 @@ struct egress {
 	uint32_t n_feeds;
 	struct feed feeds[EGRESS_PODS + KUBE_EGRESS_NAMESPACES_MAX]; // by kind, but pods may have one for each namespace
 	struct egress_facts facts;
+	struct egress_redirects redirects; // as configured
 	struct egress_table table;
 	struct error trouble; // of the last pass
 	uint64_t rests_until_ms;
@@ -60,9 +61,24 @@ struct egress {
 
 // ---- the table ----
 
+// A kernel whose nftables lack NAT must still get the other rules, and a ready pod.
+static int give_up_redirects(struct egress *e, struct egress_plan *plan, struct error *err)
+{
+	const struct error refusal = *err;
+	*err = (struct error){ 0 };
+	plan->redirects.n = 0;
+	if (egress_table_write(&e->table, plan, err) != 0)
+		return err->code;
+	e->redirects.n = 0;
+	log_warn("redirects-failed", "text=\"%s\"", refusal.text);
+	return 0;
+}
+
 static int write_table(struct egress *e, struct egress_plan *plan, bool is_repair, struct error *err)
 {
-	const int code = egress_table_write(&e->table, plan, err);
+	int code = egress_table_write(&e->table, plan, err);
+	if (code != 0 && plan->redirects.n > 0)
+		code = give_up_redirects(e, plan, err);
 	if (code != 0)
 		return code;
 	e->n_writes++;
@@ -72,17 +88,29 @@ static int write_table(struct egress *e, struct egress_plan *plan, bool is_repai
 	return 0;
 }
 
+static struct egress_redirects find_redirects(const struct egress *e)
+{
+	struct egress_redirects chosen = { 0 };
+	struct listeners all = { 0 };
+	if (e->redirects.n > 0 && netlink_list_listeners(&all, &(struct error){ 0 }) == 0)
+		chosen = egress_redirects_choose(&e->facts, &e->redirects, &all);
+	memory_free(all.items);
+	return chosen;
+}
+
 static int reconcile(struct egress *e, struct error *err)
 {
 	const char *node = e->facts.config.node;
 	if (!e->table.is_written && egress_facts_lookup(&e->facts, EGRESS_NODES, "", node) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "the cluster has no Node \"%s\" with an address; check --node", node);
 	const bool is_intact = egress_table_is_intact(&e->table);
-	if (is_intact && !e->facts.has_changed)
+	const struct egress_redirects redirects = find_redirects(e);
+	if (is_intact && !e->facts.has_changed && egress_redirects_equal(&redirects, &e->table.plan.redirects))
 		return 0;
 	struct egress_plan plan;
 	if (egress_plan_make(&e->facts, &plan) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	plan.redirects = redirects;
 	e->n_contested = plan.n_contested;
 	int code = 0;
 	if (!is_intact || !egress_plan_equal(&plan, &e->table.plan))
@@ -255,7 +283,8 @@ static int serve(struct egress *e, const struct egress_options *o, struct error 
 	uv_run(&e->loop, UV_RUN_DEFAULT);
 	program_close_signals(&e->signals);
 	uv_close((uv_handle_t *)&e->timer, NULL);
-	return 0;
+	e->redirects.n = 0; // nobody would end them when another program takes the port
+	return e->table.plan.redirects.n > 0 ? reconcile(e, err) : 0;
 }
 
 static bool is_port_taken(uint16_t port)
@@ -302,7 +331,8 @@ int kube_egress_main(int argc, char **argv)
 		return EXIT_SUCCESS;
 	struct egress e = { .timer.data = &e,
 		                .monitor = { .add_samples = add_samples, .find_unreadiness = find_unreadiness, .user = &e },
-		                .facts.config = o.config };
+		                .facts.config = o.config,
+		                .redirects = o.redirects };
 	signal(SIGPIPE, SIG_IGN);
 	program_init_loop(&e.loop);
 	int code = egress_table_init(&e.table, &err);

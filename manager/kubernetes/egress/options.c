@@ -7,13 +7,15 @@
 #include "common/io/program.h"
 #include "common/model/settings.h"
 #include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
 #include "manager/kubernetes/decode/reader.h"
 
 static const char help[] =
 	"usage: " EGRESS_PROGRAM " --node NAME [OPTIONS]\n"
 	"       " EGRESS_PROGRAM " --clean-up\n\n"
 	"Lets this node's pods leave with the address of their Service, if it has the annotation ananta.io/egress.\n"
-	"Its nftables rules stay when it stops.\n\n"
+	"Its nftables rules stay when it stops.\n"
+	"While it runs, ANANTA_REDIRECTS=PORT:TARGET,... leads unused TCP ports of the node to others.\n\n"
 	"  --node NAME            this node's name in Kubernetes\n"
 	"  --kubeconfig FILE      default: the pod's service account\n"
 	"  --context NAME         default: the kubeconfig's current context\n"
@@ -96,6 +98,20 @@ static int add_namespace(struct egress_options *o, const char *name, struct erro
 	return 0;
 }
 
+// The chart passes them in a variable, because older images would refuse an option.
+static int read_redirects(struct egress_redirects *redirects, struct error *err)
+{
+	const char *list = getenv("ANANTA_REDIRECTS");
+	for (struct list_reader l = { .rest = list != NULL ? list : "" }; list_next(&l);) {
+		struct typed_ports ports;
+		if (typed_ports_parse(l.item, &ports, err) != 0 || ports.target == 0 || redirects->n == EGRESS_REDIRECTS_MAX)
+			return error_set(err, ERR_INVALID, "ANANTA_REDIRECTS: must be up to %d pairs like 8443:7408",
+			                 EGRESS_REDIRECTS_MAX);
+		redirects->items[redirects->n++] = (struct egress_redirect){ .port = ports.first, .target = ports.target };
+	}
+	return 0;
+}
+
 static int take(struct egress_options *o, int option, const char *value, struct error *err)
 {
 	switch (option) {
@@ -153,5 +169,7 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 		return refuse("too many arguments", ret_status);
 	if (o->config.node == NULL && !o->cleans_up)
 		return refuse("--node NAME is missing", ret_status);
+	if (read_redirects(&o->redirects, &err) != 0)
+		return refuse(err.text, ret_status);
 	return o->has_never || add_default_prefixes(o, &err) == 0 || refuse(err.text, ret_status);
 }

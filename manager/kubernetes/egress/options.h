@@ -1,7 +1,7 @@
 // The command line of `ananta-kubernetes egress`.
 #pragma once
 
-#include "manager/kubernetes/core/egress/facts.h"
+#include "manager/kubernetes/core/egress/redirects.h"
 #include "manager/kubernetes/monitor/monitor.h"
 
 #define EGRESS_PROGRAM "ananta-kubernetes egress"
@@ -16,6 +16,7 @@ struct egress_options { // must not move: `config` points into it
 	struct http_listen listen;
 	uint32_t n_namespaces; // 0: all
 	const char *namespaces[KUBE_EGRESS_NAMESPACES_MAX];
+	struct egress_redirects redirects;
 	bool checks_only;
 	bool cleans_up;
 };

@@ -67,6 +67,20 @@ static void print_refusals(FILE *to, const struct egress_plan *plan)
 	fputs("}\n}\n", to);
 }
 
+// Host ports and Services are translated at priority -100, so they win.
+static void print_redirects(FILE *to, const struct egress_redirects *redirects, const char *hook)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	char target[IP_ENDPOINT_TEXT_BYTES];
+	fprintf(to, "table inet " EGRESS_TABLE " {\nchain %s {\ntype nat hook %s priority -50\n", hook, hook);
+	for (const struct egress_redirect *r = redirects->items; r < redirects->items + redirects->n; r++) {
+		const char *ip = ip_addr_is_v4(&r->addr) ? "ip" : "ip6";
+		fprintf(to, "%s daddr %s tcp dport %u dnat %s to %s\n", ip, ip_addr_format(&r->addr, text), r->port, ip,
+		        ip_endpoint_format(&r->addr, (uint16_t)r->target, target));
+	}
+	fputs("}\n}\n", to);
+}
+
 // Network plugins and kube-proxy masquerade at priority 100, and the first translation wins. A connection whose destination was
 // translated goes to a Service.
 static void print_script(FILE *to, const struct egress_plan *plan)
@@ -74,6 +88,10 @@ static void print_script(FILE *to, const struct egress_plan *plan)
 	fprintf(to, "add table inet %s\ndelete table inet %s\n", EGRESS_TABLE, EGRESS_TABLE);
 	if (plan->n_closed > 0)
 		print_refusals(to, plan);
+	if (plan->redirects.n > 0) {
+		print_redirects(to, &plan->redirects, "prerouting");
+		print_redirects(to, &plan->redirects, "output");
+	}
 	if (plan->n_rules == 0)
 		return;
 	fputs("table inet " EGRESS_TABLE " {\n"
@@ -183,5 +201,5 @@ bool egress_table_is_intact(const struct egress_table *t)
 {
 	uint64_t hash = 0;
 	return t->is_written && netfilter_hash_table(&hash, NULL) == 0 && hash == t->hash &&
-	       (hash != 0) == (t->plan.n_rules + t->plan.n_closed > 0);
+	       (hash != 0) == (t->plan.n_rules + t->plan.n_closed + t->plan.redirects.n > 0);
 }

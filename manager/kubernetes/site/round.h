@@ -178,7 +178,6 @@ void site_keep_file(const char *name, const json_t *content);
 const char *site_id_suffix(const struct site_round *r); // for a new site, which inherits the ports of a lost one
 const char *site_console_port(const struct site_round *r); // "": anantactl's default
 
-// Was the site first installed with 0.6.0 or later?
 void site_describe_node(const struct site_round *r); // in POD_NODE_FILE
 
 // ---- announce.c ----

@@ -1,1 +1,1 @@
-ananta_pure_library(kube_egress_core SOURCES facts.c plan.c DEPENDS kube_objects)
+ananta_pure_library(kube_egress_core SOURCES facts.c plan.c redirects.c DEPENDS kube_objects)

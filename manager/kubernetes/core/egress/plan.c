@@ -191,6 +191,7 @@ void egress_plan_fini(struct egress_plan *plan)
 bool egress_plan_equal(const struct egress_plan *a, const struct egress_plan *b)
 {
 	return a->n_rules == b->n_rules && a->n_exempt == b->n_exempt && a->n_closed == b->n_closed &&
+	       egress_redirects_equal(&a->redirects, &b->redirects) &&
 	       (a->n_closed == 0 || memcmp(a->closed, b->closed, a->n_closed * sizeof *a->closed) == 0) &&
 	       (a->n_rules == 0 || memcmp(a->rules, b->rules, a->n_rules * sizeof *a->rules) == 0) &&
 	       (a->n_exempt == 0 || memcmp(a->exempt, b->exempt, a->n_exempt * sizeof *a->exempt) == 0);

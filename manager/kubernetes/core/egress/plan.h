@@ -8,7 +8,7 @@
 // agent needs 30 s to tell that from a quiet pod. After a "port unreachable" it passes the client to another node at once.
 #pragma once
 
-#include "manager/kubernetes/core/egress/facts.h"
+#include "manager/kubernetes/core/egress/redirects.h"
 
 struct egress_rule {
 	struct ip_addr pod;
@@ -29,6 +29,7 @@ struct egress_plan { // starts zeroed
 	uint32_t n_exempt;
 	struct egress_closed_port *closed;
 	uint32_t n_closed;
+	struct egress_redirects redirects; // the caller adds them
 	uint32_t n_contested; // pod addresses to which a younger Service would give another source
 };
 

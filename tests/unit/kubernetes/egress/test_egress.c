@@ -267,7 +267,26 @@ START_TEST(a_service_without_a_class_counts_once_the_controller_serves_it)
 }
 END_TEST
 
-SUITE_MAIN("kubernetes-egress", a_service_without_a_class_counts_once_the_controller_serves_it,
+START_TEST(a_port_is_redirected_while_only_its_target_has_a_listener)
+{
+	struct ip_addr own[] = { addr(2), addr(3) };
+	const struct kube_node node = { .meta.name = "here", .n_addresses = 2, .addresses = own };
+	const struct egress_redirects configured = { 1, { { .port = 8443, .target = 7408 } } };
+	struct listener sockets[] = { { own[0], 8443, IP_PROTO_UDP },
+		                          { own[0], 7408, IP_PROTO_TCP },
+		                          { .port = 7408, .protocol = IP_PROTO_TCP },
+		                          { ip_addr_from_v4(0), 8443, IP_PROTO_TCP },
+		                          { own[1], 8443, IP_PROTO_TCP } };
+	const uint32_t n_expected[] = { 0, 0, 1, 2, 1, 0 };
+	ck_assert_int_eq(egress_facts_put_node(&facts, &node), 0);
+	for (uint32_t n = 0; n < sizeof n_expected / sizeof *n_expected; n++)
+		ck_assert_uint_eq(egress_redirects_choose(&facts, &configured, &(struct listeners){ n, sockets }).n,
+		                  n_expected[n]);
+}
+END_TEST
+
+SUITE_MAIN("kubernetes-egress", a_port_is_redirected_while_only_its_target_has_a_listener,
+           a_service_without_a_class_counts_once_the_controller_serves_it,
            udp_ports_are_closed_while_no_pod_serves_them_here, the_plan_follows_a_naive_model,
            an_unclear_annotation_keeps_what_is_in_force, the_cluster_is_exempt_and_the_node_is_never_translated,
            the_list_of_one_namespace_removes_only_its_own_pods)
