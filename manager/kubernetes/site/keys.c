@@ -27,6 +27,16 @@ static uint64_t now_s(void)
 	return clock_ms(CLOCK_REALTIME) / 1000;
 }
 
+// The managers would refuse a context from the future, and a cut-off in the future would end all present keys.
+static int check_clock(const struct site_round *r, struct error *err)
+{
+	const uint64_t site_s = cluster_reply_counter(&cluster_view_leader(&r->view)->reply, "site_time_us", 0) / 1000000;
+	if (site_s == 0 || now_s() <= site_s + PKI_SKEW_S)
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "this node's clock is over an hour ahead of the site's time, so it cannot renew the Secrets");
+}
+
 static struct identity root_of(const char *node)
 {
 	struct identity who = { .role = IDENTITY_OPERATOR };
@@ -114,6 +124,8 @@ int site_publish_context(struct site_round *r, struct error *err)
 		kube_managers_add(&managers, leader->replicas[i].api);
 	if (are_published(r, &managers, kube_managers_format(&managers, list)) && !needs_new_context(r))
 		return site_has_reports(r) ? site_save_record(r, err) : 0;
+	if (check_clock(r, err) != 0)
+		return err->code;
 	if (site_run_locally(SITE_WORDS("context", "create", POD_SITE_OPERATOR, "--days", "2"), &context, err) != 0)
 		return err->code;
 	json_t *addresses = json_array();
@@ -185,6 +197,8 @@ int site_note_departure(struct site_round *r, const char *name, struct error *er
 {
 	if (json_object_get(json_object_get(r->record, "departed"), name) != NULL)
 		return 0;
+	if (check_clock(r, err) != 0)
+		return err->code;
 	json_t *note = json_pack("{s:{s:I}}", "departed", name, (json_int_t)now_s());
 	json_object_update_recursive(r->record, note);
 	json_decref(note);
