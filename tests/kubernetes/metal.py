@@ -127,12 +127,15 @@ class MetalTest(unittest.TestCase):
             node.kubelet.shell(f"ctr -n k8s.io images import {self.scratch}/ananta-image.tar")
         return new
 
-    def shell(self, *lines, check=True):
+    def run_script(self, lines, stderr):
         """Runs them as the cluster's owner does, in the repository."""
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.scratch), "KUBECONFIG": self.cluster.kubeconfig}
         with inside(self.cluster.network):
-            done = subprocess.run(["timeout", str(START_S), "bash", "-eo", "pipefail", "-c", "\n".join(lines)], cwd=REPOSITORY, env=environment, check=False,
-                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            return subprocess.run(["timeout", str(START_S), "bash", "-eo", "pipefail", "-c", "\n".join(lines)], cwd=REPOSITORY, env=environment, check=False,
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr, text=True)
+
+    def shell(self, *lines, check=True):
+        done = self.run_script(lines, subprocess.STDOUT)
         self.assertTrue(done.returncode == 0 or not check, f"{lines}: {done.stdout}")
         return done.stdout
 
@@ -143,7 +146,9 @@ class MetalTest(unittest.TestCase):
     def ask(self, command, node=None):
         """Runs anantactl in the pod of a node, by default of the first one that has power."""
         pod = self.pod_on(node or next(one for one in self.nodes if one.kubelet))
-        return json.loads(self.shell(f"kubectl -n {SYSTEM} exec {pod} -- anantactl -o json {command}"))
+        done = self.run_script([f"kubectl -n {SYSTEM} exec {pod} -- anantactl -o json {command}"], subprocess.PIPE)  # both programs may warn
+        self.assertTrue(done.returncode == 0 and done.stdout, done)
+        return json.loads(done.stdout)
 
     def wait(self, condition, what):
         return eventually(condition, what, deadline_s=START_S)
