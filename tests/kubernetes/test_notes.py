@@ -31,7 +31,11 @@ class Notes(MetalTest):
         def from_nodes(operator, *names):
             return {"by": "segment", "nodeSelectors": [{"matchExpressions": [{"key": "name", "operator": operator, "values": names}]}]}
 
-        self.add_node("good", "5.10.0")
+        self.add_node("locking", "5.10.0")
+        self.assert_notes(["locked memory"])
+        self.assert_notes([], privileged=True)
+        self.api.delete("nodes", "locking")
+        self.add_node("good", "5.11.0")
         self.assertIn("If your cluster enforces Pod Security", self.assert_notes([], defaultClass=True))
         self.assert_notes(["No Linux node has the labels kubernetes.io/arch=arm64"], architecture="arm64")
         self.assert_notes(["imagePullPolicy=Always", "serverSelector matches no node"], imagePullPolicy="Always", serverSelector={"edge": True})

@@ -62,10 +62,11 @@ rendered objects do not depend on the cluster. Under `helm template`, each looku
 {{- define "ananta.checkMachines" -}}
 {{- $values := (first .).Values }}
 {{- $image := (include "ananta.image" (first .) | fromYaml).image | toString }}
-{{- $old := list }}{{ $imageless := list }}{{ $excluded := list }}{{ $architectures := dict }}
+{{- $old := list }}{{ $locking := list }}{{ $imageless := list }}{{ $excluded := list }}{{ $architectures := dict }}
 {{- range $node := last . }}
   {{- $name := $node.metadata.name }}
   {{- if regexMatch `^([1-4]\.|5\.[0-9]\.)` (dig "status" "nodeInfo" "kernelVersion" "" $node) }}{{ $old = append $old $name }}{{ end }}
+  {{- if hasPrefix "5.10." (dig "status" "nodeInfo" "kernelVersion" "" $node) }}{{ $locking = append $locking $name }}{{ end }}
   {{- /* A kubelet reports only its 50 largest images. */}}
   {{- $images := dig "status" "images" list $node }}
   {{- if and (lt (len $images) 50) (not (contains (quote $image) (toJson $images))) }}{{ $imageless = append $imageless $name }}{{ end }}
@@ -74,6 +75,9 @@ rendered objects do not depend on the cluster. Under `helm template`, each looku
 {{- end }}
 {{- if and $old $values.agent.enabled }}
 - The kernel of {{ include "ananta.someNames" $old }} is older than Linux 5.10, whose BPF features the pods need. Upgrade it, or set nodeSelector.
+{{- end }}
+{{- if and $locking $values.agent.enabled (not $values.privileged) }}
+- Linux 5.10 on {{ include "ananta.someNames" $locking }} counts BPF maps as locked memory. Set privileged=true, or give the container runtime LimitMEMLOCK=infinity.
 {{- end }}
 {{- if hasPrefix "localhost/" $image }}
   {{- if eq (toString $values.imagePullPolicy) "Always" }}
