@@ -2,6 +2,8 @@
 
 #include "common/base/hash.h"
 
+#define LAST_HELLO_LEAD_US 3000 // timers count milliseconds, and may be late
+
 uint64_t election_hash(const struct ip_addr *addr)
 {
 	return hash_bytes(addr, sizeof *addr, HELLO_PORT);
@@ -305,11 +307,23 @@ void election_set_digest(struct election *e, uint64_t digest, struct mono_time n
 			compare_digests(e, &e->peers[i], now);
 }
 
+// A peer that we miss probably misses us too, and gives up between two of our hellos. It gets a further one just
+// before that, in case the link has returned.
+static uint64_t pause_until_hello_us(const struct election_peer *p, struct mono_time now)
+{
+	const uint64_t silent_us = mono_elapsed_us(p->heard, now);
+	const uint64_t period_us = silent_us < ELECTION_SILENT_US ? ELECTION_HELLO_US : ELECTION_SEEK_US;
+	const uint64_t phase_us = now.us % period_us; // all peers in one step
+	const uint64_t last_phase_us = ELECTION_DEAD_US % ELECTION_HELLO_US - LAST_HELLO_LEAD_US;
+	const bool may_give_up = silent_us >= 2 * ELECTION_HELLO_US && silent_us < ELECTION_DEAD_US + ELECTION_HELLO_US;
+	if (may_give_up && phase_us < last_phase_us)
+		return last_phase_us - phase_us;
+	return period_us - phase_us;
+}
+
 struct hello election_greet(const struct election *e, struct election_peer *p, struct mono_time now)
 {
-	const uint64_t period_us =
-		mono_elapsed_us(p->heard, now) < ELECTION_SILENT_US ? ELECTION_HELLO_US : ELECTION_SEEK_US;
-	p->greet_at = mono_add_us(now, period_us - now.us % period_us); // all peers in one step
+	p->greet_at = mono_add_us(now, pause_until_hello_us(p, now));
 	return (struct hello){ .from = e->addr,
 		                   .to = p->addr,
 		                   .level = (uint8_t)e->level,

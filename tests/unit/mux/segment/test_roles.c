@@ -128,6 +128,30 @@ START_TEST(a_standby_that_returns_never_claims_the_address)
 	}
 }
 
+// A mux cannot know that its link has returned before a frame arrives, so some window always remains.
+START_TEST(a_standby_takes_the_address_only_if_its_link_returns_in_the_last_3_ms_and_only_for_a_moment)
+{
+	const uint32_t active = create_site(false, true, 2, 1);
+	struct lan_mux *standby = &l->muxes[1 - active];
+	for (uint32_t phase_ms = 0; phase_ms < 40; phase_ms += 13) {
+		for (uint32_t end_ms = 100; end_ms <= 300; end_ms++) { // since the last hello
+			lan_run(l, 4000 - (uint32_t)(l->now.us / 1000 % 40) + phase_ms);
+			standby->is_cut = true;
+			standby->n_claims = 0;
+			lan_run(l, end_ms - phase_ms);
+			standby->is_cut = false;
+			uint32_t away_ms = 0;
+			for (int ms = 0; ms < 200; ms++) {
+				lan_run(l, 1);
+				away_ms += l->cache[0] != (int)active;
+			}
+			ck_assert_uint_le(away_ms, CLAIM_PAUSE_US / 1000);
+			ck_assert_msg(standby->n_claims == 0 || (end_ms >= 137 && end_ms < 140), "%u to %u ms", phase_ms, end_ms);
+		}
+	}
+	lan_destroy(l);
+}
+
 START_TEST(a_former_holder_gets_the_address_back_only_after_a_short_restart)
 {
 	static const enum move_cause causes[] = { MOVED_LOST,    MOVED_LOST,    MOVED_LOST, MOVED_LOST,
@@ -324,6 +348,7 @@ START_TEST(after_any_faults_and_disagreements_each_address_has_one_lasting_holde
 
 SUITE_MAIN("roles", a_new_address_follows_its_service_even_if_it_is_the_lowest, a_move_of_a_new_vip_lasts,
            a_standby_that_returns_never_claims_the_address,
+           a_standby_takes_the_address_only_if_its_link_returns_in_the_last_3_ms_and_only_for_a_moment,
            a_former_holder_gets_the_address_back_only_after_a_short_restart,
            the_active_server_stays_when_the_switch_restarts, of_two_connected_servers_the_senior_stays,
            the_preferred_server_takes_over_once_it_has_been_steady, a_move_to_a_server_that_cannot_serve_lapses,
