@@ -7,6 +7,8 @@
 #include "common/model/released_texts.h"
 #include "common/packet/headers.h"
 
+#define FEW_TARGETS 64 // their probes need no spreading
+
 void probes_init(struct probes *p, uint64_t seed)
 {
 	*p = (struct probes){ .seed = seed };
@@ -36,6 +38,9 @@ static uint64_t hash_what(const struct probes *p, const struct probe_what *what)
 
 struct mono_time probe_first_due(const struct probes *p, const struct probe_target *t, struct mono_time now)
 {
+	// A server that has just booted gets clients by its health from before, which may be that of an old snapshot.
+	if (t->what.is_machine && p->n_attempts == 0 && p->n_targets <= FEW_TARGETS)
+		return now;
 	uint32_t spread_ms = t->interval_ms < PROBE_SPREAD_MS ? t->interval_ms : PROBE_SPREAD_MS;
 	return mono_add_us(now, hash_reduce(hash_what(p, &t->what), spread_ms * 1000));
 }

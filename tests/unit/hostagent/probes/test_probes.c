@@ -1,6 +1,7 @@
 // What is probed, when, and what is reported of it; and the judgement of one target.
 #include "hostagent/core/probes/http_status.h"
 #include "hostagent/core/probes/probes.h"
+#include "common/model/objects/machine.h"
 #include "common/packet/headers.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/probe_store.h"
@@ -103,6 +104,18 @@ static const char *next_report(uint32_t max)
 	}
 	health_report_fini(&r);
 	return text;
+}
+
+START_TEST(a_new_agent_probes_its_own_server_at_once_and_spreads_the_probes_of_vms)
+{
+	set_up();
+	probe_store_apply(&store, test_put_dip(DIP1, "host1", SHARED_MACHINE_PORT));
+	put_two(&every_second);
+	open_port(DIP1);
+	open_port(DIP2);
+	ck_assert_uint_eq(probes_n_waiting(&probes, now), 1);
+	ck_assert(begin()->what.is_machine);
+	tear_down();
 }
 
 START_TEST(endpoints_that_ask_the_same_of_a_dip_share_one_probe)
@@ -620,6 +633,7 @@ END_TEST
 
 SUITE_MAIN("agent probes", the_data_plane_hears_of_udp_endpoints_from_the_first_failure_on,
            endpoints_that_ask_the_same_of_a_dip_share_one_probe,
+           a_new_agent_probes_its_own_server_at_once_and_spreads_the_probes_of_vms,
            nothing_is_probed_until_its_interface_is_known_to_be_there, the_first_result_decides_and_later_ones_in_a_row,
            what_comes_and_goes_needs_more_and_more_successes, a_vm_that_is_ill_from_the_start_is_no_flapping_one,
            a_missing_interface_is_ill_at_once_and_what_was_under_way_says_nothing,
