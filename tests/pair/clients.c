@@ -34,7 +34,9 @@ static void learn_neighbor(const struct server *from, struct ip_addr addr, bool 
 		return;
 	trace("router: %s moves to %s", v->name, from->name);
 	o->holder = from;
-	o->n_moves++;
+	o->last_move_us = world_us;
+	if (o->n_moves++ == 0)
+		o->first_move_us = world_us;
 }
 
 static void on_packet(const struct server *from, const uint8_t *frame, const struct parsed *p)

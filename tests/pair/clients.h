@@ -13,6 +13,8 @@ struct outcome {
 	bool is_claimed_by[N_SERVERS]; // it answers ARP or Neighbor Discovery
 	const struct server *holder; // in the router's cache; NULL: none
 	uint32_t n_moves; // of that entry
+	uint64_t first_move_us;
+	uint64_t last_move_us;
 };
 
 // New clients try each port of each VIP once. A TCP connection counts when both sides have closed it.

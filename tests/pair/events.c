@@ -93,15 +93,21 @@ void event_apply(struct pair_event e)
 	case SERVICE_STARTS: s->has_service = true; break;
 	case POWER_GOES: site_power_off(s); break;
 	case POWER_RETURNS: site_power_on(s); break;
-	case LINK_GOES: s->has_link = false; break;
-	case LINK_RETURNS: s->has_link = true; break;
+	case LINK_GOES:
+		s->has_link = false;
+		records[s - servers].cut_us = world_us;
+		break;
+	case LINK_RETURNS:
+		s->has_link = true;
+		records[s - servers].outage_us = world_us - events_record(s)->cut_us;
+		break;
 	case DRAIN: set_drained(s, true); break;
 	case UNDRAIN: set_drained(s, false); break;
 	case REBOOT: reboot_server(s); break;
 	case ROLLBACK: roll_back(s); break;
 	case N_EVENT_KINDS: break;
 	}
-	records[s - servers].had_service |= s->has_service || e.kind == ROLLBACK; // its snapshot says so
+	records[s - servers].had_service |= s->has_service;
 }
 
 void events_settle(void)
@@ -117,6 +123,7 @@ void events_reset_counts(void)
 {
 	EACH_SERVER (s) {
 		records[s - servers].n_events = 0;
+		records[s - servers].outage_us = 0;
 		records[s - servers].had_service = s->has_service;
 	}
 }

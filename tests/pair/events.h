@@ -29,6 +29,8 @@ struct server_record {
 	bool is_behind; // it was rolled back, and has not met a server with the newer data since
 	uint32_t n_events; // since the last check
 	bool had_service; // at any time since then
+	uint64_t cut_us; // when its link last went
+	uint64_t outage_us; // for how long, if it has returned since the last check
 };
 
 const struct server_record *events_record(const struct server *s);

@@ -66,6 +66,15 @@ static bool must_stay_at(const struct server *s, const struct vip *v)
 	return is_in_service(s, v) && v->preferred != server_peer(s);
 }
 
+// The limit of docs/guides/holder.md. Only an outage of this length can end just as the holder's hellos time out.
+static bool is_documented_move(const struct server *standby, const struct outcome *o)
+{
+	const uint64_t outage_us = events_record(standby)->outage_us;
+	if (outage_us < 97 * MS_US || outage_us > 140 * MS_US)
+		return false;
+	return o->n_moves == 2 && o->last_move_us - o->first_move_us <= 20 * MS_US;
+}
+
 static void check_active(const struct vip *v, const struct outcome *o, const struct outcome *meanwhile)
 {
 	const struct server *before = last_active[v - vips];
@@ -81,7 +90,7 @@ static void check_active(const struct vip *v, const struct outcome *o, const str
 		return;
 	if (active != before)
 		report_violation("an event at the standby has moved the address", v->name);
-	else if (meanwhile->n_moves > 0)
+	else if (meanwhile->n_moves > 0 && !is_documented_move(server_peer(before), meanwhile))
 		report_violation("an event at the standby has moved the address for a moment", v->name);
 	else if (meanwhile->n_served_by[before - servers] != meanwhile->n_tried)
 		report_violation("an event at the standby has cost the active server clients", v->name);
@@ -185,7 +194,7 @@ void invariants_check(void)
 			check_active(v, o, &meanwhile[v - vips]);
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
-		if (strcmp(v->when_all_down, "refuse") == 0)
+		if (strcmp(v->when_all_down, "send") != 0)
 			check_refusal(v, &meanwhile[v - vips]);
 	}
 	EACH_SERVER (s)

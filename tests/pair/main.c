@@ -25,6 +25,7 @@ static const char usage[] =
 	"usage: ananta-pair [OPTION...]\n"
 	"  --depth N        try all sequences of up to N events (default: 2)\n"
 	"  --percent N      take only this share of the branches at each step\n"
+	"  --part K/N       take only the Kth of N parts of the sequences\n"
 	"  --after EVENTS   begin each sequence with these further events, such as stop1,off1\n"
 	"  --replay EVENTS  run one sequence, and print the programs' logs\n"
 	"  --gap-ms N       wait only so long between events, and check only after the last\n"
@@ -40,11 +41,13 @@ static struct {
 	char *prefix;
 	uint64_t gap_ms; // 0: each event settles
 	uint64_t percent; // of the branches that are taken
+	uint64_t part; // from 1
+	uint64_t n_parts;
 	bool has_outages;
 	bool has_tunnels;
 	uint64_t seed;
 	uint64_t n_shown;
-} options = { .depth = 2, .percent = 100, .has_tunnels = true, .seed = 1, .n_shown = 5 };
+} options = { .depth = 2, .percent = 100, .part = 1, .n_parts = 1, .has_tunnels = true, .seed = 1, .n_shown = 5 };
 
 static char sequence[SEQUENCE_BYTES];
 static bool is_checked = true;
@@ -132,8 +135,8 @@ static void try_event(const struct checkpoint *c, struct pair_event e, uint64_t 
 // The lengths lie on both sides of the product's timeouts.
 static void try_outages(const struct checkpoint *c, struct pair_event loss, enum event_kind return_kind)
 {
-	static const uint64_t lengths_ms[] = { 50,   200,  400,  700,   1100,  1600,  2200,
-		                                   3000, 4500, 7000, 11000, 14500, 16500, 20000 };
+	static const uint64_t lengths_ms[] = { 50,   95,   120,  200,  400,   700,   1100,  1600,
+		                                   2200, 3000, 4500, 7000, 11000, 14500, 16500, 20000 };
 	const struct pair_event end = { return_kind, loss.server };
 	const size_t n = strlen(sequence);
 	for (size_t i = 0; i < sizeof lengths_ms / sizeof *lengths_ms; i++) {
@@ -148,13 +151,21 @@ static void try_outages(const struct checkpoint *c, struct pair_event loss, enum
 	}
 }
 
+// The second event decides the part. The first has too few values, so all parts repeat it.
+static bool is_in_part(int event_index, uint64_t depth)
+{
+	if (depth + 1 != options.depth)
+		return true;
+	return (hash_bytes(sequence, strlen(sequence), 0) + (uint64_t)event_index) % options.n_parts + 1 == options.part;
+}
+
 static void try_each_event(uint64_t depth)
 {
 	struct checkpoint c;
 	save_checkpoint(&c);
 	for (int i = 0; i < N_EVENTS; i++) {
 		const struct pair_event e = event_at(i);
-		if (!event_is_possible(e))
+		if (!event_is_possible(e) || !is_in_part(i, depth))
 			continue;
 		try_event(&c, e, depth);
 		if (options.has_outages && e.kind == LINK_GOES)
@@ -193,19 +204,37 @@ static uint64_t parse_number(const char *text, uint64_t max)
 	return n;
 }
 
+static void parse_part(char *text)
+{
+	const char *part = strsep(&text, "/");
+	if (text == NULL)
+		errx(2, "%s", usage);
+	options.n_parts = parse_number(text, UINT32_MAX);
+	options.part = parse_number(part, options.n_parts);
+	if (options.part == 0)
+		errx(2, "the first part is 1");
+}
+
 static void parse_options(int argc, char **argv)
 {
 	static const struct option known[] = {
-		{ "depth", required_argument, NULL, 'd' },  { "percent", required_argument, NULL, 'p' },
-		{ "after", required_argument, NULL, 'a' },  { "replay", required_argument, NULL, 'r' },
-		{ "gap-ms", required_argument, NULL, 'g' }, { "outages", no_argument, NULL, 'o' },
-		{ "no-tunnels", no_argument, NULL, 't' },   { "seed", required_argument, NULL, 's' },
-		{ "show", required_argument, NULL, 'n' },   { 0 },
+		{ "depth", required_argument, NULL, 'd' },
+		{ "percent", required_argument, NULL, 'p' },
+		{ "after", required_argument, NULL, 'a' },
+		{ "replay", required_argument, NULL, 'r' },
+		{ "gap-ms", required_argument, NULL, 'g' },
+		{ "outages", no_argument, NULL, 'o' },
+		{ "no-tunnels", no_argument, NULL, 't' },
+		{ "seed", required_argument, NULL, 's' },
+		{ "show", required_argument, NULL, 'n' },
+		{ "part", required_argument, NULL, 'k' },
+		{ 0 },
 	};
 	for (int option; (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
 		switch (option) {
 		case 'd': options.depth = parse_number(optarg, DEPTH_MAX); break;
 		case 'p': options.percent = parse_number(optarg, 100); break;
+		case 'k': parse_part(optarg); break;
 		case 'a': options.prefix = optarg; break;
 		case 'g': options.gap_ms = parse_number(optarg, UINT32_MAX); break;
 		case 'o': options.has_outages = true; break;
