@@ -657,15 +657,20 @@ static void make_servers(void)
 	}
 }
 
+static struct vip_config *make_probed_vip(enum all_down mode)
+{
+	struct vip_config *vip = test_letters_vip(VIP, "a b c");
+	vip->when_all_down = (uint8_t)mode;
+	vip->endpoints[0].probe.type = PROBE_TCP;
+	return vip;
+}
+
 static void begin_with_probe(enum all_down mode, const char *generations, bool is_down)
 {
 	begin();
 	w.has_leader = true;
 	step();
-	struct vip_config *vip = test_letters_vip(VIP, "a b c");
-	vip->when_all_down = (uint8_t)mode;
-	vip->endpoints[0].probe.type = PROBE_TCP;
-	fixture_put_vip(w.mux, vip);
+	fixture_put_vip(w.mux, make_probed_vip(mode));
 	struct vip_history *history = test_history(VIP, generations);
 	history->endpoints[0].is_refusing = is_down && mode == ALL_DOWN_REFUSE;
 	history->is_withdrawn = is_down && mode == ALL_DOWN_WITHDRAW;
@@ -772,6 +777,33 @@ START_TEST(a_spare_that_holds_the_vip_keeps_it_when_the_leaders_choice_recovers)
 	end();
 }
 
+START_TEST(an_active_server_that_the_leader_has_written_off_serves_while_its_backend_is_well)
+{
+	for (int i = 0; i < 4; i++) {
+		const enum all_down mode = i % 2 == 0 ? ALL_DOWN_REFUSE : ALL_DOWN_WITHDRAW;
+		begin_with_probe(mode, i < 2 ? "a b c, b; a" : "a b c, b; ; a", true);
+		stay_at_holder();
+		struct vip_config *vip = make_probed_vip(mode);
+		vip->stays_at_holder = true;
+		fixture_put_vip(w.mux, vip);
+		ck_assert_str_eq(servers(), ""); // a standby believes the leader
+		avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
+		step();
+		ck_assert_str_eq(servers(), "a");
+		ck_assert_int_eq(service().shortfall, SHORTFALL_NONE);
+		w.failing = "a";
+		step();
+		ck_assert_str_eq(servers(), "");
+		w.failing = "";
+		pass_ms(AVOIDANCE_FAILS_US / 1000);
+		ck_assert_str_eq(servers(), "a");
+		w.lost = "a";
+		pass_ms(1500);
+		ck_assert_str_eq(servers(), "");
+		end();
+	}
+}
+
 START_TEST(with_on_failover_close_the_clients_of_a_lost_server_are_reset_soon)
 {
 	begin();
@@ -827,6 +859,7 @@ SUITE_MAIN("avoidance", whatever_the_leader_left_behind_the_facts_decide_who_ser
            a_replica_gets_no_client_while_its_report_is_late_or_the_primarys_agent_restarts,
            a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy,
            a_spare_that_holds_the_vip_keeps_it_when_the_leaders_choice_recovers,
+           an_active_server_that_the_leader_has_written_off_serves_while_its_backend_is_well,
            with_on_failover_close_the_clients_of_a_lost_server_are_reset_soon,
            only_a_leaders_black_hole_expires_and_only_without_a_leader,
            without_hellos_the_probes_say_when_a_drained_mux_is_needed,
