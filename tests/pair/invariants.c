@@ -104,11 +104,22 @@ static void check_group(const struct vip *v, const struct outcome *outcomes)
 			report_violation("the addresses of one service are at different servers", v->name);
 }
 
+// Muxes still forward the packets of a withdrawn VIP, so such a VIP avoids a server only while the other one serves.
+static bool must_avoid(const struct server *s, const struct vip *v)
+{
+	const struct server *peer = server_peer(s);
+	if (events_record(s)->had_service)
+		return false;
+	if (strcmp(v->when_all_down, "withdraw") == 0)
+		return events_record(peer)->n_events == 0 && is_in_service(peer, v);
+	return strcmp(v->when_all_down, "refuse") == 0;
+}
+
 // Its service may be a replica, which would accept the client.
 static void check_refusal(const struct vip *v, const struct outcome *meanwhile)
 {
 	EACH_SERVER (s)
-		if (meanwhile->n_refused_by[s - servers] > 0 && !events_record(s)->had_service)
+		if (meanwhile->n_refused_by[s - servers] > 0 && must_avoid(s, v))
 			report_violation("a client reaches a service whose probe has long been failing", v->name);
 }
 
@@ -194,8 +205,7 @@ void invariants_check(void)
 			check_active(v, o, &meanwhile[v - vips]);
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
-		if (strcmp(v->when_all_down, "send") != 0)
-			check_refusal(v, &meanwhile[v - vips]);
+		check_refusal(v, &meanwhile[v - vips]);
 	}
 	EACH_SERVER (s)
 		if (server_is_connected(s))
