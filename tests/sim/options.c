@@ -236,7 +236,7 @@ static const char help[] =
 	"  flood=N              one VIP gets N SYNs a second from distinct addresses, for half a period\n"
 	"\n"
 	"--sabotage NAME (tests/sim/seeds.txt has the expected results):\n"
-	"  no-chain             agents get neither histories nor the hash seed\n"
+	"  no-chain             agents lack the hash seed, so they ask no other owner\n"
 	"  lost-chain           packets that agents pass on are lost\n"
 	"  short-history        nodes know only two generations\n"
 	"  no-merging           the cluster stays at schema 5, where the 65th generation evicts the first\n"

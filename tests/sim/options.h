@@ -7,7 +7,7 @@
 
 enum sim_mode {
 	MODE_ANANTA, // the product as it is
-	MODE_MAGLEV, // no histories reach muxes and agents: everyone sends to the present owner, unknown packets are adopted at once
+	MODE_MAGLEV, // muxes send to the present owner, and agents ask no other one
 	MODE_FLOW_TABLE, // as maglev, and each mux remembers which DIP it chose for a flow, as in the Ananta paper
 };
 
