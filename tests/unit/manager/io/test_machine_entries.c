@@ -93,6 +93,28 @@ START_TEST(a_checked_entry_that_this_manager_cannot_read_ends_it)
 }
 END_TEST
 
+// ERR_VERSION would end the replica, and again after each restart.
+START_TEST(a_committed_command_whose_feature_needs_a_higher_schema_is_only_refused)
+{
+	struct machine m;
+	struct error err = { 0 };
+	struct bytes b;
+	struct token token = { .id = "0000000a", .tenant = "shop" };
+	struct state_command c = command_of(TEST_TIME_MS, "author alice");
+	memset(token.hash, 'a', sizeof token.hash - 1);
+	ck_assert_int_eq(change_list_append_copy(&c.changes, OBJECT_TOKEN, &token), 0);
+	ck_assert_int_eq(command_encode(&c, &b.data, &b.n), 0);
+	begin(&m);
+	ck_assert_int_eq(apply(&m, b, 2, true, &err), ERR_INVALID);
+	ck_assert_uint_eq(m.state.store.tokens.n, 0);
+	ck_assert_int_eq(apply(&m, bytes_of("mux mux2 10.0.0.32"), 3, true, &err), 0);
+	struct apply_result result = { 0 };
+	ck_assert_int_eq(cluster_state_apply(&m.state, &c, &result, &err), ERR_VERSION); // so the schema was the cause
+	state_command_fini(&c);
+	machine_fini(&m);
+}
+END_TEST
+
 START_TEST(short_memory_passes_over_nothing)
 {
 	struct machine m;
@@ -233,7 +255,8 @@ START_TEST(the_mark_of_a_checked_entry_is_where_older_versions_do_not_look)
 END_TEST
 
 SUITE_MAIN("machine_entries", an_old_entry_that_nobody_can_read_changes_nothing_but_the_events,
-           a_checked_entry_that_this_manager_cannot_read_ends_it, short_memory_passes_over_nothing,
+           a_checked_entry_that_this_manager_cannot_read_ends_it,
+           a_committed_command_whose_feature_needs_a_higher_schema_is_only_refused, short_memory_passes_over_nothing,
            a_backup_that_cannot_be_read_is_refused_before_it_is_in_the_log,
            an_unreadable_snapshot_of_a_later_schema_says_that_the_program_is_too_old,
            the_largest_change_that_is_taken_fits_into_an_update,
