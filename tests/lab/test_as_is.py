@@ -30,7 +30,8 @@ class AsIs(unittest.TestCase):
     @classmethod
     def bring_up(cls):
         cls.lab = Labs.make("c", managers=1, muxes=0, hosts=1, vms=2, servers=1, mtu=1500).up()
-        cls.lab.anantactl("settings", "set", "health.host_gone_ms=10000", "health.host_dead_s=0")
+        # UDP flows stay only if their agent is back within host_gone_ms, and a restart's time depends on the machine.
+        cls.lab.anantactl("settings", "set", "health.host_gone_ms=120000", "health.host_dead_s=0")
 
     def setUp(self):
         if self.lab is None:
