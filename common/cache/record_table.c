@@ -5,6 +5,11 @@
 #include "common/base/check.h"
 #include "common/packet/headers.h"
 
+enum {
+	CROWDED_SHARE = 6, // the rest of the small part must last until the large one is there
+	DATAGRAM_IDLE_S = 300, // the default timeout of a UDP flow
+};
+
 static uint32_t first_place_of(const struct record_table *t, uint64_t hash, bool is_large)
 {
 	if (is_large)
@@ -41,12 +46,24 @@ void record_table_end_permit(const struct record_table *t, const struct shared_t
 	}
 }
 
-bool record_table_is_crowded(const struct record_table *t)
+// A datagram flow has no end, so the machine may still send after its hold.
+static bool is_in_use(const struct record_block *b, uint32_t slot, uint32_t now)
 {
-	for (uint32_t i = 0; i < RECORD_SMALL_BLOCKS; i++)
-		if (__atomic_load_n(&t->small[i].is_crowded, __ATOMIC_RELAXED))
-			return true;
-	return false;
+	const uint32_t until = __atomic_load_n(&b->slots[slot].until, __ATOMIC_RELAXED);
+	if (until == 0)
+		return false;
+	if (until - now <= record_until(0, HOLD_SETTLED))
+		return true;
+	return now - until < DATAGRAM_IDLE_S * RECORD_TICKS_PER_S && b->records[slot].tuple.protocol != IP_PROTO_TCP;
+}
+
+// The hash has a secret seed, so one block stands for all.
+bool record_table_is_crowded(const struct record_table *t, uint32_t now)
+{
+	uint32_t n = 0;
+	for (uint32_t slot = 0; slot < RECORD_SLOTS; slot++)
+		n += is_in_use(t->small, slot, now);
+	return n > RECORD_SLOTS / CROWDED_SHARE;
 }
 
 // ---- Before the filters are attached ----

@@ -40,8 +40,8 @@ int record_table_find(const struct record_table *t, const struct shared_tuple *t
 // applies to a newer flow with the same tuple, of which the worker has not read yet.
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended);
 
-// Is it time for the large part?
-bool record_table_is_crowded(const struct record_table *t);
+// Is it time for the large part? `now` is a tick.
+bool record_table_is_crowded(const struct record_table *t, uint32_t now);
 
 // ---- Before the filters are attached ----
 

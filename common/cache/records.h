@@ -149,7 +149,6 @@ union record_slot {
 struct record_block {
 	union record_slot slots[RECORD_SLOTS];
 	uint8_t news[RECORD_SLOTS]; // enum record_news
-	uint8_t is_crowded;
 	uint32_t due_s; // the worker's: no unlisted flow of the block expires earlier
 	_Alignas(128) struct shared_record records[RECORD_SLOTS];
 };
@@ -265,16 +264,21 @@ RECORD_INLINE uint64_t record_worth(struct record_offer offer)
 	return offer.least / RECORD_SLOTS;
 }
 
-// Returns the least valuable slot of the set with fewer lasting records. That keeps the sets so even that none fills
-// up with them while the table is at most half full (Azar et al., "Balanced Allocations", 1994).
-RECORD_INLINE struct record_offer record_choose(struct record_block *b, uint64_t hash, uint32_t now)
+// A new record goes to the set with the lower rank. The terms decide in this order:
+// - Fewer lasting records, if they take more than half of a set. That keeps the sets so even that none fills up with
+//   them while the table is at most half full (Azar et al., "Balanced Allocations", 1994). If smaller differences
+//   counted, a flow would lose its record while the other set has room.
+// - The less valuable slot.
+// - The earlier way, so that unused sets fill evenly.
+RECORD_INLINE uint64_t record_rank(struct record_offer offer)
 {
-	struct record_offer best = record_survey(b, record_set_of(hash, 0), now);
-	const struct record_offer other = record_survey(b, record_set_of(hash, 1), now);
-	if (other.n_lasting < best.n_lasting || (other.n_lasting == best.n_lasting && other.least < best.least))
-		best = other;
-	const bool is_hasty = record_worth(best) > record_until(RECORD_NOW, HOLD_LOOSE - 1);
-	if ((best.n_lasting >= 3 || is_hasty) && !b->is_crowded)
-		b->is_crowded = true;
-	return best;
+	const uint64_t n_lasting = offer.n_lasting > RECORD_WAYS / 2 ? offer.n_lasting : 0;
+	return (n_lasting << 32 | record_worth(offer)) * RECORD_WAYS + offer.least % RECORD_WAYS;
+}
+
+RECORD_INLINE struct record_offer record_choose(const struct record_block *b, uint64_t hash, uint32_t now)
+{
+	const struct record_offer left = record_survey(b, record_set_of(hash, 0), now);
+	const struct record_offer right = record_survey(b, record_set_of(hash, 1), now);
+	return record_rank(right) < record_rank(left) ? right : left;
 }

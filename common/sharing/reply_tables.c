@@ -9,6 +9,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "common/io/clock.h"
 #include "common/io/long_work.h"
 
 enum {
@@ -16,6 +17,7 @@ enum {
 	SLOTS_PER_FLOW = 2,
 	CALM_SHARE = 8, // a port that is not busy takes CALM_FLOW_S to fill this part of the table
 	CALM_FLOW_S = 256,
+	RESTORED_PER_CHECK = 1024,
 };
 
 static int map_fd(const struct reply_tables *r, const char *name)
@@ -52,10 +54,16 @@ static void unmap_array(void *memory, uint32_t n, size_t item_bytes)
 		munmap(memory, n * item_bytes);
 }
 
-bool reply_tables_map(struct reply_tables *r, uint64_t now_ns)
+uint32_t reply_tables_read_clock(const struct reply_tables *r)
+{
+	return record_tick(clock_us(CLOCK_MONOTONIC) * 1000 - r->clock_offset_ns);
+}
+
+bool reply_tables_map(struct reply_tables *r, uint64_t clock_offset_ns)
 {
 	struct record_table *t = &r->records;
-	t->loaded = record_tick(now_ns);
+	r->clock_offset_ns = clock_offset_ns;
+	t->loaded = reply_tables_read_clock(r);
 	t->small = map_array(map_fd(r, "small_records"), RECORD_SMALL_BLOCKS, sizeof *t->small);
 	t->signs = map_array(map_fd(r, "record_signs"), record_count_signs(t->n_large), sizeof *t->signs);
 	return t->small != NULL && t->signs != NULL;
@@ -124,9 +132,9 @@ static int add_large_part(struct reply_tables *r)
 	return -bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &r->large_fd, BPF_ANY);
 }
 
-int reply_tables_grow(struct reply_tables *r, struct error *err)
+int reply_tables_grow(struct reply_tables *r, uint32_t now, struct error *err)
 {
-	if (r->object == NULL || r->has_grown || !record_table_is_crowded(&r->records))
+	if (r->object == NULL || r->has_grown || !record_table_is_crowded(&r->records, now))
 		return 0;
 	long_work_begin();
 	const int cause = add_large_part(r);
@@ -152,8 +160,8 @@ static void on_restored(struct reply_tables *r, uint32_t place)
 {
 	if (r->aliases_fd != 0)
 		restore_delivery(r, &record_table_at(&r->records, place)->tuple);
-	if (!r->has_tried_to_grow && record_table_block(&r->records, place)->is_crowded)
-		(void)!reply_tables_grow(r, NULL); // the next check reports a failure
+	if (!r->has_tried_to_grow && ++r->n_restored % RESTORED_PER_CHECK == 0)
+		(void)!reply_tables_grow(r, r->records.loaded, NULL); // the next check reports a failure
 }
 
 void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established)

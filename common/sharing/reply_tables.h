@@ -18,24 +18,29 @@ struct bpf_object;
 struct reply_tables {
 	struct bpf_object *object; // borrowed; NULL: the filters are a mux's, which has no such tables
 	struct record_table records;
+	uint64_t clock_offset_ns; // by which the program's CLOCK_MONOTONIC is ahead of the kernel's
 	uint32_t n_spare; // free entries that the CPUs may hoard in an LRU map
 	int aliases_fd; // 0: there is no such table yet
 	int large_fd; // likewise
 	bool has_tried_to_grow;
 	bool has_grown;
+	uint32_t n_restored;
 	uint32_t n_at_ports[SHARED_PORT_BINS]; // the restored datagram flows
 };
 
 // Before the filters are loaded. `max_flows` counts established connections. False: see errno, also for the next one.
 bool reply_tables_configure(struct reply_tables *r, struct shared_settings *settings, uint32_t max_flows);
 
-// After that. `now_ns` is of the kernel's CLOCK_MONOTONIC.
-bool reply_tables_map(struct reply_tables *r, uint64_t now_ns);
+// After that.
+bool reply_tables_map(struct reply_tables *r, uint64_t clock_offset_ns);
+
+// Returns the filters' present tick.
+uint32_t reply_tables_read_clock(const struct reply_tables *r);
 
 void reply_tables_fini(struct reply_tables *r); // attached filters keep their tables
 
-// Adds the large part if it is due, which takes tens of milliseconds. ERR_IO.
-NODISCARD int reply_tables_grow(struct reply_tables *r, struct error *err);
+// Adds the large part if it is due at the tick `now`, which takes tens of milliseconds. ERR_IO.
+NODISCARD int reply_tables_grow(struct reply_tables *r, uint32_t now, struct error *err);
 
 // Creates the table of hostagent/bpf/aliases.h, unless it exists. ERR_IO.
 NODISCARD int reply_tables_expect_aliases(struct reply_tables *r, struct error *err);

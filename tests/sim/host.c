@@ -523,7 +523,7 @@ void host_on_flush(struct sim *s, uint32_t host)
 // Reports wake no worker, so they can wait for a whole tick, which is as long as its longest sleep.
 static void poll_filters(struct sim *s, struct agent *a, struct filters *f)
 {
-	CHECK(reply_tables_grow(&f->steering.replies, NULL) == 0);
+	CHECK(reply_tables_grow(&f->steering.replies, record_tick(s->now_us * 1000), NULL) == 0);
 	begin_iteration(s, a);
 	if (a->cache != NULL)
 		filters_empty_by_chance(f, a->cache);

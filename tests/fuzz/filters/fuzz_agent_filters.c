@@ -117,8 +117,11 @@ static void add_tables(bool is_for_aliases)
 		CHECK(reply_tables_expect_aliases(tables, NULL) == 0);
 		return;
 	}
-	tables->records.small->is_crowded = true;
-	CHECK(reply_tables_grow(tables, NULL) == 0);
+	const uint32_t now = record_tick(rig.machine.now_ns);
+	for (uint32_t slot = 0; slot < RECORD_SLOTS; slot++)
+		if (tables->records.small->slots[slot].until == 0)
+			tables->records.small->slots[slot].until = now;
+	CHECK(reply_tables_grow(tables, now, NULL) == 0 && tables->has_grown);
 }
 
 static void run_step(struct step *step)

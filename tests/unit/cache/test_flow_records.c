@@ -240,14 +240,20 @@ START_TEST(the_next_agent_gets_each_flow_in_the_state_that_it_has_reached)
 
 // ---- Limits ----
 
+// Returns the interface to which the filter redirects the packet, or 0.
 // It spares the rig's count of carried packets, which goes through all news.
-static bool passes_filter(struct talk *t, bool is_reply, uint8_t flags)
+static uint32_t run_filter(struct talk *t, bool is_reply, uint8_t flags)
 {
 	struct test_frame f = make(t, is_reply, flags, 0);
 	struct native_frame frame = { .skb.len = f.len, .data = test_data(&f), .capacity = f.len };
 	memset(frame.data, 0, 2 * sizeof(struct mac));
 	(void)native_run(rig.filters, is_reply ? STEERING_EGRESS : STEERING_INGRESS, &frame);
-	return frame.target.ifindex == RIG_UPLINK;
+	return frame.target.ifindex;
+}
+
+static bool passes_filter(struct talk *t, bool is_reply, uint8_t flags)
+{
+	return run_filter(t, is_reply, flags) == RIG_UPLINK;
 }
 
 static struct talk stranger(uint32_t i, uint8_t protocol)
@@ -264,7 +270,8 @@ START_TEST(a_flood_that_outruns_the_worker_overwrites_no_unread_record)
 		struct talk t = stranger(i, IP_PROTO_TCP);
 		n_opened += passes_filter(&t, false, TCP_SYN);
 	}
-	ck_assert(n_opened > SMALL_SLOTS * 9 / 10 && record_table_is_crowded(cached.agent.records));
+	ck_assert(n_opened > SMALL_SLOTS * 9 / 10 &&
+	          record_table_is_crowded(cached.agent.records, record_tick(rig.machine.now_ns)));
 	pass_us(NEWS_ROUND_US);
 	ck_assert_uint_eq(traffic_of(&cached, IP_PROTO_TCP).begun - n_before, n_opened);
 	end_without_comparing();
@@ -303,6 +310,82 @@ START_TEST(a_flood_of_questions_evicts_no_connection_and_no_flow_of_a_calm_port)
 	end_without_comparing();
 }
 
+// The flow's first packet gets its answer.
+static void open_stranger(uint32_t i, uint8_t protocol)
+{
+	struct talk t = stranger(i, protocol);
+	CHECK(passes_filter(&t, false, TCP_SYN) && passes_filter(&t, true, TCP_SYN | TCP_ACK));
+}
+
+// Counts the flows whose next answer would leave with the machine's address.
+static uint32_t count_lost(uint32_t n, uint8_t protocol)
+{
+	uint32_t n_lost = 0;
+	for (uint32_t i = 0; i < n; i++) {
+		struct talk t = stranger(i, protocol);
+		n_lost += run_filter(&t, true, TCP_SYN | TCP_ACK) == 0;
+	}
+	return n_lost;
+}
+
+// The table has no time to grow.
+static void expect_late_answers_after_burst(uint8_t protocol)
+{
+	enum { N_LASTING = SMALL_SLOTS / 16, N = SMALL_SLOTS / 2 };
+	begin_warm();
+	for (uint32_t i = 0; i < N_LASTING; i++)
+		(void)record_table_put(&rig.steering.replies.records, &(struct shared_tuple){ .remote.words[3] = i },
+		                       HOLD_SETTLED);
+	for (uint32_t i = 0; i < N; i++) {
+		struct talk t = stranger(i, protocol);
+		(void)passes_filter(&t, false, TCP_SYN);
+		if (i % 2048 == 0)
+			pass_us(NEWS_ROUND_US);
+	}
+	ck_assert_uint_eq(count_lost(N, protocol), 0);
+	end_without_comparing();
+}
+
+START_TEST(a_slow_server_answers_a_burst_of_questions_as_the_vip)
+{
+	expect_late_answers_after_burst(IP_PROTO_UDP);
+}
+
+START_TEST(a_slow_server_answers_a_burst_of_syns_as_the_vip)
+{
+	expect_late_answers_after_burst(IP_PROTO_TCP);
+}
+
+// 1,000 flows begin in each second.
+static void open_steadily(uint32_t n, uint8_t protocol)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		open_stranger(i, protocol);
+		if (i % 100 != 0)
+			continue;
+		pass_us(NEWS_ROUND_US);
+		CHECK(reply_tables_grow(&rig.steering.replies, record_tick(rig.machine.now_ns), NULL) == 0);
+	}
+}
+
+START_TEST(the_table_grows_before_it_evicts_a_question_whose_hold_has_ended)
+{
+	enum { N = SMALL_SLOTS * 3 / 4 };
+	begin_warm();
+	open_steadily(N, IP_PROTO_UDP);
+	ck_assert(rig.steering.replies.has_grown);
+	ck_assert_uint_eq(count_lost(N, IP_PROTO_UDP), 0);
+	end_without_comparing();
+}
+
+START_TEST(handshakes_whose_hold_has_ended_do_not_make_the_table_grow)
+{
+	begin_warm();
+	open_steadily(SMALL_SLOTS / 3, IP_PROTO_TCP);
+	ck_assert(!rig.steering.replies.has_grown);
+	end_without_comparing();
+}
+
 START_TEST(the_table_holds_the_default_limit_of_connections_among_any_number_of_loose_records)
 {
 	enum { N = 1 << 19 };
@@ -338,6 +421,10 @@ int main(void)
 		a_flood_that_outruns_the_worker_overwrites_no_unread_record,
 		the_next_agent_hears_of_connections_before_a_flood_and_of_only_a_part_of_that,
 		a_flood_of_questions_evicts_no_connection_and_no_flow_of_a_calm_port,
+		a_slow_server_answers_a_burst_of_questions_as_the_vip,
+		a_slow_server_answers_a_burst_of_syns_as_the_vip,
+		the_table_grows_before_it_evicts_a_question_whose_hold_has_ended,
+		handshakes_whose_hold_has_ended_do_not_make_the_table_grow,
 		the_table_holds_the_default_limit_of_connections_among_any_number_of_loose_records,
 	};
 	int status = suite_run("flow records, limits", of_limits, sizeof of_limits / sizeof *of_limits);
