@@ -197,3 +197,7 @@ class Resolver(ScratchTest):
         said = self.finish(self.start("python3", f"{TOOLS}/dns_outage.py", f"{BIN}/anantactl", "120"), timeout_s=200)
         print(f"  the first answer came after {said.strip()} s", flush=True)
         self.assertLess(float(said), 10)
+
+    def test_it_remembers_that_an_upstream_is_slow(self):
+        said = self.finish(self.start("python3", f"{TOOLS}/dns_outage.py", f"{BIN}/anantactl", "slow"), timeout_s=200)
+        self.assertEqual(int(said), 0)

@@ -4,6 +4,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +26,10 @@
 #define CONTROL_TIMEOUT_S 60 // a reload of the largest site takes some seconds
 #define START_POLL_MS 20
 #define QUERIES_PER_S 1000 // of one member
-#define UPSTREAM_TTL_S 5 // how long unbound remembers that an upstream resolver is silent; its default is 15 minutes
+#define ANSWER_BYTES 2048
+#define AUTHORITY_TTL_S 5 // how long unbound remembers that an authoritative server is silent; by default 15 minutes
+#define UPSTREAM_POLL_MS 1000
+#define GIVEN_UP_RTO_MS 12000 // from this timeout on, unbound sends a server only single probes
 
 static struct state_dir directory;
 
@@ -104,13 +108,14 @@ static int write_config(const char *dir, const char *user, const struct resolver
 	              "server:\n username: \"%s\"\n directory: \"%s\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n"
 	              " verbosity: 0\n module-config: iterator\n ip-freebind: yes\n so-reuseport: no\n"
 	              " do-not-query-localhost: no\n hide-identity: yes\n ip-ratelimit: %d\n"
-	              " infra-keep-probing: yes\n infra-host-ttl: %d\n"
 	              " local-zone: home.arpa. nodefault\n local-zone: test. nodefault\n",
-	              dir, user, dir, QUERIES_PER_S, UPSTREAM_TTL_S);
+	              dir, user, dir, QUERIES_PER_S);
 	for (uint32_t i = 0; i < own->n; i++)
 		(void)fprintf(file, " interface: %s\n", ip_addr_format(&own->items[i], text));
 	if (upstream.n > 0)
 		(void)fputs("forward-zone:\n name: .\n", file);
+	else
+		(void)fprintf(file, " infra-keep-probing: yes\n infra-host-ttl: %d\n", AUTHORITY_TTL_S);
 	for (uint32_t i = 0; i < upstream.n; i++)
 		(void)fprintf(file, " forward-addr: %s\n", ip_addr_format(&upstream.items[i], text));
 	(void)fprintf(file, "include: \"%s/*.view\"\n", dir);
@@ -120,12 +125,12 @@ static int write_config(const char *dir, const char *user, const struct resolver
 // ---- The remote control ----
 
 // False: unbound does not listen, or has refused the command.
-static bool control(const char *command, const char *view, const char *operand)
+static bool query_control(const char *command, const char *view, const char *operand, char answer[ANSWER_BYTES])
 {
 	static const struct timeval timeout = { .tv_sec = CONTROL_TIMEOUT_S };
 	char line[1024];
-	char answer[1024] = "";
 	struct sockaddr_un addr = { .sun_family = AF_UNIX };
+	memset(answer, 0, ANSWER_BYTES);
 	(void)text_copy(addr.sun_path, sizeof addr.sun_path, PATH_OF(CONTROL_SOCKET));
 	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
@@ -133,9 +138,15 @@ static bool control(const char *command, const char *view, const char *operand)
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
 	(void)text_format(line, sizeof line, "UBCT1 %s %s %s\n", command, view, operand);
 	if (connect(fd, (const struct sockaddr *)&addr, sizeof addr) == 0 && send(fd, line, strlen(line), MSG_NOSIGNAL) > 0)
-		(void)recv(fd, answer, sizeof answer - 1, MSG_WAITALL);
+		(void)recv(fd, answer, ANSWER_BYTES - 1, MSG_WAITALL);
 	close(fd);
 	return answer[0] != '\0' && strncmp(answer, "error", strlen("error")) != 0;
+}
+
+static bool control(const char *command, const char *view, const char *operand)
+{
+	char answer[ANSWER_BYTES];
+	return query_control(command, view, operand, answer);
 }
 
 bool unbound_update_view(const char *name, const json_t *old, const json_t *view)
@@ -160,6 +171,50 @@ int unbound_reload(struct error *err)
 	if (control("reload_keep_cache", "", "")) // from unbound 1.17.1 on
 		return 0;
 	return control("reload", "", "") ? 0 : error_set(err, ERR_IO, "unbound does not reload its configuration");
+}
+
+// ---- Outages of the upstream resolvers ----
+
+// The answer has a line with "rto MILLISECONDS" for each resolver that unbound has tried.
+static bool has_given_up_all_upstreams(void)
+{
+	char answer[ANSWER_BYTES];
+	struct list_reader words = { .rest = answer };
+	uint64_t rto_ms = 0;
+	if (!query_control("dump_infra", "", "", answer))
+		return false;
+	while (list_next(&words)) {
+		if (strcmp(words.item, "rto") != 0 || !list_next(&words))
+			continue;
+		if (!text_parse_u64(words.item, GIVEN_UP_RTO_MS, UINT32_MAX, &rto_ms))
+			return false;
+	}
+	return rto_ms != 0;
+}
+
+// unbound avoids a silent resolver for 15 minutes, which is right only while another one answers. A short
+// infra-host-ttl would also make it forget which one is dead or slow. This is a thread because the feeder blocks
+// while the managers are away.
+static void *watch_upstreams(void *unused)
+{
+	for (;;) {
+		(void)poll(NULL, 0, UPSTREAM_POLL_MS);
+		if (has_given_up_all_upstreams())
+			(void)control("flush_infra", "", "all");
+	}
+	return NULL;
+}
+
+static int start_upstream_watch(struct error *err)
+{
+	pthread_t thread;
+	sigset_t all;
+	sigset_t before;
+	(void)sigfillset(&all);
+	(void)pthread_sigmask(SIG_BLOCK, &all, &before); // on_signal must not run twice at once
+	const int code = pthread_create(&thread, NULL, watch_upstreams, NULL);
+	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return code == 0 ? 0 : error_set(err, ERR_IO, "cannot start a thread: %s", strerror(code));
 }
 
 // ---- The process ----
@@ -246,11 +301,10 @@ int unbound_start(const char *dir, const struct resolver_addresses *own, const s
 	if (state_dir_open(&directory, path, err) != 0)
 		return err->code;
 	(void)unlink(PATH_OF(CONTROL_SOCKET));
-	if (write_config(path, is_root ? "unbound" : "", own, upstream->n > 0 ? *upstream : read_machines_resolvers(),
-	                 err) != 0 ||
-	    spawn_server(err) != 0)
+	const struct resolver_addresses forwarders = upstream->n > 0 ? *upstream : read_machines_resolvers();
+	if (write_config(path, is_root ? "unbound" : "", own, forwarders, err) != 0 || spawn_server(err) != 0)
 		return err->code;
 	while (!control("status", "", "")) // if unbound fails, the signal ends this
 		(void)poll(NULL, 0, START_POLL_MS);
-	return 0;
+	return forwarders.n > 0 ? start_upstream_watch(err) : 0;
 }
