@@ -22,6 +22,7 @@
 #include "manager/cli/site/services.h"
 #include "manager/cli/site/system.h"
 #include "manager/config/config.h"
+#include "manager/core/machines/lost_server.h"
 
 enum { DAY_S = 86400, GRACE_DAYS = 366 }; // a machine may be off for so long, and still renew its certificates
 
@@ -125,11 +126,11 @@ static int write_rotation(struct error *err)
 
 static int make_operator(const struct site_run *run, struct error *err)
 {
-	struct identity who = { .role = IDENTITY_OPERATOR };
+	struct identity roots[SERVER_ROOT_IDENTITIES];
 	struct context c = find_context(run);
-	(void)text_format(who.name, sizeof who.name, "root.%s", run->site.name);
+	(void)server_root_identities(run->site.name, roots);
 	(void)text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
-	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &who, NULL, KEYS_LASTING_DAYS, err) != 0)
+	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &roots[0], NULL, KEYS_LASTING_DAYS, err) != 0)
 		return err->code;
 	return context_write(&c, err);
 }

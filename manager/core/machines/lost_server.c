@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/base/hash.h"
+
 // ---- finding ----
 
 static bool has_address(const struct lost_server *lost, const struct ip_addr *addr)
@@ -121,9 +123,22 @@ bool lost_server_find_former(const struct store *s, const struct lineage *l, con
 	return false;
 }
 
+uint32_t server_root_identities(const char *server, struct identity ret_identities[SERVER_ROOT_IDENTITIES])
+{
+	const size_t suffix_bytes = sizeof "-01234567";
+	struct identity *root = &ret_identities[0];
+	*root = (struct identity){ .role = IDENTITY_OPERATOR };
+	if (text_format(root->name, NAME_BYTES, "root.%s", server))
+		return 1;
+	ret_identities[1] = *root;
+	const uint32_t hash = (uint32_t)hash_bytes(server, strlen(server), 0);
+	(void)text_format(root->name + NAME_BYTES - suffix_bytes, suffix_bytes, "-%08x", hash);
+	return 2;
+}
+
 uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES])
 {
-	static const enum identity_role roles[] = { IDENTITY_MUX, IDENTITY_AGENT, IDENTITY_GATEWAY, IDENTITY_OPERATOR };
+	static const enum identity_role roles[] = { IDENTITY_MUX, IDENTITY_AGENT, IDENTITY_GATEWAY };
 	uint32_t n = 0;
 	memset(ret_identities, 0, LOST_SERVER_IDENTITIES * sizeof *ret_identities);
 	const uint64_t manager_id = lost->manager_id != 0 ? lost->manager_id : lost->former_manager_id;
@@ -131,12 +146,13 @@ uint32_t lost_server_identities(const struct lost_server *lost, struct identity 
 		ret_identities[n].role = IDENTITY_MANAGER;
 		(void)text_format(ret_identities[n++].name, NAME_BYTES, "%llu", (unsigned long long)manager_id);
 	}
-	for (size_t i = 0; lost->name[0] != '\0' && i < sizeof roles / sizeof *roles; i++) {
-		const char *prefix = roles[i] == IDENTITY_OPERATOR ? "root." : "";
+	if (lost->name[0] == '\0')
+		return n;
+	for (size_t i = 0; i < sizeof roles / sizeof *roles; i++) {
 		ret_identities[n].role = roles[i];
-		(void)text_format(ret_identities[n++].name, NAME_BYTES, "%s%s", prefix, lost->name);
+		(void)text_copy(ret_identities[n++].name, NAME_BYTES, lost->name);
 	}
-	return n;
+	return n + server_root_identities(lost->name, ret_identities + n);
 }
 
 // ---- changes ----

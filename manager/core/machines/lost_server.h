@@ -30,8 +30,13 @@ bool lost_server_find_former(const struct store *s, const struct lineage *l, con
 // The manager at an address of this mux or host; 0: none.
 uint64_t lost_server_manager_of(const struct store *s, const struct node_info *node);
 
+// The identities that root may have on a server. Returns their number. New certificates get the first, in which a long
+// name ends in a hash. Releases up to 0.5.0 cut such a name, which gives the second.
+#define SERVER_ROOT_IDENTITIES 2
+uint32_t server_root_identities(const char *server, struct identity ret_identities[SERVER_ROOT_IDENTITIES]);
+
 // All identities that `init` or `join` can give the server, whichever roles it has now. Returns their number.
-#define LOST_SERVER_IDENTITIES 5
+#define LOST_SERVER_IDENTITIES (4 + SERVER_ROOT_IDENTITIES)
 uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES]);
 
 // Appends the deletions of its manager, mux and host. ERR_NO_MEMORY.

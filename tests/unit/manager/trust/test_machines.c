@@ -291,7 +291,26 @@ START_TEST(a_successor_gets_the_place_of_each_old_address_whose_family_it_has)
 }
 END_TEST
 
-SUITE_MAIN("machines", a_successor_gets_the_place_of_each_old_address_whose_family_it_has,
+#define NAME_OF_58 "a123456789b123456789c123456789d123456789e123456789f1234567"
+
+START_TEST(servers_with_long_names_share_no_root_and_lose_that_of_earlier_releases_too)
+{
+	struct identity roots[SERVER_ROOT_IDENTITIES];
+	struct identity lost[LOST_SERVER_IDENTITIES];
+	ck_assert_uint_eq(server_root_identities(NAME_OF_58, roots), 1);
+	ck_assert_str_eq(roots[0].name, "root." NAME_OF_58);
+	ck_assert_uint_eq(lost_server_identities(&(struct lost_server){ NAME_OF_58 "1", .manager_id = 1 }, lost), 6);
+	ck_assert_str_eq(lost[4].name,
+	                 "root.a123456789b123456789c123456789d123456789e12345678-d47b6658"); // certificates hold it
+	ck_assert_str_eq(lost[5].name, "root." NAME_OF_58);
+	(void)server_root_identities(NAME_OF_58 "2", roots);
+	for (uint32_t i = 0; i < LOST_SERVER_IDENTITIES; i++)
+		ck_assert(!identity_equal(&roots[0], &lost[i]));
+}
+END_TEST
+
+SUITE_MAIN("machines", servers_with_long_names_share_no_root_and_lose_that_of_earlier_releases_too,
+           a_successor_gets_the_place_of_each_old_address_whose_family_it_has,
            one_address_serves_a_manager_a_mux_a_host_and_its_dip, nobody_else_gets_the_address,
            a_new_host_does_not_take_a_backend_that_is_meant_for_another, the_dips_follow_the_host_and_nothing_else,
            only_an_operator_gives_a_machine_to_a_tenant, a_machine_gets_neither_snat_nor_a_whole_vip,
