@@ -8,6 +8,7 @@
 #include "common/model/objects/feature.h"
 #include "common/tls/credentials_files.h"
 #include "common/tls/pki.h"
+#include "manager/core/machines/lost_server.h"
 #include "manager/kubernetes/api/answer.h"
 #include "manager/kubernetes/site/round.h"
 
@@ -37,19 +38,13 @@ static int check_clock(const struct site_round *r, struct error *err)
 	                 "this node's clock is over an hour ahead of the site's time, so it cannot renew the Secrets");
 }
 
-static struct identity root_of(const char *node)
-{
-	struct identity who = { .role = IDENTITY_OPERATOR };
-	(void)text_format(who.name, sizeof who.name, "root.%s", node);
-	return who;
-}
-
 void site_renew_root(const struct site_round *r)
 {
-	const struct identity who = root_of(r->own.name);
+	struct identity roots[SERVER_ROOT_IDENTITIES];
+	(void)server_root_identities(r->own.name, roots);
 	struct error err = { 0 };
 	json_t *context = NULL;
-	int code = site_run_locally(SITE_WORDS("context", "create", who.name, "--days", "3650"), &context, &err);
+	int code = site_run_locally(SITE_WORDS("context", "create", roots[0].name, "--days", "3650"), &context, &err);
 	if (code == 0)
 		code = credentials_write_text(SITE_ROOTS_TLS, "ca.crt", kube_answer_text(context, "ca.crt"), false, &err);
 	if (code == 0)
@@ -225,10 +220,14 @@ static int cut_off(const struct site_round *r, struct identity who, uint64_t fro
 static int end_keys(const struct site_round *r, const char *node, const json_t *departure, uint64_t until_s,
                     struct error *err)
 {
+	struct identity roots[SERVER_ROOT_IDENTITIES];
+	const uint32_t n_roots = server_root_identities(node, roots);
 	int code = cut_off(r, nodes_operator, until_s - PKI_SKEW_S, err);
 	if (code == 0)
 		code = cut_off(r, (struct identity){ .role = IDENTITY_TENANT, .name = SITE_TENANT }, until_s, err);
-	return code != 0 ? code : cut_off(r, root_of(node), (uint64_t)json_integer_value(departure) - PKI_SKEW_S, err);
+	for (uint32_t i = 0; code == 0 && i < n_roots; i++)
+		code = cut_off(r, roots[i], (uint64_t)json_integer_value(departure) - PKI_SKEW_S, err);
+	return code;
 }
 
 int site_end_departed_keys(struct site_round *r, struct error *err)
