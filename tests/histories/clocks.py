@@ -150,6 +150,21 @@ def jump(site, who, error):
     site.check()
 
 
+def read_with_wrong_clock(site, error):
+    """A client's clock changes neither the state of a token nor the days that a certificate has left."""
+    def read():
+        return ({row["id"]: row["state"] for row in reader.ask("token", "list")},
+                {row["identity"]: row["days_left"] for row in reader.ask("pki", "list")})
+
+    reader = site.choose("follower")[0]
+    reader.must_ctl("token", "create", "--ttl", "1h")
+    before = read()
+    set_errors([reader], error)
+    require(read() == before, f"the lists stay {before}, but: {read()}")
+    set_errors([reader], 0)
+    site.check()
+
+
 def stay_wrong(site, who, error):
     """The other managers outvote a clock for longer than a manager distrusts a jump."""
     wrong = site.choose(who)
@@ -274,6 +289,7 @@ ONE_WRONG = list(itertools.product((2, 3), ("leader", "follower"), ERRORS))
 # Each case is a number of servers, and the story's arguments.
 STORIES = {
     "jump": (jump, [*ONE_WRONG, *itertools.product((1, 2, 3), ("all",), ERRORS)]),
+    "read-wrong": (read_with_wrong_clock, [(2, DAY)]),
     "stay-wrong": (stay_wrong, ONE_WRONG),
     "boot-wrong": (boot_wrong, ONE_WRONG),
     "boot-wrong-first": (boot_wrong_first, list(itertools.product((3,), ERRORS))),

@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "common/io/clock.h"
 #include "common/model/objects/feature.h"
 #include "manager/api/base/page.h"
 #include "manager/api/plan/edit.h"
 #include "manager/audit/object_json.h"
+#include "manager/client/leader_time.h"
 #include "manager/core/joining/token_rules.h"
 
 enum { DEFAULT_TTL_S = 3600, DEFAULT_USES = 1 };
@@ -150,11 +150,11 @@ static int create_token(struct api_call *call, json_t *args, json_t **ret_result
 // ---- listing and revoking ----
 
 // The state must have the revocations of the token's creator and tenant.
-static json_t *make_token(const struct store *state, struct token t)
+static json_t *make_token(const struct store *state, struct token t, uint64_t now_ms)
 {
 	t.is_revoked = token_is_revoked(state, &t);
 	json_t *item = object_json_of_token(&t);
-	json_object_set_new(item, "state", json_string(token_state_name(&t, clock_ms(CLOCK_REALTIME))));
+	json_object_set_new(item, "state", json_string(token_state_name(&t, now_ms)));
 	return item;
 }
 
@@ -162,9 +162,14 @@ static int list_tokens(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	if (api_query(call, query_all(OBJECT_TOKEN, 0)) != 0 || api_query_more(call, query_all(OBJECT_STANDING, 0)) != 0)
 		return call->err.code;
+	struct leader_time now;
+	if (leader_time_fetch(call->client, &now, &call->err) != 0)
+		return call->err.code;
 	json_t *items = json_array();
-	for (uint32_t i = 0; i < call->state.tokens.n; i++)
-		json_array_append_new(items, make_token(&call->state, *(const struct token *)store_at(&call->state.tokens, i)));
+	for (uint32_t i = 0; i < call->state.tokens.n; i++) {
+		const struct token *t = store_at(&call->state.tokens, i);
+		json_array_append_new(items, make_token(&call->state, *t, now.state_ms));
+	}
 	*ret_result = page_cut(items, args, "id");
 	return 0;
 }
@@ -187,7 +192,10 @@ static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 	const struct token *t = token_lookup(&call->state, id);
 	if (t == NULL)
 		return error_set(&call->err, ERR_NOT_FOUND, "there is no token %s", id);
-	*ret_result = make_token(&call->state, *t);
+	struct leader_time now;
+	if (leader_time_fetch(call->client, &now, &call->err) != 0)
+		return call->err.code;
+	*ret_result = make_token(&call->state, *t, now.state_ms);
 	return 0;
 }
 

@@ -1,7 +1,7 @@
 #include "manager/api/addresses/drain_progress.h"
 
-#include "common/io/clock.h"
 #include "manager/api/facts/host_nodes.h"
+#include "manager/client/leader_time.h"
 
 uint64_t drain_version(const struct api_call *call, const json_t *args)
 {
@@ -11,7 +11,10 @@ uint64_t drain_version(const struct api_call *call, const json_t *args)
 int drain_ask(struct api_call *call, const json_t *args, const char *host, struct drain_facts *ret_facts)
 {
 	const uint64_t version = drain_version(call, args);
-	struct drain_facts f = { .state = &call->state, .is_settled = true, .now_ms = clock_ms(CLOCK_REALTIME) };
+	struct leader_time now;
+	if (leader_time_fetch(call->client, &now, &call->err) != 0)
+		return call->err.code;
+	struct drain_facts f = { .state = &call->state, .is_settled = true, .now_ms = now.state_ms };
 	struct node_list *nodes = &call->nodes;
 	if (client_list_nodes(call->client, &(struct nodes_request){ .role = ROLE_MUX, .detail = DETAIL_BRIEF }, nodes,
 	                      &call->err) != 0)

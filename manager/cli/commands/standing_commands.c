@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
 #include "common/io/input_file.h"
 #include "common/tls/credentials.h"
 #include "common/tls/pki.h"
 #include "manager/cli/commands/schema_raise.h"
 #include "manager/cli/shell/change_report.h"
 #include "manager/cli/shell/shared_rows.h"
+#include "manager/client/leader_time.h"
 
 #define PEM_MAX_BYTES (1u << 20)
 
@@ -130,10 +130,9 @@ static enum status forget(struct cli *cli, const char *operand)
 
 // ---- the list ----
 
-static json_t *make_row(const struct store *state, const struct sighting *s)
+static json_t *make_row(const struct store *state, const struct sighting *s, uint64_t now_s)
 {
 	char who[IDENTITY_TEXT_BYTES + 16];
-	const uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
 	const bool is_authority = s->who.role == IDENTITY_NONE;
 	const struct certificate c = { .from_s = s->from_s, .until_s = s->until_s, .is_authority = is_authority };
 	const bool is_refused = standing_check(store_lookup_standing(state, &s->who), s->from_s, s->fingerprint, NULL) != 0;
@@ -185,6 +184,9 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 	uint32_t n = 0;
 	struct error err = { 0 };
 	enum status status = cli_query(cli, query_all(OBJECT_STANDING, 0));
+	struct leader_time now = { 0 };
+	if (status == STATUS_DONE && leader_time_fetch(cli->client, &now, &err) != 0)
+		status = cli_report(&err);
 	if (status == STATUS_DONE && certificates_fetch(cli, &items, &n, &err) != 0)
 		status = cli_report(&err);
 	if (status == STATUS_DONE) {
@@ -192,7 +194,7 @@ static enum status list_certificates(struct cli *cli, const char *operand)
 		if (n > 0)
 			qsort(items, n, sizeof *items, compare_sightings);
 		for (uint32_t i = 0; i < n; i++)
-			json_array_append_new(rows, make_row(&cli->state, &items[i]));
+			json_array_append_new(rows, make_row(&cli->state, &items[i], now.site_ms / 1000));
 		for (uint32_t i = 0; i < cli->state.standings.n; i++) {
 			const struct standing *s = store_at(&cli->state.standings, i);
 			if (s->state != STANDING_ADMITTED)

@@ -169,13 +169,20 @@ void reply_filters_leases(const struct sight *sight, struct leases_reply *reply)
 }
 
 // anantactl needs the schemas to know whether it may send a document.
+static bool is_public_counter(const struct counter *c)
+{
+	if (strncmp(c->name, "schema", strlen("schema")) == 0)
+		return true;
+	return strcmp(c->name, "site_time_us") == 0 || strcmp(c->name, "state_ahead_us") == 0;
+}
+
 void reply_filters_cluster(const struct sight *sight, struct cluster_reply *reply)
 {
 	uint32_t n = 0;
 	if (sight_is_whole(sight))
 		return;
 	for (uint32_t i = 0; i < reply->n_counters; i++)
-		if (strncmp(reply->counters[i].name, "schema", strlen("schema")) == 0)
+		if (is_public_counter(&reply->counters[i]))
 			reply->counters[n++] = reply->counters[i];
 	reply->n_counters = n;
 	reply->n_subscribers = 0;

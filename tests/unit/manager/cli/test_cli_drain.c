@@ -38,6 +38,8 @@ static uint32_t n_left = 1;
 static uint32_t n_asked;
 static uint32_t mux_is_late; // so many times
 static int32_t undrained_at = -1; // that time another operator undrains it
+static time_t site_ahead_s; // of the client's clock
+static uint64_t state_ahead_s; // of the site's time
 
 // ---- the manager ----
 
@@ -159,6 +161,15 @@ static void answer_command(struct conn *c, const struct message *m)
 	(void)conn_send(c, &reply);
 }
 
+static void send_time(struct conn *c, uint64_t request_id)
+{
+	struct message m = { .type = MESSAGE_CLUSTER_REPLY, .request_id = request_id, .cluster.n_counters = 2 };
+	m.cluster.counters[0] =
+		(struct counter){ .name = "site_time_us", .value = (uint64_t)(time(NULL) + site_ahead_s) * 1000000 };
+	m.cluster.counters[1] = (struct counter){ .name = "state_ahead_us", .value = state_ahead_s * 1000000 };
+	ck_assert_int_eq(conn_send(c, &m), 0);
+}
+
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	if (m->type == MESSAGE_STATE_REQUEST)
@@ -169,13 +180,15 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		send_hosts(c, m->request_id, m->nodes_request.name[0] != '\0');
 	else if (m->type == MESSAGE_COMMAND_REQUEST)
 		answer_command(c, m);
+	else if (m->type == MESSAGE_CLUSTER_REQUEST)
+		send_time(c, m->request_id);
 }
 
 static void begin_left(uint32_t n, const int32_t *counts)
 {
 	n_left = n;
 	memcpy(left, counts, n * sizeof *counts);
-	drained_since_ms = (uint64_t)time(NULL) * 1000;
+	drained_since_ms = (uint64_t)(time(NULL) + site_ahead_s) * 1000;
 	played_begin(on_message);
 }
 
@@ -306,6 +319,20 @@ START_TEST(waiting_ends_with_the_timeout_or_the_drain_time)
 }
 END_TEST
 
+START_TEST(the_drain_time_passes_by_the_leaders_clock)
+{
+	site_ahead_s = -7200;
+	BEGIN_LEFT(4);
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 3, "has 4 connections left");
+	played_end();
+	n_drains = 0;
+	state_ahead_s = 3601;
+	played_begin(on_message);
+	CHECK_RUN("ctl dip drain 10.1.1.11 --wait --timeout 1", 0, "the drain time has passed");
+	played_end();
+}
+END_TEST
+
 START_TEST(waiting_ends_when_another_operator_undrains)
 {
 	undrained_at = 2;
@@ -398,8 +425,8 @@ SUITE_MAIN("cli_drain", a_dip_is_drained_and_undrained, a_dip_is_drained_of_one_
            undrain_without_a_vip_takes_back_all_drains_of_the_dip, what_the_managers_refuse_is_said,
            the_states_of_a_host_stand_before_draining, waiting_shows_each_number_once_and_ends_at_0,
            waiting_outlasts_a_host_that_does_not_answer, none_is_left_only_when_all_muxes_have_heard_of_the_drain,
-           waiting_ends_with_the_timeout_or_the_drain_time, waiting_ends_when_another_operator_undrains,
-           a_dip_that_is_attached_nowhere_has_no_connections,
+           waiting_ends_with_the_timeout_or_the_drain_time, the_drain_time_passes_by_the_leaders_clock,
+           waiting_ends_when_another_operator_undrains, a_dip_that_is_attached_nowhere_has_no_connections,
            waiting_for_one_vip_of_several_is_refused_before_anything_is_done,
            a_vip_shows_which_generations_are_by_client, a_vip_shows_its_drained_dips_and_its_generations,
            the_json_of_a_vip_has_them_too_and_can_be_applied)
