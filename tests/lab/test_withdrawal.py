@@ -1,6 +1,6 @@
 """The withdrawal of a VIP whose DIPs are all down, as the router sees it: by BGP in both families, and by ARP."""
 
-from classes import in_ci
+from classes import in_ci, sharp
 from harness import LabTest, document, endpoint, eventually
 
 PROBE = {"type": "tcp", "port": 9600, "interval_ms": 100, "timeout_ms": 100, "up": 1, "down": 10}
@@ -55,3 +55,14 @@ class Withdrawal(LabTest):
         done = self.lab.anantactl(*line)
         self.assertIn("dead is not served yet (down, withdrawn)", done.stdout)
         self.assertIn("tcp 9601: connection refused", done.stderr)
+
+
+@sharp
+class FirstProbes(LabTest):
+    def test_vip_create_waits_for_a_probe_that_gets_no_answer(self):
+        self.lab.exec("vm1-1", "nft", "table inet silent { chain c { type filter hook input priority 0; tcp dport 9602 drop; }; }")
+        self.addCleanup(self.lab.exec, "vm1-1", "nft", "delete table inet silent")
+        self.addCleanup(self.lab.anantactl, "vip", "delete", self.vip)
+        done = self.lab.anantactl("vip", "create", "silent", "--address", self.vip, "--port", 80, "--to", "vm1-1:9602")
+        self.assertIn("silent is not served yet", done.stdout)
+        self.assertIn("tcp 9602", done.stderr)

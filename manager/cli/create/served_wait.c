@@ -1,6 +1,7 @@
 #include "manager/cli/create/served_wait.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/io/mux_verdict.h"
 #include "common/model/conditions/conditions.h"
@@ -10,12 +11,14 @@
 #include "manager/cli/shell/member_names.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/api/facts/dip_health.h"
+#include "manager/api/facts/host_nodes.h"
 #include "manager/api/facts/vip_arrivals.h"
 #include "manager/core/state/vip_health.h"
 
 #define FIRST_PAUSE_MS 50
 #define LONGEST_PAUSE_MS 400
-#define FIRST_PROBES_MS 650 // agents spread their first probes over 500 ms
+#define FIRST_PROBES_MS 550 // agents spread their first probes over 500 ms
+#define PROBE_REPORT_MS 150 // from the end of a probe until the state has its result
 #define QUIET_MS 1500 // a longer wait says what it is for
 
 static bool is_announced(const struct node_list *muxes, const struct store *state, const struct vip_config *vip)
@@ -74,6 +77,54 @@ static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, co
 	return 0;
 }
 
+// The counters cover all probes of the host, and a tenant sees none of them.
+static bool may_be_probing(const struct node_status *host)
+{
+	const uint64_t n_begun = counter_value(host->counters, host->n_counters, "probes_begun", 0);
+	uint64_t n_ended = counter_value(host->counters, host->n_counters, "probes_succeeded", 0);
+	n_ended += counter_value(host->counters, host->n_counters, "probes_failed", 0);
+	n_ended += counter_value(host->counters, host->n_counters, "probes_not_made", 0);
+	return n_begun == 0 || n_begun > n_ended;
+}
+
+static bool may_any_host_be_probing(struct cli *cli)
+{
+	struct node_list hosts = { 0 };
+	bool may_be = false;
+	if (client_get_hosts_of(cli->client, &cli->state, &hosts, &(struct error){ 0 }) != 0)
+		return true;
+	for (uint32_t i = 0; i < hosts.n; i++)
+		may_be |= !node_is_unreachable(&hosts.items[i]) && may_be_probing(&hosts.items[i]);
+	node_list_fini(&hosts);
+	return may_be;
+}
+
+// A silent backend fails its first probe only at the probe's timeout.
+static int await_first_probes(struct cli *cli, const struct ip_addr *vip, uint64_t version, uint32_t limit_ms,
+                              struct error *err)
+{
+	const char *missing = NULL;
+	uint32_t timeout_ms = 1;
+	if (look(cli, vip, version, &missing, err) != 0)
+		return err->code;
+	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
+	for (uint32_t i = 0; i < config->n_endpoints; i++)
+		timeout_ms = MAX(timeout_ms, config->endpoints[i].probe.timeout_ms);
+	clock_sleep(FIRST_PROBES_MS);
+	struct polling polling = polling_begin(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, MIN(timeout_ms, limit_ms));
+	while (may_any_host_be_probing(cli))
+		if (!polling_pause(&polling))
+			break;
+	clock_sleep(PROBE_REPORT_MS);
+	return 0;
+}
+
+static enum status report_failed_wait(struct error *err)
+{
+	(void)error_prefix(err, "the VIP is created, but may not be served: ");
+	return cli_report(err);
+}
+
 static void warn_of_servers(const struct store *state, const struct vip_config *vip, json_t *warnings)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
@@ -124,13 +175,11 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 	bool has_reported_probes = document != NULL;
 	if (document != NULL)
 		json_object_set_new(document, "served", json_false());
-	if (awaits_probes)
-		clock_sleep(FIRST_PROBES_MS);
+	if (awaits_probes && await_first_probes(cli, vip, version, limit_ms, &err) != 0)
+		return report_failed_wait(&err);
 	do {
-		if (look(cli, vip, version, &missing, &err) != 0) {
-			(void)error_prefix(&err, "the VIP is created, but may not be served: ");
-			return cli_report(&err);
-		}
+		if (look(cli, vip, version, &missing, &err) != 0)
+			return report_failed_wait(&err);
 		if (missing == NULL && !is_being_probed(&cli->nodes))
 			break;
 		if (check_prospects(cli, vip, &err) != 0) {
