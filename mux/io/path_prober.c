@@ -104,9 +104,10 @@ static void tell_loss(struct path_prober *p)
 		    trouble_lookup(troubles->list.items, troubles->list.n, TROUBLE_PATH_LOSSY, hosts[i].name) != NULL)
 			continue;
 		const struct path_loss *loss = &hosts[i].paths[family].loss;
+		const char *more = n + 1 == LOSSY_HOSTS_NAMED ? " (further such hosts may not be listed)" : "";
 		node_trouble_begin(troubles, TROUBLE_PATH_LOSSY, hosts[i].name,
-		                   "%u of %u probes over IPv%d were lost; check the links on the way for errors and overload",
-		                   loss->n_lost, loss->n_sent, family == PATH_IP4 ? 4 : 6);
+		                   "%u of %u probes over IPv%d were lost; check the links on the way for errors and overload%s",
+		                   loss->n_lost, loss->n_sent, family == PATH_IP4 ? 4 : 6, more);
 		n++;
 	}
 	p->paths.has_loss_changed = troubles->list.n == TROUBLES_MAX; // one may have found no room

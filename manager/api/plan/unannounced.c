@@ -126,6 +126,10 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 			                      json_sprintf("%s keeps serving %s port %u itself until a backend is healthy",
 			                                   mux->name, protocol, bound->port));
 	}
+	if (a->n_bound_services == ANNOUNCE_ADDRS_MAX && vip_config_has_dip(vip, &f.own))
+		json_array_append_new(sentences, json_sprintf("server %s has too many services to check whether one listens "
+		                                              "only on this address",
+		                                              mux->name));
 	if (needs_address && !has_address)
 		json_array_append_new(sentences,
 		                      json_sprintf("server %s lacks this address, so it drops the connections that as_is "

@@ -77,6 +77,8 @@ static void print_segment(const json_t *segment)
 		printf("%s %s", i == 0 ? ":" : ",", json_string_value(json_array_get(held, i)));
 	puts(n_held > HELD_SHOWN ? ", ..." : "");
 	print_each(json_object_get(segment, "unheard"), "         exchanges no hellos with ", "\n");
+	if (json_array_size(json_object_get(segment, "unheard")) == ANNOUNCE_UNHEARD_MAX)
+		puts("         (any further such muxes are not listed)");
 }
 
 static void print_mux_facts(const json_t *mux)
