@@ -112,18 +112,18 @@ void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LIN
 	memset(p, 0, sizeof *p);
 	for (uint32_t i = 0; i < PAIR_LINKS; i++) {
 		const struct link_subnet *s = links[i].subnets;
-		struct link_router *r = p->routers[i];
+		struct neighbor_table *r = p->routers[i];
 		p->links[i] = links[i];
-		neighbor_table_init(&r[0].neighbor, &links[i].mac, load32(s[0].address));
-		neighbor_table_init6(&r[1].neighbor, &links[i].mac, s[1].address);
+		neighbor_table_init(&r[0], &links[i].mac, load32(s[0].address));
+		neighbor_table_init6(&r[1], &links[i].mac, s[1].address);
 		if (links[i].is_unnumbered) {
-			r[1].neighbor.is_watched = neighbor_table_insert6(&r[1].neighbor, links[i].router);
+			r[1].is_watched = neighbor_table_insert6(&r[1], links[i].router);
 			p->unnumbered[i].finds_router = ip6_is_unspecified(links[i].router);
 			p->unnumbered[i].mtu = links[i].mtu;
 			continue;
 		}
-		r[0].neighbor.is_watched = s[0].bits != 0 && neighbor_table_insert(&r[0].neighbor, load32(s[0].gateway));
-		r[1].neighbor.is_watched = s[1].bits != 0 && neighbor_table_insert6(&r[1].neighbor, s[1].gateway);
+		r[0].is_watched = s[0].bits != 0 && neighbor_table_insert(&r[0], load32(s[0].gateway));
+		r[1].is_watched = s[1].bits != 0 && neighbor_table_insert6(&r[1], s[1].gateway);
 	}
 }
 
@@ -132,7 +132,7 @@ static struct gateway_list list_routers(struct link_pair *p)
 	struct gateway_list list = { .n = { PAIR_LINKS, PAIR_LINKS }, .are_links = true };
 	for (uint32_t link = 0; link < PAIR_LINKS; link++)
 		for (uint32_t family = 0; family < 2; family++)
-			list.of[family][link] = p->routers[link][p->links[link].is_unnumbered ? 1 : family].neighbor.entries;
+			list.of[family][link] = p->routers[link][p->links[link].is_unnumbered ? 1 : family].entries;
 	return list;
 }
 
@@ -157,7 +157,7 @@ bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame
 {
 	for (f->link = 0; f->link < PAIR_LINKS; f->link++) {
 		for (uint32_t family = 0; family < 2; family++) {
-			struct neighbor_table *router = &p->routers[f->link][family].neighbor;
+			struct neighbor_table *router = &p->routers[f->link][family];
 			if (router->is_ip6 && p->links[f->link].is_unnumbered)
 				f->len = unnumbered_step(&p->unnumbered[f->link], router, now, f->data);
 			else
@@ -219,7 +219,7 @@ static bool is_tap_link_local(const struct link_pair *p, const uint8_t *addr)
 
 static enum link_target on_router_message(struct link_pair *p, struct link_frame *f, bool is_ip6, struct mono_time now)
 {
-	struct neighbor_table *t = &p->routers[f->link][is_ip6].neighbor;
+	struct neighbor_table *t = &p->routers[f->link][is_ip6];
 	struct neighbor_message m;
 	if (!read_message(f, is_ip6, &m))
 		return LINK_TO_NOBODY;
@@ -243,7 +243,7 @@ static enum link_target on_router_message(struct link_pair *p, struct link_frame
 // Gives a packet of the router the source that the inside expects. False: somebody else has sent it.
 static bool accept_unnumbered(struct link_pair *p, struct link_frame *f, const uint8_t *src, bool is_bfd)
 {
-	struct neighbor_table *router = &p->routers[f->link][1].neighbor;
+	struct neighbor_table *router = &p->routers[f->link][1];
 	if (is_bfd) // after a restart, this may come seconds before the next advertisement
 		unnumbered_on_router(&p->unnumbered[f->link], router, src);
 	if (!is_same_addr(src, router->entries[0].ip6, true))
@@ -262,7 +262,7 @@ enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f
 	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != NULL))
 		return LINK_TO_NOBODY;
 	if (bfd != NULL) {
-		struct neighbor *router = p->routers[f->link][g.is_ip6].neighbor.entries;
+		struct neighbor *router = p->routers[f->link][g.is_ip6].entries;
 		gateway_on_bfd_received(&p->gateways.histories[g.is_ip6][f->link], router, f->data, bfd, now);
 		publish(p, now);
 	}
@@ -320,11 +320,10 @@ enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
 	for (f->link = 0; g.kind == GLANCE_IP && f->link < PAIR_LINKS; f->link++) {
 		if (!is_bound_to(&p->links[f->link], &g))
 			continue;
-		struct link_router *r = &p->routers[f->link][g.is_ip6];
 		const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
 		if (bfd != NULL)
 			gateway_on_bfd_sent(&p->gateways.histories[g.is_ip6][f->link], bfd);
-		const struct neighbor *router = r->neighbor.entries;
+		const struct neighbor *router = p->routers[f->link][g.is_ip6].entries;
 		if (!router->has_mac) // which includes the IPv4 gateway of an unnumbered link
 			return LINK_TO_NOBODY;
 		if (p->links[f->link].is_unnumbered &&

@@ -47,14 +47,10 @@ struct link_ways {
 	struct link_way of[PAIR_LINKS][2]; // by link and is_ip6
 };
 
-struct link_router {
-	struct neighbor_table neighbor; // has one entry
-};
-
 struct link_pair {
 	struct link_config links[PAIR_LINKS]; // the inside uses the MAC of the first
 	_Atomic uint64_t ways[PAIR_LINKS][2]; // struct link_way
-	struct link_router routers[PAIR_LINKS][2];
+	struct neighbor_table routers[PAIR_LINKS][2]; // each has one entry
 	struct unnumbered_link unnumbered[PAIR_LINKS];
 	struct gateway_set gateways;
 };

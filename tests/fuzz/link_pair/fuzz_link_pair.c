@@ -32,7 +32,7 @@ static void pass_frame(const struct link_config links[PAIR_LINKS], const uint8_t
 		CHECK(size < ETH_BYTES || memcmp(frame + ETH_BYTES, data + ETH_BYTES, size - ETH_BYTES) == 0);
 	else if (link_pair_on_received(&pair, &f, mono_from_us(1)) == LINK_TO_TAP)
 		REACHED("a packet of a session");
-	if (links == unnumbered && pair.routers[1][1].neighbor.entries[0].ip6[0] != 0)
+	if (links == unnumbered && pair.routers[1][1].entries[0].ip6[0] != 0)
 		REACHED("a router that was found");
 	f = (struct link_frame){ memcpy(frame, data, size), (uint32_t)size, 0 };
 	if (link_pair_on_sending(&pair, &f) == LINK_TO_EITHER)
