@@ -268,6 +268,8 @@ bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool ha
 		avoidance_set_active(&u->avoidance, held, segment_holds(segment, &held->vip),
 		                     segment_is_active(segment, &held->vip));
 	}
+	const bool is_cut_off = contact_is_cut_off(&segments[0].roles.contact, &segments[1].roles.contact, now);
+	avoidance_set_cut_off(&u->avoidance, is_cut_off);
 	return avoidance_step(&u->avoidance, &u->store, paths, has_leader, now) ||
 	       avoidance_find_expired_mark(&u->avoidance, &u->store, now) != NULL;
 }

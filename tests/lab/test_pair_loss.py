@@ -7,11 +7,16 @@ import unittest
 from bare_machines import POOL, Segment
 from classes import long_tier
 from harness import eventually
-from test_bare_site import Held, report
+from test_bare_site import Held, report, wait_for_answers
 
 ROLE = "/var/lib/nginx/body/primary"
 VIPS = {"192.0.2.241": "--when-all-down refuse", "192.0.2.242": "--when-all-down withdraw", "192.0.2.243": "--when-all-down refuse --serve holder"}
 N = 10
+# The hellos often win the race against the probes and the managers. This makes sure of it.
+HELLOS_FIRST = """table bridge race {
+  set late { type ifname; flags timeout; elements = { "server1" timeout 1500ms }; }
+  chain frames { type filter hook forward priority 0; iifname @late meta l4proto { 4, 41 } drop; iifname @late tcp sport 7400 drop; }
+}"""
 
 
 class PairLoss(unittest.TestCase):
@@ -75,3 +80,31 @@ class PairLoss(unittest.TestCase):
             self.leader.anantactl("mux", "drain", drained.name, "--wait")
             for role in ("host", "mux"):
                 self.leader.anantactl(role, "undrain", drained.name)
+
+
+@long_tier
+class LeaderReturns(unittest.TestCase):
+    def test_a_leader_that_was_cut_off_resets_no_connection_of_the_server_that_it_took_for_dead(self):
+        """Its mux takes its VIPs back at the first hello, before a probe or the managers have found the other server.
+
+        An agent is patient with an unknown connection, unless it remembers an earlier one from the same port. So the client has few ports.
+        """
+        segment = self.enterContext(Segment())
+        segment.client.run("sysctl", "-qw", "net.ipv4.ip_local_port_range=40000 40399", "net.ipv4.tcp_max_tw_buckets=0")
+        leader, survivor = segment.add_server(), segment.add_server()
+        leader.anantactl("init", "--pool", POOL)
+        survivor.join(leader)
+        vip = "192.0.2.240"
+        leader.anantactl("vip", "create", "web", "--address", vip, "--port", "80:8080", "--to", "server1,server2", "--wait")
+        wait_for_answers(segment.client, vip, segment.servers)
+        eventually(lambda: segment.holder_of(vip) is leader, "the leader holds the VIP")
+        with Held([segment.client], [vip], 100) as earlier:
+            earlier.read("at their start")
+        with segment.partition(leader):
+            wait_for_answers(segment.client, vip, [survivor])
+            eventually(lambda: "dead" in leader.anantactl("host", "list").stdout, "the leader takes the survivor for dead", 90)
+            held = self.enterContext(Held([segment.client], [vip], 100))
+            held.read("at their start")
+            segment.switch.run("nft", "-f", "-", stdin=HELLOS_FIRST)
+        wait_for_answers(segment.client, vip, segment.servers)
+        held.assert_whole("the leader has returned")

@@ -272,6 +272,12 @@ void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_
 	held->is_active = is_active;
 }
 
+void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off)
+{
+	a->is_stale |= a->avoided.is_cut_off != is_cut_off && a->hosts.n > 0;
+	a->avoided.is_cut_off = is_cut_off;
+}
+
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change)
 {
 	const struct table_dip *dips = change->dips.items;

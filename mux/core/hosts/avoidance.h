@@ -47,6 +47,8 @@ void avoidance_on_change(struct avoidance *a, const struct store *store, const s
 // Of one of avoided.holder_vips. If memory is short, nothing changes.
 void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active);
 
+void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off);
+
 // Follows the probes and the time. Call it after each path_probes_step. True: avoidance_collect is due.
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
                     struct mono_time now);

@@ -104,3 +104,16 @@ enum contact_grade contact_grade(const struct contact *c, struct mono_time now)
 	}
 	return CONTACT_NONE;
 }
+
+// A segment without VIPs takes no steps.
+static bool is_watching(const struct contact *c, struct mono_time now)
+{
+	return contact_has_witness(c) && mono_elapsed_us(c->stepped, now) < CONTACT_GAP_US;
+}
+
+bool contact_is_cut_off(const struct contact *c, const struct contact *sibling, struct mono_time now)
+{
+	if (!is_watching(c, now) && !is_watching(sibling, now))
+		return false;
+	return contact_grade(c, now) == CONTACT_NONE && contact_grade(sibling, now) == CONTACT_NONE;
+}

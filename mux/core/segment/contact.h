@@ -52,6 +52,9 @@ uint32_t contact_step(struct contact *c, uint32_t n_missing, struct mono_time no
 // The best evidence that has lasted for CONTACT_STEADY_US.
 enum contact_grade contact_grade(const struct contact *c, struct mono_time now);
 
+// Takes the contacts of both families. True while no witness answers, and for CONTACT_STEADY_US after that.
+bool contact_is_cut_off(const struct contact *c, const struct contact *sibling, struct mono_time now);
+
 static inline bool contact_is_listening(const struct contact *c, struct mono_time now)
 {
 	return mono_is_before(now, c->listens_until);

@@ -49,6 +49,7 @@ struct avoided {
 	struct keyed_array holder_vips; // struct holder_vip: all that stay at their holder
 	bool has_leader;
 	bool is_on_its_own; // it judges by these facts alone. This follows !has_leader with a delay in both directions
+	bool is_cut_off; // from its segment, or it was so a moment ago
 	struct ip_addr own; // the mux's address, by which it recognises its own server
 };
 

@@ -9,10 +9,13 @@
 // ---- one DIP ----
 
 // A host that runs a mux, too, may have gone on serving on the other side of a partition, whatever the managers say.
-// Once they call it dead, that matters only if it answers again.
+// Once they call it dead, that matters only if it answers again, or if this side is the one that is cut off:
+// the clients then come back before any probe does.
 static bool may_serve_apart(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b)
 {
-	if (!backend_is_written_off(v, dip) || (b->reach == REACH_LOST && vip_history_is_gone(v->vip, dip)))
+	if (!backend_is_written_off(v, dip))
+		return false;
+	if (b->reach == REACH_LOST && vip_history_is_gone(v->vip, dip) && !v->from->avoided->is_cut_off)
 		return false;
 	const struct dip_info *attached = store_lookup_dip(v->from->store, dip);
 	return attached != NULL && store_lookup_mux(v->from->store, attached->host) != NULL;
@@ -71,7 +74,7 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 		return 0;
 	v.may_avoid = backends_may_be_avoided(from);
 	uint64_t f = from->avoided->has_leader + 2u * from->vip->stays_at_holder + 4u * is_active_holder(from);
-	f += 8u * from->avoided->is_on_its_own + 16u * from->vip->closes_on_failover;
+	f += 8u * from->avoided->is_on_its_own + 16u * from->vip->closes_on_failover + 32u * from->avoided->is_cut_off;
 	bool is_unsettled = backends_have_flows_at_holders(from);
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
