@@ -22,6 +22,12 @@ ATTEMPT_S = 0.05  # of tools/new_connections.py
 CALM_S = 1  # so long a time without a failure is no part of an outage
 
 
+def serve_pages_outside(lab: Lab) -> None:
+    directory = f"{lab.directory}/client1"
+    pathlib.Path(directory, "nginx.conf").write_text(configs.nginx(lifecycle.Lab(lab.prefix).node("client1"), directory, lab.big_file(), 1), encoding="utf-8")
+    lab.spawn("client1", "nginx", "-p", directory, "-c", "nginx.conf", "-e", "stderr")
+
+
 def publish(lab: Lab) -> None:
     lab.apply_settings(fastpath={"prefixes": [topology.VIP_PREFIX, topology.VIP6_PREFIX]})
     for served, egress, family, address_of in zip(SERVED, EGRESS, (4, 6), (dip, dip6)):
@@ -30,9 +36,7 @@ def publish(lab: Lab) -> None:
         lab.apply(document(served, *endpoints))
         lab.apply({"vip": egress, "tenant": "test", "snat": {"dips": [address_of(vm) for vm in VMS]}})
     lab.anantactl("fastpath", "on", "--wait")
-    directory = f"{lab.directory}/client1"
-    pathlib.Path(directory, "nginx.conf").write_text(configs.nginx(lifecycle.Lab(lab.prefix).node("client1"), directory, lab.big_file(), 1), encoding="utf-8")
-    lab.spawn("client1", "nginx", "-p", directory, "-c", "nginx.conf", "-e", "stderr")
+    serve_pages_outside(lab)
     servers = [lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", STREAM_PORT, node, "--address", address, "--every", 0.2, "--patience", 60)
                for node, addresses in {"client1": CLIENT, **{vm: (dip(vm), dip6(vm)) for vm in VMS}}.items() for address in addresses]
     assert all(server.stdout.readline() == "ready\n" for server in servers)
@@ -41,11 +45,11 @@ def publish(lab: Lab) -> None:
             eventually(lambda spine=spine, vip=vip: len(lab.next_hops(spine, vip)) == 4, f"{spine} spreads {vip} over all leaves")
 
 
-def outage_s(seen: dict[str, Any]) -> float:
+def outage_s(seen: dict[str, Any], attempt_s: float = ATTEMPT_S) -> float:
     if not seen["is_steady"]:
         return math.inf
     gaps = [later - earlier for earlier, later in itertools.pairwise([-math.inf, *sorted(seen["failed"])])]
-    return round(sum(gap if gap < CALM_S else ATTEMPT_S for gap in gaps), 2)
+    return round(sum(gap if gap < CALM_S else attempt_s for gap in gaps), 2)
 
 
 class NewConnections:

@@ -6,18 +6,39 @@ PAUSES=FILE appends the outage of each case to a file. ANANTA_FAULTS=REGEX repla
 import os
 import re
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 import fabric_traffic
 from classes import long_tier, sharp
 from fabric_faults import Fault, all_faults
-from harness import Labs, eventually, frr, lifecycle
+from harness import Lab, Labs, eventually, frr, lifecycle
 from link_faults import report
 
 import timers
 
 # BGP's hold timer cannot expire sooner, so a shorter outage proves that BFD, the carrier or a withdrawal has ended it.
 HOLD_TIMER_S = timers.PRODUCTION.hold_s - timers.PRODUCTION.keepalive_s
+
+
+def assert_redundant(test: unittest.TestCase, lab: Lab, vips: Collection[str]) -> bool:
+    """All sessions are up and watched by BFD, and all routers and nodes use all their paths."""
+    site = lifecycle.Lab(lab.prefix)
+    test.assertEqual(site.missing_sessions(), "")
+    for router in site.topo.routers:
+        if router.software == "frr":
+            directory = site.node_directory(router)
+            states = [peer["status"] for peer in frr.show(directory, "bfdd", "bfd peers")]
+            test.assertGreaterEqual(states.count("up"), len(frr.bgp_states(directory)), f"BFD of {router.name}")
+        else:
+            test.assertNotRegex(lab.birdc(router.name, "show", "bfd", "sessions"), " (Down|Init) ")
+        n_muxes = sum(peer.name == router.name for mux in site.topo.of_kind("mux") for peer in mux.peers)
+        wanted = {"router": 2, "spine": 4, "leaf": n_muxes}[router.kind]
+        for vip in vips:
+            test.assertEqual(len(lab.next_hops(router.name, vip)), wanted, f"next hops of {router.name} for {vip}")
+        for default in "0.0.0.0/0", "::/0":
+            test.assertEqual(lab.next_hops(router.name, default), [peer.name for peer in router.peers], f"{default} of {router.name}")
+    test.assertEqual(lab.ask("status", check=False)["findings"], [])
+    return True
 
 
 class FabricTest(unittest.TestCase):
@@ -29,22 +50,7 @@ class FabricTest(unittest.TestCase):
         self.site = lifecycle.Lab(self.lab.prefix)
 
     def assert_redundant(self) -> bool:
-        """All sessions are up and watched by BFD, and all routers and nodes use all their paths."""
-        self.assertEqual(self.site.missing_sessions(), "")
-        for router in self.site.topo.routers:
-            if router.software == "frr":
-                directory = self.site.node_directory(router)
-                states = [peer["status"] for peer in frr.show(directory, "bfdd", "bfd peers")]
-                self.assertGreaterEqual(states.count("up"), len(frr.bgp_states(directory)), f"BFD of {router.name}")
-            else:
-                self.assertNotRegex(self.lab.birdc(router.name, "show", "bfd", "sessions"), " (Down|Init) ")
-            wanted = {"router": 2, "spine": 4, "leaf": 1}[router.kind]
-            for vip in fabric_traffic.SERVED:
-                self.assertEqual(len(self.lab.next_hops(router.name, vip)), wanted, f"next hops of {router.name} for {vip}")
-            for default in "0.0.0.0/0", "::/0":
-                self.assertEqual(self.lab.next_hops(router.name, default), [peer.name for peer in router.peers], f"{default} of {router.name}")
-        self.assertEqual(self.lab.ask("status", check=False)["findings"], [])
-        return True
+        return assert_redundant(self, self.lab, fabric_traffic.SERVED)
 
     def check_faults(self, is_chosen: Callable[[Fault], object]) -> None:
         pattern = os.environ.get("ANANTA_FAULTS")

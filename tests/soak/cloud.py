@@ -1,4 +1,4 @@
-"""Two tenants whose VMs have the same addresses. The lab begins with 0.4.0, and is upgraded under traffic to the build with ASan.
+"""Two tenants whose VMs have the same addresses, on a leaf-spine. The lab begins with 0.5.0, and is upgraded under traffic to today's build.
 
     host1   vm1-1 shop .2    vm1-2 bank .2
     host2   vm2-1 shop .3    vm2-2 bank .3
@@ -12,22 +12,29 @@ import pathlib
 import re
 import shutil
 import signal
+import subprocess
+import tempfile
 import unittest
 import unittest.mock
 
 import harness
-from harness import REPOSITORY, SUBNETS, TOOLS, Lab, Labs, eventually
+from fabric_faults import all_faults
+from fabric_traffic import WEB_PORT, serve_pages_outside
+from harness import SUBNETS, TOOLS, Lab, Labs, eventually
+from newcomers import Newcomers
 from profiles import PROFILES
 from record import Record
+from test_leaf_spine import assert_redundant
 from test_previous_release import Upgrade
-from test_sessions import configure_bgp, help_graceful_restarts, wait_session
+from test_sessions import configure_bgp
 from test_survival import PORT, Load
 
 TENANTS = {"shop": ["vm1-1", "vm2-1", "vm3-1"], "bank": ["vm1-2", "vm2-2", "vm3-2"]}
 PUBLIC = {"shop": "203.0.113.10", "bank": "203.0.113.11"}
 PRIVATE, OUTSIDE = "10.0.0.200", "198.51.100.11"
 ADDRESSES = ("10.0.0.2", "10.0.0.3", "10.0.0.4")
-PATIENCE = ("--patience", 120, "--every", 2)  # under ASan an agent takes long to start, and the longest pause is reported
+PATIENCE_S = 120  # under ASan an agent takes long to start, and the longest pause is reported
+PATIENCE = ("--patience", PATIENCE_S, "--every", 2)
 HELD, HELD_UDP, NEW = 40, 10, 12  # on each path
 MAX_VMS = 4  # of a lab's host that begins with two
 FINDING = re.compile(r"^.*(?:ERROR: \w+Sanitizer|runtime error:).*$", re.M)
@@ -42,7 +49,7 @@ def paths_of(tenant):
 
 
 class Cloud(Upgrade, unittest.TestCase):
-    version = "0.4.0"
+    version = "0.5.0"
 
     def __init__(self, chance, record):
         super().__init__()
@@ -54,42 +61,70 @@ class Cloud(Upgrade, unittest.TestCase):
         self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
         self.weights = {tenant: dict.fromkeys(ADDRESSES, 1) for tenant in TENANTS}
         self.loads = {}
+        self.newcomers = Newcomers(record, PATIENCE_S)
+
+    def first_programs(self):
+        """The release's programs with today's anantactl, which prints the routers' configuration."""
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="ananta-soak-"))
+        for program in (f"{self.today}/anantactl", *(f"{self.before}/ananta-{name}" for name in ("manager", "mux", "agent"))):
+            os.symlink(program, f"{directory}/{os.path.basename(program)}")
+        return directory
 
     def start_with_the_release(self):
-        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
-            self.lab.up("--networks", "bgp")
+        """The release would send its own packets by the default route of a login NIC."""
+        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.first_programs()):
+            self.lab.up("--networks", "bgp", "--leaf-spine", "routed", "--no-login")
         self.machine = harness.lifecycle.Lab(self.lab.prefix)
         self.lab.apply_settings(health={"host_gone_ms": 60000, "host_dead_s": 0})  # as in test_survival, a slow start must not count as a death
         for tenant, vms in TENANTS.items():
             self.lab.create_network("prod", tenant, SUBNETS[:1])
             for vm in vms:
                 self.lab.join(vm, "prod", tenant)
-            self.lab.wait_routed(*vms)
+            self.wait_routed(*vms)
         self.change()
-        for vip in PUBLIC.values():
-            self.lab.wait_announced(vip)
+        self.wait_until_redundant()
+        serve_pages_outside(self.lab)
         for node in ("client1", *TENANTS["shop"], *TENANTS["bank"]):
             server = self.lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", PORT, node, *PATIENCE)
             assert server.stdout.readline() == "ready\n", f"{node} does not serve"
         self.loads = {path.name: Load(self.lab, path.target, HELD, HELD_UDP, *PATIENCE, node=path.client) for path in self.paths}
+        for path in self.paths:
+            target = f"{path.target}:{WEB_PORT}"
+            self.newcomers.add(path.client, self.lab.spawn(path.client, *self.newcomers.command, target, stdin=subprocess.PIPE), {target: path.servers})
+
+    def wait_until_redundant(self):
+        eventually(lambda: assert_redundant(self, self.lab, PUBLIC.values()), "the fabric is redundant")
+
+    def wait_routed(self, *vms):
+        """Until both leaves of each VM's host send its packets there."""
+        hosts = {vm: self.lab.node(f"host{self.lab.node(vm).host_number}") for vm in vms}
+        dips = {row["dip"]: hosts[row["vm"]] for row in self.lab.ask("dip", "list", "--all") if row["vm"] in hosts}
+        routes = [(leaf.name, dip, host.name) for dip, host in dips.items() for leaf in host.peers]
+        eventually(lambda: all(self.lab.next_hops(leaf, dip) == [host] for leaf, dip, host in routes), f"the leaves have the routes {routes}")
+
+    def expect_route(self, mux):
+        self.assertNotRegex(self.lab.birdc(mux, "show", "bfd", "sessions"), " (Down|Init) ")
+        for leaf in self.lab.node(mux).peers:
+            self.assertIn(mux, self.lab.next_hops(leaf.name, PUBLIC["shop"]), f"the next hops of {leaf.name}")
 
     def upgrade_and_finalize(self):
-        self.record.when = "during the upgrade"
+        self.record.step, self.record.when = "the upgrade", "during the upgrade"
         for kind in ("mgr", "mux", "host"):
+            self.record.note(f"each {kind} is upgraded")
             self.upgrade([kind])
             if kind == "host":
                 self.turn_graceful_restart_on()
-            self.check()
+            self.check(loses_routes=kind != "mgr")
         self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize")
         self.record.note(f"upgraded from {self.version}")
 
     def turn_graceful_restart_on(self):
         """As docs/guides/upgrading.md says. The release's agents have lost their routes at the upgrade, but no later restart may."""
-        help_graceful_restarts(self.lab)
         for host in self.nodes("host"):
             configure_bgp(self.lab, host, restart_s=120)
-            wait_session(self.lab, host)
-        self.lab.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
+            self.wait_for_all(f"{host} has restarted")
+            self.wait_until_redundant()
+        self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
 
     def anantactl(self, *words):
         return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words)
@@ -98,9 +133,10 @@ class Cloud(Upgrade, unittest.TestCase):
         """Applies the weights. Returns whether all muxes and agents have acknowledged them."""
         documents = []
         for tenant, weights in self.weights.items():
-            dips = [{"dip": address, "port": PORT, "weight": weight} for address, weight in weights.items()]
-            common = {"tenant": tenant, "in": "prod", "drain_s": 86400,
-                      "endpoints": [{"name": protocol, "protocol": protocol, "port": PORT, "dips": dips} for protocol in ("tcp", "udp")]}
+            endpoints = [{"name": f"{protocol}-{port}", "protocol": protocol, "port": port,
+                          "dips": [{"dip": address, "port": port, "weight": weight} for address, weight in weights.items()]}
+                         for protocol, port in (("tcp", PORT), ("udp", PORT), ("tcp", WEB_PORT))]
+            common = {"tenant": tenant, "in": "prod", "drain_s": 86400, "endpoints": endpoints}
             documents += [{**common, "vip": PUBLIC[tenant], "snat": {"dips": [SUBNETS[0]]}}, {**common, "name": "inner", "private": PRIVATE}]
         said = json.loads(self.lab.anantactl("-o", "json", "apply", "-f", "-", "--wait", stdin=json.dumps(documents), node="mgr3").stdout)
         return said["wait"]["acknowledged"] == len(self.nodes("mux") + self.nodes("host"))
@@ -116,8 +152,13 @@ class Cloud(Upgrade, unittest.TestCase):
         strangers = sum(n for by_vm in (outcome["by_vm"], udp["by_vm"]) for vm, n in by_vm.items() if vm not in path.servers)
         problems("crossings", strangers + udp["wrong"] + (outcome["wrong_bytes"] > 0), details)
 
-    def check(self):
+    def check(self, loses_routes=False):
         eventually(lambda: self.can_do_without("mgr3") and self.change(), "all programs are back")
+        self.wait_until_redundant()
+        self.try_all_paths()
+        self.newcomers.check(loses_routes=loses_routes)
+
+    def try_all_paths(self):
         tries = [self.lab.spawn(path.client, "python3", f"{TOOLS}/long_lived.py", "run", f"{path.target}:{PORT}", "--connections", NEW, "--udp-flows", 2,
                                 "--seconds", 0, "--reset", *PATIENCE) for path in self.paths]
         for path, child in zip(self.paths, tries):
@@ -130,15 +171,11 @@ class Cloud(Upgrade, unittest.TestCase):
 
     def keep_evidence(self):
         """Copies the logs and the managers' view, because the lab's directory goes with the lab."""
-        kept = pathlib.Path(REPOSITORY, "build", "soak")
-        shutil.rmtree(kept, ignore_errors=True)
-        kept.mkdir()
         for log in pathlib.Path(self.lab.directory).glob("*/*.log"):
-            shutil.copy(log, kept / f"{log.parent.name}-{log.name}")
+            shutil.copy(log, self.record.logs / f"{log.parent.name}-{log.name}")
         for line in ("status", "events", "dip list --all", "host list", "mux list"):
             done = self.lab.exec("mgr3", f"{self.today}/anantactl", *line.split(), check=False)
-            (kept / f"{line.split()[0]}.txt").write_text(done.stdout + done.stderr, encoding="utf-8")
-        self.record.note(f"the logs are in {kept}")
+            self.record.keep_log(f"{line.split()[0]}.txt", done.stdout + done.stderr)
 
     def end_loads(self):
         for path in self.paths:
@@ -177,7 +214,10 @@ class Cloud(Upgrade, unittest.TestCase):
         self.restart(eventually(lambda: {self.lab.leader()} & {"mgr1", "mgr2"}, "another manager leads").pop())
 
     def restart_a_mux(self):
-        self.restart(self.chance.choice(("mux1", "mux2")))
+        """mux2 is the only mux of its leaves."""
+        mux = self.chance.choice(("mux1", "mux2"))
+        self.restart(mux)
+        self.newcomers.check(loses_routes=mux == "mux2")
 
     def restart_an_agent(self):
         self.restart(self.chance.choice(("host1", "host2")))
@@ -194,7 +234,29 @@ class Cloud(Upgrade, unittest.TestCase):
         there = self.chance.choice([number for number in (1, 2, 3) if number != here and n_vms[number] < MAX_VMS])
         self.record.note(f"  {vm} moves from host{here} to host{there}")
         self.lab.lab("migrate", vm, f"host{there}")
-        self.lab.wait_routed(vm)
+        self.wait_routed(vm)
+
+    def fail_one(self, is_chosen):
+        """BGP's hold timer cannot expire within the limit, so a shorter outage proves that BFD, the carrier or a withdrawal has ended it."""
+        fault = self.chance.choice([fault for fault in all_faults(self.machine.topo) if is_chosen(fault)])
+        limit_s = self.machine.timers.hold_s - self.machine.timers.keepalive_s
+        self.record.note(f"  {fault.name}")
+        fault.begin(self.machine)
+        self.newcomers.check(limit_s, loses_routes=True)
+        self.try_all_paths()
+        self.record.note("  it is repaired")
+        fault.end(self.machine)
+        self.wait_until_redundant()
+        self.newcomers.check(limit_s)
+
+    def fail_a_leaf(self):
+        self.fail_one(lambda fault: fault.node.kind == "leaf" and fault.kind in ("router", "way to the spines"))
+
+    def fail_a_spine(self):
+        self.fail_one(lambda fault: fault.node.kind == "spine" and fault.kind == "router")
+
+    def fail_a_link(self):
+        self.fail_one(lambda fault: fault.kind in ("fabric link", "rack link"))
 
     def create_and_delete_a_network(self):
         self.anantactl("network", "create", "brief", "--tenant", "blog", "--subnet", SUBNETS[0], "--wait")
@@ -203,17 +265,20 @@ class Cloud(Upgrade, unittest.TestCase):
 
 def soak(chance, seconds):
     Lab.profile = PROFILES["steady"]
-    record = Record()
+    record = Record("cloud")
     c = Cloud(chance, record)
     try:
         c.start_with_the_release()
-        c.upgrade_and_finalize()
-        steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network]
-        record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
-        c.end_loads()
-        if record.problems:
+        try:
+            c.upgrade_and_finalize()
+            steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network,
+                     c.fail_a_leaf, c.fail_a_spine, c.fail_a_link]
+            record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
+            c.end_loads()
+        finally:
             c.keep_evidence()
         c.end_programs()
     finally:
         Labs.close()
+        c.doCleanups()
     return record.report()

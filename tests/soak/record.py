@@ -3,10 +3,11 @@
 import collections
 import pathlib
 import re
+import shutil
 import subprocess
 import time
 
-from harness import describe
+from harness import REPOSITORY, describe, frr, lifecycle
 
 MOST_NEW_DESCRIPTORS = 20  # connections come and go, but a leak in any step would add hundreds
 
@@ -20,8 +21,19 @@ def usage_of(process):
     return Usage(began_at, kb * 1024 / 1e6, len(list(pathlib.Path(process, "fd").iterdir())))
 
 
+def time_of_day(monotonic_s):
+    """As in the programs' logs."""
+    seconds = time.time() - time.monotonic() + monotonic_s
+    return f"{time.strftime('%T', time.gmtime(seconds))}.{int(seconds % 1 * 10)}"
+
+
 class Record:
-    def __init__(self):
+    def __init__(self, name):
+        self.logs = pathlib.Path(REPOSITORY, "build", "soak", name)
+        shutil.rmtree(self.logs, ignore_errors=True)
+        self.logs.mkdir(parents=True)
+        self.outages = collections.Counter()
+        self.step = "the start"
         self.began = time.monotonic()
         self.steps = collections.Counter()
         self.counts = collections.Counter()
@@ -30,9 +42,8 @@ class Record:
         self.when = "at the start"
 
     def note(self, text):
-        """The time of day is that of the programs' logs."""
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
-        print(f"[{minutes}:{seconds:02}, {time.strftime('%T', time.gmtime())}] {text}", flush=True)
+        print(f"[{minutes}:{seconds:02}, {time_of_day(time.monotonic())}] {text}", flush=True)
 
     def count(self, what, n):
         self.counts[what] += n
@@ -47,6 +58,14 @@ class Record:
         self.problems.append(f"{self.when}: {text}")
         self.note(f"PROBLEM {self.problems[-1]}")
 
+    def add_outage(self, seconds, details):
+        self.outages[self.step] = max(self.outages[self.step], seconds)
+        self.note(f"  an outage of {seconds} s: {details}")
+
+    def keep_log(self, name, text):
+        with open(self.logs / name, "a", encoding="utf-8") as file:
+            file.write(text)
+
     def take_steps(self, chance, seconds, steps, check, spared):
         """Each round has all steps in a new order. No step stops the processes of spared(), whose memory is measured after each round.
 
@@ -57,14 +76,14 @@ class Record:
             self.measure(spared())
             while len(self.usages) == 1 or time.monotonic() < end:
                 for step in chance.sample(steps, len(steps)):
-                    name = step.__name__.replace("_", " ")
-                    self.when = f"step {self.steps.total() + 1}, {name}"
+                    self.step = step.__name__.replace("_", " ")
+                    self.when = f"step {self.steps.total() + 1}, {self.step}"
                     self.note(self.when)
                     step()
                     check()
-                    self.steps[name] += 1
+                    self.steps[self.step] += 1
                 self.measure(spared())
-        except (AssertionError, subprocess.SubprocessError, OSError) as error:
+        except (AssertionError, subprocess.SubprocessError, OSError, lifecycle.LabError, frr.FrrError) as error:
             self.add_problem(describe(error))
         self.when = "at the end"
 
@@ -88,7 +107,10 @@ class Record:
         self.note(f"{self.steps.total()} steps: {', '.join(f'{n} times {name}' for name, n in sorted(self.steps.items()))}")
         for what, n in self.counts.items():
             print(f"{n:9} {what}")
-        if len(self.usages) > 1:
+        for step, seconds in self.outages.most_common():
+            print(f"{seconds:9.2f} s was the longest outage for new connections in: {step}")
+        if len(self.usages) > 1 and self.usages[0]:
             self.report_usage()
+        print(f"the logs are in {self.logs}")
         print(f"{len(self.problems)} problems", *self.problems, sep="\n  ")
         return 1 if self.problems else 0
