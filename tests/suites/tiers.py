@@ -26,7 +26,7 @@ LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
-        "oversized", "pair-long", "soak-servers", "soak-cloud", "defects"]
+        "oversized", "pair-long", "soak-servers", "soak-pair", "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -73,6 +73,7 @@ COMMANDS = {
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "downloads": ("tests/test_downloads.py", ALONE, []),
     "soak-servers": ("tests/soak/run servers", ALONE, []),
+    "soak-pair": ("tests/soak/run pair", ALONE, []),
     "soak-cloud": ("tests/soak/run cloud", ALONE, []),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
     "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
@@ -142,7 +143,7 @@ UNITS = {
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
 HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud",
-              "pair-long"}
+              "soak-pair", "pair-long"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
