@@ -54,6 +54,7 @@ ROWS = {
     "opentofu": Row("minutes", "the example for OpenTofu"),
     "released": Row("1 min", "the stored data, commands and outputs of each release still work", cpu_s=75),
     "behaviour": Row("1 min", "random steps give the same results as in the last release", "behaviour-long", {"0.3.0": "behaviour-0.3.0"}),
+    "guides": Row("15 min", "the guides of the last release still work", variants={"upgrade": "guides-upgraded", "finalize": "guides-finalized"}),
     "reasons": Row("10 s", "the refusals of each release's manager are understood"),
     "bench": Row("2 min", "the instructions that a packet costs", cpu_s=25),
     "growth": Row("20 s", "a change costs no more in a larger cloud", variants={"ip6": "growth-ip6", "networks": "growth-networks"}, cpu_s=20),

@@ -26,7 +26,7 @@ LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth
         "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
-        "oversized", "pair-long", "soak-servers", "soak-pair", "soak-cloud", "defects"]
+        "guides", "guides-upgraded", "guides-finalized", "oversized", "pair-long", "soak-servers", "soak-pair", "soak-cloud", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -80,6 +80,9 @@ COMMANDS = {
     "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
     "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
+    "guides": ("tests/released/guides new", ALONE, PROGRAMS),
+    "guides-upgraded": ("tests/released/guides upgraded", ALONE, PROGRAMS),
+    "guides-finalized": ("tests/released/guides finalized", ALONE, PROGRAMS),
     "chaos": ("tests/chaos/run --seconds 45 --name chaosci", LAB, [*PROGRAMS, "ananta-faults", "ananta-fill"]),
     "broken-disks": ("tests/chaos/run --seconds 10 --faults broken_disk --name chaosio", LAB, [*PROGRAMS, "ananta-faults"]),
     "histories": ("tests/histories/run model --count 8", LAB, ["histories"]),
@@ -143,7 +146,7 @@ UNITS = {
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
 HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud",
-              "soak-pair", "pair-long"}
+              "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
