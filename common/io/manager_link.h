@@ -67,8 +67,8 @@ NODISCARD int manager_link_create(uv_loop_t *loop, const struct manager_link_con
 // learns by itself, from its updates.
 void manager_link_learn(struct manager_link *link, const struct store *store);
 
-// From hold to release the subscriber is busy, and takes no update: a new connection waits with its subscription. An update whose
-// on_update leaves the link held is acknowledged at the release, or has failed with `code`.
+// From hold to release the subscriber is busy. An update waits for the release, and so does a new connection's
+// subscription. An update whose on_update leaves the link held is acknowledged at the release, or has failed with `code`.
 void manager_link_hold(struct manager_link *link);
 void manager_link_release(struct manager_link *link, int code);
 

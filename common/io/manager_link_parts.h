@@ -73,6 +73,8 @@ struct manager_link {
 	uint64_t acked_version; // on the present connection; bookmarks have led from there to have_version
 	bool has_update; // parts of an update are being collected
 	struct update update;
+	struct update waiting_part; // has arrived while the link was held
+	bool has_waiting_part;
 	bool is_held;
 	bool is_applying; // the subscriber has an update, which leads to the next two
 	uint64_t next_version;

@@ -6,14 +6,28 @@
 #include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 
+static void clear_update(struct update *u)
+{
+	change_list_fini(&u->changes);
+	lease_list_fini(&u->leases);
+	memset(u, 0, sizeof *u);
+}
+
+static void move_update(struct update *to, struct update *from)
+{
+	*to = *from;
+	memset(&from->changes, 0, sizeof from->changes);
+	memset(&from->leases, 0, sizeof from->leases);
+}
+
 void link_drop_update(struct manager_link *l)
 {
 	if (l->has_update && l->config.handler.on_parts_end != NULL)
 		l->config.handler.on_parts_end(l->config.user);
-	change_list_fini(&l->update.changes);
-	lease_list_fini(&l->update.leases);
-	memset(&l->update, 0, sizeof l->update);
+	clear_update(&l->update);
 	l->has_update = false;
+	clear_update(&l->waiting_part);
+	l->has_waiting_part = false;
 }
 
 static void resubscribe_from_scratch(struct manager_link *l)
@@ -170,21 +184,34 @@ static int pass_part(struct manager_link *l, struct update *part)
 static void on_resume(uv_timer_t *timer)
 {
 	struct manager_link *l = timer->data;
-	if (l->conn != NULL)
-		conn_resume(l->conn);
+	if (l->conn == NULL || (l->has_waiting_part && l->is_held))
+		return;
+	conn_resume(l->conn);
+	if (!l->has_waiting_part)
+		return;
+	struct update part;
+	move_update(&part, &l->waiting_part);
+	l->has_waiting_part = false;
+	link_on_update_part(l, &part);
+	clear_update(&part);
 }
 
 void link_on_update_part(struct manager_link *l, struct update *part)
 {
-	if (l->is_held) { // the next subscription gets it again
+	if (l->has_waiting_part) { // one read has brought two parts; the next subscription gets them again
 		conn_close(l->conn);
+		return;
+	}
+	if (l->is_held) {
+		move_update(&l->waiting_part, part);
+		l->has_waiting_part = true;
+		if (part->more)
+			conn_pause(l->conn);
 		return;
 	}
 	int code = imply_compatibility(l, part) ? pass_part(l, part) : ERR_VERSION;
 	if (!l->has_update) {
-		l->update = *part;
-		memset(&part->changes, 0, sizeof part->changes);
-		memset(&part->leases, 0, sizeof part->leases);
+		move_update(&l->update, part);
 		l->has_update = true;
 	} else if (part->from_version != l->update.from_version || part->to_version != l->update.to_version ||
 	           part->lease_version != l->update.lease_version || collect_part(&l->update, part) != 0) {
@@ -229,6 +256,8 @@ void manager_link_release(struct manager_link *link, int code)
 		end_update(link, code);
 	if (link->state == LINK_OPEN && !link->is_subscribed)
 		link_subscribe(link);
+	if (link->has_waiting_part) // in a turn of its own, since the subscriber is still ending its work
+		uv_timer_start(&link->retry, on_resume, 0, 0);
 }
 
 void manager_link_learn(struct manager_link *link, const struct store *store)

@@ -244,6 +244,34 @@ START_TEST(a_subscriber_follows_the_redirect_and_takes_a_snapshot_in_parts)
 }
 END_TEST
 
+START_TEST(an_update_waits_for_a_busy_subscriber_on_the_same_connection)
+{
+	set_up();
+	start_manager(&managers[0]);
+	managers[0].on_message = lead;
+	create_link(true);
+	RUN_UNTIL(managers[0].acked == 5);
+	for (uint64_t version = 6; version <= 7; version++) {
+		const bool has_two_parts = version == 7;
+		const uint64_t n_bytes = manager_link_received_bytes(test_link);
+		manager_link_hold(test_link);
+		send_part(managers[0].conn, version - 1, version, has_two_parts, "mux3");
+		RUN_UNTIL(manager_link_received_bytes(test_link) > n_bytes);
+		if (has_two_parts)
+			send_part(managers[0].conn, version - 1, version, false, "mux4");
+		manager_link_release(test_link, 0);
+		manager_link_hold(test_link); // it is busy again before the update's turn
+		uv_run(&loop, UV_RUN_NOWAIT);
+		ck_assert_uint_eq(last_version, version - 1);
+		manager_link_release(test_link, 0);
+		RUN_UNTIL(managers[0].acked == version || managers[0].n_accepted > 1);
+		ck_assert_uint_eq(managers[0].n_accepted, 1);
+	}
+	ck_assert_uint_eq(store.muxes.n, 4);
+	tear_down();
+}
+END_TEST
+
 START_TEST(an_update_that_could_not_be_applied_is_not_acknowledged_and_comes_again_as_a_whole)
 {
 	set_up();
@@ -830,6 +858,7 @@ END_TEST
 
 SUITE_MAIN("link", a_subscriber_follows_the_redirect_and_takes_a_snapshot_in_parts,
            managers_of_one_family_redirect_to_those_of_the_other,
+           an_update_waits_for_a_busy_subscriber_on_the_same_connection,
            an_update_that_could_not_be_applied_is_not_acknowledged_and_comes_again_as_a_whole,
            a_subscriber_comes_back_with_what_it_has, what_a_replaced_leader_says_is_refused_and_it_is_told_so,
            an_older_version_of_the_same_term_and_a_message_without_a_term_are_refused_too,
