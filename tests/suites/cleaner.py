@@ -22,7 +22,21 @@ from suites.processes import INTERRUPT_S, REPOSITORY, RUNNING, SCRATCH, SIGNALS
 PREFIX = "ananta-run-"  # short, because tests make sockets below it
 OWNER = "clone"  # a link in the directory, to the repository
 ORPHAN_S = 3  # for processes whose command has ended already
+EXEC_S = 10  # only ends the wait for a process whose environment cannot be read
 POLL_S = 0.05
+
+
+def environment_of(pid: str) -> list[bytes]:
+    """The file is empty in the middle of an exec. The process then has memory, but the kernel has not yet noted where its code ends."""
+    process = pathlib.Path("/proc", pid)
+    deadline = time.monotonic() + EXEC_S
+    while not (text := (process / "environ").read_bytes()) and time.monotonic() < deadline:
+        fields = (process / "stat").read_bytes().rpartition(b")")[2].split()
+        size, end_code, env_start, env_end = (int(fields[number - 3]) for number in (23, 27, 50, 51))  # as proc(5) counts them
+        if size == 0 or (end_code != 0 and env_start == env_end):
+            break
+        time.sleep(POLL_S)
+    return text.split(b"\0")
 
 
 def groups_of(scratch: pathlib.Path) -> set[int]:
@@ -31,7 +45,7 @@ def groups_of(scratch: pathlib.Path) -> set[int]:
     groups = set()
     for pid in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):  # it has ended, or belongs to another user
-            if variable in pathlib.Path("/proc", pid, "environ").read_bytes().split(b"\0"):
+            if variable in environment_of(pid):
                 groups.add(os.getpgid(int(pid)))
     return groups - {0, os.getpgrp()}
 

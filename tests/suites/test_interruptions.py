@@ -15,6 +15,7 @@ import tempfile
 import threading
 import unittest
 
+from suites import cleaner
 from suites.processes import REPOSITORY, SIGNALS
 
 TIMEOUT_S = 90
@@ -99,6 +100,12 @@ class Interruptions(unittest.TestCase):
 
     def test_a_signal_to_the_demo_ends_its_build(self) -> None:
         self.assert_signals_leave_nothing([shutil.copy(f"{REPOSITORY}/deploy/demo", self.root)], *SIGNALS, signal.SIGPIPE)
+
+    def test_the_cleaner_recognises_a_process_in_the_middle_of_an_exec(self) -> None:
+        child = self.enterContext(subprocess.Popen(["sh", "-c", 'exec sh -c "$AGAIN"'], env={"AGAIN": 'exec sh -c "$AGAIN"', "MARK": "1"}))
+        self.addCleanup(child.kill)
+        for _ in range(30):
+            self.assertIn(b"MARK=1", cleaner.environment_of(str(child.pid)))
 
     def test_a_closed_pipe_ends_the_run(self) -> None:
         child = self.start(self.runner())
