@@ -9,7 +9,7 @@ import time
 
 from harness import REPOSITORY, describe, frr, lifecycle
 
-MOST_NEW_DESCRIPTORS = 20  # connections come and go, but a leak in any step would add hundreds
+MOST_NEW_DESCRIPTORS = 10  # in each half of a soak. A leak grows in both, whereas a manager that becomes the leader gains its connections once
 
 Usage = collections.namedtuple("Usage", "began_at mb n_descriptors")
 
@@ -99,7 +99,7 @@ class Record:
             print(f"{name:28}", *(f"{usage.mb:9.1f} {usage.n_descriptors:4}" for usage in (start, warm, half, end)))
             if end.began_at != start.began_at:
                 self.problems.append(f"{name} has restarted, although no step stops it")
-            elif end.n_descriptors > warm.n_descriptors + MOST_NEW_DESCRIPTORS:
+            elif min(half.n_descriptors - warm.n_descriptors, end.n_descriptors - half.n_descriptors) > MOST_NEW_DESCRIPTORS:
                 self.problems.append(f"{name} leaks descriptors")
 
     def report(self):
