@@ -389,6 +389,10 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	const int code = exchange_messages(c, m, answer, timeout_ms, err);
 	if (code != 0 || c->copy.manager == 0 || !c->awaits_leader || uv_now(&c->loop) >= deadline_ms)
 		return code;
+	if (answer == MESSAGE_UPDATE && c->keeps_objects) { // the copy's objects would stay, and pass for the leader's
+		c->awaits_leader = false;
+		return 0;
+	}
 	message_fini(&c->answer);
 	client_accept_copy(c, false);
 	if (exchange_messages(c, m, answer, (uint32_t)(deadline_ms - uv_now(&c->loop)), &(struct error){ 0 }) == 0)

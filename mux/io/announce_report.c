@@ -95,8 +95,8 @@ static struct announce_gaps observe_gaps(struct report *r, const struct vip_conf
 		gaps.segment = (uint8_t)observe_links(f, &vip->vip, slot, gaps.segment);
 	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot))
 		gaps.route = GAP_UNDELIVERED;
-	if (gaps.route ==
-	    GAP_ON_LINK) // clients behind the routers reach it, and scripts wait for that before they send any
+	// Clients behind the routers reach such a VIP, and scripts wait for it before they send any packet.
+	if (gaps.route == GAP_ON_LINK)
 		gaps.route = GAP_ON_LINK_ACCEPTED;
 	if (gaps.route == GAP_NO_BGP && gaps.segment == GAP_UNUSED && is_brought(r, &vip->vip, slot))
 		gaps.route = GAP_NONE;

@@ -34,6 +34,13 @@ static void add_restart_time(json_t *bgp)
 		json_object_set_new(bgp, "restart_s", json_integer(HOST_RESTART_S));
 }
 
+// An operator who has turned "probe_hosts" off has also turned the pings off.
+static void add_vip_probes(json_t *config)
+{
+	if (json_given(config, "probe_vips") == NULL && !json_is_false(json_object_get(config, "probe_hosts")))
+		json_object_set_new(config, "probe_vips", json_true());
+}
+
 // Returns whether that has changed the configuration.
 static bool add_options(json_t *config, enum join_role role, const struct fabric *wanted)
 {
@@ -44,8 +51,8 @@ static bool add_options(json_t *config, enum join_role role, const struct fabric
 	add_router_id(config);
 	if (role == JOIN_AGENT && wanted->as != 0)
 		add_restart_time(json_object_get(config, "bgp"));
-	if (role == JOIN_MUX && wanted->as != 0 && json_given(config, "probe_vips") == NULL)
-		json_object_set_new(config, "probe_vips", json_true());
+	if (role == JOIN_MUX && wanted->as != 0)
+		add_vip_probes(config);
 	return differs;
 }
 
