@@ -24,6 +24,7 @@ struct pending {
 	uint8_t bytes[];
 };
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): a program has few links, so the fields go by their subject
 struct manager_link {
 	uv_loop_t *loop;
 	struct manager_link_config config;
