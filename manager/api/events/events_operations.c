@@ -1,7 +1,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/base/prose.h"
 #include "common/io/clock.h"
 #include "common/io/utc.h"
 #include "common/model/networks/network.h"
@@ -63,14 +62,10 @@ static void keep_wanted(struct event_list *events, const struct event_filter *f)
 	events->n = n;
 }
 
-// The state holds a cut cause without a mark, because replicas of all releases must store the same bytes.
 static json_t *make_event(const struct cluster_event *e)
 {
-	char cause[EVENT_CAUSE_BYTES] = "";
-	const bool is_full = strlen(e->cause) == EVENT_CAUSE_BYTES - 1;
-	prose_append(cause, sizeof cause, "%s%s", e->cause, is_full ? "..." : "");
 	return json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time", json_from_time(e->time_ms), "what",
-	                 e->what, "object", e->object, "cause", cause);
+	                 e->what, "object", e->object, "cause", e->cause);
 }
 
 static json_t *make_page(const struct event_list *events, const json_t *args, uint64_t last_seq)

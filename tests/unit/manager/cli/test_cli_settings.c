@@ -156,21 +156,7 @@ START_TEST(a_site_on_a_segment_keeps_snat_to_open_unless_the_document_names_it)
 }
 END_TEST
 
-#define ATTACH_LONG(n) "ctl host attach host1 --name $(printf %063d 1) --interface if" n " --dip 10.1.1.11"
-
-START_TEST(an_event_marks_a_cause_that_is_cut)
-{
-	begin();
-	cluster_must(&cluster, "host host1 10.0.0.101");
-	CHECK_RUN(ATTACH_LONG("1") " && ctl events", 0, "interface if1");
-	ck_assert_ptr_null(strstr(ctl_output, "..."));
-	CHECK_RUN(ATTACH_LONG("2") " && ctl events", 0, "...\n");
-	cluster_end(&cluster);
-}
-END_TEST
-
 SUITE_MAIN("cli settings", a_site_on_a_segment_keeps_snat_to_open_unless_the_document_names_it,
-           an_event_marks_a_cause_that_is_cut, one_setting_changes_and_the_others_stay,
-           settings_open_no_wall_in_silence_and_are_rolled_back, vips_and_groups_open_no_wall_in_silence,
-           a_terminal_gets_the_managers_counters_only_on_request, dips_and_placers_lose_no_restriction_in_silence,
-           status_notes_an_open_wall_without_failing)
+           one_setting_changes_and_the_others_stay, settings_open_no_wall_in_silence_and_are_rolled_back,
+           vips_and_groups_open_no_wall_in_silence, a_terminal_gets_the_managers_counters_only_on_request,
+           dips_and_placers_lose_no_restriction_in_silence, status_notes_an_open_wall_without_failing)
