@@ -33,7 +33,6 @@ vrrp_instance address{number} {{
   }}
 }}
 """
-COLUMNS = ("fault", "Ananta", "keepalived", "later failures, Ananta : keepalived", "open connections that broke", "`all is well`")
 
 
 class NewConnections(contextlib.ExitStack):
@@ -97,12 +96,6 @@ def reports_loss(done, lost):
 @on_shared_uplink
 class Failover(unittest.TestCase):
     maxDiff = None
-    rows = []
-
-    @classmethod
-    def tearDownClass(cls):
-        for row in (COLUMNS, ["---"] * len(COLUMNS), *cls.rows):
-            report(f"| {' | '.join(row)} |")
 
     def setUp(self):
         self.segment = self.enterContext(Segment())
@@ -276,9 +269,8 @@ class Failover(unittest.TestCase):
         n_broken = sum(sum(said.values()) for held in groups for said in held.broken.values())
         n_held = n_broken + sum(held.by_server.total() for held in groups)
         n_well = sum("all is well" in done.stdout for _, done in statuses)
-        self.rows.append((name, f"{ananta_s:.2f} s", f"{keepalived_s:.2f} s", f"{n_later} : {n_later_too}",
-                          f"{n_broken} of {n_held:,}", f"{n_well} of {len(statuses)}"))
-        report(" | ".join(self.rows[-1]))
+        report(f"{name}: Ananta {ananta_s:.2f} s and {n_later} later failures; keepalived {keepalived_s:.2f} s and {n_later_too}; "
+               f"{n_broken} of {n_held:,} open connections broke; {n_well} of {len(statuses)} runs of status said that all is well")
         self.report_phases(new, ananta + keepalived)
         self.assertEqual(self.broken, {})
         silent = [done for server, done in statuses if not reports_loss(done, others if server is victim else [victim])]

@@ -24,15 +24,12 @@ INSTALL = {
 REMOVE = {"deb": "apt purge --yes ananta-portable", "rpm": "rpm --erase ananta-portable", "tarball": "/usr/lib/ananta/tarball/uninstall"}
 
 
-def setUpModule():
-    subprocess.run([f"{REPOSITORY}/deploy/install-deps", "--rpm"], check=True)
-
-
 def in_packages(server, script, **more):
     return server.run("sh", "-ec", f"cd /srv/packages; {script}", timeout_s=600, **more)
 
 
 def copy_portable(server):
+    subprocess.run([f"{REPOSITORY}/deploy/install-deps", "--rpm"], check=True)
     shutil.copytree(f"{ROOT}/var/packages/portable" if ROOT else portable_packages(BUILD), server.path("/srv/packages"))
 
 

@@ -443,6 +443,12 @@ class Readme(unittest.TestCase):
 
 
 class Tiers(unittest.TestCase):
+    def test_no_lab_test_relies_on_a_fixture_that_the_worker_does_not_run(self):
+        folders = {"lab", "kubernetes", *(folder for folder, *_ in tiers.GATEWAY_LABS.values())}
+        paths = [path for folder in folders for path in pathlib.Path(HERE).with_name(folder).glob("*.py")]
+        fixture = re.compile(r"def (setUp|tearDown)(Module|Class)\b")
+        self.assertEqual([path.name for path in paths if fixture.search(path.read_text(encoding="utf-8"))], [])
+
     def test_each_suite_runs_something_and_belongs_to_a_tier(self):
         self.assertEqual(set(tiers.SUITES), {*tiers.COMMANDS, *tiers.LABS, *tiers.KUBERNETES, *tiers.GATEWAY_LABS, *tiers.UNITS, *tiers.FUZZERS,
                                              *tiers.SIMULATIONS, "doors", "defects", "compile", "workflow"})
