@@ -51,6 +51,7 @@ STEADY_DEADLINE_S = 90  # an election takes up to 20 s there, and may need a sec
 SUBNETS = ("10.0.0.0/24", f"{topology.FABRIC6}::/64")  # of private networks: the fabric's own
 NETWORK_ONLY = ("anantactl", "birdc", "ip", "nft")  # they do without the /sys of `ip netns exec`, which costs as much as they do
 WARNINGS = 12  # among the last words of a lab
+UP_TIMEOUT_S = 900  # longer than any --timeout, after which `lab up` itself names the cause and removes the lab
 
 # Not exceeded by chance in one of a million runs: chi-square by degrees of freedom.
 CHI_SQUARE_LIMIT = {1: 23.9, 2: 27.6, 3: 30.7, 4: 33.4, 5: 35.9}
@@ -129,7 +130,7 @@ class Lab:
         """With AF_XDP, unless `more` names a driver: it is the programs' default, and "auto" never chooses it in a lab."""
         more = ("--driver", "af_xdp", *([] if self.has_gateway else ["--no-gateway"]), *more)
         sizes = [f"--{name}" if n is True else f"--{name}={n}" for name, n in self.sizes.items()]
-        done = self.lab("up", "--quiet", *self.profile.options(), *more, *sizes, check=False)
+        done = self.lab("up", "--quiet", *self.profile.options(), *more, *sizes, check=False, timeout_s=UP_TIMEOUT_S)
         if done.returncode != 0:
             raise AssertionError(f"lab up: {done.stderr.strip()}")
         if self.profile.disk_ms:
