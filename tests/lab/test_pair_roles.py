@@ -7,12 +7,13 @@ import unittest
 from bare_machines import POOL, POOL6, Segment
 from classes import long_tier
 from harness import eventually
-from test_bare_site import bracketed
+from test_bare_site import Held, bracketed
 
 ROLE = "/var/lib/nginx/body/primary"
 VIP = "192.0.2.241"
 SERVICE = {VIP: {"name": "db"}, "2001:db8::f1": {"name": "db"}, "192.0.2.242": {"sync_group": "db"}}
 ABSENCE_S = 17  # longer than a mux covers for a restart
+SLOW_RESTART_S = 8  # longer than an agent drops the packets of a connection that it does not know
 
 
 class PairRoles(unittest.TestCase):
@@ -83,6 +84,20 @@ class PairRoles(unittest.TestCase):
                 self.wait_for(standby)
                 time.sleep(ABSENCE_S / 3)
             self.wait_for_pair(standby)
+
+    @long_tier
+    def test_a_former_holder_keeps_its_connections_while_its_agent_restarts_slowly(self):
+        for former, active in (self.servers, self.servers[::-1]):
+            self.move_to(former)
+            with Held([self.segment.remote], SERVICE, 30) as held:
+                held.read("at their start")
+                self.move_to(active)
+                time.sleep(ABSENCE_S)
+                former.systemctl("stop", "ananta-manager", "ananta-agent")
+                time.sleep(SLOW_RESTART_S)
+                former.systemctl("start", "ananta-manager", "ananta-agent")
+                held.assert_whole(f"{former.name} is back")
+                self.assertEqual(set(held.by_server), {former.name})
 
     @long_tier
     def test_the_operator_sees_and_chooses_the_active_server(self):

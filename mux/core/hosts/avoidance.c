@@ -110,7 +110,9 @@ static void note_loss(struct avoidance *a, const char *name, uint32_t family, ui
 
 static void note_losses(struct avoidance *a, struct path_probes *paths, uint64_t gone_us, struct mono_time now)
 {
-	const uint64_t waits_us[] = { gone_us / 3, gone_us + (a->avoided.has_leader ? AVOIDANCE_RESTART_US : 0) };
+	const uint64_t waits_us[] = { [REACH_FOR_TCP] = gone_us / 3,
+		                          [REACH_FOR_OTHERS] = gone_us + (a->avoided.has_leader ? AVOIDANCE_RESTART_US : 0),
+		                          [REACH_FOR_RESETS] = AVOIDANCE_GIVE_UP_US };
 	paths->has_lost = false;
 	for (uint32_t i = 0; i < paths->hosts.n; i++) {
 		const struct probed_host *h = keyed_array_at(&paths->hosts, i);

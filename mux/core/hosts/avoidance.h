@@ -6,7 +6,7 @@
 //
 //   a while    for TCP a third of health.host_gone_ms, and PATH_PROBES_MISSED probes. For other protocols all of it,
 //              and with a leader AVOIDANCE_RESTART_US more, since the leader knows whether the agent is restarting.
-//              If the setting is 0, the mux avoids no host.
+//              For resets AVOIDANCE_GIVE_UP_US. If the setting is 0, the mux avoids no host.
 //
 // Among a few servers, a new mux also keeps TCP away from those that have not answered its first probe within a step.
 // Nothing is saved. A new process finds everything out again within a second.
@@ -20,6 +20,7 @@
 #define AVOIDANCE_RETURN_US 2000000u // by then the host has reported its failing probes and its stand-in flows
 #define AVOIDANCE_ALONE_US 2000000u // by then the agents have missed the leader, too, or have told the new one
 #define AVOIDANCE_RESTART_US 3000000u
+#define AVOIDANCE_GIVE_UP_US 15000000u // a server that is back within this time keeps its connections
 #define AVOIDANCE_FAILS_US 3500000u // how long a report holds. Agents repeat this one twice a second,
 #define AVOIDANCE_STANDS_IN_US 30000000u // and this one in each pass over their flows
 #define AVOIDANCE_HOSTS_MAX 1024

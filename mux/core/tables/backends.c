@@ -132,6 +132,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	if (avoided != NULL && v->may_avoid) {
 		b.lasting_reach = avoided->reach[REACH_FOR_OTHERS];
 		b.reach = from->config->protocol == IP_PROTO_TCP ? avoided->reach[REACH_FOR_TCP] : b.lasting_reach;
+		b.is_given_up = b.reach == REACH_LOST && avoided->reach[REACH_FOR_RESETS] == REACH_LOST;
 	}
 	if (v->may_avoid && b.is_listed && !b.fails && b.reach == REACH_WHOLE && is_at_active_server(from, &b))
 		b.is_wrongly_lost = backend_is_written_off(v, dip);

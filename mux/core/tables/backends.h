@@ -11,7 +11,8 @@
 enum reach { REACH_WHOLE, REACH_RETURNING, REACH_LOST };
 
 // A datagram that goes to a stand-in moves its flow for good, so other protocols wait longer than TCP.
-enum { REACH_FOR_TCP, REACH_FOR_OTHERS, REACH_KINDS };
+// The wait is longest before a mux lets another server reset a host's connections.
+enum { REACH_FOR_TCP, REACH_FOR_OTHERS, REACH_FOR_RESETS, REACH_KINDS };
 
 struct avoided_dip {
 	struct ip_addr dip;
@@ -86,6 +87,7 @@ struct backend {
 	enum backend_rank rank;
 	uint16_t weight;
 	bool is_present;
+	bool is_given_up; // its host has been lost for so long that its clients should get a RST
 	bool is_wrongly_lost; // by a leader that was itself cut off: it runs on this server, which is active
 	bool is_listed; // by the configuration, and attached to a host with an agent
 	bool fails;

@@ -79,8 +79,8 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
 		const struct backend b = backend_of(&v, dip);
-		const uint64_t facts = (uint64_t)b.weight << 24 | (uint64_t)b.is_listed << 16 | b.lasting_reach << 12 |
-		                       b.reach << 8 | backend_order(&b);
+		const uint64_t facts = (uint64_t)b.weight << 24 | (uint64_t)b.is_given_up << 17 | (uint64_t)b.is_listed << 16 |
+		                       b.lasting_reach << 12 | b.reach << 8 | backend_order(&b);
 		is_unsettled |= unsettles(&v, dip, &b);
 		f = hash_bytes(dip, sizeof *dip, hash_mix64(f + facts));
 	}
@@ -248,14 +248,18 @@ static uint16_t choose_mark(const struct draft *d)
 {
 	uint16_t mark = ENCAP_UNSETTLED;
 	uint32_t n_reached = 0;
+	uint32_t n_expected = 0; // they are reached, or may still return
 	for (uint32_t i = 0; i < d->n_dips; i++) {
 		if (may_serve_apart(&d->view, &d->dips[i], &d->backends[i]))
 			mark |= ENCAP_ASKS_SILENT;
 		n_reached += d->backends[i].reach != REACH_LOST;
+		n_expected += !d->backends[i].is_given_up;
 	}
 	const struct vip_config *vip = d->view.from->vip;
 	const bool closes = vip->stays_at_holder && vip->closes_on_failover && is_last_server(d);
-	return (closes || is_active_holder(d->view.from)) && n_reached <= 1 ? 0 : mark;
+	if (closes && n_reached <= 1)
+		return 0;
+	return is_active_holder(d->view.from) && n_expected <= 1 ? 0 : mark;
 }
 
 static int fill_table(const struct draft *d, struct stand_in_table *t)

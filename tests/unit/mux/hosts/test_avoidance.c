@@ -582,12 +582,31 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	pass_ms(5000);
 	ck_assert(service().shortfall == SHORTFALL_TOTAL && service().awaits_agent);
 	w.lost = "bc";
-	pass_ms(5000);
+	pass_ms(16000);
 	ck_assert_str_eq(receivers(), "a");
 	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
 	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
 	pass_ms(100);
 	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE);
+	end();
+}
+
+START_TEST(a_former_holder_keeps_its_connections_over_each_absence_of_less_than_15_s)
+{
+	begin();
+	stay_at_holder();
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
+	for (int absence = 0; absence < 2; absence++) {
+		w.lost = "bc";
+		for (int second = 0; second < 14; second++) {
+			pass_ms(1000);
+			ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
+		}
+		pass_ms(2000);
+		ck_assert_uint_eq(send_from(1, TCP_ACK).mark, 0);
+		w.lost = "";
+		pass_ms(5000);
+	}
 	end();
 }
 
@@ -898,5 +917,6 @@ SUITE_MAIN("avoidance", whatever_the_leader_left_behind_the_facts_decide_who_ser
            the_burst_path_chooses_and_marks_as_the_scalar_path_does,
            a_holder_uses_other_servers_only_while_its_own_cannot_serve, only_tcp_connections_stay_with_a_former_holder,
            a_holder_that_no_other_mux_has_reached_has_not_failed,
+           a_former_holder_keeps_its_connections_over_each_absence_of_less_than_15_s,
            agents_keep_searching_for_a_while_after_a_vip_is_spread_again, a_vm_that_moves_to_the_holder_gets_its_share,
            a_mux_that_reaches_no_eligible_backend_falls_short)
