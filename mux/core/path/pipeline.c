@@ -73,7 +73,8 @@ FOR_EACH_FAMILY void take_vip_packet(struct mux_worker *w, const struct mux_tabl
 			take_for_endpoint(w, t, f, p, endpoint);
 		return;
 	}
-	if (is_icmp && vip_ping_answer(t, f, p)) // also for a VIP that this mux has just deleted, or not heard of yet
+	// Another mux may ping a VIP that this one has just deleted, or not heard of yet.
+	if (is_icmp && vip_ping_has_our_length(p) && vip_ping_answer(t, f, p))
 		return;
 	const struct vip_entry *vip = vip_lookup(t, p->dst, 0, 0);
 	if (vip == NULL) {

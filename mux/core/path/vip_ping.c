@@ -1,7 +1,5 @@
 #include "mux/core/path/vip_ping.h"
 
-#include "common/packet/signed/path_probe.h"
-
 static struct cluster_key derive_ping_key(const struct cluster_key *key)
 {
 	return cluster_key_for_host(key, cluster_keys_host_id("/ping")); // no host can have this name

@@ -3,6 +3,7 @@
 // Threads: the worker.
 #pragma once
 
+#include "common/packet/signed/path_probe.h"
 #include "mux/core/hosts/path_notes.h"
 #include "mux/core/path/pipeline.h"
 
@@ -12,6 +13,12 @@ uint32_t vip_ping_write(const struct mux_worker *w, const struct mux_tables *t, 
 
 // Is it a ping that a mux of this cluster has signed, or its reply? `t` may be NULL.
 bool vip_ping_is_ours(const struct mux_tables *t, const uint8_t *frame, uint32_t len);
+
+// A quick test, which rules out most pings of clients.
+static inline bool vip_ping_has_our_length(const struct parsed *p)
+{
+	return p->l3_bytes == path_probe_packet_bytes(p->is_ip6);
+}
 
 // Turns such a ping into its reply. False: it is another packet.
 bool vip_ping_answer(const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);
