@@ -76,6 +76,7 @@ static void connect_as(struct sender *s, const char *who)
 	const struct conn_config config = {
 		.address = leader.cluster.managers[0].api, .credentials = test_credentials(who), .handler = &handler, .user = s
 	};
+	uv_update_time(&others); // the deadline counts from the loop's time, and the preparations are slow under callgrind
 	CHECK(conn_connect(&others, &config, &s->conn, NULL) == 0);
 	credentials_unref(config.credentials);
 	while (!s->is_open)
