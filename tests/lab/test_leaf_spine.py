@@ -20,6 +20,14 @@ import timers
 HOLD_TIMER_S = timers.PRODUCTION.hold_s - timers.PRODUCTION.keepalive_s
 
 
+def paths_of(lab: Lab, router, vip: str) -> object:
+    """They tell whether a wrong route is the fault of a mux or of the router."""
+    if router.software != "frr":
+        return lab.birdc(router.name, "show", "route", "for", vip, check=False)
+    shown = frr.show(lifecycle.Lab(lab.prefix).node_directory(router), "bgpd", f"bgp ipv{6 if ':' in vip else 4} unicast {vip}")
+    return [(path["aspath"]["string"], path.get("valid"), path["nexthops"]) for path in shown.get("paths", [])]
+
+
 def assert_redundant(test: unittest.TestCase, lab: Lab, vips: Collection[str]) -> bool:
     """All sessions are up and watched by BFD, and all routers and nodes use all their paths."""
     site = lifecycle.Lab(lab.prefix)
@@ -34,7 +42,9 @@ def assert_redundant(test: unittest.TestCase, lab: Lab, vips: Collection[str]) -
         n_muxes = sum(peer.name == router.name for mux in site.topo.of_kind("mux") for peer in mux.peers)
         wanted = {"router": 2, "spine": 4, "leaf": n_muxes}[router.kind]
         for vip in vips:
-            test.assertEqual(len(lab.next_hops(router.name, vip)), wanted, f"next hops of {router.name} for {vip}")
+            hops = lab.next_hops(router.name, vip)
+            if len(hops) != wanted:
+                test.fail(f"{router.name} sends {vip} to {hops}, and should have {wanted} next hops. BGP has {paths_of(lab, router, vip)}")
         for default in "0.0.0.0/0", "::/0":
             test.assertEqual(lab.next_hops(router.name, default), [peer.name for peer in router.peers], f"{default} of {router.name}")
     test.assertEqual(lab.ask("status", check=False)["findings"], [])
