@@ -11,6 +11,7 @@
 #include "common/io/program.h"
 
 #define FILE_VARIABLE "ANANTA_READY_FILE"
+#define DELAY_VARIABLE "ANANTA_READY_DELAYED"
 #define POLL_MS 10
 
 void readiness_set_pod(bool is_ready)
@@ -35,6 +36,16 @@ bool readiness_of_pod(void)
 	return path == NULL || file_is_accessible(path, F_OK);
 }
 
+void readiness_delay_pod(void)
+{
+	(void)setenv(DELAY_VARIABLE, "1", 1);
+}
+
+static void on_delay_over(uv_timer_t *timer)
+{
+	readiness_set_pod(true);
+}
+
 static void on_poll(uv_timer_t *timer)
 {
 	struct readiness *r = timer->data;
@@ -47,7 +58,10 @@ static void on_poll(uv_timer_t *timer)
 		log_info("ready", "waited_ms=%llu", waited_ms);
 	else
 		log_warn("ready", "waited_ms=%llu text=\"the program still waits for %s\"", waited_ms, awaited);
-	readiness_set_pod(true);
+	if (getenv(DELAY_VARIABLE) != NULL)
+		uv_timer_start(timer, on_delay_over, READINESS_DELAY_MS, 0);
+	else
+		readiness_set_pod(true);
 	program_tell_ready();
 }
 

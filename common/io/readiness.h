@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #define READINESS_TIMEOUT_MS 20000 // systemd, `init` and `join` wait longer
+#define READINESS_DELAY_MS 5000
 
 // Names what the program still waits for. NULL: nothing.
 typedef const char *readiness_check(void *user);
@@ -26,3 +27,7 @@ void readiness_stop(struct readiness *r);
 // function does nothing and the second returns true.
 void readiness_set_pod(bool is_ready);
 bool readiness_of_pod(void);
+
+// The programs that this process starts from now on create that file READINESS_DELAY_MS after their start is complete.
+// In a rollout, this lets a node get new connections again before the next one pauses.
+void readiness_delay_pod(void);

@@ -6,7 +6,7 @@ metadata:
   name: ananta-agent
   namespace: ananta-system
 spec:
-  minReadySeconds: 5 # lets a node get new connections again before the next one pauses
+  minReadySeconds: 5
   updateStrategy:
     rollingUpdate: { maxUnavailable: 1, maxSurge: 0 }
   selector:

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
+import yaml
 from harness import REPOSITORY, eventually
 from machine import BUILD
 
@@ -18,6 +19,7 @@ POOL = "pool=192.0.2.240/28"
 PROGRAM = """
 trap 'echo "$0 stops" >> events; exit' TERM
 case $0 in broken | removed) trap '' TERM ;; esac
+[ -z "$ANANTA_READY_DELAYED" ] || touch "$0.delayed"
 echo "$0 starts with $(tr -d ' \\n' < "$1")" >> events
 case $0 in broken) exit 7 ;; removed) exit 3 ;; esac
 while :; do sleep 0.05; done
@@ -46,6 +48,14 @@ class Values(unittest.TestCase):
         self.assertEqual(len(secrets), 3)
         self.assertNotRegex("".join(secrets), r"(?m)^(data|stringData):")
         self.assertNotIn("ananta-system", render(POOL, "--namespace", "other").stdout)
+
+    def test_overlapping_pods_pause_a_rollout_by_their_probes_and_others_by_min_ready_seconds(self):
+        for value, min_ready_s, delay_s in (("overlapPods=true", 0, 0), ("image=example.org/ananta:old", 0, 5), ("overlapPods=false", 5, 0)):
+            objects = filter(None, yaml.safe_load_all(render(f"{POOL},{value}").stdout))
+            specs = {one["metadata"]["name"]: one["spec"] for one in objects if one["kind"] == "DaemonSet"}
+            for name, probe in (("ananta-mux", "startupProbe"), ("ananta-agent", "readinessProbe")):
+                [container] = specs[name]["template"]["spec"]["containers"]
+                self.assertEqual((specs[name].get("minReadySeconds", 0), container[probe].get("initialDelaySeconds", 0)), (min_ready_s, delay_s), value)
 
     def test_the_values_reach_the_programs(self):
         text = render("pools.b.addresses={192.0.2.8/29,2001:db8::1 - 2001:db8::9},pools.a.addresses=192.0.2.1,pools.a.namespaces={shop},defaultClass=true,"
@@ -148,6 +158,7 @@ class Run(unittest.TestCase):
         self.expect("old stops", "broken starts with {}", "old starts with {}")
         new = self.start("new")
         self.expect("old stops", "new starts with {}")
+        self.assertEqual([(self.directory / f"{name}.delayed").exists() for name in ("old", "new")], [False, True])
         for pod in (old, new):
             pod.terminate()
             self.assertEqual(pod.wait(), 0)

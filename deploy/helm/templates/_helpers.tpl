@@ -101,9 +101,20 @@ securityContext:
 { name: ANANTA_FIELDS, value: {{ toJson . | quote }} }
 {{- end }}
 
-{{/* Takes whether pods may overlap. `ananta-kubernetes run` lets only one of them run the program. */}}
+{{/* Is empty unless the image has the chart's version, which only its tag shows. */}}
+{{- define "ananta.isImageCurrent" -}}
+{{ if contains (print ":" .Chart.AppVersion) (include "ananta.image" .) }}true{{ end }}
+{{- end }}
+
+{{/*
+Takes whether pods may overlap. `ananta-kubernetes run` lets only one of them run the program.
+A node must get new connections again before the next one pauses. Beside an old pod, Kubernetes can miss the end of minReadySeconds, and the rollout
+then stalls. So a pod that takes over delays its readiness instead. Images before 0.6.0 do not, so their probes begin later.
+*/}}
 {{- define "ananta.rollout" -}}
-minReadySeconds: 5 # lets a node get new connections again before the next one pauses
+{{- if not . -}}
+minReadySeconds: 5
+{{ end -}}
 updateStrategy:
   rollingUpdate: { maxUnavailable: {{ ternary 0 1 . }}, maxSurge: {{ ternary 1 0 . }} }
 {{- end }}

@@ -172,6 +172,7 @@ static bool await_lock(struct runner *r)
 			await_change(r);
 		} else if (r->is_new) {
 			(void)futimens(r->next, NULL); // wakes the old pod
+			readiness_delay_pod();
 			pause_for(r, HANDOVER_MS);
 		} else {
 			pause_for(r, LOOK_MS);

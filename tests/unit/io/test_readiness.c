@@ -39,6 +39,14 @@ static uint64_t run_start(uint64_t start_ms)
 	return waited_ms / 1000;
 }
 
+START_TEST(a_pod_that_takes_over_is_ready_five_seconds_later)
+{
+	readiness_delay_pod();
+	ck_assert_uint_eq(run_start(3000), 8);
+	unsetenv("ANANTA_READY_DELAYED");
+}
+END_TEST
+
 START_TEST(a_program_is_ready_when_its_start_is_complete)
 {
 	ck_assert_uint_eq(run_start(2000), 2);
@@ -51,5 +59,5 @@ START_TEST(a_start_that_does_not_complete_is_reported_at_the_timeout)
 }
 END_TEST
 
-SUITE_MAIN("readiness", a_program_is_ready_when_its_start_is_complete,
-           a_start_that_does_not_complete_is_reported_at_the_timeout)
+SUITE_MAIN("readiness", a_pod_that_takes_over_is_ready_five_seconds_later,
+           a_program_is_ready_when_its_start_is_complete, a_start_that_does_not_complete_is_reported_at_the_timeout)
