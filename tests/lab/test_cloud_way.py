@@ -221,6 +221,11 @@ class Mistakes(OnFabric):
         join = "anantactl join 10.0.0.11 --token ananta1-... --roles mux"
         peers = " --as 65001 --peer 10.0.1.1 --peer-as 65011"
         self.expect("mux1", join + peers, 0, "1 BGP session is up")
+        file = "/etc/ananta/mux.json"
+        self.assertEqual(mux.run("jq", ".probe_vips", file).stdout, "true\n")
+        mux.write(file, mux.run("jq", "del(.probe_vips) | .probe_hosts = false", file).stdout)
+        self.expect("mux1", join + peers + " --communities 65001:7", 0, "1 BGP session is up")
+        self.assertEqual(mux.run("jq", ".probe_vips", file).stdout, "null\n")
         self.expect("mux1", "anantactl reset --yes", 0, "is reset")
         mux.write("/etc/bird/bird.conf", "router id 10.0.1.31; protocol device {} protocol bgp { local as 65001; neighbor 10.0.1.1 as 65011; ipv4; }\n")
         self.expect_refusal("mux1", join + peers, 1, "BIRD is configured in /etc/bird/bird.conf")
