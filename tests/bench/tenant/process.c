@@ -1,17 +1,20 @@
 // manager-memory [ROUNDS]: checks that a real manager's memory reaches a plateau while objects come and go.
 //
-// The rounds are those of tenant-memory, but no time passes between them. So the manager keeps the versions of deleted
-// VIPs, its ring of recent changes and Raft's log, each up to its limit. The program prints the manager's anonymous
-// memory, and fails if that passes PLATEAU_MB.
+// The rounds are those of tenant-memory, but too close together for anything to expire. So the manager keeps the
+// versions of deleted VIPs, its ring of recent changes and Raft's log, each up to its limit. The program prints the
+// manager's anonymous memory, and fails if that passes PLATEAU_MB.
+//
+// It runs on the virtual clock, because the manager would drop a client that a busy machine has stalled.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/check.h"
+#include "common/io/clock.h"
 #include "tests/bench/tenant/cases.h"
 #include "tests/unit/manager/cluster.h"
 
-enum { ROUNDS = 1000, ROUND_SIZE = 600, PRINTED_ROUNDS = 100, PLATEAU_MB = 320 };
+enum { ROUNDS = 1000, ROUND_SIZE = 600, ROUND_MS = 100, PRINTED_ROUNDS = 100, PLATEAU_MB = 320 };
 
 static struct cluster cluster;
 static uint64_t version;
@@ -79,6 +82,7 @@ int main(int argc, char **argv)
 	begin();
 	for (uint32_t round = 1; round <= n_rounds; round++) {
 		bench_round(ROUND_SIZE, round);
+		clock_sleep(ROUND_MS); // lets the manager's timers run
 		const unsigned long mb = anonymous_mb();
 		highest_mb = mb > highest_mb ? mb : highest_mb;
 		if (round == 1 || round % PRINTED_ROUNDS == 0)
