@@ -58,8 +58,10 @@ static void add_announcements(struct server *s, const struct message *request, s
 	for (uint32_t i = 0; feature_is_enabled(FEATURE_ADVERTISEMENTS, request->schema) && i < objects->n; i++) {
 		struct change *c = &objects->items[i];
 		const struct vip_config *whole = c->key.kind == OBJECT_VIP ? store_lookup_vip(store, &c->key.addr) : NULL;
-		if (whole != NULL)
-			c->vip->announced = announced_summary(announced_pool_of(store, whole), whole);
+		if (whole == NULL)
+			continue;
+		announced_forget(c->vip);
+		c->vip->announced = announced_summary(announced_pool_of(store, whole), whole);
 	}
 }
 

@@ -4,6 +4,7 @@
 #include "manager/io/services/explain_service.h"
 #include "tests/support/suite.h"
 
+#include <malloc.h>
 #include <signal.h>
 #include <string.h>
 
@@ -107,6 +108,34 @@ START_TEST(who_asks_about_a_vip_is_told_of_no_other)
 	ck_assert_uint_eq(told.n_of[OBJECT_VIP], 1);
 	ck_assert_uint_eq(told.n_of[OBJECT_DIP], 1);
 	ck_assert_uint_eq(told.n_of[OBJECT_HOST] + told.n_of[OBJECT_MUX] + told.n_of[OBJECT_KEYS], 0);
+	end();
+}
+END_TEST
+
+static void list_vips(uint32_t n_vips)
+{
+	const struct message request = { .type = MESSAGE_STATE_REQUEST, .state_request.query = query_all(OBJECT_VIP, 0) };
+	struct told told = { 0 };
+	ck_assert_int_eq(manager_link_request(m.operator_link, &request, CLUSTER_WAIT_MS, count_objects, &told), 0);
+	RUN_UNTIL(&m.loop, told.n > 0);
+	ck_assert_uint_eq(told.n_of[OBJECT_VIP], n_vips);
+}
+
+// Consoles and scripts poll this list. A block of the heap takes at least 32 bytes, and the bound is half of that.
+START_TEST(listing_the_vips_leaks_no_memory)
+{
+	enum { N_VIPS = 100, N_LISTINGS = 100 };
+	char text[128];
+	begin();
+	for (uint32_t i = 1; i <= N_VIPS; i++) {
+		ck_assert(text_format(text, sizeof text, "vip 203.0.113.%u shop web tcp 80 10.1.1.11:80", i));
+		inner_manager_commit(&m, text);
+	}
+	list_vips(N_VIPS);
+	const size_t before_bytes = mallinfo2().uordblks;
+	for (uint32_t i = 0; i < N_LISTINGS; i++)
+		list_vips(N_VIPS);
+	ck_assert_uint_lt(mallinfo2().uordblks, before_bytes + (size_t)16 * N_VIPS * N_LISTINGS);
 	end();
 }
 END_TEST
@@ -362,7 +391,7 @@ START_TEST(keys_take_their_next_step_when_all_have_acknowledged_the_last)
 END_TEST
 
 SUITE_MAIN("answers", who_asks_for_the_state_sees_no_keys, who_asks_about_a_vip_is_told_of_no_other,
-           questions_about_packets_are_passed_on_to_who_can_answer_them,
+           listing_the_vips_leaks_no_memory, questions_about_packets_are_passed_on_to_who_can_answer_them,
            a_question_about_packets_to_a_mux_that_hangs_or_goes_is_answered_in_time, a_connected_mux_is_not_removed,
            affinity_is_refused_while_a_mux_does_not_know_it, a_mux_that_came_while_affinity_did_is_sent_away,
            a_mux_that_would_misunderstand_the_state_is_refused,
