@@ -109,22 +109,26 @@ class Cloud(Upgrade, unittest.TestCase):
 
     def upgrade_and_finalize(self):
         self.record.step, self.record.when = "the upgrade", "during the upgrade"
-        for kind in ("mgr", "mux", "host"):
+        for kind in ("mgr", "mux"):
             self.record.note(f"each {kind} is upgraded")
             self.upgrade([kind])
-            if kind == "host":
-                self.turn_graceful_restart_on()
-            self.check(loses_routes=kind != "mgr")
+            self.check(loses_routes=kind == "mux")
+        self.change_each_host("the upgrade of an agent", lambda host: self.replace(host, self.today))
+        self.change_each_host("turning graceful restart on", lambda host: configure_bgp(self.lab, host, restart_s=120))
+        self.check()
         self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize")
         self.record.note(f"upgraded from {self.version}")
 
-    def turn_graceful_restart_on(self):
-        """As docs/guides/upgrading.md says. The release's agents have lost their routes at the upgrade, but no later restart may."""
+    def change_each_host(self, step, change):
+        """One host after the other, as docs/guides/upgrading.md says. Both steps cost a host its routes, but no later restart may."""
+        self.record.step = step
         for host in self.nodes("host"):
-            configure_bgp(self.lab, host, restart_s=120)
+            self.record.note(f"{step}: {host}")
+            change(host)
             self.wait_for_all(f"{host} has restarted")
             self.wait_until_redundant()
-        self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
+            self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
+            self.newcomers.check(loses_routes=True)
 
     def anantactl(self, *words):
         return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words)
