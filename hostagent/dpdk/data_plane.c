@@ -232,6 +232,11 @@ const char *data_plane_judge_interface(const struct data_plane *dp, const char *
 	return vm_ports_judge(&dp->vms, interface, buf);
 }
 
+bool data_plane_may_carry_host(const struct data_plane *dp, const char *interface)
+{
+	return vm_ports_may_carry_host(&dp->vms, interface);
+}
+
 enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uint8_t ret_mac[6])
 {
 	static const struct mac none;

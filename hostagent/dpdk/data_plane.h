@@ -112,6 +112,9 @@ const char *data_plane_port_trouble(const struct data_plane *dp, uint16_t port);
 // Why no VM can have this interface, in buf of CAUSE_BYTES; NULL: one can.
 const char *data_plane_judge_interface(const struct data_plane *dp, const char *interface, char *buf);
 
+// False for an interface that only leads to a VM, so that attaching it cannot cut the host off.
+bool data_plane_may_carry_host(const struct data_plane *dp, const char *interface);
+
 enum vm_mac {
 	VM_MAC_FINE, // as far as is known
 	VM_MAC_SEEN, // the configuration has none, and this is it

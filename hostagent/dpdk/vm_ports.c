@@ -227,6 +227,14 @@ const char *vm_ports_judge(const struct vm_ports *v, const char *interface, char
 	return judge(v, interface, is_attached, buf);
 }
 
+bool vm_ports_may_carry_host(const struct vm_ports *v, const char *interface)
+{
+	struct packet_vlan vlan;
+	if (interface[0] == '/' || packet_vlan_find(v->netlink, interface, &vlan, NULL) != 0)
+		return false;
+	return vlan.link.master_index != 0 || !(vlan.link.is_tun || vlan.link.is_veth);
+}
+
 static int check_interface(struct vm_ports *v, struct vm_port *p, struct error *err)
 {
 	p->trouble = judge(v, p->interface, true, p->refusal);

@@ -75,6 +75,9 @@ void vm_ports_set_wanted(struct vm_ports *v, const struct agent_config *config);
 // May a VM be attached to this interface? NULL, or why not, in buf of CAUSE_BYTES. One that is missing may be a VM's when it comes.
 const char *vm_ports_judge(const struct vm_ports *v, const char *interface, char *buf);
 
+// Could the host's own traffic pass this interface now? Not if it is missing, a vhost-user socket, or a tap or veth outside any bridge.
+bool vm_ports_may_carry_host(const struct vm_ports *v, const char *interface);
+
 // True if the port was not open, and is now.
 bool vm_ports_open(struct vm_ports *v, uint16_t port);
 

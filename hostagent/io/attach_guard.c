@@ -108,7 +108,8 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
 		const bool was_here = before != NULL && strcmp(before->host, g->host) == 0;
 		if (!was_here && c->dip.move.number != 0) // to take that back would detach a VM that runs
 			continue;
-		if (!was_here || strcmp(before->interface, c->dip.interface) != 0)
+		const bool is_new = !was_here || strcmp(before->interface, c->dip.interface) != 0;
+		if (is_new && data_plane_may_carry_host(g->dp, c->dip.interface))
 			cut_off_on_attach(&g->state, &c->dip, was_here ? before : NULL, from_ms(now_ms));
 	}
 }

@@ -7,8 +7,10 @@
 #include "common/io/node_troubles.h"
 #include "common/model/objects/store.h"
 #include "hostagent/core/config/cut_off.h"
+#include "hostagent/dpdk/data_plane.h"
 
 struct attach_guard {
+	const struct data_plane *dp;
 	struct manager_link *link;
 	struct node_troubles *troubles;
 	const char *host;

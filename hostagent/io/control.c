@@ -815,7 +815,8 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 		manager_link_learn(c->link, &c->store); // that was kept
 		c->runs.link = c->claims.link = c->link;
 		c->macs = (struct mac_learner){ .dp = dp, .link = c->link };
-		c->attachments = (struct attach_guard){ .link = c->link, .troubles = &c->troubles, .host = config->node.name };
+		c->attachments =
+			(struct attach_guard){ .dp = dp, .link = c->link, .troubles = &c->troubles, .host = config->node.name };
 		code = start_socket(c, loop, err);
 	}
 	if (code == 0)

@@ -4,7 +4,8 @@
 //                                                                   --the second time----> CUT_OFF_PROVEN: managers are told to undo it
 //                                                                   --still silence------> CUT_OFF_PUT_BACK: it was not the cause
 //
-// An outage of the network may begin and end at just these moments, but hardly twice. If the second try cuts nothing off: CUT_OFF_CLEARED.
+// An outage of the network may begin and end at just these moments, and a flapping link does so twice. The caller therefore names only interfaces that
+// can carry the host's traffic. If the second try cuts nothing off: CUT_OFF_CLEARED.
 // A port cuts the host off at once. So attachments are innocent when a manager, or its machine, is heard CUT_OFF_PROOF_MS later, and managers that die
 // or hang by themselves (their machines answer connection requests, or they were heard after the last attachment) change nothing here. At most CUT_OFF_MAX
 // attachments may be the cause; of more nobody can say which.

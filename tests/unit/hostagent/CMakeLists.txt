@@ -28,6 +28,7 @@ ananta_test(agent-flow-growth REAL SOURCES flows/test_flow_growth.c DEPENDS agen
 ananta_test(agent-flow-files REAL SOURCES shards/test_flow_files.c DEPENDS agent_io agent_fixture)
 ananta_test(agent-busy-time PURE SOURCES shards/test_busy_time.c DEPENDS base)
 ananta_test(agent-control VIRTUAL SOURCES io/test_control.c fake_data_plane.c DEPENDS agent_io agent_fixture test_pki)
+ananta_test(agent-attach-guard VIRTUAL SOURCES io/test_attach_guard.c fake_data_plane.c DEPENDS agent_io test_pki test_vips)
 ananta_test(agent-snat-control VIRTUAL SOURCES io/test_snat_control.c fake_data_plane.c DEPENDS agent_io agent_fixture)
 # With DPDK, in a network namespace of its own: the tests run in one process, in order (CK_NOFORK).
 ananta_test(agent-data-plane REAL SOURCES dpdk/test_data_plane.c ../dpdk/netns.c DEPENDS agent_dpdk agent_io test_support test_vips)

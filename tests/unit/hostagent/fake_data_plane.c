@@ -75,6 +75,11 @@ const char *data_plane_judge_interface(const struct data_plane *dp, const char *
 	return buf;
 }
 
+bool data_plane_may_carry_host(const struct data_plane *dp, const char *interface)
+{
+	return dp->managers_interface != NULL && strcmp(interface, dp->managers_interface) == 0;
+}
+
 enum vm_mac data_plane_judge_mac(const struct data_plane *dp, uint16_t port, uint8_t ret_mac[6])
 {
 	memcpy(ret_mac, dp->mac_seen, sizeof dp->mac_seen);

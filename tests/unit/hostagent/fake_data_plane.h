@@ -13,6 +13,7 @@ struct data_plane {
 	enum vm_port_state state; // of all ports, as what follows
 	const char *trouble;
 	const char *own_interface; // that no VM can have
+	const char *managers_interface; // the only one that may carry the host's traffic
 	enum vm_mac mac;
 	uint8_t mac_seen[6];
 	uint32_t n_duplicates;

@@ -624,6 +624,23 @@ START_TEST(interfaces_of_the_host_itself_become_no_ports)
 }
 END_TEST
 
+START_TEST(a_tap_or_veth_may_carry_the_host_only_as_a_member_of_a_bridge)
+{
+	static const char *const guests[] = { "guest0", "guest0.100", "guest1" };
+	netns_run("ip link add guest0 type veth peer name guest0p && ip tuntap add guest1 mode tap && "
+	          "ip link add guests type bridge && ip link add other0 link guest0p type macvlan");
+	for (size_t i = 0; i < sizeof guests / sizeof *guests; i++)
+		ck_assert_msg(!data_plane_may_carry_host(dp, guests[i]), "%s", guests[i]);
+	ck_assert(!data_plane_may_carry_host(dp, "missing0"));
+	ck_assert(!data_plane_may_carry_host(dp, "/run/guest.sock"));
+	ck_assert(data_plane_may_carry_host(dp, "other0"));
+	netns_run("ip link set guest0 master guests && ip link set guest1 master guests");
+	for (size_t i = 0; i < sizeof guests / sizeof *guests; i++)
+		ck_assert_msg(data_plane_may_carry_host(dp, guests[i]), "%s", guests[i]);
+	netns_run("ip link del guest0 && ip link del guest1 && ip link del guests");
+}
+END_TEST
+
 // Release 0.1.0 attached VMs to such interfaces.
 START_TEST(an_interface_with_an_address_is_refused_to_new_vms_and_kept_by_those_that_have_it)
 {
@@ -656,6 +673,7 @@ static int run(void)
 		                           a_probe_of_ipv6_reaches_the_vm_likewise,
 		                           a_vms_interface_is_not_the_kernels_before_its_last_vlan_has_gone,
 		                           interfaces_of_the_host_itself_become_no_ports,
+		                           a_tap_or_veth_may_carry_the_host_only_as_a_member_of_a_bridge,
 		                           an_interface_with_an_address_is_refused_to_new_vms_and_kept_by_those_that_have_it };
 	Suite *suite = suite_create("agent data plane");
 	TCase *tc = tcase_create("ways");
