@@ -16,7 +16,7 @@ class Timers:
 
 PRODUCTION = Timers(bfd_ms=100, bfd_multiplier=3, hold_s=9, keepalive_s=3)
 
-# No detector fires within 10 s. The leader fences a mux that is half a second late, and that time is fixed, so fencing is off.
+# No detector with a setting fires within 10 s. The leader fences a mux that is half a second late, and that time is fixed, so fencing is off.
 STEADY = Timers(bfd_ms=1000, bfd_multiplier=10, hold_s=30, keepalive_s=10, manager={"heartbeat_ms": 100, "election_ms": 10000},
                 mux={"watchdog_ms": 10000}, settings={"health": {"host_gone_ms": 10000}, "mux": {"withdraw_percent": 0}})
 
