@@ -103,32 +103,48 @@ static int on_card_event(uint16_t port, enum rte_eth_event_type event, void *use
 
 // ---- Refused frames ----
 
-static void note_refusals(struct uplink_watch *w, const struct netlink_link *link)
+// AF_XDP learns of a refused frame only from the interface's counter.
+static void count_link_drops(struct uplink_watch *w)
 {
 	const struct dpdk_port *port = w->parts.port;
-	if (w->parts.frames == NULL && port->driver == DPDK_AF_XDP && link->tx_dropped > w->n_link_dropped)
-		port_io_count_refused(port->id, link->tx_dropped - w->n_link_dropped);
-	w->n_link_dropped = link->tx_dropped;
+	struct netlink_link link;
+	if (w->parts.frames != NULL || port->driver != DPDK_AF_XDP ||
+	    netlink_get_link(w->netlink, port->interface, &link, NULL) != 0)
+		return;
+	if (link.tx_dropped > w->n_link_dropped)
+		port_io_count_refused(port->id, link.tx_dropped - w->n_link_dropped);
+	w->n_link_dropped = link.tx_dropped;
+}
+
+static void compare_mtus(struct uplink_watch *w)
+{
+	const struct dpdk_port *port = w->parts.port;
+	struct netlink_link link;
+	if (netlink_get_link(w->netlink, port->interface, &link, NULL) != 0)
+		return;
+	const uint32_t peer_mtu = netlink_get_peer_mtu(w->netlink, &link);
+	const uint32_t mtu = peer_mtu < link.mtu ? peer_mtu : link.mtu;
+	if (mtu < port->mtu)
+		node_trouble_begin(w->troubles, TROUBLE_MTU_TOO_SMALL, port->interface,
+		                   "frames are refused: %s has an MTU of %u, and the configured mtu is %u",
+		                   mtu == link.mtu ? "the interface" : "the other end of the link", mtu, port->mtu);
+	else
+		node_trouble_end(w->troubles, TROUBLE_MTU_TOO_SMALL, port->interface);
+}
+
+// Asks the kernel only when it must. A netlink request waits for a lock that any program can hold, and a mux sends no hellos meanwhile.
+static void look_at_link(struct uplink_watch *w)
+{
+	const struct dpdk_port *port = w->parts.port;
+	if (port->driver == DPDK_DEVICE)
+		return;
+	count_link_drops(w);
 	const uint64_t n_refused = port_io_read_counters(port->id, w->parts.frames).tx_refused;
 	if (n_refused != w->n_refused)
 		w->quiet_at_ms = uv_now(w->timer.loop) + UPLINK_WATCH_QUIET_MS;
 	w->n_refused = n_refused;
-}
-
-static void look_at_link(struct uplink_watch *w)
-{
-	const struct dpdk_port *port = w->parts.port;
-	struct netlink_link link;
-	if (port->driver == DPDK_DEVICE || netlink_get_link(w->netlink, port->interface, &link, NULL) != 0)
-		return;
-	note_refusals(w, &link);
-	const bool is_refusing = uv_now(w->timer.loop) < w->quiet_at_ms;
-	const uint32_t peer_mtu = is_refusing ? netlink_get_peer_mtu(w->netlink, &link) : UINT32_MAX;
-	const uint32_t mtu = peer_mtu < link.mtu ? peer_mtu : link.mtu;
-	if (is_refusing && mtu < port->mtu)
-		node_trouble_begin(w->troubles, TROUBLE_MTU_TOO_SMALL, port->interface,
-		                   "frames are refused: %s has an MTU of %u, and the configured mtu is %u",
-		                   mtu == link.mtu ? "the interface" : "the other end of the link", mtu, port->mtu);
+	if (uv_now(w->timer.loop) < w->quiet_at_ms)
+		compare_mtus(w);
 	else
 		node_trouble_end(w->troubles, TROUBLE_MTU_TOO_SMALL, port->interface);
 }

@@ -14,6 +14,7 @@
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/uplink/uplink_check.h"
 #include "common/dpdk/uplink/uplink_watch.h"
+#include "common/io/long_work.h"
 #include "tests/support/hang.h"
 #include "tests/unit/dpdk/netns.h"
 
@@ -133,6 +134,29 @@ START_TEST(a_full_queue_is_no_refusal)
 	for (int i = 0; send_frame(1000); i++)
 		ck_assert_int_lt(i, 100);
 	ck_assert_uint_eq(port_io_read_counters(port.id, frames).tx_refused, 0);
+}
+END_TEST
+
+static void count_wait(bool begins, void *user)
+{
+	*(int *)user += begins;
+}
+
+START_TEST(a_shared_uplink_that_refuses_nothing_is_watched_without_the_kernels_lock)
+{
+	int n_waits = 0;
+	open_veth(DPDK_AF_PACKET, 0, 0);
+	const int far = netns_raw_socket("far");
+	long_work_observe(count_wait, &n_waits);
+	pass_a_second();
+	const int n_quiet_waits = n_waits;
+	ck_assert(send_frame(LONG_BYTES) && send_frame(SHORT_BYTES));
+	ck_assert_int_eq(next_length(far), SHORT_BYTES);
+	pass_a_second();
+	long_work_observe(NULL, NULL);
+	ck_assert_int_eq(n_quiet_waits, 0);
+	ck_assert_int_gt(n_waits, 0);
+	close(far);
 }
 END_TEST
 
@@ -349,6 +373,7 @@ int main(void)
 	tcase_add_checked_fixture(tc, NULL, end);
 	tcase_add_loop_test(tc, a_refused_frame_is_dropped_and_counted_and_the_mtu_is_named, 0, 6);
 	tcase_add_test(tc, a_full_queue_is_no_refusal);
+	tcase_add_test(tc, a_shared_uplink_that_refuses_nothing_is_watched_without_the_kernels_lock);
 	tcase_add_test(tc, a_card_that_asks_for_it_is_reset_and_serves_again);
 	tcase_add_test(tc, a_reset_that_fails_is_reported_and_repeated);
 	tcase_add_test(tc, a_driver_may_ask_for_a_reset_from_a_timer);
