@@ -108,6 +108,14 @@ class Surroundings(unittest.TestCase):
         known = self.lab.exec("router1", "ip", "neighbour", "show", vip).stdout
         return next((server for server in SERVERS if self.site.mac(server) in known), None)
 
+    def are_at_holders(self):
+        """The moves tell a fault from a stall of this machine, in which a mux that nobody has killed stops answering."""
+        found = {vip: self.find_holder(vip) for vip in self.holders}
+        if found != self.holders:
+            moves = [f"{event['object']} {event['cause']}" for event in self.lab.ask("events") if event["what"] == "vip-moved"]
+            self.fail("\n".join([f"they are at {found} instead of {self.holders}", *moves]))
+        return True
+
     # --- the events
 
     def go_through_events(self):
@@ -117,7 +125,7 @@ class Surroundings(unittest.TestCase):
             for server in SERVERS:
                 self.kill(server, program)
                 self.start(server, program)
-                eventually(lambda: all(self.find_holder(vip) == name for vip, name in self.holders.items()), "the VIPs are back at their holders")
+                eventually(self.are_at_holders, f"the VIPs are back at their holders after the restart of {program} on {server}")
             self.check(f"after each {program} was killed and started")
         self.kill("mgr1", "ananta-manager")
         self.check_traffic("without a manager")
