@@ -37,7 +37,7 @@ def dips(vm):
 
 class FloatingCase(unittest.TestCase):
     def up(self, *options, **sizes):
-        self.lab = Labs.make("fl", managers=1, muxes=1, hosts=2, vms=1, **sizes).up(*options)
+        self.lab = Labs.make("l", managers=1, muxes=1, hosts=2, vms=1, **sizes).up(*options)
         self.addCleanup(self.lab.down)
 
     def give(self, vips, addresses, *options):
