@@ -8,6 +8,12 @@
 
 // ---- one DIP ----
 
+static bool runs_mux(const struct endpoint_view *v, const struct ip_addr *dip)
+{
+	const struct dip_info *attached = store_lookup_dip(v->from->store, dip);
+	return attached != NULL && store_lookup_mux(v->from->store, attached->host) != NULL;
+}
+
 // A host that runs a mux, too, may have gone on serving on the other side of a partition, whatever the managers say.
 // Once they call it dead, that matters only if it answers again, or if this side is the one that is cut off:
 // the clients then come back before any probe does.
@@ -17,8 +23,15 @@ static bool may_serve_apart(const struct endpoint_view *v, const struct ip_addr 
 		return false;
 	if (b->reach == REACH_LOST && vip_history_is_gone(v->vip, dip) && !v->from->avoided->is_cut_off)
 		return false;
-	const struct dip_info *attached = store_lookup_dip(v->from->store, dip);
-	return attached != NULL && store_lookup_mux(v->from->store, attached->host) != NULL;
+	return runs_mux(v, dip);
+}
+
+// Agents may learn that a server is silent before this mux does, or that it is back after this mux does.
+static bool must_be_asked(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b)
+{
+	if (backend_is_written_off(v, dip))
+		return may_serve_apart(v, dip, b);
+	return b->reach != REACH_WHOLE && runs_mux(v, dip);
 }
 
 static bool unsettles(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b)
@@ -250,7 +263,7 @@ static uint16_t choose_mark(const struct draft *d)
 	uint32_t n_reached = 0;
 	uint32_t n_expected = 0; // they are reached, or may still return
 	for (uint32_t i = 0; i < d->n_dips; i++) {
-		if (may_serve_apart(&d->view, &d->dips[i], &d->backends[i]))
+		if (must_be_asked(&d->view, &d->dips[i], &d->backends[i]))
 			mark |= ENCAP_ASKS_SILENT;
 		n_reached += d->backends[i].reach != REACH_LOST;
 		n_expected += !d->backends[i].is_given_up;

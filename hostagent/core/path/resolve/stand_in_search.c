@@ -7,6 +7,7 @@ enum round { ROUND_OWNERS, ROUND_REST, ROUND_ALL, ROUND_SILENT };
 #define ROUND_SHIFT 7
 #define MARK_DOWN 0x0200u
 #define MARK_ASKS_SILENT 0x0400u
+#define MARK_OWES_SILENT 0x0800u // an agent on the way has left a silent DIP for the last round
 
 struct search {
 	const struct agent *agent;
@@ -103,9 +104,14 @@ COLD_PATH struct chain_step stand_in_search_step(const struct agent *a, const st
 	}
 	while (addr_ref_is_none(next) && round < (asks_silent ? ROUND_SILENT : ROUND_ALL))
 		next = first_of(&s, ++round);
+	const bool owes_silent = stand_in_search_has_begun(mark) && (mark & MARK_OWES_SILENT) != 0;
+	if (addr_ref_is_none(next) && owes_silent) // this agent has another version, and does not know which DIP that was
+		return (struct chain_step){ .action = CHAIN_DROP, .reason = DROP_CHAIN_SKEW };
 	if (addr_ref_is_none(next))
 		return (struct chain_step){ .action = CHAIN_ADOPT };
-	const uint32_t next_mark =
+	uint32_t next_mark =
 		SEARCH_MARK | round << ROUND_SHIFT | (s.goes_down ? MARK_DOWN : 0) | (asks_silent ? MARK_ASKS_SILENT : 0);
+	if (owes_silent || (asks_silent && !addr_ref_is_none(next_dip(&s, 0, true))))
+		next_mark |= MARK_OWES_SILENT;
 	return (struct chain_step){ .action = CHAIN_FORWARD, .to = next, .mark = (uint16_t)next_mark };
 }

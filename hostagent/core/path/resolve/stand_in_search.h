@@ -8,7 +8,7 @@
 // A retransmission then gets past the host that swallowed the original.
 // Rounds only rise, and so does the address within a round. A packet cannot loop, whatever each agent knows.
 //
-// Its mark is that of owner_search.h without hops: 15 chained | 10 asks silent | 9 down | 8..7 round | 6..3 all set | 2..0 zero
+// Its mark is that of owner_search.h without hops: 15 chained | 11 owes silent | 10 asks silent | 9 down | 8..7 round | 6..3 all set | 2..0 zero
 #pragma once
 
 #include "hostagent/core/path/conntrack/owners.h"

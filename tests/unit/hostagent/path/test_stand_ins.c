@@ -243,6 +243,24 @@ START_TEST(a_search_ends_at_a_silent_or_dead_dip_only_if_the_mux_wants_it)
 	fixture_fini(&f);
 }
 
+START_TEST(a_search_that_has_passed_over_a_silent_dip_is_not_ended_by_an_agent_with_another_version)
+{
+	enum chain_action end;
+	set_up(six);
+	struct change c = fixture_history(VIP, IP_PROTO_TCP, 80, (const char *const[]){ six[0], HERE " " THERE, NULL });
+	c.history->silent = realloc(c.history->silent, sizeof *c.history->silent);
+	c.history->silent[c.history->n_silent++] = test_addr("10.1.2.13");
+	fixture_change(&f, c);
+	const struct outcome first = arrive(tcp(1000, TCP_ACK), HERE, ENCAP_UNSETTLED | ENCAP_ASKS_SILENT);
+	ck_assert(stand_in_search_has_begun(first.mark));
+	fixture_change(&f, fixture_history(VIP, IP_PROTO_TCP, 80, six));
+	search(1000, first.mark, 0, &end);
+	ck_assert_int_eq(end, CHAIN_DROP);
+	search(1000, ENCAP_UNSETTLED | ENCAP_ASKS_SILENT, 0, &end);
+	ck_assert_int_eq(end, CHAIN_ADOPT);
+	fixture_fini(&f);
+}
+
 START_TEST(the_owner_picks_up_an_unknown_connection_only_after_the_search)
 {
 	set_up((const char *const[]){ THERE, HERE, NULL });
@@ -311,6 +329,7 @@ SUITE_MAIN("stand_ins", a_new_flow_begins_at_a_stand_in_only_if_the_mux_says_so,
            a_failing_probe_is_reported_unless_a_mux_is_too_old_for_it,
            a_search_asks_every_dip_and_some_retransmissions_get_past_any_dead_one,
            a_search_ends_at_a_silent_or_dead_dip_only_if_the_mux_wants_it,
+           a_search_that_has_passed_over_a_silent_dip_is_not_ended_by_an_agent_with_another_version,
            the_owner_picks_up_an_unknown_connection_only_after_the_search,
            lost_connections_do_not_shorten_the_wait_of_others,
            flows_begin_at_a_holder_without_pins_until_the_vip_is_spread_again,

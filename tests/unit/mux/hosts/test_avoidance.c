@@ -326,6 +326,23 @@ START_TEST(a_server_that_answers_keeps_its_connections_while_the_managers_still_
 	end();
 }
 
+START_TEST(a_server_that_is_lost_or_returns_is_asked_even_if_only_the_agents_call_it_silent)
+{
+	begin();
+	put_mux_of_b();
+	w.has_leader = true;
+	const uint16_t port = port_of('a');
+	w.lost = "b";
+	pass_ms(1500);
+	ck_assert_uint_eq(send_from(port, TCP_ACK).mark, ENCAP_UNSETTLED | ENCAP_ASKS_SILENT);
+	w.lost = "";
+	pass_ms(1000);
+	ck_assert_uint_eq(send_from(port, TCP_ACK).mark, ENCAP_UNSETTLED | ENCAP_ASKS_SILENT);
+	pass_ms(3000);
+	ck_assert_uint_eq(send_from(port, TCP_ACK).mark, 0);
+	end();
+}
+
 START_TEST(a_mux_that_is_cut_off_resets_no_connection_of_a_server_that_counts_as_dead)
 {
 	begin_with(IP_PROTO_TCP, "a b c, a c; b");
@@ -905,6 +922,7 @@ SUITE_MAIN("avoidance", whatever_the_leader_left_behind_the_facts_decide_who_ser
            udp_waits_as_long_as_an_agent_may_take_to_restart, a_new_flow_does_not_ask_an_earlier_owner_that_is_lost,
            a_silent_host_unsettles_only_if_it_runs_a_mux_and_a_dead_one_never_does,
            a_server_that_answers_keeps_its_connections_while_the_managers_still_call_it_dead,
+           a_server_that_is_lost_or_returns_is_asked_even_if_only_the_agents_call_it_silent,
            a_mux_that_is_cut_off_resets_no_connection_of_a_server_that_counts_as_dead,
            a_new_mux_sends_no_connection_to_a_server_before_it_has_answered,
            without_a_leader_a_listed_dip_comes_in_when_all_present_ones_are_lost,
