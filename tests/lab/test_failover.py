@@ -125,8 +125,6 @@ class Failover(unittest.TestCase):
 
     def measure_each(self, n_servers, is_partition):
         self.build_site(n_servers)
-        if is_partition:  # on a slow machine it lasts so long that the server would count as dead, and its clients would rightly get resets
-            self.servers[0].anantactl("settings", "set", "health.host_dead_s=0", "--wait")
         for server in self.servers:
             with self.subTest(server.name):
                 self.measure(server, is_partition)
