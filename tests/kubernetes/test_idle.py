@@ -7,6 +7,7 @@ import time
 
 import footprint
 from classes import long_tier
+from harness import eventually
 from kubernetes.chart import ChartTest
 from kubernetes.cluster import SYSTEM
 
@@ -15,6 +16,9 @@ COLUMNS = ("MB", *footprint.CHARGED, "rings", "files", "PSS", "millicores", "exe
 MOST_MB = 100 + footprint.MB_PER_CPU * (os.cpu_count() - 2)
 # A second. A slow machine only has fewer.
 MOST_WAKE_UPS = {"agent": 35, "console": 18, "controller": 25, "egress": 6, "manager": 180, "mux": 220, "site": 14}
+# An agent that has a flow also reads the filters' counts, and looks for others' filters more often.
+MOST_WAKE_UPS_WITH_A_FLOW = MOST_WAKE_UPS | {"agent": 70}
+LONGEST_FLOW_S = 300  # of a connection that is not established
 MOST_EXEC_PROBES = 12  # a minute
 
 
@@ -68,8 +72,11 @@ class Idle(ChartTest):
 
         return [self.wait(lambda node=node: read(node), "the node's processes are read") for node in self.nodes]
 
-    def measure(self):
-        """Prints a table for each node, and returns them."""
+    def count_flows(self):
+        return self.ask(f"host show {self.nodes[0].name}")["counters"]["flows"]
+
+    def measure(self, most_wake_ups):
+        """Prints a table for each node, and checks its limits."""
         leader = self.wait_for_managers(self.nodes)
         self.shell(f"kubectl -n {SYSTEM} rollout status daemonset,deployment")
         first = self.read_nodes()
@@ -80,7 +87,9 @@ class Idle(ChartTest):
             print(f"\n  {title:20}" + "".join(f"{column:>12}" for column in COLUMNS))
             for name, row in rows.items():
                 print(f"  {name:20}" + "".join(f"{row[column]:12.1f}" for column in COLUMNS), flush=True)
-        return tables
+            self.assertLess(rows.pop("together")["MB"], MOST_MB)
+            for name, row in rows.items():
+                self.assertLess(row["wake-ups"], most_wake_ups[name], name)
 
     def count_exec_probes(self):
         """On a node, in a minute."""
@@ -90,12 +99,11 @@ class Idle(ChartTest):
 
     def test_an_idle_node_takes_little_memory_and_seldom_wakes(self):
         self.install(1)
-        tables = self.measure()
+        self.wait(self.count_flows, "the agent remembers the request that the Service has answered")
+        self.measure(MOST_WAKE_UPS_WITH_A_FLOW)
+        eventually(lambda: self.count_flows() == 0, "the request's flow has expired", deadline_s=LONGEST_FLOW_S)
+        self.measure(MOST_WAKE_UPS)
         for _ in range(2):
             self.add_nodes(1)
-            tables += self.measure()
+            self.measure(MOST_WAKE_UPS)
         self.assertLessEqual(self.count_exec_probes(), MOST_EXEC_PROBES)
-        for rows in tables:
-            self.assertLess(rows.pop("together")["MB"], MOST_MB)
-            for name, row in rows.items():
-                self.assertLess(row["wake-ups"], MOST_WAKE_UPS[name], name)
