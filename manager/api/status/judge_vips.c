@@ -85,7 +85,7 @@ static int judge_endpoint(const struct status_facts *facts, const struct vip_con
 	char addr[IP_ADDR_TEXT_BYTES];
 	char dips[176];
 	const struct endpoint_verdict v = generations_verdict(state, vip, e);
-	const bool is_down = endpoint_grade(&v) == GRADE_DOWN;
+	const bool is_down = endpoint_is_down(&v);
 	const uint32_t n_unfit = (uint32_t)(v.n_dips - v.n_fit - v.n_drained) - vip_health_count_standbys(state, vip, e);
 	if (!is_down && n_unfit == 0)
 		return 0;

@@ -9,11 +9,9 @@ struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const 
 	return generations_verdict(state, vip, e);
 }
 
-enum vip_grade endpoint_grade(const struct endpoint_verdict *v)
+bool endpoint_is_down(const struct endpoint_verdict *v)
 {
-	if (v->is_refusing || v->state != ENDPOINT_SERVED)
-		return GRADE_DOWN;
-	return v->n_fit + v->n_drained < v->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
+	return v->is_refusing || v->state != ENDPOINT_SERVED;
 }
 
 bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
@@ -50,7 +48,7 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 	h.is_withdrawn = generations_is_withdrawn(state, vip);
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		struct endpoint_verdict v = vip_health_of_endpoint(state, vip, &vip->endpoints[i]);
-		h.n_down += h.is_withdrawn || endpoint_grade(&v) == GRADE_DOWN;
+		h.n_down += h.is_withdrawn || endpoint_is_down(&v);
 		h.n_dips += v.n_dips;
 		h.n_fit += v.n_fit;
 		h.n_drained += v.n_drained;

@@ -3,12 +3,12 @@
 
 #include "manager/core/state/generations.h"
 
-// The first one that fits. A drained DIP does not make a VIP or an endpoint reduced.
+// The first one that fits. A drained DIP does not make a VIP reduced.
 enum vip_grade { GRADE_DOWN, GRADE_AWAY, GRADE_REDUCED, GRADE_WHOLE };
 
 struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const struct vip_config *vip,
                                                const struct endpoint *e);
-enum vip_grade endpoint_grade(const struct endpoint_verdict *v);
+bool endpoint_is_down(const struct endpoint_verdict *v);
 
 // "serve": "holder" alone is not enough, since scripts of 0.5.0 learn from `status` that such a VIP's standby fails.
 static inline bool vip_health_expects_standbys(const struct vip_config *vip)
