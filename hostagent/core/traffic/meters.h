@@ -50,6 +50,8 @@ struct meter {
 	struct successes successes;
 	uint32_t n_unlisted; // open flows beside n_flows (path/cache/unlisted.h)
 	uint32_t lost_before_s; // those that are older have ended, since their service has failed
+	uint16_t unlisted_port_shift; // from their VIP's port to their DIP's
+	bool are_unlisted_as_is;
 };
 
 // What a client's first packet says of it.

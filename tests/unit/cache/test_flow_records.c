@@ -167,6 +167,60 @@ START_TEST(a_single_question_gets_an_entry_with_a_further_packet_and_so_survives
 	end();
 }
 
+START_TEST(a_single_question_keeps_its_backend_after_that_is_removed)
+{
+	begin_with_questions();
+	for (int i = 0; i < 2; i++) {
+		struct agent_fixture *f = i == 0 ? &plain : &cached;
+		fixture_change(f, fixture_cluster());
+		const char *const owners[] = { addr("10.1.2.11"), addr(MACHINE), NULL };
+		fixture_change(f, fixture_history(addr(VIP), IP_PROTO_UDP, 53, owners));
+		fixture_change(f, test_put_valid_vip(fixture_service(addr(VIP), addr("10.1.2.11"))));
+	}
+	agent_cache_review(&cached.agent);
+	pass_second();
+	struct talk t = { 1, 1, IP_PROTO_UDP, .script = "Dd" };
+	ck_assert(step(&t) && step(&t));
+	ck_assert_uint_eq(count_unlisted(), N_QUESTIONS - 1);
+	end();
+}
+
+static void change_dns_port(void)
+{
+	for (int i = 0; i < 2; i++) {
+		struct vip_config *vip = fixture_service(addr(VIP), addr(MACHINE));
+		vip->endpoints[1].dips[0].port = 5354;
+		fixture_change(i == 0 ? &plain : &cached, test_put_valid_vip(vip));
+	}
+	agent_cache_review(&cached.agent);
+}
+
+// The flow table is emptied, so only the questions tell of the earlier port.
+START_TEST(a_single_question_keeps_its_port_after_the_endpoint_gets_another)
+{
+	begin_with_questions();
+	for (uint32_t i = 0; i < cached.agent.flows.high_water; i++)
+		if (cached.agent.flows.entries[i].state != FLOW_FREE)
+			agent_flow_remove(&cached.agent, &cached.agent.flows.entries[i]);
+	change_dns_port();
+	pass_second();
+	for (uint16_t port = 1; port <= (uint16_t)N_QUESTIONS; port++) {
+		struct talk t = { 1, port, IP_PROTO_UDP, .script = "Dd" };
+		ck_assert(step(&t) && step(&t));
+	}
+	ck_assert_uint_eq(count_unlisted(), 0);
+	end_without_comparing();
+}
+
+START_TEST(a_question_that_is_unread_when_its_port_changes_gets_an_entry)
+{
+	begin_with_questions();
+	run_whole((struct talk){ 1, 1000, IP_PROTO_UDP, .script = "Dd" });
+	change_dns_port();
+	ck_assert_uint_eq(count_unlisted(), N_QUESTIONS);
+	end();
+}
+
 START_TEST(a_deny_ends_single_questions)
 {
 	begin_with_questions();
@@ -412,6 +466,9 @@ int main(void)
 		the_filters_stop_carrying_a_flow_that_the_worker_ends,
 		a_single_question_counts_as_open_until_it_expires_and_then_begins_anew,
 		a_single_question_gets_an_entry_with_a_further_packet_and_so_survives_a_drain,
+		a_single_question_keeps_its_backend_after_that_is_removed,
+		a_single_question_keeps_its_port_after_the_endpoint_gets_another,
+		a_question_that_is_unread_when_its_port_changes_gets_an_entry,
 		a_deny_ends_single_questions,
 		a_single_question_does_not_tie_its_client_to_a_service_that_has_failed,
 		a_stopping_agent_puts_recent_questions_and_unread_flows_into_its_flow_table,

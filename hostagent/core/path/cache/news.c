@@ -4,6 +4,7 @@
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"
+#include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/packet/keys.h"
 
 #define AGE_MAX_US 1000000u // an older event counts as so old, or its handshake would time out before its answer
@@ -148,11 +149,11 @@ static enum flow_state find_unlisted_state(const struct agent *a, const struct n
 	return flow_state_is_over(state) ? state : FLOW_FREE;
 }
 
-// Affinity looks for a client's earlier flows in the flow table.
+// Affinity looks for a client's earlier flows in the flow table. So does a packet whose endpoint has changed meanwhile.
 static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
 {
 	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
-	return e == NULL || e->keeps_clients;
+	return e == NULL || e->keeps_clients || !flow_review_is_translated_as(t, e);
 }
 
 // A tuple can lose its record before its flow ends. Does the filters' new flow amount to the same?
@@ -174,7 +175,7 @@ static uint16_t open_flow(struct agent *a, const struct news *n)
 	if (state != FLOW_FREE && meter != METER_NONE && !needs_entry(a, &n->tuple)) {
 		metering_on_served(a, meter, &n->tuple, handshake_us(n));
 		commit_note_opening(a, &n->tuple, OPENS_NEW);
-		unlisted_begin(a, n->record, state, meter);
+		unlisted_begin(a, n->record, &n->tuple, state, meter);
 		return meter;
 	}
 	struct flow_entry *flow = unlisted_add_entry(a, n->record, &n->tuple, first_state(n));
@@ -335,6 +336,7 @@ static void read_tuple(struct agent *a, const void *local, be16 local_port, cons
 }
 
 // The filters translate by the port's entry, which may be older than the configuration, or closed by now.
+// An unlisted flow may be older than both.
 static void read_flow_to_vip(struct agent *a, const struct cache_key *of_client)
 {
 	struct cache_entry by_config = { .key = cache_port_key(of_client) };
@@ -344,6 +346,9 @@ static void read_flow_to_vip(struct agent *a, const struct cache_key *of_client)
 		e = &by_config;
 	if (e != NULL)
 		read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client);
+	struct cache_entry earlier = { .key = by_config.key };
+	if (services_find_unlisted_translation(a, &earlier) && (e == NULL || !services_translate_alike(e, &earlier)))
+		read_tuple(a, earlier.addr, (be16)(earlier.ports >> 16), of_client);
 }
 
 void news_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction)

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/cache/services.h"
 
 #include "hostagent/core/flows/delivered.h"
+#include "hostagent/core/path/cache/unlisted.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -101,9 +102,12 @@ static bool walls_let_begin(const struct agent *a, struct cache_trial *t, const 
 static bool may_have_earlier_flows(const struct agent *a, const struct cache_trial *t, const struct flow_tuple *flow)
 {
 	const struct cache_entry *before = t->before;
-	if (flow->protocol == IP_PROTO_TCP || (before != NULL && before->may_open && before->ports == t->entry.ports &&
-	                                       memcmp(before->addr, t->entry.addr, sizeof before->addr) == 0))
+	if (flow->protocol == IP_PROTO_TCP ||
+	    (before != NULL && before->may_open && services_translate_alike(before, &t->entry)))
 		return false;
+	struct cache_entry unlisted = { .key = t->entry.key };
+	if (services_find_unlisted_translation(a, &unlisted) && !services_translate_alike(&unlisted, &t->entry))
+		return true;
 	return flow_review_may_find_earlier(a, flow->vip, flow->vip_port);
 }
 
@@ -116,18 +120,33 @@ void services_translate(const struct agent *a, const struct flow_tuple *t, enum 
 	*ret_ports = is_reply ? t->vip_port | (uint32_t)t->remote_port << 16 : port_at_vm | (uint32_t)t->dip_port << 16;
 }
 
+// A flow to the machine, without its client and its translation.
+static struct flow_tuple flow_of_port(const struct agent *a, const struct cache_key *key)
+{
+	const bool is_ip6 = cache_addr_is_ip6(key->dst);
+	const struct addr_ref vip =
+		is_ip6 ? agent_lookup_handle(a, (const uint8_t *)key->dst) : arp_addr_ref((be32)(key->dst[1] >> 32));
+	return (struct flow_tuple){ .vip = vip,
+		                        .dip = agent_machine_dip(a, is_ip6),
+		                        .vip_port = (be16)(key->ports >> 16),
+		                        .protocol = (uint8_t)key->protocol };
+}
+
+bool services_find_unlisted_translation(const struct agent *a, struct cache_entry *e)
+{
+	struct flow_tuple flow = flow_of_port(a, &e->key);
+	if (!unlisted_find_translation(a, &flow))
+		return false;
+	services_translate(a, &flow, CACHE_UNWRAP, e->addr, &e->ports);
+	return true;
+}
+
 bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow)
 {
-	const bool is_ip6 = cache_addr_is_ip6(e->key.dst);
-	const struct addr_ref vip =
-		is_ip6 ? agent_lookup_handle(a, (const uint8_t *)e->key.dst) : arp_addr_ref((be32)(e->key.dst[1] >> 32));
-	struct flow_tuple flow = { .vip = vip,
-		                       .dip = agent_machine_dip(a, is_ip6),
-		                       .vip_port = (be16)(e->key.ports >> 16),
-		                       .protocol = (uint8_t)e->key.protocol };
+	struct flow_tuple flow = flow_of_port(a, &e->key);
 	const struct agent_endpoint *endpoint =
-		agent_config_lookup_endpoint(a->config, vip, flow.vip_port, flow.protocol, flow.dip);
-	if (endpoint == NULL || !agent_config_is_machine(a->config, flow.dip) || addr_ref_equal(vip, flow.dip))
+		agent_config_lookup_endpoint(a->config, flow.vip, flow.vip_port, flow.protocol, flow.dip);
+	if (endpoint == NULL || !agent_config_is_machine(a->config, flow.dip) || addr_ref_equal(flow.vip, flow.dip))
 		return false;
 	flow.dip_port = agent_endpoint_dip_port(endpoint, flow.vip_port);
 	flow.as_is = endpoint->as_is;

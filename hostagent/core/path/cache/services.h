@@ -10,6 +10,8 @@
 // Threads: the worker of the host's shard.
 #pragma once
 
+#include <string.h>
+
 #include "hostagent/core/path/packet/frame.h"
 #include "hostagent/core/path/state/state.h"
 
@@ -18,6 +20,14 @@ enum punt_reason services_decide(const struct agent *a, struct cache_trial *t);
 
 // Its first step, which fills in the entry's address and ports. The flow has no client. False: there is no endpoint.
 bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow);
+
+// The same, as the endpoint's unlisted flows are translated (unlisted.h). False: there are none.
+bool services_find_unlisted_translation(const struct agent *a, struct cache_entry *e);
+
+static inline bool services_translate_alike(const struct cache_entry *a, const struct cache_entry *b)
+{
+	return a->ports == b->ports && memcmp(a->addr, b->addr, sizeof a->addr) == 0;
+}
 
 // The address and the ports that the packets of a flow get, as in a struct cache_entry.
 void services_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,

@@ -43,7 +43,8 @@ static void end_count(struct agent *a, struct shared_record *r)
 	r->meter = METER_NONE;
 }
 
-void unlisted_begin(struct agent *a, struct shared_record *r, enum flow_state state, uint16_t meter)
+void unlisted_begin(struct agent *a, struct shared_record *r, const struct flow_tuple *t, enum flow_state state,
+                    uint16_t meter)
 {
 	r->unlisted_state = (uint8_t)state;
 	r->seen_s = a->flows.now_s;
@@ -51,6 +52,21 @@ void unlisted_begin(struct agent *a, struct shared_record *r, enum flow_state st
 		return;
 	r->meter = meter;
 	count_open(a, meter, 1);
+	a->meters->items[meter].unlisted_port_shift = (uint16_t)(be16_to(t->dip_port) - be16_to(t->vip_port));
+	a->meters->items[meter].are_unlisted_as_is = t->as_is;
+}
+
+bool unlisted_find_translation(const struct agent *a, struct flow_tuple *t)
+{
+	if (t->protocol == IP_PROTO_TCP || !unlisted_has_open_flows(a))
+		return false;
+	const struct meter_key key = metering_endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip);
+	const uint16_t number = meters_lookup(a->meters, key);
+	if (number == METER_NONE || a->meters->items[number].n_unlisted == 0)
+		return false;
+	t->dip_port = be16_from((uint16_t)(be16_to(t->vip_port) + a->meters->items[number].unlisted_port_shift));
+	t->as_is = a->meters->items[number].are_unlisted_as_is;
+	return true;
 }
 
 void unlisted_note_reuse(struct agent *a, struct shared_record *r)

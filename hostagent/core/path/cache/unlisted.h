@@ -3,6 +3,8 @@
 //
 // It gets an entry as soon as the worker meets one of its packets, so the stages need not know of such flows.
 // A datagram flow counts as open until it expires, loses its record or gets an entry.
+// A record is found by its translated tuple. All unlisted datagram flows of an endpoint have the same translation, and
+// their meter keeps it, because the configuration may change it or remove the DIP.
 // Threads: the worker of the host's shard, which has a configuration.
 #pragma once
 
@@ -11,7 +13,11 @@
 // The flow of a record that has had a permit. It points into the record. False: its VIP is unknown.
 bool unlisted_read_tuple(const struct agent *a, const struct shared_record *r, struct flow_tuple *ret_tuple);
 
-void unlisted_begin(struct agent *a, struct shared_record *r, enum flow_state state, uint16_t meter);
+void unlisted_begin(struct agent *a, struct shared_record *r, const struct flow_tuple *t, enum flow_state state,
+                    uint16_t meter);
+
+// Sets dip_port and as_is to those of the unlisted datagram flows of this tuple's endpoint. False: it has none.
+bool unlisted_find_translation(const struct agent *a, struct flow_tuple *t);
 
 // Ends the count of an earlier flow whose place this record has taken.
 void unlisted_note_reuse(struct agent *a, struct shared_record *r);

@@ -26,6 +26,11 @@ bool flow_review_would_end(const struct agent *a, const struct flow_entry *e);
 // May a flow to an endpoint go on that has no entry, and so meets no pass?
 bool flow_review_allows(const struct agent *a, const struct flow_tuple *t);
 
+static inline bool flow_review_is_translated_as(const struct flow_tuple *t, const struct agent_endpoint *e)
+{
+	return e->as_is == t->as_is && agent_endpoint_dip_port(e, t->vip_port) == t->dip_port;
+}
+
 // May this UDP endpoint have flows to the machine that began before its DIP's port or its as_is changed? While any has,
 // a pass runs every REVIEW_EARLIER_US. Only an agent with a flow cache looks for them.
 #define REVIEW_EARLIER_US 8000000u
