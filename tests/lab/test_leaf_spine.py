@@ -44,7 +44,9 @@ def assert_redundant(test: unittest.TestCase, lab: Lab, vips: Collection[str]) -
         for vip in vips:
             hops = lab.next_hops(router.name, vip)
             if len(hops) != wanted:
-                test.fail(f"{router.name} sends {vip} to {hops}, and should have {wanted} next hops. BGP has {paths_of(lab, router, vip)}")
+                routes = lab.exec(router.name, "ip", "-6" if ":" in vip else "-4", "-d", "route", "show", vip).stdout
+                test.fail(f"{router.name} sends {vip} to {hops}, and should have {wanted} next hops. BGP has {paths_of(lab, router, vip)}, "
+                          f"and the kernel {routes}")
         for default in "0.0.0.0/0", "::/0":
             test.assertEqual(lab.next_hops(router.name, default), [peer.name for peer in router.peers], f"{default} of {router.name}")
     test.assertEqual(lab.ask("status", check=False)["findings"], [])
