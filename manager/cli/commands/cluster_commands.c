@@ -7,7 +7,7 @@
 #include "common/tls/credentials.h"
 #include "manager/cli/commands/repair_commands.h"
 #include "manager/cli/commands/schema_raise.h"
-#include "manager/cli/shell/polling.h"
+#include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/table.h"
 #include "manager/api/status/cluster_notes.h"
 #include "manager/cli/views/status_view.h"
@@ -289,44 +289,34 @@ static enum status reset_nodes(struct cli *cli, const char *operand)
 
 // ---- keys ----
 
-#define KEYS_PAUSE_MS 50
-
-static void print_keys(const struct cli *cli, const struct cluster_keys *keys)
+static void print_keys(const struct cli *cli, uint32_t n_steps_left)
 {
-	bool is_done = keys->n_hasty == 0;
+	const struct cluster_keys *keys = &cli->state.keys;
+	bool is_done = n_steps_left == 0;
 	if (cli->options->is_json)
 		cli_print_json(json_pack("{s:b, s:i, s:i, s:I}", "done", (int)is_done, "signing", (int)keys->signing.id,
-		                         "accepted", (int)keys->other.id, "steps_left", (json_int_t)keys->n_hasty));
+		                         "accepted", (int)keys->other.id, "steps_left", (json_int_t)n_steps_left));
 	else if (is_done)
 		printf("keys replaced: muxes and agents sign with key %u, and know key %u for later\n", keys->signing.id,
 		       keys->other.id);
 	else
-		printf("keys are being replaced, in %u steps on all muxes and agents\n", keys->n_hasty);
-}
-
-// Asks until all steps are made, or the time that --wait gives is over.
-static enum status follow_keys(struct cli *cli)
-{
-	bool waits = options_has(cli->options, "--wait");
-	struct polling polling = polling_begin(KEYS_PAUSE_MS, KEYS_PAUSE_MS, cli->options->wait_ms);
-	for (;;) {
-		const struct store *state = &cli->state;
-		enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
-		if (status != STATUS_DONE)
-			return status;
-		if (!waits || state->keys.n_hasty == 0 || !polling_pause(&polling)) {
-			print_keys(cli, &state->keys);
-			return !waits || state->keys.n_hasty == 0 ? STATUS_DONE : STATUS_UNREACHABLE;
-		}
-	}
+		printf("keys are being replaced, in %u steps on all muxes and agents\n", n_steps_left);
 }
 
 static enum status rotate_keys(struct cli *cli, const char *operand)
 {
+	const bool waits = options_has(cli->options, "--wait");
 	struct change wish = { .key.kind = OBJECT_KEYS };
 	uint64_t version;
+	uint32_t n_steps_left = 0;
 	enum status status = cli_send_change(cli, &wish, &version);
-	return status != STATUS_DONE ? status : follow_keys(cli);
+	if (status == STATUS_DONE)
+		status = waits ? ack_wait_for_keys(cli, cli->options->wait_ms, &n_steps_left)
+		               : cli_query(cli, query_all(OBJECT_CLUSTER, 0));
+	if (status != STATUS_DONE)
+		return status;
+	print_keys(cli, waits ? n_steps_left : cli->state.keys.n_hasty);
+	return n_steps_left == 0 ? STATUS_DONE : STATUS_UNREACHABLE;
 }
 
 // clang-format off

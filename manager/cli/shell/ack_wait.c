@@ -3,6 +3,9 @@
 #include <inttypes.h>
 
 #include "manager/api/base/acks.h"
+#include "manager/cli/shell/polling.h"
+
+#define KEYS_PAUSE_MS 50
 
 static size_t print_nodes(const json_t *nodes, const char *what)
 {
@@ -48,4 +51,30 @@ enum status ack_wait(struct cli *cli, uint64_t version, json_t *document)
 		code != 0 ? cli_report(&err) : report(json_object_get(result, "wait"), version, document == NULL);
 	json_decref(result);
 	return status;
+}
+
+// The managers make each step when the nodes have the previous one, but nothing there waits for the last.
+static enum status wait_for_last_step(struct cli *cli, uint64_t left_ms, uint32_t *ret_steps_left)
+{
+	struct error err = { 0 };
+	struct wait_reply acks;
+	const uint32_t longest_ms = WAIT_DEFAULT_S * 1000;
+	if (client_wait(cli->client, cli->state.version, left_ms < longest_ms ? (uint32_t)left_ms : longest_ms, &acks,
+	                &err) != 0)
+		return cli_report(&err);
+	*ret_steps_left = acks.is_done ? 0 : 1;
+	return STATUS_DONE;
+}
+
+enum status ack_wait_for_keys(struct cli *cli, uint32_t limit_ms, uint32_t *ret_steps_left)
+{
+	struct polling polling = polling_begin(KEYS_PAUSE_MS, KEYS_PAUSE_MS, limit_ms);
+	for (;;) {
+		enum status status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
+		*ret_steps_left = cli->state.keys.n_hasty;
+		if (status == STATUS_DONE && *ret_steps_left == 0)
+			status = wait_for_last_step(cli, polling_left_ms(&polling), ret_steps_left);
+		if (status != STATUS_DONE || *ret_steps_left == 0 || !polling_pause(&polling))
+			return status;
+	}
 }

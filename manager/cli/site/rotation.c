@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/feature.h"
+#include "manager/cli/shell/ack_wait.h"
 #include "manager/cli/shell/polling.h"
 #include "manager/cli/site/keys.h"
 #include "manager/cli/site/site.h"
@@ -455,20 +456,16 @@ enum status rotation_run(struct cli *cli, struct rotation *r)
 
 enum status rotation_replace_keys(struct cli *cli)
 {
-	struct polling polling = polling_begin(50, 250, RENEW_MS);
 	uint64_t version;
+	uint32_t n_steps_left = 0;
 	fprintf(stderr, "The managers replace the cluster's keys.\n");
 	enum status status = cli_send_change(cli, &(struct change){ .key.kind = OBJECT_KEYS }, &version);
-	while (status == STATUS_DONE) {
-		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
-		if (status != STATUS_DONE || cli->state.keys.n_hasty == 0)
-			return status;
-		if (!polling_pause(&polling)) {
-			cli_complain("the cluster's old keys are still valid; see `anantactl cluster rotate-keys --wait`");
-			return STATUS_UNREACHABLE;
-		}
-	}
-	return status;
+	if (status == STATUS_DONE)
+		status = ack_wait_for_keys(cli, RENEW_MS, &n_steps_left);
+	if (status != STATUS_DONE || n_steps_left == 0)
+		return status;
+	cli_complain("the cluster's old keys are still valid; see `anantactl cluster rotate-keys --wait`");
+	return STATUS_UNREACHABLE;
 }
 
 // ---- the outcome ----

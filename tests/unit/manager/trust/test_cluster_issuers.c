@@ -74,19 +74,31 @@ static void begin_node(struct test_node *n, const char *identity, const char *ad
 	RUN_UNTIL(&loop, n->n_ups > 0);
 }
 
-// Runs anantactl while the nodes go on. Its output is in ctl_output afterwards.
-static void run_beside_nodes(const char *words)
+static void start_ctl(const char *words)
 {
 	char command[512];
 	(void)unlink(path_of("code"));
 	(void)text_format(command, sizeof command,
 	                  "(ctl %s; echo $? > $DIR/c; mv $DIR/c $DIR/code) > $DIR/out 2>&1 & :", words);
 	ck_assert_int_eq(ctl_run(command), 0);
-	while (access(path_of("code"), F_OK) != 0) {
+}
+
+static bool has_ctl_ended(void)
+{
+	return access(path_of("code"), F_OK) == 0;
+}
+
+#define OUTCOME_OF_CTL "cat $DIR/out; exit $(cat $DIR/code)"
+
+// Runs anantactl while the nodes go on. Its output is in ctl_output afterwards.
+static void run_beside_nodes(const char *words)
+{
+	start_ctl(words);
+	while (!has_ctl_ended()) {
 		clock_sleep(CLUSTER_POLL_MS);
 		uv_run(&loop, UV_RUN_NOWAIT);
 	}
-	CHECK_RUN("cat $DIR/out; exit $(cat $DIR/code)", 0, "");
+	CHECK_RUN(OUTCOME_OF_CTL, 0, "");
 }
 
 static int send_step(uint32_t manager, struct credentials *credentials, struct issuer_change step)
@@ -170,6 +182,26 @@ START_TEST(an_expelled_server_loses_its_connections_and_keeps_only_the_record_of
 	CHECK_RUN("ctl mux list | grep -c s2; ctl dip list | grep -c s2", 0, "0\n1\n");
 	for (int i = 0; i < 3; i++)
 		test_node_end(&nodes[i]);
+	end();
+}
+END_TEST
+
+// The mux stalls before the last step, which drops the last old key.
+START_TEST(the_keys_are_not_replaced_while_a_node_still_accepts_an_old_one)
+{
+	struct test_node mux;
+	begin(1, "true");
+	begin_node(&mux, "mux/mux1", "10.0.0.31");
+	const struct cluster_keys keys = mux.store.keys;
+	start_ctl("cluster rotate-keys --wait=1 -o json"); // it ends before the manager gives up the mux (CONN_DEAD_MS)
+	RUN_UNTIL(&loop, mux.store.keys.n_hasty == 1);
+	while (!has_ctl_ended())
+		clock_sleep(CLUSTER_POLL_MS);
+	CHECK_RUN(OUTCOME_OF_CTL, 3, "\"done\": false", "\"steps_left\": 1");
+	ck_assert(!shares_no_key(&keys, &mux.store.keys));
+	run_beside_nodes("cluster rotate-keys --wait");
+	ck_assert(mux.store.keys.n_hasty == 0 && shares_no_key(&keys, &mux.store.keys));
+	test_node_end(&mux);
 	end();
 }
 END_TEST
@@ -460,6 +492,7 @@ SUITE_MAIN("cluster issuers", a_node_that_has_waited_through_an_election_is_rene
            a_replacement_ends_a_false_managers_raft_connections_and_a_ca_that_somebody_has_added,
            a_leader_that_is_expelled_while_it_runs_exits_and_keeps_nothing_that_works,
            an_expelled_server_loses_its_connections_and_keeps_only_the_record_of_its_vms,
+           the_keys_are_not_replaced_while_a_node_still_accepts_an_old_one,
            a_removed_manager_exits_and_a_later_expulsion_retires_its_issuer,
            an_interrupted_replacement_is_reported_and_a_new_ca_finishes_it,
            a_manager_takes_only_a_newer_issuer_of_its_own_ca_from_an_operator,
