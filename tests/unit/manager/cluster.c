@@ -375,6 +375,13 @@ static int on_update(struct update *u, void *user)
 	return 0;
 }
 
+static void on_subscribe(struct subscribe *subscribe, void *user)
+{
+	const struct test_node *n = user;
+	if (n->lacks_position)
+		subscribe->position = (struct log_position){ 0 };
+}
+
 static void on_status_request(struct node_status *status, void *user)
 {
 	struct test_node *n = user;
@@ -441,6 +448,7 @@ void test_node_begin_with(struct test_node *n, uv_loop_t *loop, const struct clu
 		.subscribes = true,
 		.subscribe = { .role = role, .program_version = "test" },
 		.handler = { .on_update = on_update,
+		             .on_subscribe = on_subscribe,
 		             .on_status_request = on_status_request,
 		             .on_notice = on_notice,
 		             .on_state = on_state },

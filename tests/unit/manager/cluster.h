@@ -79,6 +79,7 @@ struct test_node {
 	struct error down_reason; // of the last time that the link went down
 	uint32_t n_ups;
 	uint32_t n_snapshots;
+	bool lacks_position; // it subscribes like a node of 0.5.0, without the log's position
 	bool ignores_leases; // for benchmarks: only acknowledges
 	struct lease_list leases; // held
 	uint64_t lease_version;

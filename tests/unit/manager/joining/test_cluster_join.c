@@ -613,7 +613,7 @@ START_TEST(the_successor_of_a_lost_server_takes_its_place_in_the_vips)
 END_TEST
 
 // Both managers lead for a while, and give the same version to different changes.
-START_TEST(a_lost_leader_that_returns_stops_and_its_nodes_forget_its_changes)
+static void expect_lost_leader_forgotten(bool lacks_position)
 {
 	struct test_node mux;
 	struct cluster_reply second;
@@ -623,6 +623,7 @@ START_TEST(a_lost_leader_that_returns_stops_and_its_nodes_forget_its_changes)
 	cluster_start(&cluster, 1);
 	UNTIL(has_standby());
 	test_node_begin(&mux, &loop, &cluster, ROLE_MUX, "edge", "10.0.0.31");
+	mux.lacks_position = lacks_position;
 	RUN_UNTIL(&loop, mux.n_ups == 1);
 	cluster_wait_version(&cluster, 1, cluster_must(&cluster, "vip 10.0.0.80 shop web tcp 80 10.0.0.2:80"));
 	cluster_kill(&cluster, 1, SIGKILL);
@@ -644,10 +645,22 @@ START_TEST(a_lost_leader_that_returns_stops_and_its_nodes_forget_its_changes)
 	test_node_end(&mux);
 	end();
 }
+
+START_TEST(a_lost_leader_that_returns_stops_and_its_nodes_forget_its_changes)
+{
+	expect_lost_leader_forgotten(false);
+}
+END_TEST
+
+START_TEST(a_node_without_a_log_position_also_forgets_a_lost_leaders_changes)
+{
+	expect_lost_leader_forgotten(true);
+}
 END_TEST
 
 SUITE_MAIN("cluster_join", the_successor_of_a_lost_server_takes_its_place_in_the_vips,
            a_lost_leader_that_returns_stops_and_its_nodes_forget_its_changes,
+           a_node_without_a_log_position_also_forgets_a_lost_leaders_changes,
            of_the_pinned_authority_only_managers_are_believed,
            a_token_is_used_revoked_and_audited_and_its_secret_is_nowhere,
            the_secret_goes_only_to_a_pinned_manager_that_has_tokens, a_newcomer_can_do_nothing_else_and_is_bounded,
