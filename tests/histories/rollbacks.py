@@ -258,6 +258,27 @@ def newer_nodes(history, first, second, *_):
     expect_no_dropped_vip(history)
 
 
+def mux_ahead_of_standby(history, first, second, *_, takes_over):
+    """Only the standby's mux keeps the last change. When the standby gets the vote, that must not pass for data that was put back."""
+    history.begin(2)
+    await_equal_copies(history)
+    history.take_snapshot(first)
+    if takes_over:
+        change(history, first)
+    second.must("systemctl", "stop", "ananta-manager")
+    change(history, first)
+    history.roll_back(first)
+    second.must("systemctl", "start", "ananta-manager")
+    if not takes_over:
+        eventually(lambda: "rolled-back" in read_findings(first), "status reports the rollback")
+        drain(first)
+    eventually(second.leads, "the standby gets the vote")
+    sleep(MEETING_S)
+    expect_no_dropped_vip(history)
+    if "rolled-back" not in read_findings(second):
+        raise Wrong("status does not report the rollback")
+
+
 def data_put_back(history, first, *_, n_servers):
     """The operator puts only the managers' data back, which is a released way to undo changes."""
     history.begin(n_servers)
@@ -308,6 +329,8 @@ STORIES = {
     "before-drain": before_drain,
     "third-after-takeover": third_after_takeover,
     "newer-nodes": newer_nodes,
+    "mux-ahead-at-takeover": functools.partial(mux_ahead_of_standby, takes_over=True),
+    "mux-ahead-at-drain": functools.partial(mux_ahead_of_standby, takes_over=False),
     "data-of-one-put-back": functools.partial(data_put_back, n_servers=1),
     "data-of-both-put-back": functools.partial(data_put_back, n_servers=2),
     "power-losses": power_losses,

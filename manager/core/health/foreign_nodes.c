@@ -21,6 +21,11 @@ uint32_t foreign_nodes_count(const struct foreign_nodes *f)
 	return f->waiting[0].n + f->waiting[1].n;
 }
 
+bool foreign_nodes_has(const struct foreign_nodes *f, bool is_mux, const char *name)
+{
+	return name_table_lookup(&f->waiting[is_mux], name) != NULL;
+}
+
 // A stray node may be the first to find a new leader, so at first the registered nodes count as present.
 bool foreign_nodes_need_restore(const struct foreign_nodes *f, struct own_nodes own)
 {

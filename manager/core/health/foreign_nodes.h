@@ -43,4 +43,5 @@ void foreign_nodes_remove(struct foreign_nodes *f, bool is_mux, const char *name
 void foreign_nodes_step(struct foreign_nodes *f, struct own_nodes own); // once a second
 
 uint32_t foreign_nodes_count(const struct foreign_nodes *f);
+bool foreign_nodes_has(const struct foreign_nodes *f, bool is_mux, const char *name);
 bool foreign_nodes_need_restore(const struct foreign_nodes *f, struct own_nodes own);

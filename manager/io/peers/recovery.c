@@ -109,32 +109,42 @@ int recovery_check_subscription(struct server *s, const struct subscribe *sub, u
 	return 0;
 }
 
-static bool is_on_own_server(const struct server *s, const struct subscribe *sub)
+static bool is_on_server_of(const struct server *s, uint64_t manager, const struct node_info *node)
 {
-	struct ip_addr own;
+	struct ip_addr addr;
 	uint16_t port;
-	if (ip_endpoint_parse(server_api_of(s, s->config.id), &own, &port, NULL) != 0)
+	if (ip_endpoint_parse(server_api_of(s, manager), &addr, &port, NULL) != 0)
 		return false;
-	return ip_addr_equal(&own, &sub->node.addr);
+	return ip_addr_equal(&addr, &node->addr);
 }
 
 // An agent's boot state lies beside its certificate, so it stays when only the data of a server is put back. On the
 // leader's own server, the mux's state decides.
 static bool is_own_boot_state(const struct server *s, const struct subscribe *sub)
 {
-	return sub->cluster_id == 0 && sub->role == ROLE_AGENT && is_on_own_server(s, sub);
+	return sub->cluster_id == 0 && sub->role == ROLE_AGENT && is_on_server_of(s, s->config.id, &sub->node);
+}
+
+static bool may_be_rolled_back(const struct server *s, uint64_t manager)
+{
+	const struct store *store = &s->machine.state.store;
+	for (uint32_t i = 0; i < store->muxes.n; i++)
+		if (is_on_server_of(s, manager, store_mux(store, i)))
+			return !foreign_nodes_has(&s->recovery->newer, true, store_mux(store, i)->name);
+	return false;
 }
 
 // A snapshot takes a server's nodes back, too. So if one of those is newer, an operator has put data_dir back.
-// A standby that acknowledges entries has no newer data either.
+// A standby that acknowledges entries has no newer data either. Its mux must be newer as well: the standby may be the
+// former voter that was rolled back, and this manager may simply have lagged behind its own nodes.
 static bool is_deliberate_restore(const struct server *s, const struct subscribe *newer)
 {
 	struct replica_server servers[REPLICA_SERVERS_MAX];
 	const uint32_t n = replica_get_servers(s->replica, servers);
 	for (uint32_t i = 0; i < n; i++)
-		if (servers[i].id != s->config.id && servers[i].may_be_empty)
+		if (servers[i].id != s->config.id && (servers[i].may_be_empty || may_be_rolled_back(s, servers[i].id)))
 			return false;
-	return is_on_own_server(s, newer);
+	return is_on_server_of(s, s->config.id, &newer->node);
 }
 
 bool recovery_take_restore(struct server *s)
@@ -144,9 +154,11 @@ bool recovery_take_restore(struct server *s)
 	return has_restore;
 }
 
+// A pair has two voters for a moment while its vote moves.
 bool recovery_guards_nodes(const struct server *s)
 {
-	return s->config.is_of_site && replica_lone_voter(s->replica) == s->config.id;
+	const bool is_pair = s->machine.state.store.managers.n == 2;
+	return s->config.is_of_site && (is_pair || replica_lone_voter(s->replica) == s->config.id);
 }
 
 bool recovery_has_newer_nodes(const struct server *s)

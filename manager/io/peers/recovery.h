@@ -14,7 +14,8 @@
 NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema,
                                           struct error *err);
 
-// Is this the lone voter of a site of `init` and `join`? Elsewhere, older data counts as a deliberate restore.
+// Does this manager lead a site of `init` and `join` with one voter, or a pair? Elsewhere, older data counts as a
+// deliberate restore.
 bool recovery_guards_nodes(const struct server *s);
 
 // Once the leadership is proven. ERR_CONFLICT: the node holds changes that the managers have lost by a rollback.
