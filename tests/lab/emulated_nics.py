@@ -8,9 +8,13 @@ import guests
 LIBRARIES = "/usr/lib/x86_64-linux-gnu"
 DRIVERS = ("bus_pci", "bus_vdev", "mempool_ring", "net_af_packet", "net_af_xdp", "net_e1000", "net_tap", "net_virtio")
 MODULES = ("virtio_pci", "virtio_net", "virtio_blk", "qemu_fw_cfg", "e1000e", "vfio_iommu_type1", "vfio_pci", "veth", "tun", "sch_ingress", "cls_bpf")
+# When a frame's receive ring is full, QEMU 7.2 stops reading the tap's queue. If its RSS had chosen another queue's ring, it never resumes.
+# A ring must therefore have room for all frames that wait in the tap while a program restarts.
+RING_FRAMES = 1024
+TAP_FRAMES = 256
 MODELS = {
     "e1000e": ("", "e1000e"),
-    "virtio": (",queues=2", "virtio-net-pci,mq=on,vectors=6,rss=on,disable-legacy=on,iommu_platform=on,ats=on"),
+    "virtio": (",queues=2", f"virtio-net-pci,mq=on,vectors=6,rss=on,rx_queue_size={RING_FRAMES},disable-legacy=on,iommu_platform=on,ats=on"),
 }
 
 
