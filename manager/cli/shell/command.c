@@ -165,10 +165,17 @@ static bool confirm_raise(const char *notice, const void *user)
 	return is_yes;
 }
 
+// A manager would take such a request from a node for the offer of a status link (common/io/status_links.h).
+static bool is_node(const struct cli *cli)
+{
+	const enum identity_role role = credentials_certificate(cli->credentials)->identity.role;
+	return role == IDENTITY_MUX || role == IDENTITY_AGENT;
+}
+
 // With a longer --timeout than usual, a script waits for a leader. `status` has never done that.
 static bool accepts_copy(const struct cli *cli)
 {
-	if (cli->command == NULL || !cli->command->reads_copy)
+	if (cli->command == NULL || !cli->command->reads_copy || is_node(cli))
 		return false;
 	return cli->options->timeout_ms <= DEFAULT_TIMEOUT_MS || cli->command->reports_outage;
 }

@@ -405,6 +405,22 @@ START_TEST(every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk)
 }
 END_TEST
 
+START_TEST(status_with_a_nodes_certificate_names_the_certificate_and_sees_the_leader)
+{
+	static const char *const nodes[] = { "mux/mux1", "agent/host1" };
+	char path[LINE_BYTES];
+	begin();
+	(void)text_format(path, sizeof path, "%s/node", cluster.dir);
+	for (size_t i = 0; i < sizeof nodes / sizeof *nodes; i++) {
+		test_pki_write(path, nodes[i]);
+		RUN("ANANTA_TLS=$DIR/node ctl status", STATUS_UNREACHABLE, "does not allow this");
+		ck_assert_msg(strstr(ctl_output, "1 of 1 answer, manager 1 leads") != NULL, "%s", ctl_output);
+		RUN("ANANTA_TLS=$DIR/node ctl doctor", STATUS_UNREACHABLE, "does not allow this");
+	}
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(a_tenants_object_may_be_named_in_both_forms)
 {
 	begin();
@@ -427,4 +443,5 @@ SUITE_MAIN("cli rows", options_of_one_name_agree_on_what_the_parser_needs,
            a_terminal_gets_one_screen_with_every_noun_and_a_pipe_gets_every_command,
            a_mistyped_command_gets_a_suggestion, every_dry_run_reports_its_change_and_makes_none,
            a_bound_change_takes_a_version_and_waits, every_reading_command_needs_the_verb_read_and_fails_on_a_full_disk,
+           status_with_a_nodes_certificate_names_the_certificate_and_sees_the_leader,
            a_tenants_object_may_be_named_in_both_forms)
