@@ -47,6 +47,7 @@ struct leader {
 	struct batch batches[BATCHES_MAX];
 	uint64_t last_commit_us; // when the last batch is committed: they stay in order
 	uint64_t wake_us; // of the event that is planned; 0: none
+	uint64_t told_us[LIMIT_MUXES]; // when each mux was last told whether it is fenced
 };
 
 // ---- lists ----
@@ -314,6 +315,7 @@ static void tell_muxes(struct sim *s)
 		struct message fence = { .type = MESSAGE_FENCE };
 		fence.is_fenced = m->told == MUX_TOLD_FENCED;
 		s->stats.fences += fence.is_fenced;
+		s->leader->told_us[mux_named(s, m->name)] = s->now_us;
 		links_to_node(s, mux_named(s, m->name), &fence);
 	}
 }
@@ -467,7 +469,11 @@ void leader_destroy(struct sim *s)
 
 // ---- for the report ----
 
-uint32_t leader_n_fenced(const struct sim *s)
+uint32_t leader_n_fenced_for(const struct sim *s, uint64_t us)
 {
-	return mux_watch_n(&s->leader->muxes, MUX_FENCED);
+	const struct leader *l = s->leader;
+	uint32_t n = 0;
+	for (const struct watched_mux *m = l->muxes.items; m < l->muxes.items + l->muxes.n; m++)
+		n += m->state == MUX_FENCED && s->now_us - l->told_us[mux_named(s, m->name)] > us;
+	return n;
 }

@@ -35,7 +35,7 @@ void leader_on_step(struct sim *s);
 void leader_step(struct sim *s);
 void leader_flush(struct sim *s, uint32_t node); // answers whose leases have been sent
 uint64_t leader_floor(const struct sim *s, uint32_t node); // for its updates
-uint32_t leader_n_fenced(const struct sim *s);
+uint32_t leader_n_fenced_for(const struct sim *s, uint64_t us); // the muxes that were fenced longer ago
 
 // ---- agent_snat.c ----
 

@@ -269,8 +269,10 @@ void truth_at_end(struct sim *s)
 	for (uint32_t i = 0; i < s->options.n_dips; i++)
 		if (s->vms[i].is_alive && s->vms[i].asks_us != 0 && s->now_us - s->vms[i].asks_us > SETTLED_US)
 			truth_violated(s, VIOLATION_STUCK, "the request of DIP %u was never answered", i);
-	if (leader_n_fenced(s) > 0)
-		truth_violated(s, VIOLATION_STUCK, "%u muxes are fenced still", leader_n_fenced(s));
+	// Agents return idle leases until the end, so a late mux may have been fenced just now.
+	const uint32_t n_fenced = leader_n_fenced_for(s, SETTLED_US);
+	if (n_fenced > 0)
+		truth_violated(s, VIOLATION_STUCK, "%u muxes are fenced still", n_fenced);
 }
 
 // ---- life ----
