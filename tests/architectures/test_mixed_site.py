@@ -45,6 +45,7 @@ class MixedSite(GuestTest):
         self.lab.spawn("server2", "socat", f"TCP6-LISTEN:{self.port},fork,backlog={N_FLOWS}", "PIPE")
         eventually(lambda: self.sh(f"ss -Hltn sport {self.port}", "server2"), "the service listens")
         self.publish_both(80)
+        self.lab.ask("settings", "set", "health.host_gone_ms=0")  # or the muxes take detours whenever the emulated machine stands still
         for first, second in ((ONE, TWO), (TWO, ONE)):
             self.route_to(first)
             clients = [self.socket("client1", vip) for vip in self.vips * (N_FLOWS // 2)]

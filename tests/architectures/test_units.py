@@ -15,7 +15,7 @@ from suites.schedule import programs_of
 
 # All other code is compiled for x86-64-v2 alone, so every run tests it.
 CHOOSES_INSTRUCTIONS = re.compile(r"mux|agent|golden|cache|walls")
-NEEDS_KERNEL = {"test-mux-heap"}  # QEMU does not pass its madvise on
+NEEDS_KERNEL = {"test-mux-heap", "test-pages"}  # QEMU does not pass their madvise on
 SLOWER = 30
 
 
