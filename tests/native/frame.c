@@ -116,7 +116,6 @@ long bpf_skb_adjust_room(struct __sk_buff *skb, __s32 change, __u32 mode, __u64 
 	return grow_frame(running, change, tunnel != 0);
 }
 
-// An XDP program gets the same context as a tc filter, and reads none of its fields.
 long bpf_xdp_adjust_head(struct xdp_md *xdp, int change)
 {
 	uint8_t *data = helper_frame_data(xdp);

@@ -5,6 +5,10 @@
 #include <linux/bpf.h>
 #include <stddef.h>
 
+// An XDP program gets the same context as a tc filter, and reads none of its fields. With one type for both, a call
+// through native_program_fn is defined for either.
+#define xdp_md __sk_buff
+
 typedef int (*native_program_fn)(struct __sk_buff *skb);
 
 // A global name of the filters. symbols.cmake lists them, and ends the list with zeros.
