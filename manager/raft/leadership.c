@@ -222,12 +222,20 @@ uint64_t replica_last_index(const struct replica *r)
 }
 
 // The library has no function for it. Its trail is a ring with one record for each term of the log.
+// Each record of the library's ring has the last index of one term.
+raft_term replica_term_of(const struct replica *r, raft_index index)
+{
+	const struct raft_trail *trail = &r->raft.trail;
+	for (unsigned i = trail->front; index > trail->offset && i != trail->back; i = (i + 1) % trail->size)
+		if (index <= trail->records[i].index)
+			return trail->records[i].term;
+	return index == trail->snapshot.index ? trail->snapshot.term : 0;
+}
+
 uint64_t replica_last_term(const struct replica *r)
 {
 	const struct raft_trail *trail = &r->raft.trail;
-	if (trail->front == trail->back)
-		return trail->snapshot.term;
-	return trail->records[(trail->back + trail->size - 1) % trail->size].term;
+	return trail->front == trail->back ? trail->snapshot.term : replica_term_of(r, replica_last_index(r));
 }
 
 uint64_t replica_log_room_bytes(const struct replica *r)

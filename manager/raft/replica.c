@@ -244,7 +244,7 @@ int replica_create(uv_loop_t *loop, const struct replica_config *config, struct 
 	if (code == 0)
 		code = data_dir_open(config->data_dir, r->id, &r->lock_fd, err);
 	if (code == 0)
-		code = rollback_guard_open(r, config->data_dir, err);
+		code = rollback_guard_open(r, config, err);
 	if (code == 0)
 		code = init_raft(r, config, err);
 	if (code != 0) {

@@ -112,7 +112,10 @@ struct replica_config {
 	// equal. NULL: always
 	bool (*may_link)(uint64_t id, void *user);
 	void (*on_unlink)(uint64_t id, void *user); // such a connection has ended. May be NULL
-	void *user; // of these three
+	// A leader has another entry in place of one that was committed, so a disk has gone back in time. The replica
+	// cannot follow that leader until it has dropped its log (REPLICA_COPY_NOTE). May be NULL
+	void (*on_contradicted)(uint64_t leader, void *user);
+	void *user; // of these four
 	struct replica_machine machine;
 };
 
@@ -138,7 +141,7 @@ NODISCARD int replica_propose(struct replica *r, const uint8_t *bytes, size_t n,
 uint32_t replica_n_pending(const struct replica *r); // proposals that have no result yet
 
 // Lets Raft send and receive, in the middle of long work of the machine or the program. Of the callbacks only `admits`,
-// `may_link` and `on_unlink` are called.
+// `may_link`, `on_unlink` and `on_contradicted` are called.
 // Afterwards this replica may no longer lead, but replica_term is as before. False: Raft cannot run now.
 bool replica_yield(struct replica *r);
 

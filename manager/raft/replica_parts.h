@@ -144,6 +144,8 @@ struct rollback_guard {
 	bool is_copying; // see REPLICA_COPY_NOTE
 	raft_index copy_index; // the copy is complete with this entry; 0: no leader has spoken yet
 	char data_dir[PATH_MAX];
+	void (*on_contradicted)(uint64_t leader, void *user);
+	void *user;
 };
 
 // What a follower's log has allotted ahead on its disk, as it has said last; `id` 0: none.
@@ -259,6 +261,7 @@ void snapshot_work_free_bytes(struct replica *r); // the library is done with th
 
 void leadership_step(struct replica *r); // once in each turn of the loop
 bool replica_has_role(const struct replica *r, int role); // by its own log
+raft_term replica_term_of(const struct replica *r, raft_index index); // 0: its log does not have that entry
 void leadership_lose(struct replica *r);
 void leadership_on_result(struct replica *r, const struct raft_message *m); // of a follower
 void leadership_be_patient(struct raft *raft, uint32_t heartbeat_ms, raft_time *heard_since); // a part of the step
@@ -278,6 +281,7 @@ void log_guard_install(struct replica *r); // before the library starts
 void snapshot_guard_install(struct replica *r); // before the library starts
 void snapshot_guard_step(struct replica *r); // once in each turn of the loop
 void snapshot_guard_fini(struct replica *r);
+void replica_free_payload(struct raft_message *m); // of entries or a snapshot that the library will not get
 
 // ---- repeat_guard.c ----
 
@@ -285,7 +289,8 @@ void repeat_guard_install(struct replica *r); // before the library starts
 
 // ---- rollback_guard.c ----
 
-NODISCARD int rollback_guard_open(struct replica *r, const char *data_dir, struct error *err); // once it is locked
+// Once data_dir is locked.
+NODISCARD int rollback_guard_open(struct replica *r, const struct replica_config *config, struct error *err);
 void rollback_guard_install(struct replica *r); // after the other guards, which must not see its own messages
 void rollback_guard_step(struct replica *r); // once in each turn of the loop
 void rollback_guard_flush(struct replica *r); // sends the entries that are stored by now, or drops all at the stop

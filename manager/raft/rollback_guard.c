@@ -4,6 +4,7 @@
 //   lone voter  sends an entry only once it has stored it, so a loss of power never leaves its standby ahead of it
 //   standby     may therefore apply its whole log without a leader, and so can say what it has
 //   leader      begins a new term if a follower has lost acknowledged entries, which the library would never send again
+//   follower    ignores a leader that would replace a committed entry, and tells the program
 //   copier      has dropped its log, and keeps out of elections, although the first entries may name it alone
 #include "common/base/memory.h"
 #include "common/base/text.h"
@@ -173,6 +174,30 @@ static void screen_result(struct replica *r, struct raft_message *m)
 	result->term++;
 }
 
+// ---- follower ----
+
+// The library's commit index can fall again, when a new leader probes an earlier part of the log.
+static bool differs_from_committed(const struct replica *r, raft_index index, raft_term term)
+{
+	if (index > r->raft.commit_index && index > r->raft.last_applied)
+		return false;
+	const raft_term own = replica_term_of(r, index);
+	return own != 0 && own != term;
+}
+
+// One of three voters has lost an entry, and has formed a majority with the one that never had it. The library would
+// abort on such a message, or replace an entry that the machine has applied.
+static bool contradicts_log(const struct replica *r, const struct raft_message *m)
+{
+	const struct raft_append_entries *a = &m->append_entries;
+	if (m->type != RAFT_APPEND_ENTRIES || a->term < raft_current_term(&r->raft) || r->is_stopping)
+		return false;
+	for (unsigned i = 0; i < a->n_entries; i++)
+		if (differs_from_committed(r, a->prev_log_index + 1 + i, a->entries[i].term))
+			return true;
+	return differs_from_committed(r, a->prev_log_index, a->prev_log_term);
+}
+
 // ---- copier ----
 
 static void end_copy_if_complete(struct replica *r)
@@ -200,6 +225,12 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 {
 	struct replica *r = ((struct raft *)io->data)->data;
 	struct rollback_guard *g = &r->rollback_guard;
+	if (contradicts_log(r, m)) {
+		replica_free_payload(m);
+		if (g->on_contradicted != NULL)
+			g->on_contradicted(m->server_id, g->user);
+		return;
+	}
 	if (m->type == RAFT_APPEND_ENTRIES_RESULT)
 		screen_result(r, m);
 	if (m->type == RAFT_APPEND_ENTRIES && g->copy_index == 0)
@@ -223,13 +254,15 @@ static int start_io(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb on_tic
 	return r->rollback_guard.start(io, tick_ms, on_tick, on_message);
 }
 
-int rollback_guard_open(struct replica *r, const char *data_dir, struct error *err)
+int rollback_guard_open(struct replica *r, const struct replica_config *config, struct error *err)
 {
 	struct rollback_guard *g = &r->rollback_guard;
 	STAILQ_INIT(&g->deferred);
-	(void)text_copy(g->data_dir, sizeof g->data_dir, data_dir);
-	g->is_copying = data_dir_has_note(data_dir, REPLICA_COPY_NOTE);
-	return g->is_copying ? data_dir_clear(data_dir, err) : 0;
+	(void)text_copy(g->data_dir, sizeof g->data_dir, config->data_dir);
+	g->on_contradicted = config->on_contradicted;
+	g->user = config->user;
+	g->is_copying = data_dir_has_note(g->data_dir, REPLICA_COPY_NOTE);
+	return g->is_copying ? data_dir_clear(g->data_dir, err) : 0;
 }
 
 void rollback_guard_install(struct replica *r)

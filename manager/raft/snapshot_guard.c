@@ -18,7 +18,7 @@
 
 // ---- follower ----
 
-static void free_payload(struct raft_message *m)
+void replica_free_payload(struct raft_message *m)
 {
 	if (m->type == RAFT_INSTALL_SNAPSHOT) {
 		raft_configuration_close(&m->install_snapshot.conf);
@@ -32,7 +32,7 @@ static void free_payload(struct raft_message *m)
 static void drop_waiting(struct snapshot_guard *g)
 {
 	if (g->has_waiting)
-		free_payload(&g->waiting);
+		replica_free_payload(&g->waiting);
 	g->has_waiting = false;
 }
 
@@ -56,13 +56,13 @@ static bool intercept(struct replica *r, struct raft_message *m)
 	}
 	if (m->type == RAFT_INSTALL_SNAPSHOT && r->raft.snapshot.installing) {
 		r->raft.election_timer_start = r->raft.now; // the leader is there
-		free_payload(m);
+		replica_free_payload(m);
 		return true;
 	}
 	if (m->type != RAFT_APPEND_ENTRIES || !g->has_waiting || m->append_entries.term != g->waiting.install_snapshot.term)
 		return false;
 	r->raft.election_timer_start = r->raft.now; // the leader is there
-	free_payload(m);
+	replica_free_payload(m);
 	return true;
 }
 

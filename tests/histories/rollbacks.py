@@ -192,6 +192,28 @@ def one_of_three(history, first, *_, leads):
     expect_healing(history, has_event=False)
 
 
+def outvoted_witness(history, *_, n_changes):
+    """Two of three managers elect a leader that lacks a change, which the third has applied. That one must save it."""
+    history.begin(3)
+    await_equal_copies(history)
+    older, witness, unaware = sorted(history.managers(), key=lambda machine: not machine.leads())
+    history.take_snapshot(older)
+    history.part_into([int(machine is unaware) for machine in history.world.machines])
+    earlier = set(history.acknowledged)
+    change(history, older)
+    lost = history.acknowledged - earlier
+    history.part_into([int(machine is witness) for machine in history.world.machines])
+    history.roll_back(older)
+    eventually(lambda: older.leads() or unaware.leads(), "the other two elect a leader")
+    for _ in range(n_changes):
+        change(history, older)
+    history.heal()
+    await_equal_copies(history)
+    history.read_saved_files(witness)
+    if not lost <= history.saved:
+        raise Wrong(f"{witness.name} has not saved the change that the others lack")
+
+
 def before_second_joined(history, first, second, *_):
     begin(history, 1, first)
     join(history, first, second)
@@ -322,6 +344,8 @@ STORIES = {
     "standby": standby,
     "leader-of-three": functools.partial(one_of_three, leads=True),
     "follower-of-three": functools.partial(one_of_three, leads=False),
+    "outvoted-by-shorter-log": functools.partial(outvoted_witness, n_changes=0),
+    "outvoted-by-longer-log": functools.partial(outvoted_witness, n_changes=4),
     "before-second-joined": before_second_joined,
     "before-third-joined": functools.partial(before_third_joined, n_servers=2),
     "before-both-joined": functools.partial(before_third_joined, n_servers=1),

@@ -111,8 +111,9 @@ class Tests:
             suite, module = path.removesuffix(".py").split("/")[-2:]
             with open(path, encoding="utf-8") as file:
                 self.labs += [f"{suite} {module}: " + name.replace("_", " ") for name in re.findall(r"def test_(\w+)\(", file.read())]
-        with open(f"{root}/tests/histories/splits.py", encoding="utf-8") as file:
-            self.labs += [f"splits {name}" for name in re.findall(r'^    "([\w-]+)": \(', file.read(), re.M)]
+        for kind in ("splits", "rollbacks"):
+            with open(f"{root}/tests/histories/{kind}.py", encoding="utf-8") as file:
+                self.labs += [f"{kind} {name}" for name in re.findall(r'^    "([\w-]+)": ', file.read(), re.M)]
 
     def check(self, defect):
         for program in defect.programs:

@@ -14,6 +14,7 @@ import threading
 import time
 
 PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl", "ananta-kubernetes", "ananta-gateway")  # what the lab runs
+HISTORY_KINDS = ("splits ", "rollbacks ")
 HISTORIES = "tests/histories/run"  # becomes unshare
 LAB_TIMEOUT_S = 900
 ONE_LAB = threading.Lock()  # its tests measure times
@@ -32,7 +33,7 @@ cd "$1"
 def targets_of(lab):
     if lab.startswith("pair "):
         return ("ananta-pair",)
-    return ("histories",) if lab.startswith("splits ") else PROGRAMS
+    return ("histories",) if lab.startswith(HISTORY_KINDS) else PROGRAMS
 
 
 def stop(child):
@@ -142,7 +143,7 @@ class Slot:
     def _run_lab(self, pattern):
         programs = f"{self.directory}/bin"
         argv = [sys.executable, f"{self.tree}/tests/mutate/lab.py", programs, pattern]
-        if pattern.startswith("splits "):
+        if pattern.startswith(HISTORY_KINDS):
             argv = [HISTORIES, *pattern.split()]
         if pattern.startswith("pair "):
             argv = ["tests/pair/run", *pattern.split()[1:]]

@@ -142,14 +142,29 @@ static void take_over(struct server *s, uint64_t voter)
 	restart_unless_failed(s, &err);
 }
 
+static int note_copy(const struct server *s, uint64_t from, bool must_save, struct error *err)
+{
+	log_warn("copying-log", "manager=%llu text=\"this manager's log does not fit that one's, and is replaced\"",
+	         (unsigned long long)from);
+	return departure_note_copy(&s->config, must_save, err);
+}
+
 // A leader may acknowledge a change between the comparison and its end, so it always saves its state.
 static void copy_log(struct server *s, const struct met_manager *from, bool must_save)
 {
 	struct error err = { 0 };
-	log_warn("copying-log", "manager=%llu text=\"this manager's log does not fit that one's, and is replaced\"",
-	         (unsigned long long)from->id);
-	if (departure_note_copy(&s->config, must_save || replica_leads(s->replica), &err) == 0)
+	if (note_copy(s, from->id, must_save || replica_leads(s->replica), &err) == 0)
 		lineage_service_set(s, &from->lineage);
+	restart_unless_failed(s, &err);
+}
+
+void rollback_service_on_contradicted(uint64_t leader, void *server)
+{
+	struct server *s = server;
+	struct error err = { 0 };
+	if (s->rollbacks->is_restarting)
+		return;
+	(void)note_copy(s, leader, true, &err);
 	restart_unless_failed(s, &err);
 }
 

@@ -22,6 +22,9 @@ bool rollback_service_may_link(const struct server *s, uint64_t id);
 // For the replica. A snapshot with memory brings old comparisons back, and shows only by its broken connections.
 void rollback_service_on_unlink(uint64_t id, void *server);
 
+// For the replica. This manager has changes that the leader has lost, so it saves its state and copies that log.
+void rollback_service_on_contradicted(uint64_t leader, void *server);
+
 bool rollback_service_must_take_over(const struct manager_config *config);
 
 extern const struct service rollback_service_hooks;

@@ -258,6 +258,7 @@ static int start_replica(struct server *s, const struct server_start *start, str
 		.admits = admission_admits_replica,
 		.may_link = rival_service_may_link,
 		.on_unlink = rollback_service_on_unlink,
+		.on_contradicted = rollback_service_on_contradicted,
 		.user = s,
 		.machine = machine_callbacks(&s->machine),
 	};
