@@ -115,7 +115,8 @@ struct replica_config {
 	// A leader has another entry in place of one that was committed, so a disk has gone back in time. The replica
 	// cannot follow that leader until it has dropped its log (REPLICA_COPY_NOTE). May be NULL
 	void (*on_contradicted)(uint64_t leader, void *user);
-	void *user; // of these four
+	void (*on_copy_stalled)(void *user); // it has dropped its log, and has long had no leader. May be NULL
+	void *user; // of these five
 	struct replica_machine machine;
 };
 

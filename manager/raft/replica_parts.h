@@ -143,8 +143,11 @@ struct rollback_guard {
 	uint64_t regressed_ms; // of the loop: since when
 	bool is_copying; // see REPLICA_COPY_NOTE
 	raft_index copy_index; // the copy is complete with this entry; 0: no leader has spoken yet
+	raft_id copy_source; // the leader that spoke last
+	uint64_t copy_stalls_ms; // of the loop, unless a leader speaks before; 0: one has spoken, and is still connected
 	char data_dir[PATH_MAX];
 	void (*on_contradicted)(uint64_t leader, void *user);
+	void (*on_copy_stalled)(void *user);
 	void *user;
 };
 

@@ -211,11 +211,27 @@ static void end_copy_if_complete(struct replica *r)
 	g->is_copying = false;
 }
 
+// A leader's silence proves nothing, because it may be sending a large snapshot.
+static void watch_copy(struct replica *r)
+{
+	enum { COPY_STALL_MS = 10000 };
+	struct rollback_guard *g = &r->rollback_guard;
+	if (g->copy_stalls_ms == 0 && replica_conn_of(r, g->copy_source) == NULL)
+		g->copy_stalls_ms = uv_now(r->loop) + COPY_STALL_MS;
+	if (g->copy_stalls_ms == 0 || uv_now(r->loop) < g->copy_stalls_ms)
+		return;
+	g->copy_stalls_ms = 0;
+	if (g->on_copy_stalled != NULL)
+		g->on_copy_stalled(g->user);
+}
+
 static void on_tick(struct raft_io *io)
 {
 	struct replica *r = ((struct raft *)io->data)->data;
-	if (r->rollback_guard.is_copying)
+	if (r->rollback_guard.is_copying) {
 		r->raft.election_timer_start = io->time(io);
+		watch_copy(r);
+	}
 	r->rollback_guard.on_tick(io);
 }
 
@@ -233,8 +249,12 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 	}
 	if (m->type == RAFT_APPEND_ENTRIES_RESULT)
 		screen_result(r, m);
-	if (m->type == RAFT_APPEND_ENTRIES && g->copy_index == 0)
-		g->copy_index = m->append_entries.leader_commit;
+	if (m->type == RAFT_APPEND_ENTRIES) {
+		g->copy_source = m->server_id;
+		g->copy_stalls_ms = 0;
+		if (g->copy_index == 0)
+			g->copy_index = m->append_entries.leader_commit;
+	}
 	if (m->type != RAFT_REQUEST_VOTE || !g->is_copying)
 		g->on_message(io, m);
 }
@@ -260,6 +280,7 @@ int rollback_guard_open(struct replica *r, const struct replica_config *config, 
 	STAILQ_INIT(&g->deferred);
 	(void)text_copy(g->data_dir, sizeof g->data_dir, config->data_dir);
 	g->on_contradicted = config->on_contradicted;
+	g->on_copy_stalled = config->on_copy_stalled;
 	g->user = config->user;
 	g->is_copying = data_dir_has_note(g->data_dir, REPLICA_COPY_NOTE);
 	return g->is_copying ? data_dir_clear(g->data_dir, err) : 0;

@@ -32,12 +32,12 @@ def sleep(seconds):
     select.poll().poll(seconds * 1000)  # time.sleep would use the real clock
 
 
-def eventually(condition, what, seconds=30):
+def eventually(condition, what, seconds=30, pause_s=0.5):
     end = time.monotonic() + seconds
     while not (result := condition()):
         if time.monotonic() > end:
             raise Wrong(f"not within {seconds} s: {what}")
-        sleep(0.5)
+        sleep(pause_s)
     return result
 
 

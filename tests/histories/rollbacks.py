@@ -301,6 +301,43 @@ def mux_ahead_of_standby(history, first, second, *_, takes_over):
         raise Wrong("status does not report the rollback")
 
 
+def stall_copy(history, first, second):
+    """The former voter has dropped its log, and the new one fails before it has sent its own."""
+    begin(history, 2, first)
+    history.take_snapshot(second)
+    earlier = set(history.acknowledged)
+    change(history, first)
+    history.roll_back(first)
+    eventually(lambda: "history-saved" in first.journal(), "the former voter drops its log", pause_s=0.001)
+    second.power_off()
+    eventually(lambda: "restore-needed" in read_findings(first), "status names the repair")
+    return history.acknowledged - earlier
+
+
+def source_returns(history, first, second, *_):
+    stall_copy(history, first, second)
+    second.power_on()
+    expect_healing(history, second)
+
+
+def source_rolled_back(history, first, second, *_):
+    history.destroyed |= stall_copy(history, first, second)
+    history.roll_back(second)
+    eventually(lambda: "cluster recover" in read_findings(second).get("no-leader", ""), "status names the repair")
+    second.must_ctl("cluster", "recover", "--yes")
+    first.must_ctl("rejoin", "--yes")
+
+
+def source_lost(history, first, second, *_):
+    stall_copy(history, first, second)
+    history.lose_machine(second)
+    first.must_ctl("cluster", "restore", f"/{DATA}/yielded.ananta")
+    change(history, first)
+    reboot(first)
+    change(history, first)
+    first.must_ctl("server", "replace", second.name, "--yes")
+
+
 def data_put_back(history, first, *_, n_servers):
     """The operator puts only the managers' data back, which is a released way to undo changes."""
     history.begin(n_servers)
@@ -355,6 +392,9 @@ STORIES = {
     "newer-nodes": newer_nodes,
     "mux-ahead-at-takeover": functools.partial(mux_ahead_of_standby, takes_over=True),
     "mux-ahead-at-drain": functools.partial(mux_ahead_of_standby, takes_over=False),
+    "source-returns": source_returns,
+    "source-rolled-back": source_rolled_back,
+    "source-lost": source_lost,
     "data-of-one-put-back": functools.partial(data_put_back, n_servers=1),
     "data-of-both-put-back": functools.partial(data_put_back, n_servers=2),
     "power-losses": power_losses,

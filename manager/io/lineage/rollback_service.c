@@ -6,6 +6,7 @@
 #include "common/model/conditions/conditions.h"
 #include "manager/core/lineage/log_stamps.h"
 #include "manager/core/lineage/rollback_rules.h"
+#include "manager/io/formation.h"
 #include "manager/io/lineage/departure.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/event_service.h"
@@ -165,6 +166,17 @@ void rollback_service_on_contradicted(uint64_t leader, void *server)
 	if (s->rollbacks->is_restarting)
 		return;
 	(void)note_copy(s, leader, true, &err);
+	restart_unless_failed(s, &err);
+}
+
+void rollback_service_on_copy_stalled(void *server)
+{
+	struct server *s = server;
+	struct error err = { 0 };
+	if (s->rollbacks->is_restarting)
+		return;
+	log_warn("copy-stalled", "text=\"this manager has dropped its log, and no leader sends another\"");
+	(void)!formation_note_stalled_copy(&s->config, &err);
 	restart_unless_failed(s, &err);
 }
 

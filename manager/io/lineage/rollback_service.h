@@ -25,6 +25,9 @@ void rollback_service_on_unlink(uint64_t id, void *server);
 // For the replica. This manager has changes that the leader has lost, so it saves its state and copies that log.
 void rollback_service_on_contradicted(uint64_t leader, void *server);
 
+// For the replica. Without a log and a leader, this manager restarts as one that has lost its data (formation.h).
+void rollback_service_on_copy_stalled(void *server);
+
 bool rollback_service_must_take_over(const struct manager_config *config);
 
 extern const struct service rollback_service_hooks;

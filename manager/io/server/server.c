@@ -259,6 +259,7 @@ static int start_replica(struct server *s, const struct server_start *start, str
 		.may_link = rival_service_may_link,
 		.on_unlink = rollback_service_on_unlink,
 		.on_contradicted = rollback_service_on_contradicted,
+		.on_copy_stalled = s->config.is_of_site ? rollback_service_on_copy_stalled : NULL,
 		.user = s,
 		.machine = machine_callbacks(&s->machine),
 	};
