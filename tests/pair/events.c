@@ -12,16 +12,26 @@ static const char *const names[N_EVENT_KINDS] = { "stop", "start", "off",     "o
 
 static struct server_record records[N_SERVERS];
 static bool has_drained;
-static bool has_rolled_back;
+static bool has_rolled_back[N_SERVERS];
 
 const struct server_record *events_record(const struct server *s)
 {
 	return &records[s - servers];
 }
 
+bool events_is_whole(void)
+{
+	return server_is_connected(&servers[0]) && server_is_connected(&servers[1]);
+}
+
 bool events_are_drains_uncertain(void)
 {
-	return has_drained && has_rolled_back;
+	return has_drained && (has_rolled_back[0] || has_rolled_back[1]);
+}
+
+bool events_may_split(void)
+{
+	return events_are_drains_uncertain() || (has_rolled_back[0] && has_rolled_back[1]);
 }
 
 struct pair_event event_at(int index)
@@ -62,6 +72,7 @@ static void set_drained(const struct server *target, bool is_drained)
 		if (s->has_power &&
 		    site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
 			records[target - servers].is_drained = is_drained;
+			records[target - servers].has_missed_order |= s != target && !events_is_whole();
 			return;
 		}
 }
@@ -78,7 +89,7 @@ static void roll_back(struct server *s)
 	site_power_off(s);
 	site_restore_snapshot(s);
 	records[s - servers].is_behind = true;
-	has_rolled_back = true;
+	has_rolled_back[s - servers] = true;
 	fiber_sleep(FIRMWARE_US);
 	site_power_on(s);
 }
@@ -88,6 +99,8 @@ void event_apply(struct pair_event e)
 	struct server *s = e.server;
 	trace("==== %s ====", event_format(e, (char[EVENT_NAME_BYTES]){ 0 }));
 	records[s - servers].n_events++;
+	EACH_SERVER (each)
+		records[each - servers].was_interrupted |= events_record(each)->is_behind && events_is_whole();
 	switch (e.kind) {
 	case SERVICE_STOPS: s->has_service = false; break;
 	case SERVICE_STARTS: s->has_service = true; break;
@@ -113,10 +126,15 @@ void event_apply(struct pair_event e)
 void events_settle(void)
 {
 	fiber_sleep(SETTLE_US);
-	if (!server_is_connected(&servers[0]) || !server_is_connected(&servers[1]))
+	if (!events_is_whole())
 		return;
-	EACH_SERVER (s)
-		records[s - servers].is_behind &= events_record(server_peer(s))->is_behind;
+	EACH_SERVER (s) {
+		struct server_record *r = &records[s - servers];
+		r->is_behind &= events_record(server_peer(s))->is_behind;
+		r->n_events += r->has_missed_order;
+		r->has_missed_order = false;
+		r->was_interrupted &= r->is_behind;
+	}
 }
 
 void events_reset_counts(void)

@@ -27,6 +27,8 @@ struct pair_event {
 struct server_record {
 	bool is_drained;
 	bool is_behind; // it was rolled back, and has not met a server with the newer data since
+	bool was_interrupted; // another event came while it was catching up, so its manager may have no log
+	bool has_missed_order; // it was drained or undrained while it was away, and learns that when it returns
 	uint32_t n_events; // since the last check
 	bool had_service; // at any time since then
 	uint64_t cut_us; // when its link last went
@@ -35,8 +37,13 @@ struct server_record {
 
 const struct server_record *events_record(const struct server *s);
 
+bool events_is_whole(void); // both servers are connected
+
 // Has a rollback left it open who is drained?
 bool events_are_drains_uncertain(void);
+
+// May the managers lack changes that a server has? That takes a rollback, and a drain or the other server's rollback.
+bool events_may_split(void);
 
 struct pair_event event_at(int index); // below N_EVENTS
 const char *event_format(struct pair_event e, char buf[EVENT_NAME_BYTES]); // as in "stop1"

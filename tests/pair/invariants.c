@@ -5,12 +5,12 @@
 #include "tests/pair/os/processes.h"
 #include "tests/pair/report.h"
 
-static const struct server *last_active[VIPS_MAX];
+struct status {
+	int code;
+	json_t *json; // NULL: the server is not connected
+};
 
-static bool is_whole(void)
-{
-	return server_is_connected(&servers[0]) && server_is_connected(&servers[1]);
-}
+static const struct server *last_active[VIPS_MAX];
 
 static bool knows_vip(const struct server *s, const struct vip *v)
 {
@@ -20,7 +20,7 @@ static bool knows_vip(const struct server *s, const struct vip *v)
 // A drained server is the last resort when the other server is lost, but not when only that one's service fails.
 static bool can_serve(const struct server *s, const struct vip *v)
 {
-	if (events_record(s)->is_drained && is_whole())
+	if (events_record(s)->is_drained && events_is_whole())
 		return false;
 	return server_is_connected(s) && s->has_service && knows_vip(s, v);
 }
@@ -46,11 +46,16 @@ static const struct server *find_active(const struct outcome *o)
 
 // ---- The clients ----
 
-static void check_service(const struct vip *v, const struct outcome *o)
+// The limit of docs/guides/cluster-members.md. In a split site, both muxes may answer for a VIP that does not stay at
+// its holder, and each may miss a change of the other server's health.
+static void check_service(const struct vip *v, const struct outcome *o, bool is_split)
 {
-	if (!is_served(o) && (can_serve(&servers[0], v) || can_serve(&servers[1], v)))
+	const bool is_disputed = is_split && !v->stays_at_holder;
+	const bool must_serve = is_disputed ? servers[0].has_service && servers[1].has_service
+	                                    : can_serve(&servers[0], v) || can_serve(&servers[1], v);
+	if (!is_served(o) && must_serve)
 		report_violation("clients fail although a server can serve", v->name);
-	if (o->is_claimed_by[0] && o->is_claimed_by[1])
+	if (o->is_claimed_by[0] && o->is_claimed_by[1] && !is_disputed)
 		report_violation("both servers answer for the address", v->name);
 	if (is_served(o) && !o->is_claimed_by[o->holder - servers])
 		report_violation("the router sends to a server that does not answer for the address", v->name);
@@ -161,22 +166,44 @@ static bool is_faultless(void)
 	EACH_SERVER (s)
 		if (!s->has_service || events_record(s)->is_drained)
 			return false;
-	return is_whole() && !events_are_drains_uncertain();
+	return events_is_whole() && !events_are_drains_uncertain();
 }
 
-static void check_status(const struct server *s, const struct outcome *outcomes)
+static struct status ask_status(const struct server *s)
 {
-	json_t *status;
-	const int code = site_ctl(s, &status, "status");
-	const json_t *findings = json_object_get(status, "findings");
+	struct status status = { 0 };
+	if (!server_is_connected(s))
+		return status;
+	status.code = site_ctl(s, &status.json, "status");
+	const json_t *findings = json_object_get(status.json, "findings");
 	for (size_t i = 0; i < json_array_size(findings); i++) {
 		const json_t *f = json_array_get(findings, i);
 		trace("  %s %s %s: %s", text_of(f, "severity"), text_of(f, "what"), text_of(f, "object"), text_of(f, "text"));
 	}
-	if (code != 0 && is_faultless())
-		report_violation("status reports a fault although all is well", s->name);
-	if (code == 0 && !is_whole())
-		report_violation("status misses the loss of a server", s->name);
+	return status;
+}
+
+// No manager can lead if one has dropped its log to copy the other's, and that one was rolled back meanwhile.
+static bool may_lack_leader(void)
+{
+	EACH_SERVER (s)
+		if (events_record(s)->was_interrupted && events_record(server_peer(s))->is_behind)
+			return events_is_whole();
+	return false;
+}
+
+// Do the servers keep different states until the operator repairs the site?
+static bool reports_split(const struct status *status)
+{
+	const json_t *findings = json_object_get(status->json, "findings");
+	if (may_lack_leader() && find_row(findings, "what", "no-leader") != NULL)
+		return true;
+	return find_row(findings, "what", "site-split") != NULL || find_row(findings, "what", "rolled-back") != NULL;
+}
+
+static void check_vips_of_status(const struct server *s, const json_t *status, const struct outcome *outcomes)
+{
+	const json_t *findings = json_object_get(status, "findings");
 	EACH_VIP (v) {
 		const bool works = is_served(&outcomes[v - vips]);
 		if (works && reports_failure(findings, v))
@@ -187,28 +214,50 @@ static void check_status(const struct server *s, const struct outcome *outcomes)
 		if (active != NULL && (!calls_active(status, v, active) || calls_active(status, v, server_peer(active))))
 			report_violation("status does not name the active server", v->name);
 	}
-	json_decref(status);
+}
+
+// A split site's status sees only one server's nodes, and a manager without a log knows no VIP.
+static void check_status(const struct server *s, const struct status *status, const struct outcome *outcomes)
+{
+	const bool is_split = reports_split(status);
+	const bool has_no_vips = !json_is_object(json_object_get(status->json, "vips"));
+	if (is_split && !events_may_split())
+		report_violation("the site is split, although a manager had all changes", s->name);
+	if (is_split && status->code == 0)
+		report_violation("status passes in a split site", s->name);
+	if (status->code != 0 && is_faultless() && !is_split)
+		report_violation("status reports a fault although all is well", s->name);
+	if (status->code == 0 && !events_is_whole())
+		report_violation("status misses the loss of a server", s->name);
+	if (!is_split && !(has_no_vips && events_record(s)->was_interrupted))
+		check_vips_of_status(s, status->json, outcomes);
 }
 
 void invariants_check(void)
 {
 	struct outcome outcomes[VIPS_MAX];
 	struct outcome meanwhile[VIPS_MAX];
+	struct status statuses[N_SERVERS];
 	clients_try(meanwhile, outcomes);
+	EACH_SERVER (s)
+		statuses[s - servers] = ask_status(s);
+	const bool is_split = reports_split(&statuses[0]) && reports_split(&statuses[1]);
 	EACH_VIP (v) {
 		const struct outcome *o = &outcomes[v - vips];
 		trace("clients: %-16s of %2u, server1 serves %2u and server2 %2u; claimed by%s%s", v->name, o->n_tried,
 		      o->n_served_by[0], o->n_served_by[1], o->is_claimed_by[0] ? " server1" : "",
 		      o->is_claimed_by[1] ? " server2" : "");
-		check_service(v, o);
+		check_service(v, o, is_split);
 		if (v->stays_at_holder)
 			check_active(v, o, &meanwhile[v - vips]);
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
 		check_refusal(v, &meanwhile[v - vips]);
 	}
-	EACH_SERVER (s)
+	EACH_SERVER (s) {
 		if (server_is_connected(s))
-			check_status(s, outcomes);
+			check_status(s, &statuses[s - servers], outcomes);
+		json_decref(statuses[s - servers].json);
+	}
 	events_reset_counts();
 }
