@@ -150,10 +150,9 @@ static int load_credentials(const struct manager_config *config, struct credenti
 }
 
 static int find_site_time(struct program *p, const struct manager_config *config, struct credentials *credentials,
-                          struct error *err)
+                          const struct lineage *members, struct error *err)
 {
-	const struct lineage members = lineage_service_load(config);
-	if (clock_watch_start(&p->clock, &p->loop, credentials, config->id, &members, err) != 0)
+	if (clock_watch_start(&p->clock, &p->loop, credentials, config->id, members, err) != 0)
 		return err->code;
 	return p->is_stopping ? error_set(err, ERR_UNAVAILABLE, "stopped") : 0;
 }
@@ -162,6 +161,7 @@ static int find_site_time(struct program *p, const struct manager_config *config
 static int start_server(struct program *p, const struct manager_config *config, bool is_alone, struct error *err)
 {
 	const bool takes_over = !is_alone && rollback_service_must_take_over(config);
+	const struct lineage members = lineage_service_load(config);
 	struct server_start start = {
 		.formation = formation_noted(config),
 		.max_conns = raise_descriptor_limit(),
@@ -174,13 +174,13 @@ static int start_server(struct program *p, const struct manager_config *config, 
 	};
 	int code = load_credentials(config, &start.credentials, err);
 	if (code == 0)
-		code = find_site_time(p, config, start.credentials, err);
+		code = find_site_time(p, config, start.credentials, &members, err);
 	if (code == 0)
 		renew_certificate(config, start.credentials);
 	if (code == 0)
 		code = departure_prepare_copy(config, start.credentials, err);
 	if (code == 0 && !is_alone)
-		code = formation_settle(&p->loop, config, start.credentials, &p->is_stopping, &start.formation, err);
+		code = formation_settle(&p->loop, config, start.credentials, &members, &p->is_stopping, &start.formation, err);
 	if (code == 0)
 		code = server_create(&p->loop, config, &start, &p->server, err);
 	credentials_unref(start.credentials);

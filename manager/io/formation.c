@@ -7,12 +7,10 @@
 #include "common/model/defaults.h"
 #include "common/model/schema.h"
 #include "manager/core/lineage/lineage_rules.h"
-#include "manager/io/lineage_service.h"
 #include "manager/io/lobby.h"
 #include "manager/raft/data_dir.h"
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
-#define STALLED_NOTE "awaits-leader" // in data_dir: beside REPLICA_COPY_NOTE, when no leader has sent a log
 #define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
 #define COMPATIBLE_NOTE "begins-compatible" // likewise
 #define THIRD_NOTE "begins-as-0.3.0" // likewise
@@ -41,6 +39,7 @@ struct formation {
 	struct other others[REPLICAS_MAX]; // as those of the configuration
 	bool has_lost_data; // it belongs to a site, and waits for a repair
 	bool may_copy; // it has dropped its log on purpose, and is still a member
+	const struct lineage *known;
 	struct formation_outcome outcome;
 	struct error err; // why it may not begin
 };
@@ -260,7 +259,7 @@ static int find_out(struct formation *f, uv_loop_t *loop, struct credentials *cr
 		                       .user = f,
 		                       .is_apart = is_apart };
 	if (f->may_copy)
-		f->lobby.others = lineage_service_load(f->config);
+		f->lobby.others = *f->known;
 	for (uint32_t i = 0; i < f->config->n_replicas; i++)
 		lineage_remember(&f->lobby.others, f->config->replicas[i].id, f->config->replicas[i].api);
 	f->has_lost_data = f->config->n_replicas == 1 || f->may_copy;
@@ -304,25 +303,22 @@ struct formation_outcome formation_noted(const struct manager_config *config)
 	return o;
 }
 
-int formation_note_stalled_copy(const struct manager_config *config, struct error *err)
-{
-	return data_dir_note(config->data_dir, STALLED_NOTE, err);
-}
-
 // A founder copies no log.
 static int end_stall(const struct formation *f, struct error *err)
 {
 	if (f->outcome.birth != REPLICA_JOINS && data_dir_forget(f->config->data_dir, REPLICA_COPY_NOTE, err) != 0)
 		return err->code;
-	return data_dir_forget(f->config->data_dir, STALLED_NOTE, err);
+	return data_dir_forget(f->config->data_dir, REPLICA_STALLED_NOTE, err);
 }
 
 int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
-                     const bool *is_stopping, struct formation_outcome *ret_outcome, struct error *err)
+                     const struct lineage *known, const bool *is_stopping, struct formation_outcome *ret_outcome,
+                     struct error *err)
 {
 	bool was_ready = data_dir_has_note(config->data_dir, FORMATION_NOTE);
 	const bool is_copying = data_dir_has_note(config->data_dir, REPLICA_COPY_NOTE);
-	const bool is_stalled = is_copying && must_not_found(config) && data_dir_has_note(config->data_dir, STALLED_NOTE);
+	const bool is_stalled =
+		is_copying && must_not_found(config) && data_dir_has_note(config->data_dir, REPLICA_STALLED_NOTE);
 	if (!is_stalled && (is_copying || (!was_ready && !data_dir_is_empty(config->data_dir)))) {
 		*ret_outcome = formation_noted(config);
 		return 0;
@@ -332,7 +328,8 @@ int formation_settle(uv_loop_t *loop, const struct manager_config *config, struc
 		return err->code;
 	struct formation f = { .config = config,
 		                   .stage = was_ready && !must_not_found(config) ? STAGE_READY : STAGE_NEW,
-		                   .may_copy = is_stalled };
+		                   .may_copy = is_stalled,
+		                   .known = known };
 	if (config->n_replicas == 1 && !must_not_found(config))
 		f.outcome = wanted_outcome(config, REPLICA_FOUNDS);
 	else if (find_out(&f, loop, credentials, is_stopping, err) != 0)

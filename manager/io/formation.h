@@ -7,7 +7,8 @@
 //
 // A manager of `init` or `join` takes only the way to JOINS. It founds a cluster only while `init` makes the site, or
 // when an operator asks for that. If it has lost its data, it waits, so that `status` can name the repair.
-// So does one that has dropped its log to copy a leader's, and has then lost that leader. It JOINS when a leader lists it.
+// So does one that has dropped its log to copy a leader's, and has then lost that leader. It asks the managers that it
+// has `known`, and JOINS when a leader lists it.
 //
 // Any other cluster so begins once all of its managers run, and not before; one that is down, with data, can never be
 // passed over by others that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h),
@@ -32,10 +33,8 @@ struct formation_outcome {
 
 // ERR_CONFLICT: this manager may not begin, and what to do; ERR_UNAVAILABLE when *is_stopping has become true; ERR_IO, ERR_NO_MEMORY.
 NODISCARD int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
-                               const bool *is_stopping, struct formation_outcome *ret_outcome, struct error *err);
-
-// For a site's manager that copies a log: its next start waits for a leader or a repair. ERR_IO.
-NODISCARD int formation_note_stalled_copy(const struct manager_config *config, struct error *err);
+                               const struct lineage *known, const bool *is_stopping,
+                               struct formation_outcome *ret_outcome, struct error *err);
 
 // For a manager that has its log: what it has settled on as a founder, before a restart. The schema is 0 otherwise.
 struct formation_outcome formation_noted(const struct manager_config *config);

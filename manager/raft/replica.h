@@ -31,6 +31,8 @@
 
 // A note in data_dir: the replica drops its log at the start, and calls no election until it has the leader's.
 #define REPLICA_COPY_NOTE "copies-log"
+// Beside that note: no leader has sent its log, so a site's manager waits for a leader or a repair before it starts.
+#define REPLICA_STALLED_NOTE "awaits-leader"
 
 struct replica;
 

@@ -141,7 +141,7 @@ def both_changed(history, first, second, *_, keeps_voter):
     expect_split(history, *((first, second) if keeps_voter else (second, first)))
 
 
-def no_change_missing(history, first, second, *_):
+def no_change_missing(history, first, second, *_, stalls):
     begin(history, 2, first)
     history.take_snapshot(first)
     reboot(first)
@@ -150,6 +150,11 @@ def no_change_missing(history, first, second, *_):
     history.roll_back(first)
     change(history, first)
     second.power_on()
+    if stalls:
+        eventually(lambda: "copying-log" in second.journal(), "the standby drops its log", pause_s=0.001)
+        first.power_off()
+        eventually(lambda: "restore-needed" in read_findings(second), "status names the repair")
+        first.power_on()
     expect_healing(history, first)
 
 
@@ -376,7 +381,8 @@ STORIES = {
     "compacted": compacted,
     "voter-kept": functools.partial(both_changed, keeps_voter=True),
     "standby-kept": functools.partial(both_changed, keeps_voter=False),
-    "no-change-missing": no_change_missing,
+    "no-change-missing": functools.partial(no_change_missing, stalls=False),
+    "source-of-standby-returns": functools.partial(no_change_missing, stalls=True),
     "with-memory": with_memory,
     "standby": standby,
     "leader-of-three": functools.partial(one_of_three, leads=True),

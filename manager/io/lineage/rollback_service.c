@@ -6,7 +6,6 @@
 #include "common/model/conditions/conditions.h"
 #include "manager/core/lineage/log_stamps.h"
 #include "manager/core/lineage/rollback_rules.h"
-#include "manager/io/formation.h"
 #include "manager/io/lineage/departure.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/event_service.h"
@@ -176,7 +175,7 @@ void rollback_service_on_copy_stalled(void *server)
 	if (s->rollbacks->is_restarting)
 		return;
 	log_warn("copy-stalled", "text=\"this manager has dropped its log, and no leader sends another\"");
-	(void)!formation_note_stalled_copy(&s->config, &err);
+	(void)!data_dir_note(s->config.data_dir, REPLICA_STALLED_NOTE, &err);
 	restart_unless_failed(s, &err);
 }
 
