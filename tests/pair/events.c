@@ -73,6 +73,7 @@ static void set_drained(const struct server *target, bool is_drained)
 		    site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
 			records[target - servers].is_drained = is_drained;
 			records[target - servers].has_missed_order |= s != target && !events_is_whole();
+			records[target - servers].ordered_us = world_us;
 			return;
 		}
 }
@@ -101,6 +102,8 @@ void event_apply(struct pair_event e)
 	records[s - servers].n_events++;
 	EACH_SERVER (each)
 		records[each - servers].was_interrupted |= events_record(each)->is_behind && events_is_whole();
+	struct server_record *other = &records[server_peer(s) - servers];
+	other->may_be_skewed |= other->ordered_us != 0 && world_us - other->ordered_us < SECOND_US;
 	switch (e.kind) {
 	case SERVICE_STOPS: s->has_service = false; break;
 	case SERVICE_STARTS: s->has_service = true; break;
@@ -133,6 +136,7 @@ void events_settle(void)
 		r->is_behind &= events_record(server_peer(s))->is_behind;
 		r->n_events += r->has_missed_order;
 		r->has_missed_order = false;
+		r->may_be_skewed = false;
 		r->was_interrupted &= r->is_behind;
 	}
 }

@@ -29,6 +29,8 @@ struct server_record {
 	bool is_behind; // it was rolled back, and has not met a server with the newer data since
 	bool was_interrupted; // another event came while it was catching up, so its manager may have no log
 	bool has_missed_order; // it was drained or undrained while it was away, and learns that when it returns
+	bool may_be_skewed; // the other server had an event just after `ordered_us`, so only the agent may know
+	uint64_t ordered_us; // when it was last drained or undrained; 0: never
 	uint32_t n_events; // since the last check
 	bool had_service; // at any time since then
 	uint64_t cut_us; // when its link last went

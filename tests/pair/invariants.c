@@ -46,14 +46,25 @@ static const struct server *find_active(const struct outcome *o)
 
 // ---- The clients ----
 
+// The limit of docs/reference/failures.md. An agent that knows of its drain, while its mux does not, passes some new
+// connections on to the lost server.
+static bool is_documented_skew(const struct vip *v, const struct outcome *o)
+{
+	EACH_SERVER (s)
+		if (events_record(s)->may_be_skewed && !server_is_connected(server_peer(s)))
+			return !v->stays_at_holder && o->n_served_by[s - servers] > 0;
+	return false;
+}
+
 // The limit of docs/guides/cluster-members.md. In a split site, both muxes may answer for a VIP that does not stay at
-// its holder, and each may miss a change of the other server's health.
+// its holder, and each may miss a change of the other server's health. Only one server knows the newer VIP.
 static void check_service(const struct vip *v, const struct outcome *o, bool is_split)
 {
 	const bool is_disputed = is_split && !v->stays_at_holder;
-	const bool must_serve = is_disputed ? servers[0].has_service && servers[1].has_service
-	                                    : can_serve(&servers[0], v) || can_serve(&servers[1], v);
-	if (!is_served(o) && must_serve)
+	const bool must_serve = is_disputed || (is_split && v->is_newer)
+	                            ? servers[0].has_service && servers[1].has_service
+	                            : can_serve(&servers[0], v) || can_serve(&servers[1], v);
+	if (!is_served(o) && must_serve && !is_documented_skew(v, o))
 		report_violation("clients fail although a server can serve", v->name);
 	if (o->is_claimed_by[0] && o->is_claimed_by[1] && !is_disputed)
 		report_violation("both servers answer for the address", v->name);
@@ -80,14 +91,15 @@ static bool is_documented_move(const struct server *standby, const struct outcom
 	return o->n_moves == 2 && o->last_move_us - o->first_move_us <= 20 * MS_US;
 }
 
-static void check_active(const struct vip *v, const struct outcome *o, const struct outcome *meanwhile)
+static void check_active(const struct vip *v, const struct outcome *o, const struct outcome *meanwhile, bool is_split)
 {
 	const struct server *before = last_active[v - vips];
 	const struct server *active = find_active(o);
 	last_active[v - vips] = active;
 	if (!is_served(o))
 		return;
-	if (active != o->holder)
+	const bool needs_tunnels = is_split && !o->holder->has_service; // and the other server's mux may be drained
+	if (active != o->holder && !needs_tunnels)
 		report_violation("the standby gets clients", v->name);
 	if (v->preferred != NULL && active != v->preferred && is_in_service(v->preferred, v))
 		report_violation("the preferred server can serve, but is not active", v->name);
@@ -208,7 +220,7 @@ static void check_vips_of_status(const struct server *s, const json_t *status, c
 		const bool works = is_served(&outcomes[v - vips]);
 		if (works && reports_failure(findings, v))
 			report_violation("status says that a VIP fails, but it serves", v->name);
-		if (!works && !reports_failure(findings, v) && knows_vip(s, v))
+		if (!works && !reports_failure(findings, v) && knows_vip(s, v) && !is_documented_skew(v, &outcomes[v - vips]))
 			report_violation("status does not say that a VIP fails", v->name);
 		const struct server *active = last_active[v - vips];
 		if (active != NULL && (!calls_active(status, v, active) || calls_active(status, v, server_peer(active))))
@@ -221,7 +233,7 @@ static void check_status(const struct server *s, const struct status *status, co
 {
 	const bool is_split = reports_split(status);
 	const bool has_no_vips = !json_is_object(json_object_get(status->json, "vips"));
-	if (is_split && !events_may_split())
+	if (is_split && events_is_whole() && !events_may_split())
 		report_violation("the site is split, although a manager had all changes", s->name);
 	if (is_split && status->code == 0)
 		report_violation("status passes in a split site", s->name);
@@ -249,7 +261,7 @@ void invariants_check(void)
 		      o->is_claimed_by[1] ? " server2" : "");
 		check_service(v, o, is_split);
 		if (v->stays_at_holder)
-			check_active(v, o, &meanwhile[v - vips]);
+			check_active(v, o, &meanwhile[v - vips], is_split);
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
 		check_refusal(v, &meanwhile[v - vips]);
