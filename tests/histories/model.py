@@ -7,6 +7,7 @@ A rollback excuses only the loss of a change that no other disk had, in a log or
 """
 
 import collections
+import contextlib
 import functools
 import json
 import random
@@ -24,7 +25,13 @@ EXCUSED = "history with an excused split"
 
 def is_in_log(vip, folder):
     mark = f"change-{vip.split('.')[3]}-".encode()
-    return any(mark in path.read_bytes() for path in folder.glob("*-*"))
+    # A running manager renames open segments, and replaces closed ones by a snapshot. This order follows the entries.
+    for pattern in ("open-*", "[0-9]*-*", "snapshot-*"):
+        for path in folder.glob(pattern):
+            with contextlib.suppress(FileNotFoundError):
+                if mark in path.read_bytes():
+                    return True
+    return False
 
 
 def read_report(machine, leaders, *options):

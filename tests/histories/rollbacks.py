@@ -37,6 +37,14 @@ def reboot(machine):
     machine.power_on()
 
 
+def stall_copy(copier, *others):
+    """The others lose their power just as this manager has dropped its log."""
+    eventually(lambda: "history-saved" in copier.journal(), f"{copier.name} drops its log", pause_s=0.001)
+    for machine in others:
+        machine.power_off()
+    eventually(lambda: "restore-needed" in read_findings(copier), "status names the repair")
+
+
 def is_well(machine):
     """The VIPs have no hosts here, so `status` never succeeds."""
     return not any(f["object"].startswith(("site", "manager", "mux")) for f in machine.ask("status")["findings"])
@@ -141,7 +149,7 @@ def both_changed(history, first, second, *_, keeps_voter):
     expect_split(history, *((first, second) if keeps_voter else (second, first)))
 
 
-def no_change_missing(history, first, second, *_, stalls):
+def no_change_missing(history, first, second, *_):
     begin(history, 2, first)
     history.take_snapshot(first)
     reboot(first)
@@ -150,11 +158,6 @@ def no_change_missing(history, first, second, *_, stalls):
     history.roll_back(first)
     change(history, first)
     second.power_on()
-    if stalls:
-        eventually(lambda: "copying-log" in second.journal(), "the standby drops its log", pause_s=0.001)
-        first.power_off()
-        eventually(lambda: "restore-needed" in read_findings(second), "status names the repair")
-        first.power_on()
     expect_healing(history, first)
 
 
@@ -197,7 +200,7 @@ def one_of_three(history, first, *_, leads):
     expect_healing(history, has_event=False)
 
 
-def outvoted_witness(history, *_, n_changes):
+def outvoted_witness(history, *_, n_changes, stalls=False):
     """Two of three managers elect a leader that lacks a change, which the third has applied. That one must save it."""
     history.begin(3)
     await_equal_copies(history)
@@ -212,6 +215,11 @@ def outvoted_witness(history, *_, n_changes):
     eventually(lambda: older.leads() or unaware.leads(), "the other two elect a leader")
     for _ in range(n_changes):
         change(history, older)
+    if stalls:
+        history.part_into([0] * 5)
+        stall_copy(witness, older, unaware)
+        older.power_on()
+        unaware.power_on()
     history.heal()
     await_equal_copies(history)
     history.read_saved_files(witness)
@@ -306,27 +314,25 @@ def mux_ahead_of_standby(history, first, second, *_, takes_over):
         raise Wrong("status does not report the rollback")
 
 
-def stall_copy(history, first, second):
+def lose_source(history, first, second):
     """The former voter has dropped its log, and the new one fails before it has sent its own."""
     begin(history, 2, first)
     history.take_snapshot(second)
     earlier = set(history.acknowledged)
     change(history, first)
     history.roll_back(first)
-    eventually(lambda: "history-saved" in first.journal(), "the former voter drops its log", pause_s=0.001)
-    second.power_off()
-    eventually(lambda: "restore-needed" in read_findings(first), "status names the repair")
+    stall_copy(first, second)
     return history.acknowledged - earlier
 
 
 def source_returns(history, first, second, *_):
-    stall_copy(history, first, second)
+    lose_source(history, first, second)
     second.power_on()
     expect_healing(history, second)
 
 
 def source_rolled_back(history, first, second, *_):
-    history.destroyed |= stall_copy(history, first, second)
+    history.destroyed |= lose_source(history, first, second)
     history.roll_back(second)
     eventually(lambda: "cluster recover" in read_findings(second).get("no-leader", ""), "status names the repair")
     second.must_ctl("cluster", "recover", "--yes")
@@ -334,7 +340,7 @@ def source_rolled_back(history, first, second, *_):
 
 
 def source_lost(history, first, second, *_):
-    stall_copy(history, first, second)
+    lose_source(history, first, second)
     history.lose_machine(second)
     first.must_ctl("cluster", "restore", f"/{DATA}/yielded.ananta")
     change(history, first)
@@ -381,14 +387,14 @@ STORIES = {
     "compacted": compacted,
     "voter-kept": functools.partial(both_changed, keeps_voter=True),
     "standby-kept": functools.partial(both_changed, keeps_voter=False),
-    "no-change-missing": functools.partial(no_change_missing, stalls=False),
-    "source-of-standby-returns": functools.partial(no_change_missing, stalls=True),
+    "no-change-missing": no_change_missing,
     "with-memory": with_memory,
     "standby": standby,
     "leader-of-three": functools.partial(one_of_three, leads=True),
     "follower-of-three": functools.partial(one_of_three, leads=False),
     "outvoted-by-shorter-log": functools.partial(outvoted_witness, n_changes=0),
     "outvoted-by-longer-log": functools.partial(outvoted_witness, n_changes=4),
+    "outvoted-and-stalled": functools.partial(outvoted_witness, n_changes=0, stalls=True),
     "before-second-joined": before_second_joined,
     "before-third-joined": functools.partial(before_third_joined, n_servers=2),
     "before-both-joined": functools.partial(before_third_joined, n_servers=1),

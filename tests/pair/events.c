@@ -90,6 +90,7 @@ static void roll_back(struct server *s)
 	site_power_off(s);
 	site_restore_snapshot(s);
 	records[s - servers].is_behind = true;
+	records[s - servers].was_rolled_back = true;
 	has_rolled_back[s - servers] = true;
 	fiber_sleep(FIRMWARE_US);
 	site_power_on(s);
@@ -146,6 +147,7 @@ void events_reset_counts(void)
 	EACH_SERVER (s) {
 		records[s - servers].n_events = 0;
 		records[s - servers].outage_us = 0;
+		records[s - servers].was_rolled_back = false;
 		records[s - servers].had_service = s->has_service;
 	}
 }

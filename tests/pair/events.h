@@ -32,6 +32,7 @@ struct server_record {
 	bool may_be_skewed; // the other server had an event just after `ordered_us`, so only the agent may know
 	uint64_t ordered_us; // when it was last drained or undrained; 0: never
 	uint32_t n_events; // since the last check
+	bool was_rolled_back; // since then
 	bool had_service; // at any time since then
 	uint64_t cut_us; // when its link last went
 	uint64_t outage_us; // for how long, if it has returned since the last check
