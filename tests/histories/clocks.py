@@ -144,6 +144,9 @@ def jump_and_return(site, who, error):
 # ---- stories ----
 
 def jump(site, who, error):
+    # In its first hour, a manager follows a jump back to a time after its certificate's signing. The copied site's age depends on the machine's speed.
+    if who == "all" and -DAY < error < 0:
+        site.pass_time(HOUR, 20 * MINUTE)
     wrong = jump_and_return(site, who, error)
     site.check()
     wrong[0].must("systemctl", "restart", "ananta-manager")
