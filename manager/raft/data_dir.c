@@ -208,6 +208,29 @@ int data_dir_accept_damage(const char *path, struct error *err)
 	return remove_files(path, is_damaged, err);
 }
 
+static bool pad_segment(int dir_fd, const char *name)
+{
+	enum { PREAMBLE_BYTES = 16 }; // of a batch of entries. The library takes one of zeros for the end
+	struct stat file;
+	const int fd = openat(dir_fd, name, O_WRONLY | O_CLOEXEC);
+	const bool is_padded = fd >= 0 && fstat(fd, &file) == 0 && ftruncate(fd, file.st_size + PREAMBLE_BYTES) == 0;
+	data_dir_close(fd);
+	return is_padded;
+}
+
+int data_dir_pad_open_segments(const char *path, struct error *err)
+{
+	DIR *dir = opendir(path);
+	int code = 0;
+	if (dir == NULL)
+		return error_set(err, ERR_IO, "data_dir: cannot read %s: %s", path, strerror(errno));
+	for (const struct dirent *entry; code == 0 && (entry = readdir(dir)) != NULL;)
+		if (strncmp(entry->d_name, "open-", 5) == 0 && !pad_segment(dirfd(dir), entry->d_name))
+			code = error_set(err, ERR_IO, "data_dir: cannot write %s/%s: %s", path, entry->d_name, strerror(errno));
+	closedir(dir);
+	return code;
+}
+
 int data_dir_check_whole(const char *path, uint64_t replica_id, struct error *err)
 {
 	unsigned long long id = replica_id;

@@ -23,6 +23,10 @@ uint64_t data_dir_term(const char *path);
 // acknowledged is not all there any more.
 NODISCARD int data_dir_check_whole(const char *path, uint64_t replica_id, struct error *err);
 
+// Call it before the library (0.22.1) loads the log. It crashes if the entries of an unfinished file end 8 bytes before
+// the file does, so this appends zeros, which the library cuts off again. ERR_IO.
+NODISCARD int data_dir_pad_open_segments(const char *path, struct error *err);
+
 // Removes what was set aside: what is left is all there is. ERR_IO.
 NODISCARD int data_dir_accept_damage(const char *path, struct error *err);
 

@@ -246,6 +246,8 @@ int replica_create(uv_loop_t *loop, const struct replica_config *config, struct 
 	if (code == 0)
 		code = rollback_guard_open(r, config, err);
 	if (code == 0)
+		code = data_dir_pad_open_segments(config->data_dir, err);
+	if (code == 0)
 		code = init_raft(r, config, err);
 	if (code != 0) {
 		uv_run(r->loop, UV_RUN_NOWAIT);

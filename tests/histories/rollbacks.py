@@ -5,6 +5,7 @@ The random ones have no repairs, whose warnings would excuse the loss of a chang
 
 import functools
 import itertools
+import os
 
 from machines import BIN, DATA, ROLES, Wrong, eventually, shell, sleep
 from model import MEETING_S, History, read_findings, read_report
@@ -380,6 +381,17 @@ def power_losses(history, first, second, *_):
         raise Wrong("a manager has dropped its log")
 
 
+def full_segment(history, first, *_):
+    """The power fails when the log's last file has 8 bytes left, which are too few for the beginning of a batch."""
+    begin(history, 1, first)
+    first.power_off()
+    used = {path: len(path.read_bytes().rstrip(b"\0")) for path in (first.root / DATA).glob("open-*")}
+    path = max(used, key=used.get)
+    os.truncate(path, (used[path] + 7) // 8 * 8 + 8)
+    first.power_on()
+    expect_healing(history, first, has_event=False)
+
+
 STORIES = {
     "voter": voter,
     "restarted-voter": restarted_voter,
@@ -410,6 +422,7 @@ STORIES = {
     "data-of-one-put-back": functools.partial(data_put_back, n_servers=1),
     "data-of-both-put-back": functools.partial(data_put_back, n_servers=2),
     "power-losses": power_losses,
+    "full-segment": full_segment,
 }
 
 
