@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(ananta VERSION 0.6.0 LANGUAGES C)
+project(ananta VERSION 0.7.0 LANGUAGES C)
 
 include(cmake/ananta.cmake)
 

@@ -123,7 +123,7 @@ int schema_step_from(uint32_t present, const struct client_config *managers, con
 // The newest schema that each earlier release knows.
 static const char *const releases[SCHEMA_KNOWN + 1] = {
 	[SCHEMA_FIRST] = "0.1.0", [SCHEMA_SERVICES] = "0.2.0", [SCHEMA_EVENT_TEXTS] = "0.3.0",
-	[SCHEMA_STAYS] = "0.4.0", [SCHEMA_SEAMS] = "0.5.0",
+	[SCHEMA_STAYS] = "0.4.0", [SCHEMA_SEAMS] = "0.5.0",    [SCHEMA_NAMES] = "0.6.0",
 };
 
 const char *schema_oldest_release(uint32_t schema)
