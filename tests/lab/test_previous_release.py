@@ -25,6 +25,7 @@ KINDS = ("mgr", "mux", "host")
 ATTEMPTS_S, PATIENCE_S = 600, 10
 NEW_SETTING = '{"health": {"host_dead_s": 30}}'
 DRAIN_MS = 100
+COMMUNITY = (64512, 7)
 SCHEMA = int(re.search(r"#define SCHEMA_KNOWN (\d+)", pathlib.Path(REPOSITORY, "common/model/schema.h").read_text(encoding="utf-8")).group(1))
 GROUP = {"group": "web", "tenant": "test", "rules": [{"direction": "in"}, {"direction": "out", "protocol": "udp", "ports": SNAT_PORT},
                                                      {"direction": "out", "protocol": "tcp", "ports": f"{SNAT_PORT}-{PAGE_PORT}"}]}
@@ -542,6 +543,57 @@ class UpgradeFromTheFifthRelease(UpgradeWithNetworks, unittest.TestCase):
         self.join_a_new_cluster()
         self.use_features()
         self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
+
+
+class UpgradeFromTheSixthRelease(UpgradeWithNetworks, unittest.TestCase):
+    version = "0.6.0"
+
+    def use_features(self):
+        """A pool gives its VIP's route a community, and the VIP has the options for a failover."""
+        super().use_features()
+        self.run_line("settings set dhcp.renew_s=600")
+        self.run_line(f"pool create transit 203.0.113.192/29 --announce bgp --communities {COMMUNITY[0]}:{COMMUNITY[1]}")
+        self.advertised = self.run_line(f"vip create ledger --port 80 --to {dip('vm2-1')}:8080 --tenant test --pool transit --serve holder "
+                                        "--sync-group books --on-failover close --self-source vip --wait=120")["vip"]
+
+    def expect_features(self):
+        super().expect_features()
+        self.assertEqual(self.request("GET", "/v1/settings")["dhcp"]["renew_s"], 600)
+        options = {"serve": "holder", "sync_group": "books", "on_failover": "close", "self_source": "vip"}
+        stored = self.request("GET", "/v1/vips/ledger")
+        self.assertEqual({name: stored.get(name) for name in options}, options)
+        self.expect_advertisement()
+
+    def expect_advertisement(self):
+        def n_routes():
+            return self.lab.birdc("router1", "show", "route", f"{self.advertised}/32", "all").count(f"({COMMUNITY[0]},{COMMUNITY[1]})")
+
+        eventually(lambda: n_routes() == len(self.nodes("mux")), "each mux announces the VIP with its pool's community")
+        self.assertEqual(set(self.lab.http(self.advertised, 4)["answers"]), {"vm2-1"})
+
+    def more_steps(self):
+        lines = ("settings set mux.spread=off dhcp.renew_s=60",
+                 'pool create brief 203.0.113.200/29 --rest 0 --announce [{"by":"bgp","muxes":["mux1"],"local_pref":150}]',
+                 f"vip create brief --port 80 --to {dip('vm2-1')}:8080 --pool brief --serve holder --sync-group books --wait=120",
+                 "vip set brief --prefer mux2 --on-failover close --self-source vip --probe http/",
+                 "pool set brief --announce none",
+                 "vip delete brief",
+                 "pool delete brief",
+                 "server drain mux2",
+                 "server undrain mux2")
+        return {**super().more_steps(), **{line: lambda line=line: self.run_line(line) for line in lines}}
+
+    def test_managers_of_0_6_0_and_of_today_have_the_same_state(self):
+        self.compare_states_of_managers()
+
+    def test_an_upgrade_from_0_6_0_in_each_order_and_back_breaks_no_connection(self):
+        self.upgrade_in_each_order_and_back()
+
+    def test_muxes_and_agents_of_0_6_0_join_a_new_cluster(self):
+        self.join_a_new_cluster()
+        self.use_features()
+        self.assertEqual(set(self.lab.http(self.named, 4)["answers"]), {"vm1-1"})
+        self.expect_advertisement()
 
 
 class Releases(unittest.TestCase):

@@ -5,6 +5,7 @@ tests/released/check has what needs managers alone.
 
 import json
 import os
+import shutil
 import sys
 import unittest
 
@@ -36,6 +37,17 @@ class Released(unittest.TestCase):
     def test_saved_states_of_0_5_0_are_used_and_its_outputs_have_their_keys(self):
         self.check("0.5.0")
 
+    def test_saved_states_of_0_6_0_are_used_and_its_outputs_have_their_keys(self):
+        self.check("0.6.0")
+
+    def test_two_servers_have_the_keys_and_metrics_of_0_6_0(self):
+        directory = os.path.join(releases.HERE, "0.6.0", "servers")
+        lab = outputs.lab_of_servers()
+        self.addCleanup(lab.down)
+        problems = list(outputs.problems(lab, directory, ""))
+        self.assertFalse(problems, "\n".join(problems))
+        self.assertEqual(outputs.metrics_gone(lab, directory), set(), "metrics that are gone")
+
     def test_every_release_has_such_a_test(self):
         for release in map(os.path.basename, releases.all_of_them()):
             self.assertTrue(any(f"_of_{release.replace('.', '_')}_" in name for name in dir(self)), release)
@@ -49,16 +61,29 @@ class Released(unittest.TestCase):
         if is_recent:
             lab.configure("host2", "agent", workers=2, proxy_arp=True)
         saved.put_in(lab, directory)
+        if os.path.exists(f"{directory}/boot-state"):  # since 0.6.0
+            self.check_boot_state(lab, directory)
         self.check_saved_states(lab, directory)
         for manager in saved.MANAGERS:
             lab.start(manager)
         eventually(lambda: {row["state"] for row in lab.ask("host", "list")} == {"ready"}, "both hosts are ready")
         saved.open_connections(lab)
         saved.keep_counting(lab)
-        with open(f"{release}/metrics.txt", encoding="utf-8") as file:
-            self.assertEqual(set(file.read().splitlines()) - outputs.metrics_of(lab), set(), "metrics that are gone")
+        self.assertEqual(outputs.metrics_gone(lab, release), set(), "metrics that are gone")
         problems = list(outputs.problems(lab, release, directory))
         self.assertFalse(problems, "\n".join(problems))
+
+    def check_boot_state(self, lab, directory):
+        """A reboot has emptied the agent's state_dir, and no manager runs. The directory gets its files back afterwards."""
+        state = f"{lab.directory}/host1/state"
+        os.rename(state, f"{state}.kept")
+        shutil.copy(f"{directory}/boot-state", saved.boot_state_of(lab))
+        lab.start("host1")
+        eventually(lambda: any("event=last-config-used" in line and "earlier_boot=1" in line for line in lab.log_tail("host1", 100)),
+                   "host1 uses its boot state")
+        lab.kill("host1")
+        shutil.rmtree(state)
+        os.rename(f"{state}.kept", state)
 
     def check_saved_states(self, lab, directory):
         """While no manager runs, a mux announces what it knew, and an agent has the connections and the configuration that it had."""
@@ -66,6 +91,7 @@ class Released(unittest.TestCase):
             flows = json.load(file)["flows"]
         lab.start("mux1")
         lab.lab("start", "host1", "--bin", saved.agent_of_one_boot(lab, os.environ["ANANTA_BIN"]))
-        eventually(lambda: "event=last-config-used version=" in "\n".join(lab.log_tail("host1", 100)), "host1 uses its saved configuration")
+        eventually(lambda: any("event=last-config-used version=" in line and "earlier_boot=1" not in line for line in lab.log_tail("host1", 100)),
+                   "host1 uses its saved configuration")
         self.assertIn(f"event=flows-restored flows={flows}\n", "\n".join(lab.log_tail("host1", 100)))
         eventually(lambda: "mux1" in lab.routes("203.0.113.30"), "mux1 announces by its saved state")

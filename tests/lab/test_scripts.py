@@ -11,7 +11,7 @@ import time
 
 import domains
 from classes import in_ci
-from harness import REPOSITORY, dip, document, endpoint, eventually
+from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
 from scripts import GUARDED_VIP, VIP, Script
 
 OTHER_VIP = "203.0.113.12"
@@ -398,3 +398,56 @@ class ScriptOfTheFifthRelease(Script):
     def read_a_backup(self):
         self.ctl("cluster", "backup", self.files / "backup")
         self.assertIn("door", self.ctl("cluster", "inspect", self.files / "backup", "--tenant", "shop"))
+
+
+@in_ci
+class ScriptOfTheSixthRelease(Script):
+    SERVERS = ("server1", "server2")
+    ADDRESSES = {"db": "10.0.0.240", "reports": "10.0.0.241"}
+
+    def test_a_script_written_for_0_6_0_moves_a_service_between_two_servers_and_drains_one(self):
+        self.lab = Labs.make("o", managers=1, muxes=0, hosts=0, servers=2, mtu=1500).up("--big-mib", 1)
+        self.addCleanup(self.lab.down)
+        self.publish_a_sync_group()
+        self.move_it()
+        self.drain_its_server()
+        self.prefer_a_server()
+        self.let_only_one_mux_announce()
+
+    def wait_until_held_by(self, server):
+        def is_held():
+            holds = {row["name"]: len(row["holds"]) for row in self.lab.ask("server", "list") if row["name"] in self.SERVERS}
+            self.assertEqual(holds, {name: len(self.ADDRESSES) if name == server else 0 for name in self.SERVERS})
+            return all(self.get("client1", address) == f"{server}\n" for address in self.ADDRESSES.values())
+
+        eventually(is_held, f"{server} holds and serves both addresses")
+
+    def publish_a_sync_group(self):
+        self.ctl("pool", "create", "lan", "10.0.0.240/29", "--announce", "segment")
+        for name, address in self.ADDRESSES.items():
+            self.ctl("vip", "create", name, "--address", address, "--port", "80:8080", "--to", ",".join(self.SERVERS), "--serve", "holder",
+                     "--sync-group", "books", "--on-failover", "close", "--self-source", "vip", "--wait=120")
+            self.ctl("vip", "set", name, "--probe", "http/", "--wait")
+
+    def move_it(self):
+        for server in self.SERVERS:
+            eventually(lambda server=server: self.ctl("vip", "move", "db", "--to", server), f"{server} can take over")
+            self.wait_until_held_by(server)
+
+    def drain_its_server(self):
+        self.ctl("server", "drain", "server2", "--dry-run", code=4)
+        self.ctl("server", "drain", "server2", "--wait")
+        self.wait_until_held_by("server1")
+        self.ctl("server", "drain", "server1", code=1)
+        for result in ("undrained", "unchanged"):
+            self.assertEqual(self.lab.ask("server", "undrain", "server2")["result"], result)
+
+    def prefer_a_server(self):
+        self.ctl("vip", "set", "db", "--prefer", "server2", "--wait")
+        self.wait_until_held_by("server2")
+        self.ctl("vip", "move", "db", "--to", "server1", code=1)
+        self.ctl("vip", "set", "db", "--prefer", "none", "--wait")
+
+    def let_only_one_mux_announce(self):
+        self.ctl("pool", "set", "lan", "--announce", "segment", "--muxes", "server1")
+        self.wait_until_held_by("server1")

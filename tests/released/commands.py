@@ -31,13 +31,16 @@ VALUES = {
     "ADDRESS,...": "192.0.2.53,2001:db8::53", "ADDRESSES,...": "192.0.2.240/28,2001:db8::f0/124", "DIP[:PORT]": "10.1.1.11:8080", "LABEL,...": "env=prod",
     "PORT[:TARGET][/udp],...": "80,53/udp", "ROLE,...": "mux,agent", "SERVER": "server2", "VM,...": "vm1-1,vm2-1", "ADDRESS[:PORT]": "127.0.0.1:9100",
     "SUBNET": "172.20.0.0/24", "DIRECTORY": "/nonexistent/resolver",
+    "COMMUNITY,...": "64512:7,64512:8:9", "LIST": "10.0.0.0/24", "N,...": "64512,64513", "NIC[,NIC]": "eth1,eth2", "PEER,...": "router1,10.0.0.2",
+    "SCRIPT": "/nonexistent/check", "SOFTWARE": "frr",
 }
 # By the first word of a command. The others take a VIP.
 KINDS_OF_FILES = {"settings": "settings", "group": "group", "network": "network", "doctor": "manager", "report": "manager"}
 ENDLESS = ("--listen", "--watch")  # these go on without a manager; lab tests have them
 # These use the site of the machine that they run on, so their lines end with --help, which still refuses an unknown option.
 OF_THE_MACHINE = ("anantactl init", "anantactl join", "anantactl reset", "anantactl kubernetes join", "anantactl kubernetes follow",
-                  "anantactl kubernetes leave", "anantactl context create", "anantactl upgrade", "anantactl cluster recover", "anantactl server",
+                  "anantactl kubernetes leave", "anantactl context create", "anantactl upgrade", "anantactl cluster recover",
+                  "anantactl server replace", "anantactl server remove", "anantactl server expel", "anantactl probe serve",
                   "anantactl pki rotate", "anantactl kubernetes clean", "anantactl kubernetes plan", "anantactl rejoin",
                   "anantactl resolver enable", "anantactl resolver disable", "anantactl resolver run")
 PLACEHOLDER = re.compile("|".join(sorted(map(re.escape, [*VALUES, "DIR", "FILE"]), key=len, reverse=True)))
@@ -77,6 +80,11 @@ class Runner:
             return f"{self.release}/backup.ananta"
         if command == "pki admit":
             return f"{self.authority}/operator-check/tls.crt"
+        if command == "kubernetes values":
+            return f"{self.release}/metallb.yaml"
+        if command == "router config":
+            pathlib.Path(own, "password").write_text("change-me\n", encoding="ascii")
+            return f"{own}/password"
         if command == "context import":
             return self.with_certificates(f"{self.release}/config/context-created.json", own)
         kind = program.removeprefix("ananta-") if program != "anantactl" else KINDS_OF_FILES.get(command.partition(" ")[0], "vip")

@@ -5,6 +5,7 @@
                       snapshot/       the same with a Raft snapshot, and the log behind it
                       export/         anantactl export
                       agent/, mux/    state_dir of an agent and of a mux (tests/lab/test_released.py)
+                      boot-state      since 0.6.0: that agent's file for a boot without a leader
                       answers/        what the managers of that release answered about log, snapshot and backup
                       tokens/         another cluster, and the secrets of its tokens (tokens.py)
 """
@@ -19,7 +20,7 @@ import answers
 import commands
 import managers
 
-PARTS = ("log", "snapshot", "export", "agent", "mux", "answers", "tokens")
+PARTS = ("log", "snapshot", "export", "agent", "boot-state", "mux", "answers", "tokens")
 ANSWERED = ("log", "snapshot", "backup")
 SETTLE_S = 30
 

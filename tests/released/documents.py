@@ -176,6 +176,11 @@ def fields_missing(reader, document, path, kind, words):
     return missing
 
 
+def has_free_keys(path):
+    """Returns true for an object whose keys are labels, the names of pools or annotations. kubernetes.json records the annotations."""
+    return path[-1:] in (("labels",), ("matchLabels",), ("pool_namespaces",), ("pools",)) or path[:1] in (("defaults",), ("pool_defaults",))
+
+
 def write(binaries, release):
     """Makes config/least/ of config/. Returns what is missing in config/: fields that the programs read and no document has."""
     os.makedirs(f"{release}/config/least", exist_ok=True)
@@ -190,7 +195,7 @@ def write(binaries, release):
             words = known_words(binaries, kind)
             present |= {(kind, field) for field in fields(document)}
             if kind != "apply":  # it holds documents of the other kinds
-                places = [where for where, _ in objects(document) if where[-1:] not in (("labels",), ("pool_namespaces",))]  # their keys are free
+                places = [where for where, _ in objects(document) if not has_free_keys(where)]
                 missing |= {(kind, field) for where in places for field in fields_missing(reader, document, where, kind, words)}
             with open(f"{release}/config/least/{os.path.basename(path)}", "w", encoding="utf-8") as file:
                 json.dump(least(reader, document, kind), file, indent=2)

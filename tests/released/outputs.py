@@ -2,7 +2,7 @@
 
 outputs.txt has command lines, run in this order, each followed by its keys and their types: "  [].dips[].weight integer". "[]" is an element of a list.
 A line may also be a request to the gateway, with JSON behind it: "PUT /v1/muxes/mux2/drain". Or it does something to the lab:
-"lab stop mux2", "lab new-manager mgr3 4". CONFIG and DATA are directories, as in answered.txt, and LAB is the lab's.
+"lab stop mux2", "lab new-manager mgr3 4", "lab visit VIP". CONFIG and DATA are directories, as in answered.txt, and LAB is the lab's.
 """
 
 import contextlib
@@ -12,7 +12,7 @@ import json
 import re
 import shutil
 
-from harness import eventually
+from harness import Labs, eventually
 
 TYPES = {dict: "object", list: "list", str: "string", bool: "true|false", int: "integer", float: "number", type(None): "null"}
 STREAMS = ("top", "events --follow", "status --watch")  # they go on until they are ended
@@ -80,6 +80,21 @@ def stop(lab, node):
         eventually(lambda: any(row["host_gone"] for row in lab.ask("dip", "list") if row["host"] == node), f"{node} is missed")
 
 
+def visit(lab, vip):
+    """Sends requests to a VIP of two servers, once one of them is active and the other could take over."""
+    def is_settled():
+        [roles] = lab.ask("status")["vips"]["roles"]
+        return {(server["role"], server["blocker"]) for server in roles["servers"]} == {("active", None), ("standby", None)}
+
+    eventually(is_settled, f"{vip} has an active server and a standby")
+    eventually(lambda: not lab.http(vip, 20)["errors"], f"{vip} answers")
+
+
+def lab_of_servers():
+    """Returns the running lab for the directory servers/ of a release. Only nodes on a shared uplink count the packets that the kernel carries."""
+    return Labs.make("v", has_gateway=True, managers=1, muxes=0, hosts=0, servers=2, mtu=1500).up("--big-mib", 1)
+
+
 def first_document(child):
     """Of a stream, which is ended then."""
     text = ""
@@ -111,7 +126,7 @@ def run(lab, line):
     if program.isupper():
         return request(lab, *line.split(" ", 2))
     if program == "lab":
-        {"stop": stop, "new-manager": new_manager}[words[0]](lab, *words[1:])
+        {"stop": stop, "new-manager": new_manager, "visit": visit}[words[0]](lab, *words[1:])
         return ""
     if OLDEST in words:
         words[words.index(OLDEST)] = str(lab.ask(words[0], "history", words[2])[-1]["version"])
@@ -177,3 +192,14 @@ def metrics_of(lab):
         pairs = re.findall(r'([a-z_]+)="([^"]*)"', labels or "")
         found.add(f"{types[name]} {name}{{{','.join(f'{label}={value}' if label in ('reason', 'queue') else label for label, value in pairs)}}}")
     return found
+
+
+def write_metrics(lab, directory):
+    with open(f"{directory}/metrics.txt", "w", encoding="utf-8") as file:
+        file.writelines(f"{metric}\n" for metric in sorted(metrics_of(lab)))
+
+
+def metrics_gone(lab, directory):
+    """Returns the lines of metrics.txt that the lab no longer has."""
+    with open(f"{directory}/metrics.txt", encoding="utf-8") as file:
+        return set(file.read().splitlines()) - metrics_of(lab)

@@ -27,10 +27,17 @@ def put_in(lab, directory):
                 file.write(node.removeprefix("mgr") + "\n")
 
 
+def boot_state_of(lab):
+    """Returns the path of host1's boot state, which lies beside its certificate."""
+    with open(f"{lab.directory}/host1/agent.json", encoding="utf-8") as file:
+        return f"{json.load(file)['tls']}/boot-state"
+
+
 def take_out(lab, directory):
     """The states of mux1 and host1, which then start again. How many connections host1 has goes with them.
 
     The agent is killed: one that is stopped rewrites its flow table in the layout of 0.1.0, and only a killed one leaves the release's own."""
+    shutil.copy(boot_state_of(lab), directory)
     for node, signal in (("mux1", "TERM"), ("host1", "KILL")):
         name, place = PLACES[node]
         lab.kill(node, signal)

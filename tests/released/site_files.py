@@ -55,6 +55,6 @@ def problems(binaries, release):
             continue
         plan = json.loads(done.stdout)
         for key in ("name", "roles", "interface", "address", "address6"):
-            if plan.get(key) != site[key]:
-                yield f"{where}: reset --dry-run: {key} is {plan.get(key)}, and site.json has {site[key]}"
+            if plan.get(key) != site.get(key):
+                yield f"{where}: reset --dry-run: {key} is {plan.get(key)}, and site.json has {site.get(key)}"
     yield from documents.refused(binaries, release, [path for path in glob.glob(f"{release}/site/*/*.json") if not path.endswith("/site.json")])

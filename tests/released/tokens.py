@@ -116,9 +116,10 @@ def make_secrets(cluster):
         made.append(call(made[0]["token"], "POST", "/v1/tokens", {"name": "child", "role": "viewer"})[1])
     revoked = cluster.ask("access", "create", "former")["token"]
     joining, revoked_joining = (cluster.ask("token", "create", "--roles", "mux,agent", "--ttl", "30d")["token"] for _ in range(2))
+    of_hosts = cluster.ask("token", "create", "--roles", "agent", "--prefixes", "10.1.0.0/16", "--ttl", "30d")["token"]
     cluster.anantactl("access", "revoke", revoked)
     cluster.anantactl("token", "revoke", revoked_joining)
-    return {"access": {**{token["token"]: token["who"] for token in made}, revoked: None}, "join": {joining: 4, revoked_joining: 1},
+    return {"access": {**{token["token"]: token["who"] for token in made}, revoked: None}, "join": {joining: 4, of_hosts: 4, revoked_joining: 1},
             "kubernetes": cluster.ask("kubernetes", "add", "prod", "--prefixes", "192.0.2.0/24")["stringData"]}
 
 

@@ -40,6 +40,7 @@ ALL_BUT = {
         "lab test_released.test_saved_states_of_0_2_0",
         "lab test_released.test_saved_states_of_0_3_0",
         "lab test_released.test_saved_states_of_0_4_0",
+        "lab test_released.test_saved_states_of_0_5_0",
         "lab test_server_networks.",
         "lab test_shared_addresses.",
         "lab test_sharing.",
