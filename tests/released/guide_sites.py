@@ -91,7 +91,9 @@ class Site(contextlib.ExitStack):
         """Machines that the test installs later get this version too."""
         self.needs_upgrade = False
         os.environ["ANANTA_BIN"] = self.new
-        if lab is None:
+        if hasattr(self.test, "fabric"):
+            shell = self.upgrade_servers([self.test.nodes[name] for name in self.test.fabric.names])  # the managers come first
+        elif lab is None:
             shell = self.upgrade_servers(self.test.segment.servers)
         elif hasattr(self.test, "workstation"):
             shell = self.upgrade_by_hand(self.test.machines.values())

@@ -6,7 +6,8 @@ from behaviour.bodies import NOUNS, Bodies
 from behaviour.cluster import Request
 from behaviour.values import P_BAD, P_OTHER, quoted
 
-PATH_KINDS = {"pools": "pool", "groups": "group", "muxes": "mux", "hosts": "host", "grants": "tenant"}  # of {name}, by the route's first segment
+# The kind of {name}, by the route's first segment.
+PATH_KINDS = {"pools": "pool", "groups": "group", "muxes": "mux", "hosts": "host", "grants": "tenant", "servers": "server"}
 P_PARAMETER = 0.15
 # Parameters that come with another probability.
 PARAMETERS = {

@@ -22,6 +22,9 @@ KINDS = {
     "networks.address": "member", "networks.prefixes": "block", "between": "vm", "endpoint": "endpoint", "overlap": "duration", "vip_prefixes": "vip prefix",
     "verbs": "verb", "roles": "roles", "max_networks": "quota", "max_addresses": "quota", "uses": "count",
     "resolvers.address": "client", "names.q": "dip",
+    "prefer": "preferred", "sync_group": "sync group", "probe": "probe", "muxes": "mux", "interfaces": "interface", "peers": "peer",
+    "communities": "community", "vips.to": "server", "publish.to": "dip", "publish.snat": "dip", "publish.port": "service port", "announce": "announce",
+    "serve": "serve", "on_failover": "on_failover", "self_source": "self_source", "when_all_down": "when_all_down",
 }
 OF_THE_STEP = ("tenant", "host", "vm", "pool", "vip", "network")  # one step has one value of each of these kinds
 NOUNS = {"vips": "vip", "groups": "group"}
@@ -80,7 +83,7 @@ class Bodies:
             return values.happens(0.7)
         if "enum" in schema and kind != "ownership":
             return "nonsense" if values.happens(P_BAD) else self.chance.choice(schema["enum"])
-        if path[-1] in ("to", "version", "unchanged_since", "settings"):
+        if path[-1] in ("version", "unchanged_since", "settings") or (path[-1] == "to" and schema.get("type") == "integer"):
             return values.version(NOUNS.get(path[0], "settings"))
         if path[-2:] == ("delete", "groups"):
             return self.group_reference()
@@ -157,6 +160,8 @@ class Bodies:
     def pool(self):
         fields = self.schemas["PoolDocument"]["properties"]
         names = ["addresses", "rest_s", *(["tenants"] if self.values.happens(0.7) else [])]
+        if "announce" in fields and self.values.happens(0.25):  # since 0.6.0
+            names.append("announce")
         return {name: self.make(fields[name], ("pools", name)) for name in names}
 
     def settings(self):

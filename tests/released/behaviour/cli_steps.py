@@ -11,14 +11,16 @@ from behaviour.values import P_BAD, P_OTHER
 LEFT_OUT = {
     "they use the machine and its files": ("init", "join", "reset", "report", "context", "kubernetes join", "kubernetes leave", "kubernetes ready",
                                            "pki init", "pki issue", "pki delegate", "pki show", "cluster restore", "--agent-socket", "--local",
-                                           "upgrade", "cluster recover", "server", "pki rotate", "kubernetes plan", "kubernetes clean", "rejoin",
-                                           "resolver enable", "resolver disable", "resolver run", "cluster inspect"),
+                                           "upgrade", "cluster recover", "pki rotate", "kubernetes plan", "kubernetes clean", "rejoin",
+                                           "resolver enable", "resolver disable", "resolver run", "cluster inspect", "server replace",
+                                           "server remove", "server expel", "probe serve", "kubernetes values"),
     "they need packets, or more managers": ("check", "capture", "cluster add", "cluster remove", "cluster transfer", "cluster keep"),
-    "they print the program's own text": ("help", "version", "--version", "--help", "-h"),
+    "they print the program's own text": ("help", "version", "router config", "--version", "--help", "-h"),
     "the test sets them": ("--managers", "--tls", "--timeout", "-o", "--output"),
     "they do not end": ("--follow", "-f"),
 }
-WAIT_FOR_NODES = ("mux drain", "host drain", "host evacuate", "dip drain", "vip create")  # their --wait needs muxes or agents, and there are none
+# Their --wait needs muxes or agents, and there are none.
+WAIT_FOR_NODES = ("mux drain", "host drain", "host evacuate", "dip drain", "server drain", "vip create")
 ALWAYS = {
     "top": ["--once"],
     "vip create": ["--wait=1"],  # it always waits for a mux, in vain
@@ -40,9 +42,12 @@ KINDS = {
     "access NAME": "token name", "kubernetes NAME": "cluster", "pki ROLE/NAME": "identity", "grant ROLE/NAME": "grantee",
     "--verbs": ["verb"], "--network": "network", "network NAME": "network", "--subnet": ["subnet"], "--between": ["vm"], "--endpoint": "endpoint",
     "--weight": "count", "--overlap": "duration", "--max-networks": "quota", "--max-addresses": "quota", "ADDRESSES,...": "range",
-    "--serve": "serve",
+    "--serve": "serve", "--prefer": "preferred", "--sync-group": "sync group", "--on-failover": "on_failover", "--self-source": "self_source",
+    "--snat": ["dip"], "--muxes": ["mux"], "--interfaces": ["interface"], "--peers": ["peer"], "--communities": ["community"],
+    "pool --announce": "advertisements", "SERVER": "server",
 }
-PART = re.compile(r"--?[a-z-]+(?:=\S+| [A-Z0-9]\S*| machines| vms| all| holder)?|\S+")  # an option with its value, or an operand
+# An option with its value, or an operand.
+PART = re.compile(r"--?[a-z-]+(?:=\S+| [A-Z0-9]\S*| (?:machines|vms|all|holder|none|keep|close|link-local|vip|bgp))?|\S+")
 
 
 class CliSteps:
@@ -119,6 +124,8 @@ def value_of(command, key, values):
         return f"output-{values.chance.randrange(10 ** 6)}"
     if key == "--to" and command == "vip create":
         return f"{values.of('dip')}{values.chance.choice(['', ':8080'])}"
+    if key == "--to" and command == "vip move":
+        return values.of("server")
     if key in ("--to", "--version", "--if-version"):
         return str(values.version(noun))
     if key == "VIP":

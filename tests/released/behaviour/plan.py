@@ -21,6 +21,7 @@ PREPARING = {
     "PUT /v1/addresses/{dip}/drain": ("GET /v1/addresses/{dip}/drain", "DELETE /v1/addresses/{dip}/drain", "anantactl dip undrain"),
     "PUT /v1/hosts/{name}/drain": ("GET /v1/hosts/{name}/drain", "DELETE /v1/hosts/{name}/drain", "anantactl host undrain"),
     "PUT /v1/muxes/{name}/drain": ("GET /v1/muxes/{name}/drain", "DELETE /v1/muxes/{name}/drain", "anantactl mux undrain"),
+    "PUT /v1/servers/{name}/drain": ("GET /v1/servers/{name}/drain", "DELETE /v1/servers/{name}/drain", "anantactl server undrain"),
     "PUT /v1/moves/{dip}": ("GET /v1/moves", "GET /v1/moves/{dip}", "DELETE /v1/moves/{dip}"),
     "PUT /v1/vips/{vip}/vm": ("DELETE /v1/vips/{vip}/vm", "anantactl vip take"),
     "POST /v1/vips/{vip}/blackhole": ("POST /v1/vips/{vip}/restore", "anantactl vip restore"),
