@@ -99,7 +99,7 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 	(void)cluster_leader(&cluster);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux4 10.0.0.34"));
 	CHECK_RUN("ctl status | grep ^note", 0, "the cluster is not finalized");
-	CHECK_RUN("ctl status | grep ^rollback", 0, "not possible: no earlier release knows schema 15");
+	CHECK_RUN("ctl status | grep ^rollback", 0, "possible, as far back as 0.6.0");
 	CHECK_RUN("ctl cluster finalize", 0, "from 15 to 16, which cannot be undone", "the cluster is at schema 16 now");
 	CHECK_RUN("ctl status | grep ^rollback", 0, "not possible: no earlier release knows schema 16");
 	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 16, as before");
