@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from sentences import SEARCH, arguments
 
-FOLDER = "manager/cli/"
+FOLDER = "manager/clients/cli/"
 # They print the help, or look a command up by what was typed.
 WORD_READERS = tuple(FOLDER + "shell/" + name for name in ("completion.c", "dispatch.c", "help.c", "options.c"))
 ROW = re.compile(r'\b(?:OPTION|FLAG)\("(--[a-z-]+)"')

@@ -12,21 +12,21 @@ REPEATED = "the same message as last time is not reported again"
 # File: why it may search.
 EXCEPTIONS = {
     "common/dpdk/port.c": "it replaces quotes for the log",
-    "common/io/manager_link.c": REPEATED,
+    "common/io/rpc/manager_link.c": REPEATED,
     "common/model/routes/bird_sessions.c": "BIRD's output",
     "common/model/trouble.c": REPEATED,
     "manager/audit/audit.c": REPEATED,
-    "manager/cli/site/facts.c": "the output of nft",
+    "manager/clients/cli/site/facts.c": "the output of nft",
     "manager/core/health/refused_peers.c": REPEATED + ", and a cause is shortened for display",
-    "manager/documents/yaml_source.c": "libyaml's messages",
-    "manager/documents/yaml_tree.c": "it finds the line of the path before the colon, which may quote any key",
-    "manager/gateway/gateway.c": REPEATED,
+    "manager/clients/documents/yaml_source.c": "libyaml's messages",
+    "manager/clients/documents/yaml_tree.c": "it finds the line of the path before the colon, which may quote any key",
+    "manager/clients/gateway/gateway.c": REPEATED,
     "manager/io/services/vip_moves.c": REPEATED,
-    "manager/kubernetes/api/answer.c": "the API server's message",
-    "manager/kubernetes/core/objects/problem.c": REPEATED,
-    "manager/kubernetes/core/sync/status.c": REPEATED,
-    "manager/kubernetes/egress/egress.c": REPEATED,
-    "manager/kubernetes/identity/identity.c": REPEATED,
+    "manager/clients/kubernetes/api/answer.c": "the API server's message",
+    "manager/clients/kubernetes/core/objects/problem.c": REPEATED,
+    "manager/clients/kubernetes/core/sync/status.c": REPEATED,
+    "manager/clients/kubernetes/egress/egress.c": REPEATED,
+    "manager/clients/kubernetes/identity/identity.c": REPEATED,
     "manager/raft/log_guard.c": "libraft's messages",
 }
 SEARCH = re.compile(r"\b(str(?:case)?str|strn?(?:case)?cmp|str[r]?chr|strc?spn|strpbrk|strto[a-z]+|memcmp|memmem|memchr|sscanf)\s*\(")
@@ -35,14 +35,14 @@ PHRASE = re.compile(r'"[^"\n]*[a-z] [a-z][^"\n]*"')
 ERROR_NAME = re.compile(r"struct error \*?(\w+)")
 
 # They decode the objects of events, in C and in the console.
-OBJECT_OWNERS = ("common/model/event_object.c", "manager/console/views/events/wording.js")
+OBJECT_OWNERS = ("common/model/event_object.c", "manager/clients/console/views/events/wording.js")
 # File: why it may look into an object.
 OBJECT_EXCEPTIONS = {
-    "manager/api/audit/audit_walk.c": "it looks for the filter's text in a line before it parses the line",
-    "manager/api/events/events_operations.c": "the released filters match whole words of the text",
-    "manager/api/status/findings.c": "the object of a finding begins with its kind, which finding_name_of reads",
+    "manager/clients/api/audit/audit_walk.c": "it looks for the filter's text in a line before it parses the line",
+    "manager/clients/api/events/events_operations.c": "the released filters match whole words of the text",
+    "manager/clients/api/status/findings.c": "the object of a finding begins with its kind, which finding_name_of reads",
     "manager/core/state/cluster_state_networks.c": "it rewrites the DIPs of a freed block in stored events",
-    "manager/kubernetes/api/mirror.c": "the object of a watch event is JSON from the API server",
+    "manager/clients/kubernetes/api/mirror.c": "the object of a watch event is JSON from the API server",
 }
 OBJECT = r'(?:\.|->)object\b(?!->)|, "object"\)'
 SCAN = re.compile(r"str(?:case)?str|strn(?:case)?cmp|strr?chr\w*|strc?spn|strpbrk|strsep|strto\w+|ato[il]+|memmem|memr?chr|sscanf"

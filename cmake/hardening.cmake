@@ -24,7 +24,8 @@ set(ANANTA_PACKET_LOOP
     "mux/core/tables/vias\\.c"
     "mux/dpdk/(loop|rx_batch)\\.c"
     "hostagent/core/config/(config_owners|config_snat|config_vips|owners)\\.c"
-    "hostagent/core/(path|flows|chain|snat|walls)/[^/]+"
+    "hostagent/core/(path|chain|snat|walls)/[^/]+"
+    "hostagent/core/flows/(dip_flows|flow_[a-z]+)\\.c"
     "hostagent/core/path/(scalar|burst|ingress|lookup|resolve|filter|commit|output|conntrack|fastpath)/[^/]+"
     "hostagent/dpdk/(loop|loop_send)\\.c"
     "tests/bench/(mux/main|agent/agent_bench)\\.c") # the benchmarks' stand-ins for the loops

@@ -5,10 +5,10 @@
 
 # Each row has a regular expression for the start of a path, and its level. The first row that matches counts.
 set(ANANTA_OPTIMISATION_LEVELS
-    "(manager/core|manager/kubernetes/core|common/wire)/ -O2"
-    "(manager|mux/io|hostagent/io|common/(bgp|io|sharing|tls))/ -O1"
-    "tests/unit/(api|io|kubernetes|manager|model|tls|wire)/ -O0"
-    "tests/unit/cache/ -O1"
+    "(manager/core|manager/clients/kubernetes/core|common/wire)/ -O2"
+    "(manager|mux/io|hostagent/io|common/(bgp|bpf/loader|io|tls))/ -O1"
+    "tests/unit/(manager|common/(io|model|tls|wire))/ -O0"
+    "tests/unit/[a-z]+/bpf/ -O1"
     "tests/(fuzz/|golden/|property/|unit/|.*/test_) -Og"
     "tests/pair/ -O1")
 

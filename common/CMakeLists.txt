@@ -102,12 +102,12 @@ ananta_pure_library(model SOURCES
   model/walls/dip_policy.c
   model/walls/security_group.c
   DEPENDS base)
-ananta_pure_library(cache SOURCES cache/board.c cache/cells.c cache/counters.c cache/flow_cache.c cache/punt_counts.c
-  cache/record_table.c DEPENDS packet model)
+ananta_pure_library(cache SOURCES bpf/cache/board.c bpf/cache/cells.c bpf/cache/counters.c bpf/cache/flow_cache.c
+  bpf/cache/punt_counts.c bpf/cache/record_table.c DEPENDS packet model)
 
 add_subdirectory(tls)
 add_subdirectory(wire)
 add_subdirectory(io)
 add_subdirectory(bgp)
-add_subdirectory(sharing)
+add_subdirectory(bpf/loader)
 add_subdirectory(dpdk)

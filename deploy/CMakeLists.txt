@@ -106,7 +106,7 @@ install(CODE "file(GLOB pages \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_I
 
 ananta_program_package(ananta-gateway ananta-gateway "HTTP API and web console of the Ananta load balancer")
 ananta_service(ananta-gateway gateway.json)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/manager/console DESTINATION share/ananta COMPONENT ananta-gateway PATTERN *.d.ts EXCLUDE)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/manager/clients/console DESTINATION share/ananta COMPONENT ananta-gateway PATTERN *.d.ts EXCLUDE)
 
 ananta_program_package(ananta-kubernetes ananta-kubernetes "Kubernetes controller of the Ananta load balancer, for LoadBalancer Services")
 ananta_service(ananta-kubernetes kubernetes.json)

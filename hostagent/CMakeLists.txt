@@ -107,10 +107,10 @@ ananta_pure_library(agent_core SOURCES
   core/path/scalar/pipeline.c
   core/path/state/fastpath_table.c
   core/path/state/vm_macs.c
-  core/services/bans.c
-  core/services/client_flows.c
-  core/services/ejections.c
-  core/services/modes.c
+  core/health/bans.c
+  core/flows/client_flows.c
+  core/health/ejections.c
+  core/health/modes.c
   core/shards/flow_sort.c
   core/snat/hold_queue.c
   core/snat/lease_set.c
@@ -122,8 +122,8 @@ ananta_pure_library(agent_core SOURCES
   core/snat/snat_reports.c
   core/snat/snat_slots.c
   core/snat/snat_tables.c
-  core/traffic/clients.c
-  core/traffic/evidence.c
+  core/health/clients.c
+  core/health/evidence.c
   core/traffic/meters.c
   core/walls/fair_queue.c
   core/walls/range_trie.c
@@ -168,25 +168,25 @@ ananta_library(agent_io SOURCES
   io/attach_guard.c
   io/claim_control.c
   io/config.c
-  io/control.c
-  io/control_alarms.c
-  io/control_modes.c
-  io/control_saved.c
-  io/control_status.c
-  io/flow_file.c
-  io/flow_files.c
+  io/control/control.c
+  io/control/control_alarms.c
+  io/control/control_modes.c
+  io/control/control_saved.c
+  io/control/control_status.c
+  io/flows/flow_file.c
+  io/flows/flow_files.c
   io/direct_control.c
-  io/flow_transfer.c
+  io/flows/flow_transfer.c
   io/link_watch.c
   io/local_socket.c
   io/mac_learner.c
   io/move_control.c
-  io/sharing/steered.c
-  io/snat_control.c
-  io/traffic_control.c
+  io/loader/steered.c
+  io/snat/snat_control.c
+  io/health/traffic_control.c
   io/vm_runs.c
   io/walls_status.c
-  DEPENDS agent_core bgp sharing io wire)
+  DEPENDS agent_core bgp bpf_loader io wire)
 include(probes.cmake)
 ananta_filters(agent_filters bpf/filters.c)
 ananta_program(ananta-agent SOURCES main.c DEPENDS agent_io agent_filters agent_dpdk)

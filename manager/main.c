@@ -9,10 +9,10 @@
 #include <uv.h>
 
 #include "common/base/memory.h"
-#include "common/io/conn.h"
-#include "common/io/log.h"
-#include "common/io/program.h"
-#include "common/io/reload.h"
+#include "common/io/rpc/conn.h"
+#include "common/io/os/log.h"
+#include "common/io/os/program.h"
+#include "common/io/node/reload.h"
 #include "common/model/schema.h"
 #include "common/tls/pki.h"
 #include "common/tls/trusted_time.h"

@@ -8,11 +8,11 @@ ananta_pure_library(mux_core SOURCES
   ${stages}
   core/counters.c
   core/punts.c
-  core/hosts/avoidance.c
-  core/hosts/path_loss.c
-  core/hosts/path_probes.c
-  core/hosts/role_notices.c
-  core/hosts/source_test.c
+  core/health/avoidance.c
+  core/health/path_loss.c
+  core/health/path_probes.c
+  core/health/role_notices.c
+  core/health/source_test.c
   core/overload/fair_share.c
   core/overload/heavy_sources.c
   core/overload/kernel_samples.c
@@ -98,10 +98,10 @@ ananta_library(mux_heap SOURCES io/heap.c DEPENDS base)
 ananta_library(mux_io SOURCES
   io/announce_report.c io/interface_report.c
   io/config.c
-  io/control.c
+  io/control/control.c
   io/explainer.c
   io/last_state.c
-  io/path_prober.c
+  io/health/path_prober.c
   io/segment/link_groups.c
   io/segment/move_reports.c
   io/segment/segment_speaker.c
@@ -111,7 +111,7 @@ ananta_library(mux_io SOURCES
   io/updater.c
   io/vip_announcer.c
   io/mux_watchdog.c
-  DEPENDS mux_core mux_dpdk bgp sharing io)
+  DEPENDS mux_core mux_dpdk bgp bpf_loader io)
 
 ananta_filters(mux_filters bpf/filters.c)
 ananta_program(ananta-mux SOURCES main.c DEPENDS mux_io mux_filters mux_heap)

@@ -1,11 +1,12 @@
 ananta_library(fuzz_replay SOURCES fuzz/replay.c DEPENDS base)
 
-# The tree of tests/unit mirrors the sources; every folder that has a CMakeLists.txt takes part.
-file(GLOB test_dirs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/support/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/native/CMakeLists.txt
-     ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/*/CMakeLists.txt
-     ${CMAKE_CURRENT_SOURCE_DIR}/property/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/*/CMakeLists.txt
-     ${CMAKE_CURRENT_SOURCE_DIR}/golden/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/bench/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/CMakeLists.txt
-     ${CMAKE_CURRENT_SOURCE_DIR}/chaos/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/histories/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/pair/CMakeLists.txt)
+# The tree of tests/unit mirrors the sources, and every folder in it that has a CMakeLists.txt takes part. A folder comes before its subfolders,
+# which use its fixtures.
+file(GLOB_RECURSE unit_lists CONFIGURE_DEPENDS unit/CMakeLists.txt)
+file(GLOB first_lists CONFIGURE_DEPENDS support/CMakeLists.txt native/CMakeLists.txt)
+file(GLOB other_lists CONFIGURE_DEPENDS property/CMakeLists.txt fuzz/*/CMakeLists.txt golden/CMakeLists.txt bench/*/CMakeLists.txt
+     sim/CMakeLists.txt chaos/CMakeLists.txt histories/CMakeLists.txt pair/CMakeLists.txt)
+set(test_dirs ${first_lists} ${unit_lists} ${other_lists})
 foreach(list IN LISTS test_dirs)
   get_filename_component(dir ${list} DIRECTORY)
   add_subdirectory(${dir})

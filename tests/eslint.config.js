@@ -8,7 +8,7 @@ export default [
   js.configs.recommended,
   { rules: { "eqeqeq": ["error", "smart"], "no-var": "error", "prefer-const": "error" } },
   {
-    files: ["manager/console/**/*.js", "deploy/mkdocs/**/*.js"],
+    files: ["manager/clients/console/**/*.js", "deploy/mkdocs/**/*.js"],
     languageOptions: { ecmaVersion: 2022, globals: globals.browser },
     rules: {
       "no-eval": "error",

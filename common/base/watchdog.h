@@ -5,7 +5,7 @@
 // - If the watchdog itself is late, the whole machine stood still, and the delay counts as one look.
 // - A thread that is ready to run is charged only for the CPU time that it got.
 // - The control thread is not charged while a worker is ready to run but behind, since it may wait for that worker.
-// - A control thread in long work (common/io/long_work.h) may take WATCHDOG_WORK_US.
+// - A control thread in long work (common/io/os/long_work.h) may take WATCHDOG_WORK_US.
 //
 // With a long limit the watchdog looks less often. It then assumes that a thread made its last turn just after the
 // look before, and rounds the limit down to whole looks, so that no hang lasts longer than with frequent looks.

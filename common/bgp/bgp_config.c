@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/reload.h"
+#include "common/io/os/log.h"
+#include "common/io/node/reload.h"
 #include "common/model/typed_addr.h"
 
 // ---- reading ----

@@ -10,7 +10,7 @@
 // With "bgp": { "external": true }, any routing daemon imports the kernel table, and the program does not watch it.
 #pragma once
 
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 #include "common/bgp/bird.h"
 #include "common/bgp/routes.h"
 
@@ -58,7 +58,7 @@ NODISCARD int bgp_config_load_policy(const struct bgp_file_config *c, const stru
                                      const struct routes_config *routes, struct export_policy *policy,
                                      struct error *err);
 
-// The `apply` of common/io/reload.h: gives BIRD and `c` the peers and communities of `fresh`, and changes nothing else of `c`. BIRD keeps the sessions of unchanged
+// The `apply` of common/io/node/reload.h: gives BIRD and `c` the peers and communities of `fresh`, and changes nothing else of `c`. BIRD keeps the sessions of unchanged
 // peers. The peers wait for a restart if the node's addresses, uplink or AS have changed, too. After a failure the old peers stay.
 NODISCARD int bgp_config_reload(struct bgp_file_config *c, const struct node_config *node,
                                 const struct routes_config *routes, json_t *running, json_t *fresh, struct error *err);

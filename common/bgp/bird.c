@@ -16,9 +16,9 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "common/io/file_access.h"
-#include "common/io/long_work.h"
-#include "common/io/new_file.h"
+#include "common/io/os/file_access.h"
+#include "common/io/os/long_work.h"
+#include "common/io/os/new_file.h"
 
 #define FILE_BYTES_MAX (1 << 20)
 #define WORDS_BYTES 400 // of BIRD's, that are kept

@@ -5,7 +5,7 @@
 #include <uv.h>
 
 #include "common/bgp/bgp_config.h"
-#include "common/io/node_troubles.h"
+#include "common/io/node/node_troubles.h"
 
 #define EXPORT_LOADER_POLL_MS 1000 // while there are rules: it repeats a failed load, and updates the troubles
 

@@ -2,7 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/bgp/learned_routes.h"
-#include "common/io/uplink/tap_routes.h"
+#include "common/io/node/uplink/tap_routes.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/model/released_texts.h"

@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "common/bgp/bgp_config.h"
-#include "common/io/node_troubles.h"
+#include "common/io/node/node_troubles.h"
 #include "common/packet/gateway_set.h"
 
 #define GATEWAY_WATCH_MS 50

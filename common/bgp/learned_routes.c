@@ -1,8 +1,8 @@
 #include "common/bgp/learned_routes.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/long_work.h"
+#include "common/io/os/log.h"
+#include "common/io/os/long_work.h"
 
 enum { LINE_BYTES = IP_ADDR_TEXT_BYTES + 8 };
 

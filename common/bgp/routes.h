@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 #include "common/model/ip_addr.h"
 #include "common/model/routes/routes_plan.h"
 

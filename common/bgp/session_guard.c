@@ -2,9 +2,9 @@
 
 #include <unistd.h>
 
-#include "common/io/clock.h"
-#include "common/io/log.h"
-#include "common/io/uplink/frame_socket.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
+#include "common/io/node/uplink/frame_socket.h"
 #include "common/tls/tcp_md5.h"
 
 _Static_assert(BGP_PEERS_MAX <= BGP_BOOK_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");

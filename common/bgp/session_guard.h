@@ -8,7 +8,7 @@
 #pragma once
 
 #include "common/bgp/bgp_config.h"
-#include "common/io/watchdog_process.h"
+#include "common/io/node/watchdog_process.h"
 #include "common/packet/bgp_book.h"
 
 struct session_guard_page {

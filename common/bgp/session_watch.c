@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/log.h"
-#include "common/io/netlink_listeners.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
+#include "common/io/netlink/netlink_listeners.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/routes/bird_sessions.h"
 

@@ -11,7 +11,7 @@
 
 #include <uv.h>
 
-#include "common/io/node_troubles.h"
+#include "common/io/node/node_troubles.h"
 #include "common/bgp/bgp_config.h"
 
 #define SESSION_WATCH_MS 500 // BIRD's next attempt can overwrite a router's notification after 750 ms

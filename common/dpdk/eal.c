@@ -24,8 +24,8 @@
 #include "common/dpdk/port.h"
 #include "common/dpdk/vhost/ring_memory.h"
 #include "common/dpdk/xsk.h"
-#include "common/io/log.h"
-#include "common/io/pages.h"
+#include "common/io/os/log.h"
+#include "common/io/os/pages.h"
 
 enum {
 	ARGS_MAX = NODE_EAL_ARGS_MAX + 16,

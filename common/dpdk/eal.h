@@ -15,7 +15,7 @@
 #include <rte_mempool.h>
 
 #include "common/base/error.h"
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 #include "common/packet/mtu.h"
 
 #define DPDK_WORKERS_MAX 16

@@ -13,7 +13,7 @@
 #include <stddef.h>
 
 #include "common/dpdk/poller.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 
 struct dpdk_errand {
 	void (*work)(void *user);

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
-#include "common/io/link_features.h"
-#include "common/io/log.h"
+#include "common/io/netlink/link_features.h"
+#include "common/io/os/log.h"
 
 // `command`: one of the kernel's structures for ethtool.
 static int ask(int fd, const char *interface, void *command)

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "common/base/text.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 
 static struct {
 	atomic_uint n_lines; // since the last flush; whoever counts the first one writes `text`

@@ -8,7 +8,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/tick_clock.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/packet/bgp_book.h"
 
 enum {

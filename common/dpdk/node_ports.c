@@ -3,8 +3,8 @@
 #include "common/base/text.h"
 #include "common/dpdk/ethtool.h"
 #include "common/dpdk/port_io.h"
-#include "common/io/bond.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/bond.h"
+#include "common/io/netlink/netlink.h"
 
 // Behind any other default route: a machine that is reached over a port for its management stays within reach.
 #define DEFAULT_ROUTE_METRIC 4096

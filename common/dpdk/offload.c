@@ -3,7 +3,7 @@
 #include <rte_malloc.h>
 
 #include "common/dpdk/frame_checksum.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/packet/checksum.h"
 #include "common/packet/segments.h"
 

@@ -16,7 +16,7 @@
 
 #include "common/base/error.h"
 #include "common/dpdk/frame_port.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 
 // Buffers that lie ready for what the ports of one worker receive next: some 256 of the pool, however many ports there are.
 struct packet_buffers;

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 
 // Loads the program, puts it at the interface, and marks what the socket sends. ERR_IO: this kernel does not do it, or does not let us; then such
 // frames must not be sent. What is there of a process before is replaced.

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/base/error.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 
 struct packet_vlan {
 	char interface[16]; // of the kernel

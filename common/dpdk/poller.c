@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/io/system_calls.h"
+#include "common/io/os/system_calls.h"
 
 #define ALL_QUEUES UINT32_MAX
 #define SLACK_NS 1000 // of timers: the kernel's 50 us would double a nap

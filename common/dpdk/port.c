@@ -17,9 +17,9 @@
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/vlan_port.h"
 #include "common/dpdk/xsk.h"
-#include "common/io/kernel_repair.h"
-#include "common/io/log.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/kernel_repair.h"
+#include "common/io/os/log.h"
+#include "common/io/netlink/netlink.h"
 
 enum {
 	XDP_DESCRIPTORS = 2048,

@@ -23,7 +23,7 @@
 
 #include "common/base/error.h"
 #include "common/dpdk/jumbo.h"
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 #include "common/packet/headers.h"
 
 #define DPDK_PORT_FDS_MAX 32

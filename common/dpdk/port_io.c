@@ -1,7 +1,7 @@
 #include "common/dpdk/port_io.h"
 
 #include "common/base/memory.h"
-#include "common/io/long_work.h"
+#include "common/io/os/long_work.h"
 
 struct port_io port_ios[RTE_MAX_ETHPORTS];
 struct link_ports *port_io_links;

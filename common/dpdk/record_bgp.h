@@ -3,7 +3,7 @@
 
 #include <rte_mbuf.h>
 
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/packet/bgp_book.h"
 
 // Returns how many frames are left.

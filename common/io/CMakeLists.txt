@@ -1,7 +1,61 @@
-ananta_library(io SOURCES bond.c capture/capture_node.c capture/packet_text.c child.c conn.c conn_handshake.c conn_listener.c conn_receive.c conn_slices.c conn_turns.c fields_json.c input_file.c json_reader.c json_text.c
-               kernel_claims.c kernel_repair.c kernel_watch.c link_features.c link_local.c log.c long_work.c manager_link.c
-               manager_link_requests.c manager_link_status.c manager_link_updates.c manager_list.c manager_sources.c membership_socket.c mux_verdict.c
-               netlink.c netlink_filters.c netlink_firewalld.c netlink_links.c netlink_listeners.c netlink_routes.c netlink_rules.c netlink_xdp.c node_config.c node_troubles.c pages.c program.c program_credentials.c
-               readiness.c reload.c renewal.c state_dir.c state_saver.c status_links.c status_report.c store_file.c system_calls.c
-               uplink/frame_socket.c uplink/neighbor_lookup.c uplink/node_groups.c uplink/tap_routes.c uplink/uplink_prober.c uplink/uplink_socket.c utc.c watchdog_process.c workers.c
-               DEPENDS tls wire model packet PkgConfig::UV PkgConfig::JANSSON PkgConfig::MNL Threads::Threads)
+ananta_library(io SOURCES
+  json/fields_json.c
+  json/json_reader.c
+  json/json_text.c
+  netlink/bond.c
+  netlink/kernel_claims.c
+  netlink/kernel_repair.c
+  netlink/link_features.c
+  netlink/link_local.c
+  netlink/netlink.c
+  netlink/netlink_filters.c
+  netlink/netlink_firewalld.c
+  netlink/netlink_links.c
+  netlink/netlink_listeners.c
+  netlink/netlink_routes.c
+  netlink/netlink_rules.c
+  netlink/netlink_xdp.c
+  node/capture/capture_node.c
+  node/capture/packet_text.c
+  node/kernel_watch.c
+  node/membership_socket.c
+  node/node_config.c
+  node/node_troubles.c
+  node/readiness.c
+  node/reload.c
+  node/state_saver.c
+  node/store_file.c
+  node/uplink/frame_socket.c
+  node/uplink/neighbor_lookup.c
+  node/uplink/node_groups.c
+  node/uplink/tap_routes.c
+  node/uplink/uplink_prober.c
+  node/uplink/uplink_socket.c
+  node/watchdog_process.c
+  os/child.c
+  os/input_file.c
+  os/log.c
+  os/long_work.c
+  os/pages.c
+  os/program.c
+  os/program_credentials.c
+  os/state_dir.c
+  os/system_calls.c
+  os/utc.c
+  os/workers.c
+  rpc/conn.c
+  rpc/conn_handshake.c
+  rpc/conn_listener.c
+  rpc/conn_receive.c
+  rpc/conn_slices.c
+  rpc/conn_turns.c
+  rpc/manager_link.c
+  rpc/manager_link_requests.c
+  rpc/manager_link_status.c
+  rpc/manager_link_updates.c
+  rpc/manager_list.c
+  rpc/manager_sources.c
+  rpc/renewal.c
+  rpc/status_links.c
+  rpc/status_report.c
+  DEPENDS tls wire model packet PkgConfig::UV PkgConfig::JANSSON PkgConfig::MNL Threads::Threads)

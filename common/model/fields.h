@@ -1,7 +1,7 @@
 // One row for each field of what operators write (VIPs, the cluster's settings) and of the other objects and messages.
 //
 // What a field needs everywhere follows from its row: messages and the replicated state (common/wire/pb_fields.h), equality, copying;
-// and of what operators write also JSON in both directions (common/io/fields_json.h), range, default and docs/reference/vip-document.md.
+// and of what operators write also JSON in both directions (common/io/json/fields_json.h), range, default and docs/reference/vip-document.md.
 // To add a field: its member in the struct, the same name in proto/ananta.proto, and a row: in fields.c for what operators write,
 // in object.c for other objects, in common/wire/records.c for messages.
 // Then print the page: build/release/bin/test-manager-vip-document --print > docs/reference/vip-document.md

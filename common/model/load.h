@@ -34,7 +34,7 @@ struct vip_load {
 
 #define PUNT_REASONS_MAX 64 // with room for those of later versions
 
-// Packets at a shared uplink, by enum punt_reason (common/cache/punt.h). The first count is the kernel's own share.
+// Packets at a shared uplink, by enum punt_reason (common/bpf/cache/punt.h). The first count is the kernel's own share.
 struct punt_counts {
 	uint64_t packets[PUNT_REASONS_MAX];
 };

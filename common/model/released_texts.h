@@ -75,7 +75,7 @@ bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip);
 enum link_end released_read_link_end(const char *cause); // of a mux-down
 bool released_has_other_gateways(const char *cause); // of a no-gateway, which then loses no traffic
 
-// ---- the comments of captured packets (common/io/capture/packet_text.h) ----
+// ---- the comments of captured packets (common/io/node/capture/packet_text.h) ----
 
 enum packet_fate {
 	FATE_OTHER,

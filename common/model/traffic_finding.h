@@ -33,7 +33,7 @@ struct traffic_finding {
 #define CENSUS_EXAMPLES 10 // of each grade
 #define CENSUS_WORST_MAX (3 * CENSUS_EXAMPLES)
 
-// The reader's VIPs by their grades (manager/core/query/vip_census.h). A VIP counts once, under the first grade that fits.
+// The reader's VIPs by their grades (manager/core/queries/vip_census.h). A VIP counts once, under the first grade that fits.
 struct vip_census {
 	bool is_known; // false: the leader is still grading, so ask again
 	uint32_t n_vips;

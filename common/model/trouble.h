@@ -1,7 +1,7 @@
 // What a mux or an agent knows to be wrong with itself, until it is over: a neighbor that does not answer, a BGP session that is down, an address
 // that another machine has, too.
 //
-// Its control thread keeps the list, by common/io/node_troubles.h. The leader makes an event of each that begins (its word is `what`)
+// Its control thread keeps the list, by common/io/node/node_troubles.h. The leader makes an event of each that begins (its word is `what`)
 // and of each that ends (`what`-over); `mux show`, `host show`, `status` and the metrics have those that last.
 // Pure. The list is bounded: one that is full takes no more, so a trouble that lasts is noted again and again (each time that its cause is
 // looked at), and finds its place when another has ended.

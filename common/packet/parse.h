@@ -1,7 +1,7 @@
 // Parsing a frame: bounds are checked here, once; what comes after may rely on the offsets.
 //
 // Inline because it is the first step of every packet. Never reads past `len`, never fails
-// an assertion, whatever the bytes; the fuzz target is tests/fuzz/fuzz_parse.c.
+// an assertion, whatever the bytes; the fuzz target is tests/fuzz/parse/fuzz_parse.c.
 // IPv4 and IPv6 give the same struct parsed. Addresses in it have 32 bits (common/packet/addr_ref.h): those of an IPv6 packet are
 // for the caller to fill in, who has the handles; in the packet they are at l3_off.
 #pragma once

@@ -1,7 +1,7 @@
 // Messages in the model's terms, and their bytes. With changes.h the only door to the generated protobuf-c code.
 //
 // Decoding checks everything that the model's types promise (lengths of addresses, names that fit, ports in 16 bits), so
-// that what comes out may be used; rules of configuration are vip_config_validate's. Fuzz target: tests/fuzz/fuzz_message.c.
+// that what comes out may be used; rules of configuration are vip_config_validate's. Fuzz target: tests/fuzz/message/fuzz_message.c.
 // Threads: none of it has state.
 #pragma once
 
@@ -135,7 +135,7 @@ struct dip_status {
 enum status_detail {
 	DETAIL_FULL,
 	DETAIL_NONZERO, // without the counters that are 0
-	DETAIL_BRIEF, // what `anantactl status` judges (common/io/status_report.h)
+	DETAIL_BRIEF, // what `anantactl status` judges (common/io/rpc/status_report.h)
 	DETAIL_LIVE, // the state and `live`; only for a manager that has no leader
 };
 
@@ -170,7 +170,7 @@ struct nodes_request {
 	uint32_t limit; // of a page
 	char prefix[NAME_BYTES];
 	char text[NAME_BYTES]; // a part of the name
-	char state[NAME_BYTES]; // see manager/io/services/nodes_batch.h
+	char state[NAME_BYTES]; // see manager/io/queries/nodes_batch.h
 };
 
 struct node_status {
@@ -405,7 +405,7 @@ struct message {
 	bool is_for_reading; // the request is no part of a change, so a tenant needs the verb "read"
 	bool has_networks; // from a leader: `networks.prefixes` is set, so a client may have to translate DIPs
 	// A manager that has no leader may answer this read from its own copy of the state. In a CLUSTER_REQUEST, a node
-	// offers its status for such reads (common/io/status_links.h).
+	// offers its status for such reads (common/io/rpc/status_links.h).
 	bool accepts_copy;
 	uint64_t copy_of; // of a reply from such a copy: that manager's number
 	bool wants_status_links; // from a leader: the node is to offer its status when it loses the leader

@@ -20,7 +20,7 @@ from mkdocs.structure.files import File, Files
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 FRONT_PAGE = "docs/README.md"
-ICON = "manager/console/icon.svg"
+ICON = "manager/clients/console/icon.svg"
 MOVED = "This page has moved"
 IMAGES = (".svg", ".png", ".jpg")
 INTERNALS = ("internals/", "adr/")

@@ -7,7 +7,7 @@
 // Only the client's end links a first reply to a delivery. For TCP, the sequence numbers confirm that link.
 #pragma once
 
-#include "common/bpf/addresses.h"
+#include "common/bpf/lib/addresses.h"
 #include "hostagent/bpf/flows.h"
 #include "hostagent/bpf/rewrite.h"
 

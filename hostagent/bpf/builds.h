@@ -1,6 +1,6 @@
 // The agent's compiled filters. cmake/filters.cmake makes them from filters.c.
 #pragma once
 
-#include "common/sharing/steering.h"
+#include "common/bpf/loader/steering.h"
 
 extern const struct filter_builds agent_filters;

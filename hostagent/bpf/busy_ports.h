@@ -2,7 +2,7 @@
 // ports. So its records get a shorter hold.
 #pragma once
 
-#include "common/bpf/parse.h"
+#include "common/bpf/lib/parse.h"
 
 // How many datagram flows have begun at the ports of one bin.
 struct port_rate {

@@ -1,8 +1,8 @@
 // Notices clients that get no replies, because the machine's route to them passes no filter
-// (common/sharing/other_links.h).
+// (common/bpf/loader/other_links.h).
 #pragma once
 
-#include "common/bpf/routes.h"
+#include "common/bpf/lib/routes.h"
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);

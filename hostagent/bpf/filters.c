@@ -1,6 +1,6 @@
 // The agent's tc filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by
 // name.
-#include "common/bpf/neighbors.h"
+#include "common/bpf/lib/neighbors.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/bpf/aliases.h"
 #include "hostagent/bpf/opening.h"

@@ -4,7 +4,7 @@
 //   TCP:   HOLD_LOOSE --the handshake ends--> HOLD_SETTLED --the machine's FIN--> HOLD_CALM --the end--> HOLD_LOOSE
 #pragma once
 
-#include "common/bpf/sockets.h"
+#include "common/bpf/lib/sockets.h"
 #include "hostagent/bpf/busy_ports.h"
 #include "hostagent/bpf/dead_ends.h"
 #include "hostagent/bpf/records.h"

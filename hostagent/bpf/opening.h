@@ -1,7 +1,7 @@
 // Opens a plain flow with its first packet, by the entry of its port.
 #pragma once
 
-#include "common/bpf/buckets.h"
+#include "common/bpf/lib/buckets.h"
 #include "hostagent/bpf/own_calls.h"
 #include "hostagent/bpf/unwrap.h"
 

@@ -2,8 +2,8 @@
 // addresses become the one hairpin address, so this remembers to which of them the replies belong.
 #pragma once
 
-#include "common/bpf/addresses.h"
-#include "common/bpf/links.h"
+#include "common/bpf/lib/addresses.h"
+#include "common/bpf/lib/links.h"
 
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);

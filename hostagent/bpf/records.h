@@ -1,8 +1,8 @@
-// The filters' view of the table of delivered connections (common/cache/records.h).
+// The filters' view of the table of delivered connections (common/bpf/cache/records.h).
 // Once the table has its large part, that takes all new records. No record moves, so lookups try both parts.
 #pragma once
 
-#include "common/bpf/cache.h"
+#include "common/bpf/lib/cache.h"
 
 SHARED_MEMORY(small_records, struct record_block); // the loader sets the size, also of the next one
 SHARED_MEMORY(record_signs, union record_signs);

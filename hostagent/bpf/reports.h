@@ -1,4 +1,4 @@
-// Tells the next agent of the events that no worker has read (common/sharing/unread_reports.h). Each event becomes the
+// Tells the next agent of the events that no worker has read (common/bpf/loader/unread_reports.h). Each event becomes the
 // report of a packet, which every release since 0.5.0 understands.
 #pragma once
 

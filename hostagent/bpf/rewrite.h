@@ -1,7 +1,7 @@
 // Rewrites the addresses and ports of a packet, with its checksums.
 #pragma once
 
-#include "common/bpf/parse.h"
+#include "common/bpf/lib/parse.h"
 
 enum {
 	UDP_CHECKSUM = offsetof(struct udp_header, checksum),

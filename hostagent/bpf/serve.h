@@ -2,7 +2,7 @@
 // This file has the parts that both directions share (unwrap.h and reply.h).
 #pragma once
 
-#include "common/bpf/tickets.h"
+#include "common/bpf/lib/tickets.h"
 #include "hostagent/bpf/flows.h"
 #include "hostagent/bpf/rewrite.h"
 

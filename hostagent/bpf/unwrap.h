@@ -4,8 +4,8 @@
 // do not add up, and even Linux 5.10 checks each of them only once.
 #pragma once
 
-#include "common/bpf/border.h"
-#include "common/bpf/clients.h"
+#include "common/bpf/lib/border.h"
+#include "common/bpf/lib/clients.h"
 #include "hostagent/bpf/serve.h"
 #include "hostagent/core/chain/mark.h"
 

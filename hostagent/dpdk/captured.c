@@ -1,6 +1,6 @@
 #include "hostagent/dpdk/captured.h"
 
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "hostagent/core/path/network/port.h"
 #include "hostagent/core/path/output/egress.h"
 

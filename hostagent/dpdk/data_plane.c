@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/dpdk/port_io.h"
-#include "common/io/log.h"
-#include "common/io/pages.h"
+#include "common/io/os/log.h"
+#include "common/io/os/pages.h"
 #include "hostagent/core/path/local/own_frames.h"
 #include "hostagent/dpdk/data_plane_parts.h"
 #include "hostagent/dpdk/explain.h"

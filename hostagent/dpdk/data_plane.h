@@ -14,7 +14,7 @@
 
 #include "common/base/error.h"
 #include "common/dpdk/uplink/failover_watch.h"
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 #include "common/model/explain.h"
 #include "common/packet/capture/tap.h"
 #include "common/packet/gateway_set.h"
@@ -24,7 +24,7 @@
 #include "hostagent/core/duplicates.h"
 #include "hostagent/core/flows/flow_table.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
-#include "hostagent/core/services/passive.h"
+#include "hostagent/core/health/passive.h"
 #include "hostagent/core/snat/snat.h"
 
 struct data_plane;

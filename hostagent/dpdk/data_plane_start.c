@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/netlink.h"
-#include "common/io/pages.h"
-#include "common/io/watchdog_counter.h"
-#include "common/sharing/shared_uplink.h"
+#include "common/io/os/log.h"
+#include "common/io/netlink/netlink.h"
+#include "common/io/os/pages.h"
+#include "common/io/node/watchdog_counter.h"
+#include "common/bpf/loader/shared_uplink.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/dpdk/data_plane_parts.h"
 #include "hostagent/dpdk/exchange.h"

@@ -1,6 +1,6 @@
 #include "hostagent/dpdk/flow_growth.h"
 
-#include "common/io/pages.h"
+#include "common/io/os/pages.h"
 
 static uint32_t add_steps(const struct flow_table *t, uint32_t n, uint32_t n_steps)
 {

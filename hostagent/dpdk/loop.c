@@ -8,7 +8,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/record_bgp.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/packet/bgp_book.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/conntrack/metering.h"

@@ -1,7 +1,7 @@
 // The thread of a worker: it makes turns, and sleeps when they are empty.
 #include "common/dpdk/eal.h"
-#include "common/io/clock.h"
-#include "common/io/watchdog_counter.h"
+#include "common/io/os/clock.h"
+#include "common/io/node/watchdog_counter.h"
 #include "hostagent/core/path/cache/news.h"
 #include "hostagent/dpdk/loop_parts.h"
 

@@ -1,7 +1,7 @@
 // What a worker does between bursts.
 #include <unistd.h>
 
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
 #include "hostagent/dpdk/exchange.h"

@@ -10,8 +10,8 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/dpdk/packet_vlan.h"
-#include "common/io/clock.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
 
 #define CLOSERS 64
 

@@ -16,7 +16,7 @@
 #include "common/dpdk/poller.h"
 #include "common/dpdk/packet_port.h"
 #include "common/dpdk/vhost_port.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 #include "hostagent/core/config/port_guard.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/dpdk/view.h"

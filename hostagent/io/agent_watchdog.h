@@ -1,4 +1,4 @@
-// The agent's watchdog (common/io/watchdog_process.h). It also guards the BGP sessions.
+// The agent's watchdog (common/io/node/watchdog_process.h). It also guards the BGP sessions.
 #pragma once
 
 #include "common/bgp/session_guard.h"

@@ -1,8 +1,8 @@
 #include "hostagent/io/announcer.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/long_work.h"
+#include "common/io/os/log.h"
+#include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
 #include "common/packet/bgp_book.h"
 

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "common/bgp/session_watch.h"
-#include "common/io/uplink/node_groups.h"
+#include "common/io/node/uplink/node_groups.h"
 #include "hostagent/core/host_routes.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"

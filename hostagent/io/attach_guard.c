@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
 

@@ -4,7 +4,7 @@
 // Threads: the control thread's.
 #pragma once
 
-#include "common/io/node_troubles.h"
+#include "common/io/node/node_troubles.h"
 #include "common/model/objects/store.h"
 #include "hostagent/core/config/cut_off.h"
 #include "hostagent/dpdk/data_plane.h"

@@ -1,7 +1,7 @@
 #include "hostagent/io/claim_control.h"
 
-#include "common/io/clock.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
 #include "hostagent/core/claims.h"
 
 #define COMMAND_MS 2000

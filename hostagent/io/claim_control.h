@@ -4,7 +4,7 @@
 // Threads: the control thread.
 #pragma once
 
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/announcer.h"
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/io/watchdog_process.h"
+#include "common/io/node/watchdog_process.h"
 #include "common/model/typed_addr.h"
 #include "common/packet/encap.h"
 #include "hostagent/core/config/config.h"

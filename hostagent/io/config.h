@@ -1,4 +1,4 @@
-// The configuration file of ananta-agent: what all nodes have (common/io/node_config.h), and
+// The configuration file of ananta-agent: what all nodes have (common/io/node/node_config.h), and
 //
 //   "local_socket": "/run/ananta/agent.sock", "state_dir": "/run/ananta/agent", "vm_driver": "af_xdp",
 //   "max_flows": 1048576, "max_dip_flows": 524288, "max_dip_loose_flows": 262144, "max_vms": 1024, "workers": 1, "mss": 1540, "proxy_arp": false,
@@ -10,8 +10,8 @@
 #pragma once
 
 #include "common/bgp/bgp_config.h"
-#include "common/io/node_config.h"
-#include "common/io/state_dir.h"
+#include "common/io/node/node_config.h"
+#include "common/io/os/state_dir.h"
 
 struct agent_file_config {
 	struct node_config node;

@@ -1,8 +1,8 @@
 #include "hostagent/io/direct_control.h"
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/long_work.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
 
 #define FRAMES_PER_POLL 1024

@@ -2,8 +2,8 @@
 // that the host cannot announce. Threads: the control thread.
 #pragma once
 
-#include "common/io/node_troubles.h"
-#include "common/io/uplink/node_groups.h"
+#include "common/io/node/node_troubles.h"
+#include "common/io/node/uplink/node_groups.h"
 #include "hostagent/core/direct_vips.h"
 #include "hostagent/dpdk/data_plane.h"
 

@@ -6,7 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/schema.h"
 #include "hostagent/core/config/config.h"
 

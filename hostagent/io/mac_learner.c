@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 
 #define COMMAND_MS 8000
 

@@ -4,7 +4,7 @@
 // Threads: the control thread's.
 #pragma once
 
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "common/model/objects/store.h"
 #include "hostagent/dpdk/data_plane.h"
 

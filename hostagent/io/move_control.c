@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 
 #define LINKS_MAX (4 * AGENT_PORTS_MAX)

@@ -4,9 +4,9 @@
 // Threads: the control thread.
 #pragma once
 
-#include "common/io/conn.h"
-#include "common/io/manager_link.h"
-#include "common/io/node_troubles.h"
+#include "common/io/rpc/conn.h"
+#include "common/io/rpc/manager_link.h"
+#include "common/io/node/node_troubles.h"
 #include "hostagent/core/path/moves/moves.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/io/log.h"
-#include "common/io/store_file.h"
+#include "common/io/os/log.h"
+#include "common/io/node/store_file.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/plain_step.h"

@@ -5,8 +5,8 @@
 // Threads: the control thread.
 #pragma once
 
-#include "common/io/node_troubles.h"
-#include "common/io/state_dir.h"
+#include "common/io/node/node_troubles.h"
+#include "common/io/os/state_dir.h"
 
 #define VM_RUNS_COMMAND_MS 8000
 #define VM_RUNS_ELECTION_MS 3000 // a leader that has been missing for less is waited for

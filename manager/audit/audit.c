@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/utc.h"
-#include "common/io/workers.h"
+#include "common/io/os/log.h"
+#include "common/io/os/utc.h"
+#include "common/io/os/workers.h"
 #include "common/tls/trusted_time.h"
 #include "manager/audit/audit_export.h"
 #include "manager/audit/audit_files.h"

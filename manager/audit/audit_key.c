@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/io/utc.h"
+#include "common/io/os/utc.h"
 
 #define ITEM_START ",\"item\":"
 #define TIME_CHARS 24

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/io/utc.h"
+#include "common/io/os/utc.h"
 #include "manager/audit/audit_key.h"
 
 #define DAY_S 86400u

@@ -1,7 +1,7 @@
 #include "manager/audit/object_json.h"
 
-#include "common/io/fields_json.h"
-#include "common/io/utc.h"
+#include "common/io/json/fields_json.h"
+#include "common/io/os/utc.h"
 #include "common/model/trust/person.h"
 
 static json_t *make_prefixes(const struct ip_prefix *prefixes, uint32_t n)

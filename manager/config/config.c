@@ -10,7 +10,7 @@
 #include "common/model/limits.h"
 
 #define DAY_S 86400u
-#define SITE_CONFIG "manager.json" // the names that `init` and `join` use (manager/cli/site/site.h)
+#define SITE_CONFIG "manager.json" // the names that `init` and `join` use (manager/clients/cli/site/site.h)
 #define SITE_RECORD "site.json"
 
 const struct replica_info *manager_config_lookup(const struct manager_config *c, uint64_t id)

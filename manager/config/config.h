@@ -10,7 +10,7 @@
 // `defaults` is read when a new cluster begins, and never again.
 #pragma once
 
-#include "common/io/json_reader.h"
+#include "common/io/json/json_reader.h"
 #include "common/tls/issuer.h"
 #include "common/wire/message.h"
 #include "manager/audit/audit_config.h"

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/io/log.h"
-#include "common/io/program.h"
+#include "common/io/os/log.h"
+#include "common/io/os/program.h"
 #include "common/model/defaults.h"
 #include "common/model/schema.h"
 #include "manager/core/lineage/lineage_rules.h"

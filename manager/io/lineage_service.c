@@ -4,9 +4,9 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/input_file.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/input_file.h"
+#include "common/io/os/log.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/core/lineage/log_stamps.h"
 #include "manager/raft/data_dir.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/io/program.h"
+#include "common/io/os/program.h"
 #include "common/tls/trusted_time.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/io/manager_poll.h"

@@ -5,7 +5,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/wire/changes.h"

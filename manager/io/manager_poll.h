@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "common/io/conn.h"
+#include "common/io/rpc/conn.h"
 
 #define MANAGER_POLL_MAX (2 * LINEAGE_MANAGERS_MAX)
 #define MANAGER_POLL_DENIED_ROUNDS 20 // the pause after one side has refused the other's certificate

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "common/base/mono.h"
-#include "common/io/conn.h"
-#include "common/io/turn_meter.h"
+#include "common/io/rpc/conn.h"
+#include "common/io/os/turn_meter.h"
 #include "manager/io/formation.h"
 #include "manager/io/machine.h"
 #include "manager/raft/replica.h"

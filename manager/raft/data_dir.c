@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
-#include "common/io/new_file.h"
+#include "common/io/os/new_file.h"
 
 static int make_one(const char *path, struct error *err)
 {

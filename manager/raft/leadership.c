@@ -1,5 +1,5 @@
 // Whether this replica leads, and the read barriers that prove it (replica.h).
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/raft/replica_parts.h"
 
 #define CAPACITY_MIN_KIB 2048 // a command, and some

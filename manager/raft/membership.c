@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 
 enum { PROBE_FRESH_MS = 2000, STUCK_MS = 3000, RETRY_MS = 200 };
 

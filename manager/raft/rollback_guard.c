@@ -8,7 +8,7 @@
 //   copier      has dropped its log, and keeps out of elections, although the first entries may name it alone
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/raft/data_dir.h"
 #include "manager/raft/replica_parts.h"
 

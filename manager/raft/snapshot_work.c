@@ -8,7 +8,7 @@
 // and has all that it had.
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/raft/replica_parts.h"
 
 #define FAILURE_PAUSE_MS 60000 // each try takes as long as a snapshot

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/raft/padded.h"
 #include "manager/raft/replica_parts.h"
 

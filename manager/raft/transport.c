@@ -8,7 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 
 #define CHUNK_BYTES 65536
 

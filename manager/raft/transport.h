@@ -1,4 +1,4 @@
-// How replicas reach each other: a raft_uv_transport over connections like all others (common/io/conn.h), so that Raft's own
+// How replicas reach each other: a raft_uv_transport over connections like all others (common/io/rpc/conn.h), so that Raft's own
 // traffic has the same certificates, limits and liveness. The Raft library wants to have the streams itself: it gets one end of a
 // socket pair, and what goes in at the other end goes on through the connection.
 //
@@ -15,7 +15,7 @@
 #include <raft/uv.h>
 #include <uv.h>
 
-#include "common/io/conn.h"
+#include "common/io/rpc/conn.h"
 #include "manager/raft/replica.h"
 
 #define TRANSPORT_PING_MS 250

@@ -2,7 +2,7 @@
 // and limit_signs.c.
 #pragma once
 
-#include "common/bpf/visit.h"
+#include "common/bpf/lib/visit.h"
 #include "mux/bpf/allowances.h"
 #include "mux/bpf/counts.h"
 #include "mux/core/overload/fair_share.h"

@@ -1,8 +1,8 @@
 // Chooses a flow's DIP by the bucket table and the pins. It is the twin of mux/core/path/history_path.c.
 #pragma once
 
-#include "common/bpf/buckets.h"
-#include "common/bpf/visit.h"
+#include "common/bpf/lib/buckets.h"
+#include "common/bpf/lib/visit.h"
 #include "mux/core/tables/bucket.h"
 
 SHARED_MEMORY(cache_pins, struct cache_pins); // the loader sets the size

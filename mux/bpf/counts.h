@@ -1,7 +1,7 @@
-// Counts packets for an entry, usually in a cache line that only this CPU writes (common/cache/counters.h).
+// Counts packets for an entry, usually in a cache line that only this CPU writes (common/bpf/cache/counters.h).
 #pragma once
 
-#include "common/bpf/cache.h"
+#include "common/bpf/lib/cache.h"
 
 // A CPU's own counter needs no atomic instruction. Only a real-time kernel lets one filter interrupt another one, and
 // may then lose a count.

@@ -1,7 +1,7 @@
 // Carries ARP and Neighbor Discovery between the mux and the further interfaces on which pools are announced.
 #pragma once
 
-#include "common/bpf/neighbors.h"
+#include "common/bpf/lib/neighbors.h"
 
 static __always_inline bool is_announced_on(const struct shared_link *link, const struct shared_addr *vip)
 {

@@ -1,7 +1,7 @@
 // Recognizes the mux's own messages among the machine's packets.
 #pragma once
 
-#include "common/bpf/parse.h"
+#include "common/bpf/lib/parse.h"
 #include "common/packet/signed/path_probe.h"
 #include "mux/core/segment/hello.h"
 

@@ -2,7 +2,7 @@
 // routes one packet again, which also keeps its checks of that neighbor going.
 #pragma once
 
-#include "common/bpf/hooks.h"
+#include "common/bpf/lib/hooks.h"
 #include "mux/bpf/tunnel.h"
 
 enum {

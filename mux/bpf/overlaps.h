@@ -1,8 +1,8 @@
 // Divides the packets for a VIP whose address the machine has, too. The mux gets only those that the VIP serves.
 #pragma once
 
-#include "common/bpf/sockets.h"
-#include "common/bpf/summary.h"
+#include "common/bpf/lib/sockets.h"
+#include "common/bpf/lib/summary.h"
 #include "mux/bpf/messages.h"
 
 enum receiver { MACHINE, PROGRAM, BOTH };

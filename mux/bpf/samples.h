@@ -1,8 +1,8 @@
 // Each CPU notes the addresses of some packets, in which the mux looks for heavy sources.
 #pragma once
 
-#include "common/bpf/cache.h"
-#include "common/cache/mux_layout.h"
+#include "common/bpf/lib/cache.h"
+#include "common/bpf/cache/mux_layout.h"
 
 SHARED_MEMORY(cache_cpus, struct cache_cpu); // the loader sets the size
 

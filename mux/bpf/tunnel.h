@@ -1,7 +1,7 @@
 // Puts a packet into the tunnel to its DIP. It is the twin of mux/core/path/encapsulate.c and encap_sources.c.
 #pragma once
 
-#include "common/bpf/addresses.h"
+#include "common/bpf/lib/addresses.h"
 #include "mux/bpf/choice.h"
 
 struct tunnel {

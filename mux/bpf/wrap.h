@@ -2,8 +2,8 @@
 // run the same function. Its larger steps are subprograms, since BPF has few registers and little stack.
 #pragma once
 
-#include "common/bpf/clients.h"
-#include "common/bpf/tickets.h"
+#include "common/bpf/lib/clients.h"
+#include "common/bpf/lib/tickets.h"
 #include "mux/bpf/budget.h"
 #include "mux/bpf/counts.h"
 #include "mux/bpf/restarts.h"

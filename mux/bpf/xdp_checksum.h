@@ -3,7 +3,7 @@
 // that sum comes out the same.
 #pragma once
 
-#include "common/bpf/visit.h"
+#include "common/bpf/lib/visit.h"
 #include "common/packet/checksum.h"
 
 enum { SUM_BLOCK_WORDS = 8, SUM_BLOCK_BYTES = 4 * SUM_BLOCK_WORDS, SUMMED_BYTES_MAX = 4096 };

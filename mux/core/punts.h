@@ -1,11 +1,11 @@
-// The punts of a mux on a shared uplink (common/cache/punt.h), in total and for each VIP.
+// The punts of a mux on a shared uplink (common/bpf/cache/punt.h), in total and for each VIP.
 //
 // Memory: 512 bytes for each VIP that has had packets, and as much again if its slot had another VIP before. The other
 // pages are never written.
 // Threads: the only worker counts with plain stores (path/mux_cache.h). The control thread calls these functions.
 #pragma once
 
-#include "common/cache/punt_counts.h"
+#include "common/bpf/cache/punt_counts.h"
 #include "mux/core/tables/vip_slots.h"
 
 struct mux_punts {

@@ -1,6 +1,6 @@
 #include "mux/dpdk/captured.h"
 
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "mux/core/path/vip_ping.h"
 
 _Static_assert(CAPTURE_BURST >= BURST_MAX, "a note for each");

@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 
 #include "common/dpdk/poller.h"
-#include "common/io/watchdog_counter.h"
+#include "common/io/node/watchdog_counter.h"
 #include "common/packet/gateway_set.h"
 #include "mux/core/overload/packet_budget.h"
 #include "mux/core/overload/samples.h"

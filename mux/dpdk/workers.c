@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "mux/dpdk/frame_uplink.h"
 
 // ---- life ----

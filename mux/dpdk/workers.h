@@ -22,7 +22,7 @@
 #include "common/dpdk/rcu.h"
 #include "common/dpdk/tick_clock.h"
 #include "common/packet/gateway_set.h"
-#include "mux/core/hosts/path_notes.h"
+#include "mux/core/health/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
 #include "mux/core/segment/segment_ring.h"
 #include "mux/core/tables/next_hops.h"

@@ -2,7 +2,7 @@
 // Threads: the control thread.
 #pragma once
 
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 #include "mux/io/status.h"
 
 // Fills status->announce, and completes status->arrivals. Call it after the BGP sessions were filled in. Lists stay empty when memory is short.

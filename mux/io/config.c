@@ -6,7 +6,7 @@
 #include "common/model/typed_addr.h"
 #include "mux/core/path/burst/vectors.h"
 #include "mux/core/pins/pins.h"
-#include "common/io/watchdog_process.h"
+#include "common/io/node/watchdog_process.h"
 
 #define MUX_WATCHDOG_MS 600
 #define CONFIG_BYTES_MAX (1u << 20)

@@ -1,4 +1,4 @@
-// The configuration file of ananta-mux: what all nodes have (common/io/node_config.h), and
+// The configuration file of ananta-mux: what all nodes have (common/io/node/node_config.h), and
 //
 //   "routes": { "interface": "vip0", "table": 100, "prefixes": ["203.0.113.0/24"] }, "workers": 1, "drain_on_stop_ms": 5000,
 //   "max_pins": 262144, "state_dir": "/var/lib/ananta/mux", "watchdog_ms": 600, "max_pps": 0, "probe_hosts": true,
@@ -6,8 +6,8 @@
 //   "oversized": "fragment" or "drop", "bgp": see common/bgp/bgp_config.h
 #pragma once
 
-#include "common/io/node_config.h"
-#include "common/io/state_dir.h"
+#include "common/io/node/node_config.h"
+#include "common/io/os/state_dir.h"
 #include "mux/core/path/pipeline.h"
 #include "common/bgp/bgp_config.h"
 

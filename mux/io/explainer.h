@@ -1,7 +1,7 @@
 // Answers the leader's question what becomes of a packet at this mux. Threads: the control thread.
 #pragma once
 
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "mux/dpdk/workers.h"
 
 // `tables`: those that the workers have; NULL: none. `state`: the mux's, as the leader is told it.

@@ -4,7 +4,7 @@
 
 #include <ifaddrs.h>
 
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 #include "common/model/routes/announce.h"
 
 // Fills a->interfaces, with the uplink first. It stays empty when memory is short.

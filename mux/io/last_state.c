@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/file_access.h"
-#include "common/io/log.h"
-#include "common/io/state_saver.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/file_access.h"
+#include "common/io/os/log.h"
+#include "common/io/node/state_saver.h"
 
 struct last_state {
 	const struct state_dir *dir;

@@ -3,13 +3,13 @@
 //
 // Another thread encodes and writes frozen views, at most once a second and a tenth of the time. The latest changes can be missing,
 // but for the fence, which is there before anything else follows from it.
-// The file is that of common/io/store_file.h, the fence a file beside it.
+// The file is that of common/io/node/store_file.h, the fence a file beside it.
 // Threads: the control thread.
 #pragma once
 
 #include <uv.h>
 
-#include "common/io/store_file.h"
+#include "common/io/node/store_file.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/core/tables/snat_map.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "mux/core/counters.h"
 
 _Static_assert(MUX_WORKERS_MAX <= WATCHDOG_WORKERS_MAX, "the watchdog sees every worker");

@@ -1,4 +1,4 @@
-// The mux's watchdog (common/io/watchdog_process.h). A mux that hangs would keep its tun, and with it its routes.
+// The mux's watchdog (common/io/node/watchdog_process.h). A mux that hangs would keep its tun, and with it its routes.
 // When the mux is dead, whoever killed it, the watchdog ends its sessions at the routers.
 #pragma once
 

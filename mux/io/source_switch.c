@@ -1,7 +1,7 @@
 #include "mux/io/source_switch.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/objects/spreading.h"
 #include "common/model/schema.h"
 

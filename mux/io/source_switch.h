@@ -12,9 +12,9 @@
 
 #include <uv.h>
 
-#include "common/io/manager_link.h"
-#include "common/io/node_config.h"
-#include "mux/core/hosts/path_probes.h"
+#include "common/io/rpc/manager_link.h"
+#include "common/io/node/node_config.h"
+#include "mux/core/health/path_probes.h"
 #include "mux/dpdk/workers.h"
 
 struct source_switch;

@@ -7,7 +7,7 @@
 
 #include "common/wire/message.h"
 #include "common/bgp/routes.h"
-#include "mux/core/hosts/avoidance.h"
+#include "mux/core/health/avoidance.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/core/routes/vip_probes.h"
 #include "mux/core/segment/segment.h"

@@ -1,8 +1,8 @@
 #include "mux/io/telemetry.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/periodic.h"
+#include "common/io/os/log.h"
+#include "common/io/os/periodic.h"
 #include "mux/core/overload/heavy_sources.h"
 #include "mux/core/overload/limit_watch.h"
 #include "mux/core/overload/talkers.h"

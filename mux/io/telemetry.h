@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "mux/dpdk/workers.h"
 
 #define TELEMETRY_MS 40 // the period of the segment's hellos, so that both share a wake-up

@@ -1,9 +1,9 @@
 #include "mux/io/updater.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/pages.h"
-#include "common/io/long_work.h"
+#include "common/io/os/log.h"
+#include "common/io/os/pages.h"
+#include "common/io/os/long_work.h"
 
 void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts *parts)
 {

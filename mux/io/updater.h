@@ -11,7 +11,7 @@
 #include <uv.h>
 
 #include "common/wire/message.h"
-#include "mux/core/hosts/avoidance.h"
+#include "mux/core/health/avoidance.h"
 #include "mux/core/tables/staged_update.h"
 #include "mux/dpdk/workers.h"
 #include "mux/io/last_state.h"

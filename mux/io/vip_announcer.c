@@ -2,8 +2,8 @@
 
 #include "common/base/memory.h"
 #include "common/bgp/export_loader.h"
-#include "common/io/log.h"
-#include "common/io/long_work.h"
+#include "common/io/os/log.h"
+#include "common/io/os/long_work.h"
 
 enum { OVERFLOW_RETRY_MS = 5000 };
 

@@ -11,7 +11,7 @@
 
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
-#include "manager/client/client.h"
+#include "manager/clients/rpc/client.h"
 
 enum { PART_BYTES = 700 * 1024, TIMEOUT_MS = 5000 };
 

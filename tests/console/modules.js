@@ -8,7 +8,7 @@ import test from "node:test";
 // The console has no package.json, so older versions of Node.js would take its files for CommonJS.
 const copy = mkdtempSync(`${tmpdir()}/ananta-console-`);
 process.on("exit", () => rmSync(copy, { recursive: true }));
-cpSync(new URL("../../manager/console", import.meta.url), copy, { recursive: true });
+cpSync(new URL("../../manager/clients/console", import.meta.url), copy, { recursive: true });
 writeFileSync(`${copy}/package.json`, '{"type": "module"}');
 const load = (path) => import(`${copy}/${path}`);
 const { diffLines } = await load("base/diff.js");

@@ -112,12 +112,12 @@ TABLES = {"request rates": request_rates, "concurrent requests": concurrent_requ
 
 # The names that a template must mention: (folder of the source, pattern).
 MENTIONS = {"kubernetes.md": [
-    ("manager/kubernetes/core/objects/", r'= "ananta\.io/([\w-]+)"'),
-    ("manager/kubernetes/", r'(?:(?:kube_problems_add|kube_draft_report|report_missing_family)\([^,]+,|#define \w*REASON_\w+)\s+"(\w+)"'),
-    ("manager/kubernetes/controller/config.c", r'\b(?:json_reader|read)_\w+\(&?\w+, "(\w+)"'),
+    ("manager/clients/kubernetes/core/objects/", r'= "ananta\.io/([\w-]+)"'),
+    ("manager/clients/kubernetes/", r'(?:(?:kube_problems_add|kube_draft_report|report_missing_family)\([^,]+,|#define \w*REASON_\w+)\s+"(\w+)"'),
+    ("manager/clients/kubernetes/controller/config.c", r'\b(?:json_reader|read)_\w+\(&?\w+, "(\w+)"'),
 ], "gateway.md": [
-    ("manager/gateway/", r'"(ananta_gateway_\w+)"'),
-    ("manager/gateway/request/reply.c", r'{ \d+, ERR_\w+, "([\w-]+)"'),
+    ("manager/clients/gateway/", r'"(ananta_gateway_\w+)"'),
+    ("manager/clients/gateway/request/reply.c", r'{ \d+, ERR_\w+, "([\w-]+)"'),
 ]}
 
 

@@ -24,7 +24,7 @@ def copy_sources(pages: dict[str, str] | None = None) -> Path:
     """With `pages`, these take the place of docs/."""
     root = Path(tempfile.mkdtemp(prefix="ananta-manual-"))
     unittest.addModuleCleanup(shutil.rmtree, root)
-    for folder in ("deploy", "manager/console", *([] if pages else ["docs"])):
+    for folder in ("deploy", "manager/clients/console", *([] if pages else ["docs"])):
         shutil.copytree(REPOSITORY / folder, root / folder, copy_function=shutil.copy)
     for source in (REPOSITORY / "CMakeLists.txt", *REPOSITORY.glob("*.md")):
         shutil.copy(source, root)

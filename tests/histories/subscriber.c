@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
-#include "common/io/json_reader.h"
-#include "common/io/manager_link.h"
+#include "common/io/json/json_reader.h"
+#include "common/io/rpc/manager_link.h"
 #include "common/model/typed_addr.h"
 
 enum { CONFIG_BYTES = 1 << 16 };

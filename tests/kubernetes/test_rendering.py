@@ -202,8 +202,8 @@ class Rendering(unittest.TestCase):
         said, objects = self.render({part: {"config": released(example)} for part, (_, example) in FILES.items()})
         self.assertTrue(objects)
         self.assertNotRegex(said, "unknown|must|empty")
-        readers = ("common/bgp/bgp_config.c", "common/io/node_config.c", "hostagent/io/config.c", "mux/io/config.c", "manager/config/config.c",
-                   "manager/gateway/config.c", "manager/gateway/request/sign_on.c", "manager/kubernetes/controller/config.c")
+        readers = ("common/bgp/bgp_config.c", "common/io/node/node_config.c", "hostagent/io/config.c", "mux/io/config.c", "manager/config/config.c",
+                   "manager/clients/gateway/config.c", "manager/clients/gateway/request/sign_on.c", "manager/clients/kubernetes/controller/config.c")
         source = "".join(pathlib.Path(REPOSITORY, path).read_text("utf-8") for path in readers)
         known = re.findall(r"(\w+)!?:", (CHART / "templates/_keys.tpl").read_text("utf-8"))
         self.assertEqual(set(re.findall(r'\b(?:json_reader|read)_(?!fail)\w+\(&?\w+, "(\w+)"', source)) - set(known), set())

@@ -83,7 +83,7 @@ class NameService(ScratchTest):
         self.assertIn(" use_builtin_name_sources\n", output_of("nm", f"{BIN}/anantactl"))
         includes = "".join(f"#include <{name}.h>\n" for name in ("aliases", "grp", "gshadow", "netdb", "netinet/ether", "pwd", "shadow"))
         source = self.write("lookups.c", f"{includes}int main(void) {{ {'; '.join(self.LOOKUPS.values())}; return !getpwuid(0); }}")
-        for guard, code in (([], 77), ([f"{REPOSITORY}/common/io/static_nss.c"], 0)):
+        for guard, code in (([], 77), ([f"{REPOSITORY}/common/io/os/static_nss.c"], 0)):
             output_of("cc", "-static-pie", "-o", self.scratch / "lookups", source, *guard)
             self.finish(self.start("./lookups"), code)
 

@@ -134,7 +134,7 @@ class Slot:
             env = {"ANANTA_TEST_SEED": "1", **env, "OPENSSL_CONF": "/dev/null"}  # a defect is found in every run, or in none
             code, said = self.children.run(argv, self.tree, timeout_s, env=env)
             with contextlib.suppress(FileNotFoundError), open(f"{scratch}/tap", encoding="utf-8", errors="replace") as tap:
-                # not ok 3 - ./tests/unit/base/test_hash.c:hash:hash_is_stable: Failed: ...
+                # not ok 3 - ./tests/unit/common/base/test_hash.c:hash:hash_is_stable: Failed: ...
                 failed = re.search(r"^not ok \d+ - [^:]*:[^:]*:(.*)", tap.read(), re.M)
                 if failed:
                     return failed.group(1)

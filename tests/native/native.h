@@ -8,7 +8,7 @@
 
 #include <linux/bpf.h>
 
-#include "common/sharing/steering.h"
+#include "common/bpf/loader/steering.h"
 
 enum native_role { NATIVE_MUX, NATIVE_AGENT };
 

@@ -34,4 +34,4 @@ set(node programs/dpdk.c programs/host.c programs/uplink.c)
 pair_program(manager manager/main.c DEPENDS ${RAFT_LINK_LIBRARIES} manager_io) # its archive is not PIC
 pair_program(mux mux/main.c SOURCES ${node} programs/mux.c DEPENDS mux_io native_filters)
 pair_program(agent hostagent/main.c SOURCES ${node} DEPENDS agent_io agent_dpdk native_filters)
-pair_program(anantactl manager/cli/shell/anantactl.c SOURCES programs/anantactl.c DEPENDS manager_cli)
+pair_program(anantactl manager/clients/cli/shell/anantactl.c SOURCES programs/anantactl.c DEPENDS manager_cli)

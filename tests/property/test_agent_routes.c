@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/config/route_table.h"
 #include "tests/support/suite.h"
-#include "tests/unit/hostagent/routes/routed_site.h"
+#include "tests/unit/hostagent/core/path/routed_site.h"
 
 enum { N_WORLDS = 8, N_ROUNDS = 12, N_PACKETS = 400, ROUTES_MAX = 6, NOBODY = SITE_VMS + 1, PROTO_GRE = 47 };
 

@@ -1,7 +1,7 @@
 // Muxes of a segment under random loss, one-way cuts, deaths, restarts, drains and differing VIPs.
 #include "tests/support/suite.h"
 
-#include "tests/unit/mux/segment/lan.h"
+#include "tests/unit/mux/core/segment/lan.h"
 
 enum { N_VIPS = 12, N_ROUNDS = 60, N_FAULTS = 25 };
 

@@ -5,7 +5,7 @@
 #include "tests/support/seed.h"
 #include "tests/support/wall_builder.h"
 #include "tests/unit/manager/authors.h"
-#include "tests/unit/manager/networks/network_changes.h"
+#include "tests/unit/manager/core/networks/network_changes.h"
 
 enum { N_STEPS = 12000, FIRST_DIP = 0x64400000, N_DIPS = 256 }; // 100.64.0.0/24
 

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
-#include "manager/api/plan/plan.h"
+#include "manager/clients/api/plan/plan.h"
 #include "mux/core/tables/endpoint_table.h"
 #include "tests/unit/manager/objects.h"
 

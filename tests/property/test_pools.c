@@ -1,7 +1,7 @@
 // Random commands against a pool that is an array with a slot for each address.
 #include "tests/support/suite.h"
 
-#include "tests/unit/manager/pools/pools.h"
+#include "tests/unit/manager/core/pools/pools.h"
 
 enum { N_SLOTS = 24, GAP = 9, N_NAMES = 30, NONE = -1 };
 

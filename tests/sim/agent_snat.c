@@ -1,13 +1,13 @@
-// A host's SNAT: between the agent's core and the leader the product's own control (hostagent/io/snat_control.c), whose data
+// A host's SNAT: between the agent's core and the leader the product's own control (hostagent/io/snat/snat_control.c), whose data
 // plane this is; frames that wait for ports are held and submitted again as hostagent/dpdk/loop.c does it.
 #include <string.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/snat/hold_queue.h"
-#include "hostagent/io/snat_control.h"
+#include "hostagent/io/snat/snat_control.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"

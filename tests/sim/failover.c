@@ -3,7 +3,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
-#include "mux/core/hosts/avoidance.h"
+#include "mux/core/health/avoidance.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"

@@ -5,8 +5,8 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/sharing/address_sets.h"
-#include "hostagent/io/sharing/steered.h"
+#include "common/bpf/loader/address_sets.h"
+#include "hostagent/io/loader/steered.h"
 
 #define CACHE_ENTRIES 4096 // fewer than the default, since one process has the caches of all servers
 #define MAX_FLOWS 1000000

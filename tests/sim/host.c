@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/sharing/shared_uplink.h"
+#include "common/bpf/loader/shared_uplink.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/network/port.h"

@@ -1,4 +1,4 @@
-// The leader's work on leases, with the cores of the managers, in the order of manager/io/services/snat_service.c and snat_answers.c:
+// The leader's work on leases, with the cores of the managers, in the order of manager/io/snat/snat_service.c and snat_answers.c:
 // ask --> queue --> batch --commit--> outcomes --every live mux has acknowledged--> update of the agent, then the answer.
 #include <string.h>
 

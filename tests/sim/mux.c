@@ -1,5 +1,5 @@
 // A mux of the simulation: the real tables and pipeline, fed one frame at a time.
-#include "mux/core/hosts/avoidance.h"
+#include "mux/core/health/avoidance.h"
 #include "mux/core/path/mux_cache.h"
 #include "mux/core/path/pipeline.h"
 #include "mux/core/tables/tables_pair.h"
@@ -9,7 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/packet/checksum.h"
-#include "common/sharing/shared_uplink.h"
+#include "common/bpf/loader/shared_uplink.h"
 #include "hostagent/core/path/agent.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"

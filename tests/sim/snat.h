@@ -1,6 +1,6 @@
 // Outbound connections with SNAT in the simulation: who holds which ports by the managers' word, and the machinery around it.
 //
-//   VM --> host: agent_snat.c (hold queue; hostagent/io/snat_control.c, the very one) --> agent core --> server.c
+//   VM --> host: agent_snat.c (hold queue; hostagent/io/snat/snat_control.c, the very one) --> agent core --> server.c
 //   agent_snat.c <--links.c: asks, answers, updates--> leader.c (queue, batches, mux_watch, answers) <--links.c--> mux.c
 //   truth.c  what must hold, checked at each grant, order, packet that leaves, and reply at a mux
 //

@@ -259,12 +259,12 @@ class CommandRows(unittest.TestCase):
         for code in ('options_get(o, "--tennant");', 'options_has_any(o, "--tenant", "--pool");', 'strcmp(cli->command->verb, "list");',
                      'strstr(o->operands[0], "vip");'):
             with self.subTest(code):
-                (breach,) = command_rows.breaches({"manager/cli/a.c": self.ROW + code})
-                self.assertTrue(breach.startswith("manager/cli/a.c:2: "), breach)
+                (breach,) = command_rows.breaches({"manager/clients/cli/a.c": self.ROW + code})
+                self.assertTrue(breach.startswith("manager/clients/cli/a.c:2: "), breach)
 
     def test_the_lookup_of_a_command_may_read_its_words(self):
         code = self.ROW + 'options_get(o, "--tenant"); strcmp(c->noun, noun);'
-        self.assertEqual(list(command_rows.breaches({"manager/cli/shell/dispatch.c": code})), [])
+        self.assertEqual(list(command_rows.breaches({"manager/clients/cli/shell/dispatch.c": code})), [])
 
 
 class LintPasses(unittest.TestCase):

@@ -95,7 +95,7 @@ def report_program(report, name, done, lines):
     skipped = dict(re.findall(r"^skipped: (\w+): (.*)$", done.said, re.MULTILINE))
     n_failed = 0
     for line in lines:
-        # ok 3 - ./tests/unit/base/test_hash.c:hash:hash_is_stable: Passed
+        # ok 3 - ./tests/unit/common/base/test_hash.c:hash:hash_is_stable: Passed
         match = re.match(r"(ok|not ok) \d+ - (?:[^:]*):(?:[^:]*):([^:]*): ?(.*)", line)
         if not match:
             continue

@@ -1,7 +1,7 @@
 // A state file as a program has left it.
 #pragma once
 
-#include "common/io/store_file.h"
+#include "common/io/node/store_file.h"
 
 static inline int test_save_store(const struct state_dir *dir, const struct store *store,
                                   const struct snat_image *leases, struct error *err)

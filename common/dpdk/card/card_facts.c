@@ -16,7 +16,7 @@
 #include "common/base/text.h"
 #include "common/dpdk/card/card_drivers.h"
 #include "common/dpdk/ethtool.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 
 #define PCI_DEVICES "/sys/bus/pci/devices/"
 #define NETWORK_CLASS 0x02 // PCI's base class

@@ -8,7 +8,7 @@
 
 #include "common/base/text.h"
 #include "common/dpdk/memory_policy.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 
 enum { LOWER_LEVELS_MAX = 4 };
 

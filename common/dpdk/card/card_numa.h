@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "common/dpdk/cpus.h"
-#include "common/io/node_config.h"
+#include "common/io/node/node_config.h"
 
 #define CARD_NUMA_NONE (-1) // as in sysfs, and DPDK's SOCKET_ID_ANY
 

@@ -7,7 +7,7 @@
 #include "common/base/text.h"
 #include "common/dpdk/card/card_facts.h"
 #include "common/dpdk/card/card_numa.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/packet/encap.h"
 #include "common/packet/signed/path_probe.h"
 

@@ -2,8 +2,8 @@
 // configuration that drives the card, as JSON.
 #pragma once
 
-#include "common/io/node_config.h"
-#include "common/io/program.h"
+#include "common/io/node/node_config.h"
+#include "common/io/os/program.h"
 
 #define CARD_PROBE_FLAG                                                           \
 	{                                                                             \

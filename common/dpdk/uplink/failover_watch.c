@@ -6,9 +6,9 @@
 #include "common/base/memory.h"
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/uplink/uplink_watch.h"
-#include "common/io/bond.h"
-#include "common/io/netlink.h"
-#include "common/io/long_work.h"
+#include "common/io/netlink/bond.h"
+#include "common/io/netlink/netlink.h"
+#include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
 
 enum { TARGET_METRIC = 4096 };

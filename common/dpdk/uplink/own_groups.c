@@ -6,7 +6,7 @@
 #include <rte_ethdev.h>
 #include <sys/socket.h>
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/uplink/uplink_status.h"
 
 enum { GROUPS_MAX = 3 + NODE_LINKS };

@@ -9,10 +9,10 @@
 #include "common/dpdk/uplink/long_pings.h"
 #include "common/dpdk/uplink/uplink_facts.h"
 #include "common/dpdk/uplink/uplink_watch.h"
-#include "common/io/log.h"
-#include "common/io/periodic.h"
-#include "common/io/uplink/uplink_prober.h"
-#include "common/io/uplink/uplink_socket.h"
+#include "common/io/os/log.h"
+#include "common/io/os/periodic.h"
+#include "common/io/node/uplink/uplink_prober.h"
+#include "common/io/node/uplink/uplink_socket.h"
 #include "common/model/conditions/conditions.h"
 
 enum {

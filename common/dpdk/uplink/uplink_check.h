@@ -9,9 +9,9 @@
 
 #include <uv.h>
 
-#include "common/io/node_config.h"
-#include "common/io/node_troubles.h"
-#include "common/io/uplink/status_filler.h"
+#include "common/io/node/node_config.h"
+#include "common/io/node/node_troubles.h"
+#include "common/io/node/uplink/status_filler.h"
 
 struct dpdk_rcu;
 struct node_ports;

@@ -3,7 +3,7 @@
 #include "common/dpdk/ethtool.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/xsk.h"
-#include "common/io/long_work.h"
+#include "common/io/os/long_work.h"
 
 static enum uplink_mode mode_of(const struct dpdk_port *port, const struct node_config *node)
 {

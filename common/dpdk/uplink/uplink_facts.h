@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/dpdk/port.h"
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 #include "common/model/uplink/uplink_status.h"
 
 // The name, the driver, the mode and the MTU, which never change.

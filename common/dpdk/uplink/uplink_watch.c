@@ -9,8 +9,8 @@
 #include "common/dpdk/library_log.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/uplink/own_groups.h"
-#include "common/io/netlink.h"
-#include "common/io/periodic.h"
+#include "common/io/netlink/netlink.h"
+#include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
 
 struct uplink_watch {

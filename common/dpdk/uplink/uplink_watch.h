@@ -10,7 +10,7 @@
 
 #include <uv.h>
 
-#include "common/io/node_troubles.h"
+#include "common/io/node/node_troubles.h"
 
 #define UPLINK_WATCH_MS 1000
 #define UPLINK_WATCH_RESET_SHOWN_MS 30000

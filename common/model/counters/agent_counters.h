@@ -114,7 +114,7 @@
 	X(move_flows_denied, COUNTER, "Flows of an arriving VM that the configuration does not allow.") \
 	X(move_messages_refused, COUNTER, "Messages from other agents that were malformed, or concerned an unknown move.")
 
-// Of SNAT, in the control thread (hostagent/io/snat_control.h).
+// Of SNAT, in the control thread (hostagent/io/snat/snat_control.h).
 #define SNAT_CONTROL_COUNTERS(X) \
 	X(snat_requests, COUNTER, "Port requests sent to the managers, including retries.") \
 	X(snat_requests_refused, COUNTER, "Requests for ports that the managers refused.") \
@@ -124,7 +124,7 @@
 	X(snat_gone, COUNTER, "Times that the leases were suspended because no leader had been reached for too long.") \
 	X(snat_events_suppressed, COUNTER, "SNAT log lines suppressed by the rate limit.")
 
-// Of health probes (hostagent/io/prober.h).
+// Of health probes (hostagent/io/health/prober.h).
 #define PROBER_COUNTERS(X) \
 	X(probes_begun, COUNTER, "Health probes started.") \
 	X(probes_succeeded, COUNTER, "Health probes that succeeded.") \

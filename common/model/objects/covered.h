@@ -61,7 +61,7 @@ static inline const struct node_info *store_node(const struct store *s, uint32_t
 	return i - s->muxes.n < s->hosts.n ? store_host(s, i - s->muxes.n) : NULL;
 }
 
-// Can the servers of a segment tell each other's frames from those of other machines (common/sharing/border.h)?
+// Can the servers of a segment tell each other's frames from those of other machines (common/bpf/loader/border.h)?
 // Agents do not learn the hosts in hosts.prefixes.
 static inline bool store_has_segment_border(const struct store *s)
 {

@@ -1,4 +1,4 @@
-// What a mux's probes found of the way to a host on which tenants' packets go (mux/core/hosts). An outer header of IPv4 and one of IPv6 may
+// What a mux's probes found of the way to a host on which tenants' packets go (mux/core/health). An outer header of IPv4 and one of IPv6 may
 // take different ways, so that each has a state of its own.
 //
 // A leader that wants to be told asks each mux that has subscribed with SCHEMA_ATTACHED or a later schema, first of all without naming a host.

@@ -1,5 +1,5 @@
 // A question about some objects of the state: a kind, a selector, and what is to come with each object. The answer comes in pages, in the
-// order of keys. manager/core/query/query_answer.h makes them; docs/internals/queries.md has the rules.
+// order of keys. manager/core/queries/query_answer.h makes them; docs/internals/queries.md has the rules.
 #pragma once
 
 #include "common/model/objects/object.h"
@@ -53,8 +53,8 @@ struct query_cursor {
 
 // Narrows what the selector finds. An empty member lets everything pass.
 struct query_filter {
-	char
-		text[VIP_NAME_BYTES]; // a part of the object's name or address, in any case (manager/core/query/query_filter.h)
+	// A part of the object's name or address, in any case (manager/core/queries/query_filter.h).
+	char text[VIP_NAME_BYTES];
 	// Of VIPs:
 	char tenant[NAME_BYTES];
 	char owner[NAME_BYTES];

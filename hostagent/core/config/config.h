@@ -4,7 +4,7 @@
 // packets (every mux and every host), the addresses of the data centre that are known here, and which DIPs are SNATed with
 // which VIPs. All of it in flat hash tables; a lookup is one or two cache lines. Beside it, shared with other
 // snapshots, who owned the buckets of endpoints whose DIPs have changed (owners.h).
-// There are two: the worker reads one, and a change is made in the other (hostagent/io/control.c; the mux does likewise). Tables that
+// There are two: the worker reads one, and a change is made in the other (hostagent/io/control/control.c; the mux does likewise). Tables that
 // grow with the cluster change in place. The others are made anew when this host or one of its DIPs changes.
 //
 // Addresses are 32 bits, of both families (common/packet/addr_ref.h): those of IPv6 get handles when a snapshot is built. A handle that
@@ -116,7 +116,7 @@ struct agent_endpoint {
 			uint32_t : 22;
 			uint32_t as_is : 1; // it does not use the DIP's port, so the table by DIP:port lacks it
 			uint32_t
-				keeps_clients : 1; // it has client affinity (services/client_flows.h); not in the table by DIP:port
+				keeps_clients : 1; // it has client affinity (hostagent/core/flows/client_flows.h); not in the table by DIP:port
 		};
 		struct {
 			uint32_t : 8;

@@ -1,7 +1,7 @@
 // The key of a flow's record in the kernel, if its DIP is the machine itself.
 #pragma once
 
-#include "common/cache/records.h"
+#include "common/bpf/cache/records.h"
 #include "hostagent/core/flows/flow_table.h"
 
 static inline struct shared_tuple flow_delivered_tuple(const struct flow_table *flows, const struct flow_entry *e)

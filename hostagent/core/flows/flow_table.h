@@ -162,7 +162,7 @@ _Static_assert(offsetof(struct flow_entry, vip) == offsetof(struct flow_entry, r
                "the keys lie in the entry as in a packet");
 _Static_assert(sizeof(struct flow_bucket) == 64, "a bucket is a cache line");
 
-// Of the lists of flows by client (services/client_flows.h): one for each entry, then the heads of the lists. All 0 at first.
+// Of the lists of flows by client (hostagent/core/flows/client_flows.h): one for each entry, then the heads of the lists. All 0 at first.
 struct flow_link {
 	uint32_t to[2]; // the next link and the previous one, as offsets from this one
 };

@@ -7,8 +7,8 @@
 #pragma once
 
 #include "hostagent/core/config/config.h"
-#include "hostagent/core/traffic/evidence.h"
-#include "hostagent/core/traffic/successes.h"
+#include "hostagent/core/health/evidence.h"
+#include "hostagent/core/health/successes.h"
 
 #define METER_NONE 0u
 #define METERS_FEW 32u

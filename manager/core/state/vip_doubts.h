@@ -19,7 +19,7 @@ NODISCARD int vip_doubts_note(struct cluster_state *s, const struct object_key *
 // Judges a VIP that exists. True: it is sound.
 bool vip_doubts_settle(struct cluster_state *s, const struct ip_addr *vip);
 
-// ---- grades, for manager/core/query/vip_census.h ----
+// ---- grades, for manager/core/queries/vip_census.h ----
 
 struct graded_vip {
 	struct ip_addr vip;

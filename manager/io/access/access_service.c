@@ -4,7 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
-#include "common/io/pod.h"
+#include "common/io/os/pod.h"
 #include "common/tls/token_text.h"
 #include "manager/core/access/access_draft.h"
 #include "manager/core/access/access_rules.h"

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "common/io/clock.h"
-#include "common/io/log.h"
-#include "common/io/manager_link.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
+#include "common/io/rpc/manager_link.h"
 #include "common/tls/pki.h"
 #include "common/tls/trusted_time.h"
 #include "manager/io/snat_stats.h"

@@ -8,9 +8,9 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
-#include "common/io/manager_list.h"
-#include "common/io/program.h"
+#include "common/io/os/log.h"
+#include "common/io/rpc/manager_list.h"
+#include "common/io/os/program.h"
 #include "common/wire/backup_file.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/io/lobby.h"

@@ -1,7 +1,7 @@
 #include "manager/io/peers/copy_reads.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/raft/boot_log.h"
 
 struct copy_reads {

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 #include "manager/core/state/protections.h"

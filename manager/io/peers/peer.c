@@ -2,7 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/seekers.h"

@@ -9,7 +9,7 @@
 // Full: see questions.c; of what finds no room requests are refused, and who sent something else must come back.
 #include "manager/io/peers/read_barriers.h"
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/requests.h"
 #include "manager/io/peers/subscriptions.h"

@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"

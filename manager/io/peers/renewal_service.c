@@ -1,11 +1,11 @@
 // Certificates that renew themselves, where the manager has an issuer (common/tls/issuer.h). Each manager renews its own. The leader
-// asks the muxes and agents whose certificates are due (common/io/renewal.h), and signs only what it has asked for, for the identity
+// asks the muxes and agents whose certificates are due (common/io/rpc/renewal.h), and signs only what it has asked for, for the identity
 // of the connection. A node whose certificate has expired gets nothing but that.
 #include "manager/io/peers/renewal_service.h"
 
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 #include "common/tls/server_names.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/core/distribution/sight.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/model/schema.h"
@@ -78,7 +78,7 @@ static bool is_charted(const struct counter *c)
 	return false;
 }
 
-// With its own certificate, a gateway gets only the counters whose past it keeps (manager/api/figures).
+// With its own certificate, a gateway gets only the counters whose past it keeps (manager/clients/api/figures).
 static void keep_only_figures(const struct cluster_state *state, struct node_status *status)
 {
 	struct node_status seen = {

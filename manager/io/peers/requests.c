@@ -1,6 +1,6 @@
 #include "manager/io/peers/requests.h"
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"

@@ -2,7 +2,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/snat_stats.h"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/spreading.h"
 #include "common/model/schema.h"

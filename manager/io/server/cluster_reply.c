@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 #include "manager/core/distribution/sight.h"
@@ -17,7 +17,7 @@
 #include "manager/io/server/image_streams.h"
 #include "manager/io/server/queues.h"
 #include "manager/io/services/members_service.h"
-#include "manager/io/services/snat_service.h"
+#include "manager/io/snat/snat_service.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/snat_stats.h"
 #include "manager/raft/data_dir.h"

@@ -1,7 +1,7 @@
 #include "manager/io/server/image_streams.h"
 
 #include "common/base/hash.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/wire/changes.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/unreadable.h"

@@ -7,14 +7,14 @@
 //   snat       requests for ports; then leases that are given back
 //   statuses   questions to muxes and agents
 //   events     that only the leader saw
-//   connections  whose handshake has not begun (common/io/conn_turns.c)
+//   connections  whose handshake has not begun (common/io/rpc/conn_turns.c)
 #include "manager/io/server/queues.h"
 
 #include "manager/core/snat/snat_queue.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/questions.h"
-#include "manager/io/services/nodes_query.h"
-#include "manager/io/services/snat_service.h"
+#include "manager/io/queries/nodes_query.h"
+#include "manager/io/snat/snat_service.h"
 #include "manager/io/services/wait_service.h"
 #include "manager/io/snat_stats.h"
 

@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage/departure.h"

@@ -1,7 +1,7 @@
 #include "manager/io/services/block_rest_service.h"
 
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"

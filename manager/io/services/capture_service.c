@@ -10,7 +10,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "common/io/status_report.h"
+#include "common/io/rpc/status_report.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"

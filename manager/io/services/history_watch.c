@@ -2,7 +2,7 @@
 // when one is due; every replica drops the same ones.
 #include "manager/io/services/history_watch.h"
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/io/peers/commands.h"
 
 // When generations expire.

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
 

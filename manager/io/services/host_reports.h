@@ -1,4 +1,4 @@
-// The last brief status that each connected host has reported (common/io/status_report.h). About 1 kB a host.
+// The last brief status that each connected host has reported (common/io/rpc/status_report.h). About 1 kB a host.
 #pragma once
 
 #include "manager/io/service.h"

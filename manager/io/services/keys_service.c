@@ -4,7 +4,7 @@
 #include "manager/io/services/keys_service.h"
 
 #include "common/base/check.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/services/wait_service.h"

@@ -2,7 +2,7 @@
 // wanted.
 #include "manager/io/services/members_service.h"
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/core/machines/drained_server.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/audit_service.h"

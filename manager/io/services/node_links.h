@@ -1,4 +1,4 @@
-// The manager's ends of the nodes' status links (common/io/status_links.h).
+// The manager's ends of the nodes' status links (common/io/rpc/status_links.h).
 #pragma once
 
 #include "manager/io/service.h"

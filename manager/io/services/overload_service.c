@@ -2,7 +2,7 @@
 // report and every second. One that is refused, since the VIP was changed meanwhile, is worked out anew from the next report.
 #include "manager/io/services/overload_service.h"
 
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/core/muxes/overload_ladder.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"

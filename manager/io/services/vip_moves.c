@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/io/utc.h"
+#include "common/io/os/utc.h"
 #include "common/model/conditions/conditions.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"

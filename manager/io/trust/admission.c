@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/reason.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"

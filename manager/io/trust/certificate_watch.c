@@ -7,7 +7,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
-#include "common/io/manager_link.h"
+#include "common/io/rpc/manager_link.h"
 #include "common/model/conditions/conditions.h"
 #include "manager/io/manager_poll.h"
 #include "manager/io/peers/commands.h"

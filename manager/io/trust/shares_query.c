@@ -3,7 +3,7 @@
 
 #include "common/base/memory.h"
 #include "manager/core/distribution/sight.h"
-#include "manager/core/query/query_filter.h"
+#include "manager/core/queries/query_filter.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/base/allowance.h"
-#include "common/cache/mux_layout.h"
+#include "common/bpf/cache/mux_layout.h"
 #include "mux/core/overload/seen_syns.h"
 
 #define BUDGET_BATCH_US 250 // of a rate that a CPU may use before it pays

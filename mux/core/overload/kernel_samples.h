@@ -2,7 +2,7 @@
 // Cost: at most CACHE_SAMPLES samples a sweep, whatever the number of packets. Threads: the worker.
 #pragma once
 
-#include "common/cache/mux_layout.h"
+#include "common/bpf/cache/mux_layout.h"
 #include "mux/core/overload/samples.h"
 
 struct kernel_samples {

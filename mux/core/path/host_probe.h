@@ -1,11 +1,11 @@
 // Probes of the paths to hosts (common/packet/signed/path_probe.h) on the wire: written as tenants' packets are encapsulated, and their answers
-// checked. What to probe, and what an answer means, is the control thread's (mux/core/hosts).
+// checked. What to probe, and what an answer means, is the control thread's (mux/core/health).
 // Threads: the worker.
 #pragma once
 
 #include "common/packet/mtu.h"
 #include "common/packet/signed/path_probe.h"
-#include "mux/core/hosts/path_notes.h"
+#include "mux/core/health/path_notes.h"
 #include "mux/core/path/pipeline.h"
 
 #define HOST_PROBE_FRAME_BYTES (ETH_BYTES + MTU_MAX) // a frame is never longer than the uplink's MTU allows

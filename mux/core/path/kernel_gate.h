@@ -3,7 +3,7 @@
 // Threads: the worker.
 #pragma once
 
-#include "common/cache/flow_cache.h"
+#include "common/bpf/cache/flow_cache.h"
 #include "mux/core/overload/budgets.h"
 #include "mux/core/path/gate.h"
 

@@ -1,11 +1,11 @@
-// What a mux contributes to the flow cache (common/cache/flow_cache.h): a port entry for each port in
+// What a mux contributes to the flow cache (common/bpf/cache/flow_cache.h): a port entry for each port in
 // use, and the counters of what the filters have carried. The entry of an endpoint has a copy of its bucket table, and
 // the filters read the worker's own pins. A leased port and a port of a whole VIP have one DIP.
 // Threads: the worker.
 #pragma once
 
 #include "common/model/explain.h"
-#include "common/cache/flow_cache.h"
+#include "common/bpf/cache/flow_cache.h"
 #include "mux/core/overload/samples.h"
 #include "mux/core/path/gate.h"
 #include "mux/core/punts.h"

@@ -1,7 +1,7 @@
 #include "mux/core/path/pin_intake.h"
 
 #include "common/packet/signed/pin.h"
-#include "mux/core/hosts/path_notes.h"
+#include "mux/core/health/path_notes.h"
 #include "mux/core/pins/pin_ring.h"
 #include "mux/core/tables/family.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "common/packet/signed/path_probe.h"
-#include "mux/core/hosts/path_notes.h"
+#include "mux/core/health/path_notes.h"
 #include "mux/core/path/pipeline.h"
 
 // Writes the frame and returns its bytes. 0: the mux lacks a gateway or a configuration (t NULL).

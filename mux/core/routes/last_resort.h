@@ -2,7 +2,7 @@
 // Pure. Cost: a pass over the muxes.
 #pragma once
 
-#include "mux/core/hosts/avoidance.h"
+#include "mux/core/health/avoidance.h"
 #include "mux/core/segment/segment.h"
 
 // True if another mux is lost, and none is known to serve. The hellos of the two segments say that. Without segment

@@ -18,7 +18,7 @@
 
 #include "common/base/mono.h"
 #include "common/model/routes/announce.h"
-#include "mux/core/hosts/path_notes.h"
+#include "mux/core/health/path_notes.h"
 #include "mux/core/tables/vip_slots.h"
 
 #define VIP_PROBES_ROUND_STEPS 10

@@ -4,7 +4,7 @@
 // The penalties follow in a trailer with a signature of its own. Muxes before 0.5.0 ignore a trailer that lists no VIP,
 // but have no room for a longer one. A short signature after it says that the sender knows bids, and still fits into
 // the frames of those releases and of 0.5.0. The signed bids follow only for a receiver that has said so.
-// Pure. Fuzz target: tests/fuzz/fuzz_segment.c.
+// Pure. Fuzz target: tests/fuzz/segment/fuzz_segment.c.
 #pragma once
 
 #include "common/model/cluster_keys.h"

@@ -43,7 +43,7 @@ struct holder_vip {
 	uint64_t until_us; // of one that is_spread; 0: the next step sets it
 };
 
-// What a mux knows beyond its store. mux/core/hosts/avoidance.h keeps it up to date.
+// What a mux knows beyond its store. mux/core/health/avoidance.h keeps it up to date.
 struct avoided {
 	struct keyed_array dips; // struct avoided_dip
 	struct keyed_array reports; // struct backend_report

@@ -1,7 +1,7 @@
 // Joins the solicited-node groups of the IPv6 VIPs on each link of a segment. Threads: the control thread.
 #pragma once
 
-#include "common/io/uplink/node_groups.h"
+#include "common/io/node/uplink/node_groups.h"
 #include "mux/core/segment/segment.h"
 
 struct link_groups { // all 0 at first

@@ -1,7 +1,7 @@
 #include "mux/io/segment/move_reports.h"
 
-#include "common/io/clock.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
 
 static void name_mux(const struct store *store, const struct ip_addr *addr, char ret_name[NAME_BYTES])
 {

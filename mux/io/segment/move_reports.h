@@ -4,7 +4,7 @@
 // MOVE_REPORTS_KEEP_S. The leader drops duplicates. Nothing is saved. Threads: the control thread.
 #pragma once
 
-#include "common/io/node_troubles.h"
+#include "common/io/node/node_troubles.h"
 #include "mux/core/segment/segment.h"
 
 #define MOVE_REPORTS_KEEP_S 30

@@ -6,12 +6,12 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/io/boot_id.h"
-#include "common/io/long_work.h"
-#include "common/io/periodic.h"
+#include "common/io/os/boot_id.h"
+#include "common/io/os/long_work.h"
+#include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
-#include "common/sharing/shared_uplink.h"
+#include "common/bpf/loader/shared_uplink.h"
 #include "mux/io/segment/link_groups.h"
 #include "mux/io/segment/move_reports.h"
 

@@ -9,10 +9,10 @@
 
 #include <uv.h>
 
-#include "common/io/node_config.h"
-#include "common/io/node_troubles.h"
-#include "common/sharing/overlaps.h"
-#include "common/sharing/pool_links.h"
+#include "common/io/node/node_config.h"
+#include "common/io/node/node_troubles.h"
+#include "common/bpf/loader/overlaps.h"
+#include "common/bpf/loader/pool_links.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/core/segment/segment.h"
 #include "mux/dpdk/workers.h"

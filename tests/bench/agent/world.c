@@ -7,7 +7,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/pages.h"
+#include "common/io/os/pages.h"
 #include "common/model/networks/network.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/conntrack/flows.h"
@@ -547,7 +547,7 @@ void bench_world_retire(struct bench_world *w, uint32_t n)
 
 // ---- The whole ----
 
-// As in hostagent/io/flow_file.c, the entries lie in a file on tmpfs.
+// As in hostagent/io/flows/flow_file.c, the entries lie in a file on tmpfs.
 static uint8_t *make_block(struct bench_world *w, uint32_t capacity, bool huge)
 {
 	const size_t persistent = flow_table_persistent_bytes(capacity);

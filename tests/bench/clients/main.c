@@ -8,7 +8,7 @@
 #include <sys/time.h>
 
 #include "common/base/text.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/packet/checksum.h"
 #include "common/packet/headers.h"
 

@@ -1,4 +1,4 @@
-// The agent's part: its two snapshots as hostagent/io/control.c uses them, on a host whose VMs are in every endpoint, which no other host
+// The agent's part: its two snapshots as hostagent/io/control/control.c uses them, on a host whose VMs are in every endpoint, which no other host
 // has it as hard as; and a worker that asks what inbound packets of new connections ask.
 #include "common/base/check.h"
 #include "common/base/hash.h"

@@ -5,7 +5,7 @@
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/handle_sweeper.h"
 #include "hostagent/core/snat/lease_set.h"
-#include "mux/core/hosts/path_probes.h"
+#include "mux/core/health/path_probes.h"
 #include "mux/core/tables/tables_pair.h"
 
 #define AGENT_PORTS 64

@@ -1,4 +1,4 @@
-// The mux's part: tables_pair as mux/io/control.c uses it, and a worker that sends bursts to random VIPs through the pipeline.
+// The mux's part: tables_pair as mux/io/control/control.c uses it, and a worker that sends bursts to random VIPs through the pipeline.
 #include <string.h>
 
 #include "common/base/check.h"

@@ -10,7 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "manager/client/transaction.h"
+#include "manager/clients/rpc/transaction.h"
 #include "tests/bench/manager/samples.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "tests/bench/manager/players.h"
 #include "tests/bench/manager/samples.h"
 

@@ -9,7 +9,7 @@
 
 #include "common/base/check.h"
 #include "common/base/text.h"
-#include "mux/core/hosts/path_probes.h"
+#include "mux/core/health/path_probes.h"
 #include "mux/core/path/host_probe.h"
 #include "mux/core/tables/tables_pair.h"
 #include "tests/support/packet_builder.h"

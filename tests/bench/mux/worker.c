@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/io/pages.h"
+#include "common/io/os/pages.h"
 #include "common/model/flow_hash.h"
 #include "mux/core/path/encap_sources.h"
 #include "tests/support/packet_builder.h"

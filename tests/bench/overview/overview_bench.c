@@ -3,9 +3,9 @@
 #include <time.h>
 
 #include "common/base/check.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/model/limits.h"
-#include "manager/api/table/operations.h"
+#include "manager/clients/api/table/operations.h"
 #include "tests/bench/manager/players.h"
 
 enum { RUNS = 20, COMMAND_CHANGES = 500 };

@@ -11,7 +11,7 @@
 #include "hostagent/dpdk/exchange.h"
 #include "tests/bench/agent/world.h"
 #include "tests/bench/shards/ports.h"
-#include "tests/unit/dpdk/ring_port.h"
+#include "tests/unit/common/dpdk/ring_port.h"
 
 enum { N_VMS = 8, FLOOD_FLOWS = 1024, POOL_BUFFERS = 8191 };
 

@@ -11,7 +11,7 @@
 #include <valgrind/callgrind.h>
 
 #include "common/base/check.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/schema.h"
 #include "manager/io/peers/shares.h"
 #include "tests/bench/tenant/cases.h"

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "tests/bench/tenant/cases.h"
 #include "tests/unit/manager/cluster.h"
 

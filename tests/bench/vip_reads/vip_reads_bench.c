@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "common/base/check.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/model/limits.h"
-#include "manager/api/table/operations.h"
+#include "manager/clients/api/table/operations.h"
 #include "tests/support/cloud.h"
 #include "tests/unit/manager/cluster.h"
 

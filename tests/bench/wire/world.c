@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/io/netlink.h"
+#include "common/io/netlink/netlink.h"
 
 #define VIP_TEXT_BYTES (64 + 24 * 1000)
 

@@ -3,7 +3,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "manager/api/audit/audit_window.h"
+#include "manager/clients/api/audit/audit_window.h"
 #include "manager/audit/audit_key.h"
 #include "tests/fuzz/reached.h"
 

@@ -1,7 +1,7 @@
 // Any JSON as the arguments of an attachment. The leader must be able to read whatever is accepted.
 #include "common/base/check.h"
-#include "manager/api/addresses/attachment.h"
-#include "manager/api/table/operations.h"
+#include "manager/clients/api/addresses/attachment.h"
+#include "manager/clients/api/table/operations.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

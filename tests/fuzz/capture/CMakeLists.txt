@@ -1,1 +1,1 @@
-ananta_fuzz_target(capture SOURCES fuzz_capture.c ${PROJECT_SOURCE_DIR}/manager/cli/check/evidence.c DEPENDS packet model)
+ananta_fuzz_target(capture SOURCES fuzz_capture.c ${PROJECT_SOURCE_DIR}/manager/clients/cli/check/evidence.c DEPENDS packet model)

@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/packet/capture/filter.h"
-#include "manager/cli/check/evidence.h"
+#include "manager/clients/cli/check/evidence.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

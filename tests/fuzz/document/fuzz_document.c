@@ -4,11 +4,11 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/unicode.h"
-#include "common/io/utc.h"
+#include "common/io/os/utc.h"
 #include "common/model/typed_addr.h"
 #include "common/tls/certificate.h"
-#include "manager/documents/config_files.h"
-#include "manager/documents/file_kind.h"
+#include "manager/clients/documents/config_files.h"
+#include "manager/clients/documents/file_kind.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

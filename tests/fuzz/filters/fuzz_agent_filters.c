@@ -6,8 +6,8 @@
 #include "tests/fuzz/filters/steps.h"
 #include "tests/fuzz/hostagent/saved.h"
 #include "tests/fuzz/reached.h"
-#include "tests/unit/cache/agent_rig.h"
-#include "tests/unit/cache/memory.h"
+#include "tests/unit/hostagent/bpf/agent_rig.h"
+#include "tests/unit/common/bpf/memory.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

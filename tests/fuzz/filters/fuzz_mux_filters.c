@@ -5,7 +5,7 @@
 #include "common/packet/signed/path_probe.h"
 #include "tests/fuzz/filters/steps.h"
 #include "tests/fuzz/reached.h"
-#include "tests/unit/cache/mux_rig.h"
+#include "tests/unit/mux/bpf/mux_rig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 // belong to one flow, and may then overwrite any of its bytes. All zeros give a plain TCP segment.
 #pragma once
 
-#include "tests/unit/cache/rig.h"
+#include "tests/unit/common/bpf/rig.h"
 
 enum { STEPS_MAX = 48, STEP_ADDRESSES = 12, STEP_PORTS = 8, STEP_MTU = 400 };
 

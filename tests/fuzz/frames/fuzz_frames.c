@@ -11,7 +11,7 @@
 #include "common/base/check.h"
 #include "common/base/hash.h"
 #include "common/base/memory.h"
-#include "common/io/conn_parts.h"
+#include "common/io/rpc/conn_parts.h"
 #include "tests/fuzz/reached.h"
 
 enum {

@@ -7,8 +7,8 @@
 //   the form        '-' if the rest is sent as it is. With '+', the body gets its Content-Length. Any other byte also
 //                   chooses the method and path of an operation, and the rest begins with the query
 #include "common/base/check.h"
-#include "manager/api/table/operations.h"
-#include "manager/gateway/allowance.h"
+#include "manager/clients/api/table/operations.h"
+#include "manager/clients/gateway/allowance.h"
 #include "tests/fuzz/gateway/site.h"
 #include "tests/fuzz/reached.h"
 

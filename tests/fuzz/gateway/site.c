@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
-#include "manager/api/table/operations.h"
-#include "manager/gateway/call.h"
-#include "manager/gateway/exchange.h"
-#include "manager/gateway/gateway.h"
+#include "manager/clients/api/table/operations.h"
+#include "manager/clients/gateway/call.h"
+#include "manager/clients/gateway/exchange.h"
+#include "manager/clients/gateway/gateway.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"

@@ -1,7 +1,7 @@
 // A gateway in this process and a real manager, with two tenants and a token of each role.
 #pragma once
 
-#include "manager/gateway/context.h"
+#include "manager/clients/gateway/context.h"
 
 #define SITE_FOREIGN_WORD "kept-from-shop" // only the objects of the tenant bank have it
 

@@ -6,12 +6,12 @@
 #include "common/base/unicode.h"
 #include "common/model/objects/vip_version.h"
 #include "common/model/trust/person.h"
-#include "manager/api/table/operations.h"
-#include "manager/gateway/request/arguments.h"
-#include "manager/gateway/request/proxies.h"
-#include "manager/gateway/request/route.h"
-#include "manager/gateway/request/sender.h"
-#include "manager/gateway/request/sign_on.h"
+#include "manager/clients/api/table/operations.h"
+#include "manager/clients/gateway/request/arguments.h"
+#include "manager/clients/gateway/request/proxies.h"
+#include "manager/clients/gateway/request/route.h"
+#include "manager/clients/gateway/request/sender.h"
+#include "manager/clients/gateway/request/sign_on.h"
 
 enum {
 	METHOD,

@@ -1,7 +1,7 @@
 // Any sequence of authentic role notices, at any times: each is written again as it was read, a backend that a mux
 // uses is active, only a notice about the backend itself closes its connections, and no notice holds for ever.
 #include "common/base/check.h"
-#include "hostagent/core/services/modes.h"
+#include "hostagent/core/health/modes.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,6 +1,6 @@
 // Any bytes as a pool's entries of `announce`: they are refused with a sentence, or name only a mux that they select.
 #include "common/base/check.h"
-#include "manager/kubernetes/decode/announce.h"
+#include "manager/clients/kubernetes/decode/announce.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

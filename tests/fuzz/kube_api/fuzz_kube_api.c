@@ -3,9 +3,9 @@
 
 #include "common/base/check.h"
 #include "common/base/hash.h"
-#include "manager/kubernetes/api/access.h"
-#include "manager/kubernetes/api/answer.h"
-#include "manager/kubernetes/egress/intake.h"
+#include "manager/clients/kubernetes/api/access.h"
+#include "manager/clients/kubernetes/api/answer.h"
+#include "manager/clients/kubernetes/egress/intake.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

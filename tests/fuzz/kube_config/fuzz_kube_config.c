@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/io/json_reader.h"
-#include "manager/kubernetes/controller/config.h"
+#include "common/io/json/json_reader.h"
+#include "manager/clients/kubernetes/controller/config.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,7 +3,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "manager/kubernetes/identity/record.h"
+#include "manager/clients/kubernetes/identity/record.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 // Any JSON as [Service, EndpointSlice, Node]. Whatever decodes is mapped, and then mapped again on top of its result.
 #include "common/base/check.h"
-#include "manager/kubernetes/core/mapping/mapping.h"
-#include "manager/kubernetes/decode/decode.h"
+#include "manager/clients/kubernetes/core/mapping/mapping.h"
+#include "manager/clients/kubernetes/decode/decode.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,10 +2,10 @@
 #include <stdlib.h>
 
 #include "common/base/check.h"
-#include "manager/cli/kubernetes/metallb/differences.h"
-#include "manager/cli/kubernetes/metallb/values_file.h"
-#include "manager/documents/document.h"
-#include "manager/documents/yaml_tree.h"
+#include "manager/clients/cli/kubernetes/metallb/differences.h"
+#include "manager/clients/cli/kubernetes/metallb/values_file.h"
+#include "manager/clients/documents/document.h"
+#include "manager/clients/documents/yaml_tree.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 // Any bytes as the answer to a query with a name, and to one without.
 #include <string.h>
 
-#include "hostagent/core/probes/dns_probe.h"
+#include "hostagent/core/health/probes/dns_probe.h"
 #include "tests/fuzz/probes/objection.h"
 #include "tests/fuzz/reached.h"
 

@@ -1,7 +1,7 @@
 // Any bytes as the body of a health response, whole and in two pieces, and as the value of its headers.
 #include <string.h>
 
-#include "hostagent/core/probes/grpc_health.h"
+#include "hostagent/core/health/probes/grpc_health.h"
 #include "tests/fuzz/probes/objection.h"
 #include "tests/fuzz/reached.h"
 

@@ -1,7 +1,7 @@
 // Any bytes as the answer to a request for the time.
 #include <string.h>
 
-#include "hostagent/core/probes/ntp_probe.h"
+#include "hostagent/core/health/probes/ntp_probe.h"
 #include "tests/fuzz/probes/objection.h"
 #include "tests/fuzz/reached.h"
 

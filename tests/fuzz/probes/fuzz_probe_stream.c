@@ -1,5 +1,5 @@
 // Any bytes as what a server says on a probe's connection. The first byte chooses the type, the second the size of the pieces.
-#include "hostagent/io/probe_stream.h"
+#include "hostagent/io/health/probe_stream.h"
 #include "tests/fuzz/probes/objection.h"
 #include "tests/fuzz/reached.h"
 

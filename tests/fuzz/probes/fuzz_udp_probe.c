@@ -1,7 +1,7 @@
 // Any text as `send` and `expect_data`, up to the first line break, and the rest as the answer: an echo satisfies such a probe.
 #include <string.h>
 
-#include "hostagent/core/probes/datagram_probe.h"
+#include "hostagent/core/health/probes/datagram_probe.h"
 #include "tests/fuzz/probes/objection.h"
 #include "tests/fuzz/reached.h"
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/base/check.h"
-#include "hostagent/core/probes/probe_what.h"
+#include "hostagent/core/health/probes/probe_what.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include "common/base/check.h"
 #include "common/base/siphash.h"
 #include "tests/fuzz/reached.h"
-#include "tests/unit/mux/segment/lan.h"
+#include "tests/unit/mux/core/segment/lan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,11 +1,11 @@
 // Any bytes as a machine's record and as a context: what is accepted is written so that it reads back the same.
 // Also as BIRD's configuration, and as the options for a fabric.
 #include "common/base/check.h"
-#include "common/io/json_reader.h"
-#include "manager/cli/shell/context.h"
-#include "manager/cli/shell/dispatch.h"
-#include "manager/cli/site/bird_unit.h"
-#include "manager/cli/site/fabric_options.h"
+#include "common/io/json/json_reader.h"
+#include "manager/clients/cli/shell/context.h"
+#include "manager/clients/cli/shell/dispatch.h"
+#include "manager/clients/cli/site/bird_unit.h"
+#include "manager/clients/cli/site/fabric_options.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

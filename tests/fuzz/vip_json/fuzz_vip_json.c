@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/io/json_reader.h"
-#include "manager/documents/config_diff.h"
-#include "manager/documents/network_json.h"
-#include "manager/documents/settings_edit.h"
-#include "manager/documents/settings_json.h"
-#include "manager/documents/vip_json.h"
-#include "manager/documents/vip_network.h"
+#include "common/io/json/json_reader.h"
+#include "manager/clients/documents/config_diff.h"
+#include "manager/clients/documents/network_json.h"
+#include "manager/clients/documents/settings_edit.h"
+#include "manager/clients/documents/settings_json.h"
+#include "manager/clients/documents/vip_json.h"
+#include "manager/clients/documents/vip_network.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

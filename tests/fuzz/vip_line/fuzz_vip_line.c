@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "manager/api/changes/vip_line.h"
-#include "manager/cli/shell/binding.h"
-#include "manager/cli/shell/dispatch.h"
-#include "manager/documents/vip_json.h"
+#include "manager/clients/api/vips/changes/vip_line.h"
+#include "manager/clients/cli/shell/binding.h"
+#include "manager/clients/cli/shell/dispatch.h"
+#include "manager/clients/documents/vip_json.h"
 #include "tests/fuzz/reached.h"
 
 enum { WORDS_MAX = 32 };

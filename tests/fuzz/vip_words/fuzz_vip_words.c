@@ -3,11 +3,11 @@
 
 #include "common/base/check.h"
 #include "common/model/qualified_name.h"
-#include "manager/api/names/vip_find.h"
-#include "manager/api/pools/pools.h"
-#include "manager/api/search/search.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/pools/pools.h"
+#include "manager/clients/api/search/search.h"
 #include "manager/audit/object_json.h"
-#include "manager/core/query/query_filter.h"
+#include "manager/core/queries/query_filter.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

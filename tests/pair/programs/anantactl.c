@@ -1,9 +1,9 @@
 // A blank server with systemd, as `init` and `join` see it.
 #include "common/base/memory.h"
-#include "common/io/child.h"
-#include "manager/cli/site/facts.h"
-#include "manager/cli/site/filters.h"
-#include "manager/cli/site/services.h"
+#include "common/io/os/child.h"
+#include "manager/clients/cli/site/facts.h"
+#include "manager/clients/cli/site/filters.h"
+#include "manager/clients/cli/site/services.h"
 #include "tests/pair/os/processes.h"
 #include "tests/pair/programs/replace.h"
 

@@ -4,12 +4,12 @@
 #include "common/bgp/routes.h"
 #include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/uplink/failover_watch.h"
-#include "common/io/kernel_watch.h"
-#include "common/io/pages.h"
-#include "common/io/system_calls.h"
-#include "common/io/uplink/node_groups.h"
-#include "common/io/watchdog_process.h"
-#include "common/sharing/hop_watch.h"
+#include "common/io/node/kernel_watch.h"
+#include "common/io/os/pages.h"
+#include "common/io/os/system_calls.h"
+#include "common/io/node/uplink/node_groups.h"
+#include "common/io/node/watchdog_process.h"
+#include "common/bpf/loader/hop_watch.h"
 #include "tests/pair/programs/replace.h"
 
 SUCCEED(system_calls_check, struct error *err);

@@ -1,5 +1,5 @@
 // The mux's worker reads the CPU's counter, so the model calls its loop iterations with the virtual clock.
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "mux/dpdk/workers.h"
 #include "mux/io/heap.h"
 #include "mux/io/segment/link_groups.h"

@@ -1,9 +1,9 @@
-// Takes the place of common/sharing/shared_uplink.c. It loads the real filters as ordinary C, without a flow cache.
+// Takes the place of common/bpf/loader/shared_uplink.c. It loads the real filters as ordinary C, without a flow cache.
 #include "common/base/check.h"
 #include "common/model/shared_names.h"
-#include "common/sharing/address_sets.h"
-#include "common/sharing/border.h"
-#include "common/sharing/shared_uplink.h"
+#include "common/bpf/loader/address_sets.h"
+#include "common/bpf/loader/border.h"
+#include "common/bpf/loader/shared_uplink.h"
 #include "tests/pair/lan.h"
 #include "tests/pair/programs/replace.h"
 

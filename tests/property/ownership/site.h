@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hostagent/core/path/moves/moves.h"
-#include "hostagent/io/snat_control.h"
+#include "hostagent/io/snat/snat_control.h"
 #include "manager/core/distribution/distribution.h"
 #include "tests/property/ownership/world.h"
 

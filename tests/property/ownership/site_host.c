@@ -1,4 +1,4 @@
-// An agent of the site. It joins the cores in the order of hostagent/io/control.c.
+// An agent of the site. It joins the cores in the order of hostagent/io/control/control.c.
 #include <stdlib.h>
 #include <string.h>
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "hostagent/core/flows/flow_table_layout.h"
-#include "hostagent/io/flow_file.h"
+#include "hostagent/io/flows/flow_file.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"

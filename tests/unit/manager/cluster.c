@@ -12,8 +12,8 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/clock.h"
-#include "common/io/log.h"
+#include "common/io/os/clock.h"
+#include "common/io/os/log.h"
 #include "common/model/counters/counter_info.h"
 #include "tests/support/test_pki.h"
 #include "tests/support/tmpdir.h"

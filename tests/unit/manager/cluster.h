@@ -6,9 +6,9 @@
 
 #include <sys/types.h>
 
-#include "common/io/manager_link.h"
-#include "common/io/node_troubles.h"
-#include "manager/client/client.h"
+#include "common/io/rpc/manager_link.h"
+#include "common/io/node/node_troubles.h"
+#include "manager/clients/rpc/client.h"
 
 #define CLUSTER_MAX 6
 #define CLUSTER_WAIT_MS 20000

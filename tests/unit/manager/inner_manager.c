@@ -7,7 +7,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/io/clock/clock_watch.h"

@@ -4,7 +4,7 @@
 // Takes the place of manager/raft/replica.h, whose archive is left out of the link.
 #pragma once
 
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "manager/io/server/server.h"
 #include "tests/unit/manager/cluster.h"
 

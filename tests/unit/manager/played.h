@@ -1,7 +1,7 @@
 // A manager that a test plays: anantactl talks to it (ANANTA_MANAGERS), and the test says what it answers.
 #pragma once
 
-#include "common/io/conn.h"
+#include "common/io/rpc/conn.h"
 
 // Begins a process that serves with this on_message, and returns once it listens. It knows what the test's variables
 // hold at this moment.

@@ -1,4 +1,4 @@
-// What an agent contributes to the flow cache (common/cache/flow_cache.h). All of it concerns the machine's own port.
+// What an agent contributes to the flow cache (common/bpf/cache/flow_cache.h). All of it concerns the machine's own port.
 //
 //   an endpoint of the machine   has a port entry, by which the filters open flows and carry them (services.h)
 //   such a plain flow            has a record in the kernel, which the worker reads (news.h, unlisted.h)

@@ -1,12 +1,12 @@
-// The punts of an agent on a shared uplink (common/cache/punt.h), in total and for each meter.
+// The punts of an agent on a shared uplink (common/bpf/cache/punt.h), in total and for each meter.
 //
 // A packet's VIP follows from its flow, which the packet may only be about to open. So the worker notes each frame as
 // it comes, and counts it at the end of the loop iteration. The packet path itself knows nothing of punts.
 // Memory: 512 bytes for each meter in use. Threads: a shard's worker; any thread may call agent_punts_total.
 #pragma once
 
-#include "common/cache/flow_cache.h"
-#include "common/cache/punt_counts.h"
+#include "common/bpf/cache/flow_cache.h"
+#include "common/bpf/cache/punt_counts.h"
 #include "hostagent/core/path/state/state.h"
 
 // Sets a->punts, which the caller frees with memory_free. The agent has its meters, and its cache if it gets one.

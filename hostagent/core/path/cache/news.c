@@ -1,6 +1,6 @@
 #include "hostagent/core/path/cache/news.h"
 
-#include "common/cache/punt_counts.h"
+#include "common/bpf/cache/punt_counts.h"
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"

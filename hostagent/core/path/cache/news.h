@@ -1,4 +1,4 @@
-// The worker reads what the filters have noted in the records of plain flows (common/cache/records.h). It does so for
+// The worker reads what the filters have noted in the records of plain flows (common/bpf/cache/records.h). It does so for
 // each flow at most once in a round, however many packets the flow has had.
 //
 // A flow that the filters have opened is a fact, whatever the configuration says by now. If it is already over, or was

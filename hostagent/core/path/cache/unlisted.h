@@ -1,4 +1,4 @@
-// An *unlisted* flow has only its record in the kernel (common/cache/records.h), and no entry in the flow table.
+// An *unlisted* flow has only its record in the kernel (common/bpf/cache/records.h), and no entry in the flow table.
 // It is a connection that was over when the worker first heard of it, or a single question to a busy port.
 //
 // It gets an entry as soon as the worker meets one of its packets, so the stages need not know of such flows.

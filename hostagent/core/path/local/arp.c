@@ -62,7 +62,7 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 	}
 }
 
-// The kernel asks for a DIP as for a neighbour (io/probe_socket.c): it is behind the gateway's MAC address, as from the VMs' side.
+// The kernel asks for a DIP as for a neighbour (io/health/probe_socket.c): it is behind the gateway's MAC address, as from the VMs' side.
 // It may ask for a real gateway, too, with the address of the packet that waits for it (a late RST to a VM, say): then it asks
 // in the host's own name, for everything that the host sends waits for the same answer.
 static void from_prober(const struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)

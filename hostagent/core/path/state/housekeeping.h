@@ -7,7 +7,7 @@
 #include "common/base/mono.h"
 #include "common/base/token_bucket.h"
 #include "common/packet/addr_ref.h"
-#include "hostagent/core/services/passive.h"
+#include "hostagent/core/health/passive.h"
 
 // DIPs whose VMs are gone, while some of their flows are still there (conntrack/flows.h).
 #define ENDING_DIPS_MAX 16u

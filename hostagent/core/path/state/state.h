@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/base/token_shares.h"
-#include "common/cache/flow_cache.h"
+#include "common/bpf/cache/flow_cache.h"
 #include "common/packet/fragments.h"
 #include "common/packet/neighbor.h"
 #include "hostagent/core/chain/pin_reports.h"
@@ -18,8 +18,8 @@
 #include "hostagent/core/path/state/housekeeping.h"
 #include "hostagent/core/path/state/probed_routes.h"
 #include "hostagent/core/path/state/vm_macs.h"
-#include "hostagent/core/probes/probe_ports.h"
-#include "hostagent/core/services/client_flows.h"
+#include "hostagent/core/health/probes/probe_ports.h"
+#include "hostagent/core/flows/client_flows.h"
 #include "hostagent/core/snat/snat.h"
 #include "hostagent/core/traffic/meters.h"
 #include "hostagent/core/walls/refusal_log.h"

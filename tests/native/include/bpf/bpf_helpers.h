@@ -23,7 +23,7 @@
 	} while (0)
 // NOLINTEND
 
-// See common/bpf/compat.h.
+// See common/bpf/lib/compat.h.
 #define CONTEXT_POINTER(context, field) helper_frame_##field(context)
 #define ANY_ALIGNMENT(bytes) (bytes)
 #define ALIGNED_BYTES(bytes, spare, n) __builtin_memcpy(spare, bytes, n)

@@ -13,11 +13,11 @@
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/config/placement.h"
 #include "hostagent/dpdk/data_plane.h"
-#include "hostagent/io/probe_socket.h"
+#include "hostagent/io/health/probe_socket.h"
 #include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
-#include "tests/unit/dpdk/netns.h"
+#include "tests/unit/common/dpdk/netns.h"
 #include "tests/unit/hostagent/flow_block.h"
 
 #ifndef N_WORKERS

@@ -12,7 +12,7 @@
 #include "hostagent/dpdk/loop.h"
 #include "hostagent/dpdk/loop_send.h"
 #include "tests/support/suite.h"
-#include "tests/unit/dpdk/ring_port.h"
+#include "tests/unit/common/dpdk/ring_port.h"
 #include "tests/unit/hostagent/fixture.h"
 #include "tests/unit/hostagent/flow_block.h"
 #include "tests/unit/hostagent/members.h"

@@ -9,14 +9,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "common/packet/arp.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "tests/support/hang.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/vip_builder.h"
-#include "tests/unit/dpdk/netns.h"
+#include "tests/unit/common/dpdk/netns.h"
 #include "tests/unit/hostagent/flow_block.h"
 
 #define N_VMS 1000

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "hostagent/io/config.h"
-#include "hostagent/io/flow_file.h"
+#include "hostagent/io/flows/flow_file.h"
 #include "hostagent/io/local_socket.h"
-#include "common/io/pages.h"
-#include "common/io/store_file.h"
+#include "common/io/os/pages.h"
+#include "common/io/node/store_file.h"
 #include "tests/support/saved_store.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"

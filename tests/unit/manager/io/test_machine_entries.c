@@ -5,7 +5,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/memory.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "common/wire/message.h"

@@ -1,7 +1,7 @@
 // What a manager says only when it has proven that it leads (manager/io/peers/read_barriers.c).
 #include "manager/core/muxes/mux_watch.h"
 #include "manager/io/peers/read_barriers.h"
-#include "manager/io/services/snat_service.h"
+#include "manager/io/snat/snat_service.h"
 #include "tests/support/suite.h"
 
 #include <string.h>

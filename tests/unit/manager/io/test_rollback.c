@@ -1,4 +1,4 @@
-// The way back to an earlier version of a VIP, while others change it (manager/io/services/versions_query.c).
+// The way back to an earlier version of a VIP, while others change it (manager/io/queries/versions_query.c).
 #include "tests/support/suite.h"
 
 #include <string.h>

@@ -6,7 +6,7 @@
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/server/long_work_service.h"
-#include "manager/io/services/nodes_query.h"
+#include "manager/io/queries/nodes_query.h"
 #include "manager/io/services/wait_service.h"
 #include "tests/support/suite.h"
 

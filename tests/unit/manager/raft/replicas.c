@@ -9,7 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "common/io/log.h"
+#include "common/io/os/log.h"
 #include "manager/raft/data_dir.h"
 #include "manager/raft/replica_parts.h"
 #include "tests/support/test_pki.h"

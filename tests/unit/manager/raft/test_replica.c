@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
-#include "common/io/clock.h"
+#include "common/io/os/clock.h"
 #include "manager/raft/data_dir.h"
 #include "manager/raft/replica_parts.h"
 

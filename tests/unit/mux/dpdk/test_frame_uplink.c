@@ -7,7 +7,7 @@
 #include "mux/dpdk/frame_uplink.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
-#include "tests/unit/dpdk/ring_port.h"
+#include "tests/unit/common/dpdk/ring_port.h"
 
 enum { N_BUFFERS = 2047, SEGMENT = 1400, PAYLOAD = 40 * SEGMENT + 100, N_PACKETS = 41, FRAMES_MAX = 256 };
 

@@ -9,7 +9,7 @@
 #include "common/packet/bgp_book.h"
 #include "mux/dpdk/workers.h"
 #include "tests/support/suite.h"
-#include "tests/unit/dpdk/ring_port.h"
+#include "tests/unit/common/dpdk/ring_port.h"
 #include "tests/unit/mux/fixture.h"
 
 #define N_BUFFERS 2047

@@ -7,7 +7,7 @@
 #include "mux/core/overload/packet_budget.h"
 #include "mux/dpdk/burst.h"
 #include "mux/dpdk/rx_batch.h"
-#include "tests/unit/dpdk/ring_port.h"
+#include "tests/unit/common/dpdk/ring_port.h"
 #include "tests/unit/mux/fixture.h"
 
 #define OWN MUX_ADDRESS

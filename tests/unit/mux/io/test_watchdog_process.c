@@ -13,12 +13,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/io/clock.h"
-#include "common/io/netlink.h"
+#include "common/io/os/clock.h"
+#include "common/io/netlink/netlink.h"
 #include "mux/io/mux_watchdog.h"
 #include "tests/support/packet_builder.h"
 #include "tests/support/virtual_time/virtual_time.h"
-#include "tests/unit/dpdk/netns.h"
+#include "tests/unit/common/dpdk/netns.h"
 
 #define LIMIT_MS "300"
 #define LOOPS_OF_A_LIFE 20 // of 50 ms: three times the limit

@@ -1,0 +1,449 @@
+// The memory of the flow cache (flow_cache.h). A worker and the tc filters (common/bpf/lib/cache.h) both map it,
+// and both are compiled with this file. It lasts only as long as one program's filters. Another version reads nothing
+// of it but the reports, which it asks for with a struct cache_request.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/bpf/cache/punt.h"
+
+// A program on a shared uplink sends to this MAC address what the kernel is to route. It never appears on the wire.
+#define SHARED_NEXT_HOP 0x02, 0x41, 0x6e, 0x61, 0x6e, 0x74
+
+#define CACHE_DEADLINE_US 60000000u // for which the filters go on without a worker
+
+enum { CACHE_WAYS = 8, CACHE_PROBES = 16 }; // an entry lies in the first of so many sets that had room
+enum { CACHE_FREE, CACHE_CLOSED, CACHE_FIRST_TAG };
+
+// ---- Entries ----
+
+// CACHE_WRAP and CACHE_SERVE have *port entries*, which hold for all clients of one port of a VIP.
+enum cache_action {
+	CACHE_WRAP, // a mux tunnels the packet to `addr`, or to the DIP that `table` chooses
+	CACHE_UNWRAP, // an agent takes it out of the tunnel, and delivers it with `addr` as its destination
+	CACHE_REPLY, // an agent sends the machine's packet on with `addr` as its source
+	CACHE_SERVE, // both of these, for plain flows, which have records instead of entries (records.h)
+};
+
+// The packet as it arrives, without its tunnel. IPv4 addresses are mapped into IPv6, and everything is in the order of
+// the wire. In a port entry, the source and its port are 0.
+struct cache_key {
+	uint64_t src[2];
+	uint64_t dst[2];
+	uint32_t ports;
+	uint16_t protocol;
+	uint16_t action; // enum cache_action
+};
+
+static inline bool cache_addr_is_ip6(const uint64_t addr[2])
+{
+	return addr[0] != 0 || (uint32_t)addr[1] != 0xffff0000u;
+}
+
+// Bytes are those of the packets without their tunnels. The counts wrap around.
+struct cache_counts {
+	uint64_t bytes;
+	uint64_t denied_bytes; // also of packets above a limit
+	uint32_t packets;
+	uint32_t denied; // by the list
+	uint32_t with_history; // of `packets`: those whose bucket had other owners
+	uint32_t pinned; // and of these, those that followed a pin
+};
+
+// The packets that a mux's limits have dropped, and the signs of mux/core/path/limit_signs.h.
+enum cache_limit_count {
+	CACHE_OVER_SYN,
+	CACHE_OVER_PPS,
+	CACHE_OVER_BPS,
+	CACHE_OVER_SHARE,
+	CACHE_MID_STREAM,
+	CACHE_SYNS,
+	CACHE_SYNS_RETRIED,
+	CACHE_SYNS_IN_A_ROW,
+	CACHE_LIMIT_COUNTS
+};
+
+// One cache line, in two cells (counters.h).
+struct cache_counters {
+	struct cache_counts counts;
+	uint32_t of_limits[CACHE_LIMIT_COUNTS];
+};
+
+// A plain packet to a mux's endpoint needs only the first cache line.
+struct cache_entry {
+	// The worker writes these before the tag, and never changes them.
+	struct cache_key key;
+	// The first cells of a bucket table, an access list and a mux's limits. 0: there is none.
+	uint32_t table;
+	uint32_t list;
+	uint32_t limits;
+	uint32_t counters; // their first cell, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
+	uint16_t mtu; // of the packet without its tunnel
+	uint8_t may_open; // the filters also carry packets that begin a flow
+	uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets
+	// While the agent of the server `addr` may be restarting: the table from before, and that DIP as pins name it.
+	uint32_t earlier_table;
+	uint32_t awaited;
+	uint32_t ports; // with which the packet leaves
+	uint64_t addr[2];
+	uint16_t reply_mtu; // of CACHE_SERVE, like the next one
+	uint16_t mss;
+	// The worker changes this whenever it takes back what it has permitted (cache_permit).
+	uint32_t version;
+	struct cache_counts counts;
+};
+
+struct cache_set {
+	uint16_t tags[CACHE_WAYS];
+	uint32_t n_passed; // entries that found this set full. Without any, a search ends here
+	uint32_t checks[CACHE_WAYS]; // more bits of each entry's hash
+	uint32_t padding[3];
+	struct cache_entry entries[CACHE_WAYS];
+};
+
+_Static_assert(sizeof(struct cache_set) == 64 + CACHE_WAYS * 128, "each entry begins a cache line");
+
+// Other versions write zeros over it to stop the cache, so it must keep its size.
+struct cache_head {
+	uint64_t until_ns; // CLOCK_MONOTONIC. The worker keeps this ahead, and the filters carry nothing after it
+	uint64_t forwards_until_ns; // the filters keep this ahead while the machine forwards delivered packets
+	uint64_t seed;
+};
+
+// ---- Cells: counters, and copies of bucket tables and access lists (cells.h) ----
+
+enum { CELL_OWNERS = 16, CELL_NARROW_OWNERS = 32, CELL_DIPS4 = 4, CELL_ROOTS = 8, CELLS_PER_LINE = 2 };
+enum { CELLS_STEP = 8192, CELLS_PER_CHUNK = 1 << 19, CACHE_SETS_PER_CHUNK = 256 };
+enum { CACHE_PER_CPU = 1 };
+enum { CACHE_BUCKETS_MIN = 1009 }; // common/model/maglev.h
+
+// A cache begins with a cell for each entry, in whole pages. Chunks follow them (common/bpf/loader/cell_chunks.h).
+static inline uint32_t cache_count_first_cells(uint32_t n_sets)
+{
+	return (n_sets * CACHE_WAYS + CELLS_STEP - 1) / CELLS_STEP * CELLS_STEP;
+}
+
+struct cache_growth {
+	uint32_t n_wanted; // chunks. The worker writes this, and the control thread the others
+	uint32_t n_chunks;
+	uint32_t has_failed;
+};
+
+// `ref` is an entry's `counters`.
+static inline uint32_t cache_counters_cell(uint32_t ref, uint32_t cpu)
+{
+	const uint32_t is_per_cpu = ref & CACHE_PER_CPU;
+	return ref - is_per_cpu + is_per_cpu * cpu * CELLS_PER_LINE;
+}
+
+// It precedes each copy, and only the worker reads it.
+struct cache_block {
+	uint64_t id;
+	uint32_t n_cells; // with this one
+	uint32_t n_holders;
+	uint32_t next; // in its chain
+	uint32_t older; // among the blocks since the last sweep
+};
+
+// The cells of its owners follow it, and then those of its DIPs. A mux's owners are as in endpoint_table.h. An agent's
+// table has no DIPs, and an owner is 1 if a flow of that bucket cannot be anywhere else.
+struct cache_table {
+	uint32_t n_buckets;
+	uint32_t n_dips;
+	uint16_t n_pinnable; // the first ones; the others are stand-ins
+	uint16_t mark;
+	uint16_t is_by_client;
+	uint8_t is_narrow; // an owner has one byte
+	uint8_t is_ip4; // all ways are, and each DIP is a struct cache_dip4
+};
+
+// The first cell of a table's DIPs, counted from the table's own.
+static inline uint32_t cache_dips_offset(uint32_t n_buckets, bool is_narrow)
+{
+	if (is_narrow)
+		return 1 + (n_buckets + CELL_NARROW_OWNERS - 1) / CELL_NARROW_OWNERS;
+	return 1 + (n_buckets + CELL_OWNERS - 1) / CELL_OWNERS;
+}
+
+struct cache_dip {
+	uint64_t way[2];
+	uint32_t ref; // as pins name it
+};
+
+struct cache_dip4 {
+	uint32_t way;
+	uint32_t ref;
+};
+
+static inline struct cache_dip cache_dip_of4(struct cache_dip4 dip)
+{
+	return (struct cache_dip){ { 0, (uint64_t)dip.way << 32 | 0xffff0000u }, dip.ref };
+}
+
+// The cells of its roots follow it, and then one for each node (common/model/access_list.h).
+struct cache_list {
+	uint32_t root_bits;
+	uint32_t first_node; // a cell
+};
+
+struct cache_node {
+	uint64_t has_node;
+	uint64_t allows;
+	uint32_t first_node;
+};
+
+// Of a VIP at a mux. The prices are those of struct policy_limits.
+struct cache_limits {
+	uint64_t syn;
+	uint64_t packet;
+	uint64_t bits;
+	uint16_t burst_ms; // 0: only the mux's max_pps applies
+	uint16_t weight; // of its fair share
+	uint16_t slot;
+	uint16_t is_service; // real clients may send to this port (mux/core/path/limit_signs.h)
+};
+
+union cache_cell {
+	struct cache_limits limits;
+	struct cache_counts counts;
+	uint32_t of_limits[CACHE_LIMIT_COUNTS];
+	struct cache_block block;
+	struct cache_table table;
+	struct cache_dip dip;
+	struct cache_dip4 dips4[CELL_DIPS4];
+	uint16_t owners[CELL_OWNERS];
+	uint8_t narrow_owners[CELL_NARROW_OWNERS];
+	struct cache_list list;
+	uint32_t roots[CELL_ROOTS];
+	struct cache_node node;
+};
+
+// A struct pin_set of the mux, which keeps its pins in this memory.
+enum { CACHE_PIN_WAYS = 6 };
+struct cache_pins {
+	uint32_t tags[CACHE_PIN_WAYS];
+	uint32_t dips[CACHE_PIN_WAYS];
+	uint16_t hints[CACHE_PIN_WAYS];
+	uint32_t used;
+};
+
+// ---- The board: what belongs to no entry ----
+
+enum { CACHE_TICKET_MARK = 0xa7fe, CACHE_LANE_BITS = 13, CACHE_LANES = 1 << CACHE_LANE_BITS, CACHE_REASON_BITS = 5 };
+
+// The filters give a packet for the program a ticket, in the place of a MAC address that the program does not need.
+// All versions have the mark and the lane in the same place.
+struct __attribute__((packed)) cache_ticket {
+	uint16_t mark;
+	uint32_t lane : CACHE_LANE_BITS;
+	uint32_t has_reason : 1; // the filters of 0.5.0 give none
+	uint32_t reason : CACHE_REASON_BITS; // enum punt_reason
+	uint32_t number : 13;
+};
+
+_Static_assert(sizeof(struct cache_ticket) == 6, "a ticket replaces a MAC address");
+_Static_assert(PUNT_OF_FILTERS_END <= 1 << CACHE_REASON_BITS, "a ticket can name each reason");
+
+// The flow with this tag waits while both numbers differ, since the program may still have one of its packets.
+struct cache_lane {
+	uint16_t tag;
+	uint16_t n_entries; // of all flows of the lane. Most have none, and the filters then spare themselves the search
+	uint16_t last; // ticket that the filters gave out
+	uint16_t done; // ticket of the last packet that has left the worker
+};
+
+// A connection to a server whose agent may be restarting.
+enum { CACHE_WAITERS = 4096 };
+struct cache_waiter {
+	uint32_t tag;
+	uint32_t position; // of its last segment
+	uint32_t seen_ms;
+	uint32_t has_left; // it takes the way of the present table
+};
+
+enum { CACHE_KEPT_MAX = 32 };
+struct cache_prefix {
+	uint64_t addr[2];
+	uint64_t mask[2];
+};
+
+// The clients of one family that port entries leave to the program.
+struct cache_kept {
+	uint32_t n;
+	uint32_t port; // and those with this source port
+	uint8_t first_bytes[256]; // 0: no prefix has an address that begins with this byte. Only the board's copy has them
+	struct cache_prefix prefixes[CACHE_KEPT_MAX];
+};
+
+static inline uint8_t cache_first_byte(const uint64_t addr[2], uint32_t is_ip6)
+{
+	return (uint8_t)(is_ip6 ? addr[0] : addr[1] >> 32);
+}
+
+static inline int cache_keeps(const struct cache_kept *kept, const uint64_t src[2], uint16_t src_port)
+{
+	for (uint32_t i = 0; i < CACHE_KEPT_MAX && i < kept->n; i++) {
+		const struct cache_prefix *p = &kept->prefixes[i];
+		if ((((src[0] & p->mask[0]) ^ p->addr[0]) | ((src[1] & p->mask[1]) ^ p->addr[1])) == 0)
+			return 1;
+	}
+	return src_port == kept->port;
+}
+
+// A mux's outer sources of one family. A CRC chooses among them, so each bit of the choice is the parity of some bits
+// of the flow's key.
+enum { CACHE_SOURCE_BITS = 4, CACHE_KEY_WORDS = 5 };
+struct cache_sources {
+	uint64_t first[2];
+	uint64_t n; // a power of two; 0: the mux uses its own address
+	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
+};
+
+enum { CACHE_OPENED = 1 };
+
+// A packet that an agent's filters have carried, as they describe it to the next agent.
+struct cache_report {
+	struct cache_key key;
+	uint64_t addr[2]; // as in an entry, like the next one
+	uint32_t ports;
+	uint32_t bytes;
+	uint64_t time_ns; // CLOCK_BOOTTIME, only of a packet that may begin a flow or answer its beginning; otherwise 0
+	uint32_t seq;
+	uint32_t ack;
+	uint16_t n_packets;
+	uint16_t payload_bytes;
+	uint8_t l4_bytes; // of the header of TCP or UDP
+	uint8_t tcp_flags;
+	uint16_t traits; // CACHE_OPENED: it has begun its flow
+	uint64_t unused;
+};
+
+struct cache_board {
+	uint64_t hash_seed; // a struct flow_hash_key
+	uint64_t hash_of_identifier;
+	uint64_t is_listening; // somebody will read further events of flows
+	uint64_t has_pins; // of a mux. A look into an empty table would still wait for memory
+	struct cache_kept kept[2]; // IPv4, IPv6
+	struct cache_sources sources[2];
+	struct cache_growth growth;
+	struct cache_lane lanes[CACHE_LANES];
+	uint8_t short_tags[CACHE_LANES]; // of the lanes. Most packets read only these, which take less of a CPU's cache
+	struct cache_waiter waiters[CACHE_WAITERS];
+	uint64_t report_cursor; // of hostagent/bpf/reports.h
+	// In a time namespace, the program's clocks are ahead of the filters' by so much, modulo 2^64.
+	uint64_t monotonic_offset_ns;
+	uint64_t boottime_offset_ns;
+};
+
+// A new agent sends this frame to the filters of its predecessor. They stop opening flows, fill in a report, and
+// send the frame back. Change the format's number with any change of a report.
+enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1 };
+struct cache_request {
+	uint8_t macs[12];
+	uint16_t ether_type;
+	uint16_t format; // 0 in the answer: there is no such report
+	uint64_t index; // among the unread ones
+	struct cache_report report;
+};
+
+// ---- Keys and places ----
+
+static inline uint64_t cache_mix(uint64_t hash, uint64_t word)
+{
+	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
+	return (hash ^ hash >> 32) * 0xff51afd7ed558ccdull;
+}
+
+static inline uint64_t cache_absorb(uint64_t hash, uint64_t word)
+{
+	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
+	return hash ^ hash >> 32;
+}
+
+// The destination comes first, so that the keys of a flow and of its port share that work.
+static inline uint64_t cache_hash(const struct cache_key *k, uint64_t seed)
+{
+	const uint64_t rest = k->ports | (uint64_t)k->protocol << 32 | (uint64_t)k->action << 48;
+	uint64_t hash = cache_absorb(cache_absorb(seed, k->dst[0]), k->dst[1]);
+	if ((k->src[0] | k->src[1]) != 0)
+		hash = cache_absorb(cache_absorb(hash, k->src[0]), k->src[1]);
+	return cache_mix(hash, rest);
+}
+
+static inline uint32_t cache_set_of(uint64_t hash, uint32_t n_sets)
+{
+	return (uint32_t)((hash >> 32) * n_sets >> 32);
+}
+
+// The set that follows after so many full ones.
+static inline uint32_t cache_probed_set_of(uint64_t hash, uint32_t probe, uint32_t n_sets)
+{
+	return cache_set_of(hash + probe * (hash << 32), n_sets);
+}
+
+// The way that an entry gets if it is free.
+static inline uint32_t cache_way_of(uint64_t hash)
+{
+	return (uint32_t)(hash >> 32) % CACHE_WAYS;
+}
+
+static inline uint16_t cache_tag_of(uint64_t hash)
+{
+	return (uint16_t)(hash >> 16 | CACHE_FIRST_TAG);
+}
+
+static inline uint32_t cache_check_of(uint64_t hash)
+{
+	return (uint32_t)(hash ^ hash >> 32);
+}
+
+static inline uint32_t cache_lane_of(uint64_t hash)
+{
+	return (uint32_t)(hash >> 40) % CACHE_LANES;
+}
+
+static inline int cache_key_equal(const struct cache_key *a, const struct cache_key *b)
+{
+	const uint64_t addrs =
+		(a->src[0] ^ b->src[0]) | (a->src[1] ^ b->src[1]) | (a->dst[0] ^ b->dst[0]) | (a->dst[1] ^ b->dst[1]);
+	return addrs == 0 && a->ports == b->ports && a->protocol == b->protocol && a->action == b->action;
+}
+
+// The key of the port entry for a client's packet.
+static inline struct cache_key cache_port_key(const struct cache_key *k)
+{
+	return (struct cache_key){ .dst = { k->dst[0], k->dst[1] },
+		                       .ports = k->ports & 0xffff0000u,
+		                       .protocol = k->protocol,
+		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
+}
+
+// A *range entry* holds for all ports with the same upper byte. Its key has the first of them, and this source port.
+enum { CACHE_RANGE_PORTS = 256, CACHE_RANGE_MARK = 1 };
+
+static inline struct cache_key cache_range_key(const struct cache_key *k)
+{
+	struct cache_key key = cache_port_key(k);
+	key.ports = (key.ports & 0x00ff0000u) | CACHE_RANGE_MARK;
+	return key;
+}
+
+static inline bool cache_key_is_range(const struct cache_key *k)
+{
+	return k->action == CACHE_WRAP && (uint16_t)k->ports == CACHE_RANGE_MARK;
+}
+
+// A *permit* lets the filters carry one flow by a CACHE_SERVE entry. They keep it in the flow's record, and the
+// worker sends it as the source MAC of a packet that it delivers. No real source MAC has the lowest bit.
+enum { CACHE_PLACE_BITS = 20, CACHE_VERSION_BITS = 27 };
+
+static inline uint64_t cache_permit(uint32_t place, uint32_t version)
+{
+	return ((uint64_t)(version % (1u << CACHE_VERSION_BITS)) << CACHE_PLACE_BITS | place) << 1 | 1;
+}
+
+static inline uint32_t cache_place_of_permit(uint64_t permit)
+{
+	return (uint32_t)(permit >> 1) % (1u << CACHE_PLACE_BITS);
+}

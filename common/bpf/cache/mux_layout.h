@@ -1,0 +1,47 @@
+// The part of the flow cache's memory (layout.h) that only a mux has.
+#pragma once
+
+#include "common/bpf/cache/layout.h"
+
+enum { CACHE_SAMPLES = 256 };
+
+// The addresses of a packet that the filters have forwarded or dropped.
+struct cache_sample {
+	uint64_t src[2];
+	uint64_t dst[2];
+	uint64_t check; // the worker may read a sample while it is being overwritten
+};
+
+static inline uint64_t cache_sample_check(const struct cache_sample *s, uint32_t number)
+{
+	return (((s->src[0] * 3 + s->src[1]) * 3 + s->dst[0]) * 3 + s->dst[1]) ^ ~number;
+}
+
+enum { CACHE_DEBTS = 2048, CACHE_SYN_DROPS = 64 };
+
+// A CPU has admitted packets of this price, and has not yet added it to the shared due (mux/bpf/allowances.h).
+struct cache_debt {
+	uint32_t due; // its index
+	uint32_t price;
+};
+
+// The SYNs of one VIP that a CPU has dropped in one second.
+struct cache_syn_drops {
+	uint32_t second;
+	uint16_t slot;
+	uint16_t n;
+};
+
+// The filters on one CPU write it, but for `sample_gap`.
+struct cache_cpu {
+	_Alignas(64) uint64_t random;
+	uint32_t sample_gap; // one in so many packets becomes a sample
+	uint32_t n_samples; // it wraps around, and the newest sample replaces the oldest
+	uint64_t now; // its last reading of the clock, as in common/base/allowance.h
+	uint64_t over_max_pps; // packets
+	uint64_t over_max_pps_bytes;
+	struct cache_debt max_pps_debt;
+	struct cache_debt debts[CACHE_DEBTS];
+	struct cache_syn_drops syn_drops[CACHE_SYN_DROPS];
+	struct cache_sample samples[CACHE_SAMPLES];
+};

@@ -1,0 +1,78 @@
+// The program's view of the table of delivered connections (records.h).
+// Pure. Threads: the control thread fills it before the filters are attached, and adds the large part at any time.
+// The worker reads it, beside the filters on any CPU.
+#pragma once
+
+#include "common/bpf/cache/records.h"
+
+struct record_table {
+	uint64_t seed;
+	struct record_block *small;
+	struct record_block *large; // NULL: there is none yet
+	union record_signs *signs; // for the blocks of both
+	uint32_t n_large; // blocks that it has, or will have
+	uint32_t loaded; // the tick at which the filters were loaded
+};
+
+static inline uint32_t record_table_count_blocks(const struct record_table *t)
+{
+	return RECORD_SMALL_BLOCKS + (__atomic_load_n(&t->large, __ATOMIC_ACQUIRE) != NULL ? t->n_large : 0);
+}
+
+// NULL: the table ends before it.
+static inline struct record_block *record_table_block(const struct record_table *t, uint32_t place)
+{
+	const uint32_t number = place / RECORD_SLOTS;
+	if (number < RECORD_SMALL_BLOCKS)
+		return &t->small[number];
+	return number < record_table_count_blocks(t) ? &t->large[number - RECORD_SMALL_BLOCKS] : NULL;
+}
+
+static inline struct shared_record *record_table_at(const struct record_table *t, uint32_t place)
+{
+	return &record_table_block(t, place)->records[place % RECORD_SLOTS];
+}
+
+// Returns the record's place, or NO_RECORD.
+int record_table_find(const struct record_table *t, const struct shared_tuple *tuple);
+
+// The worker gets the flow's next packet. If the flow `has_ended`, its client may also open another one. Neither
+// applies to a newer flow with the same tuple, of which the worker has not read yet.
+void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended);
+
+// Is it time for the large part? `now` is a tick.
+bool record_table_is_crowded(const struct record_table *t, uint32_t now);
+
+// ---- Before the filters are attached ----
+
+// Gives a tuple a record, unless it has one, and at least this hold. Returns its place.
+uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tuple, enum record_hold hold);
+
+// Notes a packet that an earlier agent's filters have carried, as news for the worker. Returns the record's place.
+uint32_t record_table_put_report(struct record_table *t, const struct cache_report *report);
+
+// ---- News ----
+
+// What the filters have carried of a flow since the last reading.
+struct record_reading {
+	uint64_t volumes[2];
+	uint64_t events;
+};
+
+enum { RECORD_BATCH_GROUPS = 8, RECORD_BATCH_MAX = RECORD_BATCH_GROUPS * RECORD_GROUP_SLOTS + RECORD_SIGNED_SLOTS };
+
+struct record_batch {
+	uint32_t n;
+	uint32_t places[RECORD_BATCH_MAX];
+};
+
+// Finds some places that have news, from `place` on. The caller reads or postpones each of them.
+// Returns the place at which to go on, or 0 at the end of the table.
+uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch);
+
+bool record_table_has_news(const struct record_table *t, uint32_t place);
+void record_table_postpone(const struct record_table *t, uint32_t place);
+
+// Between these two, no filter opens another flow in this place.
+struct record_reading record_table_begin_reading(const struct record_table *t, uint32_t place);
+void record_table_end_reading(const struct record_table *t, uint32_t place);

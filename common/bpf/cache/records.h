@@ -1,0 +1,284 @@
+// The table of the connections that an agent has delivered to its machine (docs/internals/flow-records.md).
+// The agent's filters write it, the worker maps and reads it, and both are compiled with this file.
+//
+// A tuple's hash chooses a block, and two sets of slots in it. Each slot has a record.
+// The table lasts only as long as one program's filters, and no other version reads it.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/bpf/cache/layout.h"
+
+#define RECORD_INLINE static inline __attribute__((always_inline))
+
+// Has the bytes of a struct ip_addr: IPv4 is mapped into IPv6.
+struct shared_addr {
+	uint32_t words[4];
+};
+
+// A connection as the machine sees it, in the order of the wire. An echo has its identifier as remote port, and other
+// protocols without ports have 0.
+struct shared_tuple {
+	_Alignas(8) struct shared_addr local;
+	struct shared_addr remote;
+	uint16_t local_port;
+	uint16_t remote_port;
+	uint32_t protocol;
+};
+
+// ---- Records ----
+
+enum record_phase {
+	RECORD_OPEN,
+	RECORD_SYN_SENT, // by the machine, like the next one
+	RECORD_FIN_SENT,
+	RECORD_CLOSED, // that FIN is acknowledged, or the machine has sent a RST
+	RECORD_DIRECT, // the machine uses the tuple itself. The worker may still have its flow, so no filter opens another
+};
+
+// For how many seconds after its last packet a record holds its slot, as a power of two. It stays for longer unless
+// another flow needs the slot. A forged packet can earn no more than HOLD_CALM.
+enum record_hold {
+	HOLD_LOOSE = 3, // a handshake, a connection that has ended, or a single question to a busy port
+	HOLD_BUSY = 6, // a longer datagram flow of a busy port
+	HOLD_CALM = 10, // any other datagram flow, or a connection that is closing
+	HOLD_FORGOTTEN = 16, // an established connection whose flow has ended in the worker
+	HOLD_SETTLED = 22, // any other. It is beyond LIMIT_IDLE_S
+};
+
+// What the carried packets have done to a flow. They can matter only in this order. Each has a byte of `events`.
+enum record_event {
+	EVENT_ASKED, // the client's SYN or first datagram
+	EVENT_ANSWERED, // the machine's SYN-ACK or first datagram
+	EVENT_COMPLETED, // the handshake
+	EVENT_CLIENT_FIN,
+	EVENT_MACHINE_FIN,
+	EVENT_CLIENT_RST,
+	EVENT_MACHINE_RST,
+	EVENT_NONE,
+	EVENT_CLAMPS = EVENT_NONE, // the last byte counts the packets whose MSS was clamped
+};
+
+enum { RECORD_BYTE_BITS = 39 }; // of a volume; the bits above them count its packets
+
+struct shared_record {
+	struct shared_tuple tuple;
+	uint64_t permit; // by which the filters carry the flow (layout.h); 0: it has none
+	// The filters add to these three, and the worker takes what they have added.
+	uint64_t volumes[2]; // from the client, and from the machine
+	uint64_t events;
+	uint64_t vip[2];
+	uint32_t asked_us; // the program's CLOCK_BOOTTIME, like the next one
+	uint32_t completed_us; // by the client's ACK, or by the machine's first datagram
+	uint32_t awaited_ack; // of the machine's SYN or FIN
+	uint32_t client_seq; // that of its SYN, and later the one at which its bytes end
+	uint32_t earlier; // 1 + the place of the tuple's previous connection, if that still had news
+	uint16_t vip_port;
+	uint8_t phase; // enum record_phase
+	uint8_t hold; // enum record_hold
+	uint8_t syn_bytes; // of the SYN's TCP header
+	uint8_t is_guess; // its SYN was not seen
+	uint8_t is_answered; // of a datagram flow
+	uint8_t has_client_fin;
+	uint8_t was_reset; // by either side, and the machine has not spoken since
+	uint8_t is_new; // a filter has opened the flow, and the worker has not read that yet
+	uint8_t is_forgotten; // by the worker, so the client's next packet may open another flow
+	uint8_t unlisted_state; // the flow's state while the worker keeps no entry for it; otherwise 0
+	// Only the worker writes these. They outlast the flow, so that it can correct its counts.
+	uint32_t seen_s;
+	uint16_t meter; // that counts the flow as open; 0: none does
+};
+
+_Static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
+
+RECORD_INLINE void record_begin(struct shared_record *r, const struct shared_tuple *t)
+{
+	r->tuple = *t;
+	__builtin_memset(&r->permit, 0, offsetof(struct shared_record, seen_s) - offsetof(struct shared_record, permit));
+	r->hold = HOLD_LOOSE;
+}
+
+RECORD_INLINE uint64_t record_event_bit(uint32_t event)
+{
+	return 1ull << 8 * event;
+}
+
+RECORD_INLINE uint8_t record_count_events(uint64_t events, uint32_t event)
+{
+	return (uint8_t)(events >> 8 * event);
+}
+
+RECORD_INLINE bool record_is_event_of_machine(uint32_t event)
+{
+	return ((1u << EVENT_ANSWERED | 1u << EVENT_MACHINE_FIN | 1u << EVENT_MACHINE_RST) >> event & 1) != 0;
+}
+
+// The flags of a segment with this event: SYN, SYN-ACK, ACK, FIN-ACK twice, and RST twice.
+RECORD_INLINE uint8_t record_tcp_flags(uint32_t event)
+{
+	return (uint8_t)(0x04041111101202ull >> 8 * event);
+}
+
+// Has a TCP connection ended, so that neither side has anything to repeat?
+RECORD_INLINE bool record_is_over(const struct shared_record *r)
+{
+	return r->was_reset || (r->phase == RECORD_CLOSED && r->has_client_fin);
+}
+
+// ---- Blocks ----
+
+// A block's slots fill eight pages, whose entries share one cache line of the page table. Smaller blocks would double
+// the time of a lookup in a large table.
+enum { RECORD_WAYS = 8, RECORD_SETS = 512, RECORD_SLOTS = RECORD_WAYS * RECORD_SETS };
+enum { RECORD_SMALL_BLOCKS = 16 }; // that the table always has. The agent adds its large part when those are crowded
+enum { NO_RECORD = -1 };
+
+enum record_news { NEWS_NONE, NEWS_UNREAD, NEWS_BEING_READ };
+
+// A slot is one word, so that CPUs can race for it. All 0: it was never used.
+union record_slot {
+	struct {
+		uint32_t tag; // 0: no lookup finds the record
+		uint32_t until; // the tick at which its hold ends
+	};
+	uint64_t word;
+};
+
+// A record's *place* is the number of its block times RECORD_SLOTS, plus its slot. The small blocks come first.
+struct record_block {
+	union record_slot slots[RECORD_SLOTS];
+	uint8_t news[RECORD_SLOTS]; // enum record_news
+	uint32_t due_s; // the worker's: no unlisted flow of the block expires earlier
+	_Alignas(128) struct shared_record records[RECORD_SLOTS];
+};
+
+// Which groups of slots have news. These lie side by side, so the worker finds news without reading blocks.
+enum { RECORD_GROUP_SLOTS = 64, RECORD_GROUPS = 8, RECORD_SIGNED_SLOTS = RECORD_GROUPS * RECORD_GROUP_SLOTS };
+
+union record_signs {
+	uint8_t of_groups[RECORD_GROUPS];
+	uint64_t word;
+};
+
+RECORD_INLINE uint32_t record_count_signs(uint32_t n_large_blocks)
+{
+	return (RECORD_SMALL_BLOCKS + n_large_blocks) * (RECORD_SLOTS / RECORD_SIGNED_SLOTS);
+}
+
+enum { RECORD_TICKS_PER_S = 60 };
+
+// Of the kernel's CLOCK_MONOTONIC.
+RECORD_INLINE uint32_t record_tick(uint64_t ns)
+{
+	return (uint32_t)(ns >> 24);
+}
+
+RECORD_INLINE uint32_t record_until(uint32_t now, uint32_t hold)
+{
+	return now + ((uint32_t)RECORD_TICKS_PER_S << hold);
+}
+
+typedef uint64_t __attribute__((may_alias)) record_word;
+
+RECORD_INLINE uint64_t record_hash(const struct shared_tuple *t, uint64_t seed)
+{
+	const record_word *w = (const record_word *)t;
+	const uint64_t of_local = cache_absorb(cache_absorb(seed, w[0]), w[1]);
+	return cache_absorb(cache_mix(cache_absorb(cache_absorb(of_local, w[2]), w[3]), w[4]), seed);
+}
+
+RECORD_INLINE bool record_has_tuple(const struct shared_record *r, const struct shared_tuple *t)
+{
+	const record_word *a = (const record_word *)&r->tuple;
+	const record_word *b = (const record_word *)t;
+	return ((a[0] ^ b[0]) | (a[1] ^ b[1]) | (a[2] ^ b[2]) | (a[3] ^ b[3]) | (a[4] ^ b[4])) == 0;
+}
+
+RECORD_INLINE uint32_t record_tag(uint64_t hash)
+{
+	return (uint32_t)hash | 1;
+}
+
+RECORD_INLINE uint32_t record_block_of(uint64_t hash, uint32_t n_blocks)
+{
+	return (uint32_t)((hash >> 32) * n_blocks >> 32);
+}
+
+// The first slot of the hash's set in one half of its block.
+RECORD_INLINE uint32_t record_set_of(uint64_t hash, uint32_t half)
+{
+	return (half * RECORD_SETS / 2 + (uint32_t)(hash >> (32 + 8 * half)) % (RECORD_SETS / 2)) * RECORD_WAYS;
+}
+
+// Returns the slot with the hash's tag, or NO_RECORD. The caller compares the tuple.
+RECORD_INLINE int record_search(const struct record_block *b, uint64_t hash)
+{
+	const uint32_t left = record_set_of(hash, 0);
+	const uint32_t right = record_set_of(hash, 1);
+	const volatile union record_slot *of_left = &b->slots[left];
+	const volatile union record_slot *of_right = &b->slots[right];
+#pragma GCC unroll 8
+	for (uint32_t way = 0; way < RECORD_WAYS; way++) {
+		if (of_left[way].tag == record_tag(hash))
+			return (int)(left + way);
+		if (of_right[way].tag == record_tag(hash))
+			return (int)(right + way);
+	}
+	return NO_RECORD;
+}
+
+// ---- Choosing a slot for a new record ----
+
+// A slot's *worth* is the end of its hold, on a scale on which the present is RECORD_NOW. It is 0 for an unused one.
+#define RECORD_NOW 0xf0000000u
+#define RECORD_LASTING record_until(RECORD_NOW, HOLD_BUSY + 1)
+
+struct record_offer {
+	uint64_t least; // the least worth in a set, times RECORD_SLOTS, plus that slot
+	uint64_t n_lasting; // records that no flood should evict
+};
+
+// It has no branch, since a CPU could predict none of them, and the verifier would follow them all.
+RECORD_INLINE struct record_offer record_survey(const struct record_block *b, uint32_t first, uint32_t now)
+{
+	struct record_offer offer = { .least = (uint64_t)RECORD_SLOTS << 32 };
+	const volatile union record_slot *set = &b->slots[first];
+#pragma GCC unroll 8
+	for (uint32_t way = 0; way < RECORD_WAYS; way++) {
+		const uint64_t until = set[way].until;
+		const uint64_t worth = (until + (RECORD_NOW - now)) & (-until >> 32);
+		int64_t gain = (int64_t)(worth * RECORD_SLOTS + way - offer.least);
+		int64_t if_less = gain >> 63;
+		__asm__("" : "+r"(if_less)); // or the compiler would make a branch of it
+		offer.least += (uint64_t)(gain & if_less);
+		offer.n_lasting += (RECORD_LASTING - worth) >> 63;
+		__asm__ volatile("" : "+r"(offer.least), "+r"(offer.n_lasting)); // or it would keep all ways on the stack
+	}
+	offer.least += first;
+	return offer;
+}
+
+RECORD_INLINE uint64_t record_worth(struct record_offer offer)
+{
+	return offer.least / RECORD_SLOTS;
+}
+
+// A new record goes to the set with the lower rank. The terms decide in this order:
+// - Fewer lasting records, if they take more than half of a set. That keeps the sets so even that none fills up with
+//   them while the table is at most half full (Azar et al., "Balanced Allocations", 1994). If smaller differences
+//   counted, a flow would lose its record while the other set has room.
+// - The less valuable slot.
+// - The earlier way, so that unused sets fill evenly.
+RECORD_INLINE uint64_t record_rank(struct record_offer offer)
+{
+	const uint64_t n_lasting = offer.n_lasting > RECORD_WAYS / 2 ? offer.n_lasting : 0;
+	return (n_lasting << 32 | record_worth(offer)) * RECORD_WAYS + offer.least % RECORD_WAYS;
+}
+
+RECORD_INLINE struct record_offer record_choose(const struct record_block *b, uint64_t hash, uint32_t now)
+{
+	const struct record_offer left = record_survey(b, record_set_of(hash, 0), now);
+	const struct record_offer right = record_survey(b, record_set_of(hash, 1), now);
+	return record_rank(right) < record_rank(left) ? right : left;
+}

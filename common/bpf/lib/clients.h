@@ -1,0 +1,93 @@
+// The checks of a packet's source that precede a port entry.
+#pragma once
+
+#include "common/bpf/lib/cache.h"
+#include "common/model/access_list.h"
+
+enum { LIST_DEPTH_MAX = 128 / ACCESS_STRIDE };
+
+// It takes no pointer, so that Linux 5.10 checks the loop only once.
+__noinline int is_among_kept(__u64 src_start, __u64 src_end, __u32 src_port, __u32 is_ip6)
+{
+	const struct cache_board *board = find_board();
+	const uint64_t src[2] = { src_start, src_end };
+	if (board == NULL)
+		return true;
+	return cache_keeps(is_ip6 ? &board->kept[1] : &board->kept[0], src, src_port);
+}
+
+// Does the program want to see this client, whatever a port entry says?
+static __always_inline bool is_kept(const struct packet *p)
+{
+	const struct cache_board *board = find_board();
+	if (board == NULL)
+		return true;
+	if (p->l4.src_port == 0) // Fastpath's messages use it
+		return true;
+	if (addr_equal(&p->src, &p->dst))
+		return true;
+	const struct cache_kept *kept = p->is_ip6 ? &board->kept[1] : &board->kept[0];
+	uint64_t src[2];
+	__builtin_memcpy(src, &p->src, sizeof src);
+	if (!kept->first_bytes[cache_first_byte(src, p->is_ip6)])
+		return p->l4.src_port == kept->port;
+	return is_among_kept(src[0], src[1], p->l4.src_port, p->is_ip6);
+}
+
+// The bits of an address that the walk has not used yet, from the highest one on.
+struct list_walk {
+	__u64 high;
+	__u64 low;
+};
+
+static __always_inline struct list_walk begin_walk(const struct packet *p)
+{
+	const __be32 *words = p->src.words;
+	if (!p->is_ip6)
+		return (struct list_walk){ .high = (__u64)bpf_ntohl(words[3]) << 32 };
+	return (struct list_walk){ .high = (__u64)bpf_ntohl(words[0]) << 32 | bpf_ntohl(words[1]),
+		                       .low = (__u64)bpf_ntohl(words[2]) << 32 | bpf_ntohl(words[3]) };
+}
+
+static __always_inline __u32 take_bits(struct list_walk *walk, __u32 n)
+{
+	const __u32 bits = walk->high >> (64 - n);
+	walk->high = walk->high << n | walk->low >> (64 - n);
+	walk->low <<= n;
+	return bits;
+}
+
+// Walks the copy of an access list that begins at this cell. It is the twin of access_list_descend.
+__noinline int walk_list(__u32 at, __u64 high, __u64 low)
+{
+	const union cache_cell *list = find_cell(at);
+	if (list == NULL)
+		return false;
+	struct list_walk walk = { high, low };
+	const __u32 root = take_bits(&walk, list->list.root_bits);
+	const union cache_cell *cell = find_cell(at + 1 + root / CELL_ROOTS);
+	if (cell == NULL)
+		return false;
+	__u32 next = cell->roots[root % CELL_ROOTS];
+	for (int i = 0; i < LIST_DEPTH_MAX && next >= ACCESS_FIRST_NODE; i++) {
+		const __u64 bit = 1ull << take_bits(&walk, ACCESS_STRIDE);
+		cell = find_cell(list->list.first_node + next - ACCESS_FIRST_NODE);
+		if (cell == NULL)
+			return false;
+		if ((cell->node.has_node & bit) == 0)
+			return (cell->node.allows & bit) != 0;
+		next = cell->node.first_node + __builtin_popcountll(cell->node.has_node & (bit - 1));
+	}
+	return next == 1;
+}
+
+static __always_inline bool list_allows(__u32 at, const struct packet *p)
+{
+	const struct list_walk walk = begin_walk(p);
+	return walk_list(at, walk.high, walk.low);
+}
+
+static __always_inline bool is_denied(const struct cache_entry *e, const struct packet *p)
+{
+	return e->list != 0 && !list_allows(e->list, p);
+}

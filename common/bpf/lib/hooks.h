@@ -1,0 +1,84 @@
+// What each filter on the machine's interface does first, and how it recognizes packets that a program has handled.
+#pragma once
+
+#include <linux/if_packet.h>
+#include <linux/pkt_cls.h>
+
+#include "common/bpf/lib/parse.h"
+
+#define NOT_OURS TC_ACT_UNSPEC // the next filter decides
+
+// Values of skb->tc_index, which survives a redirect. They keep the filters from taking what a program has handled. A
+// filter can run twice, by tcx and by tc, so only those of the opposite direction clear a value.
+enum {
+	DELIVERED = 0xa7a1,
+	SENT = 0xa7a2,
+	PLUGIN_FLAGS = 0x1f, // Cilium's. The lowest one exempts a packet from its network policies
+	HANDED_OVER = DELIVERED & ~PLUGIN_FLAGS, // the same, behind the agent's filter
+	HAS_ALIAS = 0xa7c0, // sent, and left to a plugin for translation
+};
+
+enum direction { INGRESS, EGRESS, DIRECTIONS };
+
+char filters_license[] SEC("license") = "Apache-2.0";
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, DIRECTIONS);
+	__type(key, __u32); // enum direction
+	__type(value, __u64); // the kernel's clock at the last packet
+} activity SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_PROG_ARRAY);
+	__uint(max_entries, DIRECTIONS);
+	__type(key, __u32); // likewise
+	__type(value, __u32);
+} proxied SEC(".maps");
+
+static __always_inline void note_activity(__u32 direction)
+{
+	const __u64 now = bpf_jiffies64();
+	__u64 *last = bpf_map_lookup_elem(&activity, &direction);
+	if (__builtin_expect(last != NULL && *last != now, false)) // CPUs share the cache line for most packets
+		*last = now;
+}
+
+static __always_inline bool is_sent(const struct __sk_buff *skb)
+{
+	const __u32 index = skb->tc_index;
+	return index == SENT || index == HAS_ALIAS;
+}
+
+static __always_inline bool is_delivered(const struct __sk_buff *skb)
+{
+	return !is_sent(skb) && (skb->tc_index & ~PLUGIN_FLAGS) == HANDED_OVER;
+}
+
+// On ingress, a packet that a program has sent is a new one.
+static __always_inline void forget_sending(struct __sk_buff *skb)
+{
+	if (is_sent(skb))
+		skb->tc_index = 0;
+}
+
+// Is a received frame meant for another machine or another interface?
+static __always_inline bool is_for_others(const struct __sk_buff *skb)
+{
+	return skb->pkt_type == PACKET_OTHERHOST || is_tagged(skb);
+}
+
+// These two take the place of ananta_ingress and ananta_egress while those move among the tcx programs.
+SEC("tc")
+int ananta_proxy_in(struct __sk_buff *skb)
+{
+	bpf_tail_call(skb, &proxied, INGRESS);
+	return NOT_OURS;
+}
+
+SEC("tc")
+int ananta_proxy_eg(struct __sk_buff *skb)
+{
+	bpf_tail_call(skb, &proxied, EGRESS);
+	return NOT_OURS;
+}

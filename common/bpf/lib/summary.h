@@ -1,0 +1,22 @@
+// What the filters know of their other maps without a lookup there, which costs a call even if the map is empty.
+#pragma once
+
+#include "common/bpf/lib/parse.h"
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct shared_summary);
+} summary SEC(".maps");
+
+static __always_inline const struct shared_summary *find_summary(void)
+{
+	return bpf_map_lookup_elem(&summary, &(__u32){ 0 });
+}
+
+static __always_inline bool is_filled(enum shared_optional_map map)
+{
+	const struct shared_summary *s = find_summary();
+	return __builtin_expect(s == NULL || s->is_filled[map], false);
+}

@@ -1,0 +1,163 @@
+// A packet's visit to the flow cache: its key, its size, and whether it is plain enough for the filters to carry.
+#pragma once
+
+#include "common/bpf/lib/cache.h"
+#include "common/packet/ecn.h"
+
+enum {
+	TCP_BYTES = sizeof(struct tcp_header),
+	UDP_BYTES = sizeof(struct udp_header),
+	PADDING_MAX = 24, // behind a short packet in an Ethernet frame
+};
+
+// For adding and removing a tunnel's header. A NIC that merges segments may vouch for the result, and leave a wrong
+// checksum in it. The kernel must keep that verdict, which still holds, since our tunnels have no L4 checksum.
+#define TUNNEL_ROOM_FLAGS (BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_NO_CSUM_RESET)
+
+// What the cache needs to know of a packet beyond a struct packet.
+struct visit {
+	struct cache_key key; // of its flow
+	__u64 hash;
+	__u32 total; // bytes from the IP header on
+	__u32 seq;
+	__u32 ack;
+	__u8 header_bytes; // which each packet of a large frame repeats
+	__u8 flags; // of TCP
+	__u8 tos;
+};
+
+// The beginning of an IP header of either family.
+union ip_start {
+	__u8 bytes[8];
+	__be16 words[4];
+};
+
+// False: the packet has no key, and needs no ticket.
+static __always_inline FLATTEN bool begin_visit(struct visit *v, const struct packet *p, enum cache_action action)
+{
+	const struct cache_head *head = find_head();
+	if (head == NULL)
+		return false;
+	if (!has_ports(p) || p->fragment == LATER_FRAGMENT)
+		return false;
+	if (p->is_ip6 != addr_is_ip6(&p->dst)) // a mapped address must not pass for one of IPv4
+		return false;
+	*v = (struct visit){
+		.key = { .ports = join_ports(p->l4.src_port, p->l4.dst_port), .protocol = p->protocol, .action = action }
+	};
+	__builtin_memcpy(v->key.src, &p->src, sizeof v->key.src);
+	__builtin_memcpy(v->key.dst, &p->dst, sizeof v->key.dst);
+	v->hash = cache_hash(&v->key, head->seed);
+	return true;
+}
+
+static __always_inline __u32 total_of(const union ip_start *ip, const struct packet *p)
+{
+	if (p->is_ip6)
+		return IP6_BYTES + bpf_ntohs(ip->words[2]);
+	return bpf_ntohs(ip->words[1]);
+}
+
+// Is it a whole packet without options or extension headers? It begins at `off`.
+static __always_inline bool is_plain(const union ip_start *ip, const struct packet *p, __u32 off)
+{
+	const __u8 version = p->is_ip6 ? 6 : 4;
+	if (ip->bytes[0] >> 4 != version)
+		return false;
+	return p->fragment == WHOLE && p->l4_off == off + ip_bytes(p);
+}
+
+static __always_inline bool measure_l4(struct frame f, const struct packet *p, struct visit *v)
+{
+	struct segment spare;
+	if (p->protocol == IPPROTO_UDP) {
+		const __be16 checksum = p->l4.echo_sequence; // they lie in the same place
+		v->header_bytes = ip_bytes(p) + UDP_BYTES;
+		return checksum != 0 || !p->is_ip6;
+	}
+	const struct segment *s = HEADER(f, p->l4_off, &spare);
+	if (s == NULL)
+		return false;
+	const __u32 tcp_bytes = (s->data_offset >> 4) * 4;
+	v->header_bytes = ip_bytes(p) + tcp_bytes;
+	v->seq = bpf_ntohl(s->seq);
+	v->ack = bpf_ntohl(s->ack);
+	v->flags = s->flags;
+	return tcp_bytes >= TCP_BYTES;
+}
+
+// Under XDP, these are only the bytes of the first buffer.
+static __always_inline __u32 frame_bytes(struct frame f)
+{
+	return f.is_xdp ? (__u32)(first_buffer_end(f) - frame_start(f)) : f.skb->len;
+}
+
+// Fills in the rest of the visit, for the packet that begins at `off`.
+static __always_inline enum punt_reason measure_packet(struct frame f, const struct packet *p, __u32 off,
+                                                       struct visit *v)
+{
+	union ip_start spare;
+	if (p->fragment != WHOLE)
+		return PUNT_FRAGMENT;
+	const union ip_start *ip = HEADER(f, off, &spare);
+	if (ip == NULL || !is_plain(ip, p, off))
+		return PUNT_HEADER;
+	v->total = total_of(ip, p);
+	v->tos = ip_tos(ip->bytes);
+	if (!measure_l4(f, p, v))
+		return PUNT_HEADER;
+	if (v->total < v->header_bytes)
+		return PUNT_HEADER;
+	const __u32 padding_max = segment_bytes(f) != 0 ? 0 : PADDING_MAX;
+	if (frame_bytes(f) - off - v->total > padding_max)
+		return PUNT_HEADER;
+	if (v->total > UINT16_MAX - IP6_BYTES) // no tunnel has room for it
+		return PUNT_LARGE_FRAME;
+	return PUNT_NONE;
+}
+
+static __always_inline enum punt_reason measure(struct __sk_buff *skb, const struct packet *p, __u32 off,
+                                                struct visit *v)
+{
+	return measure_packet(TC_FRAME(skb), p, off, v);
+}
+
+static __always_inline bool is_large_udp(const struct __sk_buff *skb, const struct packet *p)
+{
+	return skb->gso_size != 0 && p->protocol == IPPROTO_UDP;
+}
+
+static __always_inline bool is_within_mtu(const struct visit *v, __u32 gso_size, __u32 mtu)
+{
+	if (v->total <= mtu)
+		return true;
+	return gso_size != 0 && v->header_bytes + gso_size <= mtu;
+}
+
+static __always_inline bool fits(const struct __sk_buff *skb, const struct visit *v, __u32 mtu)
+{
+	return is_within_mtu(v, skb->gso_size, mtu);
+}
+
+static __always_inline __u32 packets_of(const struct __sk_buff *skb, const struct visit *v)
+{
+	const __u32 payload = v->total - v->header_bytes;
+	const __u32 size = skb->gso_size;
+	if (size == 0 || payload <= size)
+		return 1;
+	return 1 + (payload - 1) / size;
+}
+
+static __always_inline __u32 bytes_of(const struct visit *v, __u32 n_packets)
+{
+	return v->total + (n_packets - 1) * v->header_bytes;
+}
+
+// Returns the number of packets.
+static __always_inline __u32 count_carried(const struct __sk_buff *skb, struct cache_entry *e, const struct visit *v)
+{
+	const __u32 n = packets_of(skb, v);
+	__sync_fetch_and_add(&e->counts.packets, n);
+	__sync_fetch_and_add(&e->counts.bytes, bytes_of(v, n));
+	return n;
+}

@@ -1,0 +1,94 @@
+#include "common/bpf/loader/address_sets.h"
+
+#include "common/model/routes/overlap.h"
+
+// ---- VIPs ----
+
+static uint32_t bits_for_agent(const struct ip_addr *addr, const void *store)
+{
+	const struct vip_config *vip = store_lookup_vip(store, addr);
+	return vip == NULL ? 0 : vip->vm.prefix_bits != 0 ? vip->vm.prefix_bits : 128;
+}
+
+// A direct VIP belongs to its VM's agent, which may run on this machine.
+static uint32_t bits_for_mux(const struct ip_addr *addr, const void *store)
+{
+	const struct vip_config *vip = store_lookup_vip(store, addr);
+	return vip != NULL && vip->vm.is_direct ? 0 : bits_for_agent(addr, store);
+}
+
+static steering_wanted_fn bits_for(enum node_role role)
+{
+	return role == ROLE_MUX ? bits_for_mux : bits_for_agent;
+}
+
+// The machine may still answer for other VIPs: that attracts them without BGP, or shows that the address is in use.
+static uint32_t bits_to_hide(const struct ip_addr *addr, const void *store)
+{
+	const struct vip_config *vip = store_lookup_vip(store, addr);
+	return vip != NULL && vip_config_is_as_is(vip) && store_is_on_segment(store, vip) ? 128 : 0;
+}
+
+// The VIP need not list the machine: the agent then drops its packets, which would use the ports of other DIPs.
+static uint32_t bits_of_source(const struct ip_addr *addr, const void *store)
+{
+	const struct vip_config *vip = store_lookup_vip(store, addr);
+	return vip != NULL && vip->snat.as_is ? 128 : 0;
+}
+
+bool address_sets_want_vip(enum node_role role, const struct store *store, const struct ip_addr *vip)
+{
+	return bits_for(role)(vip, store) != 0;
+}
+
+bool address_sets_follow_vip(struct steering *s, enum node_role role, const struct store *store,
+                             const struct ip_addr *vip)
+{
+	if (!steering_put(s, STEERING_VIPS, vip, bits_for(role)(vip, store)))
+		return false;
+	if (!steering_put(s, STEERING_HIDDEN, vip, bits_to_hide(vip, store)))
+		return false;
+	return steering_put(s, STEERING_SOURCES, vip, bits_of_source(vip, store));
+}
+
+bool address_sets_prune_vips(struct steering *s, enum node_role role, const struct store *store)
+{
+	if (!steering_prune(s, STEERING_VIPS, bits_for(role), store))
+		return false;
+	if (!steering_prune(s, STEERING_HIDDEN, bits_to_hide, store))
+		return false;
+	return steering_prune(s, STEERING_SOURCES, bits_of_source, store);
+}
+
+// ---- Muxes ----
+
+static uint32_t bits_of_mux(const struct ip_addr *addr, const void *user)
+{
+	const struct store *store = user;
+	for (uint32_t i = 0; i < store->muxes.n && !ip_addr_is_unspecified(addr); i++) {
+		const struct node_info *mux = store_mux(store, i);
+		if (!mux->is_revoked && (ip_addr_equal(addr, &mux->addr) || ip_addr_equal(addr, &mux->addr6)))
+			return 128;
+		for (uint32_t k = 0; !mux->is_revoked && k < ENCAP_PREFIXES_MAX; k++) {
+			const struct ip_prefix *sources = &mux->encap_sources[k];
+			if (ip_addr_equal(addr, &sources->addr))
+				return 128 - (uint32_t)__builtin_ctz(encap_sources_count(sources));
+		}
+	}
+	return 0;
+}
+
+bool address_sets_follow_muxes(struct steering *s, const struct store *store)
+{
+	if (!steering_prune(s, STEERING_MUXES, bits_of_mux, store))
+		return false;
+	for (uint32_t i = 0; i < store->muxes.n; i++) {
+		const struct node_info *mux = store_mux(store, i);
+		const struct ip_addr addrs[] = { mux->addr, mux->addr6, mux->encap_sources[0].addr,
+			                             mux->encap_sources[1].addr };
+		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
+			if (!steering_put(s, STEERING_MUXES, &addrs[k], bits_of_mux(&addrs[k], store)))
+				return false;
+	}
+	return true;
+}

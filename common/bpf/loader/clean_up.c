@@ -1,0 +1,108 @@
+#include "common/bpf/loader/clean_up.h"
+
+#include <errno.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/io/netlink/kernel_repair.h"
+#include "common/io/node/uplink/tap_routes.h"
+#include "common/model/limits.h"
+#include "common/bpf/loader/shared_uplink.h"
+
+// The filters of ports (common/dpdk/packet_port.h) look alike, but only a mux's uplink has one at its egress.
+static int give_back(struct netlink *nl, enum node_role role, uint32_t link_index, struct error *err)
+{
+	const bool is_of_mux = netlink_has_filter(nl, link_index, true);
+	const bool drops = netlink_has_filter(nl, link_index, false);
+	if (role == ROLE_MUX ? !is_of_mux : is_of_mux || !drops)
+		return 0;
+	int code = drops ? netlink_drop_received(nl, link_index, false, err) : 0;
+	if (code == 0 && is_of_mux)
+		code = netlink_put_egress_program(nl, link_index, -1, err);
+	netlink_remove_empty_clsact(nl, link_index);
+	return code;
+}
+
+static int give_back_all(struct netlink *nl, enum node_role role, struct error *err)
+{
+	struct if_nameindex *links = if_nameindex();
+	int code = 0;
+	if (links == NULL)
+		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
+	for (const struct if_nameindex *l = links; l->if_index != 0; l++)
+		if (give_back(nl, role, l->if_index, err) != 0)
+			code = error_prefix(err, "%s: ", l->if_name);
+	if_freenameindex(links);
+	return code;
+}
+
+// The program may never have run with this file. A link that it has opened receives all multicast.
+static int give_back_link(struct netlink *nl, const json_t *fields, struct error *err)
+{
+	const char *name = json_string_value(json_object_get(fields, "interface"));
+	struct netlink_link link;
+	if (name == NULL || json_is_true(json_object_get(fields, "shared")) ||
+	    netlink_get_link(nl, name, &link, NULL) != 0 || (link.flags & IFF_ALLMULTI) == 0)
+		return 0;
+	int code = netlink_set_flags(nl, link.index, 0, IFF_ALLMULTI | IFF_NOARP, err);
+	if (code == 0 && (kernel_program_has_name(link.xdp.id, "xsk_def_prog") ||
+	                  kernel_program_has_name(link.xdp.id, "xdp_dispatcher")))
+		code = netlink_put_xdp(nl, link.index, -1, link.xdp.is_generic, err);
+	if (code == 0) // a mux's VLAN has no filter at its egress
+		code = give_back(nl, ROLE_AGENT, link.index, err);
+	netlink_write_sysctl("ipv6", name, "disable_ipv6", "0");
+	return code == 0 ? 0 : error_prefix(err, "%s: ", name);
+}
+
+static int give_back_uplink(struct netlink *nl, const char *path, struct error *err)
+{
+	json_t *root;
+	if (path == NULL || json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, &(struct error){ 0 }) != 0)
+		return 0;
+	const json_t *uplink = json_object_get(root, "uplink");
+	int code = give_back_link(nl, uplink, err);
+	for (size_t i = 0; code == 0 && i < NODE_LINKS; i++)
+		code = give_back_link(nl, json_array_get(json_object_get(uplink, "links"), i), err);
+	json_decref(root);
+	return code;
+}
+
+static int open_if_stopped(enum node_role role, struct netlink **ret_netlink, struct error *err)
+{
+	if (!shared_uplink_claim_role(role))
+		return error_set(err, ERR_CONFLICT, "the program is running: stop it first");
+	return netlink_open(ret_netlink, err);
+}
+
+int clean_up_release(const char *program, enum node_role role)
+{
+	struct error err = { 0 };
+	struct netlink *nl = NULL;
+	int code = open_if_stopped(role, &nl, &err);
+	if (code == 0)
+		code = shared_uplink_release(nl, role, &err);
+	netlink_close(nl);
+	if (code != 0)
+		fprintf(stderr, "%s: --release: %s\n", program, err.text);
+	return code == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+int clean_up(const char *program, enum node_role role, const char *path)
+{
+	struct error err = { 0 };
+	struct netlink *nl = NULL;
+	int code = open_if_stopped(role, &nl, &err);
+	if (code == 0)
+		code = shared_uplink_remove(nl, role, &err);
+	if (code == 0)
+		code = give_back_all(nl, role, &err);
+	if (code == 0)
+		tap_routes_remove(nl, role);
+	if (code == 0)
+		code = give_back_uplink(nl, path, &err);
+	netlink_close(nl);
+	if (code != 0)
+		fprintf(stderr, "%s: --clean-up: %s\n", program, err.text);
+	return code == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

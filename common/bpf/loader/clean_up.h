@@ -1,0 +1,23 @@
+// --clean-up and --release: they remove what a mux or an agent leaves in the kernel when it ends.
+#pragma once
+
+#include "common/io/node/node_config.h"
+
+#define CLEAN_UP_FLAG                                                                                         \
+	{                                                                                                         \
+		.name = "clean-up", .help = "remove the stopped program's filters and interfaces; needs no --config", \
+		.needs_no_config = true                                                                               \
+	}
+
+#define RELEASE_FLAG                                                                                          \
+	{                                                                                                         \
+		.name = "release", .help = "give a shared uplink's addresses back to the machine; needs no --config", \
+		.needs_no_config = true                                                                               \
+	}
+
+// The file at `path` names an uplink of the program's own. It may be missing or broken, or NULL.
+// Refuses while the program runs. Returns the exit status.
+int clean_up(const char *program, enum node_role role, const char *path);
+
+// Leaves other uplinks and the ports of VMs as they are. Refuses while the program runs. Returns the exit status.
+int clean_up_release(const char *program, enum node_role role);

@@ -1,0 +1,43 @@
+#include "common/bpf/loader/kernel_test.h"
+
+#include <bpf/libbpf.h>
+#include <errno.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/model/shared_names.h"
+#include "common/bpf/loader/plumbing.h"
+
+static int attach_to_veth(const struct steering *s, struct error *err)
+{
+	struct netlink *nl;
+	struct veth veth;
+	if (unshare(CLONE_NEWNET) != 0) { // hardened machines forbid it, and the program itself needs no namespace
+		printf("veth pairs and tc filters are not tested: unshare: %s\n", strerror(errno));
+		return 0;
+	}
+	if (netlink_open(&nl, err) != 0)
+		return err->code;
+	const int code = plumbing_make_veth(nl, SHARED_MACHINE_PORT, false, &veth, err);
+	netlink_close(nl);
+	if (code != 0)
+		return code;
+	const struct filter_place at = { .link_index = veth.port, .priority = SHARED_FIRST_PRIORITY };
+	return plumbing_put_filter(at, s->filters[STEERING_INGRESS].fd, err);
+}
+
+// The flow cache is left out, because the programs serve without it.
+int kernel_test_run(const struct filter_builds *builds)
+{
+	struct error err = { 0 };
+	struct steering s;
+	libbpf_set_print(NULL); // `init` quotes standard error
+	int code = steering_init(&s, builds, &(struct shared_settings){ 0 }, 1, &err);
+	if (code == 0)
+		code = attach_to_veth(&s, &err);
+	steering_fini(&s);
+	if (code != 0)
+		fprintf(stderr, "%s\n", err.text);
+	return code == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,720 @@
+#include "common/bpf/loader/shared_uplink.h"
+
+#include <errno.h>
+#include <netpacket/packet.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/io/os/clock.h"
+#include "common/io/netlink/kernel_repair.h"
+#include "common/io/netlink/link_local.h"
+#include "common/io/os/log.h"
+#include "common/io/os/long_work.h"
+#include "common/model/conditions/conditions.h"
+#include "common/model/objects/machine.h"
+#include "common/model/routes/overlap.h"
+#include "common/model/shared_names.h"
+#include "common/bpf/loader/address_sets.h"
+#include "common/bpf/loader/border.h"
+#include "common/bpf/loader/cell_chunks.h"
+#include "common/bpf/loader/hook_watch.h"
+#include "common/bpf/loader/other_links.h"
+#include "common/bpf/loader/plumbing.h"
+#include "common/bpf/loader/tcx.h"
+#include "common/bpf/loader/unread_reports.h"
+#include "common/bpf/loader/xdp.h"
+
+// fd00:a9fe:101::2, next to the default source of health probes.
+static const struct ip_addr hairpin6 = { { 0xfd, 0, 0xa9, 0xfe, 1, 1, [15] = 2 } };
+
+enum { NETWORK_ROUTE_METRIC = 4096 }; // so that an operator's route for the same prefix wins
+
+struct shared_uplink {
+	const struct node_config *node;
+	enum node_role role;
+	const struct filter_builds *builds;
+	struct netlink *nl;
+	struct netlink_link link; // the machine's interface at the start
+	struct veth port;
+	struct veth machine; // of an agent
+	struct ip_addr hairpins[2]; // likewise
+	struct steering steering;
+	struct pool_links pool_links;
+	struct other_links other_links;
+	struct overlaps overlaps; // of a mux
+	struct xdp *xdp; // NULL unless a mux wants it
+	struct hook_watch hooks;
+	struct border border;
+	struct error tcx_failure; // of the last repair
+	const struct store *store; // NULL until the first configuration
+	int multicast_fd;
+	int refusal; // an errno of this update; 0: none
+	bool needed_ip6; // at the last check of the addresses
+	bool has_taken_over; // from the filters of an earlier process
+	bool has_failed_to_grow; // the reply tables; repairs then try again, at their slower pace
+	bool is_stopping;
+};
+
+static const char *port_of(enum node_role role)
+{
+	return role == ROLE_MUX ? SHARED_MUX_PORT : SHARED_AGENT_PORT;
+}
+
+static enum shared_role shared_role_of(enum node_role role)
+{
+	return role == ROLE_MUX ? SHARED_MUX : SHARED_AGENT;
+}
+
+static void stop_process(struct shared_uplink *u, const char *why)
+{
+	if (u->is_stopping)
+		return;
+	u->is_stopping = true;
+	log_error("shared-uplink-lost",
+	          "interface=%s text=\"%s; the program stops, and sets it up again at its next start\"",
+	          u->node->uplink_interface, why);
+	(void)raise(SIGTERM);
+}
+
+// ---- What the kernel must have ----
+
+// The program's uplink takes packets of any length, since a bridge may have reassembled them.
+static int restore_veths(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	bool is_changed = false;
+	int code = plumbing_restore_veth(u->nl, u->port, UINT16_MAX, u->link.mtu, &is_changed, err);
+	if (code == 0 && u->machine.port != 0)
+		code = plumbing_restore_veth(u->nl, u->machine, u->link.mtu, u->link.mtu, &is_changed, err);
+	*repaired |= is_changed ? REPAIRED_LINK : 0;
+	return code;
+}
+
+// A failure is only a trouble, since the other programs may pass our packets on.
+static void keep_first(struct shared_uplink *u, struct filter_place at, uint32_t replaced_id, uint32_t *repaired)
+{
+	const enum steering_filter filter = at.is_egress ? STEERING_EGRESS : STEERING_INGRESS;
+	const struct tcx_program program = { .fd = u->steering.filters[filter].fd,
+		                                 .id = u->steering.filters[filter].id,
+		                                 .proxy_fd = u->steering.proxy_fds[filter],
+		                                 .replaced_id = replaced_id };
+	bool is_changed = false;
+	if (tcx_keep_first(at, &program, &is_changed, &u->tcx_failure) == 0 && is_changed)
+		*repaired |= REPAIRED_FILTERS;
+}
+
+static int update_other_links(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	int code = pool_links_read(&u->pool_links, u->store, err);
+	if (code == 0)
+		code = other_links_update(&u->other_links, u->has_taken_over, repaired, err);
+	if (code == 0)
+		u->pool_links.needs_update = false;
+	return code;
+}
+
+// The filters of an earlier process stay until this one can serve their packets.
+static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	const uint32_t in = SHARED_PRIORITY(shared_role_of(u->role), false);
+	const uint32_t out = SHARED_PRIORITY(shared_role_of(u->role), true);
+	const struct filter_place places[STEERING_FILTERS] = {
+		[STEERING_INGRESS] = { u->link.index, in, false }, [STEERING_EGRESS] = { u->link.index, out, true },
+		[STEERING_SEND] = { u->port.peer, in, false },     [STEERING_DELIVER] = { u->machine.peer, in, false },
+		[STEERING_REPLY] = { u->machine.peer, out, true },
+	};
+	for (int i = 0; i < STEERING_FILTERS && places[i].link_index != 0; i++) {
+		const uint32_t id = plumbing_find_filter(places[i]);
+		if (!u->has_taken_over && id != 0)
+			continue;
+		if (i <= STEERING_EGRESS)
+			keep_first(u, places[i], id, repaired);
+		if (id == u->steering.filters[i].id)
+			continue;
+		if (plumbing_put_filter(places[i], u->steering.filters[i].fd, err) != 0)
+			return err->code;
+		*repaired |= REPAIRED_FILTERS;
+	}
+	return update_other_links(u, repaired, err);
+}
+
+// Unconnected UDP sockets answer from the route's source. An IPv6 route silently loses it when the address goes, so the route is always rewritten.
+static int restore_routes(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	for (int is_ip6 = 0; u->machine.peer != 0 && is_ip6 < 2; is_ip6++) {
+		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
+		if (own == NULL || !netlink_is_local(u->nl, &own->addr))
+			continue;
+		const struct netlink_route route = { .dst = { u->hairpins[is_ip6], is_ip6 ? 128 : 32 },
+			                                 .source = own->addr,
+			                                 .link_index = u->machine.peer,
+			                                 .table = NETLINK_TABLE_MAIN,
+			                                 .protocol = NETLINK_PROTOCOL_STATIC };
+		bool is_added = false;
+		if (netlink_ensure_route(u->nl, &route, &is_added, err) != 0 ||
+		    netlink_change_routes(u->nl, &route, 1, NULL, 0, err) != 0)
+			return err->code;
+		*repaired |= is_added ? REPAIRED_ROUTES : 0;
+	}
+	return 0;
+}
+
+// Keeps exactly these on-link routes for networks.prefixes. A mux and an agent on one machine keep the same ones.
+static int set_network_routes(struct netlink *nl, const struct netlink_route *wanted, uint32_t n_wanted,
+                              uint32_t *repaired, struct error *err)
+{
+	struct netlink_route *present;
+	uint32_t n;
+	int code = netlink_list_routes(nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_NETWORKS, &present, &n, err);
+	if (code != 0)
+		return code;
+	for (const struct netlink_route *r = present; code == 0 && r < present + n; r++) {
+		bool is_wanted = false;
+		for (uint32_t i = 0; i < n_wanted; i++)
+			is_wanted |= ip_prefix_compare(&r->dst, &wanted[i].dst) == 0 && r->link_index == wanted[i].link_index;
+		if (!is_wanted)
+			code = netlink_change_routes(nl, NULL, 0, r, 1, err);
+	}
+	memory_free(present);
+	for (uint32_t i = 0; code == 0 && i < n_wanted; i++) {
+		bool is_added = false;
+		code = netlink_ensure_route(nl, &wanted[i], &is_added, err);
+		*repaired |= is_added ? REPAIRED_ROUTES : 0;
+	}
+	return code;
+}
+
+// No router knows the members of a site that announces by ARP and ND. Their hosts answer for them on the segment.
+static int restore_network_routes(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	struct netlink_route wanted[LIMIT_NETWORK_PREFIXES];
+	uint32_t n = 0;
+	if (u->store == NULL)
+		return 0;
+	const struct cluster_settings *s = &u->store->settings;
+	for (uint32_t i = 0; s->announces_on_segment && i < s->n_network_prefixes; i++)
+		if (node_config_address(u->node, !ip_addr_is_v4(&s->network_prefixes[i].addr)) != NULL)
+			wanted[n++] = (struct netlink_route){ .dst = s->network_prefixes[i],
+				                                  .link_index = u->link.index,
+				                                  .table = NETLINK_TABLE_MAIN,
+				                                  .metric = NETWORK_ROUTE_METRIC,
+				                                  .protocol = NETLINK_PROTOCOL_NETWORKS };
+	return set_network_routes(u->nl, wanted, n, repaired, err);
+}
+
+static int note_other_filters(struct shared_uplink *u, struct error *err)
+{
+	struct tcx_list list;
+	steering_set_alone(&u->steering, if_nametoindex(SHARED_MUX_PORT) == 0);
+	(void)inspect_tcx(u->link.index, true, &list);
+	if (list.n == 0 && netlink_last_filter(u->nl, u->link.index, true) <= SHARED_PRIORITY(SHARED_MUX, true))
+		return 0;
+	return reply_tables_expect_aliases(&u->steering.replies, err);
+}
+
+static int restore(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	int code =
+		u->role == ROLE_MUX ? overlaps_read_addresses(&u->overlaps, u->nl, u->store, err) : note_other_filters(u, err);
+	if (code == 0)
+		code = restore_veths(u, repaired, err);
+	if (code == 0)
+		code = restore_filters(u, repaired, err);
+	if (code == 0)
+		code = restore_routes(u, repaired, err);
+	return code != 0 ? code : restore_network_routes(u, repaired, err);
+}
+
+static bool is_same_link(const struct shared_uplink *u)
+{
+	struct netlink_link link;
+	const int code = netlink_get_link(u->nl, u->node->uplink_interface, &link, NULL);
+	if (code != 0)
+		return code != ERR_NOT_FOUND;
+	return link.index == u->link.index && link.mtu == u->link.mtu &&
+	       memcmp(link.mac, u->link.mac, sizeof link.mac) == 0;
+}
+
+static bool needs_ip6(const struct shared_uplink *u)
+{
+	return !ip_addr_is_v4(&u->node->address.addr) || (u->store != NULL && store_has_ip6_vip(u->store));
+}
+
+static int check_addresses(struct shared_uplink *u, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	u->needed_ip6 = needs_ip6(u);
+	for (int is_ip6 = 0; is_ip6 <= u->needed_ip6; is_ip6++) {
+		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
+		if (own != NULL && !netlink_is_local(u->nl, &own->addr))
+			return error_set(err, ERR_INVALID, "the machine does not have the address %s",
+			                 ip_addr_format(&own->addr, text));
+	}
+	return 0;
+}
+
+static int grow_reply_tables(struct shared_uplink *u, struct error *err)
+{
+	return reply_tables_grow(&u->steering.replies, reply_tables_read_clock(&u->steering.replies), err);
+}
+
+int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
+{
+	struct shared_uplink *u = uplink;
+	char interface[NODE_INTERFACE_BYTES];
+	memcpy(interface, u->node->uplink_interface, sizeof interface);
+	if (node_config_follow_address(&u->node->address.addr, interface))
+		stop_process(u, "the machine's address has moved to another interface");
+	if (!is_same_link(u))
+		stop_process(u, "the interface is gone, or has another MAC address or MTU");
+	u->tcx_failure.code = 0;
+	int code = restore(u, repaired, err);
+	pool_links_notify(&u->pool_links);
+	if (code == 0 && u->tcx_failure.code != 0)
+		code = error_copy(err, &u->tcx_failure);
+	if (code == ERR_NOT_FOUND)
+		stop_process(u, "a veth of the program was deleted");
+	if (code == 0)
+		code = check_addresses(u, err);
+	bool had_lro = false;
+	if (code == 0)
+		code = plumbing_disable_lro(u->nl, u->node->uplink_interface, &had_lro, err);
+	*repaired |= had_lro ? REPAIRED_LINK : 0;
+	xdp_restore(u->xdp, u->has_taken_over, repaired);
+	if (code == 0)
+		code = grow_reply_tables(u, err);
+	u->has_failed_to_grow &= code != 0;
+	if (code == 0 && u->other_links.link_routes_failure.code != 0)
+		code = error_copy(err, &u->other_links.link_routes_failure);
+	return code;
+}
+
+void shared_uplink_sample(void *uplink)
+{
+	struct shared_uplink *u = uplink;
+	hook_watch_sample(&u->hooks);
+	xdp_sample(u->xdp);
+}
+
+// Until the first configuration, the filters of an earlier process may get the packets.
+bool shared_uplink_review(void *uplink, struct node_troubles *troubles)
+{
+	struct shared_uplink *u = uplink;
+	const bool lacks_ports = !overlaps_poll(&u->overlaps, u->store); // the repair tries again, and reports the cause
+	overlaps_report(&u->overlaps, troubles);
+	pool_links_report(&u->pool_links, troubles);
+	if (u->steering.cache_refusal != 0)
+		node_trouble_begin(troubles, TROUBLE_NO_FLOW_CACHE, "uplink",
+		                   "the kernel refuses the flow cache (%s), so the program carries every packet",
+		                   strerror(u->steering.cache_refusal));
+	if (!cell_chunks_poll(u->steering.object, &u->steering.cache))
+		log_warn("flow-cache-not-grown", "text=\"%s\"", strerror(errno));
+	other_links_poll(&u->other_links, troubles, clock_ms(CLOCK_MONOTONIC));
+	border_poll(&u->border, &u->steering, troubles, clock_ms(CLOCK_MONOTONIC));
+	const bool has_new_hooks = u->has_taken_over ? hook_watch_review(&u->hooks, troubles) : u->hooks.has_new_lists;
+	const bool fails_to_grow = !u->has_failed_to_grow && grow_reply_tables(u, NULL) != 0;
+	u->has_failed_to_grow |= fails_to_grow;
+	const bool has_xdp_changed = xdp_review(u->xdp, troubles);
+	if (u->pool_links.needs_update || u->pool_links.has_news || u->other_links.link_routes_failure.code != 0)
+		return true;
+	return lacks_ports || has_xdp_changed || has_new_hooks || fails_to_grow || needs_ip6(u) != u->needed_ip6 ||
+	       other_links_has_firewall_changed(&u->other_links);
+}
+
+// ---- Addresses ----
+
+static void note_outcome(struct shared_uplink *u, bool is_done)
+{
+	if (!is_done)
+		u->refusal = errno;
+}
+
+void shared_uplink_follow_vip(struct shared_uplink *u, const struct store *store, const struct ip_addr *vip)
+{
+	if (u == NULL)
+		return;
+	const bool is_wanted = address_sets_want_vip(u->role, store, vip);
+	if (!is_wanted) // the filters must never have the VIP without its overlap
+		note_outcome(u, steering_put(&u->steering, STEERING_VIPS, vip, 0));
+	note_outcome(u, overlaps_follow_vip(&u->overlaps, store, vip, u->store != NULL));
+	note_outcome(u, pool_links_follow_vip(&u->pool_links, store, vip));
+	note_outcome(u, address_sets_follow_vip(&u->steering, u->role, store, vip));
+}
+
+struct prefix_list {
+	const struct ip_prefix *items; // by address
+	uint32_t n;
+};
+
+static uint32_t bits_in_list(const struct ip_addr *addr, const void *user)
+{
+	const struct prefix_list *list = user;
+	const struct ip_prefix *p = bsearch(addr, list->items, list->n, sizeof *p, ip_addr_compare_items);
+	return p == NULL ? 0 : ip_addr_is_v4(addr) ? 96u + p->bits : p->bits;
+}
+
+void shared_uplink_set_addresses(struct shared_uplink *u, struct ip_prefix *prefixes, uint32_t n)
+{
+	const struct prefix_list list = { prefixes, n };
+	if (u == NULL)
+		return;
+	qsort(prefixes, n, sizeof *prefixes, ip_addr_compare_items);
+	for (uint32_t i = 0; i < n; i++)
+		note_outcome(u, steering_put(&u->steering, STEERING_ADDRESSES, &prefixes[i].addr,
+		                             bits_in_list(&prefixes[i].addr, &list)));
+	note_outcome(u, steering_prune(&u->steering, STEERING_ADDRESSES, bits_in_list, &list));
+}
+
+void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bool is_all)
+{
+	struct error err = { 0 };
+	if (u == NULL)
+		return;
+	const bool is_first = u->store == NULL;
+	u->store = store;
+	long_work_begin();
+	if (is_all || is_first) {
+		note_outcome(u, address_sets_prune_vips(&u->steering, u->role, store));
+		note_outcome(u, pool_links_prune(&u->pool_links, store));
+		note_outcome(u, overlaps_follow_all(&u->overlaps, store));
+		for (uint32_t i = 0; i < store->vips.n; i++)
+			shared_uplink_follow_vip(u, store, &store_vip(store, i)->vip);
+		if (u->role == ROLE_AGENT) // the change of a mux concerns everything
+			note_outcome(u, address_sets_follow_muxes(&u->steering, store));
+		(void)restore_network_routes(u, &(uint32_t){ 0 }, NULL); // the next repair reports a failure
+	}
+	if (u->pool_links.needs_update) // the next repair reports a failure
+		(void)update_other_links(u, &(uint32_t){ 0 }, &err);
+	note_outcome(u, border_follow(&u->border, &u->steering, store));
+	if (u->refusal != 0) {
+		(void)error_set(&err, ERR_IO, "the kernel refuses an address for the filters: %s", strerror(u->refusal));
+		stop_process(u, err.text);
+	}
+	long_work_end();
+}
+
+static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *kept, struct error *err);
+
+void shared_uplink_take_over(struct shared_uplink *u)
+{
+	struct error err = { 0 };
+	if (u == NULL || u->has_taken_over || u->is_stopping)
+		return;
+	u->has_taken_over = true;
+	long_work_begin();
+	if (restore_filters(u, &(uint32_t){ 0 }, &err) != 0)
+		stop_process(u, err.text);
+	if (remove_filters(u->nl, u->role, u, &err) != 0)
+		log_warn("filters-left", "text=\"%s\"", err.text);
+	xdp_restore(u->xdp, true, &(uint32_t){ 0 });
+	long_work_end();
+}
+
+// ---- Life ----
+
+// An abstract socket belongs to its network namespace, and ends with its process.
+bool shared_uplink_claim_role(enum node_role role)
+{
+	struct sockaddr_un addr = { .sun_family = AF_UNIX };
+	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	const size_t n = strlen(port_of(role));
+	memcpy(addr.sun_path + 1, port_of(role), n);
+	if (fd < 0 || bind(fd, (const struct sockaddr *)&addr, (socklen_t)(sizeof addr.sun_family + 1 + n)) == 0)
+		return true;
+	close(fd);
+	return false;
+}
+
+// Only the first configuration tells whether an earlier process has its filters there for a pool.
+static bool may_be_pool_link(const struct shared_uplink *u, uint32_t link_index)
+{
+	const struct filter_place at = { link_index, SHARED_PRIORITY(shared_role_of(u->role), false), false };
+	struct netlink_link link;
+	if (u->has_taken_over || plumbing_find_filter(at) == 0)
+		return false;
+	return netlink_get_link_at(u->nl, link_index, &link, NULL) == 0 && link.master_index == 0;
+}
+
+static bool needs_filters(const struct shared_uplink *u, uint32_t link_index)
+{
+	return link_index == u->link.index || link_index == u->port.peer || link_index == u->machine.peer ||
+	       other_links_has(&u->other_links, link_index) || may_be_pool_link(u, link_index);
+}
+
+// `kept`, unless it is NULL, keeps those that it needs.
+static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *kept, struct error *err)
+{
+	struct if_nameindex *links = if_nameindex();
+	int code = 0;
+	if (links == NULL)
+		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
+	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++) {
+		if (role == ROLE_MUX && (kept == NULL || l->if_index != kept->link.index))
+			code = xdp_remove(nl, l->if_index, err);
+		if (kept != NULL && needs_filters(kept, l->if_index))
+			continue;
+		if (code == 0)
+			code = tcx_remove(l->if_index, shared_role_of(role), err);
+		if (code == 0)
+			code = plumbing_remove_filters(nl, l->if_index, shared_role_of(role), err);
+	}
+	if_freenameindex(links);
+	return code;
+}
+
+int shared_uplink_remove(struct netlink *nl, enum node_role role, struct error *err)
+{
+	const bool is_last = if_nametoindex(port_of(role == ROLE_MUX ? ROLE_AGENT : ROLE_MUX)) == 0;
+	int code = remove_filters(nl, role, NULL, err);
+	if (code == 0 && is_last)
+		code = set_network_routes(nl, NULL, 0, NULL, err);
+	if (code == 0 && role == ROLE_AGENT)
+		code = plumbing_remove_veth(nl, SHARED_MACHINE_PORT, err);
+	return code != 0 ? code : plumbing_remove_veth(nl, port_of(role), err);
+}
+
+static int clear_sets(uint32_t link_index, struct error *err)
+{
+	for (int is_egress = 0; is_egress < 2; is_egress++) {
+		struct tcx_list list;
+		const uint32_t id = plumbing_find_filter(
+			(struct filter_place){ link_index, SHARED_PRIORITY(SHARED_AGENT, is_egress), is_egress });
+		(void)inspect_tcx(link_index, is_egress, &list);
+		for (uint32_t i = 0; i <= list.n; i++) {
+			const uint32_t program = i < list.n ? list.ids[i] : id;
+			if (inspect_is_of_role(program, SHARED_AGENT) && !steering_clear_sets_of(program))
+				return error_set(err, ERR_IO, "cannot empty the filters' addresses: %s", strerror(errno));
+		}
+	}
+	return 0;
+}
+
+int shared_uplink_release(struct netlink *nl, enum node_role role, struct error *err)
+{
+	if (role == ROLE_MUX)
+		return shared_uplink_remove(nl, role, err);
+	if (geteuid() != 0)
+		return error_set(err, ERR_IO, "only root can change the filters of another process");
+	struct if_nameindex *links = if_nameindex();
+	int code = 0;
+	if (links == NULL)
+		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
+	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++)
+		code = clear_sets(l->if_index, err);
+	if_freenameindex(links);
+	return code;
+}
+
+static int read_link(struct shared_uplink *u, struct error *err)
+{
+	char master[IF_NAMESIZE] = "";
+	if (netlink_get_link(u->nl, u->node->uplink_interface, &u->link, err) != 0)
+		return err->code;
+	if (!u->link.is_ethernet)
+		return error_set(err, ERR_INVALID, "it is not an Ethernet interface");
+	if (u->link.master_index != 0 && if_indextoname(u->link.master_index, master) != NULL)
+		return error_set(err, ERR_INVALID, "it belongs to %s: name the interface that has the machine's address",
+		                 master);
+	if (u->node->mtu > u->link.mtu)
+		return error_set(err, ERR_INVALID, "its MTU is %u, and \"mtu\" says %u: leave that out", u->link.mtu,
+		                 u->node->mtu);
+	return 0;
+}
+
+static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
+{
+	struct shared_settings settings = { .role = shared_role_of(u->role),
+		                                .uplink = u->link.index,
+		                                .port_peer = u->port.peer,
+		                                .machine_peer = u->machine.peer,
+		                                .n_cache_sets = (u->node->uplink_cache_entries + CACHE_WAYS - 1) / CACHE_WAYS };
+	settings.n_pin_sets = u->role == ROLE_MUX ? (max_flows + CACHE_PIN_WAYS - 1) / CACHE_PIN_WAYS : 0;
+	settings.uses_xdp = u->node->uplink_xdp;
+	settings.has_partial_checksums = true; // the NIC of a VM looks like a real one, and may get them from its host
+	memcpy(settings.mac, u->link.mac, sizeof settings.mac);
+	if (u->role == ROLE_AGENT)
+		u->hairpins[0] = link_local_choose(LINK_LOCAL_HAIRPIN, SHARED_MACHINE_PORT SHARED_PEER_SUFFIX);
+	u->hairpins[1] = hairpin6;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
+		settings.own[is_ip6] = shared_addr_of(own != NULL ? &own->addr : &u->node->address.addr);
+		settings.hairpin[is_ip6] = shared_addr_of(&u->hairpins[is_ip6]);
+		if (own != NULL)
+			u->overlaps.own[is_ip6] = own->addr;
+	}
+	if (getrandom(&settings.link_secret, sizeof settings.link_secret, 0) < 0)
+		return error_set(err, ERR_IO, "cannot get random bytes: %s", strerror(errno));
+	u->pool_links = (struct pool_links){ u->node, u->nl, &u->steering, .secret = settings.link_secret,
+		                                 .is_mux = u->role == ROLE_MUX };
+	u->other_links.pool_links = &u->pool_links;
+	u->other_links.node = u->node;
+	u->other_links.nl = u->nl;
+	u->other_links.steering = &u->steering;
+	u->other_links.facts.uplink = u->link.index;
+	u->overlaps.steering = &u->steering;
+	u->overlaps.uplink_index = u->link.index;
+	const int code = steering_init(&u->steering, u->builds, &settings, max_flows, err);
+	if (code == 0 && u->steering.is_compat)
+		log_info("filters-for-older-kernel", "text=\"this kernel runs the filters in their build for Linux 5.10\"");
+	return code;
+}
+
+// A card drops solicitations for addresses that its kernel does not have. The membership ends with the socket, which receives nothing.
+static int receive_multicast(struct shared_uplink *u, struct error *err)
+{
+	const struct packet_mreq all = { .mr_ifindex = (int)u->link.index, .mr_type = PACKET_MR_ALLMULTI };
+	u->multicast_fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	if (u->multicast_fd < 0 || setsockopt(u->multicast_fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) != 0)
+		return error_set(err, ERR_IO, "cannot receive all multicast: %s", strerror(errno));
+	return 0;
+}
+
+// Managers refuse a node's gateways as VIPs, and the walls keep VMs away from them.
+static int learn_gateways(const struct shared_uplink *u, struct node_config *node, struct error *err)
+{
+	struct netlink_route *routes;
+	uint32_t n;
+	if (netlink_list_routes(u->nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_ANY, &routes, &n, err) != 0)
+		return err->code;
+	for (uint32_t i = 0; i < n; i++) {
+		if (routes[i].dst.bits != 0 || !routes[i].has_gateway || routes[i].link_index != u->link.index)
+			continue;
+		if (node->n_gateways == NODE_GATEWAYS_MAX) {
+			log_warn("too-many-gateways", "limit=%d text=\"further ones count as ordinary machines\"",
+			         NODE_GATEWAYS_MAX);
+			break;
+		}
+		node->gateways[node->n_gateways++] = routes[i].gateway;
+	}
+	memory_free(routes);
+	return 0;
+}
+
+void shared_uplink_fetch_reports(void *uplink)
+{
+	struct shared_uplink *u = uplink;
+	if (u == NULL)
+		return;
+	const struct filter_place at = { u->port.peer, SHARED_PRIORITY(SHARED_AGENT, false), false };
+	if (plumbing_find_filter(at) == u->steering.filters[STEERING_SEND].id) // there was no earlier process
+		return;
+	const uint32_t n = unread_reports_fetch(&u->steering, u->port.port, u->link.mac);
+	if (n > 0)
+		log_info("reports-fetched", "n=%u text=\"packets that the kernel has carried since the last agent ended\"", n);
+}
+
+// The driver may reset the link, so this precedes the mux's first announcement.
+static int set_up_xdp(struct shared_uplink *u, struct error *err)
+{
+	if (!u->node->uplink_xdp)
+		return xdp_remove(u->nl, u->link.index, err);
+	u->xdp = xdp_create(u->nl, &u->steering, &u->link);
+	if (u->xdp == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	xdp_restore(u->xdp, false, &(uint32_t){ 0 });
+	return 0;
+}
+
+static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err)
+{
+	int code = read_link(u, err);
+	if (code == 0)
+		code = plumbing_make_veth(u->nl, port_of(u->role), false, &u->port, err);
+	if (code == 0 && u->role == ROLE_AGENT)
+		code = plumbing_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
+	if (code == 0)
+		code = load(u, max_flows, err);
+	if (code == 0)
+		code = restore(u, &(uint32_t){ 0 }, err);
+	if (code == 0) // an earlier process may have shared another interface
+		code = remove_filters(u->nl, u->role, u, err);
+	if (code == 0) // the first repair reports a failure
+		(void)!plumbing_disable_lro(u->nl, u->link.name, &(bool){ false }, NULL);
+	if (code == 0 && u->role == ROLE_MUX)
+		code = set_up_xdp(u, err);
+	u->hooks = (struct hook_watch){ u->link.name, u->link.index, .activity_fd = u->steering.activity_fd };
+	return code != 0 ? code : receive_multicast(u, err);
+}
+
+int shared_uplink_create(struct node_config *node, enum node_role role, const struct filter_builds *builds,
+                         uint32_t max_flows, struct shared_uplink **ret_uplink, struct error *err)
+{
+	const bool is_alone = shared_uplink_claim_role(role);
+	*ret_uplink = NULL;
+	if (!node->uplink_is_shared && (!is_alone || if_nametoindex(port_of(role)) == 0))
+		return 0;
+	if (!is_alone)
+		return error_set(err, ERR_CONFLICT, "uplink: another %s runs on this machine", port_of(role));
+	struct shared_uplink *u = memory_copy(
+		&(struct shared_uplink){ .node = node, .role = role, .builds = builds, .multicast_fd = -1 }, sizeof *u);
+	if (u == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	int code = netlink_open(&u->nl, err);
+	if (code == 0)
+		code = node->uplink_is_shared ? set_up(u, max_flows, err) : shared_uplink_remove(u->nl, role, err);
+	if (code == 0 && node->n_gateways == 0)
+		code = learn_gateways(u, node, err);
+	if (code != 0 || !node->uplink_is_shared) {
+		shared_uplink_destroy(u);
+		return code == 0 ? 0 : error_prefix(err, "uplink: cannot share %s: ", node->uplink_interface);
+	}
+	struct node_info info = node_config_info(node);
+	shared_uplink_set_addresses(u, info.encap_sources, node->n_encap_sources);
+	node->shared_port = port_of(role);
+	node->shared_mtu = u->link.mtu;
+	memcpy(node->shared_mac, u->link.mac, sizeof node->shared_mac);
+	node->segment_mac = border_own_mac(node);
+	*ret_uplink = u;
+	return 0;
+}
+
+void shared_uplink_destroy(struct shared_uplink *u)
+{
+	if (u == NULL)
+		return;
+	if (u->multicast_fd >= 0)
+		close(u->multicast_fd);
+	xdp_destroy(u->xdp);
+	pool_links_fini(&u->pool_links);
+	other_links_fini(&u->other_links);
+	overlaps_fini(&u->overlaps);
+	steering_fini(&u->steering);
+	netlink_close(u->nl);
+	memory_free(u);
+}
+
+struct steering *shared_uplink_steering(struct shared_uplink *u)
+{
+	return u != NULL ? &u->steering : NULL;
+}
+
+const struct xdp *shared_uplink_xdp(const struct shared_uplink *u)
+{
+	return u != NULL ? u->xdp : NULL;
+}
+
+const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
+{
+	return u != NULL && u->steering.cache.n_sets != 0 ? &u->steering.cache : NULL;
+}
+
+const struct overlaps *shared_uplink_overlaps(const struct shared_uplink *u)
+{
+	return u != NULL ? &u->overlaps : NULL;
+}
+
+const struct pool_links *shared_uplink_pool_links(const struct shared_uplink *u)
+{
+	return u != NULL ? &u->pool_links : NULL;
+}
+
+void shared_uplink_watch_links(struct shared_uplink *u, void (*on_change)(void *listener), void *listener)
+{
+	if (u == NULL)
+		return;
+	u->pool_links.on_change = on_change;
+	u->pool_links.listener = listener;
+}

@@ -1,0 +1,98 @@
+// The loaded filters of a shared uplink (mux/bpf, hostagent/bpf) and their maps. Nothing here touches an interface.
+// Threads: the control thread.
+#pragma once
+
+#include "common/base/error.h"
+#include "common/model/routes/takeover.h"
+#include "common/bpf/cache/flow_cache.h"
+#include "common/bpf/lib/maps.h"
+#include "common/bpf/loader/reply_tables.h"
+
+#define STEERING_OVERLAPS 1024
+
+enum steering_filter {
+	STEERING_INGRESS,
+	STEERING_EGRESS,
+	STEERING_SEND,
+	STEERING_DELIVER,
+	STEERING_REPLY,
+	STEERING_OTHER_INGRESS,
+	STEERING_OTHER_EGRESS,
+	STEERING_FILTERS
+};
+enum steering_set {
+	STEERING_VIPS,
+	STEERING_ADDRESSES,
+	STEERING_HIDDEN,
+	STEERING_SOURCES,
+	STEERING_MUXES,
+	STEERING_NETWORKS,
+	STEERING_SERVERS,
+	STEERING_SETS
+};
+
+// A program's filters, as ELF objects.
+struct filter_builds {
+	struct filter_build {
+		const void *bytes;
+		size_t n_bytes;
+	} usual, compat; // the second one is for older kernels (common/bpf/lib/compat.h)
+};
+
+struct steering {
+	struct bpf_object *object;
+	struct {
+		int fd; // -1: this role does not have the filter
+		uint32_t id;
+	} filters[STEERING_FILTERS];
+	int proxy_fds[2]; // programs that only call STEERING_INGRESS and STEERING_EGRESS
+	int activity_fd;
+	int xdp_fd; // of ananta_xdp; negative: it is not loaded
+	int xdp_refusal; // the errno with which the kernel has refused it
+	int set_fds[STEERING_SETS]; // negative: this role does not have the set
+	struct shared_summary summary; // as the filters have it
+	struct cache_memory cache;
+	int cache_refusal; // the errno with which the kernel has refused the flow cache; 0: it has not
+	bool is_compat; // the kernel has accepted only the build for Linux 5.10
+	struct reply_tables replies;
+};
+
+// `max_flows`: established TCP connections of an agent's machine. Other flows get as many records again.
+// If the kernel refuses the filters with XDP or with a flow cache, they are loaded without. ERR_IO.
+NODISCARD int steering_init(struct steering *s, const struct filter_builds *builds,
+                            const struct shared_settings *settings, uint32_t max_flows, struct error *err);
+void steering_fini(struct steering *s); // attached filters go on working
+
+// Returns the length, out of 128, of the prefix that should begin at this address; 0: none should.
+typedef uint32_t (*steering_wanted_fn)(const struct ip_addr *addr, const void *user);
+
+// Adds, changes or removes the prefix that begins at `addr`. Both return false if the kernel refuses, and leave the cause in errno.
+bool steering_put(struct steering *s, enum steering_set set, const struct ip_addr *addr, uint32_t bits);
+bool steering_prune(struct steering *s, enum steering_set set, steering_wanted_fn wanted, const void *user);
+
+// The filters skip the lookup in an optional map that is empty, so call this after each change of one. False as above.
+bool steering_note_filled(struct steering *s, enum shared_optional_map map);
+
+// Makes a mux's filters learn their next hops again.
+void steering_renew_hops(struct steering *s);
+
+// Limits a mux's filters to the packets that this VIP serves. `vip` NULL ends that. False as above.
+// `takeovers` has one for each endpoint.
+bool steering_put_overlap(struct steering *s, const struct ip_addr *addr, const struct vip_config *vip,
+                          const struct takeover *takeovers);
+
+// Empties the sets of another process's ingress or egress filter, and stops its flow cache. It needs CAP_SYS_ADMIN.
+// False as above.
+bool steering_clear_sets_of(uint32_t program_id);
+
+static inline struct shared_addr shared_addr_of(const struct ip_addr *addr)
+{
+	struct shared_addr a;
+	memcpy(&a, addr->bytes, sizeof a);
+	return a;
+}
+
+// Tells an agent's filters whether the machine lacks a mux.
+void steering_set_alone(struct steering *s, bool is_alone);
+
+struct shared_impostors steering_read_impostors(const struct steering *s);

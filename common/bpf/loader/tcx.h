@@ -1,0 +1,23 @@
+// Keeps a tc filter ahead of the programs that other software has attached by tcx (docs/internals/shared-uplinks.md).
+//
+// While there are such programs, the filter's program is attached by tcx, too. It outlives the process, as the filter
+// does. The filter stays, and its id tells other processes which tcx program is ours.
+// Threads: the control thread.
+#pragma once
+
+#include "common/bpf/loader/plumbing.h"
+
+struct tcx_program {
+	int fd;
+	uint32_t id;
+	int proxy_fd; // runs the program while that changes its place
+	uint32_t replaced_id; // of the earlier process's program, which is to go; 0: none
+};
+
+// Sets *is_changed if the program had to attach or move. Call it again whenever the list has changed. ERR_IO.
+NODISCARD int tcx_keep_first(struct filter_place at, const struct tcx_program *program, bool *is_changed,
+                             struct error *err);
+
+// Detaches the programs of the role's tc filters, so call it before you remove those. With CAP_SYS_ADMIN it also finds
+// the role's programs that have lost their filter. ERR_IO.
+NODISCARD int tcx_remove(uint32_t link_index, enum shared_role role, struct error *err);

@@ -1,0 +1,55 @@
+#include "common/bpf/loader/unread_reports.h"
+
+#include <arpa/inet.h>
+#include <linux/filter.h>
+#include <linux/if_ether.h>
+#include <netpacket/packet.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends; filters up to 0.4.0 never do
+
+// A frame to the machine's own MAC address never reaches the wire, whichever version the filter has.
+static bool ask(int fd, const uint8_t mac[6], uint64_t index, struct cache_report *ret_report)
+{
+	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = CACHE_REPORT_FORMAT, .index = index };
+	memcpy(q.macs, mac, 6);
+	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
+		return false;
+	*ret_report = q.report;
+	return true;
+}
+
+// The port drops all that it receives, before any socket sees it but those for all protocols.
+static bool listen_for_answers(int fd, uint32_t port_index)
+{
+	struct sock_filter only_answers[] = {
+		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(struct cache_request, ether_type)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHE_REQUEST_TYPE, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, sizeof(struct cache_request)), BPF_STMT(BPF_RET | BPF_K, 0)
+	};
+	const struct sock_fprog filter = { sizeof only_answers / sizeof *only_answers, only_answers };
+	const struct sockaddr_ll port = { .sll_family = AF_PACKET,
+		                              .sll_protocol = htons(ETH_P_ALL),
+		                              .sll_ifindex = (int)port_index };
+	const struct timeval timeout = { .tv_usec = TIMEOUT_US };
+	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 &&
+	       setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
+	       bind(fd, (const struct sockaddr *)&port, sizeof port) == 0;
+}
+
+uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6])
+{
+	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+	struct cache_report report;
+	uint32_t n = 0;
+	if (fd < 0)
+		return 0;
+	if (listen_for_answers(fd, port_index)) {
+		for (; ask(fd, mac, n, &report); n++)
+			reply_tables_restore_report(&s->replies, &report);
+	}
+	close(fd);
+	return n;
+}

@@ -1,0 +1,227 @@
+#include "common/bpf/loader/xdp.h"
+
+#include <bpf/bpf.h>
+#include <bpf/libbpf.h>
+#include <errno.h>
+#include <net/if.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/base/text.h"
+#include "common/io/netlink/kernel_repair.h"
+#include "common/io/os/log.h"
+#include "common/io/netlink/netlink_xdp.h"
+#include "common/model/conditions/conditions.h"
+#include "common/bpf/loader/inspect.h"
+
+struct link_facts {
+	uint32_t program_id; // 0: the link has none
+	bool loses_frames; // that XDP sends
+};
+
+struct xdp {
+	struct netlink *nl;
+	const struct steering *steering;
+	struct netlink_link link;
+	int array_fd;
+	int hook_fd;
+	uint32_t hook_id;
+	bool is_active;
+	struct error refusal; // it lasts for this process, since each further attempt could reset the link
+	struct error blocker; // why tc carries the packets; code 0: nothing prevents XDP
+	struct link_facts restored; // after the last xdp_restore
+	struct link_facts sampled;
+};
+
+// ---- The hook ----
+
+static bool load_hook(struct xdp *x)
+{
+	x->array_fd = bpf_map_create(BPF_MAP_TYPE_PROG_ARRAY, "xdp_function", sizeof(uint32_t), sizeof(uint32_t), 1, NULL);
+	if (x->array_fd < 0)
+		return false;
+	// bpf_tail_call(context, &array, 0); return XDP_PASS;
+	const struct bpf_insn steps[] = {
+		{ .code = BPF_LD | BPF_DW, .dst_reg = BPF_REG_2, .src_reg = BPF_PSEUDO_MAP_FD, .imm = x->array_fd },
+		{ 0 },
+		{ .code = BPF_ALU64 | BPF_MOV, .dst_reg = BPF_REG_3, .imm = 0 },
+		{ .code = BPF_JMP | BPF_CALL, .imm = BPF_FUNC_tail_call },
+		{ .code = BPF_ALU64 | BPF_MOV, .dst_reg = BPF_REG_0, .imm = XDP_PASS },
+		{ .code = BPF_JMP | BPF_EXIT },
+	};
+	LIBBPF_OPTS(bpf_prog_load_opts, options, .expected_attach_type = BPF_XDP);
+	x->hook_fd =
+		bpf_prog_load(BPF_PROG_TYPE_XDP, XDP_HOOK_NAME, "Apache-2.0", steps, sizeof steps / sizeof *steps, &options);
+	struct bpf_prog_info info;
+	uint32_t n_bytes = sizeof info;
+	memset(&info, 0, sizeof info);
+	if (x->hook_fd < 0 || bpf_obj_get_info_by_fd(x->hook_fd, &info, &n_bytes) != 0)
+		return false;
+	x->hook_id = info.id;
+	return true;
+}
+
+// A mux in a container lacks CAP_SYS_ADMIN, and cannot read the name of its predecessor's hook. So the alias of the
+// mux's veth lists the ids. It also lists the hook that is being replaced, in case the process dies at that moment.
+static int record_hooks(const struct xdp *x, uint32_t replaced_id, struct error *err)
+{
+	char alias[NETLINK_ALIAS_BYTES];
+	(void)text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u", x->hook_id, replaced_id);
+	return netlink_set_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias, err);
+}
+
+static bool is_hook(struct netlink *nl, uint32_t program_id)
+{
+	char alias[NETLINK_ALIAS_BYTES];
+	netlink_get_alias(nl, if_nametoindex(SHARED_MUX_PORT), alias);
+	return inspect_is_xdp_hook(program_id, alias);
+}
+
+static uint32_t find_program(struct netlink *nl, uint32_t link_index)
+{
+	struct netlink_link link;
+	return netlink_get_link_at(nl, link_index, &link, NULL) == 0 ? link.xdp.id : 0;
+}
+
+int xdp_remove(struct netlink *nl, uint32_t link_index, struct error *err)
+{
+	const uint32_t id = find_program(nl, link_index);
+	if (id == 0 || !is_hook(nl, id))
+		return 0;
+	return netlink_put_xdp(nl, link_index, -1, false, err);
+}
+
+// ---- XDP or tc ----
+
+static struct link_facts read_facts(struct netlink *nl, const struct netlink_link *link)
+{
+	return (struct link_facts){ .program_id = find_program(nl, link->index),
+		                        .loses_frames = link->is_veth && !netlink_sends_xdp(link->index) };
+}
+
+static int check_link(const struct xdp *x, struct link_facts facts, struct error *err)
+{
+	const char *name = x->link.name;
+	const uint32_t id = facts.program_id;
+	if (x->refusal.code != 0)
+		return error_copy(err, &x->refusal);
+	if (id != 0 && id != x->hook_id && !is_hook(x->nl, id))
+		return error_set(err, ERR_CONFLICT, "%s has another XDP program, with the id %u", name, id);
+	if (facts.loses_frames)
+		return error_set(err, ERR_INVALID, "%s is a veth, which needs GRO at its peer and Linux 6.3", name);
+	if (inspect_uses_offload(name, "rx-vlan-hw-parse") && netlink_has_vlans(x->nl, x->link.index))
+		return error_set(err, ERR_INVALID, "%s hides the tags of its VLANs from XDP while rxvlan is on", name);
+	return 0;
+}
+
+static int attach_hook(struct xdp *x, uint32_t replaced_id, struct error *err)
+{
+	int code = record_hooks(x, replaced_id, err);
+	if (code == 0)
+		code = netlink_attach_xdp(x->link.index, x->hook_fd, replaced_id != 0, err);
+	if (code == 0)
+		return 0;
+	(void)error_prefix(err, "%s (MTU %u) refuses XDP: ", x->link.name, x->link.mtu);
+	return error_copy(&x->refusal, err);
+}
+
+static void set_active(struct xdp *x, bool is_active)
+{
+	const uint32_t key = 0;
+	if (is_active == x->is_active)
+		return;
+	if (!is_active) {
+		(void)bpf_map_delete_elem(x->array_fd, &key);
+	} else if (bpf_map_update_elem(x->array_fd, &key, &x->steering->xdp_fd, BPF_ANY) != 0) {
+		(void)error_set(&x->blocker, ERR_IO, "the kernel refuses to call the XDP program: %s", strerror(errno));
+		return;
+	}
+	x->is_active = is_active;
+	log_info("xdp", "interface=%s used=%d", x->link.name, is_active);
+}
+
+// A hook that may not forward stays attached, which spares the link two resets.
+void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired)
+{
+	if (x == NULL)
+		return;
+	x->restored = read_facts(x->nl, &x->link);
+	x->blocker = (struct error){ 0 };
+	const bool is_possible = check_link(x, x->restored, &x->blocker) == 0;
+	const uint32_t present_id = x->restored.program_id;
+	if (is_possible && present_id != x->hook_id && attach_hook(x, present_id, &x->blocker) == 0) {
+		x->restored.program_id = x->hook_id;
+		*repaired |= x->is_active ? REPAIRED_XDP : 0;
+	}
+	set_active(x, may_forward && x->blocker.code == 0);
+}
+
+void xdp_sample(struct xdp *x)
+{
+	struct netlink *nl;
+	if (x == NULL || netlink_open(&nl, NULL) != 0)
+		return;
+	x->sampled = read_facts(nl, &x->link);
+	netlink_close(nl);
+}
+
+bool xdp_review(struct xdp *x, struct node_troubles *troubles)
+{
+	if (x == NULL)
+		return false;
+	if (x->blocker.code != 0)
+		node_trouble_begin(troubles, TROUBLE_NO_XDP, "uplink", "the mux uses tc, since %s", x->blocker.text);
+	else
+		node_trouble_end(troubles, TROUBLE_NO_XDP, "uplink");
+	return x->sampled.program_id != x->restored.program_id || x->sampled.loses_frames != x->restored.loses_frames;
+}
+
+bool xdp_is_active(const struct xdp *x)
+{
+	return x != NULL && x->is_active;
+}
+
+uint64_t xdp_count_packets(const struct xdp *x)
+{
+	const int n_cpus = x != NULL ? libbpf_num_possible_cpus() : 0;
+	if (n_cpus <= 0)
+		return 0;
+	const int fd = bpf_object__find_map_fd_by_name(x->steering->object, "xdp_packets");
+	uint64_t *counts = memory_array((size_t)n_cpus, sizeof *counts);
+	uint64_t sum = 0;
+	if (counts != NULL && bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, counts) == 0)
+		for (int i = 0; i < n_cpus; i++)
+			sum += counts[i];
+	memory_free(counts);
+	return sum;
+}
+
+// ---- Life ----
+
+struct xdp *xdp_create(struct netlink *nl, const struct steering *steering, const struct netlink_link *link)
+{
+	struct xdp *x = memory_copy(&(struct xdp){ nl, steering, *link, .array_fd = -1, .hook_fd = -1 }, sizeof *x);
+	if (x == NULL)
+		return NULL;
+	if (link->is_bridge)
+		(void)error_set(&x->refusal, ERR_INVALID, "%s is a bridge, which has no XDP", link->name);
+	else if (steering->xdp_fd < 0)
+		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP program: %s", strerror(steering->xdp_refusal));
+	else if (!load_hook(x))
+		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP hook: %s", strerror(errno));
+	return x;
+}
+
+void xdp_destroy(struct xdp *x)
+{
+	if (x == NULL)
+		return;
+	const bool is_recorded = if_nametoindex(SHARED_MUX_PORT) != 0; // or the next process could not recognize the hook
+	if (!is_recorded && x->hook_id != 0 && find_program(x->nl, x->link.index) == x->hook_id)
+		(void)!netlink_put_xdp(x->nl, x->link.index, -1, false, NULL);
+	if (x->hook_fd >= 0)
+		close(x->hook_fd);
+	if (x->array_fd >= 0)
+		close(x->array_fd);
+	memory_free(x);
+}

@@ -1,0 +1,32 @@
+// Runs a mux's flow cache in the driver of its shared uplink (docs/internals/shared-uplinks.md#xdp).
+//
+// The interface gets a *hook*, a program that only calls ananta_xdp through a program array. The hook outlives the
+// process, because many drivers reset the link when XDP comes or goes. The kernel empties the array when the process
+// ends, and the hook then passes every packet to tc.
+// Threads: xdp_sample runs on any thread, beside the other functions but never beside xdp_review. Those run on the
+// control thread.
+#pragma once
+
+#include "common/io/netlink/netlink.h"
+#include "common/io/node/node_troubles.h"
+#include "common/bpf/loader/steering.h"
+
+struct xdp;
+
+// Both are borrowed. NULL: out of memory. All other functions take NULL for a mux that does not want XDP.
+struct xdp *xdp_create(struct netlink *nl, const struct steering *steering, const struct netlink_link *link);
+void xdp_destroy(struct xdp *x);
+
+// Attaches the hook, or notes why tc must carry the packets. The hook calls nothing until `may_forward`.
+void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired);
+
+// No notification announces the end of another program's BPF link, or a change at a veth's peer, so these two poll.
+// xdp_review also begins and ends the trouble no-xdp. True: xdp_restore is due.
+void xdp_sample(struct xdp *x);
+bool xdp_review(struct xdp *x, struct node_troubles *troubles);
+
+bool xdp_is_active(const struct xdp *x);
+uint64_t xdp_count_packets(const struct xdp *x);
+
+// Detaches the hook of any mux from the link, and leaves another program there. ERR_IO.
+NODISCARD int xdp_remove(struct netlink *nl, uint32_t link_index, struct error *err);

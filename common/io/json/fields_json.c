@@ -1,0 +1,495 @@
+#include "common/io/json/fields_json.h"
+
+#include <netinet/in.h>
+#include <string.h>
+
+#include "common/base/quantity.h"
+#include "common/base/text.h"
+#include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
+#include "common/model/vip.h"
+
+#define TYPED_BYTES 256 // what stands in the place of an address may be a name
+
+// ---- reading ----
+
+static void read_number(struct json_reader *r, const struct field *f, void *to)
+{
+	uint64_t value = field_number(f, to);
+	const json_t *given = json_object_get(r->object, f->name);
+	bool is_zero = f->zero != NULL && json_is_zero(given);
+	json_reader_u64_or(r, f->name, is_zero ? 0 : f->least, f->most, &value);
+	field_set_number(f, to, value);
+}
+
+static void read_text(struct json_reader *r, const struct field *f, char *buf, size_t size)
+{
+	if (f->is_required)
+		json_reader_string(r, f->name, buf, size);
+	else
+		json_reader_string_or(r, f->name, buf, size);
+}
+
+// An empty text would be stored as none. Fields of 0.1.0 have always taken it for their default.
+static void read_name(struct json_reader *r, const struct field *f, char *to)
+{
+	read_text(r, f, to, f->size);
+	const bool is_released = f->since != NULL && strcmp(f->since, "0.1.0") == 0;
+	if (to[0] == '\0' && !f->is_required && !is_released && json_reader_has(r, f->name))
+		json_reader_fail(r, f->name, "is empty; give a value, or omit the field");
+	if (f->type == FIELD_NAME && json_reader_has(r, f->name) && !text_is_name(to))
+		json_reader_fail(
+			r, f->name,
+			"must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%s\"", to);
+}
+
+static void read_word(struct json_reader *r, const struct field *f, void *to)
+{
+	char text[NAME_BYTES] = "";
+	char words[FIELD_WORDS_BYTES];
+	uint64_t number = field_number(f, to);
+	if (f->unit != NULL && json_is_number(json_object_get(r->object, f->name))) {
+		json_reader_u64_or(r, f->name, f->least, f->most, &number);
+		field_set_number(f, to, number);
+		return;
+	}
+	read_text(r, f, text, sizeof text);
+	if (!json_reader_has(r, f->name))
+		return;
+	const struct field_word *word = field_word_parse(f->words, text);
+	if (word != NULL)
+		field_set_number(f, to, word->value);
+	else if (f->unit == NULL)
+		json_reader_fail(r, f->name, "must be %s, got \"%s\"", field_words_format(f->words, words), text);
+	else if (text_parse_u64(text, f->least, f->most, &number))
+		field_set_number(f, to, number);
+	else
+		json_reader_fail(r, f->name, "must be %s, or a number from %u to %u, got \"%s\"",
+		                 field_words_format(f->words, words), (unsigned)f->least, (unsigned)f->most, text);
+}
+
+static void read_flag(struct json_reader *r, const struct field *f, void *to)
+{
+	bool *flag = to;
+	bool value = *flag != (f->type == FIELD_NOT);
+	json_reader_bool_or(r, f->name, &value);
+	*flag = value != (f->type == FIELD_NOT);
+}
+
+static void read_addr(struct json_reader *r, const struct field *f, struct ip_addr *ret_addr)
+{
+	char text[TYPED_BYTES] = "";
+	struct error err = { 0 };
+	read_text(r, f, text, sizeof text);
+	if (r->err->code == 0 && typed_addr_parse(text, ret_addr, &err) != 0)
+		json_reader_fail(r, f->name, "%s", err.text);
+}
+
+static void read_prefix(struct json_reader *r, const struct field *f, struct optional_prefix *to)
+{
+	char text[TYPED_BYTES] = "";
+	struct error err = { 0 };
+	read_text(r, f, text, sizeof text);
+	to->is_set = json_reader_has(r, f->name);
+	if (r->err->code == 0 && to->is_set && typed_prefix_parse(text, &to->prefix, &err) != 0)
+		json_reader_fail(r, f->name, "%s", err.text);
+}
+
+// "200-399", or "200" alone. A field without a unit has statuses; a single value may be a number.
+static void read_range(struct json_reader *r, const struct field *f, uint16_t ends[2])
+{
+	char text[NAME_BYTES] = "";
+	uint64_t least = 0;
+	uint64_t most = 0;
+	if (json_is_number(json_object_get(r->object, f->name))) {
+		json_reader_u64_or(r, f->name, f->least, f->most, &least);
+		ends[0] = ends[1] = (uint16_t)least;
+		return;
+	}
+	read_text(r, f, text, sizeof text);
+	if (!json_reader_has(r, f->name))
+		return;
+	if (f->words != NULL && field_word_parse(f->words, text) != NULL)
+		(void)text_format(text, sizeof text, "%u-%u", (unsigned)f->least, (unsigned)f->most);
+	char *end = strchr(text, '-');
+	if (end != NULL)
+		*end++ = '\0';
+	if (quantity_parse(text, UNIT_PLAIN, f->least, f->most, &least, NULL) != 0 ||
+	    quantity_parse(end != NULL ? end : text, UNIT_PLAIN, least, f->most, &most, NULL) != 0)
+		json_reader_fail(r, f->name, "must be a %s, or a range of them like \"200-399\", from %u to %u, got \"%s\"",
+		                 f->unit != NULL ? f->unit : "status", (unsigned)f->least, (unsigned)f->most,
+		                 json_string_value(json_object_get(r->object, f->name)));
+	ends[0] = (uint16_t)least;
+	ends[1] = (uint16_t)most;
+}
+
+// 0.1.0 took "10.0.0.0" for one address, and its documents stay valid. In later fields that is refused: it would leave a hole in a wall.
+static bool takes_any_prefix(const struct field *f)
+{
+	return f->type != FIELD_ADDRS && f->since != NULL && strcmp(f->since, "0.1.0") == 0;
+}
+
+// An address or prefix in a list.
+static void read_element(struct json_reader *r, const struct field *f, uint32_t i, json_t *element, void *to)
+{
+	char name[32];
+	char got[JSON_DESCRIPTION_BYTES];
+	struct error err = { 0 };
+	bool is_addr = f->type == FIELD_ADDRS;
+	const char *text = json_string_value(element);
+	if (text == NULL || strlen(text) != json_string_length(element))
+		error_set(&err, ERR_INVALID, "must be a string like \"%s\", got %s", is_addr ? "10.1.1.11" : "198.51.100.0/24",
+		          json_describe(element, got));
+	else if ((is_addr               ? typed_addr_parse(text, to, &err)
+	          : takes_any_prefix(f) ? typed_prefix_parse_any(text, to, &err)
+	                                : typed_prefix_parse(text, to, &err)) == 0)
+		return;
+	(void)text_format(name, sizeof name, "%s[%u]", f->name, i);
+	json_reader_fail(r, name, "%s", err.text);
+}
+
+static void read_listed_name(struct json_reader *r, const struct field *f, const json_t *list, uint32_t i, char *to)
+{
+	const char *text = json_reader_element(r, f->name, list, i);
+	if (text != NULL && !text_copy(to, f->size, text))
+		json_reader_fail(r, f->name, "a name has at most %d characters", f->size - 1);
+}
+
+static void read_object(struct json_reader *parent, const struct field *f, uint32_t i, json_t *object, void *to)
+{
+	struct json_reader r;
+	char path[JSON_PATH_BYTES];
+	json_reader_init(&r, object, json_reader_path(parent, f->name, (int)i, path), parent->err);
+	fields_json_read(&r, f->record, to);
+	int code = json_reader_finish(&r);
+	(void)code; // the parent has it, too
+}
+
+static void read_list(struct json_reader *r, const struct field *f, void *to)
+{
+	json_t *list = json_reader_array(r, f->name, f->is_required);
+	size_t n = json_array_size(list); // 0 of NULL
+	if (f->type == FIELD_ALLOW &&
+	    json_is_null(json_object_get(r->object, f->name))) // Go writes an empty list like this
+		json_reader_fail(
+			r, f->name,
+			"is null, which may mean all sources or none; to admit all, omit it or allow \"0.0.0.0/0\" (\"::/0\")");
+	if (list == NULL)
+		return;
+	if (n < f->least)
+		json_reader_fail(r, f->name, "must contain at least one %s, got an empty list", f->unit);
+	if (n == 0 && f->type == FIELD_ALLOW) // it would be stored as no list
+		json_reader_fail(r, f->name,
+		                 "is empty; omit it to admit all sources, or deny \"0.0.0.0/0\" (\"::/0\") to admit none");
+	if (n > f->most)
+		json_reader_fail(r, f->name, "at most %llu %s%s, got %zu", (unsigned long long)f->most, f->unit,
+		                 field_plural(f), n);
+	if (r->err->code != 0 || (n == 0 && f->type != FIELD_ARRAY))
+		return;
+	char *items = field_extend(f, to, (uint32_t)n);
+	if (items == NULL) {
+		error_set(r->err, ERR_NO_MEMORY, "out of memory");
+		return;
+	}
+	for (uint32_t i = 0; i < n && r->err->code == 0; i++) {
+		char *item = items + (size_t)i * f->size;
+		if (field_lists_objects(f))
+			read_object(r, f, i, json_array_get(list, i), item);
+		else if (f->record == &name_record)
+			read_listed_name(r, f, list, i, item);
+		else
+			read_element(r, f, i, json_array_get(list, i), item);
+		if (f->type == FIELD_ALLOW)
+			((struct access_rule *)item)->allows = true;
+	}
+}
+
+static void read_labels(struct json_reader *r, const struct field *f, void *to)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	json_t *object = json_reader_object(r, f->name, false);
+	const size_t n = json_object_size(object);
+	if (n > f->most)
+		json_reader_fail(r, f->name, "at most %llu labels, got %zu", (unsigned long long)f->most, n);
+	if (n == 0 || r->err->code != 0)
+		return;
+	struct label *label = (struct label *)field_extend(f, to, (uint32_t)n);
+	if (label == NULL) {
+		error_set(r->err, ERR_NO_MEMORY, "out of memory");
+		return;
+	}
+	for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at), label++) {
+		json_t *value = json_object_iter_value(at);
+		const char *text = json_string_value(value);
+		if (!text_copy(label->key, sizeof label->key, json_object_iter_key(at)))
+			json_reader_fail(r, f->name, "a key has at most %d characters", LABEL_KEY_BYTES - 1);
+		else if (text == NULL || strlen(text) != json_string_length(value) ||
+		         !text_copy(label->value, sizeof label->value, text))
+			json_reader_fail(r, f->name, "\"%s\" must be a string of at most %d characters, got %s", label->key,
+			                 LABEL_VALUE_BYTES - 1, json_describe(value, got));
+	}
+}
+
+static void read_field(struct json_reader *r, const struct field *f, void *object)
+{
+	char *to = (char *)object + f->offset;
+	switch (f->type) {
+	case FIELD_NUMBER: read_number(r, f, object); break;
+	case FIELD_WORD: read_word(r, f, object); break;
+	case FIELD_FLAG:
+	case FIELD_NOT: read_flag(r, f, to); break;
+	case FIELD_NAME:
+	case FIELD_TEXT: read_name(r, f, to); break;
+	case FIELD_ADDR: read_addr(r, f, (struct ip_addr *)to); break;
+	case FIELD_PREFIX: read_prefix(r, f, (struct optional_prefix *)to); break;
+	case FIELD_RANGE: read_range(r, f, (uint16_t *)to); break;
+	case FIELD_BLOCK: fields_json_read(r, f->record, to); break; // whose reader this is
+	case FIELD_LIST:
+	case FIELD_ADDRS:
+	case FIELD_ALLOW:
+	case FIELD_DENY:
+	case FIELD_ARRAY: (f->record == &label_record ? read_labels : read_list)(r, f, object); break;
+	case FIELD_BYTES:
+	case FIELD_OWN:
+	case FIELD_UNKNOWN: break; // are in no document
+	}
+}
+
+// The object within the document that neighbouring fields share.
+struct group {
+	const char *name; // NULL: none
+	bool is_there;
+	struct json_reader reader;
+};
+
+static void enter(struct json_reader *r, struct group *g, const char *name)
+{
+	char path[JSON_PATH_BYTES];
+	if (g->name == name || (g->name != NULL && name != NULL && strcmp(g->name, name) == 0))
+		return;
+	if (g->is_there) {
+		int code = json_reader_finish(&g->reader);
+		(void)code; // `r` has it, too
+	}
+	json_t *object = name != NULL ? json_reader_object(r, name, false) : NULL;
+	g->name = name;
+	g->is_there = object != NULL;
+	if (g->is_there)
+		json_reader_init(&g->reader, object, json_reader_path(r, name, -1, path), r->err);
+}
+
+void fields_json_read(struct json_reader *r, const struct record *record, void *to)
+{
+	struct group g = { 0 };
+	uint64_t given = 0;
+	fields_set_defaults(record, to);
+	for (uint32_t i = 0; i < record->n_fields; i++) {
+		const struct field *f = &record->fields[i];
+		if (f->name == NULL)
+			continue;
+		enter(r, &g, f->type == FIELD_BLOCK ? f->name : f->group);
+		if (g.name != NULL && !g.is_there)
+			continue;
+		struct json_reader *in = g.name != NULL ? &g.reader : r;
+		if (f->type == FIELD_BLOCK || json_reader_has(in, f->name))
+			given |= 1ull << i;
+		read_field(in, f, to);
+	}
+	enter(r, &g, NULL);
+	if (r->err->code == 0 && record->complete != NULL && record->complete(to, given, r->err) != 0)
+		error_prefix(r->err, "%s", r->path);
+}
+
+// ---- warnings ----
+
+static void add_warning(json_t *warnings, const char *text)
+{
+	if (json_array_size(warnings) < FIELDS_WARNINGS_MAX)
+		json_array_append_new(warnings, json_string_nocheck(text));
+	if (json_array_size(warnings) == FIELDS_WARNINGS_MAX)
+		json_array_append_new(warnings, json_string("further warnings are not shown"));
+}
+
+static bool has_ports(const json_t *protocol)
+{
+	uint8_t n = 0;
+	if (json_is_string(protocol))
+		return typed_protocol_parse(json_string_value(protocol), &n, NULL) == 0 &&
+		       (n == IPPROTO_TCP || n == IPPROTO_UDP);
+	return json_number_value(protocol) == IPPROTO_TCP || json_number_value(protocol) == IPPROTO_UDP;
+}
+
+// Terraform writes null for an unset attribute, but so does a template for a misspelt variable. NULL: the null admits nothing more.
+static const char *effect_of_null(const struct field *f, const json_t *object)
+{
+	if (f->if_null != NULL)
+		return f->if_null;
+	if (strcmp(f->name, "protocol") == 0)
+		return "all protocols are allowed; if that is intended, omit it or write \"any\"";
+	if (strcmp(f->name, "ports") == 0 && !f->is_alternative && has_ports(json_object_get(object, "protocol")))
+		return "all ports are allowed; if that is intended, omit it or write \"1-65535\"";
+	return NULL;
+}
+
+void fields_json_warn(const struct record *record, const json_t *object, const char *path, json_t *warnings)
+{
+	char inner[ERROR_TEXT_BYTES];
+	char text[2 * ERROR_TEXT_BYTES];
+	const char *warned_group = "";
+	for (uint32_t i = 0; i < record->n_fields; i++) {
+		const struct field *f = &record->fields[i];
+		const json_t *group = f->group != NULL ? json_object_get(object, f->group) : object;
+		const json_t *value = f->name != NULL ? json_object_get(group, f->name) : NULL;
+		if (f->group != NULL && json_is_null(group) && f->if_null != NULL && strcmp(warned_group, f->group) != 0) {
+			(void)text_format(text, sizeof text, "%s%s: is null, so %s", path, f->group, f->if_null);
+			add_warning(warnings, text);
+			warned_group = f->group;
+		}
+		if (json_is_null(value) && effect_of_null(f, object) != NULL) {
+			(void)text_format(text, sizeof text, "%s%s%s%s: is null, so %s", path, f->group != NULL ? f->group : "",
+			                  f->group != NULL ? "." : "", f->name, effect_of_null(f, object));
+			add_warning(warnings, text);
+		}
+		if (f->type == FIELD_BLOCK && json_is_object(value)) {
+			(void)text_format(inner, sizeof inner, "%s%s.", path, f->name);
+			fields_json_warn(f->record, value, inner, warnings);
+		}
+		for (size_t k = 0; k < json_array_size(value) && json_array_size(warnings) < FIELDS_WARNINGS_MAX; k++) {
+			const json_t *element = json_array_get(value, k);
+			const char *typed = json_string_value(element);
+			if (!field_lists_objects(f) && !(typed != NULL && takes_any_prefix(f) && typed_prefix_lacks_length(typed)))
+				continue;
+			(void)text_format(inner, sizeof inner, "%s%s%s%s[%zu]%s", path, f->group != NULL ? f->group : "",
+			                  f->group != NULL ? "." : "", f->name, k, typed == NULL ? "." : "");
+			if (typed == NULL) {
+				fields_json_warn(f->record, element, inner, warnings);
+				continue;
+			}
+			(void)text_format(text, sizeof text,
+			                  "%s: \"%s\" looks like a network, but is read as a single address (/%d); add its length",
+			                  inner, typed, strchr(typed, ':') != NULL ? 128 : 32);
+			add_warning(warnings, text);
+		}
+	}
+}
+
+// ---- printing ----
+
+static json_t *make_element(const struct field *f, const char *item)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	if (f->type == FIELD_ADDRS)
+		return json_string(ip_addr_format((const struct ip_addr *)item, text));
+	if (f->record == &name_record)
+		return json_string(item);
+	if (!field_lists_objects(f))
+		return json_string(ip_prefix_format((const struct ip_prefix *)item, text));
+	json_t *object = json_object();
+	fields_json_put(object, f->record, item);
+	return object;
+}
+
+static json_t *make_list(const struct field *f, const void *from)
+{
+	uint32_t n;
+	const char *items = field_items(f, from, &n);
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < n; i++) {
+		const char *item = items + (size_t)i * f->size;
+		bool is_rule = f->type == FIELD_ALLOW || f->type == FIELD_DENY;
+		if (!is_rule || ((const struct access_rule *)item)->allows == (f->type == FIELD_ALLOW))
+			json_array_append_new(list, make_element(f, item));
+	}
+	if (json_array_size(list) > 0 || f->is_shown || (f->is_required && f->least == 0))
+		return list;
+	json_decref(list);
+	return NULL;
+}
+
+static json_t *make_labels(const struct field *f, const void *from)
+{
+	uint32_t n;
+	const struct label *labels = (const struct label *)field_items(f, from, &n);
+	json_t *object = n > 0 ? json_object() : NULL;
+	for (uint32_t i = 0; i < n; i++)
+		json_object_set_new(object, labels[i].key, json_string(labels[i].value));
+	return object;
+}
+
+static json_t *make_number(const struct field *f, uint64_t value)
+{
+	bool says_nothing = value == 0 && f->least > 0 && f->zero == NULL;
+	return says_nothing ? NULL : json_integer((json_int_t)value);
+}
+
+static json_t *make_range(const struct field *f, const uint16_t ends[2])
+{
+	char text[16];
+	(void)text_format(text, sizeof text, "%u-%u", ends[0], ends[1]);
+	if (f->unit != NULL && ends[0] == ends[1])
+		(void)text_format(text, sizeof text, "%u", ends[0]);
+	if (f->words != NULL && ends[0] == f->least && ends[1] == f->most)
+		return json_string(f->words[0].text);
+	return ends[0] != 0 && ends[1] != 0 ? json_string(text) : NULL;
+}
+
+json_t *field_json_make(const struct field *f, const void *from)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const struct field_word *word;
+	const char *at = (const char *)from + f->offset;
+	if (f->is_replaced != NULL && f->is_replaced(from))
+		return NULL;
+	switch (f->type) {
+	case FIELD_NUMBER: return make_number(f, field_number(f, from));
+	case FIELD_WORD:
+		word = field_word_of(f->words, field_number(f, from)); // NULL: one of a later version
+		if (word == NULL && field_takes_number(f, field_number(f, from)))
+			return json_integer((json_int_t)field_number(f, from));
+		return word != NULL && (word->value != f->standard || f->is_shown) ? json_string(word->text) : NULL;
+	case FIELD_FLAG:
+	case FIELD_NOT:
+		if (*at == 0 && !f->is_shown)
+			return NULL;
+		return json_boolean((*at != 0) == (f->type == FIELD_FLAG));
+	case FIELD_NAME:
+	case FIELD_TEXT: return *at != '\0' ? json_string(at) : NULL;
+	case FIELD_ADDR: return json_string(ip_addr_format((const struct ip_addr *)at, addr));
+	case FIELD_PREFIX: return ((const struct optional_prefix *)at)->is_set ? make_element(f, at) : NULL;
+	case FIELD_RANGE: return make_range(f, (const uint16_t *)at);
+	case FIELD_BLOCK:
+	case FIELD_BYTES:
+	case FIELD_OWN:
+	case FIELD_UNKNOWN: return NULL;
+	case FIELD_LIST:
+	case FIELD_ADDRS:
+	case FIELD_ALLOW:
+	case FIELD_DENY:
+	case FIELD_ARRAY: return (f->record == &label_record ? make_labels : make_list)(f, from);
+	}
+	return NULL;
+}
+
+// The object of this name, which is made where there is none.
+static json_t *within(json_t *document, const char *name)
+{
+	json_t *object = json_object_get(document, name);
+	if (object == NULL) {
+		object = json_object();
+		json_object_set_new(document, name, object);
+	}
+	return object;
+}
+
+void fields_json_put(json_t *document, const struct record *record, const void *from)
+{
+	for (uint32_t i = 0; i < record->n_fields; i++) {
+		const struct field *f = &record->fields[i];
+		const void *at = (const char *)from + f->offset;
+		json_t *value = f->name != NULL ? field_json_make(f, from) : NULL;
+		if (value != NULL)
+			json_object_set_new(f->group != NULL ? within(document, f->group) : document, f->name, value);
+		else if (f->type == FIELD_BLOCK && fields_are_set(f->record, at))
+			fields_json_put(within(document, f->name), f->record, at);
+	}
+}

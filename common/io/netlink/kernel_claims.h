@@ -1,0 +1,54 @@
+// What this process has set in the kernel's network configuration, and relies on. netlink.c records it, and kernel_repair.h restores it.
+//
+// There is one record for the process, as there is one kernel. What exceeds a limit below is set, but not restored.
+// Threads: the control thread.
+#pragma once
+
+#include <net/if.h>
+
+#include "common/io/netlink/netlink_objects.h"
+
+#define CLAIMED_LINKS_MAX 2080 // all VMs of a host, as many that have just gone, and the node's own
+#define CLAIMED_ADDRS_MAX 32
+#define CLAIMED_ROUTES_MAX 64
+
+struct link_claim {
+	uint32_t index; // 0: the slot is free
+	char name[IF_NAMESIZE]; // at its first check; "" until then
+	uint32_t flag_mask; // IFF_ flags that are claimed,
+	uint32_t flags; // and their values
+	uint32_t mtu; // 0: neither it nor `mac` is claimed
+	uint8_t mac[6];
+	bool drops_received;
+	bool needs_check;
+	int egress_fd; // owned; -1: none
+	int xdp_fd; // likewise
+	struct netlink_xdp xdp;
+};
+
+struct addr_claim {
+	uint32_t link_index; // 0: the slot is free
+	struct ip_prefix addr;
+};
+
+struct kernel_claims {
+	uint32_t n_links; // with free slots among them
+	struct link_claim links[CLAIMED_LINKS_MAX];
+	struct addr_claim addrs[CLAIMED_ADDRS_MAX];
+	struct netlink_route routes[CLAIMED_ROUTES_MAX]; // link_index 0: the slot is free
+	struct netlink_policy policies[2]; // by is_ip6; likewise
+};
+
+struct kernel_claims *kernel_claims_get(void);
+struct link_claim *kernel_claims_lookup(uint32_t link_index); // NULL: none
+
+void kernel_claim_flag(uint32_t link_index, uint32_t flag, bool is_set);
+void kernel_claim_drop(uint32_t link_index);
+void kernel_claim_egress(uint32_t link_index, int program_fd); // keeps a duplicate; -1 ends the claim
+void kernel_claim_xdp(uint32_t link_index, struct netlink_xdp xdp, int program_fd); // takes the descriptor
+void kernel_claim_addr(uint32_t link_index, const struct ip_prefix *addr);
+void kernel_claim_route(const struct netlink_route *route);
+void kernel_claim_policy(const struct netlink_policy *policy);
+
+// Ends all claims on the interface, with its addresses and routes.
+void kernel_claims_release(uint32_t link_index);

@@ -1,0 +1,25 @@
+// Compares one interface with what the process has claimed of it (kernel_claims.h), and restores the difference.
+//
+// It writes nothing while all is there, and leaves alone what others have added. A VM's interface costs two requests.
+// Threads: the control thread.
+#pragma once
+
+#include "common/io/netlink/kernel_claims.h"
+#include "common/io/netlink/netlink.h"
+
+enum repaired {
+	REPAIRED_LINK = 1,
+	REPAIRED_ADDRESSES = 2,
+	REPAIRED_ROUTES = 4,
+	REPAIRED_FILTERS = 8,
+	REPAIRED_XDP = 16
+};
+
+// Claims the XDP program that the interface has now. That takes CAP_SYS_ADMIN, as libxdp does.
+void kernel_repair_keep_xdp(const char *interface);
+
+// Adds to *repaired what it has restored. ERR_NOT_FOUND: the interface is gone or renamed. ERR_IO: the first failure; the rest was done.
+NODISCARD int kernel_repair_link(struct netlink *nl, struct link_claim *claim, uint32_t *repaired, struct error *err);
+
+// Of a BPF program. False without CAP_SYS_ADMIN.
+bool kernel_program_has_name(uint32_t id, const char *name);

@@ -1,0 +1,121 @@
+// The node's status, for the leader and for managers that have none.
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/base/text.h"
+#include "common/io/os/clock.h"
+#include "common/io/rpc/manager_link_parts.h"
+#include "common/model/schema.h"
+
+#define OFFER_AFTER_MS 1000 // without a leader, a subscriber opens its status links. Most elections are over by then
+
+// Of the link itself: the program does not see them.
+static void add_counter(struct node_status *status, const char *name, uint64_t value)
+{
+	struct counter *counters = memory_resize(status->counters, status->n_counters + 1, sizeof *counters);
+	if (counters == NULL)
+		return;
+	status->counters = counters;
+	counters[status->n_counters] = (struct counter){ .value = value };
+	(void)text_copy(counters[status->n_counters++].name, sizeof counters->name, name);
+}
+
+static void add_certificate(struct node_status *status, struct credentials *credentials)
+{
+	uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
+	conn_refresh(credentials); // it may have been renewed since the link was made
+	const struct certificate *c = credentials_certificate(credentials);
+	add_counter(status, LINK_CERTIFICATE_COUNTER, certificate_days_left(c, now_s));
+	add_counter(status, LINK_CERTIFICATE_DUE_COUNTER, now_s >= certificate_warn_s(c));
+}
+
+void manager_link_describe(const struct manager_link *link, struct node_status *status)
+{
+	const struct subscribe *self = &link->config.subscribe;
+	status->role = self->role;
+	(void)text_copy(status->name, sizeof status->name, self->node.name);
+	(void)text_copy(status->program_version, sizeof status->program_version, self->program_version);
+}
+
+static void fill_status(struct manager_link *l, struct node_status *status, enum status_detail detail)
+{
+	status->live.is_known = detail == DETAIL_LIVE;
+	if (status->live.is_known)
+		detail = DETAIL_BRIEF;
+	status->detail = detail;
+	manager_link_describe(l, status);
+	if (l->config.handler.on_status_request != NULL)
+		l->config.handler.on_status_request(status, l->config.user);
+	add_counter(status, "stale_refused", l->n_stale);
+	add_certificate(status, l->config.credentials);
+	add_counter(status, LINK_CLOCK_COUNTER, clock_us(CLOCK_REALTIME));
+	node_status_trim(status, detail);
+}
+
+void link_report_status(struct manager_link *l, bool may_have_changed)
+{
+	if (!l->is_up || l->config.subscribe.role != ROLE_AGENT || (l->schema < SCHEMA_SCALE && !l->was_asked_briefly))
+		return;
+	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
+	const uint64_t time_ms = clock_ms(CLOCK_REALTIME);
+	if (!may_have_changed && !status_report_is_due(&l->report, now_ms, time_ms))
+		return;
+	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.is_report = true };
+	fill_status(l, &m.status, DETAIL_BRIEF);
+	if (status_report_take(&l->report, &m.status, now_ms, time_ms) && conn_send(l->conn, &m) != 0)
+		l->report = (struct status_report){ 0 };
+	message_fini(&m);
+}
+
+void manager_link_report_failures(struct manager_link *link, const struct traffic_failure *items, uint32_t n)
+{
+	if (!link->is_up)
+		return;
+	struct failure_report next = link->failures;
+	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.failures = failure_report_select(items, n) };
+	if (m.status.failures.is_known && failure_report_take(&next, &m.status.failures, clock_ms(CLOCK_MONOTONIC))) {
+		fill_status(link, &m.status, DETAIL_BRIEF);
+		if (manager_link_send(link, &m) == 0)
+			link->failures = next;
+	}
+	message_fini(&m);
+}
+
+void link_send_status(struct manager_link *l, struct conn *c, const struct message *request)
+{
+	struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
+	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
+	reply.status.vip_page = request->vip_page;
+	reply.status.traffic_ask = request->traffic.page != 0 ? &request->traffic : NULL;
+	reply.status.arrivals_of = request->arrivals_of;
+	fill_status(l, &reply.status, request->detail);
+	(void)conn_send(c, &reply);
+	message_fini(&reply);
+}
+
+void link_on_status_request(struct conn *c, const struct message *request, void *user)
+{
+	if (link_check_manager(user, c, &(struct error){ 0 }) == 0)
+		link_send_status(user, c, request);
+	else
+		conn_close(c);
+}
+
+// An agent that no leader has told about the site's size lets all other connections go first.
+void link_update_status_links(struct manager_link *l)
+{
+	if (l->is_up) {
+		l->led_ms = uv_now(l->loop);
+		status_links_close(&l->status_links);
+	}
+	if (!l->offers_status || uv_now(l->loop) - l->led_ms < OFFER_AFTER_MS)
+		return;
+	for (uint32_t i = 0; credentials_are_usable(l->config.credentials) && i < manager_list_n(&l->managers); i++) {
+		const char *manager = manager_list_at(&l->managers, i);
+		const struct conn_config config = { .address = manager,
+			                                .credentials = l->config.credentials,
+			                                .source = link_choose_source(l, manager),
+			                                .is_patient = l->config.subscribe.role == ROLE_AGENT && l->schema == 0 };
+		status_links_offer(&l->status_links, config);
+	}
+}

@@ -1,0 +1,62 @@
+// Passive health, the control thread's part: a service that fails its clients (hostagent/core/health/evidence.h) is unhealthy for a
+// while. docs/guides/endpoints.md has the rules.
+//
+//   failure --ejections_on_failure--> out --ejections_step--> in;  each change --ejections_collect--> HealthReport
+//
+// Only new clients can show that such a service is back, so it gets them again after EJECTION_US. These results follow
+// the prober's whole report, which makes a leader forget them.
+//
+// The leader cannot compare a holder with its standby, which has no clients. So the holder gives way by itself, without
+// proof that the standby does better. A hold-down keeps two servers that both fail from passing the address to and fro.
+// Pure, time is given. At most EJECTIONS_MAX at a time: further services stay in use.
+#pragma once
+
+#include "hostagent/core/health/probes/probes.h"
+#include "hostagent/core/health/bans.h"
+
+#define EJECTION_US 30000000u
+#define EJECTION_HOLD_DOWN_US 600000000u
+#define EJECTIONS_MAX 1024u
+
+struct ejection {
+	struct traffic_key key;
+	const char *cause;
+	bool is_out;
+	bool is_told; // the leader knows that it is out
+	bool was_closed; // its port, when it went out
+	bool gives_way; // as a holder
+	bool has_left_generation;
+	struct mono_time since;
+	struct mono_time ended_at;
+	struct mono_time held_down_at; // 0: never
+};
+
+struct ejections {
+	bool may_tell; // the leader has the whole report
+	uint32_t n;
+	uint32_t capacity;
+	struct ejection *items; // with those that have just ended, or are held down
+};
+
+struct ejection_facts {
+	const struct store *store;
+	uint32_t schema; // the cluster's, which an agent's store does not have
+	const char *host;
+	const struct probes *probes;
+	const struct listeners *listeners; // NULL: unknown
+	struct mono_time now;
+};
+
+void ejections_fini(struct ejections *e);
+
+// Takes a failure that no ban explains. True: it has ejected the service.
+bool ejections_on_failure(struct ejections *e, const struct ejection_facts *facts, const struct dip_failure *f);
+
+// Ends the ejections that are over. About once a second.
+void ejections_step(struct ejections *e, const struct ejection_facts *facts);
+
+// The leader knows of none: it has just got the whole report (may_tell), or is still to get it.
+void ejections_forget(struct ejections *e, bool may_tell);
+
+// Appends what the leader does not know yet, which it knows then. What finds no memory is due at the next call.
+void ejections_collect(struct ejections *e, struct health_report *report);

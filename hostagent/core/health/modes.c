@@ -1,0 +1,273 @@
+#include "hostagent/core/health/modes.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/model/objects/machine.h"
+#include "hostagent/core/config/config.h"
+
+void modes_fini(struct modes *m)
+{
+	memory_free(m->items);
+	*m = (struct modes){ 0 };
+}
+
+static int compare_subjects(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(struct role_subject));
+}
+
+static struct mode_entry *lookup_entry(const struct modes *m, const struct role_subject *subject)
+{
+	return sorted_lookup(subject, m->items, m->n, sizeof *m->items, compare_subjects);
+}
+
+// ---- The configuration ----
+
+static bool endpoint_has_modes(const struct vip_config *vip, const struct endpoint *e)
+{
+	if (vip->stays_at_holder || vip->closes_on_failover)
+		return true;
+	return e->protocol != IP_PROTO_TCP && e->probe.type != PROBE_NONE;
+}
+
+static bool vip_has_modes(const struct vip_config *vip)
+{
+	for (uint32_t i = 0; vip != NULL && i < vip->n_endpoints; i++)
+		if (endpoint_has_modes(vip, &vip->endpoints[i]))
+			return true;
+	return false;
+}
+
+bool modes_are_concerned(const struct store *store, const struct config_change *change)
+{
+	for (uint32_t i = 0; i < change->n_vips; i++)
+		if (vip_has_modes(change->vips[i].config) || vip_has_modes(store_lookup_vip(store, &change->vips[i].addr)))
+			return true;
+	return change->is_all;
+}
+
+struct mode_listing {
+	struct modes *modes;
+	const struct store *store;
+	const char *host;
+	const struct vip_config *vip;
+	const struct endpoint *endpoint;
+	const struct endpoint_history *history; // or NULL
+};
+
+static int list_dip(const struct mode_listing *l, const struct ip_addr *dip)
+{
+	struct modes *m = l->modes;
+	if (!agent_config_dip_is_local(l->store, l->host, dip))
+		return 0;
+	struct mode_entry *items = memory_grow(m->items, m->n, &m->capacity, sizeof *items);
+	if (items == NULL)
+		return ERR_NO_MEMORY;
+	m->items = items;
+	items[m->n++] = (struct mode_entry){
+		.subject = { pin_addr_from_ip6(l->vip->vip.bytes), role_notice_tag(dip->bytes), l->endpoint->port,
+		             l->endpoint->protocol },
+		.dip = *dip,
+		.stays_at_holder = l->vip->stays_at_holder,
+		.closes_on_failover = l->vip->closes_on_failover,
+		.is_machine = node_info_shares(store_lookup_host(l->store, l->host), dip),
+		.is_out = l->history != NULL && !generation_has_dip(endpoint_history_present(l->history), dip),
+	};
+	return 0;
+}
+
+// It lists some DIPs several times.
+static int list_endpoint(struct mode_listing *l, const struct endpoint *e)
+{
+	l->endpoint = e;
+	l->history = vip_history_lookup(store_lookup_history(l->store, &l->vip->vip), e->protocol, e->port);
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < e->n_dips; i++)
+		code = list_dip(l, &e->dips[i].dip);
+	if (l->history == NULL)
+		return code;
+	struct history_walk walk = { 0 };
+	for (const struct ip_addr *dip; code == 0 && (dip = endpoint_history_next_dip(l->history, &walk)) != NULL;)
+		code = list_dip(l, dip);
+	return code;
+}
+
+static int list_backends(struct modes *m, const struct store *store, const char *host)
+{
+	struct mode_listing l = { .modes = m, .store = store, .host = host };
+	for (uint32_t i = 0; i < store->vips.n; i++) {
+		l.vip = store_vip(store, i);
+		for (uint32_t k = 0; k < l.vip->n_endpoints; k++)
+			if (endpoint_has_modes(l.vip, &l.vip->endpoints[k]) && list_endpoint(&l, &l.vip->endpoints[k]) != 0)
+				return ERR_NO_MEMORY;
+	}
+	if (m->n == 0)
+		return 0;
+	qsort(m->items, m->n, sizeof *m->items, compare_subjects);
+	uint32_t n = 1;
+	for (uint32_t i = 1; i < m->n; i++)
+		if (compare_subjects(&m->items[i], &m->items[n - 1]) != 0)
+			m->items[n++] = m->items[i];
+	m->n = n;
+	return 0;
+}
+
+static bool has_own_mux(const struct store *store, const char *host)
+{
+	const struct node_info *mux = store_lookup_mux(store, host);
+	return mux != NULL && node_info_shares(store_lookup_host(store, host), &mux->addr);
+}
+
+// Notices about a holder VIP mean something else than those about a spread one.
+static struct mode_state inherit_state(const struct mode_entry *e, const struct mode_entry *old, struct mono_time now)
+{
+	if (old == NULL)
+		return (struct mode_state){ .since = now };
+	if (old->stays_at_holder != e->stays_at_holder)
+		return (struct mode_state){ .since = now, .mode = old->state.mode };
+	return old->state;
+}
+
+int modes_configure(struct modes *m, const struct store *store, const char *host, struct mono_time now)
+{
+	struct modes next = { .needs_own_mux = store->muxes.n > 1 && has_own_mux(store, host),
+		                  .has_changed = m->has_changed,
+		                  .started = m->started,
+		                  .own_mux_heard = m->own_mux_heard };
+	if (list_backends(&next, store, host) != 0) {
+		modes_fini(&next);
+		return ERR_NO_MEMORY;
+	}
+	for (uint32_t i = 0; i < next.n; i++)
+		next.items[i].state = inherit_state(&next.items[i], lookup_entry(m, &next.items[i].subject), now);
+	for (uint32_t i = 0; i < m->n; i++)
+		if (m->items[i].state.mode != MODE_ACTIVE && lookup_entry(&next, &m->items[i].subject) == NULL)
+			next.has_changed = true;
+	modes_fini(m);
+	*m = next;
+	return 0;
+}
+
+// ---- Notices ----
+
+// The mux's slot, or else the one that expires first.
+static struct mode_user *find_user(struct mode_state *s, uint32_t mux_tag)
+{
+	struct mode_user *oldest = s->users;
+	for (struct mode_user *u = s->users; u < s->users + MODES_USERS; u++) {
+		if (u->mux_tag == mux_tag)
+			return u;
+		if (mono_is_before(u->until, oldest->until))
+			oldest = u;
+	}
+	return oldest;
+}
+
+void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct mono_time now)
+{
+	const struct role_notice *notice = &heard->notice;
+	if (heard->is_from_own_mux)
+		m->own_mux_heard = now;
+	struct mode_entry *e = lookup_entry(m, &notice->subject);
+	if (e == NULL || notice->role == BACKEND_ROLE_NONE || notice->role >= BACKEND_ROLES)
+		return;
+	struct mode_state *s = &e->state;
+	struct mode_user *user = find_user(s, heard->mux_tag);
+	const bool is_user = user->mux_tag == heard->mux_tag && mono_is_before(now, user->until);
+	if (is_user && (int32_t)(notice->stamp_ms - user->stamp_ms) < 0) // late, or replayed
+		return;
+	if (notice->role == BACKEND_ROLE_SERVING) {
+		*user = (struct mode_user){ heard->mux_tag, notice->stamp_ms, mono_add_us(now, MODES_SERVING_US) };
+		memset(s->until, 0, sizeof s->until);
+		return;
+	}
+	if (is_user)
+		user->until = now;
+	for (uint32_t role = BACKEND_ROLE_UNUSED; role <= notice->role; role++)
+		s->until[role] = mono_add_us(now, MODES_NOTICE_US);
+}
+
+// ---- Modes ----
+
+static bool has_role(const struct mode_entry *e, enum backend_role role, struct mono_time now)
+{
+	return mono_is_before(now, e->state.until[role]);
+}
+
+static bool has_user(const struct mode_entry *e, struct mono_time now)
+{
+	for (uint32_t i = 0; i < MODES_USERS; i++)
+		if (mono_is_before(now, e->state.users[i].until))
+			return true;
+	return false;
+}
+
+static bool has_lost_own_mux(const struct modes *m, const struct mode_entry *e, struct mono_time now)
+{
+	if (!e->stays_at_holder || !m->needs_own_mux)
+		return false;
+	return mono_elapsed_us(m->own_mux_heard, now) >= MODES_SILENCE_US &&
+	       mono_elapsed_us(e->state.since, now) >= MODES_SILENCE_US;
+}
+
+static bool has_failed_over(const struct mode_entry *e, const struct modes_handler *h, struct mono_time now)
+{
+	if (e->stays_at_holder && has_role(e, BACKEND_ROLE_REPLACED, now))
+		return true;
+	return has_role(e, BACKEND_ROLE_UNUSED, now) && h->is_unhealthy(e, h->user);
+}
+
+// A new process closes nothing before it can have heard all muxes.
+static enum backend_mode choose_mode(const struct modes *m, const struct mode_entry *e, const struct modes_handler *h,
+                                     struct mono_time now)
+{
+	const bool is_starting = mono_elapsed_us(m->started, now) < MODES_SILENCE_US;
+	if (has_user(e, now))
+		return MODE_ACTIVE;
+	if (e->closes_on_failover && !is_starting && has_failed_over(e, h, now))
+		return MODE_CLOSING;
+	if (has_role(e, BACKEND_ROLE_STANDBY, now) && (e->stays_at_holder || h->is_unhealthy(e, h->user)))
+		return MODE_STANDBY;
+	if (!is_starting && has_lost_own_mux(m, e, now))
+		return MODE_STANDBY;
+	if (is_starting && (e->stays_at_holder || (e->closes_on_failover && e->is_out)))
+		return MODE_UNKNOWN;
+	// A VM's datagram without a flow may be a request of its own, which it needs in order to recover.
+	if (e->is_machine && e->is_out && e->subject.protocol != IP_PROTO_TCP && h->is_unhealthy(e, h->user))
+		return MODE_FAILED;
+	return MODE_ACTIVE;
+}
+
+void modes_evaluate(struct modes *m, const struct modes_handler *handler, struct mono_time now)
+{
+	for (uint32_t i = 0; i < m->n; i++) {
+		struct mode_entry *e = &m->items[i];
+		const enum backend_mode before = e->state.mode;
+		e->state.mode = choose_mode(m, e, handler, now);
+		if (e->state.mode == before)
+			continue;
+		m->has_changed = true;
+		handler->on_change(e, before, handler->user);
+	}
+}
+
+int modes_make_table(const struct modes *m, struct addr_handles *handles, struct passive_table *ret_table)
+{
+	struct passive_table t = { .items = memory_array(m->n, sizeof *t.items) };
+	if (t.items == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < m->n; i++) {
+		const struct mode_entry *e = &m->items[i];
+		if (e->state.mode == MODE_ACTIVE)
+			continue;
+		t.items[t.n++] = (struct passive_backend){ .vip = addr_handles_give(handles, e->subject.vip.bytes),
+			                                       .dip = addr_handles_give(handles, e->dip.bytes),
+			                                       .port = be16_from(e->subject.port),
+			                                       .protocol = (uint8_t)e->subject.protocol,
+			                                       .mode = (uint8_t)e->state.mode };
+	}
+	qsort(t.items, t.n, sizeof *t.items, passive_backend_compare);
+	*ret_table = t;
+	return 0;
+}

@@ -1,0 +1,72 @@
+// Decides the mode of each local backend, from the muxes' notices and its health (docs/internals/passive-backends.md).
+//
+// Notices are soft state. Without any, a backend is active, unless the mux of its own server has fallen silent.
+// Pure; the control thread's.
+#pragma once
+
+#include "common/base/mono.h"
+#include "common/packet/addr_handles.h"
+#include "hostagent/core/config/config_change.h"
+#include "hostagent/core/health/passive.h"
+
+#define MODES_SERVING_US 1500000u // for which BACKEND_ROLE_SERVING holds
+#define MODES_SILENCE_US 2000000u // after which the own mux counts as stopped
+#define MODES_NOTICE_US 3000000u // for which other roles hold. A standby whose mux stops thus stays one without a gap
+#define MODES_USERS 2 // enough to know whether another mux remains when one leaves
+
+struct mode_user {
+	uint32_t mux_tag;
+	uint32_t stamp_ms;
+	struct mono_time until;
+};
+
+// The part of an entry that outlasts changes of the configuration.
+struct mode_state {
+	struct mono_time since;
+	struct mode_user users[MODES_USERS]; // the muxes that give it new connections
+	struct mono_time until[BACKEND_ROLES]; // of the other roles
+	enum backend_mode mode;
+};
+
+struct mode_entry {
+	struct role_subject subject;
+	struct ip_addr dip;
+	bool stays_at_holder;
+	bool closes_on_failover;
+	bool is_machine;
+	bool is_out; // of the present generation
+	struct mode_state state;
+};
+
+struct modes_handler {
+	bool (*is_unhealthy)(const struct mode_entry *e, void *user);
+	void (*on_change)(const struct mode_entry *e, enum backend_mode before, void *user);
+	void *user;
+};
+
+// All 0 at first.
+struct modes {
+	uint32_t n;
+	uint32_t capacity;
+	struct mode_entry *items; // by subject
+	bool needs_own_mux; // the host has a mux, and the site has another one
+	bool has_changed; // the workers' table is out of date; the caller clears it
+	struct mono_time started; // since when notices can arrive; the caller sets it
+	struct mono_time own_mux_heard;
+};
+
+void modes_fini(struct modes *m);
+
+// Do the VIPs of this change call for modes_configure? `store` has the change already.
+bool modes_are_concerned(const struct store *store, const struct config_change *change);
+
+// ERR_NO_MEMORY: nothing has changed.
+NODISCARD int modes_configure(struct modes *m, const struct store *store, const char *host, struct mono_time now);
+
+void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct mono_time now);
+
+// Brings the modes up to date.
+void modes_evaluate(struct modes *m, const struct modes_handler *handler, struct mono_time now);
+
+// The caller frees the table's items. ERR_NO_MEMORY.
+NODISCARD int modes_make_table(const struct modes *m, struct addr_handles *handles, struct passive_table *ret_table);

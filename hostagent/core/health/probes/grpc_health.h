@@ -1,0 +1,33 @@
+// The call grpc.health.v1.Health/Check above HTTP/2: the body of its request, and what its response says.
+// Fuzz target: tests/fuzz/probes/fuzz_grpc_health.c.
+//
+//   body = compressed (1 byte, 0)  length (4 bytes, big-endian)  protobuf message
+//   request: field 1 is the service's name;  response: field 1 is its status, 1 for SERVING
+#pragma once
+
+#include "hostagent/core/health/probes/probe_what.h"
+
+#define GRPC_HEALTH_PATH "/grpc.health.v1.Health/Check"
+#define GRPC_HEALTH_REQUEST_BYTES (5 + 2 + PROBE_SERVICE_BYTES)
+#define GRPC_HEALTH_BODY_BYTES 256 // of a response; today's have 7
+
+// Returns the body's length.
+size_t grpc_health_write(const char *service, uint8_t body[GRPC_HEALTH_REQUEST_BYTES]);
+
+// What has come of a response. It begins as zeros.
+struct grpc_health {
+	uint16_t http_status;
+	bool has_grpc_status;
+	uint16_t grpc_status;
+	bool is_too_long;
+	size_t n_body;
+	uint8_t body[GRPC_HEALTH_BODY_BYTES];
+};
+
+// A header or a trailer.
+void grpc_health_on_header(struct grpc_health *h, const uint8_t *name, size_t n_name, const uint8_t *value,
+                           size_t n_value);
+void grpc_health_on_body(struct grpc_health *h, const uint8_t *bytes, size_t n);
+
+// At the end of the response: is the server healthy? If not, ret_objection says why.
+bool grpc_health_judge(const struct grpc_health *h, char ret_objection[PROBE_OBJECTION_BYTES]);

@@ -1,0 +1,9 @@
+// The agent's live report (common/model/objects/live_report.h). Pure.
+#pragma once
+
+#include "common/model/objects/live_report.h"
+#include "hostagent/core/health/probes/port_watch.h"
+#include "hostagent/core/health/probes/probes.h"
+
+// The rows are the caller's. If memory is short, the report is not known.
+void agent_live_report(const struct probes *probes, const struct port_watch *ports, struct live_report *ret_report);

@@ -1,0 +1,80 @@
+// Connects core/health/modes.h to the probes, the log and the workers.
+#include "common/io/os/log.h"
+#include "hostagent/io/control/control_parts.h"
+
+static struct mono_time now_of_loop(const struct control *c)
+{
+	uv_update_time(c->loop); // building a configuration may have taken long
+	return mono_from_us(uv_now(c->loop) * 1000);
+}
+
+static struct probe_endpoint endpoint_of(const struct mode_entry *e)
+{
+	struct probe_endpoint endpoint = { .dip = e->dip,
+		                               .port = e->subject.port,
+		                               .protocol = (uint8_t)e->subject.protocol };
+	memcpy(endpoint.vip.bytes, e->subject.vip.bytes, sizeof endpoint.vip.bytes);
+	return endpoint;
+}
+
+static bool is_ejected(const struct ejections *all, const struct probe_endpoint *e)
+{
+	for (uint32_t i = 0; i < all->n; i++) {
+		const struct traffic_key *r = &all->items[i].key;
+		if (!all->items[i].is_out || r->port != e->port || r->protocol != e->protocol)
+			continue;
+		if (ip_addr_equal(&r->dip, &e->dip) && ip_addr_equal(&r->vip, &e->vip))
+			return true;
+	}
+	return false;
+}
+
+static bool is_unhealthy(const struct mode_entry *e, void *user)
+{
+	const struct control *c = user;
+	const struct probe_endpoint endpoint = endpoint_of(e);
+	return probes_is_unhealthy(prober_probes(c->prober), &endpoint) || is_ejected(&c->ejections, &endpoint);
+}
+
+static void log_mode(const struct mode_entry *e, enum backend_mode before, void *user)
+{
+	static const char *const names[] = {
+		[MODE_ACTIVE] = "active", [MODE_FAILED] = "failed", [MODE_STANDBY] = "standby", [MODE_CLOSING] = "closing"
+	};
+	if (e->state.mode == MODE_UNKNOWN || (before == MODE_UNKNOWN && e->state.mode == MODE_ACTIVE))
+		return;
+	const struct probe_endpoint endpoint = endpoint_of(e);
+	char vip[IP_ENDPOINT_TEXT_BYTES];
+	char dip[IP_ADDR_TEXT_BYTES];
+	log_info("backend-mode", "endpoint=%s/%s dip=%s mode=%s unhealthy=%d",
+	         ip_endpoint_format(&endpoint.vip, endpoint.port, vip), protocol_name(endpoint.protocol),
+	         ip_addr_format(&e->dip, dip), names[e->state.mode], is_unhealthy(e, user));
+}
+
+// If memory is short, the next call tries again.
+void control_update_modes(struct control *c)
+{
+	struct passive_table table;
+	c->has_new_notices = false;
+	if (!c->has_served)
+		c->modes.started = now_of_loop(c);
+	modes_evaluate(&c->modes, &(struct modes_handler){ is_unhealthy, log_mode, c }, now_of_loop(c));
+	if (!c->modes.has_changed || modes_make_table(&c->modes, c->handles, &table) != 0)
+		return;
+	c->modes.has_changed = false;
+	data_plane_set_passive(c->dp, table);
+}
+
+int control_configure_modes(struct control *c)
+{
+	const int code = modes_configure(&c->modes, &c->store, c->config->node.name, now_of_loop(c));
+	control_update_modes(c);
+	return code;
+}
+
+void control_on_role_notice(const struct heard_notice *heard, void *user)
+{
+	struct control *c = user;
+	modes_on_notice(&c->modes, heard, now_of_loop(c));
+	c->has_new_notices = true;
+}

@@ -1,9 +1,0 @@
-// Makes the cluster match a set of documents, in one atomic change: compare, submit the differences, and compare again if somebody
-// else came first. The operation transaction.apply enters here with its body, and `anantactl apply` with its files.
-#pragma once
-
-#include "manager/api/base/operation.h"
-#include "manager/api/changes/apply_request.h"
-
-// The result has the shape Transaction.
-NODISCARD int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result);

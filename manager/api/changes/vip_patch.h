@@ -1,6 +1,0 @@
-// Changes single fields of a VIP, and keeps the rest.
-#pragma once
-
-#include "manager/api/base/operation.h"
-
-NODISCARD int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result);

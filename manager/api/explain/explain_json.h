@@ -1,8 +1,0 @@
-// The result of explain.show. Pure.
-#pragma once
-
-#include <jansson.h>
-
-#include "manager/api/explain/explain_trace.h"
-
-json_t *explain_json_make(const struct explain_trace *t);

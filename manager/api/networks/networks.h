@@ -1,9 +1,0 @@
-// The operations on private networks.
-#pragma once
-
-#include "manager/api/base/operation.h"
-
-int networks_list(struct api_call *call, json_t *args, json_t **ret_result);
-int networks_show(struct api_call *call, json_t *args, json_t **ret_result);
-int networks_put(struct api_call *call, json_t *args, json_t **ret_result);
-int networks_delete(struct api_call *call, json_t *args, json_t **ret_result);

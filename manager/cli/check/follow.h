@@ -1,9 +1,0 @@
-// Runs a check's connections, and follows them through the cluster as far as the caller's role allows.
-#pragma once
-
-#include "manager/cli/check/check.h"
-#include "manager/cli/shell/command.h"
-
-// cli->state has the VIP, unless c->config is NULL. `client` is this machine's address behind NAT, or unspecified.
-// Nothing fails: c->blind says what could not be asked.
-void check_follow(struct cli *cli, struct check *c, const struct ip_addr *client);

@@ -1,8 +1,0 @@
-// Finds out whether outside clients fail, if `check` runs on one of the site's servers.
-#pragma once
-
-#include "manager/cli/check/check.h"
-#include "manager/cli/shell/command.h"
-
-// Call it before the check's own connections, whose success ends a finding. cli->nodes has the muxes.
-void outside_examine(const struct cli *cli, struct check *c);

@@ -1,9 +1,0 @@
-// Keeps unbound's views in step with the managers. It asks the leader which networks have changed, and fetches only
-// those.
-#pragma once
-
-#include "manager/cli/resolver/unbound.h"
-#include "manager/cli/shell/command.h"
-
-// After unbound_start. It outlasts every outage of the managers, so only a signal ends it.
-_Noreturn void feeder_run(struct cli *cli, struct resolver_addresses *own);

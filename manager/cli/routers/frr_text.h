@@ -1,9 +1,0 @@
-// A router's complete frr.conf.
-#pragma once
-
-#include <stdio.h>
-
-#include "manager/cli/routers/router.h"
-
-// The router must have passed router_check.
-void router_write_frr(const struct router *r, FILE *out);

@@ -1,9 +1,0 @@
-// Decides whether this machine can give its NICs and its BIRD to Ananta, before anything is changed. Pure.
-#pragma once
-
-#include "manager/cli/site/inputs.h"
-#include "manager/cli/site/step_list.h"
-
-// Checks p->site, which has its final roles. Returns the first refusal, and adds warnings to the plan.
-NODISCARD int fabric_precheck(const struct site_request *r, const struct site_facts *f, struct site_plan *p,
-                              struct error *err);

@@ -1,7 +1,0 @@
-// anantactl server list and drain.
-#pragma once
-
-#include "manager/cli/shell/command.h"
-
-void server_print_list(const json_t *servers);
-enum status server_drain(struct cli *cli, const char *name);

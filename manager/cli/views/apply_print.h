@@ -1,9 +1,0 @@
-// The text of `anantactl apply`.
-#pragma once
-
-#include "manager/documents/config_files.h"
-
-// A result of the shape Transaction. The set has the VIPs' names.
-void apply_print(const json_t *result, const struct config_set *set);
-
-void print_settings_changes(const json_t *changes);

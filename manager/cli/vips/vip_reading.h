@@ -1,7 +1,0 @@
-// anantactl vip list and vip show.
-#pragma once
-
-#include "manager/cli/shell/command.h"
-
-enum status list_vips(struct cli *cli, const char *operand);
-enum status show_vip(struct cli *cli, const char *operand);

@@ -1,0 +1,40 @@
+// The operations on the addresses of VMs, for their rows.
+#pragma once
+
+#include "manager/clients/api/addresses/address_fetch.h"
+#include "manager/clients/api/addresses/drain_progress.h"
+#include "manager/clients/api/plan/edit.h"
+
+int addresses_list(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_show(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_set(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_delete(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_share(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_unshare(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_show_attachment(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_attach(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_stop(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_drain(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_undrain(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_list_moves(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_move_cold(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_prepare_move(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_cancel_move(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_start_member(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_prepare_member(struct api_call *call, json_t *args, json_t **ret_result);
+int addresses_stop_member(struct api_call *call, json_t *args, json_t **ret_result);
+
+// Asks the host whether a VM may have the interface. ERR_CONFLICT: it refuses.
+NODISCARD int addresses_check_interface(struct api_call *call, const struct dip_info *dip);
+
+struct address_sink {
+	void (*take)(json_t *item, void *user); // the item becomes the sink's
+	void *user;
+	bool wants_policy; // else tenants and groups stay empty
+	bool wants_stopped; // they come last
+};
+
+// Gives all items of address.list one by one. Unlike a walk through its pages, it fetches each VIP and asks each host only once.
+NODISCARD int addresses_list_all(struct api_call *call, const struct address_sink *sink);

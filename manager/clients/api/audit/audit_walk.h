@@ -1,0 +1,22 @@
+// Reads the audit records of all managers. Each has all changes, and the refusals and readings that it has seen itself.
+//
+// Records come in no order, and a change comes once from each manager (manager/audit/audit_key.h).
+#pragma once
+
+#include "manager/clients/api/base/operation.h"
+
+struct audit_walk {
+	struct audit_page wanted; // `take` may lower its `last`
+	const char *what; // NULL: any
+	const char *object; // likewise
+	int (*take)(const char *key, const char *line, json_t *record, void *user, struct error *err);
+	void *user;
+	json_t *warnings; // the caller's list, for sentences about missing managers and damaged lines
+	uint32_t n_answers;
+};
+
+// Reads since, until, who, what and object, which stay borrowed. ERR_INVALID begins with the argument.
+NODISCARD int audit_walk_select(struct audit_walk *w, const json_t *args, struct error *err);
+
+// Fails if `take` does, or if the caller is refused. A manager that does not answer is only a warning.
+NODISCARD int audit_walk_run(struct audit_walk *w, const struct client_config *managers, struct error *err);

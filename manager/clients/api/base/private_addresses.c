@@ -1,0 +1,277 @@
+#include "manager/clients/api/base/private_addresses.h"
+
+#include "common/base/memory.h"
+#include "manager/core/state/addr_list.h"
+#include "manager/clients/documents/json_values.h"
+
+struct text_builder {
+	char *text;
+	size_t n;
+	size_t capacity;
+	bool is_out_of_memory;
+};
+
+static void append(struct text_builder *b, const char *text, size_t n)
+{
+	if (b->n + n >= b->capacity) {
+		char *larger = memory_resize(b->text, 2 * (b->n + n + 1), 1);
+		b->is_out_of_memory |= larger == NULL;
+		if (larger == NULL)
+			return;
+		b->text = larger;
+		b->capacity = 2 * (b->n + n + 1);
+	}
+	memcpy(b->text + b->n, text, n);
+	b->n += n;
+	b->text[b->n] = '\0';
+}
+
+// NULL: nothing was replaced, or memory has run out.
+static char *finish_text(struct text_builder *b, const char *rest)
+{
+	if (b->text != NULL)
+		append(b, rest, strlen(rest));
+	if (!b->is_out_of_memory)
+		return b->text;
+	memory_free(b->text);
+	return NULL;
+}
+
+// ---- input ----
+
+int private_resolve_text(struct client *c, const char *text, const char *tenant, char **ret_text, struct error *err)
+{
+	struct text_builder b = { 0 };
+	struct text_part part;
+	struct member_name name;
+	*ret_text = NULL;
+	for (; c != NULL && member_name_find(text, &part, &name); text += part.at + part.n) {
+		char dip_text[IP_ADDR_TEXT_BYTES];
+		struct ip_addr dip;
+		if (name.tenant[0] == '\0')
+			(void)text_copy(name.tenant, sizeof name.tenant, tenant);
+		const int code = network_cache_resolve(c, &name, &dip, err);
+		if (code != 0) {
+			memory_free(b.text);
+			if (code != ERR_NOT_FOUND || client_has_networks(c))
+				return code;
+			*err = (struct error){ 0 };
+			return 0;
+		}
+		// In fd12::2%prod:80 the network's name sets the port apart, and a DIP needs brackets for that.
+		const bool needs_brackets = !ip_addr_is_v4(&dip) && text[part.at + part.n] == ':';
+		ip_addr_format(&dip, dip_text);
+		append(&b, text, part.at);
+		append(&b, "[", needs_brackets);
+		append(&b, dip_text, strlen(dip_text));
+		append(&b, "]", needs_brackets);
+	}
+	*ret_text = finish_text(&b, text);
+	return b.is_out_of_memory ? error_set(err, ERR_NO_MEMORY, "out of memory") : 0;
+}
+
+// ---- output: text ----
+
+static bool has_work(struct client *c)
+{
+	return c != NULL && client_has_networks(c);
+}
+
+// NULL: the address is shown as it is.
+static const char *format_dip(struct client *c, const struct ip_addr *dip, bool is_in_full, char buf[MEMBER_TEXT_BYTES])
+{
+	const struct network *network = network_cache_match(c, dip);
+	if (network == NULL)
+		return NULL;
+	const bool has_tenant = is_in_full || network_cache_needs_tenant(c, network);
+	return network_format_dip(network, dip, has_tenant, buf);
+}
+
+const char *private_format_dip(struct client *c, const struct ip_addr *dip, char buf[MEMBER_TEXT_BYTES])
+{
+	return has_work(c) ? format_dip(c, dip, false, buf) : NULL;
+}
+
+// If memory runs out, the networks of the other addresses are fetched one by one.
+static void collect_addrs(const char *text, struct addr_list *addrs)
+{
+	struct text_part part;
+	struct ip_addr addr;
+	while (text_find_plain_addr(text, &part, &addr) && addr_list_append(addrs, &addr) == 0)
+		text += part.at + part.n;
+}
+
+// Returns whether any of the addresses is a member's DIP. It empties the list.
+static bool prefetch_dips(struct client *c, struct addr_list *addrs)
+{
+	bool has_dip = false;
+	network_cache_prefetch(c, addrs->items, addrs->n);
+	for (uint32_t i = 0; !has_dip && i < addrs->n; i++)
+		has_dip = network_cache_match(c, &addrs->items[i]) != NULL;
+	addr_list_fini(addrs);
+	return has_dip;
+}
+
+static char *replace_dips(struct client *c, const char *text, bool is_in_full)
+{
+	struct text_builder b = { 0 };
+	struct text_part part;
+	struct ip_addr addr;
+	for (const char *at = text; text_find_plain_addr(at, &part, &addr);) {
+		char buf[MEMBER_TEXT_BYTES];
+		const char *shown = format_dip(c, &addr, is_in_full, buf);
+		const char *start = at + part.at;
+		at = start + part.n;
+		if (shown == NULL)
+			continue;
+		append(&b, text, (size_t)(start - text));
+		append(&b, shown, strlen(shown));
+		text = at;
+	}
+	return finish_text(&b, text);
+}
+
+static char *show_text(struct client *c, const char *text, bool is_in_full)
+{
+	struct addr_list addrs = { 0 };
+	if (!has_work(c))
+		return NULL;
+	collect_addrs(text, &addrs);
+	return prefetch_dips(c, &addrs) ? replace_dips(c, text, is_in_full) : NULL;
+}
+
+char *private_show_text(struct client *c, const char *text)
+{
+	return show_text(c, text, false);
+}
+
+char *private_show_text_in_full(struct client *c, const char *text)
+{
+	return show_text(c, text, true);
+}
+
+void private_show_error(struct client *c, struct error *err)
+{
+	char *shown = private_show_text(c, err->text);
+	if (shown != NULL)
+		(void)text_format(err->text, sizeof err->text, "%s", shown);
+	memory_free(shown);
+}
+
+// ---- output: JSON ----
+
+static bool is_among(const char *key, const char *const *keys)
+{
+	while (*keys != NULL && strcmp(*keys, key) != 0)
+		keys++;
+	return *keys != NULL;
+}
+
+// A subnet may overlap `networks.prefixes`, so a field that holds private addresses already must not be translated.
+static bool is_verbatim(const json_t *object, const char *key)
+{
+	static const char *const always[] = { "next", "labels", "networks", NULL };
+	static const char *const of_documents[] = { "private", "endpoints", "snat", "vm", NULL };
+	static const char *const of_members[] = { "address", "addresses", NULL };
+	static const char *const names[] = { "group", "groups", "host", "interface", "pool", "tenant", "vm", NULL };
+	if (is_among(key, names) && !json_is_object(json_object_get(object, key))) // a name may look like an address
+		return true;
+	if (json_given(object, "in") != NULL && is_among(key, of_documents))
+		return true;
+	return is_among(key, always) || (json_given(object, "network") != NULL && is_among(key, of_members));
+}
+
+static void collect_json_addrs(json_t *value, struct addr_list *addrs)
+{
+	const char *key;
+	json_t *member;
+	if (json_is_string(value))
+		collect_addrs(json_string_value(value), addrs);
+	for (size_t i = 0; i < json_array_size(value); i++)
+		collect_json_addrs(json_array_get(value, i), addrs);
+	json_object_foreach(value, key, member)
+	{
+		collect_addrs(key, addrs);
+		collect_json_addrs(member, addrs);
+	}
+}
+
+static void put_private_address(struct client *c, const json_t *from, json_t *to)
+{
+	char buf[MEMBER_TEXT_BYTES];
+	struct ip_addr address;
+	const struct ip_addr dip = json_get_addr(from, "dip");
+	const struct network *network = network_cache_match(c, &dip);
+	if (network == NULL || !network_to_address(network, &dip, &address))
+		return;
+	json_object_set_new(to, "address", json_from_addr(&address));
+	json_object_set_new(to, "network", json_string(network->name));
+	json_object_set_new(to, "reference", json_string(format_dip(c, &dip, false, buf)));
+}
+
+static json_t *copy_shown(struct client *c, json_t *value, bool is_path);
+
+static json_t *copy_object_shown(struct client *c, json_t *object)
+{
+	const char *key;
+	json_t *member;
+	if (json_given(object, "vm_until") != NULL) // the lease of a former VM names its own subject
+		return json_incref(object);
+	json_t *copy = json_object();
+	const bool is_audit_record = json_given(object, "who") != NULL && json_given(object, "manager") != NULL;
+	if (is_audit_record)
+		network_cache_hide_after(c, json_get_number(object, "version"));
+	json_object_foreach(object, key, member)
+	{
+		const bool is_dip = strcmp(key, "dip") == 0 && json_is_string(member);
+		char *shown_key = replace_dips(c, key, false);
+		json_t *shown =
+			is_dip || is_verbatim(object, key) ? json_incref(member) : copy_shown(c, member, strcmp(key, "path") == 0);
+		json_object_set_new(copy, shown_key != NULL ? shown_key : key, shown);
+		memory_free(shown_key);
+		if (is_dip)
+			put_private_address(c, object, copy);
+	}
+	if (is_audit_record)
+		network_cache_hide_after(c, UINT64_MAX);
+	return copy;
+}
+
+static json_t *copy_string_shown(struct client *c, json_t *string, bool is_path)
+{
+	char *text = replace_dips(c, json_string_value(string), false);
+	if (text == NULL)
+		return json_incref(string);
+	const char *percent = is_path ? strchr(text, '%') : NULL;
+	json_t *shown =
+		percent != NULL ? json_sprintf("%.*s%%25%s", (int)(percent - text), text, percent + 1) : json_string(text);
+	memory_free(text);
+	return shown;
+}
+
+static json_t *copy_shown(struct client *c, json_t *value, bool is_path)
+{
+	if (json_is_string(value))
+		return copy_string_shown(c, value, is_path);
+	if (json_is_object(value))
+		return copy_object_shown(c, value);
+	if (!json_is_array(value))
+		return json_incref(value);
+	json_t *copy = json_array();
+	for (size_t i = 0; i < json_array_size(value); i++)
+		json_array_append_new(copy, copy_shown(c, json_array_get(value, i), false));
+	return copy;
+}
+
+json_t *private_show_json(struct client *c, json_t *value)
+{
+	struct addr_list addrs = { 0 };
+	if (!has_work(c))
+		return value;
+	collect_json_addrs(value, &addrs);
+	if (!prefetch_dips(c, &addrs))
+		return value;
+	json_t *shown = copy_shown(c, value, false);
+	json_decref(value);
+	return shown;
+}

@@ -1,0 +1,154 @@
+#include <ctype.h>
+#include <string.h>
+
+#include "common/io/os/clock.h"
+#include "common/io/os/utc.h"
+#include "common/model/networks/network.h"
+#include "manager/clients/api/base/page.h"
+#include "manager/clients/api/events/events.h"
+
+struct event_filter {
+	const char *object; // NULL: any
+	char vip[MEMBER_TEXT_BYTES]; // "": any
+	uint64_t since_ms;
+};
+
+static bool is_part_of_word(char c)
+{
+	return isalnum((unsigned char)c) || c == '.' || c == '_' || c == '-';
+}
+
+// As a whole: 203.0.113.1 is not in 203.0.113.10, and 2001:db8::1 is not in 2001:db8::1:2.
+static bool has_words(const char *text, const char *words)
+{
+	const size_t n = strlen(words);
+	const bool is_ip6 = strchr(words, ':') != NULL;
+	for (const char *at = strstr(text, words); n > 0 && at != NULL; at = strstr(at + 1, words))
+		if ((at == text || !is_part_of_word(at[-1])) && !is_part_of_word(at[n]) &&
+		    !(is_ip6 && at[n] == ':' && isxdigit((unsigned char)at[n + 1])))
+			return true;
+	return false;
+}
+
+static struct event_filter read_filter(const json_t *args)
+{
+	struct event_filter f = { .object = json_string_value(json_object_get(args, "object")) };
+	const struct ip_addr vip = json_get_addr(args, "vip");
+	if (!ip_addr_is_unspecified(&vip))
+		ip_addr_format(&vip, f.vip);
+	else // a stream compares ADDRESS%NETWORK
+		(void)text_copy(f.vip, sizeof f.vip, json_get_text(args, "vip"));
+	return f;
+}
+
+static bool is_about(const struct event_filter *f, const char *object, const char *cause)
+{
+	return (f->object == NULL || has_words(object, f->object)) &&
+	       (f->vip[0] == '\0' || has_words(object, f->vip) || has_words(cause, f->vip));
+}
+
+bool events_match(const json_t *event, const json_t *args)
+{
+	const struct event_filter f = read_filter(args);
+	return is_about(&f, json_get_text(event, "object"), json_get_text(event, "cause"));
+}
+
+static void keep_wanted(struct event_list *events, const struct event_filter *f)
+{
+	uint32_t n = 0;
+	for (const struct cluster_event *e = events->items; e != NULL && e < events->items + events->n; e++)
+		if (e->time_ms >= f->since_ms && is_about(f, e->object, e->cause))
+			memmove(&events->items[n++], e, sizeof *e);
+	events->n = n;
+}
+
+static json_t *make_event(const struct cluster_event *e)
+{
+	return json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time", json_from_time(e->time_ms), "what",
+	                 e->what, "object", e->object, "cause", e->cause);
+}
+
+static json_t *make_page(const struct event_list *events, const json_t *args, uint64_t last_seq)
+{
+	const bool has_tail = json_is_integer(json_object_get(args, "tail")) && json_get_text(args, "cursor")[0] == '\0';
+	const uint64_t tail = json_get_number(args, "tail");
+	const uint64_t limit = json_get_number(args, "limit");
+	uint64_t i = has_tail && tail < events->n ? events->n - tail : 0;
+	json_t *items = json_array();
+	char next[24] = "";
+	for (const uint64_t first = i; i < events->n && (limit == 0 || i - first < limit); i++)
+		json_array_append_new(items, make_event(&events->items[i]));
+	if (i < events->n) {
+		last_seq = events->items[i].seq - 1;
+		(void)text_format(next, sizeof next, "%llu", (unsigned long long)last_seq);
+	}
+	json_t *page = page_make(items, next);
+	json_object_set_new(page, "last_seq", json_integer((json_int_t)last_seq));
+	return page;
+}
+
+// A leader up to 0.2.0 sends only the events.
+static void infer_span(struct message *reply, uint64_t after)
+{
+	const struct event_list *events = &reply->events;
+	reply->last_seq = events->n > 0 ? events->items[events->n - 1].seq : after;
+	reply->n_lost = reply->last_seq - after - events->n;
+}
+
+static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct event_filter filter = read_filter(args);
+	const char *since = json_string_value(json_object_get(args, "since"));
+	const char *cursor = json_get_text(args, "cursor");
+	uint64_t after = json_get_number(args, "after");
+	struct error why = { 0 };
+	struct message reply;
+	if (since != NULL && utc_parse_past(since, clock_ms(CLOCK_REALTIME), &filter.since_ms, &why) != 0)
+		return api_refuse(call, "since: %s", why.text);
+	if (cursor[0] != '\0' && !text_parse_u64(cursor, 1, INT64_MAX, &after))
+		return api_refuse(call, "cursor: must be the `next` of a page of events");
+	const struct message request = { .type = MESSAGE_EVENTS_REQUEST, .after_seq = after };
+	if (client_request(call->client, &request, MESSAGE_EVENTS_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	if (reply.last_seq == 0)
+		infer_span(&reply, after);
+	const uint64_t n_lost = after != 0 ? reply.n_lost : 0;
+	keep_wanted(&reply.events, &filter);
+	*ret_result = make_page(&reply.events, args, reply.last_seq);
+	json_object_set_new(*ret_result, "gap", json_boolean(n_lost > 0 || after > reply.last_seq));
+	json_object_set_new(*ret_result, "lost", json_integer((json_int_t)n_lost));
+	message_fini(&reply);
+	return 0;
+}
+
+static const struct shape shapes[] = {
+	{ "Event", "{seq: integer, time: time|null, what: string, object: string, cause: string}",
+	  "Something that happened. `seq` counts the events of the whole cluster." },
+	{ "EventPage",
+	  "{items: [Event], next: string|null, last_seq: integer (the `after` that continues this list), "
+	  "gap: boolean (events are lost, or the cluster has not reached `after`, as after a restore), "
+	  "lost: integer (events since `after` that are no longer kept, whatever they were about)}",
+	  "Events, oldest first." },
+	{ 0 },
+};
+
+static const struct operation operations[] = {
+	{ "events.list", "GET", "/v1/events", "List or follow events",
+	  "With `Accept: text/event-stream` the answer is a stream, which resumes at `Last-Event-ID`.",
+	  ARGUMENTS(
+		  ARG("after", ARG_NUMBER, IN_QUERY, "Only events after this `seq`."),
+		  ARG("since", ARG_TEXT, IN_QUERY, "Only events since this time, or of the last `90s`, `15m`, `2h` or `7d`."),
+		  ARG("vip", ARG_ADDRESS, IN_QUERY, "Only events whose object or cause names this VIP."),
+		  ARG("object", ARG_TEXT, IN_QUERY, "Only events whose object contains these whole words."),
+		  ARG("tail", ARG_NUMBER, IN_QUERY, "Only this many of the newest events that match."), ARGS_PAGE),
+	  .result = "EventPage", .is_shared = true, .is_stream = true, .run = list_events },
+	{ 0 },
+};
+
+const struct api_area events_area = {
+	.title = "Events",
+	.text = "The managers keep 1,000 events. A tenant sees those of its VIPs and groups, and those that say "
+			"that one of its DIPs, or the host of one, has failed, is drained or is back.",
+	.operations = operations,
+	.shapes = shapes,
+};

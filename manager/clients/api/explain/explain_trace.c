@@ -1,0 +1,230 @@
+#include "manager/clients/api/explain/explain_trace.h"
+
+#include <string.h>
+
+#include "common/model/limits.h"
+#include "common/model/node_state.h"
+#include "common/packet/headers.h"
+#include "manager/clients/rpc/network_cache.h"
+
+const struct explain_answer *explain_trace_end(const struct explain_trace *t)
+{
+	if (t->network != NULL && t->has_mux && t->n_hops == 1)
+		return &t->at_mux;
+	if (t->n_hops > 0)
+		return &t->hops[t->n_hops - 1].answer;
+	return t->has_mux ? &t->at_mux : NULL;
+}
+
+// The VIP's holder, or one that announces the VIPs, or else any that answers.
+static const char *choose_mux(const struct node_list *muxes)
+{
+	const char *best = "";
+	for (uint32_t i = 0; i < muxes->n; i++)
+		if (muxes->items[i].arrivals.is_held)
+			return muxes->items[i].name;
+	for (uint32_t i = 0; i < muxes->n; i++) {
+		const struct node_status *mux = &muxes->items[i];
+		if (node_state_parse(mux->state) == NODE_ANNOUNCING)
+			return mux->name;
+		if (!node_state_is_unreachable(node_state_parse(mux->state)))
+			best = mux->name;
+	}
+	return best;
+}
+
+static int ask_mux(struct client *c, struct explain_trace *t, const struct explain_query *query)
+{
+	struct explain_query q = *query;
+	q.role = ROLE_MUX;
+	(void)text_copy(q.name, sizeof q.name, t->mux);
+	t->has_mux = client_explain(c, &q, &t->at_mux, &t->err) == 0;
+	return t->err.code;
+}
+
+// The DIP whose packets are sent to this address: itself, or its via.
+static const struct dip_info *find_dip(const struct store *state, const struct ip_addr *to)
+{
+	const struct dip_info *dip = store_lookup_dip(state, to);
+	for (uint32_t i = 0; dip == NULL && i < state->dips.n; i++)
+		if (ip_addr_equal(&store_dip(state, i)->via, to))
+			dip = store_dip(state, i);
+	return dip;
+}
+
+static int fetch(struct client *c, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
+{
+	const struct object_key key = object_key_of_addr(kind, addr);
+	if (ip_addr_is_unspecified(addr) || store_lookup(t->state, &key) != NULL)
+		return 0;
+	return client_query_more(c, query_addr(kind, QUERY_KEY, addr, 0), t->state, &t->err);
+}
+
+static int ask_host(struct client *c, struct explain_trace *t, const char *host, const struct explain_query *query)
+{
+	struct explain_hop *hop = &t->hops[t->n_hops];
+	struct explain_query q = *query;
+	q.role = ROLE_AGENT;
+	(void)text_copy(q.name, sizeof q.name, host);
+	if (client_explain(c, &q, &hop->answer, &t->err) != 0) {
+		(void)text_copy(t->silent_host, sizeof t->silent_host, host);
+		return t->err.code;
+	}
+	(void)text_copy(hop->host, sizeof hop->host, host);
+	t->n_hops++;
+	return fetch(c, t, OBJECT_DIP, &hop->answer.dip);
+}
+
+// A packet in a tunnel: from a mux, from an agent that knows who may have the connection, or along a route.
+static void follow_tunnel(struct client *c, struct explain_trace *t, const struct explain_answer *first)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t n_asked = 0;
+	for (const struct explain_answer *last = first; last->verdict == EXPLAIN_SENT && n_asked++ < LIMIT_DIPS_PER_VIP;
+	     last = explain_trace_end(t)) {
+		if (fetch(c, t, OBJECT_DIP, &last->to) != 0)
+			return;
+		const struct dip_info *dip = find_dip(t->state, &last->to);
+		if (dip == NULL) {
+			t->is_unattached = true;
+			error_set(&t->err, ERR_NOT_FOUND, "%s is not attached to any host, so packets to it are lost",
+			          ip_addr_format(&last->to, text));
+			return;
+		}
+		const struct explain_query query = { .inner = last->outer };
+		t->n_hops -= t->n_hops == EXPLAIN_HOPS_MAX; // of a long search, the last place shows where it ends
+		if (ask_host(c, t, dip->host, &query) != 0)
+			return;
+	}
+}
+
+static void run_inbound(struct client *c, struct explain_trace *t)
+{
+	if (ask_mux(c, t, &t->query) == 0)
+		follow_tunnel(c, t, &t->at_mux);
+}
+
+// The answer of the other end, which comes to the VIP's port, or to the DIP itself.
+static void ask_about_answer(struct client *c, struct explain_trace *t)
+{
+	const struct explain_answer *a = &t->hops[0].answer;
+	const struct explain_query answer = { .src = t->query.dst,
+		                                  .dst = a->vip,
+		                                  .src_port = t->query.dst_port,
+		                                  .dst_port = a->vip_port,
+		                                  .protocol = t->query.protocol };
+	const struct vip_config *vip = store_lookup_vip(t->state, &a->vip);
+	if (a->verdict == EXPLAIN_SENT && vip != NULL && !vip->vm.is_direct)
+		(void)ask_mux(c, t, &answer);
+}
+
+// Both ends are the tenant's own, so the trace goes on to the receiver.
+static void follow_in_network(struct client *c, struct explain_trace *t)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr *dst = &t->query.dst;
+	if (t->vip != NULL) {
+		run_inbound(c, t);
+		return;
+	}
+	if (fetch(c, t, OBJECT_DIP, dst) != 0)
+		return;
+	const struct dip_info *receiver = store_lookup_dip(t->state, dst);
+	if (receiver != NULL) {
+		(void)ask_host(c, t, receiver->host, &t->query);
+		return;
+	}
+	const char *problem = subnet_address_problem(&t->network->blocks[network_find_block(t->network, dst)], dst);
+	t->is_unattached = true;
+	ip_addr_format(dst, text);
+	if (problem != NULL)
+		error_set(&t->err, ERR_NOT_FOUND, "no VM gets packets to %s: %s. A network is routed, and has no broadcast",
+		          text, problem);
+	else
+		error_set(&t->err, ERR_NOT_FOUND, "no running VM has %s, so packets to it are lost", text);
+}
+
+bool explain_trace_is_tunnelled_to_vip(const struct explain_trace *t)
+{
+	return t->vip != NULL && ip_addr_equal(&t->vip->vip, &t->hops[0].answer.next_hop);
+}
+
+static void follow_route(struct client *c, struct explain_trace *t)
+{
+	if (explain_trace_is_tunnelled_to_vip(t)) {
+		struct explain_query query = t->query;
+		query.src = ip_addr_is_unspecified(&query.source) ? query.src : query.source;
+		query.inner = t->hops[0].answer.outer;
+		if (ask_mux(c, t, &query) == 0)
+			follow_tunnel(c, t, &t->at_mux);
+		return;
+	}
+	const struct network *network = network_cache_match(c, &t->query.src);
+	for (uint32_t i = 0; network != NULL && t->network == NULL && i < network->n_routes; i++) {
+		const struct optional_prefix *route = &network->routes[i].destination;
+		if (ip_prefix_contains(&route->prefix, &t->query.dst) && route->prefix.bits >= t->route.prefix.bits)
+			t->route = *route;
+	}
+	if (fetch(c, t, OBJECT_DIP, &t->hops[0].answer.next_hop) == 0)
+		follow_tunnel(c, t, &t->hops[0].answer);
+}
+
+static void run_outbound(struct client *c, struct explain_trace *t)
+{
+	const struct dip_info *dip = store_lookup_dip(t->state, &t->query.src);
+	struct explain_query query = t->query;
+	query.is_from_vm = true;
+	if (ask_host(c, t, dip->host, &query) != 0)
+		return;
+	if (!ip_addr_is_unspecified(&t->hops[0].answer.next_hop))
+		follow_route(c, t);
+	else if (t->network != NULL && t->hops[0].answer.verdict == EXPLAIN_SENT)
+		follow_in_network(c, t);
+	else if (fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
+		ask_about_answer(c, t);
+}
+
+static void run(struct client *c, struct explain_trace *t, bool is_first)
+{
+	t->query.is_first = is_first;
+	t->err = (struct error){ 0 };
+	t->n_hops = 0;
+	t->has_mux = false;
+	if (t->is_outbound)
+		run_outbound(c, t);
+	else
+		run_inbound(c, t);
+}
+
+static bool is_known(const struct explain_trace *t)
+{
+	for (uint32_t i = 0; i < t->n_hops; i++)
+		if (t->hops[i].answer.flow[0] != '\0' && !t->hops[i].answer.begins)
+			return true;
+	return false;
+}
+
+void explain_trace_run(struct client *c, struct explain_trace *t)
+{
+	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
+	(void)text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
+	if (may_be_known)
+		run(c, t, false);
+	if (!may_be_known || (t->err.code == 0 && !is_known(t)))
+		run(c, t, t->query.protocol == IP_PROTO_TCP);
+}
+
+// Limits that were removed since no longer count.
+struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t)
+{
+	if (t->vip == NULL)
+		return (struct arrivals_sum){ 0 };
+	struct arrivals_sum sum = vip_arrivals_sum(t->muxes, &t->vip->vip);
+	sum.is_limited &= t->vip->limits.burst_ms != 0;
+	return sum;
+}
+
+bool explain_trace_is_withdrawn(const struct explain_trace *t)
+{
+	return t->vip != NULL && vip_history_is_withdrawn(store_lookup_history(t->state, &t->vip->vip));
+}

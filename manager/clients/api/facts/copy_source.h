@@ -1,0 +1,11 @@
+// Says that an answer has come from one manager's copy of the state.
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/clients/rpc/client.h"
+
+#define COPY_SOURCE_TEXT_BYTES 192
+
+json_t *copy_source_make(struct copy_source copy); // the shape "Copy"
+const char *copy_source_format(struct copy_source copy, char buf[COPY_SOURCE_TEXT_BYTES]);

@@ -1,0 +1,65 @@
+#include "manager/clients/api/facts/host_nodes.h"
+
+#include <string.h>
+
+#include "common/io/rpc/manager_link.h"
+#include "common/model/node_state.h"
+#include "common/model/objects/compatibility.h"
+#include "manager/core/joining/dormant.h"
+
+bool node_is_unreachable(const struct node_status *node)
+{
+	return node_state_is_unreachable(node_state_parse(node->state));
+}
+
+const char *host_count_state(const struct store *state, const struct node_status *host)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
+	const struct store_mark *gone = state != NULL ? store_lookup_mark(state, &key) : NULL;
+	const char *drain = host_drain_name(host->census.drain);
+	if (gone != NULL && mark_is_dormant(&gone->info))
+		return "dormant";
+	if (node_is_unreachable(host))
+		return host->state;
+	if (gone != NULL && !store_mark_is_awaited(gone))
+		return "gone";
+	const bool counts_drains = state == NULL || !compatibility_keeps_0_3_0(state);
+	return drain != NULL && counts_drains ? drain : host->state;
+}
+
+uint64_t node_find_lag(const struct store *state, const struct node_status *node)
+{
+	return state->version > node->version ? state->version - node->version : 0;
+}
+
+uint64_t node_sum_counter(const struct node_status *node, const char *name)
+{
+	uint64_t sum = 0;
+	for (uint32_t i = 0; i < node->n_counters; i++)
+		if (strcmp(node->counters[i].name, name) == 0)
+			sum += node->counters[i].value;
+	return sum;
+}
+
+const struct dip_status *node_lookup_dip(const struct node_status *host, const struct ip_addr *dip)
+{
+	for (uint32_t i = 0; host != NULL && i < host->n_dips; i++)
+		if (ip_addr_equal(&host->dips[i].dip, dip))
+			return &host->dips[i];
+	return NULL;
+}
+
+json_t *node_make_sampled(const struct node_status *node)
+{
+	const uint64_t clock_us = node_sum_counter(node, LINK_CLOCK_COUNTER);
+	return clock_us != 0 ? json_integer((json_int_t)(clock_us / 1000)) : json_null();
+}
+
+const char *node_find_move_obstacle(const struct node_status *host, uint64_t version)
+{
+	if (host == NULL || node_is_unreachable(host))
+		return "the agent of the new host does not answer";
+	if (host->version < version)
+		return "the agent of the new host has not heard of the move";
+	return host->move_obstacle[0] != '\0' ? host->move_obstacle : NULL;
+}

@@ -1,0 +1,81 @@
+#include "manager/clients/api/facts/kernel_share.h"
+
+#include <string.h>
+
+#include "common/bpf/cache/punt_counts.h"
+
+enum { PUNT_UNKNOWN = PUNT_REASONS_MAX - 1 }; // stands for all reasons of later versions
+
+_Static_assert((int)PUNT_END <= (int)PUNT_UNKNOWN, "no reason has that number");
+
+void kernel_share_add(struct kernel_share *s, const struct node_status *node)
+{
+	if (!node->arrivals.counts_punts) {
+		s->n_omitted++;
+		return;
+	}
+	s->n_nodes++;
+	for (uint32_t reason = 0; reason < PUNT_REASONS_MAX; reason++) {
+		const bool is_known = reason == PUNT_NONE || punt_reason_name(reason) != NULL;
+		s->counts.packets[is_known ? reason : PUNT_UNKNOWN] += node->arrivals.punts.packets[reason];
+	}
+}
+
+static json_t *make_punt(uint32_t reason, uint64_t n_packets)
+{
+	const char *name = reason != PUNT_UNKNOWN ? punt_reason_name(reason) : "unknown";
+	const char *text = reason != PUNT_UNKNOWN ? punt_reason_text(reason) : "a newer program has counted this reason";
+	return json_pack("{s:s, s:I, s:s}", "reason", name, "packets", (json_int_t)n_packets, "text", text);
+}
+
+// The most frequent reason comes first.
+static json_t *make_punts(struct punt_counts left)
+{
+	json_t *list = json_array();
+	for (;;) {
+		uint32_t most = PUNT_NONE + 1;
+		for (uint32_t reason = most; reason < PUNT_REASONS_MAX; reason++)
+			if (left.packets[reason] > left.packets[most])
+				most = reason;
+		if (left.packets[most] == 0)
+			return list;
+		json_array_append_new(list, make_punt(most, left.packets[most]));
+		left.packets[most] = 0;
+	}
+}
+
+json_t *kernel_share_make(const struct kernel_share *s)
+{
+	if (s->n_nodes == 0)
+		return NULL;
+	const uint64_t n_carried = s->counts.packets[PUNT_NONE];
+	const uint64_t n_packets = n_carried + punt_counts_punted(&s->counts);
+	return json_pack("{s:I, s:I, s:o, s:i, s:i}", "packets", (json_int_t)n_packets, "carried", (json_int_t)n_carried,
+	                 "punts", make_punts(s->counts), "nodes", (int)s->n_nodes, "nodes_omitted", (int)s->n_omitted);
+}
+
+static uint32_t reason_of_name(const char *name)
+{
+	for (uint32_t reason = 0; reason < PUNT_END; reason++)
+		if (punt_reason_name(reason) != NULL && strcmp(punt_reason_name(reason), name) == 0)
+			return reason;
+	return PUNT_UNKNOWN;
+}
+
+json_t *kernel_share_make_of_node(const struct node_status *node)
+{
+	struct kernel_share s = { 0 };
+	for (uint32_t i = 0; i < node->n_counters; i++) {
+		const struct counter *c = &node->counters[i];
+		if (strcmp(c->name, "cached_packets") == 0 || strcmp(c->name, "cache_denied") == 0 ||
+		    strcmp(c->name, "cache_limited") == 0)
+			s.counts.packets[PUNT_NONE] += c->value;
+		if (strcmp(c->name, "punts") != 0)
+			continue;
+		s.n_nodes = 1;
+		const uint32_t reason = reason_of_name(c->label);
+		if (!punt_is_overhead(reason))
+			s.counts.packets[reason] += c->value;
+	}
+	return kernel_share_make(&s);
+}

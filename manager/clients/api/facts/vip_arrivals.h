@@ -1,0 +1,46 @@
+// Whether a VIP's packets reach the muxes, from the muxes' brief statuses.
+//
+// A VIP is unused only if every mux says so. A mux that is down or of 0.2.0 may have had its packets, so nothing is claimed then.
+// Muxes count from their start, and the managers keep nothing.
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/clients/rpc/client.h"
+#include "manager/core/state/addr_list.h"
+
+#define LIMITED_LATELY_S 60
+
+// Of one VIP at all muxes.
+struct arrivals_sum {
+	bool is_whole; // every mux that is connected has given its totals
+	uint64_t n_packets;
+	uint64_t n_over_limits;
+	uint64_t pps; // 0 unless it is among the top talkers
+	bool is_limited; // its limits have dropped packets within LIMITED_LATELY_S
+	bool is_over_share; // an overloaded mux is dropping its packets
+};
+
+// Replaces *muxes by their brief statuses, with the arrivals of this VIP. Errors as client_list_nodes; the list is then empty.
+NODISCARD int vip_arrivals_ask(struct client *c, const struct ip_addr *vip, struct node_list *muxes, struct error *err);
+struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct ip_addr *vip);
+
+struct unused_vips {
+	struct addr_list vips; // a set
+	bool is_known; // all muxes have answered
+	bool may_be_more; // a mux's list was cut
+	bool has_routes; // a mux may be announcing routes
+	uint32_t counted_s; // since the last mux started
+};
+
+// Adds the VIPs that all muxes list, except those that `troubled` shows as away or down, which is the better explanation.
+void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const struct store *troubled);
+
+// Asks the muxes about the VIPs of `state`. After a failure fewer VIPs are listed.
+struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled);
+
+bool unused_vips_has(const struct unused_vips *u, const struct ip_addr *vip);
+void unused_vips_fini(struct unused_vips *u);
+
+// Two sentences: since when the muxes count, and what to do.
+json_t *unused_vips_make_advice(const struct unused_vips *u);

@@ -1,0 +1,123 @@
+#include "manager/clients/api/figures/figure_sampling.h"
+
+#include <string.h>
+
+#include "common/base/hash.h"
+#include "common/base/memory.h"
+#include "common/io/rpc/manager_link.h"
+#include "manager/clients/api/facts/host_nodes.h"
+#include "manager/clients/rpc/traffic_fetch.h"
+
+enum { BITS_IN, BITS_OUT, PACKETS_IN, BEGUN, FAILED };
+
+struct round {
+	struct figure_history *history;
+	uint32_t n_nodes;
+	uint32_t n_rows;
+	struct node_list batch;
+	bool *was_read; // the i-th node of the batch has an earlier reading
+};
+
+static void put(const struct round *r, struct figure_key key, enum figure figure, float value)
+{
+	key.figure = figure;
+	figure_history_add(r->history, &key, value);
+}
+
+// Returns whether the node has an earlier reading.
+static bool add_node(const struct round *r, const struct node_status *node)
+{
+	const uint64_t counts[FIGURES_COUNTERS] = { node_sum_counter(node, "rx_packets"), node_sum_counter(node, "drops"),
+		                                        node_sum_counter(node, "forwarded_packets"),
+		                                        8 * node_sum_counter(node, "forwarded_bytes") };
+	const struct figure_key site = { .scope = FIGURES_OF_SITE };
+	struct figure_key key = { .scope = node->role == ROLE_MUX ? FIGURES_OF_MUX : FIGURES_OF_HOST };
+	float rates[FIGURES_COUNTERS];
+	memcpy(key.name, node->name, sizeof key.name);
+	if (node_sum_counter(node, LINK_CLOCK_COUNTER) == 0) // it has not answered
+		return false;
+	if (node->role == ROLE_AGENT)
+		put(r, key, FIGURE_FLOWS, (float)node_sum_counter(node, "flows"));
+	if (!figure_history_rate(r->history, hash_bytes(key.name, strlen(key.name), key.scope), counts, false, rates))
+		return false;
+	put(r, key, FIGURE_PACKETS, rates[0]);
+	put(r, key, FIGURE_DROPS, rates[1]);
+	if (node->role == ROLE_MUX) {
+		put(r, site, FIGURE_PACKETS, rates[2]);
+		put(r, site, FIGURE_BITS, rates[3]);
+		put(r, key, FIGURE_BITS, rates[3]);
+	}
+	return true;
+}
+
+static void add_row(const struct traffic_row *row, const char *host, void *user)
+{
+	struct round *r = user;
+	const struct traffic_counts *c = &row->counts;
+	const uint64_t counts[FIGURES_COUNTERS] = { 8 * c->bytes_in, 8 * c->bytes_out, c->packets_in, c->begun,
+		                                        traffic_row_failed(row) };
+	const uint64_t id = hash_bytes(&row->key, sizeof row->key, hash_bytes(host, strlen(host), 0));
+	const bool is_snat = row->key.kind == TRAFFIC_OF_SNAT;
+	const bool is_from_zero = r->was_read[node_list_lookup(&r->batch, ROLE_AGENT, host) - r->batch.items];
+	struct figure_key key = { .scope = FIGURES_OF_VIP, .row.vip = row->key.vip };
+	float rates[FIGURES_COUNTERS];
+	memcpy(key.name, row->tenant, sizeof key.name);
+	r->n_rows++;
+	if (is_snat)
+		put(r, key, FIGURE_LEASED, (float)row->n_leased_ports);
+	if (!figure_history_rate(r->history, id, counts, is_from_zero, rates))
+		return;
+	put(r, key, FIGURE_IN, rates[BITS_IN]);
+	put(r, key, FIGURE_OUT, rates[BITS_OUT]);
+	put(r, key, is_snat ? FIGURE_OUTBOUND : FIGURE_BEGUN, rates[BEGUN]);
+	put(r, key, FIGURE_FAILED, rates[FAILED]);
+	key.scope = FIGURES_OF_TENANT;
+	key.row = (struct traffic_key){ 0 };
+	put(r, key, FIGURE_BITS, rates[BITS_IN]);
+	put(r, key, FIGURE_PACKETS, rates[PACKETS_IN]);
+	if (row->key.kind != TRAFFIC_OF_ENDPOINT)
+		return;
+	key.scope = FIGURES_OF_DIP;
+	key.row = row->key;
+	key.row.dip = (struct ip_addr){ 0 };
+	put(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
+	key.row.dip = row->key.dip;
+	put(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
+	put(r, key, FIGURE_FAILED, rates[FAILED]);
+}
+
+static int add_batch(struct client *c, struct round *r, struct nodes_request *which, struct error *err)
+{
+	struct traffic_reader reader = { .on_row = add_row, .user = r };
+	struct message reply;
+	const struct message request = { .type = MESSAGE_NODES_REQUEST, .nodes_request = *which };
+	int code = client_request(c, &request, MESSAGE_NODES_REPLY, &reply, err);
+	if (code != 0)
+		return code;
+	r->batch = (struct node_list){ reply.nodes.n, reply.nodes.items };
+	r->n_nodes += r->batch.n;
+	r->was_read = memory_array(r->batch.n, sizeof *r->was_read);
+	for (uint32_t i = 0; r->was_read != NULL && i < r->batch.n; i++)
+		r->was_read[i] = add_node(r, &r->batch.items[i]);
+	code = r->was_read != NULL ? traffic_fetch_rest(c, &r->batch, &reader, err)
+	                           : error_set(err, ERR_NO_MEMORY, "out of memory");
+	memory_free(r->was_read);
+	which->from = reply.nodes.next;
+	message_fini(&reply);
+	return code;
+}
+
+int figure_sampling_run(struct client *c, struct figure_history *h, uint64_t now_ms, struct error *err)
+{
+	struct nodes_request which = { .detail = DETAIL_NONZERO, .is_paged = true, .vip_page = 1, .traffic.page = 1 };
+	struct round r = { .history = h };
+	bool is_whole = false;
+	int code = 0;
+	figure_history_begin(h, now_ms);
+	while (code == 0 && !is_whole && r.n_nodes < FIGURES_NODES_MAX && r.n_rows < FIGURES_ROWS_MAX) {
+		code = add_batch(c, &r, &which, err);
+		is_whole = code == 0 && which.from.role == ROLE_NONE;
+	}
+	figure_history_end(h, is_whole);
+	return code;
+}

@@ -1,0 +1,12 @@
+// One round of the figures' history: asks all muxes and hosts for their counters, with a gateway's own certificate.
+#pragma once
+
+#include "manager/clients/api/figures/figure_history.h"
+#include "manager/clients/rpc/client.h"
+
+// A round stops behind so many, and then knows no sums of tenants and VIPs.
+#define FIGURES_NODES_MAX 1024
+#define FIGURES_ROWS_MAX 32768
+
+// ERR_DENIED: the leader is older than 0.4.0.
+NODISCARD int figure_sampling_run(struct client *c, struct figure_history *h, uint64_t now_ms, struct error *err);

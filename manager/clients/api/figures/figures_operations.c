@@ -1,0 +1,203 @@
+// The past of the console's charts. The gateway has the figures, and the managers say whether the caller may see them.
+#include <math.h>
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/os/clock.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/figures/figure_history.h"
+#include "manager/clients/rpc/access_client.h"
+
+#define SERIES_MAX 512 // of an answer
+
+static const char *const figure_names[FIGURES] = { "bits", "packets", "drops",  "flows",    "in",
+	                                               "out",  "begun",   "failed", "outbound", "leased" };
+
+// All 0 selects the site.
+struct selector_of_figures {
+	struct figure_key key;
+	const struct grant *grant; // of a tenant
+	const struct vip_config *vip;
+	bool is_hidden; // the caller sees the object, but not its counters
+};
+
+static bool is_wanted(const struct figure_key *key, const void *user)
+{
+	const struct selector_of_figures *s = user;
+	if (s->is_hidden)
+		return false;
+	if (s->vip != NULL)
+		return key->scope >= FIGURES_OF_VIP && ip_addr_equal(&key->row.vip, &s->vip->vip) &&
+		       strcmp(key->name, s->vip->tenant) == 0;
+	if (key->scope != s->key.scope)
+		return false;
+	return key->scope == FIGURES_OF_TENANT ? grant_has_tenant(s->grant, key->name)
+	                                       : strcmp(key->name, s->key.name) == 0;
+}
+
+// ---- what the caller may see ----
+
+static int select_node(struct api_call *call, enum node_role role, const char *name, struct selector_of_figures *s)
+{
+	const char *noun = role == ROLE_MUX ? "mux" : "host";
+	struct nodes_request which = { .role = role, .detail = DETAIL_BRIEF, .vip_page = 1 };
+	if (!text_is_name(name))
+		return api_refuse(call, "%s: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -", noun);
+	(void)text_copy(which.name, sizeof which.name, name);
+	(void)text_copy(s->key.name, sizeof s->key.name, name);
+	s->key.scope = role == ROLE_MUX ? FIGURES_OF_MUX : FIGURES_OF_HOST;
+	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) == 0 && call->nodes.n == 0)
+		error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known", noun, noun, name);
+	return call->err.code;
+}
+
+static int select_tenants(struct api_call *call, const struct identity *who, struct selector_of_figures *s)
+{
+	const struct ip_addr id = identity_id(who);
+	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 || // unlike its own grant, this takes the verb "read"
+	    api_query_more(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0)) != 0)
+		return call->err.code;
+	*s = (struct selector_of_figures){ .key.scope = FIGURES_OF_TENANT, .grant = store_lookup_grant(&call->state, who) };
+	return 0;
+}
+
+static int select_object(struct api_call *call, const json_t *args, struct selector_of_figures *s)
+{
+	struct access_reply reply;
+	struct found_vip found = { 0 };
+	if (json_object_size(args) > 1)
+		return api_refuse(call, "give at most one of vip, mux and host");
+	if (json_given(args, "vip") != NULL) {
+		const int code = vip_find(call, json_get_text(args, "vip"), 0, &found);
+		*s = (struct selector_of_figures){ .key.scope = FIGURES_OF_VIP, .vip = found.config };
+		return code;
+	}
+	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
+		return call->err.code;
+	const struct identity who = reply.tokens[0].who;
+	access_reply_fini(&reply);
+	s->is_hidden = who.role != IDENTITY_OPERATOR && who.role != IDENTITY_VIEWER;
+	if (json_given(args, "mux") != NULL)
+		return select_node(call, ROLE_MUX, json_get_text(args, "mux"), s);
+	if (json_given(args, "host") != NULL)
+		return select_node(call, ROLE_AGENT, json_get_text(args, "host"), s);
+	return who.role == IDENTITY_TENANT ? select_tenants(call, &who, s) : 0;
+}
+
+// ---- the answer ----
+
+// With `whole`, the values are shares of it.
+static json_t *make_values(const float *values, const float *whole, uint32_t n)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < n; i++) {
+		const double value = whole != NULL && whole[i] > 0 ? values[i] / whole[i] : values[i];
+		json_array_append_new(list,
+		                      isnan(value) ? json_null() : json_real((double)(int64_t)(value * 1000 + 0.5) / 1000));
+	}
+	return list;
+}
+
+// A tenant's grant may have several tenants, whose series add up.
+static json_t *make_series(const struct figure_selection *all, enum figure_scope scope)
+{
+	json_t *series = json_object();
+	for (enum figure figure = 0; figure < FIGURES; figure++) {
+		float sum[FIGURES_KEPT] = { 0 };
+		bool is_known = false;
+		for (const struct figure_series *s = all->items; s < all->items + all->n; s++) {
+			if (s->key.scope != scope || s->key.figure != figure)
+				continue;
+			for (uint32_t i = 0; i < all->n_values; i++)
+				sum[i] += s->values[i];
+			is_known = true;
+		}
+		const bool is_of_vip = scope == FIGURES_OF_VIP && figure >= FIGURE_IN && figure <= FIGURE_OUTBOUND;
+		const bool is_of_tenant = scope == FIGURES_OF_TENANT && figure <= FIGURE_PACKETS;
+		if (is_known || ((is_of_vip || is_of_tenant) && all->is_complete))
+			json_object_set_new(series, figure_names[figure],
+			                    make_values(is_known ? sum : all->zeroes, NULL, all->n_values));
+	}
+	return series;
+}
+
+static const struct endpoint *find_endpoint(const struct vip_config *vip, const struct traffic_key *row)
+{
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		if (e->protocol == row->protocol && e->port == row->port)
+			return e;
+	return NULL;
+}
+
+// An endpoint's sum comes before its DIPs, and a DIP's bits before its failures.
+static json_t *make_dips(const struct figure_selection *all, const struct vip_config *vip)
+{
+	json_t *dips = json_array();
+	json_t *series = NULL;
+	const struct figure_series *sum = NULL;
+	for (const struct figure_series *s = all->items; s < all->items + all->n; s++) {
+		const struct traffic_key *row = &s->key.row;
+		const struct endpoint *e = s->key.scope == FIGURES_OF_DIP ? find_endpoint(vip, row) : NULL;
+		if (e != NULL && ip_addr_is_unspecified(&row->dip))
+			sum = s;
+		if (e == NULL || sum == NULL || sum == s || traffic_key_compare_endpoints(&sum->key.row, row) != 0)
+			continue;
+		if (traffic_key_compare(&s[-1].key.row, row) != 0) {
+			json_array_append_new(dips, json_pack("{s:s, s:o, s:{s:o}}", "endpoint", e->name, "dip",
+			                                      json_from_addr(&row->dip), "series", "failed",
+			                                      make_values(all->zeroes, NULL, all->n_values)));
+			series = json_object_get(json_array_get(dips, json_array_size(dips) - 1), "series");
+		}
+		const bool is_share = s->key.figure == FIGURE_BITS;
+		json_object_set_new(series, is_share ? "share" : "failed",
+		                    make_values(s->values, is_share ? sum->values : NULL, all->n_values));
+	}
+	return dips;
+}
+
+static int show(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct selector_of_figures selector = { 0 };
+	struct figure_selection all;
+	if (call->figures == NULL)
+		return error_set(&call->err, ERR_UNAVAILABLE, "only a gateway keeps the past of figures");
+	if (select_object(call, args, &selector) != 0)
+		return call->err.code;
+	if (figure_history_select(call->figures, is_wanted, &selector, SERIES_MAX, &all) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	const uint64_t age_ms = all.last_ms != 0 ? clock_ms(CLOCK_MONOTONIC) - all.last_ms : 0;
+	*ret_result = json_pack("{s:i, s:I, s:b, s:o, s:o}", "step_ms", FIGURES_STEP_MS, "age_ms", (json_int_t)age_ms,
+	                        "complete", all.is_complete, "series", make_series(&all, selector.key.scope), "dips",
+	                        make_dips(&all, selector.vip));
+	memory_free(all.items);
+	return 0;
+}
+
+static const struct operation operations[] = {
+	{ "figures.show", "GET", "/v1/figures", "Show the last hour of an object's figures",
+	  "Without an argument, the series are `bits` and `packets` to all VIPs that the caller sees. A VIP has `in` and "
+	  "`out` in bits, the connections `begun`, `failed` and `outbound`, and `leased` ports. A mux has `packets`, "
+	  "`drops` "
+	  "and forwarded `bits`, and a host `packets`, `drops` and `flows`. All but `leased` and `flows` are rates a "
+	  "second.",
+	  ARGUMENTS(ARG("vip", ARG_TEXT, IN_QUERY, "A VIP's address, its name, or NAME@TENANT."),
+	            ARG("mux", ARG_TEXT, IN_QUERY, "A mux. Only operators and viewers get its series."),
+	            ARG("host", ARG_TEXT, IN_QUERY, "A host. Only operators and viewers get its series.")),
+	  .result = "Figures", .run = show },
+	{ 0 },
+};
+
+static const struct shape shapes[] = {
+	{ "FigureSeries", "{*: [number|null]}", "Equally long lists of values, oldest first. Null stands for a gap." },
+	{ "Figures",
+	  "{step_ms: integer (between two values), age_ms: integer (of the last value), complete: boolean (no series was "
+	  "left out for lack of room), series: FigureSeries, dips: [{endpoint: string, dip: address, series: FigureSeries "
+	  "(its `share` of the endpoint's bits, and `failed` connections a second)}]}",
+	  "What this gateway has sampled of an object." },
+	{ 0 },
+};
+
+const struct api_area figures_area = { .title = "Figures",
+	                                   .text = "Each gateway keeps the last hour of what the console's charts draw.",
+	                                   .operations = operations,
+	                                   .shapes = shapes };

@@ -1,0 +1,124 @@
+// Changes of one security group, and its versions.
+#include "manager/clients/api/groups/groups.h"
+#include "manager/clients/api/plan/blocked_endpoints.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/dry_run.h"
+#include "manager/clients/api/plan/plan.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/clients/documents/config_fetch.h"
+#include "manager/clients/documents/group_json.h"
+
+int groups_list_versions(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct group_path path;
+	struct vip_version_list list = { 0 };
+	int code = groups_read_path(call, args, &path);
+	if (code == 0)
+		code = client_get_versions(call->client, &path.id, 0, &list, &call->err);
+	if (code == ERR_NOT_FOUND)
+		error_set(&call->err, ERR_NOT_FOUND, "group: %s does not exist, and has no recent history", path.text);
+	if (code == 0)
+		code = versions_page(call, args, versions_make(&list), ret_result);
+	vip_version_list_fini(&list);
+	return code;
+}
+
+// On success *ret_version has a group. The caller finishes it either way.
+static int get_version(struct api_call *call, const struct group_path *path, unsigned long long version,
+                       struct vip_version *ret_version)
+{
+	const int code = version != 0 ? versions_get(call->client, &path->id, version, ret_version, &call->err) : 0;
+	if (code == ERR_NOT_FOUND)
+		return error_set(&call->err, ERR_NOT_FOUND, "group: version %llu is not kept; see `anantactl group history %s`",
+		                 version, path->text);
+	if (code == 0 && ret_version->group == NULL)
+		return error_set(&call->err, ERR_NOT_FOUND, "group: %s did not exist at version %llu", path->text, version);
+	return code;
+}
+
+int groups_show_version(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct group_path path;
+	struct vip_version v = { 0 };
+	if (groups_read_path(call, args, &path) == 0 && get_version(call, &path, json_get_number(args, "version"), &v) == 0)
+		*ret_result = group_json_make(v.group);
+	vip_version_fini(&v);
+	return call->err.code;
+}
+
+static int review(struct api_call *call, const struct change_list *put, json_t *result)
+{
+	struct lost_protections lost;
+	struct change copy;
+	const struct security_group *group = put->items[0].group;
+	if (api_query(call, query_addr(OBJECT_GROUP, QUERY_KEY, &group->id, 0)) != 0 ||
+	    config_fetch_effects(call->client, put, &call->state, &call->err) != 0)
+		return call->err.code;
+	const struct security_group *old = store_lookup_group(&call->state, &group->id);
+	call->is_created = old == NULL;
+	protections_compare_groups(old, group, &lost);
+	if (change_copy(put->items, &copy) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (store_apply(&call->state, &copy) == 0) // a rule may name its own group
+		json_object_set_new(result, "warnings", plan_add_lost(group_json_warnings(&call->state, group), &lost));
+	change_fini(&copy);
+	return 0;
+}
+
+// Without a group it deletes.
+static int submit(struct api_call *call, const json_t *args, struct security_group *group, const char *what,
+                  json_t **ret_result)
+{
+	struct group_path path;
+	if (groups_read_path(call, args, &path) != 0)
+		return call->err.code;
+	struct change change = { .key = object_key_of_addr(OBJECT_GROUP, &path.id),
+		                     .is_delete = group == NULL,
+		                     .group = group };
+	struct vip_expect expect = { path.id, json_get_number(args, "if_version") };
+	struct submission s = { .changes = { 1, 1, &change },
+		                    .terms.expects = { json_given(args, "if_version") != NULL, 1, &expect } };
+	*ret_result = json_pack("{s:s, s:n, s:n}", "group", path.text, "result", "version");
+	if ((group != NULL && review(call, &s.changes, *ret_result) != 0) || api_submit(call, args, &s) != 0)
+		return call->err.code;
+	submission_result(&s, what, *ret_result);
+	if (group != NULL) {
+		const bool existed = !call->is_created;
+		call->is_created =
+			versions_find_effect(call->client, &path.id, &s, call->state.version, existed) == PUT_CREATED;
+		versions_set_etag(call, &path.id, &s);
+	}
+	if (s.terms.is_dry_run)
+		return dry_run_add_plan(call, &s, *ret_result);
+	blocked_endpoints_add(call->client, change.key, *ret_result);
+	return 0;
+}
+
+int groups_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct security_group *group = NULL;
+	json_t *document = json_copy(json_object_get(args, "document"));
+	if (body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err) == 0 &&
+	    body_follow_path(document, "group", json_get_text(args, "name"), &call->err) == 0 &&
+	    group_json_read(document, "", &group, &call->err) == 0 && submit(call, args, group, "applied", ret_result) == 0)
+		body_warn(&security_group_record, document, *ret_result);
+	security_group_destroy(group);
+	json_decref(document);
+	return call->err.code;
+}
+
+int groups_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return submit(call, args, NULL, "deleted", ret_result);
+}
+
+int groups_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct group_path path;
+	struct vip_version v = { 0 };
+	if (groups_read_path(call, args, &path) == 0 && get_version(call, &path, json_get_number(args, "to"), &v) == 0)
+		(void)submit(call, args, v.group, "rolled back", ret_result);
+	call->is_created = false;
+	vip_version_fini(&v);
+	return call->err.code;
+}

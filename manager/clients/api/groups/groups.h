@@ -1,0 +1,19 @@
+// The operations on security groups.
+#pragma once
+
+#include "manager/clients/api/base/operation.h"
+
+int groups_list(struct api_call *call, json_t *args, json_t **ret_result);
+int groups_show(struct api_call *call, json_t *args, json_t **ret_result);
+int groups_list_versions(struct api_call *call, json_t *args, json_t **ret_result);
+int groups_show_version(struct api_call *call, json_t *args, json_t **ret_result);
+int groups_put(struct api_call *call, json_t *args, json_t **ret_result);
+int groups_delete(struct api_call *call, json_t *args, json_t **ret_result);
+int groups_roll_back(struct api_call *call, json_t *args, json_t **ret_result);
+
+struct group_path {
+	struct ip_addr id;
+	char text[GROUP_TEXT_BYTES]; // TENANT/NAME
+};
+
+NODISCARD int groups_read_path(struct api_call *call, const json_t *args, struct group_path *ret_path);

@@ -1,0 +1,16 @@
+// What `cluster status`, `mux show`, `host show`, `snat show` and `vip show` know, as metrics.
+//
+// Cost: docs/reference/resources.md. It asks the leader for the whole state, and every mux and host for its counters; a mux has those of 4,000
+// VIPs at most.
+#pragma once
+
+#include "manager/clients/api/metrics/metrics.h"
+#include "manager/clients/api/base/operation.h"
+
+// Adds all that the caller may see, and clears the call. After a failure `ananta_up` is 0, and only the managers have metrics.
+// With a tenant it adds only the traffic of its DIPs, without `ananta_up`, which would hide the absence of the cluster's exporter.
+NODISCARD int cluster_metrics_gather(struct api_call *call, const char *tenant, struct metrics *m,
+                                     bool *ret_has_no_leader);
+
+// Only `ananta_up 0`, for a caller that cannot even ask.
+void cluster_metrics_add_down(struct metrics *m);

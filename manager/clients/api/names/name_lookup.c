@@ -1,0 +1,226 @@
+#include "manager/clients/api/names/name_lookup.h"
+
+#include <string.h>
+
+#include "common/model/typed_addr.h"
+#include "manager/clients/api/names/vip_lookup.h"
+#include "manager/clients/api/names/vm_lookup.h"
+#include "manager/clients/rpc/network_cache.h"
+#include "manager/clients/documents/vip_network.h"
+
+static bool is_vip_name(const char *text)
+{
+	struct vip_reference vip;
+	return vip_reference_parse(text, &vip, &(struct error){ 0 }) == 0 && vip.name[0] != '\0';
+}
+
+static bool is_vm_name(const char *text)
+{
+	struct vm_name vm;
+	const char after_digits = text[strspn(text, "0123456789./")];
+	return after_digits != '\0' && after_digits != '%' && vm_name_parse(text, &vm);
+}
+
+bool name_lookup_applies(enum name_kind kind, const char *text)
+{
+	switch (kind) {
+	case NAME_VIP: return is_vip_name(text);
+	case NAME_PREFIX: return strchr(text, '/') != NULL;
+	case NAME_BACKEND:
+	case NAME_CLIENT: return is_vm_name(text);
+	case NAME_DESTINATION: return is_vip_name(text) || is_vm_name(text);
+	case NAME_INTERFACE:
+		return vm_name_parse(text, &(struct vm_name){ 0 }) || typed_addr_parse(text, &(struct ip_addr){ 0 }, NULL) == 0;
+	case NAME_GROUP:
+	case NAME_NETWORK: break;
+	}
+	return text_is_name(text);
+}
+
+// ---- VIPs ----
+
+// The request's tenant may be the VIP's next one, so it only decides between several VIPs of the name.
+static int find_vip(struct api_call *call, const char *text, const struct name_context *context,
+                    struct ip_addr *ret_vip)
+{
+	char qualified[VIP_NAME_BYTES + NAME_BYTES];
+	const int code = vip_lookup(call, text, ret_vip, context->notes);
+	if (code != ERR_CONFLICT || context->tenant == NULL || strpbrk(text, "@/") != NULL)
+		return code;
+	(void)text_format(qualified, sizeof qualified, "%s@%s", text, context->tenant);
+	call->err = (struct error){ 0 };
+	return vip_find_addr(call, qualified, ret_vip);
+}
+
+static int find_prefix(struct api_call *call, const char *text, struct ip_addr *ret_vip)
+{
+	struct ip_prefix prefix;
+	if (typed_prefix_parse_any(text, &prefix, &call->err) != 0 ||
+	    api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &prefix.addr, 0)) != 0)
+		return call->err.code;
+	const struct vip_config *vip = store_lookup_vip(&call->state, &prefix.addr);
+	if (vip == NULL || vip->vm.prefix_bits != prefix.bits)
+		return error_set(&call->err, ERR_NOT_FOUND, "vip: no VIP is the prefix %s", text);
+	*ret_vip = prefix.addr;
+	return 0;
+}
+
+// ---- VMs ----
+
+static int find_vm(struct api_call *call, struct vm_scope in, const char *text, struct ip_addr *ret_dip)
+{
+	return vm_lookup(in, text, ret_dip, &call->err) == 0 ? 0 : error_prefix(&call->err, "vm: ");
+}
+
+// The VIP need not exist yet.
+static int find_backend(struct api_call *call, const char *text, const struct name_context *context,
+                        struct ip_addr *ret_dip)
+{
+	const struct ip_addr *vip = &context->peer;
+	struct vm_scope in = { .state = &call->state };
+	if (vm_lookup_fetch(call->client, text, &call->state, &call->err) != 0)
+		return call->err.code;
+	if (ip_addr_is_unspecified(vip))
+		return find_vm(call, in, text, ret_dip);
+	if (api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_NETWORK)) != 0)
+		return call->err.code;
+	in.family = vm_family_of(vip);
+	in.prefers_running = true;
+	in.tenant = context->tenant;
+	in.vip = store_lookup_vip(&call->state, vip);
+	if (in.vip != NULL && in.vip->n_endpoints > 0)
+		in.network = vip_network_lookup(&call->state, in.vip);
+	if (in.vip != NULL && in.tenant == NULL)
+		in.tenant = in.vip->tenant;
+	return find_vm(call, in, text, ret_dip);
+}
+
+// Among several VMs of the name, one in the peer's own network wins.
+static int find_client(struct api_call *call, const char *text, const struct ip_addr *peer, struct ip_addr *ret_dip)
+{
+	struct vm_scope in = { .state = &call->state, .prefers_running = true };
+	if (vm_lookup_fetch(call->client, text, &call->state, &call->err) != 0)
+		return call->err.code;
+	if (!ip_addr_is_unspecified(peer)) {
+		in.family = vm_family_of(peer);
+		in.network = vm_lookup_network(&call->state, peer);
+	}
+	return find_vm(call, in, text, ret_dip);
+}
+
+static int find_destination(struct api_call *call, const char *text, const struct name_context *context,
+                            struct ip_addr *ret_addr)
+{
+	if (!is_vip_name(text))
+		return find_client(call, text, &context->peer, ret_addr);
+	int code = find_vip(call, text, context, ret_addr);
+	if (code != ERR_NOT_FOUND || !is_vm_name(text))
+		return code;
+	const struct error no_vip = call->err;
+	call->err = (struct error){ 0 };
+	code = find_client(call, text, &context->peer, ret_addr);
+	return code == ERR_NOT_FOUND && store_n_addresses(&call->state) == 0 ? error_copy(&call->err, &no_vip) : code;
+}
+
+// One request stops all addresses of a member, so any of them stands for the interface.
+static bool find_only_member(const struct store *state, const char *text, struct ip_addr *ret_dip)
+{
+	struct vm_scope in = { .state = state };
+	const uint32_t n = vm_lookup_count(in, text, ret_dip);
+	if (n == 0)
+		return false;
+	in.network = vm_lookup_network(state, ret_dip);
+	return in.network != NULL && vm_lookup_count(in, text, ret_dip) == n;
+}
+
+static int find_dip_of_interface(struct api_call *call, const char *text, const struct ip_addr *dip,
+                                 struct ip_addr *ret_dip)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const struct vm_scope in = { .state = &call->state };
+	if (typed_addr_parse(text, ret_dip, NULL) == 0) {
+		if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, ret_dip, WITH_NETWORK)) != 0)
+			return call->err.code;
+		const struct dip_info *found = store_lookup_address(&call->state, ret_dip);
+		if (found == NULL || dip_info_is_shared(found))
+			return error_set(&call->err, ERR_NOT_FOUND, "vm: no VM has %s as its own address", text);
+		return 0;
+	}
+	if (vm_lookup_fetch(call->client, text, &call->state, &call->err) != 0)
+		return call->err.code;
+	if (ip_addr_is_unspecified(dip))
+		return find_only_member(&call->state, text, ret_dip) ? 0 : find_vm(call, in, text, ret_dip);
+	const struct dip_info *given = store_lookup_address(&call->state, dip);
+	if (given == NULL || !vm_lookup_matches(in, text, given))
+		return error_set(&call->err, ERR_NOT_FOUND, "vm: %s is not an address of \"%s\"", ip_addr_format(dip, addr),
+		                 text);
+	*ret_dip = *dip;
+	return 0;
+}
+
+static int find_interface(struct api_call *call, const char *text, const struct ip_addr *dip,
+                          struct named_object *found)
+{
+	const int code = find_dip_of_interface(call, text, dip, &found->addr);
+	if (code != 0)
+		return code;
+	memcpy(found->name.name, store_lookup_address(&call->state, &found->addr)->vm, NAME_BYTES);
+	const struct network *network = vm_lookup_network(&call->state, &found->addr);
+	if (network != NULL) {
+		memcpy(found->name.network, network->name, NAME_BYTES);
+		memcpy(found->name.tenant, network->tenant, NAME_BYTES);
+	}
+	return 0;
+}
+
+// ---- groups and networks ----
+
+static int find_tenant_of_group(struct api_call *call, const char *name, char ret_tenant[NAME_BYTES])
+{
+	uint32_t n = 0;
+	struct query query = query_all(OBJECT_GROUP, 0);
+	(void)text_format(query.filter.text, sizeof query.filter.text, "/%s", name);
+	if (api_query(call, query) != 0)
+		return call->err.code;
+	for (uint32_t i = 0; i < call->state.groups.n; i++) {
+		const struct security_group *group = store_at(&call->state.groups, i);
+		if (strcmp(group->name, name) != 0)
+			continue;
+		memcpy(ret_tenant, group->tenant, NAME_BYTES);
+		n++;
+	}
+	if (n == 0)
+		return error_set(&call->err, ERR_NOT_FOUND,
+		                 "group: no tenant has a group \"%s\"; a deleted group needs its tenant, like shop/web", name);
+	if (n > 1)
+		return error_set(&call->err, ERR_CONFLICT, "group: %u tenants have a group \"%s\"; add the tenant, like %s/%s",
+		                 n, name, ret_tenant, name);
+	return 0;
+}
+
+static int find_tenant_of_network(struct api_call *call, const char *name, char ret_tenant[NAME_BYTES])
+{
+	const struct network *network;
+	const int code = network_cache_find(call->client, name, "", &network, &call->err);
+	if (code == 0)
+		memcpy(ret_tenant, network->tenant, NAME_BYTES);
+	return code;
+}
+
+int name_lookup(struct api_call *call, enum name_kind kind, const char *text, const struct name_context *context,
+                struct named_object *ret_found)
+{
+	*ret_found = (struct named_object){ 0 };
+	store_fini(&call->state);
+	switch (kind) {
+	case NAME_VIP: return find_vip(call, text, context, &ret_found->addr);
+	case NAME_PREFIX: return find_prefix(call, text, &ret_found->addr);
+	case NAME_BACKEND: return find_backend(call, text, context, &ret_found->addr);
+	case NAME_CLIENT: return find_client(call, text, &context->peer, &ret_found->addr);
+	case NAME_DESTINATION: return find_destination(call, text, context, &ret_found->addr);
+	case NAME_INTERFACE: return find_interface(call, text, &context->peer, ret_found);
+	case NAME_GROUP: return find_tenant_of_group(call, text, ret_found->name.tenant);
+	case NAME_NETWORK: break;
+	}
+	return find_tenant_of_network(call, text, ret_found->name.tenant);
+}

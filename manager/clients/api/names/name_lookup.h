@@ -1,0 +1,36 @@
+// Finds the object that a person means by a name, whatever its kind and spelling.
+#pragma once
+
+#include "common/model/qualified_name.h"
+#include "manager/clients/api/base/operation.h"
+
+enum name_kind {
+	NAME_VIP,
+	NAME_PREFIX, // a floating IPv6 prefix, with its length
+	NAME_BACKEND, // one address of a VM or server. If the peer is a VIP, it must be able to use that address
+	NAME_CLIENT, // one address of a VM that can talk to the peer
+	NAME_DESTINATION, // a VIP, or else like NAME_CLIENT
+	NAME_INTERFACE, // a VM, also by its address. The peer, if any, is its DIP. A member may have an address of each family
+	NAME_GROUP, // without its tenant
+	NAME_NETWORK, // likewise
+};
+
+// What the rest of the request says.
+struct name_context {
+	const char *tenant; // may be NULL
+	struct ip_addr peer; // the VIP, or the connection's other end. It may be unspecified
+	json_t *notes; // an array. It gets a sentence if the text has two meanings
+};
+
+struct named_object {
+	struct ip_addr addr; // of a VIP or VM
+	struct vm_name name; // of an interface. A group or a network has only its tenant here
+};
+
+// False: the text needs no lookup, or can be no name of this kind. That includes a mistyped address like 10.1.1.
+bool name_lookup_applies(enum name_kind kind, const char *text);
+
+// ERR_NOT_FOUND, or ERR_CONFLICT if the name means several objects. Except for a network, these two errors begin with a
+// field that the caller may rename. It replaces call->state.
+NODISCARD int name_lookup(struct api_call *call, enum name_kind kind, const char *text,
+                          const struct name_context *context, struct named_object *ret_found);

@@ -1,0 +1,240 @@
+// Lists, shows, replaces and deletes networks.
+#include "manager/clients/api/networks/networks.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/model/networks/network_map.h"
+#include "common/model/objects/feature.h"
+#include "common/model/schema.h"
+#include "manager/clients/api/base/page.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/dry_run.h"
+#include "manager/clients/api/plan/edit.h"
+#include "manager/clients/api/plan/network_warnings.h"
+#include "manager/clients/documents/config_fetch.h"
+#include "manager/clients/documents/network_json.h"
+
+#define SINGLE_QUERIES_MAX 16 // an unpaged list of more networks fetches all DIPs at once
+
+// Replaces call->state. *ret_network is NULL if the network does not exist; call->etag is its version then, too.
+static int fetch_network(struct api_call *call, const json_t *args, struct ip_addr *ret_id,
+                         const struct network **ret_network)
+{
+	char name[NAME_BYTES];
+	char tenant[NAME_BYTES];
+	if (edit_read_name(args, "tenant", tenant, &call->err) != 0 ||
+	    edit_read_name(args, "network", name, &call->err) != 0)
+		return api_bad_request(call);
+	*ret_id = network_id(tenant, name);
+	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 ||
+	    config_fetch_networks(call->client, query_addr(OBJECT_NETWORK, QUERY_KEY, ret_id, 0), &call->state,
+	                          &call->err) != 0)
+		return call->err.code;
+	*ret_network = store_lookup_network(&call->state, ret_id);
+	call->etag = *ret_network != NULL ? client_last_page(call->client)->found_version : 0;
+	return 0;
+}
+
+// ---- reading ----
+
+static int fetch_members(struct api_call *call, bool is_all)
+{
+	if (is_all && call->state.networks.n > SINGLE_QUERIES_MAX)
+		return api_query_more(call, query_all(OBJECT_DIP, 0));
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < call->state.networks.n; i++) {
+		const struct network *n = store_at(&call->state.networks, i);
+		code = api_query_more(call, query_addr(OBJECT_DIP, QUERY_NETWORK, &n->id, 0));
+	}
+	return code;
+}
+
+struct network_row {
+	const struct network *network;
+	uint32_t n_addresses;
+};
+
+static int compare_names(const void *a, const void *b)
+{
+	const struct network *x = ((const struct network_row *)a)->network;
+	const struct network *y = ((const struct network_row *)b)->network;
+	const int order = strcmp(x->tenant, y->tenant);
+	return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+// One row for each network of the store, by name; for memory_free. NULL: out of memory.
+static struct network_row *make_rows(const struct store *state)
+{
+	struct network_map map = { 0 };
+	struct network_row *rows = memory_array(state->networks.n, sizeof *rows);
+	if (rows == NULL || network_map_fill(&map, &state->networks) != 0) {
+		memory_free(rows);
+		return NULL;
+	}
+	for (uint32_t i = 0; i < state->networks.n; i++)
+		rows[i].network = store_at(&state->networks, i);
+	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
+		const struct network *n = network_map_lookup(&map, &store_address(state, i)->dip);
+		if (n == NULL)
+			continue;
+		const struct object_key key = object_key_of(OBJECT_NETWORK, n);
+		rows[store_seek(&state->networks, &key)].n_addresses++;
+	}
+	network_map_fini(&map);
+	qsort(rows, state->networks.n, sizeof *rows, compare_names);
+	return rows;
+}
+
+int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char next[NAME_BYTES] = "";
+	const char *tenant = json_string_value(json_object_get(args, "tenant"));
+	const bool is_brief = json_get_flag(args, "brief");
+	const struct query query =
+		tenant != NULL ? query_name(OBJECT_NETWORK, QUERY_TENANT, tenant, 0) : query_all(OBJECT_NETWORK, 0);
+	int code = api_query(call, query_all(OBJECT_CLUSTER, 0));
+	if (code == 0 && call->state.schema >= SCHEMA_STAYS)
+		code = page_query(call, args, query, next);
+	if (code == 0 && !is_brief)
+		code = fetch_members(call, tenant == NULL && json_given(args, "limit") == NULL);
+	if (code != 0)
+		return code;
+	struct network_row *rows = make_rows(&call->state);
+	if (rows == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	json_t *items = json_array();
+	for (const struct network_row *row = rows; row < rows + call->state.networks.n; row++) {
+		json_t *item = network_json_make(row->network);
+		if (!is_brief)
+			json_object_set_new(item, "status", json_pack("{s:i}", "addresses", (int)row->n_addresses));
+		json_array_append_new(items, item);
+	}
+	memory_free(rows);
+	*ret_result = page_make(items, next);
+	return 0;
+}
+
+static json_t *list_members(const struct store *state, const struct network *n)
+{
+	char mac[MAC_TEXT_BYTES];
+	struct ip_addr address;
+	json_t *members = json_array();
+	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
+		const struct dip_info *dip = store_address(state, i);
+		const char *own_state = dip->is_stopped ? "stopped" : "attached";
+		if (network_to_address(n, &dip->dip, &address))
+			json_array_append_new(members, json_pack("{s:o, s:s, s:s, s:s?, s:s}", "address", json_from_addr(&address),
+			                                         "vm", dip->vm, "host", dip->host, "mac",
+			                                         dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "state",
+			                                         dip_info_is_shared(dip) ? "shared" : own_state));
+	}
+	return members;
+}
+
+static json_t *list_vips(const struct store *state, const struct network *n)
+{
+	json_t *vips = json_array();
+	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		struct ip_addr address = vip->vip;
+		if (vip->is_private && !network_to_address(n, &vip->vip, &address))
+			continue;
+		json_array_append_new(vips,
+		                      json_pack("{s:o, s:s?, s:b}", "address", json_from_addr(&address), "name",
+		                                vip->name[0] != '\0' ? vip->name : NULL, "private", (int)vip->is_private));
+	}
+	return vips;
+}
+
+static json_t *list_blocks(const struct network *n)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	json_t *blocks = json_array();
+	for (uint32_t i = 0; i < n->n_blocks; i++)
+		json_array_append_new(blocks, json_string(ip_prefix_format(&n->blocks[i], text)));
+	return blocks;
+}
+
+int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct ip_addr id;
+	const struct network *n = NULL;
+	if (fetch_network(call, args, &id, &n) != 0)
+		return call->err.code;
+	if (n == NULL)
+		return network_json_refuse_unknown(args, &call->err);
+	call->has_etag = true;
+	*ret_result = network_json_make(n);
+	if (json_get_flag(args, "brief"))
+		return 0;
+	if (fetch_members(call, false) != 0 || api_query_more(call, query_addr(OBJECT_VIP, QUERY_NETWORK, &id, 0)) != 0)
+		return call->err.code;
+	json_object_set_new(*ret_result, "status",
+	                    json_pack("{s:I, s:o, s:o, s:o*}", "version", (json_int_t)call->etag, "members",
+	                              list_members(&call->state, n), "vips", list_vips(&call->state, n), "blocks",
+	                              json_get_flag(args, "blocks") ? list_blocks(n) : NULL));
+	return 0;
+}
+
+// ---- changing ----
+
+// Without a network it deletes.
+static int submit(struct api_call *call, const json_t *args, struct network *n, json_t **ret_result)
+{
+	struct vip_expect expect = { .version = json_get_number(args, "if_version") };
+	const struct network *old = NULL;
+	if (fetch_network(call, args, &expect.vip, &old) != 0)
+		return call->err.code;
+	if (n == NULL && old == NULL)
+		return network_json_refuse_unknown(args, &call->err);
+	if (feature_require(FEATURE_NETWORKS, call->state.schema, &call->err) != 0)
+		return call->err.code;
+	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &expect.vip),
+		                     .is_delete = n == NULL,
+		                     .network = n };
+	const bool is_conditional = json_given(args, "if_version") != NULL;
+	bool is_new = old == NULL; // the leader confirms it, since the command then expects version 0
+	struct submission s = { .changes = { 1, 1, &change }, .terms.expects = { is_conditional || is_new, 1, &expect } };
+	int code = api_submit(call, args, &s);
+	if (!is_conditional && error_row(&call->err)->retry == RETRY_AFRESH) {
+		is_new = false;
+		s.terms.expects.n = 0;
+		code = api_submit(call, args, &s);
+	}
+	if (code == 0 && s.is_unchanged && s.version != call->state.version) // the ETag may be outdated
+		code = fetch_network(call, args, &expect.vip, &old);
+	if (code != 0)
+		return code;
+	const bool is_changed = !s.is_unchanged && !s.terms.is_dry_run;
+	call->is_created = is_new;
+	call->etag = is_changed ? s.version : call->etag;
+	call->has_etag = n != NULL && call->etag != 0;
+	*ret_result = submission_result(&s, n != NULL ? "applied" : "deleted",
+	                                json_pack("{s:s, s:s, s:o}", "network", json_get_text(args, "network"), "tenant",
+	                                          json_get_text(args, "tenant"), "warnings",
+	                                          network_warnings_make(call->client, &call->state.settings, n)));
+	json_t *plan = NULL;
+	s.changes.n = !s.is_unchanged;
+	if (s.terms.is_dry_run && dry_run_plan(call, &s, s.is_unchanged, true, &plan) == 0)
+		json_object_set_new(*ret_result, "plan", plan);
+	return call->err.code;
+}
+
+int networks_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct network *n = NULL;
+	json_t *document = json_copy(json_object_get(args, "document"));
+	if (body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err) == 0 &&
+	    body_follow_path(document, "network", json_get_text(args, "network"), &call->err) == 0 &&
+	    network_json_read(document, "", &n, &call->err) == 0)
+		(void)submit(call, args, n, ret_result);
+	network_destroy(n);
+	json_decref(document);
+	return call->err.code;
+}
+
+int networks_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return submit(call, args, NULL, ret_result);
+}

@@ -1,0 +1,216 @@
+// Lists and shows muxes and hosts.
+#include <string.h>
+
+#include "common/io/rpc/status_report.h"
+#include "manager/clients/api/base/page.h"
+#include "manager/clients/api/nodes/node_json.h"
+#include "manager/clients/api/nodes/nodes.h"
+#include "manager/audit/object_json.h"
+#include "manager/core/queries/query_filter.h"
+#include "manager/core/queries/query_keys.h"
+
+static enum node_role role_of(enum object_kind kind)
+{
+	return kind == OBJECT_MUX ? ROLE_MUX : ROLE_AGENT;
+}
+
+static enum node_counters read_counters(const json_t *args, enum node_counters otherwise)
+{
+	const char *word = json_get_text(args, "counters");
+	if (word[0] == '\0')
+		return otherwise;
+	if (strcmp(word, "none") == 0)
+		return NODE_COUNTERS_NONE;
+	return strcmp(word, "own") == 0 ? NODE_COUNTERS_OWN : NODE_COUNTERS_ALL;
+}
+
+// A leader up to 0.2.0 sends all DIPs instead of counting them.
+static void complete_census(const struct store *state, struct node_list *nodes)
+{
+	for (uint32_t i = 0; i < state->dips.n; i++) {
+		const struct dip_info *dip = store_dip(state, i);
+		struct node_status *host = node_list_lookup(nodes, ROLE_AGENT, dip->host);
+		if (host != NULL && !host->census.is_known)
+			host_census_add(&host->census, store_lookup_host(state, dip->host), dip);
+	}
+}
+
+// ---- one node ----
+
+int node_read_key(struct api_call *call, const json_t *args, enum object_kind kind, struct object_key *ret_key)
+{
+	const char *name = json_get_text(args, "name");
+	*ret_key = object_key_of_name(kind, text_is_name(name) ? name : "");
+	return ret_key->name[0] != '\0' ? 0 : api_refuse(call, "name: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
+}
+
+int node_fetch(struct api_call *call, const json_t *args, enum object_kind kind, struct object_key *ret_key)
+{
+	if (node_read_key(call, args, kind, ret_key) != 0)
+		return call->err.code;
+	const struct identity who = object_tag_identity(ret_key);
+	const struct ip_addr id = identity_id(&who);
+	const struct query node = query_name(kind, QUERY_KEY, ret_key->name, 0);
+	if (kind == OBJECT_MUX)
+		return api_query(call, node);
+	const int code = api_query(call, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0));
+	return code != 0 ? code : api_query_more(call, node);
+}
+
+int node_refuse_unknown(struct api_call *call, const struct object_key *key)
+{
+	const char *noun = node_noun(key->kind);
+	return error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known; `anantactl %s list` lists them", noun, noun,
+	                 key->name, noun);
+}
+
+static void put_grant(json_t *result, const struct store *state, const struct object_key *key)
+{
+	const struct identity who = object_tag_identity(key);
+	const struct grant *g = store_lookup_grant(state, &who);
+	if (g == NULL)
+		return;
+	json_t *grant = object_json_of_grant(g);
+	json_object_del(grant, "who");
+	json_object_del(grant, "vip_prefixes");
+	json_object_del(grant, "verbs");
+	json_object_set_new(result, "grant", grant);
+}
+
+static int show(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
+{
+	const enum node_counters counters = read_counters(args, NODE_COUNTERS_OWN);
+	struct nodes_request which = { .role = role_of(kind), .vip_page = counters != NODE_COUNTERS_ALL };
+	struct object_key key;
+	int code = node_fetch(call, args, kind, &key);
+	if (code == 0 && kind == OBJECT_HOST && call->state.hosts.n == 0) // a tenant sees only the marks
+		code = api_query_more(call, query_name(OBJECT_HOST_GONE, QUERY_KEY, key.name, 0));
+	memcpy(which.name, key.name, sizeof which.name);
+	if (code != 0 || client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
+		return call->err.code;
+	if (call->nodes.n == 0)
+		return node_refuse_unknown(call, &key);
+	complete_census(&call->state, &call->nodes);
+	edit_set_etag(call, key);
+	*ret_result = node_json_make(&call->state, &call->nodes.items[0], counters);
+	put_grant(*ret_result, &call->state, &key);
+	return 0;
+}
+
+int nodes_show_mux(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return show(call, args, OBJECT_MUX, ret_result);
+}
+
+int nodes_show_host(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return show(call, args, OBJECT_HOST, ret_result);
+}
+
+// ---- lists ----
+
+struct listing {
+	struct api_call *call;
+	enum object_kind kind;
+	enum node_counters counters;
+	struct nodes_request request; // `from` has no name after the last batch
+	json_t *items;
+	bool is_full;
+};
+
+// The objects of call->nodes. They are adjacent, unless a filter has skipped some.
+static int fetch_objects(struct listing *l)
+{
+	struct api_call *call = l->call;
+	struct query adjacent = { .kind = l->kind, .limit = call->nodes.n };
+	memcpy(adjacent.from.name, call->nodes.items[0].name, NAME_BYTES);
+	memcpy(adjacent.filter.text, l->request.text, NAME_BYTES);
+	int code = api_query(call, adjacent);
+	if (code == 0 && store_objects(&call->state, l->kind)->n == 0) { // a tenant sees only the marks of hosts
+		adjacent = (struct query){ .kind = OBJECT_HOST_GONE, .from = adjacent.from };
+		return l->kind == OBJECT_HOST ? api_query_more(call, adjacent) : 0;
+	}
+	for (uint32_t i = 0; code == 0 && i < call->nodes.n; i++)
+		if (node_lookup_info(&call->state, &call->nodes.items[i]) == NULL)
+			code = api_query_more(call, query_name(l->kind, QUERY_KEY, call->nodes.items[i].name, 0));
+	return code;
+}
+
+// A mux with the counters of thousands of VIPs ends its page.
+static int add_large_mux(struct listing *l, const char *name)
+{
+	struct node_list whole;
+	if (client_get_nodes(l->call->client, ROLE_MUX, name, &whole, &l->call->err) != 0)
+		return l->call->err.code;
+	if (whole.n > 0)
+		json_array_append_new(l->items, node_json_make(&l->call->state, whole.items, l->counters));
+	node_list_fini(&whole);
+	l->is_full = l->request.limit != 0;
+	if (l->is_full) {
+		memcpy(l->request.from.name, name, NAME_BYTES);
+		query_keys_skip_name(l->request.from.name);
+	}
+	return 0;
+}
+
+// The leader decides how many nodes it asks at a time. One up to 0.2.0 sends all, wherever the page begins.
+static int add_batch(struct listing *l)
+{
+	struct api_call *call = l->call;
+	const struct message request = { .type = MESSAGE_NODES_REQUEST, .nodes_request = l->request };
+	struct message reply;
+	if (client_request(call->client, &request, MESSAGE_NODES_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	node_list_fini(&call->nodes);
+	call->nodes = (struct node_list){ reply.nodes.n, reply.nodes.items };
+	memcpy(l->request.from.name, reply.nodes.next.name, NAME_BYTES);
+	int code = call->nodes.n > 0 ? fetch_objects(l) : 0;
+	complete_census(&call->state, &call->nodes);
+	for (uint32_t i = 0; code == 0 && !l->is_full && i < call->nodes.n; i++) {
+		const struct node_status *node = &call->nodes.items[i];
+		if (strcmp(node->name, request.nodes_request.from.name) < 0)
+			continue;
+		if (l->counters == NODE_COUNTERS_ALL && node->role == ROLE_MUX && node->n_vip_pages > 1)
+			code = add_large_mux(l, node->name);
+		else
+			json_array_append_new(l->items, node_json_make(&call->state, node, l->counters));
+	}
+	return code;
+}
+
+static int list(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
+{
+	const size_t limit = json_get_number(args, "limit");
+	struct listing l = { .call = call,
+		                 .kind = kind,
+		                 .counters = read_counters(args, NODE_COUNTERS_NONE),
+		                 .request = {
+							 .role = role_of(kind), .from.role = role_of(kind), .is_paged = true, .vip_page = 1 } };
+	struct nodes_request *r = &l.request;
+	r->detail = l.counters == NODE_COUNTERS_NONE ? DETAIL_NONZERO : DETAIL_FULL;
+	query_filter_set_text(r->prefix, sizeof r->prefix, json_get_text(args, "prefix"));
+	query_filter_set_text(r->text, sizeof r->text, json_get_text(args, "q"));
+	query_filter_set_text(r->state, sizeof r->state, json_get_text(args, "state"));
+	query_filter_set_text(r->from.name, sizeof r->from.name, json_get_text(args, "cursor"));
+	if (strcmp(r->from.name, json_get_text(args, "cursor")) != 0)
+		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
+	int code;
+	l.items = json_array();
+	do {
+		r->limit = limit != 0 ? (uint32_t)(limit - json_array_size(l.items)) : 0;
+		code = add_batch(&l);
+		l.is_full |= limit != 0 && json_array_size(l.items) >= limit;
+	} while (code == 0 && !l.is_full && r->from.name[0] != '\0');
+	*ret_result = page_make(l.items, r->from.name);
+	return code;
+}
+
+int nodes_list_muxes(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return list(call, args, OBJECT_MUX, ret_result);
+}
+
+int nodes_list_hosts(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return list(call, args, OBJECT_HOST, ret_result);
+}

@@ -1,0 +1,44 @@
+// The operations on muxes and hosts, for their rows.
+#pragma once
+
+#include "manager/clients/api/addresses/drain_progress.h"
+#include "manager/clients/api/plan/edit.h"
+
+int nodes_list_muxes(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_show_mux(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_set_mux(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_remove_mux(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_drain_mux(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_show_mux_drain(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_undrain_mux(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_list_hosts(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_show_host(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_set_host(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_remove_host(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_drain_host(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_show_host_drain(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_undrain_host(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_list_servers(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_drain_server(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_show_server_drain(struct api_call *call, json_t *args, json_t **ret_result);
+int nodes_undrain_server(struct api_call *call, json_t *args, json_t **ret_result);
+
+// ---- what they share ----
+
+static inline const char *node_noun(enum object_kind kind)
+{
+	return kind == OBJECT_MUX ? "mux" : "host";
+}
+
+// The key of the argument "name".
+NODISCARD int node_read_key(struct api_call *call, const json_t *args, enum object_kind kind,
+                            struct object_key *ret_key);
+
+// The same, and replaces call->state by the node and its grant, as far as they exist.
+NODISCARD int node_fetch(struct api_call *call, const json_t *args, enum object_kind kind, struct object_key *ret_key);
+
+// ERR_NOT_FOUND.
+int node_refuse_unknown(struct api_call *call, const struct object_key *key);
+
+// The shape MuxChange or HostChange.
+json_t *node_make_change(const struct submission *s, const char *what, const struct object_key *key);

@@ -1,0 +1,19 @@
+// Endpoints whose port no rule of a DIP's security groups admits, from any client. Probes pass the walls, so such a DIP seems healthy.
+//
+// Each gets an item in the list "blocked_endpoints" of the operation's result:
+//   { "vip": .., "endpoint": .., "protocol": .., "port": N, "dips": [ .. ], "rule_names_vip_port": B, "text": .. }
+// It is only advice: a query that fails, or a group that the reader may not see, gives no warning. A cluster without groups costs one query.
+#pragma once
+
+#include "manager/clients/documents/config_files.h"
+#include "manager/clients/rpc/client.h"
+
+// After a change of a VIP, a group or a DIP. All functions end the client's last query.
+void blocked_endpoints_add(struct client *c, struct object_key changed, json_t *document);
+
+// As it would be with these documents, and with the deletions among these changes.
+void blocked_endpoints_add_of_set(struct client *c, const struct config_set *set, const struct change_list *changes,
+                                  json_t *document);
+
+// As it would be after this change of a VIP or a group.
+void blocked_endpoints_add_of_change(struct client *c, const struct change *change, json_t *document);

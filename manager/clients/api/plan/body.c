@@ -1,0 +1,51 @@
+#include "manager/clients/api/plan/body.h"
+
+#include <string.h>
+
+#include "common/io/json/fields_json.h"
+#include "manager/clients/documents/json_values.h"
+
+int body_follow_path(json_t *document, const char *field, const char *value, struct error *err)
+{
+	char got[JSON_DESCRIPTION_BYTES];
+	const json_t *given = json_given(document, field);
+	if (value[0] == '\0')
+		return 0;
+	if (given == NULL)
+		json_object_set_new(document, field, json_string(value));
+	else if (strcmp(json_get_text(document, field), value) != 0)
+		return error_set(err, ERR_INVALID, "%s: is %s, but the path says \"%s\"", field, json_describe(given, got),
+		                 value);
+	return 0;
+}
+
+void body_add_warnings(json_t *result, json_t *warnings)
+{
+	if (json_array_size(warnings) > 0 && json_array_extend(json_object_get(result, "warnings"), warnings) != 0)
+		json_object_set(result, "warnings", warnings);
+}
+
+void body_warn(const struct record *record, const json_t *document, json_t *result)
+{
+	json_t *warnings = json_array();
+	fields_json_warn(record, document, "", warnings);
+	body_add_warnings(result, warnings);
+	json_decref(warnings);
+}
+
+void body_warn_of_omissions(const char *subject, const json_t *before, const json_t *after, const json_t *request,
+                            json_t *warnings)
+{
+	char names[ERROR_TEXT_BYTES] = "";
+	const char *key;
+	json_t *value;
+	json_object_foreach((json_t *)before, key, value)
+	{
+		const size_t used = strlen(names);
+		if (json_given(request, key) == NULL && !json_equal(value, json_object_get(after, key)))
+			(void)text_format(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "", key);
+	}
+	if (names[0] != '\0')
+		json_array_append_new(warnings,
+		                      json_sprintf("%s is replaced as a whole, and loses its omitted %s", subject, names));
+}

@@ -1,0 +1,105 @@
+#include "manager/clients/api/plan/dry_run.h"
+
+#include <time.h>
+
+#include "manager/clients/api/plan/blocked_endpoints.h"
+#include "manager/clients/api/plan/network_warnings.h"
+#include "manager/clients/api/plan/plan.h"
+#include "manager/clients/api/plan/unannounced.h"
+#include "manager/clients/documents/config_fetch.h"
+#include "manager/clients/documents/named_vips.h"
+
+uint64_t dry_run_clock_ms(void)
+{
+	return (uint64_t)time(NULL) * 1000;
+}
+
+struct vip_plans {
+	json_t *unannounced;
+	struct list_printer *printer;
+	json_t *list;
+};
+
+static bool take_vip(json_t *vip, void *user)
+{
+	struct vip_plans *all = user;
+	json_t *sentences = json_object_get(all->unannounced, json_get_text(vip, "vip"));
+	if (sentences != NULL)
+		json_array_extend(json_object_get(vip, "warnings"), sentences);
+	return api_list_append(all->printer, &all->list, json_incref(vip));
+}
+
+// Some warnings about a network depend on objects that are no part of the plan.
+static void warn_of_networks(struct client *c, const struct store *after, const json_t *items)
+{
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		json_t *item = json_array_get(items, i);
+		const struct ip_addr id = network_id(json_get_text(item, "tenant"), json_get_text(item, "network"));
+		json_object_set_new(item, "warnings",
+		                    network_warnings_make(c, &after->settings, store_lookup_network(after, &id)));
+	}
+}
+
+static json_t *make_plan(struct api_call *call, const struct store *after, const struct submission *s,
+                         uint32_t n_unchanged)
+{
+	struct node_list hosts = { 0 };
+	struct error err = { 0 };
+	const bool has_hosts = client_get_hosts_of(call->client, &call->state, &hosts, &err) == 0;
+	schema_step_ask_nodes(call->client, &call->state);
+	struct vip_plans vips = { unannounced_find_for_plan(call->client, &call->state, &s->changes), call->printer,
+		                      json_array() };
+	json_t *plan =
+		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : NULL, take_vip, &vips);
+	node_list_fini(&hosts);
+	json_decref(vips.unannounced);
+	warn_of_networks(call->client, after, json_object_get(plan, "networks"));
+	json_object_set_new(plan, "vips", vips.list);
+	json_object_set_new(plan, "schema", schema_step_make(&s->schema));
+	return plan;
+}
+
+int dry_run_plan(struct api_call *call, const struct submission *s, uint32_t n_unchanged, bool is_accepted,
+                 json_t **ret_plan)
+{
+	struct store after = { 0 };
+	const struct state_command command = { .time_ms = dry_run_clock_ms(),
+		                                   .terms.takes_over = is_accepted || s->terms.takes_over };
+	call->err = s->schema.refusal;
+	if (s->schema.to != 0)
+		call->state.schema = s->schema.to;
+	int code = call->err.code;
+	if (code == 0)
+		code = plan_apply_as(&call->state, &s->changes, command, &after, &call->err);
+	if (code == 0 && !is_accepted)
+		code = named_vips_check_room(&call->state, &s->changes, command.time_ms, &call->err);
+	if (code == 0) {
+		*ret_plan = make_plan(call, &after, s, n_unchanged);
+		code = *ret_plan != NULL ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	}
+	store_fini(&after);
+	return code;
+}
+
+int dry_run_add_plan(struct api_call *call, const struct submission *s, json_t *result)
+{
+	struct change change = s->changes.items[0];
+	struct submission planned = *s;
+	struct vip_config placed;
+	json_t *plan = NULL;
+	if (change_is_unplaced(&change)) { // its key has the address of its name, if the name exists
+		placed = *change.vip;
+		placed.vip = change.key.addr;
+		change.vip = &placed;
+	}
+	planned.changes = (struct change_list){ !s->is_unchanged, 1, &change };
+	if (api_query(call, query_addr(change.key.kind, QUERY_KEY, &change.key.addr, WITH_HISTORY)) != 0 ||
+	    config_fetch_effects(call->client, &planned.changes, &call->state, &call->err) != 0 ||
+	    config_fetch_members(call->client, &planned.changes, &call->state, &call->err) != 0 ||
+	    config_fetch_pools(call->client, &planned.changes, &call->state, &call->err) != 0 ||
+	    dry_run_plan(call, &planned, s->is_unchanged, true, &plan) != 0)
+		return call->err.code;
+	blocked_endpoints_add_of_change(call->client, &change, plan);
+	json_object_set_new(result, "plan", plan);
+	return 0;
+}

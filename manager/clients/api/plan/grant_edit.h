@@ -1,0 +1,9 @@
+// Reads a grant from the arguments "tenants", "prefixes", "vip_prefixes", "verbs" and "max_dips".
+#pragma once
+
+#include "manager/clients/api/plan/edit.h"
+
+// Absent arguments keep the values of `old`. If that is NULL, a tenant gets the usual verbs and the tenant of its own
+// name. The change is for change_fini in any case. A failure is a bad request.
+NODISCARD int grant_edit_read(struct api_call *call, const json_t *args, const struct identity *who,
+                              const struct grant *old, struct change *ret_change);

@@ -1,0 +1,87 @@
+#include "manager/clients/api/plan/submit.h"
+
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/rpc/transaction.h"
+
+static bool may_raise(const struct client_config *managers, const struct submission *s)
+{
+	if (s->schema.to == 0 || s->terms.is_dry_run || managers->confirm_raise == NULL)
+		return true;
+	json_t *step = schema_step_make(&s->schema);
+	const bool is_confirmed = managers->confirm_raise(json_get_text(step, "text"), managers->user);
+	json_decref(step);
+	return is_confirmed;
+}
+
+// No client raises the schema anywhere else.
+static int send_once(struct api_call *call, struct submission *s)
+{
+	struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = s->changes, .ops = s->ops, .terms = s->terms };
+	struct message reply;
+	call->err = (struct error){ 0 };
+	if (!may_raise(call->managers, s))
+		return error_set(&call->err, ERR_VERSION, "nothing was changed");
+	if (s->schema.to != 0)
+		m.terms.schema = s->schema.to;
+	if (s->ops.n == 0 && !s->wants_members)
+		return transaction_submit(call->client, &s->changes, &m.terms, &s->version, &s->is_unchanged, &call->err);
+	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	s->version = reply.version;
+	s->is_unchanged = reply.is_unchanged;
+	memcpy(s->members, reply.members, sizeof s->members);
+	return 0;
+}
+
+static int send_raising(struct api_call *call, struct submission *s)
+{
+	struct error err = { 0 };
+	if (schema_step_find(call->managers, &s->changes, &s->schema, &err) != 0)
+		call->err = err;
+	else if (s->schema.refusal.code != 0)
+		call->err = s->schema.refusal;
+	else if (s->schema.to != 0)
+		return send_once(call, s);
+	return call->err.code;
+}
+
+// A VIP that has such a name already keeps it.
+static int check_new_names(struct api_call *call, const struct change_list *changes)
+{
+	for (uint32_t i = 0; call->is_behind_proxy && i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		bool exists = false;
+		if (c->key.kind != OBJECT_VIP || c->is_delete || vip_name_is_safe_in_urls(c->vip->name))
+			continue;
+		if (vip_find_name(call, c->vip->name, c->vip->tenant, &exists) != 0)
+			return call->err.code;
+		if (!exists)
+			return error_set(&call->err, ERR_INVALID,
+			                 "name: behind a proxy, the URL of \"%s\" could lead to another object; " VIP_NAME_URL_RULE,
+			                 c->vip->name);
+	}
+	return 0;
+}
+
+// The leader is asked first: the cluster nearly always has the schema, so the other managers need not answer.
+int api_submit(struct api_call *call, const json_t *args, struct submission *s)
+{
+	s->terms.is_dry_run = s->terms.is_dry_run || json_get_flag(args, "dry_run");
+	if (check_new_names(call, &s->changes) != 0)
+		return call->err.code;
+	int code = send_once(call, s);
+	if (code == ERR_VERSION && s->schema.from == 0)
+		code = send_raising(call, s);
+	if (json_given(args, "if_version") != NULL)
+		api_fail_precondition(call);
+	return code;
+}
+
+json_t *submission_result(const struct submission *s, const char *what, json_t *result)
+{
+	json_object_update_new(result,
+	                       json_pack("{s:s, s:I, s:o*, s:o*}", "result", s->is_unchanged ? "unchanged" : what,
+	                                 "version", (json_int_t)s->version, "dry_run",
+	                                 s->terms.is_dry_run ? json_true() : NULL, "schema", schema_step_make(&s->schema)));
+	return result;
+}

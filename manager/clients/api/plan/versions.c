@@ -1,0 +1,98 @@
+#include "manager/clients/api/plan/versions.h"
+
+#include <inttypes.h>
+
+#include "common/model/trust/person.h"
+#include "manager/clients/api/base/page.h"
+
+json_t *versions_make(const struct vip_version_list *list)
+{
+	json_t *array = json_array();
+	for (uint32_t i = list->n; i > 0; i--) {
+		const struct vip_version *v = &list->items[i - 1];
+		char buf[PERSON_SHOWN_BYTES];
+		const char *shown = person_format_author(v->author, sizeof v->author, buf);
+		json_array_append_new(array, json_pack("{s:I, s:o, s:s, s:s*, s:b, s:b}", "version", (json_int_t)v->version,
+		                                       "time", json_from_time(v->time_ms), "author", v->author, "author_name",
+		                                       strcmp(shown, v->author) != 0 ? shown : NULL, "deleted",
+		                                       (int)v->is_delete, "present", (int)(i == list->n && !v->is_delete)));
+	}
+	return array;
+}
+
+int versions_page(struct api_call *call, const json_t *args, json_t *items, json_t **ret_page)
+{
+	char next[NAME_BYTES] = "";
+	const char *cursor = json_get_text(args, "cursor");
+	const size_t limit = json_get_number(args, "limit");
+	uint64_t first = UINT64_MAX;
+	if (cursor[0] != '\0' && !text_parse_u64(cursor, 1, UINT64_MAX, &first)) {
+		json_decref(items);
+		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
+	}
+	while (json_get_number(json_array_get(items, 0), "version") > first)
+		json_array_remove(items, 0);
+	for (size_t n = json_array_size(items); limit != 0 && n > limit; n--) {
+		(void)text_format(next, sizeof next, "%" PRIu64, json_get_number(json_array_get(items, n - 1), "version"));
+		json_array_remove(items, n - 1);
+	}
+	*ret_page = page_make(items, next);
+	return 0;
+}
+
+int versions_find(struct client *c, const struct ip_addr *id, uint64_t at, uint64_t *ret_version, struct error *err)
+{
+	struct vip_version_list list = { 0 };
+	struct error why = { 0 };
+	if (client_get_versions(c, id, 0, &list, &why) != 0 && why.code != ERR_NOT_FOUND)
+		return error_copy(err, &why);
+	*ret_version = 0;
+	for (uint32_t i = 0; i < list.n && list.items[i].version <= at; i++)
+		*ret_version = list.items[i].is_delete ? 0 : list.items[i].version;
+	vip_version_list_fini(&list);
+	return 0;
+}
+
+int versions_get(struct client *c, const struct ip_addr *id, uint64_t version, struct vip_version *ret_version,
+                 struct error *err)
+{
+	struct vip_version_list list = { 0 };
+	int code = version != 0 ? client_get_versions(c, id, version, &list, err) : 0;
+	if (code == 0 && list.n == 0)
+		code = error_set(err, ERR_NOT_FOUND, "version: versions start at 1");
+	else if (code == 0)
+		*ret_version = list.items[--list.n];
+	vip_version_list_fini(&list);
+	return code;
+}
+
+void versions_set_etag(struct api_call *call, const struct ip_addr *id, const struct submission *s)
+{
+	call->etag = s->version;
+	if ((s->is_unchanged || s->terms.is_dry_run) && versions_find(call->client, id, s->version, &call->etag, NULL) != 0)
+		return;
+	call->has_etag = call->etag != 0;
+}
+
+enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
+                                     uint64_t read_version, bool existed)
+{
+	struct vip_version_list list = { 0 };
+	enum put_effect effect = existed ? PUT_CHANGED : PUT_CREATED;
+	if (s->is_unchanged)
+		return PUT_UNCHANGED;
+	if (s->terms.is_dry_run || s->version <= read_version + 1)
+		return effect;
+	if (client_get_versions(c, id, 0, &list, &(struct error){ 0 }) != 0)
+		return effect;
+	uint32_t n_earlier = 0;
+	while (n_earlier < list.n && list.items[n_earlier].version < s->version)
+		n_earlier++;
+	if (n_earlier > 0 && list.items[n_earlier - 1].version > read_version) {
+		effect = list.items[n_earlier - 1].is_delete ? PUT_CREATED : PUT_CHANGED;
+		if (n_earlier == list.n || list.items[n_earlier].version != s->version)
+			effect = PUT_UNCHANGED;
+	}
+	vip_version_list_fini(&list);
+	return effect;
+}

@@ -1,0 +1,34 @@
+// The stored versions of VIPs, groups and settings. An object's ETag is the version at which it last changed.
+#pragma once
+
+#include "manager/clients/api/plan/submit.h"
+
+#define ARG_VERSION ARG("version", ARG_NUMBER, IN_PATH, "A version from the object's list.")
+#define ARG_ROLLBACK_TO ARG("to", ARG_NUMBER, IN_BODY, "The version to restore.", .is_required = true)
+#define SHAPE_AUTHOR "author: string, author_name?: string (The same with the person's name decoded, if that differs.)"
+#define ARGS_CHANGE ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT
+
+// Items of the shape Version, newest first.
+json_t *versions_make(const struct vip_version_list *list);
+
+// Cuts a page out of such items, which it takes.
+NODISCARD int versions_page(struct api_call *call, const json_t *args, json_t *items, json_t **ret_page);
+
+// The object's version when the cluster was at version `at`; 0: it did not exist.
+NODISCARD int versions_find(struct client *c, const struct ip_addr *id, uint64_t at, uint64_t *ret_version,
+                            struct error *err);
+
+// One version with its document, for vip_version_fini. ERR_NOT_FOUND.
+NODISCARD int versions_get(struct client *c, const struct ip_addr *id, uint64_t version,
+                           struct vip_version *ret_version, struct error *err);
+
+// After a put. A dry run gets the present ETag, with which the caller can apply exactly that plan.
+void versions_set_etag(struct api_call *call, const struct ip_addr *id, const struct submission *s);
+
+enum put_effect { PUT_UNCHANGED, PUT_CREATED, PUT_CHANGED };
+
+// What an accepted submission has done to a document, which `existed` or not at `read_version` (0: at some earlier time).
+// The leader answers only for the whole command, so the document's history decides if other commands came in between.
+// If that cannot be read, the earlier reading stands.
+enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
+                                     uint64_t read_version, bool existed);

@@ -1,0 +1,300 @@
+#include "manager/clients/api/pools/pools.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/json/fields_json.h"
+#include "common/model/schema.h"
+#include "manager/clients/api/plan/edit.h"
+#include "manager/clients/api/base/page.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/audit/object_json.h"
+#include "manager/core/queries/query_filter.h"
+
+// Into call->state. NULL: there is none, or call->err is set.
+static const struct pool *get_pool(struct api_call *call, const json_t *args, bool must_exist)
+{
+	const char *name = json_get_text(args, "name");
+	if (!text_is_name(name))
+		(void)api_refuse(call, "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
+	if (call->err.code != 0 || api_query(call, query_name(OBJECT_POOL, QUERY_KEY, name, 0)) != 0)
+		return NULL;
+	const struct pool *pool = store_lookup_pool(&call->state, name);
+	if (client_has_everything(call->client))
+		error_set(&call->err, ERR_VERSION, "pool: the leader knows no pools; upgrade all managers first");
+	else if (pool == NULL && must_exist)
+		error_set(&call->err, ERR_NOT_FOUND, "pool: there is no pool \"%s\"; see `anantactl pool list`", name);
+	return pool;
+}
+
+// ---- reading ----
+
+static json_t *make_pool(const struct pool *pool)
+{
+	json_t *document = object_json_of_pool(pool);
+	json_t *usage = json_array();
+	for (int i = 0; i < 2; i++) {
+		const struct pool_usage *u = &pool->usage[i];
+		if (u->n_addrs > 0)
+			json_array_append_new(usage, json_pack("{s:s, s:I, s:I, s:I, s:I, s:o}", "family", i == 0 ? "ipv4" : "ipv6",
+			                                       "size", (json_int_t)u->n_addrs, "used", (json_int_t)u->n_used,
+			                                       "resting", (json_int_t)u->n_resting, "free", (json_int_t)u->n_free,
+			                                       "next_free", json_from_time(u->next_free_ms)));
+	}
+	json_object_set_new(document, "usage", usage);
+	return document;
+}
+
+int pools_list(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char next[NAME_BYTES];
+	struct query query = query_all(OBJECT_POOL, 0);
+	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
+	if (page_query(call, args, query, next) != 0)
+		return call->err.code;
+	json_t *pools = json_array();
+	for (uint32_t i = 0; i < call->state.pools.n; i++)
+		json_array_append_new(pools, make_pool(store_at(&call->state.pools, i)));
+	*ret_result = page_make(pools, next);
+	return 0;
+}
+
+int pools_show(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct pool *pool = get_pool(call, args, true);
+	if (pool == NULL)
+		return call->err.code;
+	edit_set_etag(call, object_key_of(OBJECT_POOL, pool));
+	*ret_result = make_pool(pool);
+	return 0;
+}
+
+// `until_ms` is 0 for a VIP.
+static json_t *make_holder(const struct ip_addr *addr, const char *tenant, const char *name, uint64_t until_ms)
+{
+	return json_pack("{s:o, s:s, s:s, s:s, s:o}", "address", json_from_addr(addr), "tenant", tenant, "name", name,
+	                 "state", until_ms == 0 ? "used" : "resting", "until", json_from_time(until_ms));
+}
+
+// The leader's clock decides which rests are over.
+static json_t *make_holders(const struct store *state, const struct pool_usage usage[2])
+{
+	json_t *rows = json_array();
+	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		json_array_append_new(rows, make_holder(&vip->vip, vip->tenant, vip->name, 0));
+	}
+	for (uint32_t i = 0; i < state->rests.n; i++) {
+		const struct pool_rest *rest = store_at(&state->rests, i);
+		const struct pool_usage *u = &usage[!ip_addr_is_v4(&rest->addr)];
+		if (u->n_resting > 0 && rest->until_ms >= u->next_free_ms)
+			json_array_append_new(rows, make_holder(&rest->addr, rest->tenant, rest->name, rest->until_ms));
+	}
+	return rows;
+}
+
+int pools_list_holders(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char next[NAME_BYTES];
+	const enum object_kind kind = strcmp(json_get_text(args, "state"), "resting") == 0 ? OBJECT_REST : OBJECT_VIP;
+	const struct pool *pool = get_pool(call, args, true);
+	if (pool == NULL)
+		return call->err.code;
+	const struct pool_usage usage[2] = { pool->usage[0], pool->usage[1] }; // the next query frees the pool
+	if (page_query(call, args, query_name(kind, QUERY_POOL, pool->name, 0), next) != 0)
+		return call->err.code;
+	*ret_result = page_make(make_holders(&call->state, usage), next);
+	return 0;
+}
+
+// ---- the document ----
+
+static void read_addresses(struct json_reader *r, struct pool *pool)
+{
+	const json_t *list = json_reader_array(r, "addresses", false);
+	if (list != NULL)
+		pool->n_ranges = 0;
+	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
+		const char *text = json_reader_element(r, "addresses", list, i);
+		if (text != NULL && pool_parse_ranges(pool, text, r->err) != 0)
+			error_prefix(r->err, "addresses[%zu]: ", i);
+	}
+}
+
+static void read_tenants(struct json_reader *r, struct pool *pool)
+{
+	const json_t *list = json_reader_array(r, "tenants", false);
+	if (list == NULL)
+		return;
+	memory_free(pool->tenants);
+	pool->n_tenants = 0;
+	pool->tenants = memory_array(LIMIT_POOL_TENANTS + 1, sizeof *pool->tenants); // pool_validate refuses the last one
+	if (pool->tenants == NULL) {
+		error_set(r->err, ERR_NO_MEMORY, "out of memory");
+		return;
+	}
+	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list) && i <= LIMIT_POOL_TENANTS; i++) {
+		const char *text = json_reader_element(r, "tenants", list, i);
+		if (text != NULL && !text_copy(pool->tenants[pool->n_tenants++].name, NAME_BYTES, text))
+			json_reader_fail(r, "tenants", "a name has at most %d characters", NAME_BYTES - 1);
+	}
+}
+
+int pools_read_document(json_t *document, struct pool *pool, struct error *err)
+{
+	struct json_reader r;
+	struct ip_addr addr;
+	char name[NAME_BYTES];
+	uint64_t rest_s = pool->rest_s;
+	if (ip_addr_parse(pool->name, &addr, NULL) == 0)
+		return error_set(err, ERR_INVALID, "name: must not be an address, got %s", pool->name);
+	memcpy(name, pool->name, sizeof name);
+	json_reader_init(&r, document, "", err);
+	json_reader_string_or(&r, "pool", name, sizeof name);
+	if (strcmp(name, pool->name) != 0)
+		json_reader_fail(&r, "pool", "must be \"%s\", as in the path", pool->name);
+	(void)json_reader_value(&r, "usage", false);
+	read_addresses(&r, pool);
+	read_tenants(&r, pool);
+	if (json_reader_has(&r, "announce"))
+		fields_release(&pool_announce_record, pool);
+	fields_json_read(&r, &pool_announce_record, pool);
+	json_reader_u64_or(&r, "rest_s", 0, LIMIT_POOL_REST_S, &rest_s);
+	pool->rest_s = (uint32_t)rest_s;
+	return json_reader_finish(&r) != 0 ? (int)err->code : pool_validate(pool, err);
+}
+
+// ---- changes ----
+
+static int submit(struct api_call *call, const json_t *args, struct change *change, const char *what,
+                  json_t **ret_result)
+{
+	struct submission s = { .changes = { 1, 1, change } };
+	if (edit_submit(call, args, change->key, &s) != 0)
+		return call->err.code;
+	*ret_result = submission_result(&s, what, json_pack("{s:s}", "pool", change->key.name));
+	return 0;
+}
+
+static bool is_same(const struct pool *old, const struct pool *pool)
+{
+	struct pool plain = *old;
+	plain.revision = pool->revision;
+	memset(plain.usage, 0, sizeof plain.usage);
+	return fields_equal(&pool_record, &plain, pool);
+}
+
+// A repeated change succeeds whatever "if_version" says. Before SCHEMA_CALLERS the revision stands in for the tag.
+static int send_pool(struct api_call *call, json_t *args, const struct pool *old, struct change *put,
+                     json_t **ret_result)
+{
+	json_t *terms = json_copy(args);
+	if (terms == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	if (old != NULL && is_same(old, put->pool))
+		json_object_del(terms, "if_version");
+	put->pool->revision = call->state.schema >= SCHEMA_CALLERS ? 0 : 1 + (old != NULL ? old->revision : 0);
+	const int code = submit(call, terms, put, old == NULL ? "created" : "changed", ret_result);
+	json_decref(terms);
+	if (code != 0 || json_get_flag(args, "dry_run"))
+		return code;
+	call->is_created = old == NULL;
+	if (store_apply(&call->state, put) == 0)
+		edit_set_etag(call, put->key);
+	return 0;
+}
+
+static void warn_of_omissions(const struct pool *old, const struct pool *pool, const json_t *document, json_t *warnings)
+{
+	json_t *before = object_json_of_pool(old);
+	json_t *after = object_json_of_pool(pool);
+	body_warn_of_omissions("the pool", before, after, document, warnings);
+	json_decref(before);
+	json_decref(after);
+}
+
+// They are no error, since a mux may join later.
+static void warn_of_unknown_muxes(struct api_call *call, const struct pool *pool, json_t *warnings)
+{
+	struct store known;
+	if (pool->n_advertisements == 0 ||
+	    client_query(call->client, query_all(OBJECT_MUX, 0), &known, &(struct error){ 0 }) != 0)
+		return;
+	for (uint32_t i = 0; i < pool->n_advertisements; i++) {
+		const struct advertisement *a = &pool->advertisements[i];
+		for (uint32_t k = 0; k < a->n_muxes; k++)
+			if (store_lookup_mux(&known, a->muxes[k].name) == NULL)
+				json_array_append_new(
+					warnings, json_sprintf("announce[%u].muxes: there is no mux \"%s\"; see `anantactl mux list`", i,
+				                           a->muxes[k].name));
+	}
+	store_fini(&known);
+}
+
+static json_t *make_warnings(struct api_call *call, const struct pool *old, const struct pool *pool,
+                             const json_t *document)
+{
+	json_t *warnings = json_array();
+	if (old != NULL)
+		warn_of_omissions(old, pool, document, warnings);
+	fields_json_warn(&pool_announce_record, document, "", warnings);
+	warn_of_unknown_muxes(call, pool, warnings);
+	return warnings;
+}
+
+static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, json_t **ret_result)
+{
+	const struct pool *old = get_pool(call, args, keeps_fields);
+	if (call->err.code != 0)
+		return call->err.code;
+	struct pool fresh = { .rest_s = POOL_REST_DEFAULT_S };
+	(void)text_copy(fresh.name, sizeof fresh.name, json_get_text(args, "name"));
+	struct change put = { .key = object_key_of_name(OBJECT_POOL, fresh.name),
+		                  .pool = fields_clone(&pool_record, keeps_fields ? old : &fresh, sizeof fresh) };
+	if (put.pool == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	json_t *document = json_object_get(args, "document");
+	int code = pools_read_document(document, put.pool, &call->err) != 0 ? api_bad_request(call) : 0;
+	json_t *warnings = code == 0 ? make_warnings(call, old, put.pool, document) : NULL;
+	if (code == 0)
+		code = send_pool(call, args, old, &put, ret_result);
+	if (code == 0)
+		body_add_warnings(*ret_result, warnings);
+	json_decref(warnings);
+	change_fini(&put);
+	return code;
+}
+
+static int try_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return change_pool(call, args, false, ret_result);
+}
+
+static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return change_pool(call, args, true, ret_result);
+}
+
+static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct pool *old = get_pool(call, args, true);
+	if (old == NULL)
+		return call->err.code;
+	return submit(call, args, &(struct change){ .key = object_key_of_name(OBJECT_POOL, old->name), .is_delete = true },
+	              "deleted", ret_result);
+}
+
+int pools_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_put, ret_result);
+}
+
+int pools_set(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_set, ret_result);
+}
+
+int pools_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_delete, ret_result);
+}

@@ -1,0 +1,270 @@
+#include "manager/clients/api/search/search.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/memory.h"
+#include "manager/clients/api/base/private_addresses.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/tenants/tenants.h"
+#include "manager/core/queries/query_filter.h"
+
+#define PER_KIND_DEFAULT 8
+#define SCAN_PAGES_MAX 8 // of the leader: enough for all VIPs and hosts
+
+struct search {
+	struct api_call *call;
+	struct search_words words;
+	uint32_t per_kind;
+	uint32_t n_of_kind; // matches of the kind whose turn it is
+	json_t *exact; // matches by their paths, as is the next
+	json_t *partial;
+	bool is_complete;
+};
+
+struct search_words search_words_parse(const char *typed)
+{
+	char host[VIP_NAME_BYTES];
+	uint16_t port;
+	struct error err = { 0 };
+	struct search_words w = { 0 };
+	const char *scheme = strstr(typed, "://");
+	if (scheme != NULL) {
+		(void)text_format(host, sizeof host, "%.*s", (int)strcspn(scheme + 3, "/?#"), scheme + 3);
+		typed = host;
+	}
+	query_filter_set_text(w.text, sizeof w.text, typed);
+	const char *start = w.text + (w.text[0] == '[');
+	(void)text_format(host, sizeof host, "%.*s", (int)strcspn(start, "]/"), start);
+	w.is_addr = ip_addr_parse(host, &w.addr, NULL) == 0 || ip_endpoint_parse(host, &w.addr, &port, &err) == 0;
+	if (w.is_addr)
+		ip_addr_format(&w.addr, w.text);
+	return w;
+}
+
+// ---- matches ----
+
+struct match {
+	const char *kind;
+	const char *list; // in its path
+	const char *id;
+	const char *title;
+	json_t *detail;
+	bool is_exact;
+};
+
+static bool is_typed(const struct search *s, const char *name)
+{
+	return strcasecmp(s->words.text, name) == 0;
+}
+
+static void add(struct search *s, struct match m)
+{
+	char path[3 * NAME_BYTES];
+	(void)text_format(path, sizeof path, "/v1/%s/%s", m.list, m.id);
+	m.is_exact = m.is_exact || is_typed(s, m.id) || is_typed(s, m.title);
+	if (json_object_get(s->exact, path) == NULL && json_object_get(s->partial, path) == NULL) {
+		if (s->n_of_kind++ < s->per_kind)
+			json_object_set_new(m.is_exact ? s->exact : s->partial, path,
+			                    json_pack("{s:s, s:s, s:s, s:O, s:s, s:b}", "kind", m.kind, "id", m.id, "title",
+			                              m.title, "detail", m.detail, "path", path, "exact", m.is_exact));
+		else
+			s->is_complete = false;
+	}
+	json_decref(m.detail);
+}
+
+static void add_vip(struct search *s, const struct vip_config *vip, const struct query *q)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const bool has_name = vip->name[0] != '\0';
+	ip_addr_format(&vip->vip, addr);
+	json_t *detail = json_sprintf("%s%stenant %s%s", has_name ? addr : "", has_name ? ", " : "", vip->tenant,
+	                              q->by == QUERY_DIP ? ", uses this DIP" : "");
+	add(s, (struct match){ "vip", "vips", addr, has_name ? vip->name : addr, detail,
+	                       q->by == QUERY_KEY || q->by == QUERY_NAMED });
+}
+
+static void add_dip(struct search *s, const struct dip_info *dip, const struct query *q)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const bool is_vm = q->by != QUERY_KEY && q->by != QUERY_PREFIX && query_text_is_in(s->words.text, dip->vm);
+	ip_addr_format(&dip->dip, addr);
+	json_t *detail = json_sprintf("%s%s on %s", is_vm ? addr : dip->vm, dip->is_stopped ? ", stopped" : "", dip->host);
+	add(s,
+	    (struct match){ is_vm ? "vm" : "dip", "addresses", addr, is_vm ? dip->vm : addr, detail, q->by == QUERY_KEY });
+}
+
+static void add_node(struct search *s, const struct node_info *node, const struct query *q)
+{
+	const bool is_mux = q->kind == OBJECT_MUX;
+	const bool has_addr =
+		s->words.is_addr && (ip_addr_equal(&node->addr, &s->words.addr) || ip_addr_equal(&node->addr6, &s->words.addr));
+	add(s, (struct match){ is_mux ? "mux" : "host", is_mux ? "muxes" : "hosts", node->name, node->name,
+	                       json_from_addr(&node->addr), has_addr || q->by == QUERY_OUTSIDE });
+}
+
+static void add_group(struct search *s, const struct security_group *g)
+{
+	char id[2 * NAME_BYTES];
+	(void)text_format(id, sizeof id, "%s/%s", g->tenant, g->name);
+	add(s, (struct match){ "group", "groups", id, g->name, json_sprintf("tenant %s", g->tenant), false });
+}
+
+// ---- queries ----
+
+// It does nothing after a failure, or when the kind has enough matches.
+static void ask(struct search *s, struct query q)
+{
+	struct api_call *call = s->call;
+	q.limit = s->per_kind + 1;
+	q.max_pages = SCAN_PAGES_MAX;
+	if (call->err.code != 0 || s->n_of_kind > s->per_kind || api_query(call, q) != 0)
+		return;
+	if (client_has_everything(call->client)) {
+		error_set(&call->err, ERR_VERSION, "the leader is too old to search; upgrade all managers first");
+		return;
+	}
+	s->is_complete &= client_next_cursor(call->client) == NULL;
+	const struct paged_array *found = store_objects(&call->state, q.kind);
+	for (uint32_t i = 0; i < (q.kind == OBJECT_DIP ? store_n_addresses(&call->state) : found->n); i++) {
+		if (q.kind == OBJECT_VIP)
+			add_vip(s, store_at(found, i), &q);
+		else if (q.kind == OBJECT_DIP)
+			add_dip(s, store_address(&call->state, i), &q);
+		else if (q.kind == OBJECT_GROUP)
+			add_group(s, store_at(found, i));
+		else
+			add_node(s, store_at(found, i), &q);
+	}
+}
+
+static void scan(struct search *s, enum object_kind kind)
+{
+	struct query q = query_all(kind, 0);
+	memcpy(q.filter.text, s->words.text, sizeof q.filter.text);
+	ask(s, q);
+}
+
+// A whole address may be the beginning of a longer one.
+static void find_addresses(struct search *s, enum object_kind kind)
+{
+	struct query prefix = query_name(kind, QUERY_PREFIX, s->words.text, 0);
+	for (char *c = prefix.name; *c != '\0'; c++)
+		*c = (char)tolower((unsigned char)*c);
+	if (s->words.is_addr)
+		ask(s, query_addr(kind, QUERY_KEY, &s->words.addr, 0));
+	if (s->words.is_addr && kind == OBJECT_VIP)
+		ask(s, query_addr(kind, QUERY_DIP, &s->words.addr, 0));
+	if (prefix.name[strspn(prefix.name, "0123456789abcdef.:")] == '\0')
+		ask(s, prefix);
+	if (!s->words.is_addr || client_has_networks(s->call->client)) // a private address is no key
+		scan(s, kind);
+}
+
+static void find_vips(struct search *s)
+{
+	struct error err = { 0 };
+	struct vip_reference r;
+	if (vip_reference_parse(s->words.text, &r, &err) == 0 && r.name[0] != '\0') {
+		const struct ip_addr id = vip_name_id(r.tenant, r.name);
+		ask(s, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0));
+	}
+	find_addresses(s, OBJECT_VIP);
+}
+
+static void find_dips(struct search *s)
+{
+	ask(s, query_name(OBJECT_DIP, QUERY_VM, s->words.text, 0));
+	find_addresses(s, OBJECT_DIP);
+}
+
+static void find_hosts(struct search *s)
+{
+	ask(s, s->words.is_addr ? query_addr(OBJECT_HOST, QUERY_OUTSIDE, &s->words.addr, 0)
+	                        : query_name(OBJECT_HOST, QUERY_KEY, s->words.text, 0));
+	scan(s, OBJECT_HOST);
+}
+
+static void find_muxes(struct search *s)
+{
+	ask(s, query_name(OBJECT_MUX, QUERY_KEY, s->words.text, 0));
+	scan(s, OBJECT_MUX);
+}
+
+static void find_groups(struct search *s)
+{
+	char tenant[NAME_BYTES];
+	const char *text = s->words.text;
+	const char *slash = strchr(text, '/');
+	if (slash != NULL && text_is_name(slash + 1) &&
+	    text_format(tenant, sizeof tenant, "%.*s", (int)(slash - text), text)) {
+		const struct ip_addr id = security_group_id(tenant, slash + 1);
+		ask(s, query_addr(OBJECT_GROUP, QUERY_KEY, &id, 0));
+	}
+	if (!s->words.is_addr)
+		scan(s, OBJECT_GROUP);
+}
+
+static void ask_for_tenants(struct search *s, const char *from)
+{
+	json_t *args = json_pack("{s:s, s:s, s:i}", "q", s->words.text, "cursor", from, "limit", (int)s->per_kind + 1);
+	json_t *page = NULL;
+	const json_t *items =
+		s->call->err.code == 0 && tenants_list(s->call, args, &page) == 0 ? json_object_get(page, "items") : NULL;
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		const char *name = json_get_text(json_array_get(items, i), "tenant");
+		const unsigned n = (unsigned)json_get_number(json_array_get(items, i), "vips");
+		add(s,
+		    (struct match){ "tenant", "tenants", name, name, json_sprintf("%u VIP%s", n, n == 1 ? "" : "s"), false });
+	}
+	json_decref(page);
+	json_decref(args);
+}
+
+// Those whose names begin with the text come first.
+static void find_tenants(struct search *s)
+{
+	if (s->words.is_addr)
+		return;
+	if (text_is_name(s->words.text))
+		ask_for_tenants(s, s->words.text);
+	ask_for_tenants(s, "");
+}
+
+// Text that names no member may still be a part of a member's name.
+static struct search_words read_words(struct client *client, const char *typed)
+{
+	struct error err = { 0 };
+	char *resolved = NULL;
+	const bool is_member = private_resolve_text(client, typed, "", &resolved, &err) == 0 && resolved != NULL;
+	const struct search_words words = search_words_parse(is_member ? resolved : typed);
+	memory_free(resolved);
+	return words;
+}
+
+int search_run(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	static void (*const finders[])(struct search * s) = { find_vips,  find_dips,   find_hosts,
+		                                                  find_muxes, find_groups, find_tenants };
+	struct search s = { .call = call,
+		                .words = read_words(call->client, json_get_text(args, "q")),
+		                .is_complete = true };
+	if (s.words.text[0] == '\0')
+		return api_refuse(call, "q: must be a name or an address, or a part of one");
+	s.per_kind = json_given(args, "per_kind") != NULL ? (uint32_t)json_get_number(args, "per_kind") : PER_KIND_DEFAULT;
+	s.exact = json_object();
+	s.partial = json_object();
+	for (size_t i = 0; i < sizeof finders / sizeof *finders; i++) {
+		s.n_of_kind = 0;
+		finders[i](&s);
+	}
+	json_t *items = json_array();
+	json_object_update_new(s.exact, s.partial);
+	for (void *at = json_object_iter(s.exact); at != NULL; at = json_object_iter_next(s.exact, at))
+		json_array_append(items, json_object_iter_value(at));
+	json_decref(s.exact);
+	*ret_result = json_pack("{s:o, s:b}", "items", items, "complete", s.is_complete);
+	return call->err.code;
+}

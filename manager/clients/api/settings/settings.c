@@ -1,0 +1,110 @@
+// Reads the settings and their versions.
+#include "manager/clients/api/settings/settings.h"
+
+#include "common/io/json/fields_json.h"
+#include "common/model/objects/feature.h"
+#include "common/model/schema.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/core/state/protections.h"
+#include "manager/clients/documents/settings_edit.h"
+#include "manager/clients/documents/settings_json.h"
+
+int settings_fetch(struct api_call *call)
+{
+	const int code = api_query(call, query_all(OBJECT_CLUSTER, 0));
+	call->has_etag = code == 0 && call->state.schema >= SCHEMA_SERVED;
+	return call->has_etag
+	           ? versions_find(call->client, &vip_version_settings_id, call->state.version, &call->etag, &call->err)
+	           : code;
+}
+
+// Each version has its settings. The caller finishes the list either way.
+static int get_history(struct api_call *call, struct vip_version_list *list)
+{
+	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0)
+		return call->err.code;
+	if (!feature_is_enabled(FEATURE_SETTINGS_HISTORY, call->state.schema))
+		return error_set(
+			&call->err, ERR_VERSION,
+			"this cluster keeps no history of its settings yet; upgrade it, and run `anantactl cluster finalize`");
+	int code = client_get_versions(call->client, &vip_version_settings_id, 0, list, &call->err);
+	for (uint32_t i = 0; code == 0 && i < list->n; i++)
+		if (list->items[i].settings == NULL)
+			code = error_set(&call->err, ERR_MALFORMED, "the leader sent a version without its settings");
+	return code;
+}
+
+int settings_get_version(struct api_call *call, uint64_t version, struct cluster_settings *ret_settings)
+{
+	struct vip_version_list list = { 0 };
+	uint32_t i = 0;
+	int code = get_history(call, &list);
+	while (i < list.n && list.items[i].version != version)
+		i++;
+	if (code == 0 && i == list.n)
+		code = error_set(&call->err, ERR_NOT_FOUND,
+		                 "settings: version %llu is not kept; `anantactl settings history` lists those that are",
+		                 (unsigned long long)version);
+	else if (code == 0)
+		*ret_settings = *list.items[i].settings;
+	vip_version_list_fini(&list);
+	return code;
+}
+
+int settings_list_versions(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_version_list list = { 0 };
+	int code = get_history(call, &list);
+	if (code == 0) {
+		json_t *items = versions_make(&list);
+		for (uint32_t i = 0; i < list.n; i++) {
+			json_t *item = json_array_get(items, list.n - 1 - i);
+			json_object_del(item, "deleted");
+			json_object_set_new(item, "changes",
+			                    settings_edit_diff(list.items[i > 0 ? i - 1 : 0].settings, list.items[i].settings));
+		}
+		code = versions_page(call, args, items, ret_result);
+	}
+	vip_version_list_fini(&list);
+	return code;
+}
+
+static json_t *make_document(const struct store *state, const json_t *args)
+{
+	json_t *document = settings_json_make(&state->settings);
+	if (!json_get_flag(args, "verbose"))
+		return document;
+	const struct cluster_settings resolved = protections_resolve(state, &state->settings);
+	json_t *fields = json_array();
+	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
+		if (f->name == NULL)
+			continue;
+		json_t *value = field_json_make(f, &state->settings);
+		const struct field_word *word =
+			value == NULL && f->type == FIELD_WORD ? field_word_of(f->words, field_number(f, &resolved)) : NULL;
+		json_array_append_new(fields, json_pack("{s:s++, s:o?, s:s*}", "field", f->group, ".", f->name, "value", value,
+		                                        "default", word != NULL ? word->text : NULL));
+	}
+	json_object_set_new(document, "status",
+	                    json_pack("{s:b, s:o}", "applied", (int)state->has_settings, "fields", fields));
+	return document;
+}
+
+// The certificates of tenants and placers get the defaults, as in 0.2.0. Their tokens are refused.
+int settings_show(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const bool has_token = call->managers->bearer.secret[0] != '\0';
+	const int code = has_token ? settings_fetch(call) : api_query(call, query_all(OBJECT_CLUSTER, 0));
+	if (code == 0)
+		*ret_result = make_document(&call->state, args);
+	return code;
+}
+
+int settings_show_version(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	if (settings_get_version(call, json_get_number(args, "version"), &call->state.settings) != 0)
+		return call->err.code;
+	call->state.has_settings = true;
+	*ret_result = make_document(&call->state, args);
+	return 0;
+}

@@ -1,0 +1,189 @@
+// Changes of the settings. Each reads them, and holds only for what it has read.
+#include "common/model/schema.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/dry_run.h"
+#include "manager/clients/api/plan/network_warnings.h"
+#include "manager/clients/api/plan/plan.h"
+#include "manager/clients/api/plan/unannounced.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/clients/api/settings/settings.h"
+#include "manager/clients/documents/settings_edit.h"
+#include "manager/clients/documents/settings_json.h"
+
+#define ATTEMPTS_MAX 50 // each failed attempt means that another command has succeeded
+
+struct request {
+	const char *what; // "applied"
+	struct change change;
+	// Changes the present settings. Without it, `change` replaces them.
+	int (*edit)(struct api_call *call, struct request *r);
+	json_t *warnings; // of the edit; may be NULL
+	struct settings_omissions omitted; // by the document that replaces them
+	json_t *args;
+	struct vip_expect expect;
+	struct submission submission;
+};
+
+static bool differs(const struct api_call *call, const struct request *r)
+{
+	return !cluster_settings_equal(&call->state.settings, &r->change.settings);
+}
+
+static int prepare(struct api_call *call, json_t *args, struct request *r)
+{
+	const unsigned long long expected = json_get_number(args, "if_version");
+	if (settings_fetch(call) != 0)
+		return call->err.code;
+	if (r->edit != NULL)
+		r->change.settings = call->state.settings;
+	const int code = r->edit != NULL ? r->edit(call, r)
+	                                 : unannounced_complete_settings(call->client, &call->state.settings, r->omitted,
+	                                                                 &r->change.settings, &call->err);
+	if (code != 0 || json_given(args, "if_version") == NULL || expected == call->etag || !differs(call, r))
+		return code;
+	return error_because(&call->err, REASON_PRECONDITION, "the settings are at version %llu, not at %llu",
+	                     (unsigned long long)call->etag, expected);
+}
+
+// A dry run that the leader does not decide.
+static int predict(struct api_call *call, struct request *r)
+{
+	struct submission *s = &r->submission;
+	struct store after;
+	s->version = call->state.version;
+	if (schema_step_find(call->managers, &s->changes, &s->schema, &call->err) != 0)
+		return call->err.code;
+	// An IPv6 VIP forbids another hash.
+	if (r->change.settings.ip6_hash != call->state.settings.ip6_hash &&
+	    api_query_more(call, query_all(OBJECT_VIP, 0)) != 0)
+		return call->err.code;
+	if (s->schema.to != 0)
+		call->state.schema = s->schema.to;
+	call->err = s->schema.refusal;
+	if (call->err.code == 0 && plan_apply(&call->state, &s->changes, 0, &after, &call->err) == 0)
+		store_fini(&after);
+	return call->err.code;
+}
+
+// Before SCHEMA_SERVED a change of any VIP defeats the terms too, so the last attempt to replace all settings has none.
+static int submit(struct api_call *call, const json_t *args, struct request *r, bool is_last)
+{
+	struct submission *s = &r->submission;
+	const uint64_t since = json_get_number(args, "unchanged_since");
+	const bool is_preview = json_get_flag(args, "preview");
+	*s = (struct submission){ .changes = { 1, 1, &r->change },
+		                      .terms.is_dry_run = is_preview || json_get_flag(args, "dry_run") };
+	if (is_preview || (s->terms.is_dry_run && call->state.schema < SCHEMA_CALLERS))
+		return predict(call, r);
+	r->expect = (struct vip_expect){ vip_version_settings_id, call->state.version };
+	if (json_given(args, "unchanged_since") != NULL && since < r->expect.version)
+		r->expect.version = since > 0 ? since : 1;
+	if (call->state.schema >= SCHEMA_SERVED)
+		s->terms.expects = (struct vip_expect_list){ 1, 1, &r->expect };
+	else if (r->edit != NULL || !is_last)
+		s->terms.since_version = r->expect.version;
+	return api_submit(call, args, s);
+}
+
+static json_t *make_result(struct api_call *call, struct request *r)
+{
+	struct lost_protections lost;
+	struct submission *s = &r->submission;
+	if (s->is_unchanged && differs(call, r)) { // somebody else has made the same change since the reading
+		call->state.settings = r->change.settings;
+		versions_set_etag(call, &vip_version_settings_id, s);
+	}
+	s->is_unchanged = !differs(call, r); // the leader counts it as a change when it first stores the defaults
+	if (!s->is_unchanged && !s->terms.is_dry_run)
+		call->etag = s->version;
+	protections_compare_settings(&call->state, &call->state.settings, &r->change.settings, &lost);
+	json_t *result = submission_result(s, r->what, json_object());
+	json_object_set_new(result, "changes", settings_edit_diff(&call->state.settings, &r->change.settings));
+	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
+	network_warn_of_segment(call->client, &call->state.settings, &r->change.settings,
+	                        json_object_get(result, "warnings"));
+	return result;
+}
+
+static int attempt_change(struct api_call *call, void *user, bool is_last)
+{
+	struct request *r = user;
+	if (prepare(call, r->args, r) == 0 && submit(call, r->args, r, is_last) == 0)
+		return 0;
+	return json_given(r->args, "unchanged_since") != NULL ? api_fail_precondition(call) : (int)call->err.code;
+}
+
+static int change(struct api_call *call, json_t *args, struct request *r, json_t **ret_result)
+{
+	r->change.key.kind = OBJECT_SETTINGS;
+	r->args = args;
+	if (api_retry(call, ATTEMPTS_MAX, attempt_change, r) != 0)
+		return call->err.code;
+	*ret_result = make_result(call, r);
+	return 0;
+}
+
+int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct request r = { .what = "applied" };
+	json_t *document = json_copy(json_object_get(args, "document"));
+	json_object_del(document, "status");
+	r.omitted = settings_json_find_omissions(document);
+	if (settings_json_read(document, "", &r.change.settings, &call->err) == 0 &&
+	    change(call, args, &r, ret_result) == 0)
+		body_warn(&settings_record, document, *ret_result);
+	json_decref(document);
+	return call->err.code;
+}
+
+static int merge(struct api_call *call, struct request *r)
+{
+	return settings_edit_merge(&r->change.settings, json_object_get(r->args, "document"), &call->err);
+}
+
+int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const int code = change(call, args, &(struct request){ .what = "changed", .edit = merge }, ret_result);
+	if (code == 0)
+		body_warn(&settings_record, json_object_get(args, "document"), *ret_result);
+	return code;
+}
+
+static int assign(struct api_call *call, struct request *request)
+{
+	struct error *err = &call->err;
+	struct json_reader r;
+	json_array_clear(request->warnings);
+	json_reader_init(&r, request->args, "", err);
+	const json_t *list = json_reader_array(&r, "assignments", true);
+	for (size_t i = 0; err->code == 0 && i < json_array_size(list); i++) {
+		const char *text = json_reader_element(&r, "assignments", list, i);
+		if (text != NULL && settings_edit_apply(&request->change.settings, text, request->warnings, err) != 0)
+			break;
+	}
+	return err->code != 0 ? api_bad_request(call) : 0;
+}
+
+int settings_assign(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct request r = { .what = "changed", .edit = assign, .warnings = json_array() };
+	const int code = change(call, args, &r, ret_result);
+	if (code == 0)
+		body_add_warnings(*ret_result, r.warnings);
+	json_decref(r.warnings);
+	return code;
+}
+
+int settings_reset(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct request r = { .what = "reset to the defaults",
+		                 .change = { .is_delete = true, .settings = cluster_settings_default() } };
+	return change(call, args, &r, ret_result);
+}
+
+int settings_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct request r = { .what = "rolled back" };
+	const int code = settings_get_version(call, json_get_number(args, "to"), &r.change.settings);
+	return code != 0 ? code : change(call, args, &r, ret_result);
+}

@@ -1,0 +1,109 @@
+#include "manager/clients/api/status/cluster_notes.h"
+
+#include <string.h>
+
+#include "common/model/conditions/conditions.h"
+#include "common/model/schema.h"
+#include "manager/clients/api/facts/role_view.h"
+#include "manager/clients/api/facts/copy_source.h"
+#include "manager/clients/api/facts/route_view.h"
+#include "manager/clients/api/status/servers.h"
+
+enum { STATE_AHEAD_NOTED_US = 60 * 1000000, COVERED_VIPS_NOTED = 8 };
+
+static const struct {
+	const char *counter;
+	enum note_type note;
+} walls[] = {
+	{ "walls_infrastructure_open", CLUSTER_NOTE_WALLS_INFRASTRUCTURE_OPEN },
+	{ "ownership_open", CLUSTER_NOTE_OWNERSHIP_OPEN },
+	{ "walls_dips_open", CLUSTER_NOTE_WALLS_DIPS_OPEN },
+};
+
+static void add_note(json_t *notes, enum note_type type)
+{
+	const struct note_row *row = &note_rows[type];
+	json_array_append_new(notes, json_pack("{s:s, s:s}", "what", row->word, "text", row->text));
+}
+
+static bool is_finalized(const struct cluster_view *v)
+{
+	const uint64_t schema = cluster_reply_counter(cluster_view_best(v), "schema", UINT64_MAX);
+	for (uint32_t i = 0; i < v->n; i++)
+		if (v->items[i].has_answered && cluster_reply_counter(&v->items[i].reply, SCHEMA_COUNTER, 0) > schema)
+			return false;
+	return true;
+}
+
+json_t *cluster_notes_make(const struct cluster_view *v)
+{
+	json_t *notes = json_array();
+	const struct cluster_reply *best = cluster_view_best(v);
+	if (best->cluster_id == 0) // no manager has a state yet
+		return notes;
+	if (!is_finalized(v))
+		add_note(notes, CLUSTER_NOTE_NOT_FINALIZED);
+	for (size_t i = 0; i < sizeof walls / sizeof *walls; i++)
+		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
+			add_note(notes, walls[i].note);
+	if (cluster_reply_counter(best, "state_ahead_us", 0) >= STATE_AHEAD_NOTED_US)
+		add_note(notes, CLUSTER_NOTE_STATE_AHEAD);
+	return notes;
+}
+
+// NULL: no server that is still listed has had a manager before.
+static const char *find_server_without_manager(const struct status_facts *facts, const struct cluster_reply *leader)
+{
+	for (uint32_t i = 0; i < leader->lineage.n_managers; i++) {
+		const char *api = leader->lineage.managers[i].api;
+		if (strcmp(api, leader->replicas[0].api) != 0 && server_at(facts, api) != NULL)
+			return server_at(facts, api);
+	}
+	return NULL;
+}
+
+// No fault, since routers may well obey the black hole's own route.
+static void note_covered_black_holes(const struct status_facts *facts, json_t *notes)
+{
+	char cover[ROUTE_VIEW_TEXT_BYTES];
+	char addr[IP_ADDR_TEXT_BYTES];
+	const size_t end = json_array_size(notes) + COVERED_VIPS_NOTED;
+	for (uint32_t i = 0; i < facts->state->vips.n && json_array_size(notes) < end; i++) {
+		const struct vip_config *vip = store_vip(facts->state, i);
+		if (store_lookup_vip_mark(facts->state, OBJECT_VIP_BLACKHOLE, &vip->vip) == NULL)
+			continue;
+		if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == NULL)
+			continue;
+		json_t *text = json_sprintf("vip %s is withdrawn, but %s", ip_addr_format(&vip->vip, addr), cover);
+		json_array_append_new(
+			notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_WITHDRAWAL_COVERED].word, "text", text));
+	}
+}
+
+// These are notes and not findings, because scripts wait for `status` to succeed after a recovery.
+json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary)
+{
+	const struct cluster_reply *leader = cluster_view_best(facts->managers);
+	json_t *notes = cluster_notes_make(facts->managers);
+	char text[COPY_SOURCE_TEXT_BYTES];
+	if (facts->live != NULL)
+		json_array_insert_new(notes, 0,
+		                      json_pack("{s:s, s:s}", "what", note_rows[CLUSTER_NOTE_FROM_COPY].word, "text",
+		                                copy_source_format(facts->copy, text)));
+	if (facts->state != NULL)
+		note_covered_black_holes(facts, notes);
+	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
+		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
+	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)
+		return notes;
+	const char *server = find_server_without_manager(facts, leader);
+	if (server != NULL)
+		json_array_append_new(
+			notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_MANAGER_LOST].word, "text",
+		                     json_sprintf("only one manager is left, so the loss of its server needs a restore from a "
+		                                  "backup: run `anantactl rejoin` on %s to give it a manager again",
+		                                  server)));
+	else if (facts->state->settings.announces_on_segment && (summary->muxes.n > 1 || summary->hosts.n > 1))
+		add_note(notes, CLUSTER_NOTE_ONE_MANAGER);
+	return notes;
+}

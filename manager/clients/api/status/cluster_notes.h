@@ -1,0 +1,12 @@
+// Conditions that are not faults, but that an operator should know of: open walls, and an unfinalized upgrade.
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/clients/api/status/summary.h"
+
+// [{"what": "walls-dips-open", "text": ..}, ..]
+json_t *cluster_notes_make(const struct cluster_view *v);
+
+// The same, and those that need the leader's state.
+json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary);

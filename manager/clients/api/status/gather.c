@@ -1,0 +1,260 @@
+#include "manager/clients/api/status/gather.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/base/reason.h"
+#include "common/io/os/clock.h"
+#include "common/model/node_state.h"
+#include "common/model/schema.h"
+#include "common/tls/credentials.h"
+#include "manager/clients/api/facts/caller.h"
+#include "manager/clients/api/facts/host_nodes.h"
+#include "manager/clients/api/status/servers.h"
+#include "manager/clients/rpc/traffic_fetch.h"
+#include "manager/core/state/addr_list.h"
+
+#define MANAGER_ANSWER_MS 2000 // a manager that takes longer counts as unreachable
+
+// A tenant's overview says nothing about followers, so the open connection spares it a TLS handshake with each manager.
+static bool ask_leader_alone(struct client *c, struct cluster_view *view)
+{
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	struct error err = { 0 };
+	struct message reply;
+	if (!client_is_idle(c) || client_request(c, &request, MESSAGE_CLUSTER_REPLY, &reply, &err) != 0)
+		return false;
+	view->n = 1;
+	view->items[0] = (struct replica_view){ .has_answered = true, .reply = reply.cluster };
+	message_fini(&reply);
+	return view->items[0].reply.is_leader && cluster_reply_is_filtered(&view->items[0].reply);
+}
+
+static int ask_managers(struct api_call *call, enum gather_extent extent, struct cluster_view *view)
+{
+	struct client_config config = *call->managers;
+	if (extent == GATHER_WORST && ask_leader_alone(call->client, view))
+		return 0;
+	if (config.timeout_ms > MANAGER_ANSWER_MS)
+		config.timeout_ms = MANAGER_ANSWER_MS;
+	int code = cluster_view_ask(&config, false, view, &call->err);
+	// The leader may have lost its power a moment ago. By the end of the wait for it, the others have noticed.
+	const struct replica_view *hidden = code == 0 ? cluster_view_hidden_leader(view) : NULL;
+	if (hidden != NULL && !server_of_manager_runs(hidden))
+		code = cluster_view_ask(&config, false, view, &call->err);
+	// Right after a sign-in, a follower may not know the token yet. It counts as answering, with an empty reply.
+	for (uint32_t i = 0; i < view->n; i++)
+		view->items[i].has_answered |= error_reason(&view->items[i].err) == REASON_TOKEN_UNVERIFIED;
+	return code;
+}
+
+// The exceptions and the totals. A reader who gets no totals counts what it sees.
+static int get_all_vips(struct api_call *call, struct status_facts *facts)
+{
+	int code =
+		api_query(call, (struct query){ .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS | WITH_POLICY });
+	facts->totals = client_totals(call->client);
+	if (code == 0 && !facts->totals.is_known)
+		code = api_query_more(call, query_all(OBJECT_VIP, WITH_DIPS));
+	if (code == 0 && !facts->totals.is_known)
+		code = api_query_more(call, query_all(OBJECT_DIP, 0));
+	return code != 0 ? code : traffic_fetch_findings(call->client, NULL, &call->failing, &call->err);
+}
+
+// A new leader needs several requests to grade all VIPs.
+static int ask_census(struct api_call *call, struct message *ret_reply)
+{
+	const struct message request = { .type = MESSAGE_FINDINGS_REQUEST, .findings_request.wants_census = true };
+	const uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + call->managers->timeout_ms;
+	do {
+		const int code = client_request(call->client, &request, MESSAGE_FINDINGS_REPLY, ret_reply, &call->err);
+		if (code != 0 || ret_reply->findings.census.is_known)
+			return code;
+		message_fini(ret_reply);
+	} while (clock_ms(CLOCK_MONOTONIC) < end_ms);
+	return error_because(&call->err, REASON_BUSY, "the leader is still counting the VIPs; try again");
+}
+
+static int get_worst_vips(struct api_call *call, struct status_facts *facts)
+{
+	const struct cluster_reply *leader = cluster_view_best(facts->managers);
+	struct message reply;
+	if (ask_census(call, &reply) != 0)
+		return call->err.code;
+	const struct vip_census *census = &reply.findings.census;
+	const struct query worst = {
+		.kind = OBJECT_VIP, .by = QUERY_KEY, .with = WITH_DIPS, .n_addrs = census->n_worst, .addrs = census->worst
+	};
+	const int code = api_query(call, census->n_worst > 0 ? worst : query_all(OBJECT_CLUSTER, 0));
+	facts->totals = (struct query_totals){ .is_known = true, .n_vips = census->n_vips };
+	facts->totals.n_stopped = (uint32_t)cluster_reply_counter(leader, "dips_stopped", 0);
+	facts->totals.n_attached = (uint32_t)cluster_reply_counter(leader, "used_dips", 0) - facts->totals.n_stopped;
+	memory_free(reply.findings.census.worst);
+	call->failing = reply.findings; // the call frees the items
+	call->failing.census.worst = NULL;
+	call->failing.census.n_worst = 0;
+	return code;
+}
+
+// The events tell how a mux has left, also after a change of leader.
+static void get_events(struct gathering *g, struct api_call *call)
+{
+	struct error err = { 0 };
+	bool is_needed = false;
+	for (uint32_t i = 0; !g->facts.is_partial && i < call->nodes.n; i++)
+		is_needed |= node_state_parse(call->nodes.items[i].state) == NODE_DOWN;
+	if (is_needed && client_get_events(call->client, 0, &g->events, &err) == 0)
+		g->facts.events = &g->events;
+}
+
+// The muxes' addresses tell which programs share a server. That matters only if one of them is missing.
+static bool misses_program(const struct cluster_view *managers, const struct node_list *nodes)
+{
+	const struct cluster_reply *leader = cluster_view_best(managers);
+	bool is_missing = leader->n_replicas == 1 && leader->lineage.n_managers > 1;
+	for (uint32_t i = 0; i < managers->n; i++)
+		is_missing |= !managers->items[i].has_answered;
+	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
+		is_missing |= node_is_unreachable(&nodes->items[i]);
+	return is_missing;
+}
+
+// A query of its own, because the list of nodes has ended those for the state.
+static int add_muxes(struct api_call *call)
+{
+	struct store muxes = { 0 };
+	int code = client_query(call->client, query_all(OBJECT_MUX, 0), &muxes, &call->err);
+	for (uint32_t i = 0; code == 0 && i < muxes.muxes.n; i++) {
+		struct change put = { .key = object_key_of(OBJECT_MUX, store_mux(&muxes, i)), .node = *store_mux(&muxes, i) };
+		if (store_apply(&call->state, &put) != 0)
+			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	}
+	store_fini(&muxes);
+	return code;
+}
+
+// An older leader refuses the query, and then the networks stay without findings.
+static void get_networks(struct gathering *g, struct api_call *call, enum gather_extent extent)
+{
+	enum { N_EXAMPLES = 10 };
+	struct error err = { 0 };
+	const struct query query = { .kind = OBJECT_NETWORK,
+		                         .by = QUERY_TROUBLE,
+		                         .limit = extent == GATHER_WORST ? N_EXAMPLES : 0 };
+	if (!client_has_networks(call->client) || client_query(call->client, query, &g->networks, &err) != 0)
+		return;
+	g->facts.networks = &g->networks;
+	g->facts.silent_resolvers = client_last_page(call->client)->silent_resolvers;
+}
+
+static int ask_leader(struct gathering *g, struct api_call *call, enum gather_extent extent)
+{
+	struct status_facts *facts = &g->facts;
+	struct nodes_request nodes = { .detail = DETAIL_BRIEF };
+	if (extent == GATHER_WORST) // muxes list their unused VIPs from this address on
+		memset(&nodes.arrivals_of, 0xff, sizeof nodes.arrivals_of);
+	int code = extent == GATHER_ALL ? get_all_vips(call, facts) : get_worst_vips(call, facts);
+	if (code == 0)
+		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
+	if (code == 0 && call->state.schema >= SCHEMA_SITES)
+		code = api_query_more(call, query_all(OBJECT_POOL, 0));
+	const bool has_muxes = client_has_everything(call->client); // as from an old leader
+	facts->nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
+	if (code == 0)
+		code = client_list_nodes(call->client, &nodes, &call->nodes, &call->err);
+	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	if (code == 0 && !facts->is_partial && !has_muxes && misses_program(g->managers, &call->nodes))
+		code = add_muxes(call);
+	if (code != 0)
+		return code;
+	facts->state = &call->state;
+	facts->nodes = &call->nodes;
+	facts->failing = call->failing;
+	facts->live = client_live_view(call->client);
+	facts->copy = client_copy_source(call->client);
+	if (facts->live != NULL)
+		return 0;
+	get_events(g, call);
+	get_networks(g, call, extent);
+	return 0;
+}
+
+// Clients can fail at a VIP against which the state says nothing, so the leader has not sent it. If it does not send it
+// now either, the finding only lacks the name.
+static void name_other_vips(struct api_call *call, struct findings *f)
+{
+	struct addr_list vips = { 0 };
+	struct error err = { 0 };
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < f->n; i++) {
+		struct ip_addr vip;
+		if (f->items[i].tenant[0] == '\0' && finding_get_vip(&f->items[i], &vip))
+			code = addr_list_append(&vips, &vip);
+	}
+	const struct query query = { .kind = OBJECT_VIP, .by = QUERY_KEY, .n_addrs = vips.n, .addrs = vips.items };
+	if (vips.n > 0 && client_query(call->client, query, &call->troubled, &err) == 0)
+		findings_name_vips(f, &call->troubled);
+	addr_list_fini(&vips);
+}
+
+static bool is_copy_offered(const struct cluster_view *view)
+{
+	for (uint32_t i = 0; i < view->n; i++)
+		if (view->items[i].offers_copy)
+			return cluster_view_hidden_leader(view) == NULL;
+	return false;
+}
+
+// A manager waits out an election before it shows its copy, so a new leader may answer instead.
+static int ask_state(struct gathering *g, struct api_call *call, enum gather_extent extent)
+{
+	if (cluster_view_leader(g->managers) != NULL) {
+		client_accept_copy(call->client, false);
+		return ask_leader(g, call, extent);
+	}
+	if (!is_copy_offered(g->managers))
+		return 0;
+	client_accept_copy(call->client, true);
+	int code = ask_leader(g, call, GATHER_ALL);
+	if (code == 0 && g->facts.live == NULL) {
+		code = ask_managers(call, extent, g->managers);
+		g->facts.managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	}
+	return code;
+}
+
+int gathering_init(struct gathering *g, struct api_call *call, enum gather_extent extent)
+{
+	struct status_facts *facts = &g->facts;
+	*g = (struct gathering){ .managers = memory_array(1, sizeof *g->managers) };
+	if (g->managers == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	facts->managers = g->managers;
+	facts->own = caller_has_token(call) ? NULL : credentials_certificate(call->managers->credentials);
+	facts->managers_asked.from_ms = clock_ms(CLOCK_REALTIME);
+	if (ask_managers(call, extent, g->managers) != 0)
+		return call->err.code;
+	facts->managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
+	facts->is_partial = cluster_reply_is_filtered(cluster_view_best(g->managers));
+	const int code = ask_state(g, call, extent);
+	if (caller_is_refused(call, &call->err) || (code == ERR_DENIED && caller_has_token(call)))
+		return code;
+	if (code == ERR_DENIED) {
+		error_copy(&g->refusal, &call->err);
+		facts->refusal = &g->refusal;
+	}
+	call->err = (struct error){ 0 };
+	facts->now_ms = clock_ms(CLOCK_REALTIME);
+	if (findings_make(facts, &g->findings) != 0)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	name_other_vips(call, &g->findings);
+	return 0;
+}
+
+void gathering_fini(struct gathering *g)
+{
+	findings_fini(&g->findings);
+	event_list_fini(&g->events);
+	store_fini(&g->networks);
+	memory_free(g->managers);
+}

@@ -1,0 +1,43 @@
+// How many of what there are, and how they are. Pure.
+#pragma once
+
+#include "manager/clients/api/status/findings.h"
+
+#define TALLY_WORDS_MAX 8
+
+// "ready": 3, "unreachable": 1; what does not fit counts as the last one.
+struct tally {
+	uint32_t n; // in all
+	uint32_t n_words;
+	struct {
+		char word[32];
+		uint32_t n;
+	} words[TALLY_WORDS_MAX];
+};
+
+struct status_summary {
+	uint32_t n_members;
+	uint32_t n_answering;
+	uint64_t leader; // 0: none
+	struct tally muxes; // by state
+	uint32_t n_announcing; // muxes
+	uint32_t n_muxes_unknown; // that do not answer, and whose BGP sessions are not known
+	uint32_t n_sessions; // BGP, of all muxes with their routers
+	uint32_t n_sessions_up;
+	struct tally hosts;
+	uint32_t n_dips; // attached
+	uint32_t n_stopped;
+	uint32_t n_displaced; // VMs outside their hosts' prefixes
+	uint32_t n_vips;
+	uint32_t n_vips_whole; // those without endpoints among them
+	uint32_t n_vips_down; // with an endpoint that has no DIP for new connections
+	uint32_t n_vips_away; // withdrawn or diverted, and not down
+	uint32_t n_vips_failing; // whose clients fail, and that are neither down nor away
+	uint32_t n_vips_unknown; // only without a leader
+	uint32_t n_vips_reduced; // all others
+	uint64_t certificate_days; // of the certificate that ends first; UINT64_MAX: not known
+	char certificate_of[80]; // "mux mux1"
+	struct tally versions; // of programs
+};
+
+void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary);

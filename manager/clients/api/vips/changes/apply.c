@@ -1,0 +1,466 @@
+#include "manager/clients/api/vips/changes/apply.h"
+
+#include <sys/param.h>
+
+#include "common/base/memory.h"
+#include "common/model/schema.h"
+#include "manager/clients/api/vips/changes/network_step.h"
+#include "manager/clients/api/vips/changes/vip_change.h"
+#include "manager/clients/api/vips/changes/vip_choice.h"
+#include "manager/clients/api/plan/blocked_endpoints.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/dry_run.h"
+#include "manager/clients/api/plan/network_warnings.h"
+#include "manager/clients/api/plan/plan.h"
+#include "manager/clients/api/plan/unannounced.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/clients/rpc/network_cache.h"
+#include "manager/clients/rpc/transaction.h"
+#include "manager/clients/documents/config_fetch.h"
+#include "manager/clients/documents/document_dir.h"
+#include "manager/clients/documents/named_vips.h"
+#include "manager/clients/documents/network_json.h"
+#include "manager/clients/documents/settings_edit.h"
+
+#define APPLY_ATTEMPTS_MAX 5 // when others change the configuration at the same time
+#define HISTORIES_MAX 256 // a larger transaction does not spend a request on the history of each document
+
+struct apply {
+	struct api_call *call; // its state has as much as the documents concern
+	struct apply_request *request; // a copy, whose versions follow the step
+	struct network_step step;
+	struct vip_choice choice;
+	struct config_diff diff;
+	struct submission submission; // it owns its terms
+	bool asks_leader; // false: a dry run that only this program decides
+	bool predicts; // a dry run whose changes the leader does not run
+	bool is_refused; // for good, by the leader: call->err says why
+	json_t *warnings;
+	json_t *pool_warnings; // they outlast an attempt, as the completed documents do
+};
+
+// ---- the result ----
+
+// NULL: somebody else has made this change since the comparison.
+static const char *find_outcome(const struct apply *a, const struct store *before, const struct change *c)
+{
+	static const char *const words[] = { [PUT_CREATED] = "created", [PUT_CHANGED] = "changed" };
+	const struct submission *s = before == &a->step.before ? &a->step.submission : &a->submission;
+	const struct ip_addr *id = c->key.kind == OBJECT_SETTINGS ? &vip_version_settings_id : &c->key.addr;
+	const bool existed = store_lookup(before, &c->key) != NULL;
+	uint64_t read_version = before->version;
+	if (c->is_delete) // the leader refuses to delete a document that is gone
+		return "deleted";
+	if (s->changes.n > HISTORIES_MAX)
+		read_version = s->version;
+	else if (!existed && change_is_unplaced(c)) // its name was looked up before the state was read
+		read_version = 0;
+	return words[versions_find_effect(a->call->client, id, s, read_version, existed)];
+}
+
+static void count_unchanged(json_t *result, int n)
+{
+	json_t *count = json_object_get(result, "unchanged");
+	json_integer_set(count, json_integer_value(count) + n);
+}
+
+static const char *name_object(const struct store *before, const struct change *c, char buf[NETWORK_TEXT_BYTES])
+{
+	const void *object = c->is_delete ? store_lookup(before, &c->key) : c->owned;
+	if (object == NULL || c->key.kind == OBJECT_VIP) // a deleted object may be newer than the comparison
+		return ip_addr_format(&c->key.addr, buf);
+	return c->key.kind == OBJECT_GROUP ? security_group_format(object, buf) : network_json_format_name(object, buf);
+}
+
+static void add_names(const struct config_set *set, json_t *result)
+{
+	json_t *names = json_array();
+	for (uint32_t i = 0; i < set->n_vips; i++) {
+		const struct vip_config *vip = set->vips[i].config;
+		if (vip->name[0] != '\0')
+			json_array_append_new(names, json_pack("{s:s, s:s, s:o?}", "name", vip->name, "tenant", vip->tenant, "vip",
+			                                       vip_is_unplaced(vip) ? NULL : json_from_addr(&vip->vip)));
+	}
+	if (json_array_size(names) > 0)
+		json_object_set(result, "names", names);
+	json_decref(names);
+}
+
+static void add_change(const struct apply *a, const struct store *before, const struct change *c, json_t *result)
+{
+	char name[NETWORK_TEXT_BYTES];
+	const char *outcome = find_outcome(a, before, c);
+	if (outcome == NULL) {
+		count_unchanged(result, c->key.kind != OBJECT_SETTINGS);
+		return;
+	}
+	if (c->key.kind == OBJECT_SETTINGS) {
+		const struct store *first = a->step.is_committed ? &a->step.before : before;
+		json_object_set_new(result, "settings", json_true());
+		json_object_set_new(result, "settings_changes", settings_edit_diff(&first->settings, &c->settings));
+	} else if (c->key.kind == OBJECT_VIP) {
+		const bool lacks_address = a->request->is_dry_run && change_is_unplaced(c);
+		json_array_append_new(json_object_get(result, outcome),
+		                      lacks_address ? json_null() : json_from_addr(&c->key.addr));
+	} else {
+		json_object_set_new(json_object_get(result, c->key.kind == OBJECT_GROUP ? "groups" : "networks"),
+		                    name_object(before, c, name), json_string(outcome));
+	}
+	if (c->key.kind != OBJECT_NETWORK || a->request->is_dry_run)
+		return;
+	const struct network *old = store_lookup(before, &c->key);
+	struct error ignored;
+	if (old != NULL && before != &a->step.before) // the result may have DIPs of a block that is gone now
+		(void)!network_cache_put(a->call->client, old, &ignored);
+	if (c->is_delete)
+		return;
+	const struct config_set *set = a->request->set;
+	plan_add_warnings(
+		a->pool_warnings, name,
+		network_warnings_make(a->call->client, set->has_settings ? &set->settings : &before->settings, c->network));
+}
+
+// The comparison came after the step, so it has counted the step's networks as unchanged.
+static void add_step(const struct apply *a, json_t *result)
+{
+	for (uint32_t i = 0; a->step.is_committed && i < a->step.diff.changes.n; i++) {
+		const struct change *c = &a->step.diff.changes.items[i];
+		add_change(a, &a->step.before, c, result);
+		if (c->key.kind == OBJECT_NETWORK)
+			count_unchanged(result, -1);
+	}
+}
+
+// Takes the plan, which only a dry run has.
+static json_t *make_result(struct apply *a, json_t *plan)
+{
+	const struct apply_request *r = a->request;
+	struct submission whole = a->submission;
+	if (a->diff.changes.n == 0)
+		whole.is_unchanged = true;
+	if (a->step.is_committed)
+		whole.is_unchanged = false;
+	json_t *result = submission_result(&whole, "applied", json_object());
+	json_object_update_new(result, json_pack("{s:[], s:[], s:[], s:i, s:b}", "created", "changed", "deleted",
+	                                         "unchanged", (int)a->diff.n_unchanged, "settings", 0));
+	if (!r->omits_names)
+		add_names(r->set, result);
+	if (r->set->has_groups || r->scope.deleted_groups.n > 0)
+		json_object_set_new(result, "groups", json_object());
+	if (r->set->has_networks || r->scope.deleted_networks.n > 0)
+		json_object_set_new(result, "networks", json_object());
+	add_step(a, result);
+	for (uint32_t i = 0; i < a->diff.changes.n; i++)
+		add_change(a, &a->call->state, &a->diff.changes.items[i], result);
+	if (plan == NULL)
+		json_object_set_new(result, "warnings", a->warnings != NULL ? json_incref(a->warnings) : json_array());
+	body_add_warnings(plan != NULL ? plan : result, a->pool_warnings);
+	blocked_endpoints_add_of_set(a->call->client, r->set, &a->diff.changes, plan != NULL ? plan : result);
+	vip_choice_report(r->set, result);
+	json_object_set_new(result, "plan", plan);
+	return result;
+}
+
+// ---- comparing ----
+
+// An object is not deleted for lack of a document while a file that was not read may be that document.
+static int check_deletions(const struct apply *a, struct error *err)
+{
+	char text[NETWORK_TEXT_BYTES];
+	const struct change *c = NULL;
+	for (uint32_t i = 0; c == NULL && i < a->diff.changes.n; i++)
+		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : NULL;
+	for (size_t i = 0; c != NULL && i < json_array_size(a->request->set->ignored); i++) {
+		const char *path = json_string_value(json_array_get(a->request->set->ignored, i));
+		if (document_dir_may_hold_document(path))
+			return error_advise(
+				err, ERR_INVALID, ERROR_OPTION_PRUNE,
+				"--prune would delete %s %s, and %.200s may hold its document; rename or move that, or name "
+				"each document by -f",
+				object_type_of(c->key.kind)->name, name_object(&a->call->state, c, text), path);
+	}
+	return 0;
+}
+
+static int fetch_documents(struct apply *a, struct error *err)
+{
+	const struct apply_request *r = a->request;
+	const int code = named_vips_resolve(a->call->client, r->set, NULL, err);
+	return code != 0 ? code : config_fetch_documents(a->call->client, r->set, &r->scope, &a->call->state, err);
+}
+
+static int make_diff(struct apply *a)
+{
+	const struct config_set *set = a->request->set;
+	for (uint32_t i = 0; !a->request->takes_over && i < set->n_vips; i++)
+		named_vips_keep_pool(&a->call->state, set->vips[i].config, a->pool_warnings);
+	struct config_scope scope = a->request->scope;
+	scope.borrows = a->request->is_dry_run; // after a real change, the documents get their addresses
+	config_diff_fini(&a->diff);
+	return config_diff_make(&a->call->state, set, &scope, &a->diff, &a->call->err);
+}
+
+static int fetch_everything(struct apply *a)
+{
+	struct api_call *call = a->call;
+	store_fini(&call->state);
+	if (client_get_state(call->client, &call->state, &call->err) != 0 ||
+	    config_fetch_networks(call->client, query_all(OBJECT_NETWORK, 0), &call->state, &call->err) != 0 ||
+	    (a->asks_leader && api_query_more(call, query_all(OBJECT_QUOTA, 0)) != 0))
+		return call->err.code;
+	return make_diff(a);
+}
+
+// The leader does not run a dry run in parts: it would stand still for longer than its followers wait for it.
+static int fetch_context(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	const struct change_list *changes = &a->diff.changes;
+	a->asks_leader = !r->is_dry_run || (!r->is_preview && call->state.schema >= SCHEMA_CALLERS);
+	if (r->scope.puts_networks_first) // the leader would choose other blocks
+		a->asks_leader = false;
+	a->predicts = r->is_dry_run && (!a->asks_leader || transaction_needs_parts(changes, &a->submission.terms));
+	if (a->predicts &&
+	    (a->asks_leader || r->scope.puts_networks_first || config_fetch_needs_all(call->client, changes, &call->state)))
+		return fetch_everything(a);
+	const int code = config_fetch_effects(call->client, changes, &call->state, &call->err);
+	if (code != 0 || !r->is_dry_run)
+		return code;
+	return (a->predicts ? config_fetch_conflicts : config_fetch_members)(call->client, changes, &call->state,
+	                                                                     &call->err);
+}
+
+// It asks the muxes, which ends the queries for the state. So it comes after them, and may have to compare again.
+static int complete_settings(struct apply *a)
+{
+	struct api_call *call = a->call;
+	struct config_set *set = a->request->set;
+	const bool was_on_segment = set->settings.announces_on_segment;
+	const int code = unannounced_complete_settings(call->client, &call->state.settings, set->omitted_settings,
+	                                               &set->settings, &call->err);
+	return code == 0 && set->settings.announces_on_segment != was_on_segment ? make_diff(a) : code;
+}
+
+static int compare(struct apply *a)
+{
+	struct api_call *call = a->call;
+	int code = make_diff(a);
+	if (code == 0)
+		code = fetch_context(a);
+	if (code == 0)
+		code = config_fetch_pools(call->client, &a->diff.changes, &call->state, &call->err);
+	if (code == 0)
+		code = check_deletions(a, &call->err);
+	if (code == 0 && a->request->set->has_settings)
+		code = complete_settings(a);
+	if (code == 0 && a->request->on_compared != NULL)
+		code = a->request->on_compared(&call->state, &a->diff.changes, a->request->user, &call->err);
+	if (code != 0)
+		return code == ERR_INVALID ? api_bad_request(call) : code;
+	a->submission.changes = a->diff.changes;
+	a->submission.version = call->state.version;
+	return schema_step_from(a->asks_leader ? call->state.schema : 0, call->managers, &a->diff.changes,
+	                        &a->submission.schema, &call->err);
+}
+
+// ---- submitting ----
+
+// The change holds only for the state that was compared. Chosen addresses have their own terms, and a dry run can overwrite nothing.
+static int make_terms(struct apply *a)
+{
+	const struct apply_request *r = a->request;
+	struct command_terms *terms = &a->submission.terms;
+	const uint32_t n = r->expects.n + a->choice.expects.n;
+	const uint64_t compared = r->is_dry_run || a->choice.expects.n > 0 ? UINT64_MAX : a->call->state.version;
+	uint64_t since = r->if_version != 0 ? MIN(r->if_version, compared) : compared;
+	if (r->free_version != 0)
+		since = MIN(r->free_version, since);
+	command_terms_fini(terms);
+	*terms = (struct command_terms){ .since_version = since,
+		                             .expects = { n, n, memory_array(n, sizeof *terms->expects.items) },
+		                             .takes_over = r->takes_over,
+		                             .is_dry_run = r->is_dry_run };
+	if (terms->expects.items == NULL)
+		return error_set(&a->call->err, ERR_NO_MEMORY, "out of memory");
+	for (uint32_t i = 0; i < n; i++)
+		terms->expects.items[i] = i < r->expects.n ? r->expects.items[i] : a->choice.expects.items[i - r->expects.n];
+	return 0;
+}
+
+// Other changes than those of the compared documents leave the terms alone, unless the caller has named a version.
+static int confine_to_reads(struct apply *a)
+{
+	const struct apply_request *r = a->request;
+	struct command_terms *terms = &a->submission.terms;
+	const bool was_one_part = !transaction_needs_parts(&a->diff.changes, terms);
+	terms->reads.extent = READ_VISIBLE;
+	if (r->if_version != 0 || terms->since_version == UINT64_MAX)
+		return 0;
+	const int code = config_diff_list_reads(&a->diff, r->set, &r->scope, &terms->reads);
+	terms->reads.free_names = memory_copy(r->free_names.items, r->free_names.n * sizeof *r->free_names.items);
+	if (code != 0 || terms->reads.free_names == NULL)
+		return error_set(&a->call->err, ERR_NO_MEMORY, "out of memory");
+	terms->reads.n_free_names = r->free_names.n;
+	if (was_one_part && transaction_needs_parts(&a->diff.changes, terms)) { // only operators may send parts
+		terms->reads.extent = READ_VISIBLE;
+		terms->reads.n_ids = terms->reads.n_free_names = terms->reads.n_selector = 0;
+	}
+	return 0;
+}
+
+static int refuse(const struct apply *a, const struct change_list *changes)
+{
+	if (a->request->on_refusal != NULL)
+		a->request->on_refusal(changes, a->request->user, &a->call->err);
+	return a->call->err.code;
+}
+
+// Managers before FEATURE_READ_SETS refuse whenever anybody has changed a VIP meanwhile.
+// All documents together, changed or not, are right at any version.
+static int submit_documents(struct apply *a)
+{
+	struct store empty;
+	struct config_diff all = { 0 };
+	store_init(&empty);
+	int code = config_diff_make(&empty, a->request->set, &a->request->scope, &all, &a->call->err);
+	a->submission.changes = all.changes;
+	a->submission.terms.reads.n_ids = 0;
+	a->submission.terms.since_version = all.changes.n > 0 ? 0 : UINT64_MAX; // an empty command needs a term
+	if (code == 0 && api_submit(a->call, NULL, &a->submission) != 0)
+		code = refuse(a, &all.changes);
+	if (code == 0 && !a->submission.is_unchanged && a->diff.changes.n == 0) { // the comparison is outdated
+		config_diff_fini(&a->diff);
+		a->diff = all;
+		return 0;
+	}
+	a->submission.changes = a->diff.changes;
+	config_diff_fini(&all);
+	return code;
+}
+
+// Others may have changed something since the state was read: then all is compared again.
+static bool has_changed_meanwhile(struct apply *a)
+{
+	const uint64_t version = a->call->state.version;
+	struct error err = { 0 };
+	const bool may_be_late = a->call->err.code == ERR_CONFLICT || a->call->err.code == ERR_NOT_FOUND;
+	const bool may_compare_again = a->request->if_version == 0 && a->request->free_version == 0;
+	return may_be_late && may_compare_again && fetch_documents(a, &err) == 0 && a->call->state.version != version;
+}
+
+static void find_warnings(void *user)
+{
+	struct apply *a = user;
+	a->warnings = plan_warnings(&a->call->state, &a->diff.changes, a->submission.schema.to, dry_run_clock_ms());
+}
+
+static int attempt_apply(struct api_call *call, void *user, bool is_last)
+{
+	struct apply *a = user;
+	const struct apply_request *r = a->request;
+	const bool has_last_resort =
+		!r->is_dry_run && a->choice.expects.n == 0 && !r->scope.prunes && !r->set->has_settings;
+	do {
+		if (make_terms(a) != 0 || compare(a) != 0 || confine_to_reads(a) != 0)
+			return call->err.code;
+		if (is_last && has_last_resort)
+			return submit_documents(a);
+		if (!a->asks_leader || api_submit(call, NULL, &a->submission) == 0)
+			return 0;
+	} while (vip_choice_skip(&a->choice, r->set, &a->diff.changes, &call->err));
+	if (!is_last && has_changed_meanwhile(a))
+		return error_because(&call->err, REASON_CONFIG_CHANGED, "the configuration has changed since it was read");
+	a->is_refused = true;
+	return 0;
+}
+
+static int submit(struct apply *a)
+{
+	const int code = api_retry(a->call, APPLY_ATTEMPTS_MAX, attempt_apply, a);
+	return a->is_refused ? refuse(a, &a->diff.changes) : code;
+}
+
+// The step has checked the caller's versions. From here on, its own changes must not count against them.
+static void follow_step(struct apply *a)
+{
+	struct apply_request *r = a->request;
+	const uint64_t version = a->step.submission.version;
+	r->scope.puts_networks_first = r->is_dry_run && a->step.diff.changes.n > 0;
+	if (r->expects_only_vip)
+		r->expects.items->vip = r->set->vips[0].config->vip;
+	if (!a->step.is_committed)
+		return;
+	if (r->if_version != 0)
+		r->if_version = version;
+	if (r->free_version != 0)
+		r->free_version = version;
+	for (struct vip_expect *e = r->expects.items; e < r->expects.items + r->expects.n; e++)
+		for (uint32_t i = 0; i < a->step.diff.changes.n; i++) {
+			const struct object_key *key = &a->step.diff.changes.items[i].key;
+			if (ip_addr_equal(&e->vip, key->kind == OBJECT_SETTINGS ? &vip_version_settings_id : &key->addr))
+				e->version = version;
+		}
+}
+
+static int submit_all(struct apply *a)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	if (network_step_run(&a->step, call, r) != 0)
+		return a->step.diff.changes.n > 0 ? refuse(a, &a->step.diff.changes) : (int)call->err.code;
+	follow_step(a);
+	if (vip_choice_begin(&a->choice, call, r->set, r->scope.prunes) != 0 || fetch_documents(a, &call->err) != 0)
+		return call->err.code;
+	return submit(a);
+}
+
+static int plan_changes(const struct apply *a, json_t **ret_plan)
+{
+	struct submission planned = a->submission;
+	uint32_t n_unchanged = a->diff.n_unchanged;
+	while (planned.is_unchanged && planned.changes.n > 0) // somebody else has made them since the comparison
+		n_unchanged += planned.changes.items[--planned.changes.n].key.kind != OBJECT_SETTINGS;
+	return dry_run_plan(a->call, &planned, n_unchanged, !a->predicts, ret_plan);
+}
+
+static int run(struct apply *a, json_t **ret_result)
+{
+	struct api_call *call = a->call;
+	const struct apply_request *r = a->request;
+	json_t *plan = NULL;
+	if (submit_all(a) != 0) {
+		network_step_undo(&a->step, call);
+		return call->err.code;
+	}
+	if (!r->is_dry_run) { // only now, because a caller without the right must not cause this work
+		schema_step_ask_nodes(call->client, &call->state);
+		client_work(call->client, find_warnings, a);
+		unannounced_warn(call->client, &call->state, &a->diff.changes, a->warnings);
+		if (named_vips_resolve(call->client, r->set, &a->diff.changes, &call->err) != 0)
+			return vip_change_fail_lookup(call);
+	} else if (plan_changes(a, &plan) != 0) {
+		return refuse(a, &a->diff.changes);
+	}
+	*ret_result = make_result(a, plan);
+	return 0;
+}
+
+int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result)
+{
+	struct apply_request own = *request;
+	struct apply a = { .call = call, .request = &own, .pool_warnings = json_array() };
+	const struct config_set *set = request->set;
+	for (uint32_t i = 0; request->scope.owner != NULL && i < set->n_vips; i++)
+		if (set->vips[i].config->owner[0] == '\0')
+			(void)text_copy(set->vips[i].config->owner, NAME_BYTES, request->scope.owner);
+	const int code = run(&a, ret_result);
+	network_step_fini(&a.step);
+	vip_choice_fini(&a.choice);
+	config_diff_fini(&a.diff);
+	command_terms_fini(&a.submission.terms);
+	json_decref(a.warnings);
+	json_decref(a.pool_warnings);
+	api_call_clear(call);
+	return code;
+}

@@ -1,0 +1,214 @@
+// Each edit is predicted here, for its warnings and its plan, and is bound to the version that the prediction read. Before
+// SCHEMA_CALLERS a leader may not know edits, so it gets the predicted change.
+//
+// Edits of backends come from many callers at once, and would keep overtaking each other. So they are not bound, and the
+// leader applies them one after the other (manager/io/peers/questions.c).
+#include "manager/clients/api/vips/changes/vip_editing.h"
+
+#include "common/model/schema.h"
+#include "common/model/typed_addr.h"
+#include "manager/clients/api/vips/changes/vip_change.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/names/vm_lookup.h"
+#include "manager/clients/api/plan/edit.h"
+#include "manager/clients/api/plan/plan.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/core/edits/vip_edits.h"
+#include "manager/clients/documents/vip_network.h"
+
+static int predict(struct api_call *call, const struct vip_edit *edit, struct vip_change *c)
+{
+	const struct vip_config *now = store_lookup_vip(&call->state, &edit->vip);
+	if (edit->kind != VIP_EDIT_ROLLBACK)
+		return vip_edits_resolve(edit, now, NULL, &c->change, &call->err);
+	struct vip_version then = { 0 };
+	struct lost_protections lost;
+	if (versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err) != 0)
+		return call->err.code;
+	protections_compare_vips(now, then.config, &lost);
+	c->warnings = plan_add_lost(json_array(), &lost);
+	const int code = vip_edits_resolve(edit, now, then.config, &c->change, &call->err);
+	vip_version_fini(&then);
+	return code;
+}
+
+static int send_edit(struct api_call *call, const struct vip_edit *edit, struct submission *s)
+{
+	const struct message m = { .type = MESSAGE_VIP_EDIT_REQUEST, .vip_edit = *edit };
+	struct message reply;
+	if (client_request(call->client, &m, MESSAGE_COMMAND_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	s->version = reply.version;
+	s->is_unchanged = reply.is_unchanged;
+	s->terms.is_dry_run = edit->is_dry_run;
+	return 0;
+}
+
+// Leaders before SCHEMA_NAMES would ignore by_dhcp, and refuse a direct VIP that asks for the segment.
+static bool is_too_new(const struct api_call *call, const struct vip_edit *edit)
+{
+	if (call->state.schema >= SCHEMA_NAMES)
+		return false;
+	const struct vip_config *vip = store_lookup_vip(&call->state, &edit->vip);
+	return edit->by_dhcp || (edit->is_direct && vip != NULL && vip->announce == ANNOUNCE_SEGMENT);
+}
+
+static bool leader_knows(const struct api_call *call, const struct vip_edit *edit)
+{
+	if (is_too_new(call, edit))
+		return false;
+	if (edit->kind == VIP_EDIT_SERVE)
+		return call->state.schema >= SCHEMA_SEAMS;
+	return call->state.schema >= (vip_edit_is_of_backend(edit) || edit->reserves ? SCHEMA_STAYS : SCHEMA_CALLERS);
+}
+
+// The leader's reason goes before the predicted one: the caller may lack the right to ask at all.
+static int refuse(struct api_call *call, struct vip_edit edit)
+{
+	edit.is_dry_run = true;
+	if (leader_knows(call, &edit) && (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND))
+		(void)send_edit(call, &edit, &(struct submission){ 0 });
+	if (edit.kind == VIP_EDIT_GIVE && call->err.code == ERR_INVALID)
+		api_bad_request(call);
+	return call->err.code;
+}
+
+static int submit(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
+{
+	struct submission *s = &c->submission;
+	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, WITH_NETWORK)) != 0)
+		return call->err.code;
+	const bool is_of_backend = vip_edit_is_of_backend(&edit);
+	if (is_of_backend)
+		vm_lookup_in_network_of(&call->state, &edit.vip, &edit.dip);
+	const bool knows_edit = leader_knows(call, &edit);
+	if (!edit.has_expect && !(is_of_backend && knows_edit)) {
+		if (versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0)
+			return call->err.code;
+		edit.has_expect = true;
+	}
+	c->has_expect = edit.has_expect;
+	c->expect.version = edit.expect;
+	if (predict(call, &edit, c) != 0)
+		return refuse(call, edit);
+	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete &&
+	    vip_change_review(call, c) != 0)
+		return call->err.code;
+	if (edit.kind == VIP_EDIT_ROLLBACK)
+		vip_change_warn_of_owner(call, c);
+	s->changes = (struct change_list){ 1, 1, &c->change };
+	if (knows_edit || (edit.is_dry_run && edit.kind <= VIP_EDIT_POLICY && !is_too_new(call, &edit)))
+		return send_edit(call, &edit, s);
+	if (edit.kind == VIP_EDIT_ROLLBACK)
+		return client_roll_back(call->client, &edit.vip, edit.to_version, &edit.expect, &s->version, &s->is_unchanged,
+		                        &call->err);
+	return vip_change_submit(call, args, c);
+}
+
+bool vip_editing_parse_prefix(const char *text, struct ip_prefix *ret_prefix)
+{
+	return typed_prefix_parse_any(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) &&
+	       ret_prefix->bits < 128;
+}
+
+static int read_target(struct api_call *call, const json_t *args, struct vip_edit *edit)
+{
+	struct ip_prefix prefix;
+	edit->is_dry_run = json_get_flag(args, "dry_run");
+	edit->has_expect = json_given(args, "if_version") != NULL;
+	edit->expect = json_get_number(args, "if_version");
+	if (!vip_editing_parse_prefix(json_get_text(args, "vip"), &prefix))
+		return vip_find_addr(call, json_get_text(args, "vip"), &edit->vip);
+	edit->vip = prefix.addr;
+	edit->prefix_bits = prefix.bits;
+	return 0;
+}
+
+static int run(struct api_call *call, const json_t *args, struct vip_edit edit, const char *what, json_t **ret_result)
+{
+	if (read_target(call, args, &edit) != 0)
+		return call->err.code;
+	struct vip_change c = { 0 };
+	int code = submit(call, args, edit, &c);
+	if (code == 0)
+		code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
+		                         ret_result);
+	vip_change_fini(&c);
+	if (edit.has_expect)
+		api_fail_precondition(call);
+	return code;
+}
+
+int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_edit edit = { .kind = VIP_EDIT_GIVE,
+		                     .dip = json_get_addr(args, "dip"),
+		                     .as_is = json_get_flag(args, "as_is") || json_get_flag(args, "dhcp"),
+		                     .by_dhcp = json_get_flag(args, "dhcp"),
+		                     .is_direct = json_get_flag(args, "direct") };
+	if (json_given(args, "tenant") != NULL &&
+	    (!text_copy(edit.tenant, sizeof edit.tenant, json_get_text(args, "tenant")) || !text_is_name(edit.tenant)))
+		return api_refuse(
+			call,
+			"tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ - and begin with a letter or digit, got \"%.63s\"",
+			json_get_text(args, "tenant"));
+	return run(call, args, edit, "given", ret_result);
+}
+
+int vip_editing_take(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct vip_edit edit = { .kind = VIP_EDIT_TAKE, .reserves = json_get_flag(args, "reserve") };
+	return run(call, args, edit, "taken", ret_result);
+}
+
+int vip_editing_set_policy(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	enum overload_policy policy = OVERLOAD_POLICE;
+	(void)overload_policy_parse(json_get_text(args, "on_overload"), &policy);
+	return run(call, args, (struct vip_edit){ .kind = VIP_EDIT_POLICY, .on_overload = policy }, "applied", ret_result);
+}
+
+int vip_editing_set_serve(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct vip_edit edit = { .kind = VIP_EDIT_SERVE,
+		                           .stays_at_holder = strcmp(json_get_text(args, "serve"), "holder") == 0 };
+	return run(call, args, edit, "applied", ret_result);
+}
+
+int vip_editing_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const struct vip_edit edit = { .kind = VIP_EDIT_ROLLBACK, .to_version = json_get_number(args, "to") };
+	return run(call, args, edit, "rolled back", ret_result);
+}
+
+static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_kind kind, json_t **ret_result)
+{
+	struct vip_edit edit = { .kind = kind,
+		                     .dip = json_get_addr(args, "dip"),
+		                     .port = (uint16_t)json_get_number(args, "port"),
+		                     .weight = (uint16_t)json_get_number(args, "weight") };
+	// A null is refused too, because a script with an unset variable does not mean all endpoints.
+	if (json_object_get(args, "endpoint") != NULL && edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)
+		return api_bad_request(call);
+	return run(call, args, edit, kind == VIP_EDIT_ADD_BACKEND ? "added" : "removed", ret_result);
+}
+
+static int attempt_addition(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return attempt_backend(call, args, VIP_EDIT_ADD_BACKEND, ret_result);
+}
+
+static int attempt_removal(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return attempt_backend(call, args, VIP_EDIT_REMOVE_BACKEND, ret_result);
+}
+
+int vip_editing_add_backend(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, attempt_addition, ret_result);
+}
+
+int vip_editing_remove_backend(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, attempt_removal, ret_result);
+}

@@ -1,0 +1,304 @@
+#include "manager/clients/api/vips/changes/vip_line.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/model/qualified_name.h"
+#include "common/model/traffic.h"
+#include "common/model/typed_port.h"
+#include "manager/clients/api/vips/changes/probe_text.h"
+#include "manager/clients/api/plan/holder_fields.h"
+#include "manager/clients/api/plan/edit.h"
+
+#define EJECT_AFTER 3
+
+struct parser {
+	struct vip_line *line;
+	const json_t *args;
+	bool has_tcp;
+	bool has_udp;
+	bool has_range;
+	struct error *err;
+};
+
+static json_t *endpoints_of(const struct vip_line *line)
+{
+	return json_object_get(line->document, "endpoints");
+}
+
+// Probes of a VM or of kube-proxy go to the DIP, where an as_is service may not answer. Its clients' connections show its health instead.
+static void set_default_check(json_t *endpoint, bool as_is)
+{
+	if (as_is)
+		json_object_set_new(endpoint, "eject_after", json_integer(EJECT_AFTER));
+	else
+		json_object_set_new(endpoint, "probe", json_pack("{s:s}", "type", "tcp"));
+}
+
+// PORT[:TARGET][/PROTOCOL], or FIRST-LAST[/PROTOCOL]
+static int take_endpoint(struct parser *p, const char *item)
+{
+	char ports[ENDPOINT_PORTS_BYTES];
+	struct typed_ports typed;
+	if (typed_ports_parse(item, &typed, p->err) != 0)
+		return ERR_INVALID;
+	const struct endpoint e = { .port = typed.first, .last_port = typed.last };
+	const bool is_tcp = typed.protocol != TRAFFIC_UDP;
+	const bool is_range = typed.last != 0;
+	const char *protocol = is_tcp ? "tcp" : "udp";
+	p->line->targets[json_array_size(endpoints_of(p->line))] = typed.target;
+	endpoint_ports_format(&e, ports);
+	json_t *endpoint =
+		json_pack("{s:o, s:s, s:o, s:b}", "name", json_sprintf("%s-%s", protocol, ports), "protocol", protocol,
+	              is_range ? "ports" : "port", is_range ? json_string(ports) : json_integer(e.port), "as_is",
+	              json_get_flag(p->args, "as_is"));
+	if (is_tcp && !is_range && json_given(p->args, "probe") == NULL)
+		set_default_check(endpoint, json_get_flag(p->args, "as_is"));
+	json_array_append_new(endpoints_of(p->line), endpoint);
+	p->has_range |= is_range;
+	p->line->has_targets |= typed.target != 0;
+	p->has_tcp |= is_tcp;
+	p->has_udp |= !is_tcp;
+	return 0;
+}
+
+// A URL may name a server, but must not ask for more than a connection to it.
+static int check_server_url(const struct parser *p, const struct typed_host *host, const char *item)
+{
+	if (host->path[0] != '\0' && strcmp(host->path, "/") != 0)
+		return error_advise(p->err, ERR_INVALID, ERROR_OPTION_PROBE,
+		                    "the URL \"%.60s\" has a path, but a VIP forwards whole connections; give a health check's "
+		                    "path to --probe",
+		                    item);
+	if (host->scheme[0] != '\0' && typed_host_port(host) == 0 && host->protocol == 0)
+		return error_set(p->err, ERR_INVALID, "the URL \"%.60s\" needs a port, like 10.1.1.11:8080", item);
+	if (host->protocol != 0 && !(host->protocol == TRAFFIC_UDP ? p->has_udp : p->has_tcp))
+		return error_advise(p->err, ERR_INVALID, ERROR_OPTION_PORT,
+		                    "\"%.60s\" names a protocol that no --port has; write it like --port 53/udp", item);
+	return 0;
+}
+
+static int add_server(struct parser *p, const struct typed_host *host, struct line_server s)
+{
+	struct vm_name vm;
+	if (!host->has_addr && (!vm_name_parse(host->name, &vm) || !text_copy(s.name, sizeof s.name, host->name)))
+		return error_set(p->err, ERR_INVALID, "\"%.70s\" is neither an address nor a name", host->name);
+	s.addr = host->addr;
+	p->line->servers[p->line->n_servers++] = s;
+	return 0;
+}
+
+static int take_backend(struct parser *p, const char *item)
+{
+	struct typed_host host;
+	if (typed_host_parse(item, &host, p->err) != 0 || check_server_url(p, &host, item) != 0)
+		return ERR_INVALID;
+	// Without brackets, 2001:db8::1:80 could be an address with or without a port.
+	if (strchr(item, '[') == NULL && host.has_addr && host.port == 0 && strchr(item, ':') != strrchr(item, ':'))
+		return error_set(p->err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", item);
+	if (host.port != 0 && p->line->has_targets)
+		return error_advise(p->err, ERR_INVALID, ERROR_OPTION_PORT, "--port names the servers' ports already; omit :%u",
+		                    host.port);
+	if (host.port != 0 && p->has_range)
+		return error_set(p->err, ERR_INVALID,
+		                 "with a range, a server gets the port that the client asked for; omit :%u", host.port);
+	const uint16_t port = p->line->has_targets || p->has_range ? 0 : typed_host_port(&host);
+	return add_server(p, &host, (struct line_server){ .port = port });
+}
+
+static int take_snat_dip(struct parser *p, const char *item)
+{
+	struct typed_host host;
+	if (typed_host_parse(item, &host, p->err) != 0)
+		return ERR_INVALID;
+	if (host.port != 0 || host.scheme[0] != '\0')
+		return error_set(p->err, ERR_INVALID, "takes names or addresses without a port, got \"%.60s\"", item);
+	return add_server(p, &host, (struct line_server){ .is_for_snat = true });
+}
+
+static const struct list_row {
+	const char *argument;
+	const char *noun;
+	size_t limit;
+	int (*take)(struct parser *p, const char *item);
+} lists[] = {
+	{ "port", "ports", LIMIT_ENDPOINTS_PER_VIP, take_endpoint },
+	{ "to", "servers", LIMIT_DIPS_PER_ENDPOINT, take_backend },
+	{ "snat", "VMs", LIMIT_SNAT_DIPS_PER_VIP, take_snat_dip },
+};
+
+static size_t count_items(const json_t *args, const char *argument)
+{
+	return json_array_size(json_object_get(args, argument));
+}
+
+static int check_lists(const json_t *args, struct error *err)
+{
+	for (const struct list_row *l = lists; l < lists + sizeof lists / sizeof *lists; l++) {
+		if (count_items(args, l->argument) > l->limit)
+			return error_set(err, ERR_LIMIT, "%s: at most %zu %s", l->argument, l->limit, l->noun);
+		if (edit_check_words(args, l->argument, err) != 0)
+			return ERR_INVALID;
+	}
+	const size_t n_dips = count_items(args, "port") * count_items(args, "to") + count_items(args, "snat");
+	if (n_dips > LIMIT_DIPS_PER_VIP)
+		return error_set(err, ERR_LIMIT,
+		                 "to: a VIP has at most %d DIPs, where each backend counts once for each port, got %zu",
+		                 LIMIT_DIPS_PER_VIP, n_dips);
+	const bool has_ports = count_items(args, "port") > 0;
+	const bool has_backends = count_items(args, "to") > 0;
+	if (!has_backends && (has_ports || count_items(args, "snat") == 0))
+		return error_set(err, ERR_INVALID, "to: is missing");
+	if (has_backends && !has_ports)
+		return error_set(err, ERR_INVALID, "port: is missing");
+	if (!has_ports && json_given(args, "probe") != NULL)
+		return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "probe: applies only to the backends of a --port");
+	if (!has_ports && json_get_flag(args, "as_is"))
+		return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "as_is: applies only to the backends of a --port");
+	return 0;
+}
+
+static int take_lists(struct parser *p)
+{
+	p->line->servers =
+		memory_array(count_items(p->args, "to") + count_items(p->args, "snat"), sizeof *p->line->servers);
+	if (p->line->servers == NULL)
+		return error_set(p->err, ERR_NO_MEMORY, "out of memory");
+	if (count_items(p->args, "port") > 0)
+		json_object_set_new(p->line->document, "endpoints", json_array());
+	for (const struct list_row *l = lists; l < lists + sizeof lists / sizeof *lists; l++) {
+		const json_t *items = json_object_get(p->args, l->argument);
+		for (size_t i = 0; i < json_array_size(items); i++)
+			if (l->take(p, json_string_value(json_array_get(items, i))) != 0)
+				return error_prefix(p->err, "%s: ", l->argument);
+	}
+	return 0;
+}
+
+// Without PORT:TARGET, a comma belongs to the probe's path, as it did in 0.3.0.
+static int take_probes(struct vip_line *line, const char *text, struct error *err)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	json_t *servers = json_object();
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		struct vm_name vm;
+		if (!s->is_for_snat)
+			json_object_set_new(servers, vm_name_parse(s->name, &vm) ? vm.name : ip_addr_format(&s->addr, addr),
+			                    json_true());
+	}
+	const int code = probe_text_parse(text, line->has_targets, servers, endpoints_of(line), err);
+	json_decref(servers);
+	return code;
+}
+
+// A slash is a part of the name, so only NAME@TENANT names a tenant.
+static int take_name(struct vip_line *line, const char *text, struct error *err)
+{
+	struct qualified_name typed = { 0 };
+	const bool has_tenant = strchr(text, '@') != NULL && qualified_name_parse(text, &typed);
+	const char *name = has_tenant ? typed.name : text;
+	if (!vip_name_is_valid(name))
+		return error_advise(
+			err, ERR_INVALID, ERROR_OPTION_ADDRESS,
+			"name: " LABEL_WORD_RULE " with at least one letter, got \"%.60s\"; --address sets the address", text);
+	json_object_set_new(line->document, "name", json_string(name));
+	if (!has_tenant)
+		return 0;
+	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
+	if (tenant != NULL && strcmp(tenant, typed.tenant) != 0)
+		return error_set(err, ERR_INVALID, "tenant: differs from that of the name %s", text);
+	json_object_set_new(line->document, "tenant", json_string(typed.tenant));
+	return 0;
+}
+
+// The reader of the document checks their values.
+static void copy_fields(const json_t *args, json_t *document)
+{
+	static const char *const fields[] = { "pool",  "tenant",        "labels",      "announce",
+		                                  "serve", "when_all_down", "on_failover", "self_source" };
+	const bool is_private = json_get_flag(args, "private");
+	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+		json_object_set(document, fields[i], json_given(args, fields[i]));
+	if (holder_fields_name(args, "prefer")[0] != '\0')
+		json_object_set(document, "prefer", json_given(args, "prefer"));
+	if (holder_fields_name(args, "sync_group")[0] != '\0')
+		json_object_set(document, "sync_group", json_given(args, "sync_group"));
+	if (json_given(args, "address") != NULL)
+		json_object_set(document, is_private ? "private" : "vip", json_given(args, "address"));
+	else if (is_private)
+		json_object_set_new(document, "private", json_string("auto"));
+}
+
+int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
+{
+	struct parser p = { .line = line, .args = args, .err = err };
+	*line = (struct vip_line){ .document = json_object(), .vip = json_get_addr(args, "address") };
+	copy_fields(args, line->document);
+	if (take_name(line, json_get_text(args, "name"), err) != 0)
+		return err->code;
+	if (json_is_null(json_object_get(args, "private")))
+		return error_set(err, ERR_INVALID,
+		                 "private: is null, so the VIP would be public; give a value, or leave the field out");
+	if (json_get_flag(args, "private") && json_given(args, "pool") != NULL)
+		return error_advise(err, ERR_INVALID, ERROR_OPTION_PRIVATE,
+		                    "pool: cannot be combined with --private, which uses the network's addresses");
+	if (check_lists(args, err) != 0 || take_lists(&p) != 0)
+		return err->code;
+	if (json_given(args, "probe") != NULL && take_probes(line, json_get_text(args, "probe"), err) != 0)
+		return err->code;
+	if (json_given(args, "network") == NULL)
+		return 0;
+	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
+	return network_json_parse_name(json_get_text(args, "network"), tenant, &line->network, err);
+}
+
+void vip_line_fini(struct vip_line *line)
+{
+	json_decref(line->document);
+	memory_free(line->servers);
+}
+
+// `--port 80,443 --to a:8080,a:8443` is a natural guess at mapping two ports.
+static int check_repetition(const struct vip_line *line, const struct line_server *s, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (const struct line_server *other = line->servers; other < s; other++)
+		if (other->port != s->port && ip_addr_equal(&other->addr, &s->addr))
+			return error_advise(
+				err, ERR_INVALID, ERROR_OPTION_PORT,
+				"to: %s is listed twice; to map several ports, list it once and write --port 80:8080,443:8443",
+				ip_addr_format(&s->addr, text));
+	return 0;
+}
+
+static void append_dip(json_t *object, json_t *dip)
+{
+	if (json_object_get(object, "dips") == NULL)
+		json_object_set_new(object, "dips", json_array());
+	json_array_append_new(json_object_get(object, "dips"), dip);
+}
+
+static void add_to_endpoints(struct vip_line *line, const struct line_server *s)
+{
+	for (size_t i = 0; i < json_array_size(endpoints_of(line)); i++) {
+		json_t *endpoint = json_array_get(endpoints_of(line), i);
+		const uint16_t target = s->port != 0 ? s->port : line->targets[i];
+		json_t *port = target != 0 ? json_integer(target) : json_incref(json_object_get(endpoint, "port"));
+		append_dip(endpoint, json_pack("{s:o, s:o*}", "dip", json_from_addr(&s->addr), "port", port));
+	}
+}
+
+int vip_line_add_dips(struct vip_line *line, struct error *err)
+{
+	if (line->servers[line->n_servers - 1].is_for_snat)
+		json_object_set_new(line->document, "snat", json_object());
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		if (s->is_for_snat)
+			append_dip(json_object_get(line->document, "snat"), json_from_addr(&s->addr));
+		else if (check_repetition(line, s, err) != 0)
+			return err->code;
+		else
+			add_to_endpoints(line, s);
+	}
+	return 0;
+}

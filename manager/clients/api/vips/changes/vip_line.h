@@ -1,0 +1,38 @@
+// Turns the arguments of vip.publish, which are the options of `vip create`, into a VIP document. It needs no cluster.
+// Fuzz target: tests/fuzz/vip_line.
+#pragma once
+
+#include <jansson.h>
+
+#include "common/model/limits.h"
+#include "common/model/vip.h"
+#include "manager/clients/documents/network_json.h"
+
+struct line_server {
+	char name[3 * NAME_BYTES]; // of a server or VM, as typed; "": the address was given
+	struct ip_addr addr; // if a name was given, the caller resolves it
+	uint16_t port; // 0: the endpoint's target
+	bool is_for_snat; // it is an item of "snat", and not of "to"
+};
+
+struct vip_line {
+	json_t *document; // without DIPs. It has "tenant", "pool", "vip" and "private" only if they were given
+	struct network_name network; // empty if none was given
+	struct ip_addr vip; // of "address", or unspecified
+	bool has_targets;
+	uint16_t targets[LIMIT_ENDPOINTS_PER_VIP]; // the servers' port for each endpoint; 0: the endpoint's own
+	uint32_t n_servers; // at least 1
+	struct line_server *servers; // those of "to", and then those of "snat"
+};
+
+// ERR_INVALID or ERR_LIMIT name the argument. Finish the line after a failure, too.
+NODISCARD int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err);
+void vip_line_fini(struct vip_line *line);
+
+// Lists the servers in the endpoints and under "snat", once all have addresses. ERR_INVALID.
+NODISCARD int vip_line_add_dips(struct vip_line *line, struct error *err);
+
+static inline const char *line_server_argument(const struct line_server *s)
+{
+	return s->is_for_snat ? "snat" : "to";
+}

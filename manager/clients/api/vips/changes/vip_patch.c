@@ -1,0 +1,198 @@
+#include "manager/clients/api/vips/changes/vip_patch.h"
+
+#include <string.h>
+
+#include "common/io/json/fields_json.h"
+#include "manager/clients/api/vips/changes/probe_text.h"
+#include "manager/clients/api/vips/changes/vip_change.h"
+#include "manager/clients/api/vips/changes/vip_editing.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/edit.h"
+#include "manager/clients/api/plan/holder_fields.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/clients/documents/vip_network.h"
+
+static bool is_chosen(const json_t *args, const struct endpoint *e)
+{
+	return json_given(args, "endpoint") == NULL || strcmp(json_get_text(args, "endpoint"), e->name) == 0;
+}
+
+static void add_servers(const struct store *state, const struct network *n, const struct endpoint *e, json_t *servers)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		struct ip_addr address;
+		const struct dip_info *dip = store_lookup_address(state, &e->dips[i].dip);
+		if (dip != NULL)
+			json_object_set_new(servers, dip->vm, json_true());
+		if (n == NULL || !network_to_address(n, &e->dips[i].dip, &address))
+			address = e->dips[i].dip;
+		json_object_set_new(servers, ip_addr_format(&address, text), json_true());
+	}
+}
+
+// Appends an object to `drafts` for each chosen endpoint, with its new "probe".
+static int parse_probes(struct api_call *call, const json_t *args, const struct vip_config *vip, json_t *drafts)
+{
+	json_t *servers = json_object();
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		if (!is_chosen(args, e))
+			continue;
+		json_array_append_new(drafts, json_object());
+		add_servers(&call->state, vip_network_lookup(&call->state, vip), e, servers);
+	}
+	const int code = probe_text_parse(json_get_text(args, "probe"), true, servers, drafts, &call->err);
+	json_decref(servers);
+	if (code != 0)
+		return api_bad_request(call);
+	if (vip->n_endpoints == 0)
+		return error_set(&call->err, ERR_INVALID, "probe: the VIP has no endpoint to probe");
+	if (json_array_size(drafts) == 0)
+		return error_set(&call->err, ERR_INVALID, "endpoint: the VIP has no endpoint \"%.63s\"; its first one is %s",
+		                 json_get_text(args, "endpoint"), vip->endpoints[0].name);
+	return 0;
+}
+
+// The fields that a probe's text cannot express stay, as far as the new type takes them.
+static void keep_fields(const json_t *before, json_t *probe)
+{
+	static const char *const of_all_types[] = { "interval_ms", "timeout_ms", "up", "down" };
+	static const char *const of_one_type[] = { "expect", "send", "expect_data", "service" };
+	for (size_t i = 0; i < sizeof of_all_types / sizeof *of_all_types; i++)
+		json_object_set(probe, of_all_types[i], json_object_get(before, of_all_types[i]));
+	if (strcmp(json_get_text(before, "type"), json_get_text(probe, "type")) != 0)
+		return;
+	for (size_t i = 0; i < sizeof of_one_type / sizeof *of_one_type; i++)
+		json_object_set(probe, of_one_type[i], json_object_get(before, of_one_type[i]));
+}
+
+static json_t *make_probe(const struct probe *probe)
+{
+	json_t *document = json_object();
+	if (probe->type != PROBE_NONE)
+		fields_json_put(document, &probe_record, probe);
+	return document;
+}
+
+static int replace_probe(struct endpoint *e, json_t *probe, json_t *warnings, struct error *err)
+{
+	char subject[2 * NAME_BYTES];
+	struct json_reader r;
+	json_t *before = make_probe(&e->probe);
+	keep_fields(before, probe);
+	e->probe = (struct probe){ 0 };
+	json_reader_init(&r, probe, "probe.", err);
+	fields_json_read(&r, &probe_record, &e->probe);
+	json_t *after = make_probe(&e->probe);
+	(void)text_format(subject, sizeof subject, "the probe of endpoint %s", e->name);
+	body_warn_of_omissions(subject, before, after, probe, warnings);
+	json_decref(before);
+	json_decref(after);
+	if (e->eject_after != 0)
+		json_array_append_new(warnings, json_sprintf("endpoint %s: the probe replaces its eject_after", e->name));
+	e->eject_after = 0;
+	return json_reader_finish(&r);
+}
+
+static int set_probes(struct api_call *call, const json_t *args, struct vip_config *vip, json_t *warnings)
+{
+	json_t *drafts = json_array();
+	size_t n_chosen = 0;
+	int code = parse_probes(call, args, vip, drafts);
+	for (struct endpoint *e = vip->endpoints; code == 0 && e < vip->endpoints + vip->n_endpoints; e++) {
+		if (!is_chosen(args, e))
+			continue;
+		json_t *probe = json_object_get(json_array_get(drafts, n_chosen++), "probe");
+		if (probe == NULL)
+			e->probe = (struct probe){ 0 };
+		else if (replace_probe(e, probe, warnings, &call->err) != 0)
+			code = api_bad_request(call);
+	}
+	json_decref(drafts);
+	if (code != 0 || vip_config_validate(vip, &call->err) == 0)
+		return code;
+	if (n_chosen > 1)
+		error_advise(&call->err, ERR_INVALID, ERROR_OPTION_ENDPOINT, "%s; --endpoint chooses one endpoint",
+		             call->err.text);
+	return api_bad_request(call);
+}
+
+static void set_switch(const json_t *args, const char *field, const char *word, bool *is_on)
+{
+	if (json_given(args, field) != NULL)
+		*is_on = strcmp(json_get_text(args, field), word) == 0;
+}
+
+// A VIP that all servers serve loses these names, as in vip_edits_resolve.
+static void set_holder_name(const json_t *args, const char *field, bool has_holder, char name[NAME_BYTES])
+{
+	if (json_given(args, field) == NULL && has_holder)
+		return;
+	memset(name, 0, NAME_BYTES);
+	(void)text_copy(name, NAME_BYTES, holder_fields_name(args, field));
+}
+
+static int set_failover(struct api_call *call, const json_t *args, struct vip_config *vip)
+{
+	set_switch(args, "serve", "holder", &vip->stays_at_holder);
+	set_switch(args, "on_failover", "close", &vip->closes_on_failover);
+	set_switch(args, "self_source", "vip", &vip->calls_itself_as_vip);
+	set_holder_name(args, "prefer", vip->stays_at_holder, vip->preferred);
+	set_holder_name(args, "sync_group", vip->stays_at_holder, vip->sync_group);
+	return vip_config_validate(vip, &call->err) == 0 ? 0 : api_bad_request(call);
+}
+
+// The change is bound to the version that was read, so it undoes nobody else's.
+static int submit_patch(struct api_call *call, const json_t *args, struct vip_change *c, json_t *warnings)
+{
+	struct found_vip found;
+	if (vip_find(call, json_get_text(args, "vip"), WITH_DIPS | WITH_NETWORK, &found) != 0 ||
+	    versions_find(call->client, &found.config->vip, call->state.version, &c->expect.version, &call->err) != 0)
+		return call->err.code;
+	struct vip_config *vip = vip_config_clone(found.config);
+	if (vip == NULL)
+		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	c->change = (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
+	if (set_failover(call, args, vip) != 0)
+		return call->err.code;
+	if (json_given(args, "probe") != NULL && set_probes(call, args, vip, warnings) != 0)
+		return call->err.code;
+	if (vip_change_review(call, c) != 0)
+		return call->err.code;
+	return vip_change_submit(call, args, c);
+}
+
+static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_change c = { .has_expect = true };
+	json_t *warnings = json_array();
+	int code = submit_patch(call, args, &c, warnings);
+	if (code == 0)
+		code = vip_change_finish(call, &c, "applied", ret_result);
+	if (code == 0)
+		body_add_warnings(*ret_result, warnings);
+	json_decref(warnings);
+	vip_change_fini(&c);
+	return code;
+}
+
+int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	static const char *const patched[] = { "probe", "prefer", "sync_group", "on_failover", "self_source" };
+	char endpoint[NAME_BYTES];
+	// A null is refused, because a script with an unset variable does not mean all endpoints.
+	const bool has_endpoint = json_object_get(args, "endpoint") != NULL;
+	if (has_endpoint && edit_read_name(args, "endpoint", endpoint, &call->err) != 0)
+		return api_bad_request(call);
+	if (has_endpoint && json_given(args, "probe") == NULL)
+		return api_refuse(call, "endpoint: chooses the endpoint for a probe, but no probe is given");
+	if (holder_fields_check(call, args) != 0)
+		return call->err.code;
+	for (size_t i = 0; i < sizeof patched / sizeof *patched; i++)
+		if (json_given(args, patched[i]) != NULL)
+			return edit_run(call, args, attempt_patch, ret_result);
+	if (json_given(args, "serve") == NULL)
+		return api_refuse(call, "probe: is missing; give it, or another field to change, such as `serve`");
+	return vip_editing_set_serve(call, args, ret_result);
+}

@@ -1,0 +1,428 @@
+#include "manager/clients/api/vips/changes/vip_publish.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/model/pools/pool.h"
+#include "common/model/trust/token.h"
+#include "common/packet/headers.h"
+#include "manager/clients/api/vips/changes/apply.h"
+#include "manager/clients/api/vips/changes/vip_line.h"
+#include "manager/clients/api/vips/changes/vip_writes.h"
+#include "manager/clients/api/facts/defaults.h"
+#include "manager/clients/api/names/vip_lookup.h"
+#include "manager/clients/api/names/vm_lookup.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/edit.h"
+#include "manager/clients/api/plan/holder_fields.h"
+#include "manager/clients/rpc/access_client.h"
+#include "manager/clients/rpc/network_cache.h"
+#include "manager/clients/documents/vip_json.h"
+#include "manager/clients/documents/vip_network.h"
+
+#define ADDRESSES_PER_QUERY 512
+
+struct publication {
+	struct api_call *call;
+	const json_t *args;
+	struct identity caller;
+	struct vip_line line;
+	const struct network *network; // of the argument; NULL: none was given
+	struct vip_config *vip; // the finished document, with private addresses
+	bool has_namesake;
+	json_t *warnings;
+};
+
+// ---- completing the document ----
+
+// If a network is given, the servers' addresses are private ones. They are DIPs from here on.
+static int enter_network(struct publication *p)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct vip_line *line = &p->line;
+	if (line->network.name[0] == '\0')
+		return 0;
+	if (network_cache_find(p->call->client, line->network.name, line->network.tenant, &p->network, &p->call->err) != 0)
+		return p->call->err.code;
+	const struct network *n = p->network;
+	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		const struct ip_addr typed = s->addr;
+		if (s->name[0] == '\0' && !network_to_dip(n, &typed, &s->addr) && network_find_block(n, &typed) < 0)
+			return api_refuse(p->call, "%s: %s lies in none of the subnets of network %s", line_server_argument(s),
+			                  ip_addr_format(&typed, text), n->name);
+	}
+	return 0;
+}
+
+static int fetch_objects(struct api_call *call, const struct vip_line *line)
+{
+	struct ip_addr addrs[ADDRESSES_PER_QUERY];
+	struct query by_addr = { .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_POLICY | WITH_NETWORK, .addrs = addrs };
+	const struct ip_addr id = vip_name_id("", json_get_text(line->document, "name"));
+	int code = api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, WITH_NETWORK));
+	if (code == 0 && client_has_everything(call->client))
+		return error_set(&call->err, ERR_VERSION,
+		                 "the leader does not know names of VIPs; upgrade all managers, or use `anantactl vip apply`");
+	for (const struct line_server *s = line->servers; code == 0 && s < line->servers + line->n_servers; s++) {
+		if (s->name[0] == '\0')
+			addrs[by_addr.n_addrs++] = s->addr;
+		else
+			code = vm_lookup_fetch(call->client, s->name, &call->state, &call->err);
+		if (by_addr.n_addrs == ADDRESSES_PER_QUERY) {
+			code = api_query_more(call, by_addr);
+			by_addr.n_addrs = 0;
+		}
+	}
+	if (code == 0 && by_addr.n_addrs > 0)
+		code = api_query_more(call, by_addr);
+	return code != 0 ? code : defaults_fetch_pools(call->client, &call->state, &call->err);
+}
+
+static int choose_pool(const struct store *state, const char *name, const struct pool **ret_pool, struct error *err)
+{
+	*ret_pool = name != NULL ? store_lookup_pool(state, name) : defaults_lookup_pool(state);
+	if (*ret_pool != NULL)
+		return 0;
+	if (name != NULL)
+		return error_set(err, ERR_NOT_FOUND, "pool: there is no pool \"%.63s\"; see `anantactl pool list`", name);
+	if (state->pools.n > 0)
+		return error_advise(
+			err, ERR_NOT_FOUND, ERROR_OPTION_POOL,
+			"none of the %u pools is called \"default\"; choose one of `anantactl pool list` with --pool",
+			state->pools.n);
+	return error_advise(err, ERR_NOT_FOUND, ERROR_OPTION_ADDRESS,
+	                    "there is no pool to take an address from; give an unused address with --address, or run "
+	                    "`anantactl pool create default FIRST-LAST`");
+}
+
+// The tenant only chooses among VMs of one name. The managers decide whether a VIP may use another tenant's.
+static struct vm_scope make_scope(const struct publication *p, const char *name, enum vm_family family)
+{
+	struct ip_addr addr;
+	struct vm_scope in = { &p->call->state, .network = p->network, .prefers_running = true,
+		                   .tenant = json_string_value(json_object_get(p->line.document, "tenant")) };
+	if (vm_lookup_count(in, name, &addr) == 0)
+		in.tenant = NULL;
+	in.family = family;
+	return in;
+}
+
+static bool has_family(const struct publication *p, const char *name, enum vm_family family)
+{
+	struct ip_addr addr;
+	return vm_lookup_count(make_scope(p, name, family), name, &addr) > 0;
+}
+
+// Any address among the arguments decides. Otherwise IPv4 is preferred.
+static enum vm_family choose_family(const struct publication *p, const struct pool *pool)
+{
+	const struct vip_line *line = &p->line;
+	bool has_ip6_only = false;
+	if (!ip_addr_is_unspecified(&line->vip))
+		return vm_family_of(&line->vip);
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		if (s->name[0] == '\0')
+			return vm_family_of(&s->addr);
+		has_ip6_only |= !has_family(p, s->name, VM_IP4) && has_family(p, s->name, VM_IP6);
+	}
+	if (pool != NULL && pool->usage[0].n_addrs == 0)
+		return VM_IP6;
+	if (pool != NULL && pool->usage[1].n_addrs == 0)
+		return VM_IP4;
+	return has_ip6_only ? VM_IP6 : VM_IP4;
+}
+
+static int resolve_servers(struct publication *p, enum vm_family family)
+{
+	struct error *err = &p->call->err;
+	for (struct line_server *s = p->line.servers; s < p->line.servers + p->line.n_servers; s++) {
+		const int code = s->name[0] != '\0' ? vm_lookup(make_scope(p, s->name, family), s->name, &s->addr, err)
+		                                    : vm_lookup_check_address(&p->call->state, &s->addr, err);
+		if (code != 0)
+			return error_prefix(err, "%s: ", line_server_argument(s));
+	}
+	return 0;
+}
+
+// A VIP can use only its own tenant's DIPs, and those without a tenant.
+static int choose_tenant(struct publication *p)
+{
+	struct api_call *call = p->call;
+	const char *tenant = "";
+	if (json_given(p->line.document, "tenant") != NULL)
+		return 0;
+	for (uint32_t i = 0; tenant[0] == '\0' && i < p->line.n_servers; i++)
+		tenant = store_owner(&call->state, &p->line.servers[i].addr);
+	if (tenant[0] == '\0' && defaults_find_tenant(call->client, &p->caller, &call->state, &tenant, &call->err) != 0)
+		return call->err.code;
+	json_object_set_new(p->line.document, "tenant", json_string(tenant));
+	return 0;
+}
+
+// If the servers are members, the document names their network, and lists their private addresses.
+static int name_network(const struct store *state, struct vip_line *line, struct error *err)
+{
+	const bool is_private = json_given(line->document, "private") != NULL;
+	const struct network *n = vm_lookup_network(state, &line->servers[0].addr);
+	if (n == NULL && is_private)
+		return error_set(err, ERR_INVALID, "private: the backends are in no private network");
+	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		const struct ip_addr dip = s->addr;
+		if (vm_lookup_network(state, &dip) != n || (n != NULL && !network_to_address(n, &dip, &s->addr)))
+			return error_set(err, ERR_INVALID, "%s: all backends must be in the same private network, or in none",
+			                 line_server_argument(s));
+	}
+	if (n == NULL)
+		return 0;
+	json_object_set_new(line->document, "in", json_string(n->name));
+	struct ip_addr address; // ADDRESS%NETWORK has become a DIP
+	if (is_private && network_find_subnet(n, &line->vip) < 0 && network_to_address(n, &line->vip, &address))
+		json_object_set_new(line->document, "private", json_from_addr(&address));
+	return 0;
+}
+
+static int complete_document(struct publication *p)
+{
+	struct api_call *call = p->call;
+	const struct pool *pool = NULL;
+	if (json_given(p->args, "address") == NULL && !json_get_flag(p->args, "private")) {
+		if (choose_pool(&call->state, json_string_value(json_object_get(p->args, "pool")), &pool, &call->err) != 0)
+			return call->err.code;
+		json_object_set_new(p->line.document, "pool", json_string(pool->name));
+	}
+	if (resolve_servers(p, choose_family(p, pool)) != 0 || choose_tenant(p) != 0 ||
+	    name_network(&call->state, &p->line, &call->err) != 0)
+		return call->err.code;
+	if (vip_line_add_dips(&p->line, &call->err) != 0 || vip_json_read(p->line.document, "", &p->vip, &call->err) != 0)
+		return api_bad_request(call);
+	return 0;
+}
+
+// ---- comparing it with the stored VIPs ----
+
+static const struct vip_config *find_namesake(const struct store *state, const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < state->vips.n; i++)
+		if (vip_name_compare(store_vip(state, i), vip) == 0)
+			return store_vip(state, i);
+	return NULL;
+}
+
+// Unless a pool is given, a replaced VIP stays in its own, whichever the default is.
+static void keep_pool(struct publication *p)
+{
+	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
+	if (old == NULL || old->pool[0] == '\0' || json_given(p->args, "pool") != NULL || p->vip->is_private)
+		return;
+	memcpy(p->vip->pool, old->pool, sizeof p->vip->pool);
+	json_object_set_new(p->line.document, "pool", json_string(old->pool));
+}
+
+// The managers refuse these, too, but they can speak only of versions.
+static int check_conflicts(struct publication *p, struct vip_config *vip)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct api_call *call = p->call;
+	if (!vip_is_unplaced(vip) && api_query_more(call, query_addr(OBJECT_VIP, QUERY_KEY, &vip->vip, 0)) != 0)
+		return call->err.code;
+	const struct vip_config *old = find_namesake(&call->state, vip);
+	const struct vip_config *holder = store_lookup_vip(&call->state, &vip->vip);
+	if (holder != NULL && holder != old)
+		return error_set(&call->err, ERR_CONFLICT, "address: another VIP has it; see `anantactl vip show %s`",
+		                 ip_addr_format(&vip->vip, text));
+	p->has_namesake = old != NULL;
+	if (old == NULL || json_get_flag(p->args, "replace"))
+		return 0;
+	if (vip_is_unplaced(vip))
+		vip->vip = old->vip;
+	if (vip_config_equal(old, vip))
+		return 0;
+	return error_advise(&call->err, ERR_CONFLICT, ERROR_OPTION_REPLACE,
+	                    "\"%.60s\" exists with another configuration, at %s; add --replace to overwrite it", vip->name,
+	                    ip_addr_format(&old->vip, text));
+}
+
+static int compare_with_stored(struct publication *p)
+{
+	struct error *err = &p->call->err;
+	struct vip_config *with_dips = vip_config_clone(p->vip);
+	if (with_dips == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	int code = vip_network_to_dips(vip_network_lookup(&p->call->state, p->vip), with_dips, err);
+	if (code != 0 && strcmp(err->field, "private") == 0)
+		error_rename_field(err, "address");
+	if (code == 0)
+		code = check_conflicts(p, with_dips);
+	vip_config_destroy(with_dips);
+	return code;
+}
+
+// ---- warnings ----
+
+// The endpoint's probe and as_is count as named only if an argument has set them.
+static void warn_of_endpoint(const json_t *args, const json_t *before, const json_t *after, json_t *warnings)
+{
+	char subject[2 * NAME_BYTES];
+	json_t *named = json_pack("{s:b, s:b, s:O*, s:O*}", "name", true, "dips", true, "probe", json_given(args, "probe"),
+	                          "as_is", json_given(args, "as_is"));
+	(void)text_format(subject, sizeof subject, "endpoint %s", json_get_text(before, "name"));
+	body_warn_of_omissions(subject, before, after, named, warnings);
+	json_decref(named);
+}
+
+static bool has_same_ports(const json_t *a, const json_t *b)
+{
+	return strcmp(json_get_text(a, "protocol"), json_get_text(b, "protocol")) == 0 &&
+	       json_get_number(a, "port") == json_get_number(b, "port") &&
+	       strcmp(json_get_text(a, "ports"), json_get_text(b, "ports")) == 0;
+}
+
+// The arguments cannot say all that a document can, and a request that only changes the backends easily omits a label.
+static void warn_of_omissions(const struct publication *p)
+{
+	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
+	if (old == NULL)
+		return;
+	json_t *before = vip_network_make_document(vip_network_lookup(&p->call->state, old), old);
+	json_t *after = vip_json_make(p->vip);
+	const json_t *old_endpoints = json_object_get(before, "endpoints");
+	const json_t *endpoints = json_object_get(after, "endpoints");
+	json_object_del(before, "vip");
+	body_warn_of_omissions("the VIP", before, after, p->line.document, p->warnings);
+	if (p->vip->n_snat_dips > 0)
+		body_warn_of_omissions("snat", json_object_get(before, "snat"), json_object_get(after, "snat"),
+		                       json_object_get(p->line.document, "snat"), p->warnings);
+	for (size_t i = 0; i < json_array_size(old_endpoints); i++)
+		for (size_t k = 0; k < json_array_size(endpoints); k++)
+			if (has_same_ports(json_array_get(old_endpoints, i), json_array_get(endpoints, k)))
+				warn_of_endpoint(p->args, json_array_get(old_endpoints, i), json_array_get(endpoints, k), p->warnings);
+	json_decref(before);
+	json_decref(after);
+}
+
+static bool lists_url(const struct vip_config *vip, const char *url)
+{
+	char text[JOIN_GATEWAY_TEXT_BYTES];
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		for (uint32_t i = 0; e->protocol == IP_PROTO_TCP && i < e->n_dips; i++) {
+			const struct join_machine backend = { .addr = e->dips[i].dip, .gateway_port = e->dips[i].port };
+			if (strcmp(join_gateway_url(&backend, text), url) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+// The console listens on 8443, which is also a common port of web servers. It would pass the probe in their place.
+// This is only advice, so a query that fails gives no warning.
+static void warn_of_consoles(const struct publication *p)
+{
+	struct access_reply reply;
+	struct error err = { 0 };
+	if (p->caller.role != IDENTITY_OPERATOR ||
+	    access_client_ask(p->call->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &err) != 0)
+		return;
+	for (const struct http_gateway *g = reply.gateways; g < reply.gateways + reply.n_gateways; g++)
+		if (lists_url(p->vip, g->url))
+			json_array_append_new(
+				p->warnings, json_sprintf("%s is Ananta's console, which the VIP's clients now reach. If you meant "
+			                              "another service, move one of the two to another port",
+			                              g->url));
+	access_reply_fini(&reply);
+}
+
+// ---- submitting it ----
+
+// Only a transaction offers a preview.
+static int plan_vip(struct publication *p, json_t **ret_result)
+{
+	static const char *const fields[] = { "result", "version", "dry_run", "schema", "plan" };
+	struct config_set set;
+	json_t *planned = NULL;
+	char *text = json_dumps(p->line.document, JSON_COMPACT);
+	if (text == NULL)
+		return error_set(&p->call->err, ERR_NO_MEMORY, "out of memory");
+	int code = config_set_parse(text, strlen(text), "the VIP", &set, &p->call->err);
+	free(text);
+	if (code != 0)
+		return code;
+	const struct apply_request request = { &set, .is_dry_run = true, .is_preview = json_get_flag(p->args, "preview") };
+	api_call_clear(p->call);
+	code = apply_run(p->call, &request, &planned);
+	config_set_fini(&set);
+	if (code != 0)
+		return code;
+	*ret_result =
+		json_pack("{s:O?}", "vip", json_object_get(json_array_get(json_object_get(planned, "names"), 0), "vip"));
+	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+		json_object_set(*ret_result, fields[i], json_object_get(planned, fields[i]));
+	json_decref(planned);
+	return 0;
+}
+
+static int put_vip(struct publication *p, json_t **ret_result)
+{
+	json_t *args = json_pack("{s:s, s:o}", "vip", p->vip->name, "document", vip_json_make(p->vip));
+	if (!p->has_namesake || !json_get_flag(p->args, "replace"))
+		json_object_set_new(args, "if_version", json_integer(0)); // the VIP must be new, or equal
+	const int code = vip_writes_put(p->call, args, ret_result);
+	json_decref(args);
+	if (error_reason(&p->call->err) == REASON_PRECONDITION) // the caller has named no version
+		p->call->err.reason = REASON_OBJECT_CHANGED;
+	return code;
+}
+
+static int submit_vip(struct publication *p, json_t **ret_result)
+{
+	json_t *made = NULL;
+	const bool is_plan = json_get_flag(p->args, "dry_run") || json_get_flag(p->args, "preview");
+	const int code = is_plan ? plan_vip(p, &made) : put_vip(p, &made);
+	if (code != 0) {
+		json_decref(made);
+		return code;
+	}
+	const bool is_new = is_plan ? !p->has_namesake : p->call->is_created;
+	if (strcmp(json_get_text(made, "result"), "unchanged") != 0)
+		json_object_set_new(made, "result", json_string(is_new ? "created" : "replaced"));
+	*ret_result = json_pack("{s:n, s:s, s:n, s:n, s:[]}", "vip", "name", p->vip->name, "result", "version", "warnings");
+	json_object_update_new(*ret_result, made);
+	json_object_set_new(*ret_result, "document", vip_json_make(p->vip));
+	body_add_warnings(*ret_result, p->warnings);
+	return 0;
+}
+
+static int publish(struct publication *p, json_t **ret_result)
+{
+	struct api_call *call = p->call;
+	if (vip_line_parse(&p->line, p->args, &call->err) != 0)
+		return api_bad_request(call);
+	if (defaults_find_caller(call, &p->caller) != 0 || enter_network(p) != 0 || fetch_objects(call, &p->line) != 0 ||
+	    complete_document(p) != 0)
+		return call->err.code;
+	keep_pool(p);
+	if (compare_with_stored(p) != 0)
+		return call->err.code;
+	warn_of_consoles(p);
+	warn_of_omissions(p);
+	if (strchr(json_get_text(p->args, "name"), '@') == NULL)
+		vip_lookup_note_literal(call, p->vip->name, p->vip->tenant, p->warnings);
+	return submit_vip(p, ret_result);
+}
+
+static int attempt_publication(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct publication p = { .call = call, .args = args, .warnings = json_array() };
+	const int code = publish(&p, ret_result);
+	vip_line_fini(&p.line);
+	vip_config_destroy(p.vip);
+	json_decref(p.warnings);
+	return code;
+}
+
+// If somebody else takes the name first, the next attempt finds that VIP.
+int vip_publish_run(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	if (holder_fields_check(call, args) != 0)
+		return call->err.code;
+	return edit_run(call, args, attempt_publication, ret_result);
+}

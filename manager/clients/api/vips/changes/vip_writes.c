@@ -1,0 +1,175 @@
+#include "manager/clients/api/vips/changes/vip_writes.h"
+
+#include <string.h>
+
+#include "common/io/json/fields_json.h"
+#include "manager/clients/api/vips/changes/transactions.h"
+#include "manager/clients/api/vips/changes/vip_change.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/plan/body.h"
+#include "manager/clients/api/plan/versions.h"
+#include "manager/clients/documents/config_fetch.h"
+#include "manager/clients/documents/named_vips.h"
+#include "manager/clients/documents/vip_json.h"
+#include "manager/clients/documents/vip_network.h"
+
+static int map_to_dips(struct api_call *call, struct vip_config *vip)
+{
+	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 ||
+	    config_fetch_network_of(call->client, vip, &call->state, &call->err) != 0)
+		return call->err.code;
+	return vip_network_to_dips(vip_network_lookup(&call->state, vip), vip, &call->err);
+}
+
+static int read_document(struct api_call *call, json_t *document, struct vip_change *c)
+{
+	c->change.key.kind = OBJECT_VIP; // so that the change owns the document, even if it is refused
+	int code = vip_json_read(document, "", &c->change.vip, &call->err);
+	if (code == 0 && c->change.vip->network[0] != '\0')
+		code = map_to_dips(call, c->change.vip);
+	if (code == 0)
+		c->change.key = object_key_of(OBJECT_VIP, c->change.vip);
+	return code;
+}
+
+static int put(struct api_call *call, json_t *args, struct vip_change *c, const char *what, json_t **ret_result)
+{
+	json_t *document = json_object_get(args, "document");
+	c->pool_warnings = json_get_flag(args, "take_over") ? NULL : json_array();
+	if (vip_change_review(call, c) != 0 || vip_change_submit(call, args, c) != 0)
+		return call->err.code;
+	// A name was looked up before the state was read.
+	const uint64_t read_version = c->is_new && change_is_unplaced(&c->change) ? 0 : call->state.version;
+	if (vip_change_finish(call, c, what, ret_result) != 0)
+		return call->err.code;
+	call->is_created = versions_find_effect(call->client, &c->change.key.addr, &c->submission, read_version,
+	                                        !c->is_new) == PUT_CREATED;
+	body_warn(&vip_record, document, *ret_result);
+	return 0;
+}
+
+// ---- create ----
+
+// Only a transaction can try one address of a tenant's grant after the other.
+static int create_in_grant(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	static const char *const lists[] = { "created", "changed", "deleted", "unchanged", "settings", "chosen" };
+	const char *const path = "vips[0].";
+	json_t *all = json_pack("{s:[O], s:b}", "vips", json_object_get(args, "document"), "dry_run",
+	                        (int)json_get_flag(args, "dry_run"));
+	const int code = transactions_apply(call, all, ret_result);
+	json_decref(all);
+	if (code != 0 && strncmp(call->err.field, path, strlen(path)) == 0)
+		error_rename_field(&call->err, call->err.field + strlen(path));
+	if (code != 0)
+		return code;
+	json_t *result = *ret_result;
+	const struct ip_addr addr = json_get_addr(result, "vip");
+	const struct submission s = { .version = json_get_number(result, "version"),
+		                          .is_unchanged = json_get_number(result, "unchanged") > 0,
+		                          .terms.is_dry_run = json_get_flag(args, "dry_run") };
+	for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+		json_object_del(result, lists[i]);
+	submission_result(&s, "created", result);
+	versions_set_etag(call, &addr, &s);
+	call->is_created = !s.is_unchanged && !s.terms.is_dry_run;
+	return 0;
+}
+
+int vip_writes_create(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char text[VIP_NAME_BYTES];
+	struct vip_change c = { .has_expect = true };
+	json_t *document = json_object_get(args, "document");
+	if (vip_json_lacks_address(document))
+		return create_in_grant(call, args, ret_result);
+	int code = read_document(call, document, &c);
+	if (code == 0)
+		code = put(call, args, &c, "created", ret_result);
+	if (code != 0 && c.change.vip != NULL && error_row(&call->err)->retry == RETRY_AFRESH)
+		error_set(&call->err, ERR_CONFLICT, "%s: %s exists with another configuration",
+		          change_is_unplaced(&c.change) ? "name" : "vip", vip_title(c.change.vip, text));
+	vip_change_fini(&c);
+	return code;
+}
+
+// ---- put ----
+
+// A name that exists keeps its address and pool, unless the document says where it belongs.
+static int inherit_place(struct api_call *call, const char *name, json_t *document)
+{
+	const char *tenant = json_get_text(document, "tenant");
+	const struct ip_addr id = vip_name_id(tenant, name);
+	const struct vip_config *old = NULL;
+	struct vip_config *draft = NULL;
+	struct error err = { 0 };
+	uint32_t n = 0;
+	if (tenant[0] == '\0' || json_given(document, "vip") != NULL || json_given(document, "pool") != NULL ||
+	    json_given(document, "private") != NULL)
+		return 0;
+	if (api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0)) != 0)
+		return call->err.code;
+	const bool has_family = vip_json_read(document, "", &draft, &err) == 0;
+	for (uint32_t i = 0; i < call->state.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&call->state, i);
+		if (strcmp(vip->name, name) == 0 && strcmp(vip->tenant, tenant) == 0 && !vip->is_private &&
+		    (!has_family || ip_addr_is_same_family(&vip->vip, &draft->vip)))
+			old = n++ == 0 ? vip : NULL;
+	}
+	vip_config_destroy(draft);
+	if (old != NULL)
+		json_object_update_new(document, json_pack("{s:o, s:s*}", "vip", json_from_addr(&old->vip), "pool",
+		                                           old->pool[0] != '\0' ? old->pool : NULL));
+	return 0;
+}
+
+static int read_at(struct api_call *call, const struct vip_reference *path, json_t *document, struct vip_change *c)
+{
+	char in_path[IP_ADDR_TEXT_BYTES];
+	char in_body[IP_ADDR_TEXT_BYTES];
+	if (path->name[0] != '\0') {
+		if (body_follow_path(document, "name", path->name, &call->err) != 0 ||
+		    body_follow_path(document, "tenant", path->tenant, &call->err) != 0 ||
+		    inherit_place(call, path->name, document) != 0)
+			return call->err.code;
+		return read_document(call, document, c);
+	}
+	if (json_given(document, "vip") == NULL && json_given(document, "private") == NULL)
+		json_object_set_new(document, "vip", json_from_addr(&path->addr));
+	int code = read_document(call, document, c);
+	if (code == 0 && change_is_unplaced(&c->change))
+		code = named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err);
+	if (code != 0 || ip_addr_equal(&c->change.key.addr, &path->addr))
+		return code;
+	return error_set(&call->err, ERR_INVALID, "vip: is %s, but the path says %s",
+	                 ip_addr_format(&c->change.key.addr, in_body), ip_addr_format(&path->addr, in_path));
+}
+
+int vip_writes_put(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_reference path;
+	struct vip_change c = { 0 };
+	if (vip_reference_parse(json_get_text(args, "vip"), &path, &call->err) != 0)
+		return api_bad_request(call);
+	json_t *document = json_copy(json_object_get(args, "document"));
+	int code = read_at(call, &path, document, &c);
+	json_decref(document);
+	if (code == 0)
+		code = put(call, args, &c, "applied", ret_result);
+	vip_change_fini(&c);
+	return code;
+}
+
+int vip_writes_delete(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct vip_change c = { .change = { .key.kind = OBJECT_VIP, .is_delete = true } };
+	if (vip_find_addr(call, json_get_text(args, "vip"), &c.change.key.addr) != 0 ||
+	    api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &c.change.key.addr, 0)) != 0)
+		return call->err.code;
+	vip_change_warn_of_owner(call, &c);
+	int code = vip_change_submit(call, args, &c);
+	if (code == 0)
+		code = vip_change_finish(call, &c, "deleted", ret_result);
+	vip_change_fini(&c);
+	return code;
+}

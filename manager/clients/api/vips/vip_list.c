@@ -1,0 +1,311 @@
+#include "manager/clients/api/vips/vip_list.h"
+
+#include <string.h>
+
+#include "manager/clients/api/base/page.h"
+#include "manager/clients/api/facts/vip_arrivals.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/rpc/traffic_fetch.h"
+#include "manager/clients/rpc/live_view.h"
+#include "manager/core/queries/query_filter.h"
+#include "manager/core/state/vip_health.h"
+
+#define LEADER_PAGES_MAX 8 // enough to scan LIMIT_VIPS, or for about 4 MB of documents
+
+struct listing {
+	struct api_call *call;
+	const json_t *args;
+	struct ip_addr dip;
+	struct query query;
+	struct query_matcher matcher;
+	struct ip_addr next; // the page has the VIPs below it; unspecified: all that are left
+	struct addr_list vips;
+	const struct store *troubled;
+};
+
+// ---- items ----
+
+static const char *format_health(const struct vip_health *h, const struct traffic_finding *failing,
+                                 char buf[VIP_HEALTH_TEXT_BYTES])
+{
+	if (failing == NULL || !vip_health_is_served(h))
+		return vip_health_format(h, buf);
+	(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "clients fail (%s)", traffic_finding_name(failing));
+	return buf;
+}
+
+static const char *state_of(const struct vip_health *h, bool is_failing)
+{
+	static const char *const words[] = {
+		[GRADE_DOWN] = "down", [GRADE_AWAY] = "away", [GRADE_REDUCED] = "reduced", [GRADE_WHOLE] = "healthy"
+	};
+	return is_failing && vip_health_is_served(h) ? "failing" : words[vip_health_grade(h)];
+}
+
+void vip_list_put_health(json_t *item, const struct store *troubled, const struct traffic_findings *findings,
+                         const struct vip_config *vip)
+{
+	char text[VIP_HEALTH_TEXT_BYTES];
+	const struct vip_health h = vip_health_among(troubled, vip);
+	const struct traffic_finding *failing = traffic_findings_lookup(findings, &vip->vip);
+	json_object_set_new(item, "state", json_string(state_of(&h, failing != NULL)));
+	json_object_set_new(item, "health",
+	                    json_pack("{s:s?, s:i, s:i, s:i, s:s*, s:s*, s:o*}", "text",
+	                              h.n_endpoints > 0 ? format_health(&h, failing, text) : NULL, "dips", (int)h.n_dips,
+	                              "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away, "failing",
+	                              failing != NULL ? traffic_finding_name(failing) : NULL, "withdrawn",
+	                              h.is_withdrawn ? json_true() : NULL));
+}
+
+void vip_list_put_live_health(json_t *item, const struct live_view *live, const struct store *state,
+                              const struct vip_config *vip)
+{
+	static const char *const words[] = {
+		[LIVE_DOWN] = "down", [LIVE_UNKNOWN] = "unknown", [LIVE_REDUCED] = "reduced", [LIVE_SERVED] = "healthy"
+	};
+	char buf[VIP_HEALTH_TEXT_BYTES];
+	if (live == NULL)
+		return;
+	const struct live_verdict verdict = live_view_vip(live, state, vip);
+	struct vip_health h = vip_health_of(state, vip);
+	h.is_withdrawn = false; // that is what a leader would do
+	h.n_fit = verdict.n_healthy;
+	h.n_down = vip_config_has_vm(vip) && live_view_vm(live, state, vip).grade == LIVE_DOWN;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		h.n_down += live_view_endpoint(live, state, vip, &vip->endpoints[i]).grade == LIVE_DOWN;
+	const bool has_counts = verdict.grade != LIVE_UNKNOWN && h.n_endpoints > 0;
+	const char *text = has_counts ? vip_health_format(&h, buf) : words[verdict.grade];
+	json_object_del(json_object_get(item, "health"), "withdrawn");
+	json_object_set_new(item, "state", json_string(words[verdict.grade]));
+	json_object_update_new(json_object_get(item, "health"),
+	                       json_pack("{s:s, s:i, s:i, s:s}", "text", text, "dips_fit", (int)h.n_fit, "endpoints_down",
+	                                 (int)h.n_down, "observed", verdict.cause));
+}
+
+// "tcp/80,udp/53", cut with "..." where it would be long.
+static void format_endpoints(const struct vip_config *vip, char *buf, size_t size)
+{
+	char ports[ENDPOINT_PORTS_BYTES];
+	(void)text_copy(buf, size, vip_config_has_vm(vip) ? "vm" : "");
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		size_t used = strlen(buf);
+		if (used + sizeof ",tcp/65535,..." + (vip->endpoints[i].last_port != 0 ? sizeof "65535" : 0) > size) {
+			(void)text_format(buf + used, size - used, ",...");
+			return;
+		}
+		(void)text_format(buf + used, size - used, "%s%s/%s", used == 0 ? "" : ",",
+		                  protocol_name(vip->endpoints[i].protocol), endpoint_ports_format(&vip->endpoints[i], ports));
+	}
+}
+
+static json_t *make_brief(const struct vip_config *vip)
+{
+	char ports[64];
+	uint32_t n_dips = vip_config_has_vm(vip);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		n_dips += vip->endpoints[i].n_dips;
+	format_endpoints(vip, ports, sizeof ports);
+	return json_pack("{s:o, s:s, s:s?, s:s, s:i, s:i}", "vip", json_from_addr(&vip->vip), "tenant", vip->tenant, "name",
+	                 vip->name[0] != '\0' ? vip->name : NULL, "ports", ports, "n_dips", (int)n_dips, "n_snat_dips",
+	                 (int)vip->n_snat_dips);
+}
+
+// False: out of memory.
+static bool append_item(const struct listing *l, const struct vip_config *vip, const struct unused_vips *unused,
+                        json_t **items)
+{
+	const bool is_brief = json_get_flag(l->args, "brief");
+	json_t *item = is_brief ? make_brief(vip) : vip_find_document(l->call, vip);
+	if (!is_brief)
+		json_object_set_new(item, "status", json_object());
+	json_t *status = is_brief ? item : json_object_get(item, "status");
+	vip_list_put_health(status, l->troubled, &l->call->failing, vip);
+	vip_list_put_live_health(status, client_live_view(l->call->client), l->troubled, vip);
+	if (unused->is_known)
+		json_object_set_new(json_object_get(status, "health"), "no_packets",
+		                    json_boolean(unused_vips_has(unused, &vip->vip)));
+	const bool is_wanted = !l->query.filter.is_impaired || strcmp(json_get_text(status, "state"), "healthy") != 0;
+	if (!is_brief)
+		json_object_del(status, "state");
+	if (is_wanted)
+		return api_list_append(l->call->printer, items, item);
+	json_decref(item);
+	return true;
+}
+
+static json_t *make_page(const struct listing *l)
+{
+	char next[IP_ADDR_TEXT_BYTES];
+	const struct store *state = &l->call->state;
+	struct unused_vips unused = { 0 };
+	if (json_get_flag(l->args, "arrivals"))
+		unused = unused_vips_fetch(l->call->client, state, l->troubled);
+	json_t *items = json_array();
+	bool is_whole = true;
+	for (uint32_t i = 0; is_whole && i < l->vips.n; i++)
+		is_whole = append_item(l, store_lookup_vip(state, &l->vips.items[i]), &unused, &items);
+	unused_vips_fini(&unused);
+	if (!is_whole) {
+		json_decref(items);
+		return NULL;
+	}
+	return page_make(items, ip_addr_is_unspecified(&l->next) ? "" : ip_addr_format(&l->next, next));
+}
+
+// ---- the VIPs of a page ----
+
+// The index that is likely to be the narrowest.
+static struct query choose_index(const struct listing *l, const struct query_filter *f)
+{
+	if (json_given(l->args, "dip") != NULL)
+		return query_addr(OBJECT_VIP, QUERY_DIP, &l->dip, 0);
+	if (f->is_impaired)
+		return (struct query){ .kind = OBJECT_VIP, .by = QUERY_TROUBLE };
+	if (f->tenant[0] != '\0')
+		return query_name(OBJECT_VIP, QUERY_TENANT, f->tenant, 0);
+	if (f->owner[0] != '\0')
+		return query_name(OBJECT_VIP, QUERY_OWNER, f->owner, 0);
+	return f->pool[0] != '\0' ? query_name(OBJECT_VIP, QUERY_POOL, f->pool, 0) : query_all(OBJECT_VIP, 0);
+}
+
+// An empty name is refused: a script with an unset variable would otherwise act on all VIPs.
+static int read_name(const struct listing *l, const char *argument, char name[NAME_BYTES])
+{
+	(void)text_copy(name, NAME_BYTES, json_get_text(l->args, argument));
+	if (json_given(l->args, argument) == NULL || text_is_name(name) || label_is_word(name))
+		return 0;
+	return api_refuse(l->call, "%s: must be a name, got \"%s\"", argument, name);
+}
+
+static int read_filters(struct listing *l)
+{
+	struct error why = { 0 };
+	struct query_filter f = { .is_impaired = json_get_flag(l->args, "trouble") };
+	const char *selector = json_get_text(l->args, "selector");
+	if (read_name(l, "tenant", f.tenant) != 0 || read_name(l, "owner", f.owner) != 0 ||
+	    read_name(l, "pool", f.pool) != 0)
+		return ERR_INVALID;
+	query_filter_set_text(f.text, sizeof f.text, json_get_text(l->args, "q"));
+	l->query = choose_index(l, &f);
+	l->query.filter = f;
+	if (!json_get_flag(l->args, "brief"))
+		l->query.with |= WITH_NETWORK; // for the documents
+	l->query.limit = (uint32_t)json_get_number(l->args, "limit");
+	l->query.max_pages = l->query.limit != 0 ? LEADER_PAGES_MAX : 0;
+	l->query.from.addr = json_get_addr(l->args, "cursor");
+	if (query_matcher_init(&l->matcher, &l->query.filter, &why) != 0 ||
+	    (json_given(l->args, "selector") != NULL && selector_parse(selector, &l->matcher.selector, &why) != 0))
+		return api_refuse(l->call, "selector: %s", why.text);
+	// Of a long selector the leader gets the first terms. They end before a set, which older leaders cannot read.
+	char *labels = l->query.filter.labels;
+	(void)text_format(labels, QUERY_SELECTOR_BYTES, "%.*s", (int)strcspn(selector, "("), selector);
+	if (strlen(labels) < strlen(selector)) {
+		char *comma = strrchr(labels, ',');
+		*(comma != NULL ? comma : labels) = '\0';
+	}
+	return 0;
+}
+
+static bool is_on_page(const struct listing *l, const struct ip_addr *vip)
+{
+	return ip_addr_compare(vip, &l->query.from.addr) >= 0 &&
+	       (ip_addr_is_unspecified(&l->next) || ip_addr_compare(vip, &l->next) < 0);
+}
+
+static void end_before(struct listing *l, const struct ip_addr *vip)
+{
+	if (is_on_page(l, vip))
+		l->next = *vip;
+}
+
+static void end_with_query(struct listing *l)
+{
+	const struct query_cursor *next = client_next_cursor(l->call->client);
+	if (next != NULL)
+		end_before(l, &next->addr);
+}
+
+static int fetch_findings(struct listing *l)
+{
+	struct api_call *call = l->call;
+	const uint32_t n = call->state.vips.n;
+	struct addr_range range = { l->query.from.addr, l->next };
+	if (l->query.limit == 0)
+		return traffic_fetch_findings(call->client, NULL, &call->failing, &call->err);
+	if (!l->query.filter.is_impaired && n == 0)
+		return 0;
+	if (!l->query.filter.is_impaired)
+		range = (struct addr_range){ store_vip(&call->state, 0)->vip, store_vip(&call->state, n - 1)->vip };
+	else if (ip_addr_is_unspecified(&l->next))
+		memset(&range.last, 0xff, sizeof range.last);
+	const int code = traffic_fetch_findings_in(call->client, &range, &call->failing, &call->err);
+	if (code == 0 && call->failing.has_more)
+		end_before(l, &call->failing.items[call->failing.n - 1].key.vip);
+	return code;
+}
+
+// Clients can fail at a VIP against which the state says nothing.
+static int fetch_failing_vips(struct listing *l)
+{
+	struct api_call *call = l->call;
+	struct addr_list vips = { 0 };
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < call->failing.n; i++) {
+		const struct traffic_finding *f = &call->failing.items[i];
+		if (traffic_finding_is_fault(f) && is_on_page(l, &f->key.vip) && addr_list_append(&vips, &f->key.vip) != 0)
+			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	}
+	struct query query = l->query;
+	query.by = QUERY_KEY;
+	query.n_addrs = vips.n;
+	query.addrs = vips.items;
+	query.filter.is_impaired = false;
+	if (code == 0 && vips.n > 0)
+		code = api_query_more(call, query);
+	end_with_query(l);
+	addr_list_fini(&vips);
+	return code;
+}
+
+static int choose_vips(struct listing *l)
+{
+	const struct store *state = &l->call->state;
+	const uint32_t limit = client_has_everything(l->call->client) ? 0 : l->query.limit;
+	for (uint32_t i = 0; i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		if (!is_on_page(l, &vip->vip) || !query_matcher_passes(&l->matcher, OBJECT_VIP, vip) ||
+		    (l->query.by == QUERY_DIP && !vip_config_has_dip(vip, &l->dip)))
+			continue;
+		if (limit != 0 && l->vips.n == limit)
+			end_before(l, &vip->vip);
+		else if (addr_list_append(&l->vips, &vip->vip) != 0)
+			return error_set(&l->call->err, ERR_NO_MEMORY, "out of memory");
+	}
+	return 0;
+}
+
+static int fetch_health(struct listing *l)
+{
+	struct api_call *call = l->call;
+	const struct query query = {
+		.kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS, .n_addrs = l->vips.n, .addrs = l->vips.items
+	};
+	if (l->vips.n == 0 || client_has_everything(call->client))
+		return 0;
+	l->troubled = &call->troubled;
+	return client_query(call->client, query, &call->troubled, &call->err);
+}
+
+int vip_list_run(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	char next[NAME_BYTES];
+	struct listing l = { .call = call, .args = args, .dip = json_get_addr(args, "dip"), .troubled = &call->state };
+	if (read_filters(&l) != 0 || page_query(call, args, l.query, next) != 0)
+		return call->err.code;
+	end_with_query(&l);
+	if (fetch_findings(&l) == 0 && (!l.query.filter.is_impaired || fetch_failing_vips(&l) == 0) &&
+	    choose_vips(&l) == 0 && fetch_health(&l) == 0)
+		*ret_result = make_page(&l);
+	addr_list_fini(&l.vips);
+	return call->err.code;
+}

@@ -1,0 +1,192 @@
+#include "common/model/limits.h"
+#include "manager/clients/api/names/vip_find.h"
+#include "manager/clients/api/vips/vip_list.h"
+#include "manager/clients/api/vips/vip_move.h"
+#include "manager/clients/api/vips/vip_report.h"
+
+static int show(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct found_vip found;
+	if (vip_find(call, json_get_text(args, "vip"), 0, &found) != 0)
+		return call->err.code;
+	call->has_etag = found.version != 0;
+	call->etag = found.version;
+	*ret_result = vip_find_document(call, found.config);
+	return call->err.code;
+}
+
+static int resolve(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct ip_addr addr;
+	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0)
+		return call->err.code;
+	*ret_result = json_pack("{s:o}", "vip", json_from_addr(&addr));
+	return 0;
+}
+
+static const struct operation operations[] = {
+	{ .name = "vip.list",
+	  .method = "GET",
+	  .path = "/v1/vips",
+	  .summary = "List VIPs",
+	  .text = "The VIPs that pass all filters, in the order of their addresses. A page of large VIPs ends before its "
+	          "limit, so follow `next` until it is null.",
+	  .arguments = ARGUMENTS(
+		  ARG("tenant", ARG_TEXT, IN_QUERY, "Only the VIPs of this tenant.", .most = NAME_BYTES - 1),
+		  ARG("owner", ARG_TEXT, IN_QUERY, "Only the VIPs of this owner.", .most = NAME_BYTES - 1),
+		  ARG("pool", ARG_TEXT, IN_QUERY, "Only the VIPs that name this pool.", .most = NAME_BYTES - 1),
+		  ARG("selector", ARG_TEXT, IN_QUERY, "Only VIPs with these labels, such as `app=web,tier!=test`.",
+	          .most = LIMIT_LABELS * sizeof(struct selector_term)),
+		  ARG("dip", ARG_ADDRESS, IN_QUERY, "Only the VIPs that use this DIP."),
+		  ARG("trouble", ARG_FLAG, IN_QUERY, "Only VIPs whose state is not `healthy`."),
+		  ARG("q", ARG_TEXT, IN_QUERY, "Only VIPs with this text in their address, name or tenant, in any case."),
+		  ARG("brief", ARG_FLAG, IN_QUERY, "Return summaries instead of documents."),
+		  ARG("arrivals", ARG_FLAG, IN_QUERY,
+	          "Ask the muxes, and add `no_packets` to each VIP's health if all of them answer."),
+		  ARGS_PAGE),
+	  .result = "Page<VipBrief|VipListed>",
+	  .is_shared = true,
+	  .run = vip_list_run },
+	{ .name = "vip.show",
+	  .method = "GET",
+	  .path = "/v1/vips/{vip}",
+	  .summary = "Get a VIP's document",
+	  .text = "PUT accepts the document, and If-Match its ETag. The ETag is the version at which the document last "
+	          "changed.",
+	  .arguments = ARGUMENTS(ARG_VIP),
+	  .result = "VipDocument",
+	  .has_etag = true,
+	  .etag_covers_result = true,
+	  .is_shared = true,
+	  .run = show },
+	{ .name = "vip.status",
+	  .method = "GET",
+	  .path = "/v1/vips/{vip}/status",
+	  .summary = "Show a VIP's health and traffic",
+	  .text = "Counts and sums cover all DIPs. If the lists cannot hold all, they prefer DIPs in trouble, and then "
+	          "drained ones.",
+	  .arguments = ARGUMENTS(
+		  ARG_VIP,
+		  ARG("max_dips", ARG_NUMBER, IN_QUERY, "The largest number of DIPs in all lists together. The default is 512.",
+	          .most = LIMIT_DIPS_PER_VIP),
+		  ARG("q", ARG_TEXT, IN_QUERY, "List only DIPs with this text in their address, VM or host, in any case."),
+		  ARG("traffic", ARG_FLAG, IN_QUERY, "Ask muxes and hosts for their counters. The default is true."),
+		  ARG("document", ARG_FLAG, IN_QUERY, "Add the document with its marks and generations, which can be large."),
+		  ARG("version", ARG_NUMBER, IN_QUERY, "Describe this stored version, without health and traffic.",
+	          .least = 1)),
+	  .result = "VipStatus",
+	  .is_shared = true,
+	  .run = vip_report_run },
+	{ .name = "vip.address",
+	  .method = "GET",
+	  .path = "/v1/vips/{vip}/address",
+	  .summary = "Find the address of a VIP's name",
+	  .text = "The name of a deleted VIP works while its pool remembers it. An address is returned without a look-up.",
+	  .arguments = ARGUMENTS(ARG_VIP),
+	  .result = "{vip: address}",
+	  .run = resolve },
+	{ .name = "vip.move",
+	  .method = "POST",
+	  .path = "/v1/vips/{vip}/serve/move",
+	  .summary = "Make another server active for a VIP",
+	  .text = "For a VIP with `serve: holder`, together with those of its name or `sync_group`. It returns when the "
+	          "VIP has moved, and stores nothing.",
+	  .arguments =
+	      ARGUMENTS(ARG_VIP, ARG("to", ARG_TEXT, IN_BODY, "The server. The default is a standby that can serve.",
+	                             .most = NAME_BYTES - 1)),
+	  .result = "{result: 'moved'|'unchanged', vip: address, from: string, to: string}",
+	  .run = vip_move_run },
+	{ 0 },
+};
+
+static const struct shape shapes[] = {
+	{ "VipState", "'healthy'|'reduced'|'failing'|'away'|'down'|'unknown'",
+	  "reduced: DIPs are down. failing: clients fail. away: black-holed or diverted. down: an endpoint has no DIP "
+	  "left. unknown: there is no leader, and a node has not reported." },
+	{ "VipHealth",
+	  "{text: string|null, dips: integer, dips_fit: integer, endpoints_down: integer, away?: 'withdrawn'|'diverted', "
+	  "failing?: string, withdrawn?: boolean, no_packets?: boolean, "
+	  "observed?: string (what the nodes say, while there is no leader)}",
+	  "How many DIPs get new connections. A DIP counts once for each endpoint." },
+	{ "VipListed", "{...VipDocument, status: {health: VipHealth}}",
+	  "A document with its health. PUT ignores `status`." },
+	{ "VipBrief",
+	  "{vip: address, tenant: string, name: string|null, ports: string (such as tcp/80,udp/53), n_dips: integer, "
+	  "n_snat_dips: integer, state: VipState, health: VipHealth}",
+	  "A summary of a VIP." },
+	{ "VipStatus",
+	  "{vip: address, tenant: string, name: string|null, pool: string|null, owner: string|null, labels: {*: string}, "
+	  "network?: string (the document's `in`), version: integer|null (the document's ETag), "
+	  "state?: VipState, health?: VipHealth, away: [VipAway], endpoints: [VipEndpoint], vm?: VipVm, snat?: {n_dips: "
+	  "integer, prealloc_ports: integer, dips: [VipMember]}, "
+	  "segment?: {held_by: [string], text: string}, traffic?: VipTraffic, totals?: {inbound: VipInbound, snat: "
+	  "VipVolume, failed: integer}, "
+	  "servers?: [VipServer] (with `serve: holder`), servers_limit?: string (why no single server stays active), "
+	  "sampled_ms?: integer (when the hosts were asked, since 1970), advice?: [string] (if no packet has come yet), "
+	  "route?: {what: 'undelivered'|'covered', text: string} (if the routers do not deliver it, or an aggregate hides "
+	  "its withdrawal), "
+	  "routed_by?: [string] (the muxes that announce it by BGP, if its pool asks for that), "
+	  "announce_gap?: {announced: boolean, text: string} (why all or some clients cannot reach it), "
+	  "document?: any (as `anantactl vip show` prints it)}",
+	  "The state of a VIP." },
+	{ "VipServer",
+	  "{name: string, role: 'active'|'standby', preferred: boolean, blocker: string|null (why it cannot serve)}",
+	  "A connected server's role for a VIP with `serve: holder`." },
+	{ "VipAway",
+	  "{what: 'withdrawn'|'diverted', since: time|null, until: time|null, cause: string, only_at?: string (a mux)}",
+	  "A black hole or a diversion." },
+	{ "VipVm", "{dip: address, host: string|null, name: string|null, trouble: string|null}",
+	  "The VM that has the whole VIP." },
+	{ "VipEndpoint",
+	  "{name: string, protocol: string, port: integer, ports: string, n_dips: integer, probe?: VipProbe, verdict?: "
+	  "VipVerdict, generations?: VipGenerations, dips: [VipEndpointDip]}",
+	  "The state of an endpoint." },
+	{ "VipProbe", "{text: string, interval_ms: integer, timeout_ms: integer, up: integer, down: integer}",
+	  "An endpoint's probe." },
+	{ "VipVerdict",
+	  "{standby?: integer (those of the unhealthy that are declared standbys), "
+	  "fit: integer, drained: integer, unhealthy: integer, host_gone: integer, detached: integer, port_closed: "
+	  "integer, new_connections: 'sent to all'|'refused'|'as before'|'unanswered'|null (null unless all DIPs are "
+	  "down)}",
+	  "An endpoint's DIPs by their state." },
+	{ "VipGenerations",
+	  "{count: integer, by_client: integer, since: time|null, dips: integer, earlier: integer, merged: integer, "
+	  "oldest_goes: time|null}",
+	  "The sets of DIPs that an endpoint remembers for its open connections." },
+	{ "VipMember", "{dip: address, host: string|null, vm: string|null}", "A DIP, and where it is attached." },
+	{ "VipEndpointDip",
+	  "{...VipMember, port: integer|null (null in a range of ports), weight: integer, start_percent: integer (below "
+	  "100 during a slow start), drained_since: time|null, "
+	  "drain?: {of: 'all'|'vip' (only an undrain without `vip` ends a drain of all its VIPs), "
+	  "by_operator: boolean (no tenant may end it)}, "
+	  "standby?: boolean (it answers its probe as a standby, which is no fault), "
+	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|'unknown'|null (null without a probe), "
+	  "health_text: string}",
+	  "A DIP of an endpoint." },
+	{ "VipPackets", "{packets_in: integer, packets_out: integer, bytes_in: integer, bytes_out: integer}",
+	  "Counters of agents. They restart with the agent." },
+	{ "VipVolume", "{begun: integer, open: integer, ...VipPackets}", "Connections, packets and bytes." },
+	{ "VipInbound",
+	  "{...VipVolume, completed: integer, refused: integer, unanswered: integer, incomplete: integer, denied: integer, "
+	  "limited: integer, handshake_p50_us: integer|null, handshake_p99_us: integer|null}",
+	  "Inbound traffic, with the outcomes of its connections." },
+	{ "VipDipCounts", "{dip: address, ...VipInbound}", "The traffic of a DIP in an endpoint." },
+	{ "VipEndpointCounts", "{name: string, protocol: string, port: integer, ...VipInbound, dips: [VipDipCounts]}",
+	  "The traffic of an endpoint." },
+	{ "VipFinding", "{what: string, object: string, text: string, since: time|null}", "Why clients fail." },
+	{ "KernelShare",
+	  "{packets: integer, carried: integer, punts: [{reason: string, packets: integer, text: string}], nodes: integer, "
+	  "nodes_omitted: integer (Those that have no shared uplink, are too old, or do not answer)}",
+	  "The packets that the kernel has carried on shared uplinks, and why it left the others to the programs." },
+	{ "VipTraffic",
+	  "{failing: [VipFinding], notes: [VipFinding], endpoints: [VipEndpointCounts], snat: [{dip: address, "
+	  "...VipVolume, refused: integer}], vm: [{dip: address, ...VipPackets}], "
+	  "hosts_missing: integer, muxes: {over_limits: integer, denied: integer}, no_packets: boolean, "
+	  "kernel?: {muxes?: KernelShare, hosts?: KernelShare}}",
+	  "The counters of a VIP." },
+	{ 0 },
+};
+
+const struct api_area vips_area = {
+	.title = "VIPs", .text = "The documents, health and traffic of VIPs.", .operations = operations, .shapes = shapes
+};

@@ -1,0 +1,91 @@
+#include "manager/clients/cli/addresses/agent_socket.h"
+
+#include <string.h>
+
+#include "common/model/objects/plain_step.h"
+#include "manager/clients/api/facts/host_nodes.h"
+
+// Agents of 0.1.0 and 0.2.0 would not read a start or stop, and those up to 0.3.0 would take a private address for a
+// DIP. For other changes, an agent that does not answer fails the command itself.
+static int fit_to_agent(const struct cli *cli, const char *socket, struct change *c, struct error *err)
+{
+	const struct message request = { .type = MESSAGE_STATUS_REQUEST };
+	const bool is_member = change_names_network(c);
+	struct error why = { 0 };
+	struct message reply = { 0 };
+	if (c->is_delete || !(is_member || move_is_start_or_stop(&c->dip.move)))
+		return 0;
+	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, &why) != 0)
+		return is_member ? error_copy(err, &why) : 0;
+	const char *version = reply.type == MESSAGE_STATUS_REPLY ? reply.status.program_version : "";
+	const bool lacks_starts = strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0;
+	if (is_member && (lacks_starts || strcmp(version, "0.3.0") == 0))
+		error_set(err, ERR_VERSION, "its version %s has no private networks; upgrade it", version);
+	else if (lacks_starts)
+		change_make_plain(c);
+	message_fini(&reply);
+	return err->code;
+}
+
+static enum status check_options(const struct options *o, const char *socket)
+{
+	if (options_has(o, "--wait") && !options_has(o, "--incoming"))
+		cli_complain("--wait: needs the managers, and cannot be combined with --agent-socket");
+	else if (options_has(o, "--dry-run"))
+		cli_complain("--dry-run: needs the managers, and cannot be combined with --agent-socket");
+	else if (socket[0] != '/')
+		cli_complain("--agent-socket: must be an absolute path, got \"%.80s\"", socket);
+	else
+		return STATUS_DONE;
+	return STATUS_USAGE;
+}
+
+enum status agent_socket_send(const struct cli *cli, const json_t *args, struct attachment *a, json_t **ret_result,
+                              struct error *err)
+{
+	const char *socket = options_get(cli->options, "--agent-socket");
+	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = { a->n, a->n, a->changes } };
+	struct change *c = &a->changes[0];
+	struct message reply = { 0 };
+	if (check_options(cli->options, socket) != STATUS_DONE)
+		return STATUS_USAGE;
+	c->dip.move.may_defer = options_has(cli->options, "--may-defer");
+	c->dip.move.clears_omitted = options_has(cli->options, "--clear-omitted");
+	c->dip.move.frees_address = options_has(cli->options, "--free");
+	if (fit_to_agent(cli, socket, c, err) != 0 ||
+	    client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
+		return STATUS_DONE;
+	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
+	const char *host = json_get_text(args, "host");
+	if (!is_done)
+		cli_complain("agent at %s: gave an invalid answer", socket);
+	else if (change_names_network(c))
+		*ret_result = attachment_make_member(args, reply.members);
+	else
+		*ret_result = json_pack("{s:o}", "dip", json_from_addr(&c->key.addr));
+	if (is_done && change_names_network(c))
+		attachment_warn_of_name(a, json_get_text(args, "network"), *ret_result);
+	if (is_done)
+		json_object_update_new(*ret_result, json_pack("{s:s, s:I}", "host", host[0] != '\0' ? host : ".", "version",
+		                                              (json_int_t)reply.version));
+	if (is_done && reply.is_unchanged)
+		json_object_set_new(*ret_result, "result", json_string("unchanged"));
+	message_fini(&reply);
+	return is_done ? STATUS_DONE : STATUS_UNREACHABLE;
+}
+
+int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_t version, struct error *err)
+{
+	struct message request = { .type = MESSAGE_STATUS_REQUEST };
+	struct message reply = { 0 };
+	(void)text_copy(request.interface, sizeof request.interface, interface);
+	int code =
+		client_ask(NULL, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request, &reply, err);
+	if (code != 0)
+		return code;
+	const char *obstacle = node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL, version);
+	if (obstacle != NULL)
+		code = error_set(err, ERR_UNAVAILABLE, "%s", obstacle);
+	message_fini(&reply);
+	return code;
+}

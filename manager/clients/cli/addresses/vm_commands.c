@@ -1,0 +1,363 @@
+#include "manager/clients/cli/addresses/vm_commands.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/typed_names.h"
+#include "manager/clients/cli/addresses/agent_socket.h"
+#include "manager/clients/cli/addresses/node_call.h"
+#include "manager/clients/cli/shell/polling.h"
+#include "manager/clients/cli/shell/shared_rows.h"
+
+enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 1000, READY_MS = 10000 };
+
+static const struct step {
+	const char *command;
+	const char *vm; // where the command line has the VM's name
+	const char *operation;
+	const char *member_operation; // with --network
+	const char *what;
+} steps[] = {
+	[MOVE_NONE] = { "host attach", "--name", "attachment.put", "member.put", "attached on" },
+	[MOVE_PREPARE] = { "host attach", "--name", "move.prepare", "member.prepare", "expected on" },
+	[MOVE_START] = { "vm start", "VM", "attachment.put", "member.put", "attached on" },
+	[MOVE_STOP] = { "vm stop", "VM", "attachment.delete", "member.stop", "stopped on" },
+};
+
+// ---- arguments ----
+
+static enum status put_name(json_t *args, const char *name, const char *what, const char *text)
+{
+	if (text_is_name(text) && json_object_set_new(args, name, json_string(text)) == 0)
+		return STATUS_DONE;
+	cli_complain("%s: \"%.80s\" is not 1 to %d characters from A-Z a-z 0-9 . _ -", what, text, NAME_BYTES - 1);
+	return STATUS_USAGE;
+}
+
+// An agent knows its own name: "." stands for it.
+static enum status put_host(const struct options *o, const char *host, json_t *args)
+{
+	const bool is_own = strcmp(host, ".") == 0 && options_has(o, "--agent-socket");
+	return is_own ? STATUS_DONE : put_name(args, "host", "HOST", host);
+}
+
+static enum status put_interface(const struct options *o, const char *command, json_t *args)
+{
+	const char *path = options_get(o, "--vhost-user");
+	if ((path != NULL) == options_has(o, "--interface")) {
+		cli_complain("%s: needs either --interface NAME or --vhost-user PATH", command);
+		return STATUS_USAGE;
+	}
+	if (path == NULL)
+		return put_name(args, "interface", "--interface", options_get(o, "--interface"));
+	if (text_is_path(path) && strlen(path) < NAME_BYTES &&
+	    json_object_set_new(args, "interface", json_string(path)) == 0)
+		return STATUS_DONE;
+	cli_complain("--vhost-user: \"%.80s\" is not an absolute path of up to %d characters from A-Z a-z 0-9 . _ - /, "
+	             "without //, . and ..",
+	             path, NAME_BYTES - 1);
+	return STATUS_USAGE;
+}
+
+static enum status check_address_options(const struct options *o, enum move_step step)
+{
+	const bool is_member = options_has(o, "--network");
+	const char *problem = NULL;
+	if (!options_has_any(o, "--dip", "--network"))
+		problem = "--dip ADDRESS is missing; give it, or --network NAME";
+	else if (is_member && options_has(o, "--dip"))
+		problem = "--dip cannot be combined with --network; --address chooses an address of the network";
+	else if (!is_member && options_has(o, "--address"))
+		problem = "--address needs --network; outside a private network, use --dip";
+	else if (!is_member && step == MOVE_STOP && options_has(o, "--tenant"))
+		problem = "--tenant needs --network";
+	else if (is_member && options_has_any(o, "--via", "--dns", "--gateway"))
+		problem = "--via, --dns and --gateway cannot be combined with --network, which sets the DHCP options itself";
+	if (problem != NULL)
+		cli_complain("%s: %s", steps[step].command, problem);
+	return problem != NULL ? STATUS_USAGE : STATUS_DONE;
+}
+
+static enum status put_network(struct cli *cli, json_t *args)
+{
+	struct network_name n;
+	struct ip_addr addr;
+	const char *address = options_get(cli->options, "--address");
+	if (address != NULL && cli_parse_addr("--address", address, &addr) != STATUS_DONE)
+		return STATUS_USAGE;
+	if (address != NULL)
+		json_object_set_new(args, "address", json_from_addr(&addr));
+	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
+	if (status == STATUS_DONE)
+		json_object_update_new(args, json_pack("{s:s, s:s}", "network", n.name, "tenant", n.tenant));
+	return status;
+}
+
+static enum status put_options(const struct cli *cli, enum move_step step, json_t *args)
+{
+	const struct options *o = cli->options;
+	if (step != MOVE_STOP && put_interface(o, steps[step].command, args) != STATUS_DONE)
+		return STATUS_USAGE;
+	const bool sets_tenant = options_has(o, "--tenant") && !options_has(o, "--network");
+	const bool sets_more =
+		options_has_any(o, "--groups", "--egress-pps", "--egress-bps", "--via", "--dns", "--gateway");
+	if (step == MOVE_PREPARE && (sets_tenant || sets_more)) {
+		cli_complain(
+			"--incoming: a VM keeps its tenant, groups, limits, via and DHCP options when it moves; leave them out");
+		return STATUS_USAGE;
+	}
+	if (step == MOVE_NONE)
+		json_object_set_new(args, "replace", json_true());
+	return STATUS_DONE;
+}
+
+// ---- attaching and detaching ----
+
+// "vm db1 attached on host host1 with 10.0.0.2 and fd12::2"
+static void print_member(const json_t *result)
+{
+	const json_t *addresses = json_object_get(result, "addresses");
+	printf("vm %s %s host %s", json_get_text(result, "vm"), json_get_text(result, "result"),
+	       json_get_text(result, "host"));
+	for (size_t i = 0; i < json_array_size(addresses); i++)
+		printf(" %s %s", i == 0 ? "with" : "and", json_string_value(json_array_get(addresses, i)));
+	putchar(' ');
+}
+
+static void print_result(const char *what, const json_t *result)
+{
+	const uint64_t version = json_get_number(result, "version");
+	if (json_object_get(result, "addresses") != NULL)
+		print_member(result);
+	else
+		printf("dip %s %s host %s ", member_name_of_field(result, "dip"), what, json_get_text(result, "host"));
+	if (version == 0)
+		puts("(the managers have not been told yet)");
+	else
+		printf("(version %" PRIu64 ")\n", version);
+}
+
+// Frees the result.
+static enum status report(struct cli *cli, const char *what, json_t *result)
+{
+	print_warnings(json_object_get(result, "warnings"));
+	change_report_name_state(cli, what, result);
+	if (!cli->options->is_json) {
+		print_result(what, result);
+		json_object_del(result, "warnings");
+	}
+	node_keep_fields(result,
+	                 "dip vm address addresses network tenant host result unchanged version vips schema warnings");
+	if (!options_has(cli->options, "--agent-socket"))
+		return change_report_end(cli, result);
+	if (cli->options->is_json)
+		cli_print_json(json_incref(result));
+	json_decref(result);
+	return STATUS_DONE;
+}
+
+static int ask_ready(struct cli *cli, const json_t *args, uint64_t version, struct error *err)
+{
+	struct api_call call;
+	json_t *move = NULL;
+	if (options_has(cli->options, "--agent-socket"))
+		return agent_socket_ask_ready(cli, json_get_text(args, "interface"), version, err);
+	json_t *which = json_pack("{s:s, s:I}", "dip", json_get_text(args, "dip"), "version", (json_int_t)version);
+	if (cli_try(cli, "move.show", which, &call, &move) == STATUS_DONE && json_given(move, "obstacle") != NULL)
+		error_set(&call.err, ERR_UNAVAILABLE, "%s", json_get_text(move, "obstacle"));
+	json_decref(move);
+	*err = call.err;
+	return err->code;
+}
+
+static enum status wait_until_ready(struct cli *cli, const json_t *args, uint64_t version)
+{
+	struct error err = { 0 };
+	const uint32_t wait_ms = cli->options->wait_ms;
+	struct polling polling = polling_begin(FIRST_PAUSE_MS, LAST_PAUSE_MS, wait_ms != 0 ? wait_ms : READY_MS);
+	while (ask_ready(cli, args, version, &err) != 0)
+		if (!polling_pause(&polling)) {
+			cli_complain(
+				"VM %s would lose connections: %s. The move stays prepared until `host detach` at the new host",
+				json_get_text(args, "vm"), member_names_in(err.text));
+			return STATUS_UNREACHABLE;
+		}
+	return STATUS_DONE;
+}
+
+static enum status report_agent_failure(const struct cli *cli, struct error *err)
+{
+	error_prefix(err, "agent at %s: ", options_get(cli->options, "--agent-socket"));
+	return cli_report(err);
+}
+
+// The arguments are read here in any case, so that their faults are reported before those of the connection.
+static enum status send_step(struct cli *cli, enum move_step step, json_t *args, json_t **ret_result)
+{
+	const char *socket = options_get(cli->options, "--agent-socket");
+	struct api_call call;
+	enum status status = STATUS_DONE;
+	bool is_read;
+	do {
+		struct attachment a;
+		call = (struct api_call){ 0 };
+		is_read = attachment_read(args, step, &a, &call.err) == 0;
+		if (is_read && socket != NULL)
+			status = agent_socket_send(cli, args, &a, ret_result, &call.err);
+		attachment_fini(&a);
+	} while (cli_clear_groups(cli, &call.err));
+	if (!is_read) {
+		api_bad_request(&call);
+		return cli_report_argument(cli, &call.err);
+	}
+	const bool is_member = options_has(cli->options, "--network");
+	if (socket == NULL)
+		return cli_perform(cli, is_member ? steps[step].member_operation : steps[step].operation, ret_result);
+	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
+}
+
+static enum status take_step(struct cli *cli, enum move_step step, const char *host, const char *vm)
+{
+	json_t *args = cli->args;
+	json_t *result = NULL;
+	enum status status = STATUS_USAGE;
+	if (check_address_options(cli->options, step) == STATUS_DONE && put_host(cli->options, host, args) == STATUS_DONE &&
+	    put_name(args, "vm", steps[step].vm, vm) == STATUS_DONE)
+		status = put_options(cli, step, args);
+	if (status == STATUS_DONE && options_has(cli->options, "--network"))
+		status = put_network(cli, args);
+	if (status == STATUS_DONE)
+		status = send_step(cli, step, args, &result);
+	if (result == NULL)
+		return status;
+	const uint64_t version = json_get_number(result, "version");
+	const char *address = json_string_value(json_array_get(json_object_get(result, "addresses"), 0));
+	if (address != NULL) // for the wait: all addresses of an interface become ready together
+		json_object_set_new(
+			args, "dip",
+			json_sprintf("%s%%%s@%s", address, json_get_text(args, "network"), json_get_text(args, "tenant")));
+	status = report(cli, steps[step].what, result);
+	if (status == STATUS_DONE && step == MOVE_PREPARE && options_has(cli->options, "--wait"))
+		status = wait_until_ready(cli, args, version);
+	return status;
+}
+
+enum status attach_vm(struct cli *cli, const char *host)
+{
+	return take_step(cli, options_has(cli->options, "--incoming") ? MOVE_PREPARE : MOVE_NONE, host,
+	                 options_get(cli->options, "--name"));
+}
+
+static bool lacks_socket(const struct options *o, const char *option)
+{
+	if (!options_has(o, option) || options_has(o, "--agent-socket"))
+		return false;
+	cli_complain("%s: needs --agent-socket", option);
+	return true;
+}
+
+static enum status start_vm(struct cli *cli, const char *vm)
+{
+	if (lacks_socket(cli->options, "--may-defer") || lacks_socket(cli->options, "--clear-omitted"))
+		return STATUS_USAGE;
+	return take_step(cli, MOVE_START, cli->options->operands[3], vm);
+}
+
+static enum status stop_vm(struct cli *cli, const char *vm)
+{
+	if (lacks_socket(cli->options, "--free"))
+		return STATUS_USAGE;
+	return take_step(cli, MOVE_STOP, cli->options->operands[3], vm);
+}
+
+enum status detach_vm(struct cli *cli, const char *host)
+{
+	json_t *args = cli->args;
+	struct error refusal = { 0 };
+	json_t *result = NULL;
+	enum status status = put_host(cli->options, host, args);
+	struct attachment delete = {
+		1, { { .key = { .kind = OBJECT_DIP, .addr = json_get_addr(args, "dip") }, .is_delete = true } }
+	};
+	if (status == STATUS_DONE)
+		status = options_has(cli->options, "--agent-socket") ? agent_socket_send(cli, args, &delete, &result, &refusal)
+		                                                     : cli_perform(cli, "address.delete", &result);
+	if (refusal.code != 0)
+		status = report_agent_failure(cli, &refusal);
+	if (result == NULL)
+		return status;
+	node_complain_of_warnings(result);
+	return report(cli, "detached from", result);
+}
+
+static enum status put_moved_network(struct cli *cli, json_t *args)
+{
+	struct network_name n;
+	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
+	if (status == STATUS_DONE)
+		json_object_set_new(args, "network", json_sprintf("%s@%s", n.name, n.tenant));
+	return status;
+}
+
+static enum status move_vm(struct cli *cli, const char *vm)
+{
+	struct api_call call;
+	json_t *result = NULL;
+	enum status status = put_interface(cli->options, "vm move", cli->args);
+	if (status == STATUS_DONE && options_has(cli->options, "--network"))
+		status = put_moved_network(cli, cli->args);
+	if (status == STATUS_DONE)
+		status = cli_try(cli, "move.cold", json_copy(cli->args), &call, &result);
+	if (status != STATUS_DONE)
+		return status;
+	if (strcmp(call.err.field, "vm") == 0)
+		error_rename_field(&call.err, "vm move");
+	status = cli_conclude(cli, &call.err, &result);
+	if (result == NULL)
+		return status;
+	change_report_name_state(cli, "moved", result);
+	if (!cli->options->is_json)
+		printf("vm %s is on host %s (version %" PRIu64 ")\n", json_get_text(result, "vm"),
+		       json_get_text(cli->args, "host"), json_get_number(result, "version"));
+	json_object_del(result, "result");
+	return change_report_end(cli, result);
+}
+
+// clang-format off
+const struct command vm_commands[] = {
+	{ "vm", "start", CHANGES, TOPIC_VMS,
+	  "attach a starting VM on any host, by --dip or --network. Omitted options keep their values",
+	  "vm start vm1-1 host1 --dip 10.1.1.11 --interface vm1", .operation = "attachment.put", .run = start_vm,
+	  OPERANDS(OPERAND("VM", VALUE_NEW_VM), OPERAND_VM_HOST),
+	  OPTIONS(OPTION_DIP, OPTION_INTERFACE, OPTION_MAC, OPTION_AGENT_SOCKET, OPTION_WAIT,
+	          OPTION_DIP_TENANT, OPTION_VIA, OPTION_VHOST_USER, OPTION_GROUPS, OPTION_EGRESS_PPS, OPTION_EGRESS_BPS,
+	          OPTION_MEMBER_ADDRESS, OPTION_DHCP_DNS, OPTION_DHCP_GATEWAY,
+	          FLAG("--take-interface", "mark other VMs at this interface as stopped"),
+	          FLAG("--may-defer", "the VM ran on this host before, and may start without a leader"),
+	          FLAG("--clear-omitted",
+	               "with --agent-socket: remove what the last start with this option named and this one omits, "
+	               "except the tenant"),
+	          OPTION_NETWORK, OPTION_DRY_RUN) },
+	{ "vm", "stop", CHANGES, TOPIC_VMS, "detach a stopped VM. It keeps its address, tenant, groups and leases",
+	  "vm stop vm1-1 host1 --dip 10.1.1.11", .operation = "attachment.delete", .run = stop_vm,
+	  OPERANDS(OPERAND("VM", VALUE_RUNNING_VM), OPERAND_VM_HOST),
+	  OPTIONS(OPTION_DIP, OPTION_AGENT_SOCKET, OPTION_WAIT,
+	          OPTION("--tenant", "NAME", VALUE_TEXT, "the tenant of --network"),
+	          OPTION_MEMBER_ADDRESS,
+	          FLAG("--free", "with --agent-socket: also free the address, if it still belongs to this VM on this host"),
+	          OPTION_NETWORK, OPTION_DRY_RUN) },
+	{ "vm", "move", CHANGES, TOPIC_VMS,
+	  "move the attached DIPs of a powered-off VM to another host, with their leases, groups and endpoints",
+	  "vm move vm1-1 host2 --interface vnet3", .operation = "move.cold", .run = move_vm,
+	  OPERANDS(OPERAND("VM", VALUE_PLACE, .argument = "vm"),
+	           OPERAND("HOST", VALUE_TEXT, .argument = "host", .completion = OFFER_HOST)),
+	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_DIP, "identify the VM's interface by this DIP",
+	                 .completion = OFFER_DIP),
+	          OPTION_INTERFACE, OPTION_WAIT, OPTION_VHOST_USER,
+	          OPTION("--network", "NAME", VALUE_TEXT,
+	                 "identify the VM's interface by its private network, as NAME or NAME@TENANT"),
+	          OPTION_DRY_RUN) },
+	{ 0 },
+};
+// clang-format on

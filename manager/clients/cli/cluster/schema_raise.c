@@ -1,0 +1,43 @@
+#include "manager/clients/cli/cluster/schema_raise.h"
+
+#include "manager/clients/api/plan/submit.h"
+#include "manager/clients/cli/shell/change_report.h"
+
+static int submit(struct cli *cli, struct submission *s, struct error *err)
+{
+	const struct client_config managers = cli_managers(cli);
+	struct api_call call = { .client = cli->client, .managers = &managers };
+	return api_submit(&call, NULL, s) == 0 ? 0 : error_copy(err, &call.err);
+}
+
+int schema_raise(struct cli *cli, uint32_t *schema, bool *ret_is_raised, struct error *err)
+{
+	struct submission s = { 0 };
+	const struct client_config managers = cli_managers(cli);
+	if (schema_step_up_to(&managers, *schema, &s.schema, err) != 0)
+		return err->code;
+	*ret_is_raised = s.schema.to != 0;
+	if (s.schema.from < *schema)
+		*schema = *ret_is_raised ? s.schema.to : s.schema.from;
+	return *ret_is_raised ? submit(cli, &s, err) : 0;
+}
+
+int schema_send_change(struct cli *cli, struct change *change, struct error *err)
+{
+	return submit(cli, &(struct submission){ .changes = { 1, 1, change } }, err);
+}
+
+enum status schema_submit(struct cli *cli, const struct change_list *changes, uint64_t *ret_version,
+                          bool *ret_is_unchanged)
+{
+	struct submission s = { .changes = *changes };
+	struct error err = { 0 };
+	enum status status = cli_connect(cli);
+	if (status == STATUS_DONE && submit(cli, &s, &err) != 0)
+		status = cli_report(&err);
+	*ret_version = s.version;
+	*ret_is_unchanged = s.is_unchanged;
+	if (status == STATUS_DONE)
+		print_schema_raised(s.schema.to);
+	return status;
+}

@@ -1,0 +1,109 @@
+#include "manager/clients/cli/doctor/cluster_checks.h"
+
+#include <string.h>
+
+#include "common/model/objects/compatibility.h"
+#include "manager/clients/cli/status/status_view.h"
+#include "manager/clients/cli/shell/command.h"
+
+// In the order in which an operator would look: who is not connected cannot say what else is wrong.
+static const struct {
+	const char *name;
+	enum subject subject;
+	bool needs_leader;
+	const char *ok;
+} checks[] = {
+	{ "managers", SUBJECT_MANAGERS, false, "all answer, and one leads" },
+	{ "muxes", SUBJECT_MUXES, true, "all are connected, and follow the managers" },
+	{ "hosts", SUBJECT_HOSTS, true, "all agents are connected, and take the interfaces of their DIPs" },
+	{ "clocks", SUBJECT_CLOCKS, true, "no two differ by 2 s or more" },
+	{ "certificates", SUBJECT_CERTIFICATES, true, "none has to be renewed now" },
+	{ "gateways", SUBJECT_GATEWAYS, true, "they answer muxes and hosts" },
+	{ "bgp", SUBJECT_BGP, true, "no mux reports a BGP or BFD session that is down" },
+	{ "ecmp", SUBJECT_ECMP, true, "routers use all muxes, as far as there is traffic" },
+	{ "paths", SUBJECT_PATHS, true, "full-size packets pass from all muxes to all hosts" },
+	{ "dip-routes", SUBJECT_ROUTES, true, "routers forward each DIP to its host" },
+	{ "addresses", SUBJECT_ADDRESSES, true, "no node reports a duplicate address" },
+	{ "vips", SUBJECT_VIPS, true, "all DIPs get new connections, except drained ones" },
+	{ "others", SUBJECT_OTHERS, true, "muxes and agents report no other trouble" },
+};
+
+static void add_findings(const char *check, enum subject subject, const struct findings *findings, struct report *r)
+{
+	char about[FINDING_SUBJECT_BYTES];
+	const char *what = "";
+	uint32_t n = 0; // of this kind
+	for (uint32_t i = 0; i < findings->n; i++) {
+		const struct finding *f = &findings->items[i];
+		if (f->kind->subject != subject)
+			continue;
+		n = strcmp(f->what, what) == 0 ? n + 1 : 1;
+		what = f->what;
+		const enum check_word word = f->kind->severity == SEVERITY_FAIL ? CHECK_FAIL : CHECK_WARN;
+		if (n <= FINDINGS_SHOWN_PER_KIND)
+			report_add(r, check, word, f->repair, "%s: %s",
+			           finding_format_subject(f->object, f->vip_name, f->tenant, about), f->text);
+		else if (n == FINDINGS_SHOWN_PER_KIND + 1)
+			report_add(r, check, word, NULL, "and more like this: `anantactl status -o json` has all");
+	}
+}
+
+// No fault, since some sites run a metadata service for their VMs there.
+static void advise_on_link_local(const struct cluster_settings *s, struct report *r)
+{
+	report_add(r, "link-local", CHECK_OK, NULL, "169.254.0.0/16 is %s",
+	           s->link_local == WALL_CLOSED
+	               ? "closed to guests"
+	               : "open to guests; unless they need a metadata service there, run `anantactl "
+	                 "settings set walls.link_local=closed`");
+}
+
+// No fault either, or the upgrade would make `doctor` fail in the very scripts that the setting is for.
+static void advise_on_compatibility(const struct store *state, struct report *r)
+{
+	if (compatibility_release(state, state->settings.compatibility) == COMPATIBILITY_0_4_0)
+		report_add(r, "compatibility", CHECK_OK, NULL,
+		           "the cluster behaves as 0.4.0 did, for the sake of its scripts. With `anantactl settings set "
+		           "compatibility.release=current`, a backend that fails all its clients would be ejected");
+	if (compatibility_keeps_0_3_0(state))
+		report_add(r, "compatibility", CHECK_OK, NULL,
+		           "the cluster behaves as 0.3.0 did, for the sake of its scripts. With `anantactl settings set "
+		           "compatibility.release=current`, an unset variable could neither lift a placer's restriction nor "
+		           "widen a prune, and each server that joins would get a console");
+	if (!compatibility_is_on(state))
+		return;
+	report_add(r, "compatibility", CHECK_OK, NULL,
+	           "the cluster behaves as 0.2.0 did, for the sake of its scripts. With `anantactl settings set "
+	           "compatibility.release=current`, vm.allow and vm.deny would also guard the DIP, a stopped domain would "
+	           "keep its address, muxes and hosts would keep serving if the managers lost their data, and no tenant "
+	           "could displace others' events or audit lines, or use up the managers' connections or memory");
+}
+
+static bool needs_no_tunnels(const struct status_facts *facts)
+{
+	for (uint32_t i = 0; i < facts->nodes->n; i++)
+		if (announce_needs_no_tunnels(&facts->nodes->items[i].announce))
+			return true;
+	return false;
+}
+
+void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)
+{
+	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+		const uint32_t n_bad = r->n_bad;
+		add_findings(checks[i].name, checks[i].subject, findings, r);
+		if (r->n_bad > n_bad)
+			continue;
+		if (checks[i].needs_leader && facts->state == NULL)
+			report_add(r, checks[i].name, CHECK_WARN, NULL,
+			           "unknown without a leader; run `anantactl doctor --local` on the machine");
+		else if (checks[i].subject == SUBJECT_PATHS && needs_no_tunnels(facts))
+			report_add(r, checks[i].name, CHECK_OK, NULL, "every VIP stays at its holder, and needs no tunnel");
+		else
+			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
+	}
+	if (facts->state == NULL)
+		return;
+	advise_on_link_local(&facts->state->settings, r);
+	advise_on_compatibility(facts->state, r);
+}

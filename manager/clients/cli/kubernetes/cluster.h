@@ -1,0 +1,29 @@
+// The managers have no object for a Kubernetes cluster. It is a tenant whose grant has the verb "renew", with its tokens, hosts and VIPs.
+#pragma once
+
+#include "manager/clients/cli/shell/command.h"
+
+static inline bool grant_is_of_cluster(const struct grant *g)
+{
+	return g != NULL && g->who.role == IDENTITY_TENANT && (g->verbs & GRANT_RENEW) != 0;
+}
+
+// Fetches all managers, grants, pools, tokens and standings into cli->state.
+NODISCARD enum status kube_cluster_query(struct cli *cli);
+
+// Is it the cluster's, and can it still be used?
+bool kube_cluster_has_token(const struct store *s, const char *name, const struct token *t);
+
+// Appends changes. ERR_NO_MEMORY.
+NODISCARD int kube_cluster_revoke_tokens(const struct store *s, const char *name, struct change_list *changes);
+
+// Appends those that the cluster may use. ERR_NO_MEMORY.
+NODISCARD int kube_cluster_copy_pools(const struct store *s, const char *name, struct change_list *pools);
+
+// The pool of Services that name none. `given` may be NULL.
+NODISCARD int kube_cluster_choose_pool(const struct store *s, const char *name, const char *given,
+                                       const struct pool **ret_pool, struct error *err);
+
+enum status kube_cluster_add(struct cli *cli, const char *name);
+enum status kube_cluster_plan(struct cli *cli, const char *name);
+enum status kube_cluster_values(struct cli *cli, const char *operand);

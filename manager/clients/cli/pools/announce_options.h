@@ -1,0 +1,22 @@
+// The options of `pool create` and `pool set` that say how the pool is announced.
+#pragma once
+
+#include <jansson.h>
+
+#include "manager/clients/cli/shell/options.h"
+
+// clang-format off
+#define OPTIONS_ANNOUNCE \
+	OPTION("--announce", "HOW", VALUE_TEXT, \
+	       "segment, bgp, both, none, or a JSON list of advertisements; default leaves it to each VIP and the settings"), \
+	OPTION("--muxes", "NAME,...", VALUE_TEXT, "with --announce: the only muxes that announce it", .is_list = true), \
+	OPTION("--interfaces", "NAME,...", VALUE_TEXT, "with --announce: where the muxes answer ARP or have their peers", \
+	       .is_list = true), \
+	OPTION("--peers", "PEER,...", VALUE_TEXT, "with --announce bgp: the only peers that get routes, by name or address", \
+	       .is_list = true), \
+	OPTION("--communities", "COMMUNITY,...", VALUE_TEXT, "with --announce bgp: the routes' communities, like 65000:100", \
+	       .is_list = true)
+// clang-format on
+
+// Makes the field "announce" of the pool's document, or NULL if the options say nothing. ERR_INVALID.
+NODISCARD int announce_options_read(const struct options *o, json_t **ret_list, struct error *err);

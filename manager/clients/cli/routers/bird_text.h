@@ -1,0 +1,9 @@
+// A router's complete bird.conf.
+#pragma once
+
+#include <stdio.h>
+
+#include "manager/clients/cli/routers/router.h"
+
+// The router must have passed router_check.
+void router_write_bird(const struct router *r, FILE *out);

@@ -1,0 +1,148 @@
+// anantactl router config: prints a router's configuration. It asks no manager, since nodes may need the routers to
+// reach one.
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/model/typed_addr.h"
+#include "manager/clients/cli/routers/bird_text.h"
+#include "manager/clients/cli/routers/frr_text.h"
+#include "manager/clients/cli/shell/command.h"
+
+static int read_number(const struct options *o, const char *name, uint32_t least, uint32_t most, uint32_t *value,
+                       struct error *err)
+{
+	uint64_t number = *value;
+	const int rc = options_get_number(o, name, least, most, &number, err);
+	*value = (uint32_t)number;
+	return rc;
+}
+
+static int read_numbers(const struct options *o, struct router *r, struct error *err)
+{
+	if (read_number(o, "--as", 1, UINT32_MAX, &r->as, err) != 0)
+		return ERR_INVALID;
+	if (read_number(o, "--mux-as", 1, UINT32_MAX, &r->mux_as, err) != 0)
+		return ERR_INVALID;
+	if (read_number(o, "--bfd-ms", 0, 60000, &r->bfd_ms, err) != 0)
+		return ERR_INVALID;
+	if (read_number(o, "--bfd-multiplier", 2, UINT8_MAX, &r->bfd_multiplier, err) != 0)
+		return ERR_INVALID;
+	return read_number(o, "--hold-s", 3, UINT16_MAX, &r->hold_s, err);
+}
+
+static int read_lists(const struct options *o, struct router *r, struct error *err)
+{
+	static const char *const groups[ROUTER_GROUPS] = { "--nodes", "--upstream", "--downstream" };
+	static const char *const lists[ROUTER_LISTS] = { "--vip-prefixes", "--node-prefixes", "--vm-prefixes",
+		                                             "--subnets" };
+	for (enum router_group group = 0; group < ROUTER_GROUPS; group++) {
+		const char *text = options_get(o, groups[group]);
+		if (text != NULL && router_add_peers(r, group, text, err) != 0)
+			return error_prefix(err, "%s: ", groups[group]);
+	}
+	for (enum router_list list = 0; list < ROUTER_LISTS; list++) {
+		const char *text = options_get(o, lists[list]);
+		if (text != NULL && router_add_prefixes(r, list, text, err) != 0)
+			return error_prefix(err, "%s: ", lists[list]);
+	}
+	return 0;
+}
+
+static int read_password(const char *path, struct router *r, struct error *err)
+{
+	char text[2 * BGP_PASSWORD_BYTES];
+	FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+	if (file == NULL)
+		return error_set(err, ERR_INVALID, "%s: %s", cli_shown(path), strerror(errno));
+	const size_t length = fread(text, 1, sizeof text, file);
+	if (file != stdin)
+		(void)fclose(file);
+	return router_set_password(r, text, length, err);
+}
+
+static int read_router(const struct options *o, const char *software, struct router *r, struct error *err)
+{
+	const char *password_file = options_get(o, "--password-file");
+	if (strcmp(software, "frr") == 0)
+		r->software = ROUTER_FRR;
+	else if (strcmp(software, "bird") == 0)
+		r->software = ROUTER_BIRD;
+	else
+		return error_set(err, ERR_INVALID, "the software must be frr or bird, not \"%s\"", cli_shown(software));
+	if (typed_addr_parse(options_get(o, "--router-id"), &r->id, err) != 0)
+		return error_prefix(err, "--router-id: ");
+	if (read_numbers(o, r, err) != 0)
+		return ERR_INVALID;
+	if (read_lists(o, r, err) != 0)
+		return ERR_INVALID;
+	if (password_file != NULL && read_password(password_file, r, err) != 0)
+		return error_prefix(err, "--password-file: ");
+	return router_check(r, err);
+}
+
+// The caller frees it. NULL: out of memory.
+static char *router_text(const struct router *r)
+{
+	char *text = NULL;
+	size_t length = 0;
+	FILE *out = open_memstream(&text, &length);
+	if (out == NULL)
+		return NULL;
+	if (r->software == ROUTER_FRR)
+		router_write_frr(r, out);
+	else
+		router_write_bird(r, out);
+	if (fclose(out) == 0)
+		return text;
+	free(text);
+	return NULL;
+}
+
+static enum status print_router_config(struct cli *cli, const char *software)
+{
+	struct error err = { 0 };
+	struct router r = { .bfd_ms = 100, .bfd_multiplier = 3, .hold_s = 9 };
+	if (read_router(cli->options, software, &r, &err) != 0) {
+		cli_complain("router config: %s", err.text);
+		return STATUS_USAGE;
+	}
+	char *text = router_text(&r);
+	if (text == NULL) {
+		cli_complain("out of memory");
+		return STATUS_REFUSED;
+	}
+	if (cli->options->is_json)
+		cli_print_json(json_pack("{s:s, s:s}", "software", software, "config", text));
+	else
+		fputs(text, stdout);
+	free(text);
+	return STATUS_DONE;
+}
+
+// clang-format off
+const struct command router_commands[] = {
+	{ "router", "config", READS, TOPIC_SITE, "print a router's complete configuration; SOFTWARE is frr or bird",
+	  "router config frr --as 65000 --router-id 10.0.0.1 --nodes 10.0.0.0/24 --vip-prefixes 203.0.113.0/24",
+	  .run = print_router_config, .refuses_empty_values = true, OPERANDS(OPERAND("SOFTWARE", VALUE_TEXT)),
+	  OPTIONS(OPTION("--as", "N", VALUE_NUMBER, "the router's AS number", .presence = REQUIRED),
+	          OPTION("--router-id", "ADDRESS", VALUE_TEXT, "one of its IPv4 addresses", .presence = REQUIRED),
+	          OPTION("--nodes", "LIST", VALUE_TEXT,
+	                 "its muxes and hosts: prefixes, addresses, or interfaces for unnumbered BGP", .is_list = true),
+	          OPTION("--upstream", "LIST", VALUE_TEXT,
+	                 "the routers that send it a default route: addresses or interfaces", .is_list = true),
+	          OPTION("--downstream", "LIST", VALUE_TEXT,
+	                 "the routers below it: prefixes, addresses or interfaces", .is_list = true),
+	          OPTION("--vip-prefixes", "LIST", VALUE_TEXT, "accept VIPs inside these prefixes", .is_list = true),
+	          OPTION("--vm-prefixes", "LIST", VALUE_TEXT, "accept routes to VMs inside these", .is_list = true),
+	          OPTION("--node-prefixes", "LIST", VALUE_TEXT,
+	                 "accept the nodes' own addresses inside these, for routed links", .is_list = true),
+	          OPTION("--mux-as", "N", VALUE_NUMBER, "refuse routes to VMs from this AS"),
+	          OPTION("--subnets", "LIST", VALUE_TEXT,
+	                 "announce the connected subnets inside these prefixes to other routers", .is_list = true),
+	          OPTION("--password-file", "FILE", VALUE_TEXT, "the password of all sessions; - is standard input"),
+	          OPTION("--bfd-ms", "N", VALUE_NUMBER, "BFD's interval (default 100); 0 disables BFD"),
+	          OPTION("--bfd-multiplier", "N", VALUE_NUMBER, "the lost BFD packets that end a session (default 3)"),
+	          OPTION("--hold-s", "N", VALUE_NUMBER, "BGP's hold time (default 9)")) },
+	{ 0 },
+};
+// clang-format on

@@ -1,0 +1,158 @@
+#include "manager/clients/cli/shell/change_report.h"
+
+#include <inttypes.h>
+
+#include "common/tls/credentials.h"
+#include "manager/clients/cli/shell/ack_wait.h"
+#include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/plan_print.h"
+#include "manager/clients/cli/shell/table.h"
+
+enum { WARNINGS_SHOWN = 20 };
+
+void print_warnings(const json_t *warnings)
+{
+	const size_t n = json_array_size(warnings);
+	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
+		fprintf(stderr, "warning: %s\n", member_names_in(json_string_value(json_array_get(warnings, i))));
+	if (n > WARNINGS_SHOWN)
+		fprintf(stderr, "warning: %zu more; the plan, or `-o json`, has them all\n", n - WARNINGS_SHOWN);
+}
+
+void print_blocked_endpoints(const json_t *result)
+{
+	const json_t *list = json_object_get(result, "blocked_endpoints");
+	const size_t n = json_array_size(list);
+	for (size_t i = 0; i < n && i < WARNINGS_SHOWN; i++)
+		fprintf(stderr, "warning: %s\n", member_names_in_field(json_array_get(list, i), "text"));
+	if (n > WARNINGS_SHOWN)
+		fprintf(stderr, "warning: %zu more like this; `-o json` has all\n", n - WARNINGS_SHOWN);
+}
+
+void print_schema_raised(uint32_t schema)
+{
+	if (schema != 0)
+		fprintf(stderr, "the cluster is now at schema %u, and no longer accepts programs that do not know it\n",
+		        schema);
+}
+
+void print_schema_plan(const json_t *plan)
+{
+	if (json_given(plan, "schema") != NULL)
+		cli_complain("warning: %s", json_get_text(json_object_get(plan, "schema"), "text"));
+}
+
+void change_report_notes(const struct cli *cli, json_t *result)
+{
+	print_schema_raised((uint32_t)json_get_number(json_object_get(result, "schema"), "to"));
+	json_object_del(result, "schema");
+	if (!cli->options->is_json)
+		print_warnings(json_object_get(result, "warnings"));
+	print_blocked_endpoints(result);
+}
+
+enum status change_report_end(struct cli *cli, json_t *result)
+{
+	change_report_notes(cli, result);
+	const enum status status = ack_wait(cli, json_get_number(result, "version"), cli->options->is_json ? result : NULL);
+	if (cli->options->is_json)
+		cli_print_json(result);
+	else
+		json_decref(result);
+	return status;
+}
+
+enum status change_report(struct cli *cli, const char *noun, json_t *result)
+{
+	const bool is_address = strcmp(noun, "vip") == 0 || strcmp(noun, "dip") == 0;
+	const char *name = is_address ? member_name_of_field(result, noun) : json_get_text(result, noun);
+	if (!cli->options->is_json)
+		printf("%s %s %s (version %" PRIu64 ")\n", noun, name, json_get_text(result, "result"),
+		       json_get_number(result, "version"));
+	return change_report_end(cli, result);
+}
+
+void change_report_unchanged(const struct cli *cli, json_t *result)
+{
+	if (cli->options->is_json)
+		json_object_set_new(result, "unchanged", json_true());
+	else
+		fputs("unchanged: this was already so\n", stderr);
+}
+
+void change_report_name_state(const struct cli *cli, const char *state, json_t *result)
+{
+	if (strcmp(json_get_text(result, "result"), "unchanged") == 0)
+		change_report_unchanged(cli, result);
+	json_object_set_new(result, "result", json_string(state));
+}
+
+enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
+                          json_t *warnings)
+{
+	return change_report(cli, noun,
+	                     json_pack("{s:s, s:s, s:I, s:o*}", noun, name, "result", what, "version", (json_int_t)version,
+	                               "warnings", warnings));
+}
+
+// Operations on documents answer with a plan, and the others only say whether they would change anything.
+enum status change_report_plan(const struct cli *cli, json_t *result)
+{
+	char name[COMMAND_NAME_BYTES];
+	const json_t *plan = json_given(result, "plan");
+	const bool differs = strcmp(json_get_text(result, "result"), "unchanged") != 0;
+	print_schema_plan(result);
+	print_blocked_endpoints(result);
+	if (cli->options->is_json) {
+		cli_print_json(result);
+		return differs ? STATUS_CHANGES : STATUS_DONE;
+	}
+	if (plan != NULL) {
+		plan_print(plan);
+	} else {
+		print_warnings(json_object_get(result, "warnings"));
+		const json_t *losses = json_object_get(result, "without_capacity");
+		for (size_t i = 0; json_given(result, "mux") != NULL && i < json_array_size(losses); i++)
+			fprintf(stderr, "warning: %s\n", json_get_text(json_array_get(losses, i), "text"));
+		printf("plan: `%s` would %s\n", command_name(cli->command, name),
+		       differs ? "be accepted, and make its change" : "change nothing");
+	}
+	json_decref(result);
+	return differs ? STATUS_CHANGES : STATUS_DONE;
+}
+
+bool cli_only_previews(const struct cli *cli)
+{
+	const struct identity *who = &credentials_certificate(cli->credentials)->identity;
+	if (who->role != IDENTITY_TENANT)
+		return who->role != IDENTITY_OPERATOR;
+	const struct ip_addr id = identity_id(who);
+	struct store own;
+	struct error err = { 0 };
+	if (client_query(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &own, &err) != 0)
+		return false; // the plan's own query reports the cause
+	const struct grant *g = store_lookup_grant(&own, who);
+	const bool is_reader = g != NULL && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS | GRANT_NETWORKS)) == 0;
+	store_fini(&own);
+	return is_reader;
+}
+
+void change_report_refused_plan(struct error *err)
+{
+	if (err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE && err->code != ERR_NO_MEMORY)
+		error_prefix(err, "this would be refused: ");
+}
+
+void print_versions(const json_t *versions)
+{
+	json_t *rows = json_deep_copy(versions);
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		json_t *v = json_array_get(rows, i);
+		json_object_set(v, "author", json_object_get(v, "author_name"));
+		json_object_set_new(v, "what",
+		                    json_string(json_get_flag(v, "deleted")   ? "deleted"
+		                                : json_get_flag(v, "present") ? "present"
+		                                                              : ""));
+	}
+	table_print_rows("<VERSION TIME AUTHOR WHAT", rows);
+}

@@ -1,0 +1,10 @@
+// Asks the operator before a command changes this machine.
+#pragma once
+
+#include "manager/clients/cli/shell/command.h"
+
+bool consent_can_ask(void);
+
+// Returns STATUS_DONE for --yes, or for a yes on the terminal. A final step needs one of the two, and its default
+// answer is no. Any other step goes ahead in a script. `command` begins the error messages.
+enum status consent_ask(const struct options *o, const char *command, bool is_final);

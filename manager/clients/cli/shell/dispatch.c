@@ -1,0 +1,427 @@
+#include "manager/clients/cli/shell/dispatch.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/base/text.h"
+#include "common/model/objects/compatibility.h"
+#include "manager/clients/api/base/private_addresses.h"
+#include "manager/clients/api/facts/copy_source.h"
+#include "manager/clients/api/table/openapi.h"
+#include "manager/clients/cli/shell/binding.h"
+#include "manager/clients/cli/shell/help.h"
+#include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/option_values.h"
+#include "manager/clients/cli/shell/terminal.h"
+#include "manager/clients/cli/shell/typed_names.h"
+#include "manager/clients/cli/shell/unused_input.h"
+
+static enum status show_version(struct cli *cli, const char *operand)
+{
+	if (cli != NULL && cli->options->is_json)
+		cli_print_json(json_pack("{s:s}", "version", ANANTA_VERSION));
+	else
+		printf("anantactl %s\n", ANANTA_VERSION);
+	return STATUS_DONE;
+}
+
+// clang-format off
+static const struct command version_commands[] = {
+	{ "version", NULL, READS, TOPIC_OBSERVE, "print the version of anantactl", "version", .run = show_version },
+	{ 0 },
+};
+// clang-format on
+
+const struct command *const dispatch_table[] = { status_commands,
+	                                             doctor_commands,
+	                                             site_commands,
+	                                             server_commands,
+	                                             probe_commands,
+	                                             context_commands,
+	                                             vip_create_commands,
+	                                             vip_commands,
+	                                             pool_commands,
+	                                             snat_commands,
+	                                             mux_commands,
+	                                             host_commands,
+	                                             dip_commands,
+	                                             vm_commands,
+	                                             network_commands,
+	                                             resolver_commands,
+	                                             group_commands,
+	                                             cluster_commands,
+	                                             settings_commands,
+	                                             event_commands,
+	                                             top_commands,
+	                                             apply_commands,
+	                                             export_commands,
+	                                             token_commands,
+	                                             access_commands,
+	                                             kubernetes_commands,
+	                                             kubernetes_node_commands,
+	                                             pki_commands,
+	                                             standing_commands,
+	                                             issuer_commands,
+	                                             grant_commands,
+	                                             audit_commands,
+	                                             fastpath_commands,
+	                                             metrics_commands,
+	                                             capture_commands,
+	                                             connection_commands,
+	                                             explain_commands,
+	                                             router_commands,
+	                                             version_commands,
+	                                             NULL };
+
+// ---- finding ----
+
+// Alone, each is its noun's `list`.
+static const char *const plurals[][2] = { { "vips", "vip" },     { "muxes", "mux" },    { "hosts", "host" },
+	                                      { "dips", "dip" },     { "groups", "group" }, { "tenants", "tenant" },
+	                                      { "grants", "grant" }, { "pools", "pool" },   { "networks", "network" },
+	                                      { NULL, NULL } };
+
+// The first that the noun has is meant.
+static const char *const synonyms[][2] = { { "ls", "list" },    { "get", "show" },      { "describe", "show" },
+	                                       { "rm", "delete" },  { "rm", "remove" },     { "del", "delete" },
+	                                       { "del", "remove" }, { "delete", "remove" }, { "remove", "delete" },
+	                                       { NULL, NULL } };
+
+static const char *singular(const char *noun)
+{
+	for (size_t i = 0; plurals[i][0] != NULL; i++)
+		if (strcmp(plurals[i][0], noun) == 0)
+			return plurals[i][1];
+	return noun;
+}
+
+// Of a noun that is a command alone, whatever word follows.
+static const struct command *find_exactly(const char *noun, const char *verb)
+{
+	EACH_COMMAND (c, dispatch_table)
+		if (strcmp(c->noun, noun) == 0 && (c->verb == NULL || (verb != NULL && strcmp(c->verb, verb) == 0)))
+			return c;
+	return NULL;
+}
+
+const struct command *dispatch_find(const char *noun, const char *verb, int *ret_n_words)
+{
+	const struct command *c = find_exactly(singular(noun), verb == NULL && singular(noun) != noun ? "list" : verb);
+	for (size_t i = 0; c == NULL && verb != NULL && synonyms[i][0] != NULL; i++)
+		if (strcmp(synonyms[i][0], verb) == 0)
+			c = find_exactly(singular(noun), synonyms[i][1]);
+	*ret_n_words = c != NULL && c->verb != NULL && verb != NULL ? 2 : 1;
+	return c;
+}
+
+// "list, show, apply". False: there is no such noun.
+static bool list_verbs(const char *noun, char *buf, size_t size)
+{
+	buf[0] = '\0';
+	EACH_COMMAND (c, dispatch_table)
+		if (c->verb != NULL && strcmp(c->noun, singular(noun)) == 0)
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->verb);
+	return buf[0] != '\0';
+}
+
+// Words for a noun that people bring from the guides or from other products.
+static const char *const other_nouns[][2] = { { "backend", "dip" },  { "backends", "dip" }, { "node", "host" },
+	                                          { "nodes", "host" },   { "servers", "host" }, { "service", "vip" },
+	                                          { "services", "vip" }, { "site", "cluster" }, { "logs", "events" },
+	                                          { NULL, NULL } };
+
+// "vpi" for "vip". text_is_like counts that as two slips, which is too many for a short word.
+static bool has_letters_swapped(const char *typed, const char *word)
+{
+	size_t i = 0;
+	while (typed[i] != '\0' && typed[i] == word[i])
+		i++;
+	return typed[i] != '\0' && word[i] != '\0' && typed[i] == word[i + 1] && typed[i + 1] == word[i] &&
+	       strcmp(typed + i + 2, word + i + 2) == 0;
+}
+
+// 0: the words differ. An equal word or a synonym counts most, and then one that has a slip.
+static int rate_word(const char *typed, const char *word)
+{
+	if (strcmp(singular(typed), word) == 0)
+		return 3;
+	for (size_t i = 0; synonyms[i][0] != NULL; i++)
+		if (strcmp(synonyms[i][0], typed) == 0 && strcmp(synonyms[i][1], word) == 0)
+			return 3;
+	for (size_t i = 0; other_nouns[i][0] != NULL; i++)
+		if (strcmp(other_nouns[i][0], typed) == 0)
+			return strcmp(other_nouns[i][1], word) == 0 ? 2 : 0;
+	if (text_is_like(typed, word) || has_letters_swapped(typed, word))
+		return 2;
+	return strlen(typed) >= 3 && strncmp(typed, word, strlen(typed)) == 0;
+}
+
+// How likely is the command meant? 0: not at all. Either word may have a slip, and the two may be swapped.
+static int rate_command(const struct command *c, const char *noun, const char *verb)
+{
+	if (c->verb == NULL)
+		return 3 * rate_word(noun, c->noun);
+	if (verb == NULL)
+		return 0;
+	const int in_order = rate_word(noun, c->noun) * rate_word(verb, c->verb);
+	const int swapped = rate_word(verb, c->noun) * rate_word(noun, c->verb);
+	return in_order > swapped ? in_order : swapped;
+}
+
+// "vip list", or the noun alone if no command fits. False: nothing is like the words.
+static bool suggest(const char *noun, const char *verb, bool is_noun_known, char buf[COMMAND_NAME_BYTES])
+{
+	int best = 0;
+	EACH_COMMAND (c, dispatch_table) {
+		const bool is_of_other_noun = is_noun_known && strcmp(c->noun, singular(noun)) != 0;
+		if (!is_of_other_noun && rate_command(c, noun, verb) > best) {
+			best = rate_command(c, noun, verb);
+			command_name(c, buf);
+		}
+	}
+	EACH_COMMAND (c, dispatch_table)
+		if (best == 0 && !is_noun_known && rate_word(noun, c->noun) > 0)
+			best = text_format(buf, COMMAND_NAME_BYTES, "help %s", c->noun);
+	return best > 0;
+}
+
+// "mux, host, dip". False: no noun has such a verb.
+static bool list_nouns(const char *verb, char *buf, size_t size)
+{
+	buf[0] = '\0';
+	EACH_COMMAND (c, dispatch_table)
+		if (c->verb != NULL && strcmp(c->verb, verb) == 0)
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->noun);
+	return buf[0] != '\0';
+}
+
+static enum status refuse_unknown(const char *noun, const char *verb)
+{
+	char asked[COMMAND_NAME_BYTES];
+	char meant[COMMAND_NAME_BYTES];
+	char words[ERROR_TEXT_BYTES];
+	const bool is_noun_known = list_verbs(noun, words, sizeof words);
+	(void)text_format(asked, sizeof asked, "%s%s%s", noun, verb != NULL ? " " : "", verb != NULL ? verb : "");
+	if (suggest(noun, verb, is_noun_known, meant))
+		cli_complain("unknown command \"%s\"; did you mean `anantactl %s`?", asked, meant);
+	else if (is_noun_known && verb == NULL)
+		cli_complain("%s: a subcommand is missing; try `anantactl %s --help`", noun, noun);
+	else if (is_noun_known)
+		cli_complain("unknown command \"%s\"; %s has: %s", asked, singular(noun), words);
+	else if (list_nouns(noun, words, sizeof words))
+		cli_complain("unknown command \"%s\"; the noun comes first, and these have `%s`: %s", asked, noun, words);
+	else
+		cli_complain("unknown command \"%s\"; try `anantactl --help`", asked);
+	return STATUS_USAGE;
+}
+
+// ---- running ----
+
+static enum status show_openapi(void)
+{
+	struct error err = { 0 };
+	json_t *description = NULL;
+	if (openapi_make(&description, &err) != 0)
+		return cli_report(&err);
+	cli_print_json(description);
+	return STATUS_DONE;
+}
+
+static enum status show_help(const char *noun, const char *verb)
+{
+	char verbs[ERROR_TEXT_BYTES];
+	int n_words;
+	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
+	if (noun == NULL && isatty(STDOUT_FILENO)) // scripts read the whole list from a pipe
+		help_print_overview(dispatch_table);
+	else if (noun == NULL || strcmp(noun, "all") == 0)
+		help_print_all(dispatch_table);
+	else if (c != NULL)
+		help_print_command(c);
+	else if (strcmp(noun, "man") == 0)
+		help_print_manual(dispatch_table);
+	else if (strcmp(noun, "markdown") == 0)
+		help_print_markdown(dispatch_table);
+	else if (strcmp(noun, "openapi") == 0)
+		return show_openapi();
+	else if (verb == NULL && list_verbs(noun, verbs, sizeof verbs))
+		help_print_noun(dispatch_table, noun);
+	else
+		return refuse_unknown(noun, verb);
+	return STATUS_DONE;
+}
+
+// "--tenant, --groups or --egress-pps". False: the command needs none of them, or one is given.
+static bool list_missing_choice(const struct command *c, const struct options *o, char *buf, size_t size)
+{
+	const char *last = NULL;
+	buf[0] = '\0';
+	EACH_PARAMETER (p, c->options) {
+		if (p->presence != ONE_OF)
+			continue;
+		if (options_has(o, p->name))
+			return false;
+		if (last != NULL)
+			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", last);
+		last = p->name;
+	}
+	return last != NULL && text_format(buf + strlen(buf), size - strlen(buf), " or %s", last);
+}
+
+static enum status check_options(const struct command *c, const struct options *o)
+{
+	char name[COMMAND_NAME_BYTES];
+	char text[ERROR_TEXT_BYTES];
+	command_name(c, name);
+	for (const struct given_option *given = o->given; given < o->given + o->n_given; given++) {
+		if (command_option(c, given->row->name) == NULL) {
+			cli_complain("%s: %s is not an option of this command", name, parameter_usage(given->row, text));
+			return STATUS_USAGE;
+		}
+	}
+	EACH_PARAMETER (p, c->options) {
+		if (p->presence == REQUIRED && !options_has(o, p->name)) {
+			cli_complain("%s: %s is missing; try `anantactl %s --help`", name, parameter_usage(p, text), name);
+			return STATUS_USAGE;
+		}
+	}
+	if (!list_missing_choice(c, o, text, sizeof text))
+		return STATUS_DONE;
+	cli_complain("%s: needs %s", name, text);
+	return STATUS_USAGE;
+}
+
+// A command that takes any number of operands says itself which ones it lacks.
+static enum status check_operands(const struct command *c, const char *const *operands)
+{
+	char name[COMMAND_NAME_BYTES];
+	EACH_PARAMETER (p, c->operands)
+		if (p->is_many)
+			return STATUS_DONE;
+	EACH_PARAMETER (p, c->operands) {
+		if (*operands == NULL && p->presence == REQUIRED) {
+			cli_complain("%s: %s is missing", command_name(c, name), p->name);
+			return STATUS_USAGE;
+		}
+		operands += *operands != NULL;
+	}
+	if (*operands == NULL)
+		return STATUS_DONE;
+	cli_complain("%s: \"%.60s\" is one argument too many; try `anantactl %s --help`", command_name(c, name), *operands,
+	             name);
+	return STATUS_USAGE;
+}
+
+static enum effect effect_of(const struct command *c, const struct options *o)
+{
+	return options_has(o, "--dry-run") ? PLANS : c->effect;
+}
+
+// A cluster whose managers do not answer counts as a current one.
+static bool keeps_earlier_release(struct cli *cli)
+{
+	return cli_query(cli, query_all(OBJECT_CLUSTER, 0)) == STATUS_DONE &&
+	       (compatibility_is_on(&cli->state) || compatibility_keeps_0_3_0(&cli->state));
+}
+
+// Even "not found" may be out of date in a copy, so the exit code is always that of a missing leader.
+static enum status report_copy(const struct cli *cli, enum status status)
+{
+	char text[COPY_SOURCE_TEXT_BYTES];
+	if (cli->client == NULL || client_copy_source(cli->client).manager == 0)
+		return status;
+	(void)fflush(stdout);
+	if (!cli->command->reports_outage)
+		cli_complain("%s", copy_source_format(client_copy_source(cli->client), text));
+	return STATUS_UNREACHABLE;
+}
+
+static enum status run_command(const struct command *c, int n_words, const struct options *o)
+{
+	struct options resolved = *o;
+	const char **operands = resolved.operands + n_words;
+	if (check_options(c, o) != STATUS_DONE || check_operands(c, operands) != STATUS_DONE)
+		return STATUS_USAGE;
+	unused_input_warn(c, o, operands);
+	struct cli cli = { .options = &resolved,
+		               .command = c,
+		               .args = json_object(),
+		               .only_reads = effect_of(c, o) == READS,
+		               .is_plan = effect_of(c, o) == PLANS };
+	json_t *addresses = json_array();
+	char *lists = NULL;
+	enum status status = STATUS_DONE;
+	if (!c->has_private_addresses)
+		member_names_begin(
+			(struct member_source){ &cli.client, private_format_dip, private_show_text, private_show_json });
+	const bool may_lift = option_values_would_lift(c, operands[0], o) && keeps_earlier_release(&cli);
+	if (!cli.only_reads || c->refuses_empty_values)
+		status = option_values_check_empty(c, operands[0], o, may_lift);
+	if (status == STATUS_DONE)
+		status = option_values_merge(c, operands[0], &resolved, &lists);
+	if (status == STATUS_DONE)
+		status = option_values_clear_lists(&cli, c, operands[0], &resolved);
+	if (status == STATUS_DONE)
+		status = typed_names_resolve(&cli, &resolved, operands, addresses);
+	if (status == STATUS_DONE && c->operation != NULL)
+		status = binding_read(&cli, operands);
+	if (status == STATUS_DONE)
+		status = c->run != NULL ? c->run(&cli, operands[0]) : binding_run(&cli);
+	status = report_copy(&cli, status);
+	member_names_end();
+	cli_fini(&cli);
+	if (status == STATUS_DONE)
+		unused_input_warn_of_connection(o);
+	json_decref(cli.args);
+	json_decref(addresses);
+	memory_free(lists);
+	return status;
+}
+
+static enum status finish(enum status status, bool is_output_all)
+{
+	return !terminal_finish() && is_output_all && status == STATUS_DONE ? STATUS_USAGE : status;
+}
+
+// `--version` without a value would print the program's version, where the user has meant an object's.
+static bool refuse_bare_version(const struct command *c)
+{
+	const struct parameter *to = command_option(c, "--to");
+	if (command_option(c, "--version") != NULL)
+		cli_complain("--version: needs a value here");
+	else if (to != NULL && to->type == VALUE_NUMBER)
+		cli_complain("--version is not an option of this command; use --to N");
+	else
+		return false;
+	return true;
+}
+
+enum status dispatch_run(const struct options *options)
+{
+	const char *noun = options->operands[0];
+	const char *verb = options->operands[1];
+	int n_words = 0;
+	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
+	if (options->wants_version && c != NULL && refuse_bare_version(c))
+		return STATUS_USAGE;
+	if (options->wants_version && noun != NULL)
+		cli_complain("warning: --version prints the version of anantactl, so the command is not run");
+	if (noun != NULL && options->n_operands > 3 && strcmp(noun, "help") == 0)
+		cli_complain("warning: help ignores the words from \"%.60s\" on", options->operands[3]);
+	if (options->wants_version)
+		return finish(show_version(NULL, NULL), true);
+	if (noun != NULL && strcmp(noun, "help") == 0)
+		return finish(show_help(verb, options->operands[2]), true);
+	if (options->wants_help)
+		return finish(show_help(noun, verb), true);
+	if (noun == NULL && isatty(STDOUT_FILENO))
+		help_print_overview(dispatch_table);
+	else if (noun == NULL)
+		cli_complain("a command is missing; try `anantactl --help`");
+	if (noun == NULL)
+		return STATUS_USAGE;
+	if (c == NULL)
+		return refuse_unknown(noun, verb);
+	return finish(run_command(c, n_words, options), effect_of(c, options) != CHANGES);
+}

@@ -1,0 +1,12 @@
+// The network and the tenant that a command line means.
+#pragma once
+
+#include "manager/clients/cli/shell/command.h"
+#include "manager/clients/documents/network_json.h"
+
+// NAME, NAME@TENANT or TENANT/NAME, together with --tenant. The tenant may stay empty. It complains about a failure.
+NODISCARD enum status cli_parse_network(const struct cli *cli, const char *text, struct network_name *ret_name);
+
+// The tenant of a new object that names none: that of a tenant's certificate, or else "default". It needs cli_connect,
+// and may add to cli->state, into which the result then points.
+NODISCARD int cli_default_tenant(struct cli *cli, const char **ret_tenant, struct error *err);

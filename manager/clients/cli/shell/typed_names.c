@@ -1,0 +1,315 @@
+#include "manager/clients/cli/shell/typed_names.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "common/base/check.h"
+#include "common/base/memory.h"
+#include "common/model/typed_port.h"
+#include "manager/clients/api/base/private_addresses.h"
+#include "manager/clients/api/vips/changes/vip_editing.h"
+#include "manager/clients/api/names/name_lookup.h"
+#include "manager/clients/api/vips/vip_move.h"
+#include "manager/clients/cli/shell/change_report.h"
+#include "manager/clients/cli/shell/member_names.h"
+
+struct resolution {
+	struct cli *cli;
+	struct options *options;
+	json_t *room;
+	struct name_context context;
+	// The value that is being resolved:
+	const struct parameter *row;
+	const char **text;
+	char label[PARAMETER_USAGE_BYTES]; // "--dip", or "DIP" for the operand DIP[:PORT]
+};
+
+// Takes the string.
+static const char *keep_text(const struct resolution *r, json_t *string)
+{
+	CHECK(json_array_append_new(r->room, string) == 0);
+	return json_string_value(string);
+}
+
+// An unknown name is STATUS_USAGE, as any word that is not an address has always been.
+static enum status report_failure(struct resolution *r, enum name_kind kind, const char *name, struct error *err)
+{
+	if (err->code == ERR_NOT_FOUND || err->code == ERR_CONFLICT) {
+		const bool lacks_vip = err->code == ERR_NOT_FOUND && (kind == NAME_VIP || kind == NAME_DESTINATION);
+		error_rename_field(err, r->label);
+		cli_prefix_complaints("");
+		cli_complain("%s%s", member_names_in(err->text), lacks_vip ? "; see `anantactl vip list`" : "");
+		return STATUS_USAGE;
+	}
+	const enum status status = cli_report(err);
+	if (kind == NAME_BACKEND && !ip_addr_is_unspecified(&r->context.peer))
+		return status == STATUS_REFUSED ? STATUS_USAGE : status;
+	if (strchr(name, '@') != NULL || (err->code == ERR_DENIED && r->cli->only_reads))
+		return status;
+	// A command line that 0.2.0 could run keeps its exit code, and so does what may be a mistyped address.
+	return r->cli->context.dir[0] != '\0' && !isdigit((unsigned char)name[0]) ? status : STATUS_USAGE;
+}
+
+static enum status look_up(struct resolution *r, enum name_kind kind, const char *name, struct named_object *ret_found)
+{
+	char prefix[ERROR_TEXT_BYTES];
+	(void)text_format(prefix, sizeof prefix, "%s: \"%s\" %s; while looking it up as a name: ", r->label, name,
+	                  kind == NAME_GROUP ? "names no tenant, as shop/web does" : "is not an IP address");
+	cli_prefix_complaints(kind == NAME_INTERFACE ? "" : prefix);
+	enum status status = cli_connect(r->cli);
+	struct api_call call = { .client = r->cli->client };
+	if (status == STATUS_DONE && name_lookup(&call, kind, name, &r->context, ret_found) != 0) {
+		const struct vip_config *vip = r->row->names_service ? vip_move_choose_family(&call) : NULL;
+		if (vip != NULL)
+			ret_found->addr = vip->vip;
+		else
+			status = report_failure(r, kind, name, &call.err);
+	}
+	api_call_clear(&call);
+	cli_prefix_complaints("");
+	return status;
+}
+
+// ---- addresses ----
+
+static enum status resolve_members(struct resolution *r)
+{
+	struct text_part part;
+	struct member_name name;
+	struct error err = { 0 };
+	char *resolved;
+	if (!parameter_may_name_member(r->row) || !member_name_find(*r->text, &part, &name))
+		return STATUS_DONE;
+	const enum status status = cli_connect(r->cli);
+	if (status != STATUS_DONE)
+		return status;
+	const char *tenant = r->context.tenant != NULL ? r->context.tenant : "";
+	if (private_resolve_text(r->cli->client, *r->text, tenant, &resolved, &err) != 0)
+		return cli_report(&err);
+	if (resolved != NULL)
+		*r->text = keep_text(r, json_string_nocheck(resolved));
+	memory_free(resolved);
+	return STATUS_DONE;
+}
+
+// Replaces the name in NAME, NAME:PORT or a URL. Any other text stays, and the command says what is wrong with it.
+static enum status resolve_host(struct resolution *r, enum name_kind kind)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	struct typed_host host;
+	struct named_object found;
+	if (typed_host_parse(*r->text, &host, NULL) != 0 || !name_lookup_applies(kind, host.name))
+		return STATUS_DONE;
+	const enum status status = look_up(r, kind, host.name, &found);
+	if (status != STATUS_DONE)
+		return status;
+	const size_t n_scheme = host.scheme[0] != '\0' ? strlen(host.scheme) + strlen("://") : 0;
+	const char *service = *r->text + n_scheme + strlen(host.name); // ":53/udp"
+	const bool needs_brackets = (n_scheme > 0 || service[0] != '\0') && !ip_addr_is_v4(&found.addr);
+	char text[ARG_TEXT_MAX];
+	(void)text_format(text, sizeof text, needs_brackets ? "%.*s[%s]%s" : "%.*s%s%s", (int)n_scheme, *r->text,
+	                  ip_addr_format(&found.addr, addr), service);
+	*r->text = keep_text(r, json_string_nocheck(text));
+	return STATUS_DONE;
+}
+
+// A floating IPv6 prefix is given with its length, and most operations take its first address.
+static enum status resolve_vip(struct resolution *r)
+{
+	struct ip_prefix prefix;
+	struct named_object found;
+	if (!vip_editing_parse_prefix(*r->text, &prefix))
+		return resolve_host(r, NAME_VIP);
+	const enum status status = look_up(r, NAME_PREFIX, *r->text, &found);
+	if (status == STATUS_DONE)
+		*r->text = keep_text(r, json_from_addr(&found.addr));
+	return status;
+}
+
+// A script passes the same DIP:PORT to `vip add-backend`, `dip drain` and `vip remove-backend`.
+static enum status resolve_whole_dip(struct resolution *r)
+{
+	struct typed_host host;
+	const enum status status = resolve_host(r, NAME_BACKEND);
+	if (status != STATUS_DONE || typed_host_parse(*r->text, &host, NULL) != 0)
+		return status;
+	if (!host.has_addr || typed_host_port(&host) == 0)
+		return STATUS_DONE;
+	*r->text = keep_text(r, json_from_addr(&host.addr));
+	json_array_append_new(
+		r->context.notes,
+		json_sprintf("%s: the port is ignored, because this command applies to all ports of %s", r->label, *r->text));
+	return STATUS_DONE;
+}
+
+// ---- groups and networks ----
+
+static enum status resolve_group(struct resolution *r)
+{
+	struct named_object found;
+	if (!name_lookup_applies(NAME_GROUP, *r->text))
+		return STATUS_DONE;
+	const enum status status = look_up(r, NAME_GROUP, *r->text, &found);
+	if (status == STATUS_DONE)
+		*r->text = keep_text(r, json_sprintf("%s@%s", *r->text, found.name.tenant));
+	return status;
+}
+
+// An unknown network was released as a refusal, so it does not go through look_up.
+enum status typed_names_find_network(struct cli *cli, const char *text, struct network_name *ret_name)
+{
+	struct named_object found;
+	enum status status = cli_parse_network(cli, text, ret_name);
+	if (status != STATUS_DONE || ret_name->tenant[0] != '\0')
+		return status;
+	if (options_has(cli->options, "--agent-socket")) {
+		cli_complain("--network: an agent cannot look up a network's tenant; add --tenant");
+		return STATUS_USAGE;
+	}
+	status = cli_connect(cli);
+	if (status != STATUS_DONE)
+		return status;
+	struct api_call call = { .client = cli->client };
+	if (name_lookup(&call, NAME_NETWORK, ret_name->name, &(struct name_context){ 0 }, &found) != 0)
+		return cli_report(&call.err);
+	memcpy(ret_name->tenant, found.name.tenant, sizeof ret_name->tenant);
+	return STATUS_DONE;
+}
+
+static enum status resolve_network(struct resolution *r)
+{
+	struct network_name n;
+	const enum status status = typed_names_find_network(r->cli, *r->text, &n);
+	if (status == STATUS_DONE)
+		*r->text = keep_text(r, json_sprintf("%s@%s", n.name, n.tenant));
+	return status;
+}
+
+// ---- the VM of `vm start` and `vm stop` ----
+
+// Does nothing for an empty value.
+static enum status imply_option(struct resolution *r, const char *name, const char *value)
+{
+	struct options *o = r->options;
+	const char *given = options_get(o, name);
+	if (value[0] == '\0' || (given != NULL && strcmp(given, value) == 0))
+		return STATUS_DONE;
+	if (given != NULL) {
+		cli_complain("%s: is \"%.130s\", but the VM's name says \"%s\"", name, given, value);
+		return STATUS_USAGE;
+	}
+	const struct parameter *row = command_option(r->cli->command, name);
+	CHECK(row != NULL && o->n_given < OPTION_NAMES_MAX);
+	o->given[o->n_given++] = (struct given_option){ .row = row, .value = keep_text(r, json_string(value)) };
+	return STATUS_DONE;
+}
+
+// "db1%prod@shop" stands for "db1 --network prod --tenant shop".
+static enum status spread_vm_name(struct resolution *r, const struct vm_name *vm)
+{
+	*r->text = keep_text(r, json_string(vm->name));
+	const enum status status = imply_option(r, "--network", vm->network);
+	return status != STATUS_DONE ? status : imply_option(r, "--tenant", vm->tenant);
+}
+
+static enum status resolve_new_vm(struct resolution *r)
+{
+	struct vm_name vm;
+	return vm_name_parse(*r->text, &vm) ? spread_vm_name(r, &vm) : STATUS_DONE;
+}
+
+static enum status resolve_running_vm(struct resolution *r)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	struct named_object found;
+	const char *dip = options_get(r->options, "--dip");
+	if (options_has_any(r->options, "--network", "--agent-socket"))
+		return resolve_new_vm(r);
+	if (!name_lookup_applies(NAME_INTERFACE, *r->text) || (dip != NULL && text_is_name(*r->text)))
+		return STATUS_DONE;
+	if (dip != NULL && cli_parse_addr("--dip", dip, &r->context.peer) != STATUS_DONE)
+		return STATUS_USAGE;
+	const enum status status = look_up(r, NAME_INTERFACE, *r->text, &found);
+	if (status != STATUS_DONE)
+		return status;
+	if (dip == NULL && found.name.network[0] != '\0')
+		return spread_vm_name(r, &found.name);
+	*r->text = keep_text(r, json_string(found.name.name));
+	return dip != NULL ? STATUS_DONE : imply_option(r, "--dip", ip_addr_format(&found.addr, addr));
+}
+
+// ---- the passes: each one needs what those before it have found ----
+
+// The address of a VIP or client narrows down the names beside it.
+static enum status note_peer(struct resolution *r)
+{
+	struct typed_host host;
+	struct ip_prefix prefix;
+	const bool is_first_client = r->row->type == VALUE_CLIENT && ip_addr_is_unspecified(&r->context.peer);
+	if (!parameter_may_name_vip(r->row) && !is_first_client)
+		return STATUS_DONE;
+	if (vip_editing_parse_prefix(*r->text, &prefix))
+		r->context.peer = prefix.addr;
+	else if (typed_host_parse(*r->text, &host, NULL) == 0 && host.has_addr)
+		r->context.peer = host.addr;
+	return STATUS_DONE;
+}
+
+static enum status resolve_vips(struct resolution *r)
+{
+	if (r->row->type == VALUE_VIP)
+		return resolve_vip(r);
+	if (r->row->type == VALUE_DESTINATION)
+		return resolve_host(r, NAME_DESTINATION);
+	return parameter_may_name_vip(r->row) ? resolve_host(r, NAME_VIP) : STATUS_DONE;
+}
+
+static enum status resolve_vms(struct resolution *r)
+{
+	if (r->row->type == VALUE_DIP)
+		return resolve_whole_dip(r);
+	if (r->row->type == VALUE_BACKEND)
+		return resolve_host(r, NAME_BACKEND);
+	if (r->row->type == VALUE_CLIENT)
+		return resolve_host(r, NAME_CLIENT);
+	if (r->row->type == VALUE_NEW_VM)
+		return resolve_new_vm(r);
+	return r->row->type == VALUE_RUNNING_VM ? resolve_running_vm(r) : STATUS_DONE;
+}
+
+static enum status resolve_groups_and_networks(struct resolution *r)
+{
+	if (r->row->type == VALUE_GROUP)
+		return resolve_group(r);
+	return r->row->type == VALUE_NETWORK ? resolve_network(r) : STATUS_DONE;
+}
+
+typedef enum status pass_fn(struct resolution *r);
+
+static enum status visit_value(struct resolution *r, pass_fn *pass, const struct parameter *p, const char **text)
+{
+	r->row = p;
+	r->text = text;
+	(void)text_format(r->label, sizeof r->label, "%.*s", (int)strcspn(p->name, "[:"), p->name);
+	return pass(r);
+}
+
+enum status typed_names_resolve(struct cli *cli, struct options *o, const char **operands, json_t *room)
+{
+	static pass_fn *const passes[] = { resolve_members, note_peer,   resolve_vips,
+		                               note_peer,       resolve_vms, resolve_groups_and_networks };
+	struct resolution r = { cli, o, room, .context = { .tenant = options_get(o, "--tenant"), .notes = json_array() } };
+	enum status status = STATUS_DONE;
+	for (size_t i = 0; i < sizeof passes / sizeof *passes; i++) {
+		const char **operand = operands;
+		EACH_PARAMETER (p, cli->command->options)
+			if (status == STATUS_DONE && options_get(o, p->name) != NULL)
+				status = visit_value(&r, passes[i], p, &options_find(o, p->name)->value);
+		EACH_PARAMETER (p, cli->command->operands)
+			if (status == STATUS_DONE && *operand != NULL)
+				status = visit_value(&r, passes[i], p, operand++);
+	}
+	print_warnings(r.context.notes);
+	json_decref(r.context.notes);
+	return status;
+}

@@ -1,0 +1,197 @@
+#include "manager/clients/cli/site/bird_unit.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/io/os/input_file.h"
+#include "common/model/routes/bird_sessions.h"
+#include "common/tls/credentials.h"
+#include "manager/clients/cli/site/system.h"
+
+// The paths are the defaults of "bgp" in a node's configuration.
+#define BIRD_PROGRAM "/usr/sbin/bird"
+#define BIRD_DIR "/etc/bird"
+#define BIRD_FILE BIRD_DIR "/ananta.conf"
+#define BIRD_SOCKET "/run/bird/bird.ctl"
+#define UNITS_DIR "/etc/systemd/system"
+#define DROP_IN "ananta-site.conf"
+#define BIRD_DROP_IN UNITS_DIR "/bird.service.d/" DROP_IN
+#define DROP_IN_HEAD "# Written by `anantactl init` or `join`, and removed by `anantactl reset`.\n"
+
+enum { BGP_PORT = 179, BFD_PORT = 3784, SAMPLE_BYTES_MAX = 1 << 16 };
+
+// ---- is it free? ----
+
+static bool is_routing_word(const char *word, size_t n)
+{
+	static const char *const words[] = { "babel", "bfd", "bgp", "include", "ospf", "radv", "rip", "route", "rpki" };
+	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+		if (strlen(words[i]) == n && strncmp(words[i], word, n) == 0)
+			return true;
+	return false;
+}
+
+// It skips only the comments that samples use, so any doubt counts as a configuration.
+bool bird_unit_is_configured(const char *text)
+{
+	while (*text != '\0') {
+		size_t n = 0;
+		while (isalpha((unsigned char)text[n]))
+			n++;
+		if (is_routing_word(text, n))
+			return true;
+		if (*text == '#')
+			n = strcspn(text, "\n");
+		text += n > 0 ? n : 1;
+	}
+	return false;
+}
+
+static bool is_file_configured(const char *path)
+{
+	char *text;
+	size_t n;
+	if (input_file_read(path, SAMPLE_BYTES_MAX, &text, &n, &(struct error){ 0 }) != 0)
+		return system_is_used(path);
+	const bool is_configured = bird_unit_is_configured(text);
+	memory_free(text);
+	return is_configured;
+}
+
+// Such a BIRD may read any file.
+static bool has_other_arguments(void)
+{
+	return system_says(WORDS("grep", "-E", "^[[:space:]]*BIRD_ARGS=.*-", BIRD_DIR "/envvars"), "") ||
+	       system_says(WORDS("systemctl", "show", "--property=ExecStart", "bird"), " -c");
+}
+
+struct bird_facts bird_unit_inspect(void)
+{
+	static const char *const files[] = { BIRD_FILE, "/etc/bird.conf", BIRD_DIR "/bird.conf" };
+	struct bird_facts f = {
+		.is_installed = system_says(WORDS("systemctl", "show", "--property=LoadState", "bird"), "=loaded"),
+		.is_ours = system_is_used(BIRD_DROP_IN),
+		.is_port_taken = network_is_port_taken(BGP_PORT, false) || network_is_port_taken(BFD_PORT, true),
+	};
+	if (access(BIRD_PROGRAM, X_OK) != 0 || access(BIRD_PROGRAM "6", F_OK) == 0) // only BIRD 1 has bird6
+		f.is_installed = false;
+	f.is_serving = f.is_ours && system_says(WORDS("birdc", "-s", BIRD_SOCKET, "show protocols"), " BGP ");
+	if (has_other_arguments())
+		f.used_file = "the arguments of bird.service";
+	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+		if (is_file_configured(files[i]))
+			f.used_file = files[i];
+	return f;
+}
+
+// ---- borrowing ----
+
+static int write_drop_in(const char *unit, const char *text, struct error *err)
+{
+	char dir[PATH_MAX];
+	(void)text_format(dir, sizeof dir, UNITS_DIR "/%s.service.d", unit);
+	const int code = system_make_dir(dir, 0755, err);
+	return code != 0 ? code : credentials_write_text(dir, DROP_IN, text, false, err);
+}
+
+static int remove_drop_in(const char *unit, struct error *err)
+{
+	char path[PATH_MAX];
+	(void)text_format(path, sizeof path, UNITS_DIR "/%s.service.d/" DROP_IN, unit);
+	const int code = system_remove(path, err);
+	*strrchr(path, '/') = '\0';
+	(void)rmdir(path);
+	return code;
+}
+
+// BIRD starts before the program, which keeps the file current from then on.
+static int write_first_file(const struct site_role_info *info, struct error *err)
+{
+	char *text = system_ask(WORDS(info->program, "--config", info->config, "--print-bird"));
+	if (text == NULL)
+		return error_set(err, ERR_INVALID, "`%s --config %s --print-bird` fails", info->program, info->config);
+	int code = system_make_dir(BIRD_DIR, 0755, err);
+	if (code == 0)
+		code = credentials_write_text(BIRD_DIR, basename(BIRD_FILE), text, true, err);
+	memory_free(text);
+	return code != 0 ? code : system_run(WORDS("chown", "--no-dereference", "bird:bird", BIRD_FILE), err);
+}
+
+// BIRD's drop-in comes first and goes last, because it marks the other files as Ananta's.
+int bird_unit_borrow(enum join_role role, struct error *err)
+{
+	static const char settings[] =
+		DROP_IN_HEAD "[Unit]\n"
+					 "StartLimitIntervalSec=0\n\n"
+					 "[Service]\n"
+					 "Type=simple\n"
+					 "ExecStartPre=\n"
+					 "ExecStartPre=install -d -o bird -g bird -m 775 /run/bird\n"
+					 "ExecStart=\n"
+					 "ExecStart=" BIRD_PROGRAM " -f -u bird -g bird -c " BIRD_FILE " -s " BIRD_SOCKET "\n"
+					 "Restart=always\n"
+					 "RestartSec=1s\n";
+	int code = write_drop_in("bird", settings, err);
+	if (code == 0)
+		code = write_drop_in(site_roles[role].program, DROP_IN_HEAD "[Unit]\nWants=bird.service\n", err);
+	if (code == 0)
+		code = write_first_file(&site_roles[role], err);
+	if (code == 0)
+		code = system_run(WORDS("systemctl", "daemon-reload"), err);
+	return code != 0 ? code : system_run(WORDS("systemctl", "restart", "bird"), err);
+}
+
+int bird_unit_give_back(enum join_role role, struct error *err)
+{
+	if (!system_is_used(BIRD_DROP_IN))
+		return 0;
+	memory_free(system_ask(WORDS("systemctl", "stop", "bird"))); // its package may be gone
+	int code = system_remove(BIRD_FILE, err);
+	if (code == 0)
+		code = remove_drop_in(site_roles[role].program, err);
+	if (code == 0)
+		code = remove_drop_in("bird", err);
+	if (code == 0)
+		code = system_run(WORDS("systemctl", "daemon-reload"), err);
+	if (code == 0 && system_says(WORDS("systemctl", "is-enabled", "bird"), "enabled"))
+		code = system_run(WORDS("systemctl", "start", "--no-block", "bird"), err);
+	return code;
+}
+
+// ---- sessions ----
+
+static void query_bird(const char *command, struct bird_sessions *sessions)
+{
+	char *answer = system_ask(WORDS("birdc", "-v", "-s", BIRD_SOCKET, command));
+	char *rest = answer;
+	(void)strsep(&rest, "\n"); // the greeting
+	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+		bird_sessions_take(sessions, line);
+	memory_free(answer);
+}
+
+uint32_t bird_unit_count_sessions(struct error *why)
+{
+	char router[IP_ADDR_TEXT_BYTES];
+	char cause[ERROR_TEXT_BYTES];
+	struct bird_sessions sessions;
+	uint32_t n_up = 0;
+	bird_sessions_begin(&sessions);
+	query_bird("show protocols all", &sessions);
+	query_bird("show bfd sessions", &sessions);
+	*why = (struct error){ 0 };
+	if (sessions.n == 0)
+		error_set(why, ERR_UNAVAILABLE, "BIRD has no BGP session; see `systemctl status bird`");
+	for (const struct bgp_session *s = sessions.items; s < sessions.items + sessions.n; s++) {
+		ip_addr_format(&s->router, router);
+		n_up += s->is_up;
+		if (!s->is_up)
+			error_set(why, ERR_UNAVAILABLE, "the BGP session with %s does not come up: %s", router,
+			          bgp_session_explain(s, cause, sizeof cause));
+		else if (s->bfd == BFD_DOWN && why->code == 0)
+			error_set(why, ERR_UNAVAILABLE, "%s does not answer BFD, so failures take seconds to notice", router);
+	}
+	return n_up;
+}

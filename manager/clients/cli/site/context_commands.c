@@ -1,0 +1,129 @@
+// anantactl context: shows the context in use, and carries one from a manager to a user or a workstation.
+#include <unistd.h>
+
+#include "common/io/json/json_reader.h"
+#include "manager/clients/cli/shell/call.h"
+#include "manager/clients/cli/shell/command.h"
+#include "manager/clients/cli/site/keys.h"
+#include "manager/clients/cli/site/site.h"
+#include "manager/clients/cli/site/system.h"
+
+enum { PERSON_DAYS = 365, PEM_BYTES = 16384, FILE_BYTES_MAX = 4 * PEM_BYTES };
+
+static enum status complain(const struct error *err)
+{
+	cli_complain("%s", err->text);
+	return STATUS_USAGE;
+}
+
+static enum status show_context(struct cli *cli, const char *operand)
+{
+	struct error err = { 0 };
+	struct context c;
+	struct certificate certificate;
+	char buf[IDENTITY_TEXT_BYTES];
+	char file[sizeof c.dir + sizeof CONTEXT_FILE];
+	if (context_find(&c, &err) == 0 && c.dir[0] == '\0')
+		error_set(&err, ERR_NOT_FOUND, "there is no context; `anantactl init`, `join` and `context import` make one");
+	if (err.code != 0)
+		return complain(&err);
+	const char *tls = c.tls[0] != '\0' ? c.tls : NULL;
+	const char *who = tls != NULL && keys_read_certificate(tls, "tls.crt", &certificate)
+	                      ? identity_format(&certificate.identity, buf)
+	                      : NULL;
+	(void)text_format(file, sizeof file, "%s/" CONTEXT_FILE, c.dir);
+	if (cli->options->is_json)
+		cli_print_json(json_pack("{s:o, s:o, s:o, s:s?}", "file", cli_word(file), "managers", context_managers_json(&c),
+		                         "tls", cli_word(tls), "identity", who));
+	else
+		printf("file      %s/" CONTEXT_FILE "\nmanagers  %s\ntls       %s\nidentity  %s\n", cli_shown(c.dir),
+		       c.managers, tls != NULL ? tls : "-", who != NULL ? who : "-");
+	return STATUS_DONE;
+}
+
+static int read_person(const struct options *o, const char *name, struct identity *ret_who, uint64_t *days,
+                       struct error *err)
+{
+	char text[2 * IDENTITY_TEXT_BYTES];
+	if (options_get_number(o, "--days", 1, KEYS_LASTING_DAYS, days, err) != 0)
+		return ERR_INVALID;
+	(void)text_format(text, sizeof text, "%s%s", strchr(name, '/') == NULL ? "operator/" : "", name);
+	if (identity_parse(text, ret_who, err) != 0)
+		return err->code;
+	if (ret_who->role < IDENTITY_OPERATOR)
+		return error_set(err, ERR_INVALID,
+		                 "the role must be operator, viewer, placer or tenant; machines use `anantactl join`");
+	return 0;
+}
+
+static enum status create_context(struct cli *cli, const char *name)
+{
+	struct error err = { 0 };
+	struct identity who;
+	struct context c;
+	struct issued_keys keys;
+	uint64_t days = PERSON_DAYS;
+	if (read_person(cli->options, name, &who, &days, &err) != 0 || context_read(CONTEXT_MACHINE_DIR, &c, &err) != 0)
+		return complain(&err);
+	if (c.dir[0] == '\0' || access(SITE_ISSUER_DIR "/ca.key", R_OK) != 0) {
+		cli_complain("context create: run it as root, on a manager that `anantactl init` or `join` has made");
+		return STATUS_USAGE;
+	}
+	if (keys_issue(&who, NULL, days, &keys, &err) == 0)
+		cli_print_json(json_pack("{s:o, s:s, s:s, s:s}", "managers", context_managers_json(&c), "ca.crt",
+		                         keys.authorities, "tls.crt", keys.pair.certificate, "tls.key", keys.pair.key));
+	keys_fini(&keys);
+	return err.code == 0 ? STATUS_DONE : complain(&err);
+}
+
+static int install(json_t *document, struct context *c, struct error *err)
+{
+	char texts[3][PEM_BYTES];
+	const struct credentials_pem pem = { texts[0], texts[1], texts[2] };
+	struct credentials *checked;
+	struct json_reader r;
+	json_reader_init(&r, document, "", err);
+	context_read_managers(&r, c);
+	json_reader_string(&r, "ca.crt", texts[0], PEM_BYTES);
+	json_reader_string(&r, "tls.crt", texts[1], PEM_BYTES);
+	json_reader_string(&r, "tls.key", texts[2], PEM_BYTES);
+	if (json_reader_finish(&r) != 0 || credentials_create(&pem, &checked, err) != 0)
+		return error_prefix(err, "this is not the output of `anantactl context create`: ");
+	credentials_unref(checked);
+	if (system_make_dir(c->tls, 0700, err) != 0 || keys_write(c->tls, &pem, err) != 0)
+		return err->code;
+	return context_write(c, err);
+}
+
+static enum status import_context(struct cli *cli, const char *operand)
+{
+	struct error err = { 0 };
+	struct context c = { 0 };
+	json_t *document = NULL;
+	if (!context_user_dir(c.dir) || !text_format(c.tls, sizeof c.tls, "%s/tls", c.dir))
+		error_set(&err, ERR_INVALID, "neither HOME nor XDG_CONFIG_HOME names a usable directory");
+	else if (system_is_used(c.dir) && !options_has(cli->options, "--yes"))
+		error_set(&err, ERR_CONFLICT, "%s holds a context already; --yes replaces it and its key", c.dir);
+	const bool is_done = err.code == 0 &&
+	                     json_read_file(options_get(cli->options, "--file"), FILE_BYTES_MAX, &document, &err) == 0 &&
+	                     install(document, &c, &err) == 0;
+	json_decref(document);
+	return is_done ? show_context(cli, NULL) : complain(&err);
+}
+
+// clang-format off
+const struct command context_commands[] = {
+	{ "context", "show", READS, TOPIC_SITE, "show the managers and the certificate that anantactl uses by default",
+	  "context show", .run = show_context },
+	{ "context", "create", CHANGES, TOPIC_SITE,
+	  "on a manager, print a context with a new private key, for an operator or for ROLE/NAME", "context create alice",
+	  .run = create_context, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
+	  OPTIONS(OPTION("--days", "N", VALUE_NUMBER, "the certificate's validity: 365 by default")) },
+	{ "context", "import", CHANGES, TOPIC_SITE, "make the output of `context create` this user's context",
+	  "context import -f alice.json", .run = import_context,
+	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT, "the input file, or \"-\" for standard input", .presence = REQUIRED,
+	                 .letter = 'f'),
+	          FLAG("--yes", "replace an existing context and its key")) },
+	{ 0 },
+};
+// clang-format on

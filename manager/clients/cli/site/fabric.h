@@ -1,0 +1,60 @@
+// How a mux or an agent is connected to the routers: its own NICs, its BGP peers, and a host's prefixes. Pure.
+#pragma once
+
+#include "common/model/routes/bird_config.h"
+#include "manager/clients/cli/site/site.h"
+
+enum { FABRIC_GATEWAYS_MAX = 16, FABRIC_MTU_DEFAULT = 1600 };
+
+// The options of `init` and `join`. A member that is 0 or NULL was not given.
+struct fabric {
+	uint32_t n_uplinks; // 0: the program shares the machine's interface
+	char uplinks[SITE_UPLINKS_MAX][SITE_INTERFACE_BYTES];
+	struct optional_prefix addresses[2]; // IPv4 and IPv6, with their lengths
+	struct optional_prefix link_addresses[SITE_UPLINKS_MAX][2];
+	uint32_t n_gateways;
+	struct ip_addr gateways[FABRIC_GATEWAYS_MAX];
+	uint64_t mtu;
+	uint64_t vlan;
+	bool uses_xdp;
+
+	uint64_t as; // 0: Ananta runs no BIRD
+	uint32_t n_peers; // unnumbered links can find theirs
+	struct ip_addr peers[BGP_PEERS_MAX];
+	uint32_t n_peer_as; // 1: all peers have the same
+	uint64_t peer_as[BGP_PEERS_MAX];
+	char password[BGP_PASSWORD_BYTES];
+	const char *communities; // a list with commas
+	uint64_t bfd_ms;
+	bool has_no_bfd;
+	bool uses_own_daemon; // the machine's routing daemon announces the routes
+
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES];
+};
+
+static inline bool fabric_has_bgp(const struct fabric *f)
+{
+	return f->as != 0 || f->uses_own_daemon;
+}
+
+// Does it change a program's configuration?
+static inline bool fabric_is_given(const struct fabric *f)
+{
+	return f->n_uplinks > 0 || f->uses_xdp || fabric_has_bgp(f);
+}
+
+// The role whose configuration it changes. A machine has one BIRD, so its mux comes before its agent.
+static inline enum join_role fabric_role(unsigned roles)
+{
+	return join_roles_have(roles, JOIN_MUX) ? JOIN_MUX : JOIN_AGENT;
+}
+
+// Do the options fit each other, and the machine's addresses? ERR_INVALID begins with an option.
+NODISCARD int fabric_check(const struct fabric *f, const struct site *s, struct error *err);
+
+// The fields of the role's configuration that follow from options that were checked.
+json_t *fabric_config(const struct fabric *f, enum join_role role);
+
+// Does the configuration have all these fields? It may have further ones, which an operator has added.
+bool fabric_is_configured(const json_t *config, json_t *fields);

@@ -1,0 +1,170 @@
+#include "manager/clients/cli/site/fabric_options.h"
+
+#include "common/base/list_reader.h"
+#include "common/base/memory.h"
+#include "common/base/quantity.h"
+#include "common/io/os/input_file.h"
+#include "common/model/typed_addr.h"
+#include "common/packet/mtu.h"
+#include "common/packet/vlan.h"
+
+enum { PASSWORD_FILE_BYTES = 4096, MTU_LEAST = 1280, BFD_MOST_MS = 60000 };
+
+// ---- the items of lists ----
+
+static int add_uplink(const char *item, struct fabric *f, struct error *err)
+{
+	if (f->n_uplinks == SITE_UPLINKS_MAX || strcmp(item, f->uplinks[0]) == 0)
+		return error_set(err, ERR_INVALID, "give one NIC, or two different ones");
+	if (!text_is_name(item) || !text_copy(f->uplinks[f->n_uplinks++], SITE_INTERFACE_BYTES, item))
+		return error_set(err, ERR_INVALID, "\"%.40s\" is not the name of an interface", item);
+	return 0;
+}
+
+static int add_link_address(const char *item, struct fabric *f, struct error *err)
+{
+	struct ip_prefix p;
+	if (typed_prefix_parse_any(item, &p, err) != 0)
+		return ERR_INVALID;
+	if (strchr(item, '/') == NULL)
+		return error_set(err, ERR_INVALID, "%s lacks its prefix length, as in 10.2.1.1/31", item);
+	for (uint32_t i = 0; i < SITE_UPLINKS_MAX; i++) {
+		struct optional_prefix *slot = &f->link_addresses[i][!ip_addr_is_v4(&p.addr)];
+		if (!slot->is_set) {
+			*slot = (struct optional_prefix){ p, true };
+			return 0;
+		}
+	}
+	return error_set(err, ERR_INVALID, "give each link at most one address of each family");
+}
+
+static int add_router(const char *item, struct ip_addr *addrs, uint32_t *n, uint32_t most, struct error *err)
+{
+	if (*n == most)
+		return error_set(err, ERR_INVALID, "takes at most %u routers", most);
+	if (typed_addr_parse(item, &addrs[*n], err) != 0)
+		return ERR_INVALID;
+	for (uint32_t i = 0; i < *n; i++)
+		if (ip_addr_equal(&addrs[i], &addrs[*n]))
+			return error_set(err, ERR_INVALID, "%s is given twice", item);
+	(*n)++;
+	return 0;
+}
+
+static int add_gateway(const char *item, struct fabric *f, struct error *err)
+{
+	return add_router(item, f->gateways, &f->n_gateways, FABRIC_GATEWAYS_MAX, err);
+}
+
+static int add_peer(const char *item, struct fabric *f, struct error *err)
+{
+	return add_router(item, f->peers, &f->n_peers, BGP_PEERS_MAX, err);
+}
+
+static int add_peer_as(const char *item, struct fabric *f, struct error *err)
+{
+	if (f->n_peer_as == BGP_PEERS_MAX)
+		return error_set(err, ERR_INVALID, "takes at most %d numbers", BGP_PEERS_MAX);
+	return quantity_parse(item, UNIT_PLAIN, 1, UINT32_MAX, &f->peer_as[f->n_peer_as++], err);
+}
+
+static int add_prefix(const char *item, struct fabric *f, struct error *err)
+{
+	return join_prefixes_parse(item, f->prefixes, &f->n_prefixes, err);
+}
+
+// ---- the options ----
+
+static const struct {
+	const char *name;
+	const char *needs; // another option, or NULL
+	int (*add_item)(const char *item, struct fabric *f, struct error *err);
+} rows[] = {
+	{ "--uplink", "--address", add_uplink },
+	{ "--link-address", "--uplink", add_link_address },
+	{ "--gateway", "--uplink", add_gateway },
+	{ "--mtu", "--uplink", NULL },
+	{ "--vlan", "--uplink", NULL },
+	{ "--peer", "--as", add_peer },
+	{ "--peer-as", "--as", add_peer_as },
+	{ "--password", "--as", NULL },
+	{ "--password-file", "--as", NULL },
+	{ "--communities", "--as", NULL },
+	{ "--bfd-ms", "--as", NULL },
+	{ "--prefixes", NULL, add_prefix },
+};
+
+static int read_rows(const struct options *o, struct fabric *f, struct error *err)
+{
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		const char *value = options_get(o, rows[i].name);
+		if (value != NULL && rows[i].needs != NULL && !options_has(o, rows[i].needs))
+			return error_set(err, ERR_INVALID, "%s: needs %s", rows[i].name, rows[i].needs);
+		if (value == NULL || rows[i].add_item == NULL)
+			continue;
+		int code = list_check_complete(value, err);
+		for (struct list_reader l = { .rest = value }; code == 0 && list_next(&l);)
+			code = rows[i].add_item(l.item, f, err);
+		if (code != 0)
+			return error_prefix(err, "%s: ", rows[i].name);
+	}
+	return 0;
+}
+
+static int set_password(const char *option, const char *text, struct fabric *f, struct error *err)
+{
+	bool is_valid = text[0] != '\0' && text_copy(f->password, sizeof f->password, text);
+	for (const char *c = text; *c != '\0'; c++)
+		is_valid = is_valid && *c >= ' ' && *c <= '~';
+	if (is_valid)
+		return 0;
+	return error_set(err, ERR_INVALID, "%s: must be one line of 1 to %d ASCII characters", option,
+	                 BGP_PASSWORD_BYTES - 1);
+}
+
+static int read_password(const struct options *o, struct fabric *f, struct error *err)
+{
+	const char *file = options_get(o, "--password-file");
+	char *text;
+	size_t n;
+	if (options_has(o, "--password") && file != NULL)
+		return error_set(err, ERR_INVALID, "--password: give either this or --password-file");
+	if (options_has(o, "--password"))
+		return set_password("--password", options_get(o, "--password"), f, err);
+	if (file == NULL)
+		return 0;
+	if (input_file_read_text(file, PASSWORD_FILE_BYTES, &text, &n, err) != 0) {
+		err->code = ERR_INVALID;
+		return error_prefix(err, "--password-file: ");
+	}
+	while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
+		text[--n] = '\0';
+	const int code = set_password("--password-file", text, f, err);
+	memory_free(text);
+	return code;
+}
+
+int fabric_options_read(const struct options *o, struct fabric *f, struct error *err)
+{
+	if (options_has(o, "--uplink") && options_has(o, "--interface"))
+		return error_set(err, ERR_INVALID,
+		                 "--uplink: takes a NIC for Ananta alone, and --interface shares one; give one");
+	if (options_has(o, "--own-daemon") && options_has(o, "--as"))
+		return error_set(err, ERR_INVALID, "--own-daemon: that daemon has the sessions, so leave out --as");
+	if (options_has(o, "--xdp") && options_has(o, "--uplink"))
+		return error_set(err, ERR_INVALID, "--xdp: applies only to a shared interface, so leave out --uplink");
+	int code = read_rows(o, f, err);
+	if (code == 0)
+		code = options_get_number(o, "--mtu", MTU_LEAST, MTU_MAX, &f->mtu, err);
+	if (code == 0)
+		code = options_get_number(o, "--vlan", 1, VLAN_ID_MAX, &f->vlan, err);
+	if (code == 0)
+		code = options_get_number(o, "--as", 1, UINT32_MAX, &f->as, err);
+	if (code == 0)
+		code = options_get_number(o, "--bfd-ms", 0, BFD_MOST_MS, &f->bfd_ms, err);
+	f->has_no_bfd = options_has(o, "--bfd-ms") && f->bfd_ms == 0;
+	f->uses_own_daemon = options_has(o, "--own-daemon");
+	f->uses_xdp = options_has(o, "--xdp");
+	f->communities = options_get(o, "--communities");
+	return code != 0 ? code : read_password(o, f, err);
+}

@@ -1,0 +1,13 @@
+// Finds out what the planner needs to know about this machine, and changes nothing.
+#pragma once
+
+#include "manager/clients/cli/site/inputs.h"
+
+// *f is for facts_fini, also on failure.
+NODISCARD int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err);
+// The rest for `init` and `join`, once the request has its roles.
+void facts_gather_fabric(const struct site_request *r, struct site_facts *f);
+
+void facts_fini(struct site_facts *f);
+
+uint64_t facts_memory_mb(void);

@@ -1,0 +1,240 @@
+#include "manager/clients/cli/site/keys.h"
+
+#include <limits.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/tls/ca_renewal.h"
+#include "manager/clients/cli/site/site.h"
+
+static struct pki_validity valid_for(uint64_t days)
+{
+	const uint64_t now_s = (uint64_t)time(NULL);
+	return (struct pki_validity){ now_s - PKI_SKEW_S, now_s + days * 24 * 3600 };
+}
+
+static const char *name_of_today(const char *what, char *buf)
+{
+	char day[CERTIFICATE_TIME_BYTES];
+	(void)text_format(buf, NAME_BYTES, "Ananta %s of %s", what, certificate_format_day((uint64_t)time(NULL), day));
+	return buf;
+}
+
+int keys_write(const char *dir, const struct credentials_pem *pem, struct error *err)
+{
+	int code = credentials_write_text(dir, "ca.crt", pem->authorities, false, err);
+	if (code == 0)
+		code = credentials_write_text(dir, "tls.key", pem->key, true, err);
+	return code != 0 ? code : credentials_write_text(dir, "tls.crt", pem->certificate, false, err);
+}
+
+bool keys_read_certificate(const char *dir, const char *name, struct certificate *ret_certificate)
+{
+	char *text;
+	struct error err = { 0 };
+	if (credentials_read_text(dir, name, &text, &err) != 0)
+		return false;
+	const int code = certificate_parse(text, ret_certificate, &err);
+	memory_free(text);
+	return code == 0;
+}
+
+// A key without a certificate gets a new one. The pair is for pki_pair_fini, also on failure.
+static int read_kept_authority(const char *dir, struct pki_pair *ret_authority, struct error *err)
+{
+	char name[NAME_BYTES];
+	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
+	struct pki_pair kept = { 0 };
+	if (keys_has_file(dir, "ca.crt"))
+		return pki_read_authority(dir, ret_authority, err);
+	*ret_authority = kept;
+	int code = credentials_read_text(dir, "ca.key", &kept.key, err);
+	if (code == 0)
+		code = pki_recreate_authority(kept.key, name_of_today("authority", name), &validity, ret_authority, err);
+	pki_pair_fini(&kept);
+	return code;
+}
+
+static int create_issuer(const struct pki_pair *authority, struct pki_pair *ret_issuer, struct error *err)
+{
+	char name[NAME_BYTES];
+	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
+	return pki_create_intermediate(authority, name_of_today("issuer", name), &validity, ret_issuer, err);
+}
+
+bool keys_has_file(const char *dir, const char *name)
+{
+	char path[PATH_MAX];
+	return text_format(path, sizeof path, "%s/%s", dir, name) && access(path, F_OK) == 0;
+}
+
+int keys_check_authority(const char *dir, struct error *err)
+{
+	struct pki_pair authority = { 0 };
+	struct pki_pair issuer = { 0 };
+	if (!keys_has_file(dir, "ca.key"))
+		return error_set(err, ERR_INVALID, "%s is not a directory with the CA's key in ca.key", dir);
+	int code = read_kept_authority(dir, &authority, err);
+	if (code == 0)
+		code = create_issuer(&authority, &issuer, err);
+	pki_pair_fini(&issuer);
+	pki_pair_fini(&authority);
+	return code != 0 ? error_prefix(err, "%s: ", dir) : 0;
+}
+
+int keys_create_authority(const char *kept_dir, struct error *err)
+{
+	char name[NAME_BYTES];
+	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
+	struct pki_pair authority = { 0 };
+	int code = kept_dir != NULL ? read_kept_authority(kept_dir, &authority, err)
+	                            : pki_create_authority(name_of_today("authority", name), &validity, &authority, err);
+	if (code == 0 && kept_dir != NULL)
+		code = credentials_write_text(SITE_AUTHORITY_DIR, "ca.crt", authority.certificate, false, err);
+	else if (code == 0)
+		code = pki_write_authority(SITE_AUTHORITY_DIR, &authority, err);
+	pki_pair_fini(&authority);
+	return code;
+}
+
+int keys_create_issuer(const char *kept_dir, struct error *err)
+{
+	struct pki_pair authority = { 0 };
+	struct pki_pair issuer = { 0 };
+	int code = credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", &authority.certificate, err);
+	if (code == 0)
+		code = credentials_read_text(kept_dir != NULL ? kept_dir : SITE_AUTHORITY_DIR, "ca.key", &authority.key, err);
+	if (code == 0)
+		code = create_issuer(&authority, &issuer, err);
+	if (code == 0)
+		code = pki_write_authority(SITE_ISSUER_DIR, &issuer, err);
+	pki_pair_fini(&issuer);
+	pki_pair_fini(&authority);
+	return code;
+}
+
+// The manager's list comes first: it follows a change of the authority, and only the first machine has the other.
+static int read_authorities(char **ret_text, struct error *err)
+{
+	struct error ignored = { 0 };
+	if (credentials_read_text(site_roles[JOIN_MANAGER].tls_dir, "ca.crt", ret_text, &ignored) == 0)
+		return 0;
+	return credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", ret_text, err);
+}
+
+// The machines of a site that has replaced its issuer refuse any issuer with an earlier date.
+static int check_not_backdated(const char *issuer_text, struct error *err)
+{
+	char day[CERTIFICATE_TIME_BYTES];
+	struct certificate issuer;
+	struct issuer_list list = { 0 };
+	char *authorities = NULL;
+	int code = certificate_parse(issuer_text, &issuer, err);
+	if (code == 0)
+		code = read_authorities(&authorities, err);
+	if (code == 0)
+		code = issuer_list_parse(authorities, &list, err);
+	memory_free(authorities);
+	if (code != 0 || list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(NULL))
+		return code;
+	return error_set(err, ERR_CONFLICT, "`pki rotate` made it on %s, so this machine's clock is probably behind",
+	                 certificate_format_day(issuer.from_s, day));
+}
+
+static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *err)
+{
+	const char *dir = kept_dir != NULL ? kept_dir : SITE_AUTHORITY_DIR;
+	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
+	struct pki_pair authority = { 0 };
+	char *issuer = NULL;
+	if (!keys_has_file(dir, "ca.key"))
+		return error_set(err, ERR_NOT_FOUND,
+		                 "its renewal needs the CA's key, which is not in %s. Run this on the server that has the key, "
+		                 "or name a copy with --authority DIR. The other machines then follow by themselves",
+		                 dir);
+	int code = credentials_read_text(SITE_ISSUER_DIR, "ca.crt", &issuer, err);
+	if (code == 0)
+		code = check_not_backdated(issuer, err);
+	if (code == 0)
+		code = pki_read_authority(dir, &authority, err);
+	if (code == 0 && ca_renewal_sign(&authority, issuer, (uint64_t)time(NULL), &validity, ret_chain, err) != 0)
+		code = error_prefix(err, "%s: ", dir);
+	pki_pair_fini(&authority);
+	memory_free(issuer);
+	return code;
+}
+
+int keys_check_renewal(const char *kept_dir, struct error *err)
+{
+	char *chain = NULL;
+	const int code = sign_renewal(kept_dir, &chain, err);
+	memory_free(chain);
+	return code;
+}
+
+static int update_authorities(const char *dir, const char *chain, struct error *err)
+{
+	char *present;
+	if (dir == NULL || !keys_has_file(dir, "ca.crt"))
+		return 0;
+	if (credentials_read_text(dir, "ca.crt", &present, err) != 0)
+		return err->code;
+	char *renewed = ca_renewal_update_authorities(present, chain, (uint64_t)time(NULL));
+	const int code = renewed != NULL ? credentials_write_text(dir, "ca.crt", renewed, false, err) : 0;
+	memory_free(renewed);
+	memory_free(present);
+	return code;
+}
+
+// The CA's own directory comes first and the issuer last, so a repetition goes on with the same certificate of the CA.
+int keys_renew_authority(const char *kept_dir, struct error *warning, struct error *err)
+{
+	char *chain = NULL;
+	int code = sign_renewal(kept_dir, &chain, err);
+	if (code == 0 && update_authorities(kept_dir, chain, warning) != 0)
+		error_prefix(warning, "copy the renewed %s/ca.crt beside the CA's key: ", site_roles[JOIN_MANAGER].tls_dir);
+	if (code == 0)
+		code = update_authorities(SITE_AUTHORITY_DIR, chain, err);
+	if (code == 0)
+		code = update_authorities(site_roles[JOIN_MANAGER].tls_dir, chain, err);
+	if (code == 0)
+		code = credentials_write_text(SITE_ISSUER_DIR, "ca.crt", chain, false, err);
+	memory_free(chain);
+	return code;
+}
+
+int keys_issue(const struct identity *who, const char *names, uint64_t days, struct issued_keys *ret_keys,
+               struct error *err)
+{
+	const struct pki_validity validity = valid_for(days);
+	struct pki_pair issuer;
+	char *chain = NULL;
+	*ret_keys = (struct issued_keys){ 0 };
+	int code = pki_read_authority(SITE_ISSUER_DIR, &issuer, err);
+	if (code == 0)
+		code = pki_make_request(&ret_keys->pair, err);
+	if (code == 0)
+		code = pki_sign_server_request(&issuer, who, names, ret_keys->pair.certificate, &validity, &chain, err);
+	memory_free(ret_keys->pair.certificate);
+	ret_keys->pair.certificate = chain;
+	pki_pair_fini(&issuer);
+	return code != 0 ? code : read_authorities(&ret_keys->authorities, err);
+}
+
+void keys_fini(struct issued_keys *keys)
+{
+	memory_free(keys->authorities);
+	pki_pair_fini(&keys->pair);
+}
+
+int keys_issue_into(const char *dir, const struct identity *who, const char *names, uint64_t days, struct error *err)
+{
+	struct issued_keys keys;
+	int code = keys_issue(who, names, days, &keys, err);
+	if (code == 0)
+		code =
+			keys_write(dir, &(struct credentials_pem){ keys.authorities, keys.pair.certificate, keys.pair.key }, err);
+	keys_fini(&keys);
+	return code;
+}

@@ -1,0 +1,470 @@
+#include "manager/clients/cli/site/steps.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "manager/clients/cli/cluster/cluster_commands.h"
+#include "manager/clients/cli/shell/polling.h"
+#include "manager/clients/cli/site/bird_unit.h"
+#include "manager/clients/cli/site/cluster.h"
+#include "manager/clients/cli/site/configs.h"
+#include "manager/clients/cli/site/keys.h"
+#include "manager/clients/cli/site/node_file.h"
+#include "manager/clients/cli/site/origin.h"
+#include "manager/clients/cli/site/resolver_setting.h"
+#include "manager/clients/cli/site/resolver_unit.h"
+#include "manager/clients/cli/site/restore.h"
+#include "manager/clients/cli/site/services.h"
+#include "manager/clients/cli/site/system.h"
+#include "manager/config/config.h"
+#include "manager/core/machines/lost_server.h"
+
+enum { DAY_S = 86400, GRACE_DAYS = 366 }; // a machine may be off for so long, and still renew its certificates
+
+static int save(struct site_run *run, enum site_stage stage, struct error *err)
+{
+	run->site.stage = stage;
+	return context_write_json(SITE_DIR, SITE_RECORD, site_json(&run->site), err);
+}
+
+// ---- init and join ----
+
+// A sandbox hides only what exists when it starts, so the directories of roles that may come later are made now.
+static int claim(struct site_run *run, struct error *err)
+{
+	if (system_make_dir(SITE_DIR, 0755, err) != 0 || save(run, run->site.stage, err) != 0)
+		return err->code;
+	const bool knows_origin = site_certified_roles(run->facts) != 0 && run->facts->origin != ORIGIN_UNKNOWN;
+	if (!knows_origin && origin_write(run->site.interface, err) != 0)
+		return err->code;
+	for (const char *const *dir = WORDS(SITE_AUTHORITY_DIR, SITE_ISSUER_DIR, SITE_OPERATOR_DIR, SITE_LOG_DIR);
+	     *dir != NULL; dir++)
+		if (system_make_dir(*dir, 0700, err) != 0)
+			return err->code;
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
+		if (system_make_dir(site_roles[role].tls_dir, 0700, err) != 0 ||
+		    ((role == JOIN_MANAGER || role == JOIN_MUX) && system_make_dir(site_roles[role].state_dir, 0700, err) != 0))
+			return err->code;
+	return 0;
+}
+
+// A restored site goes on with the next number, so that an old manager that comes back sees that it was replaced.
+static uint64_t choose_manager_id(const struct site_run *run)
+{
+	struct certificate c;
+	uint64_t id;
+	if (keys_read_certificate(site_roles[JOIN_MANAGER].tls_dir, "tls.crt", &c) &&
+	    text_parse_u64(c.identity.name, 1, INT64_MAX, &id))
+		return id;
+	return run->request->backup.last_manager + 1;
+}
+
+static int issue(const struct site_run *run, enum join_role role, struct error *err)
+{
+	struct identity who = { .role = site_roles[role].identity };
+	const struct join_machine machine = site_machine(&run->site);
+	char names[JOIN_GATEWAY_TEXT_BYTES];
+	(void)text_copy(who.name, sizeof who.name, run->site.name);
+	if (role == JOIN_MANAGER)
+		(void)text_format(who.name, sizeof who.name, "%llu", (unsigned long long)choose_manager_id(run));
+	if (keys_issue_into(site_roles[role].tls_dir, &who,
+	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : NULL, KEYS_PROGRAM_DAYS, err) != 0)
+		return err->code;
+	if (!run->facts->roles[role].is_started)
+		return 0;
+	// A manager that has let its certificate expire may be ignoring a jump of the clock, which a restart ends.
+	if (role == JOIN_MANAGER && run->facts->roles[role].is_expired)
+		return services_restart(role, err);
+	return services_reload(role, err);
+}
+
+// The machine's context, or else one that names its own manager.
+static struct context find_context(const struct site_run *run)
+{
+	struct context c;
+	struct error damage = { 0 };
+	const struct manager_info own = configs_replica(&run->site, 0, false);
+	if (context_read(SITE_DIR, &c, &damage) != 0 || c.dir[0] == '\0') {
+		c = (struct context){ .dir = SITE_DIR };
+		context_add_manager(&c, run->invitation != NULL ? run->invitation->manager : own.api);
+	}
+	return c;
+}
+
+static int write_config(const struct site_run *run, enum join_role role, struct error *err)
+{
+	static const struct issuer issuer = { .life_s = KEYS_PROGRAM_DAYS * DAY_S, .grace_s = GRACE_DAYS * DAY_S };
+	const struct manager_info founder = configs_replica(&run->site, choose_manager_id(run), false);
+	const struct context c = find_context(run);
+	const char *file = basename(site_roles[role].config);
+	if (role == JOIN_MANAGER)
+		return context_write_json(SITE_DIR, file, configs_manager(founder.id, &founder, 1, &issuer), err);
+	if (role == JOIN_GATEWAY)
+		return context_write_json(SITE_DIR, file, configs_gateway(&run->site, context_managers_json(&c)), err);
+	struct fabric fabric = run->request->fabric;
+	json_t *config = configs_node(&run->site, role, context_managers_json(&c), run->facts->memory_mb);
+	if (!fabric_is_given(&fabric) || role != fabric_role(run->site.roles))
+		return context_write_json(SITE_DIR, file, config, err);
+	if (join_roles_have(run->site.pending, role))
+		fabric.n_prefixes = 0; // they may yet turn out to be another host's
+	return node_file_write(role, config, site_keeps_edits(run->facts, role), &fabric, err);
+}
+
+static int write_rotation(struct error *err)
+{
+	static const char rule[] =
+		SITE_AUDIT_FILE " {\n  su ananta-manager ananta-manager\n  weekly\n  maxsize 64M\n  rotate 13\n"
+						"  compress\n  delaycompress\n  missingok\n  nocreate\n}\n";
+	const int code = system_make_dir(SITE_ROTATION_DIR, 0755, err);
+	return code != 0 ? code : credentials_write_text(SITE_ROTATION_DIR, basename(SITE_ROTATION_FILE), rule, false, err);
+}
+
+static int make_operator(const struct site_run *run, struct error *err)
+{
+	struct identity roots[SERVER_ROOT_IDENTITIES];
+	struct context c = find_context(run);
+	(void)server_root_identities(run->site.name, roots);
+	(void)text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
+	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &roots[0], NULL, KEYS_LASTING_DAYS, err) != 0)
+		return err->code;
+	return context_write(&c, err);
+}
+
+// All units are enabled at once, because each call reloads systemd.
+static int start(struct site_run *run, enum join_role role, struct error *err)
+{
+	if (!run->are_units_enabled && services_enable(run->site.roles, err) != 0)
+		return err->code;
+	run->are_units_enabled = true;
+	return services_start(role, err);
+}
+
+static int stop_role(struct site_run *run, enum join_role role, struct error *err)
+{
+	run->are_units_enabled = false;
+	return services_stop(role, err);
+}
+
+// All other protections are on in any new cluster.
+static int make_settings(struct site_run *run, struct error *err)
+{
+	json_t *list = json_pack("[s]", "walls.link_local=closed");
+	if (!run->request->announces_by_bgp) {
+		json_array_append_new(list, json_string("vips.announce=segment"));
+		json_array_append_new(list, json_string("networks.snat_to_open=true"));
+	}
+	const int code = site_cluster_call("settings.set", json_pack("{s:o}", "assignments", list), err);
+	return code != 0 ? code : save(run, SITE_MEMBER, err);
+}
+
+static int restore(struct site_run *run, struct error *err)
+{
+	const int code = restore_site(&run->site, run->request, &run->warning, err);
+	return code != 0 ? code : save(run, SITE_MEMBER, err);
+}
+
+static int make_pool(struct site_run *run, struct error *err)
+{
+	json_t *args = json_pack("{s:s, s:{s:[s]}}", "name", POOL_DEFAULT, "document", "addresses", run->request->pool);
+	int code = site_cluster_call("pool.set", json_copy(args), err); // an existing pool keeps its other fields
+	if (code == ERR_NOT_FOUND) {
+		json_object_set_new(args, "if_version", json_integer(0));
+		code = site_cluster_call("pool.put", json_copy(args), err);
+	}
+	json_decref(args);
+	if (code != 0)
+		return code;
+	(void)text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
+	return save(run, run->site.stage, err);
+}
+
+static int list_gateway(struct site_run *run, struct error *err)
+{
+	char url[JOIN_GATEWAY_TEXT_BYTES];
+	struct http_gateway g = { 0 };
+	(void)text_copy(g.name, sizeof g.name, run->site.name);
+	if (gateway_url_parse(site_gateway_url(&run->site, url), g.url, err) != 0)
+		return err->code;
+	if (site_cluster_send(&(struct change){ .key = object_key_of(OBJECT_GATEWAY, &g), .gateway = &g }, err) != 0)
+		return err->code;
+	run->site.is_gateway_listed = true;
+	return save(run, run->site.stage, err);
+}
+
+// ---- reset ----
+
+static int make_backup_dir(struct site_run *run, struct error *err)
+{
+	char day[CERTIFICATE_TIME_BYTES];
+	char dir[sizeof run->backup_dir];
+	if (run->backup_dir[0] != '\0')
+		return 0;
+	(void)text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX",
+	                  certificate_format_day((uint64_t)time(NULL), day));
+	if (system_make_dir(SITE_BACKUPS_DIR, 0755, err) != 0)
+		return err->code;
+	if (mkdtemp(dir) == NULL)
+		return error_set(err, ERR_IO, SITE_BACKUPS_DIR ": %s", strerror(errno));
+	memcpy(run->backup_dir, dir, sizeof dir);
+	return 0;
+}
+
+// The managers may refuse a backup. That is only a warning, because the data itself is copied, too.
+static int back_up(struct site_run *run, struct error *err)
+{
+	char file[PATH_MAX];
+	struct cli cli = { 0 };
+	if (make_backup_dir(run, err) != 0)
+		return err->code;
+	(void)text_format(file, sizeof file, "%s/cluster.ananta", run->backup_dir);
+	if (site_cluster_connect_operator(&cli, &run->warning) != 0 || backup_save(&cli, file, &run->warning) != 0)
+		error_prefix(&run->warning, "the backup will hold only the manager's files: ");
+	cli_fini(&cli);
+	return 0;
+}
+
+// The cp of coreutils 9.1 looks for the parents of an absolute path in its working directory.
+static int copy_with_parents(const char *path, const char *dir, struct error *err)
+{
+	const int here = open(".", O_PATH | O_CLOEXEC);
+	CHECK(chdir("/") == 0);
+	const int code = system_run(WORDS("cp", "--archive", "--parents", "--sparse=always", path, dir), err);
+	if (here >= 0) { // later steps may read files whose paths are relative
+		CHECK(fchdir(here) == 0);
+		(void)close(here);
+	}
+	return code;
+}
+
+static int keep(struct site_run *run, const char *const *paths, struct error *err)
+{
+	int code = make_backup_dir(run, err);
+	for (; code == 0 && *paths != NULL; paths++)
+		if (system_is_used(*paths))
+			code = copy_with_parents(*paths, run->backup_dir, err);
+	return code != 0 ? code : system_run(WORDS("sync", "--file-system", run->backup_dir), err);
+}
+
+// The copy's record does not say that the machine is leaving, so `init` or `join` can start from it.
+static int keep_data(struct site_run *run, struct error *err)
+{
+	char dir[PATH_MAX];
+	struct site kept = run->site;
+	kept.stage = run->facts->site.stage == SITE_BEGUN ? SITE_BEGUN : SITE_MEMBER;
+	if (keep(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_LOG_DIR), err) != 0)
+		return err->code;
+	(void)text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
+	return context_write_json(dir, SITE_RECORD, site_json(&kept), err);
+}
+
+static int remove_files(struct site_run *run, struct error *err)
+{
+	if (save(run, SITE_LEFT, err) != 0 || system_remove_all(site_common_paths, err) != 0 ||
+	    system_remove(SITE_DIR "/" SITE_ORIGIN, err) != 0)
+		return err->code;
+	SITE_EACH_ROLE (role, JOIN_ALL_ROLES) {
+		const struct site_role_info *info = &site_roles[role];
+		if (join_roles_have(run->site.roles, role) &&
+		    system_remove_all(
+				WORDS(info->config, info->tls_dir, info->state_dir, role == JOIN_AGENT ? SITE_AGENT_DIR : NULL), err) !=
+		        0)
+			return err->code;
+		if (run->facts->is_pod) // as in system_remove
+			continue;
+		(void)rmdir(info->tls_dir);
+		if (info->state_dir != NULL)
+			(void)rmdir(info->state_dir);
+	}
+	(void)rmdir("/var/lib/ananta");
+	if (!run->facts->is_pod && system_run(WORDS("systemctl", "daemon-reload"), err) != 0)
+		return err->code;
+	run->site.stage = SITE_ABSENT;
+	return system_remove(SITE_DIR "/" SITE_RECORD, err);
+}
+
+// The configuration goes last, because the next run recognises the removed manager by it.
+static int discard_manager(struct site_run *run, struct error *err)
+{
+	const struct site_role_info *info = &site_roles[JOIN_MANAGER];
+	if (run->facts->is_pod) // it has exited, and stays away until its configuration changes
+		return system_remove_all(WORDS(info->state_dir, info->config), err);
+	if (services_stop(JOIN_MANAGER, err) != 0 || keep(run, WORDS(info->state_dir), err) != 0)
+		return err->code;
+	// The directory itself stays, since the sandboxes of the running programs hide it.
+	if (system_run(WORDS("find", info->state_dir, "-mindepth", "1", "-delete"), err) != 0)
+		return err->code;
+	return system_remove(info->config, err);
+}
+
+static int clean_up(enum join_role role, struct error *err)
+{
+	return system_run(WORDS(site_roles[role].program, "--config", site_roles[role].config, "--clean-up"), err);
+}
+
+// The routers need a moment to pass the node's address on. The machine's own routes get their turn too, since the
+// managers may only have been away.
+static int await_managers(const struct site_run *run, struct error *err)
+{
+	enum { ROUTES_MS = 15000 };
+	struct site_request request = *run->request;
+	struct polling polling = polling_begin(250, 1000, ROUTES_MS);
+	int code;
+	bool uses_uplink = false;
+	do {
+		uses_uplink = !uses_uplink;
+		site_cluster_use_uplink(&run->site, uses_uplink);
+		code = membership_preview(&run->site, run->facts, run->invitation, &request, err);
+	} while (code == ERR_UNAVAILABLE && polling_pause(&polling));
+	if (code == ERR_UNAVAILABLE)
+		error_prefix(err, "the uplink does not lead to the managers either. Do the routers accept this machine's "
+		                  "address, and is it unique? ");
+	return code;
+}
+
+// The address of a node that was not admitted may be another node's, so it must not stay in the fabric.
+static int disconnect_uplink(enum join_role role, struct error *err)
+{
+	int code = services_stop(role, err);
+	if (code == 0)
+		code = clean_up(role, err);
+	return code != 0 ? code : bird_unit_give_back(role, err);
+}
+
+// A first `join` that has certainly failed leaves nothing behind. After any other, the keys must stay for the next attempt.
+static int enrol(struct site_run *run, unsigned roles, struct error *err)
+{
+	const bool uses_uplink = run->request->joins_through_uplink;
+	int code = uses_uplink ? await_managers(run, err) : 0;
+	if (code == 0)
+		code = membership_enrol(&run->site, run->facts, run->invitation, err);
+	if (code == 0) {
+		run->site.pending = 0;
+		if (save(run, SITE_MEMBER, err) != 0)
+			return err->code;
+		membership_forget_requests(roles);
+		return 0;
+	}
+	if (uses_uplink && disconnect_uplink(fabric_role(roles), &run->warning) != 0)
+		return code;
+	if (run->facts->site.stage == SITE_ABSENT && code != ERR_TIMEOUT && code != ERR_IO)
+		(void)!remove_files(run, &run->warning);
+	return code;
+}
+
+static void drain(struct site_run *run, enum join_role role)
+{
+	if (role == JOIN_MUX)
+		membership_drain_mux(&run->warning);
+	else
+		membership_drain(run->wait_ms, &run->warning);
+}
+
+static int leave_role(struct site_run *run, enum join_role role, struct error *err)
+{
+	if (role == JOIN_MANAGER)
+		return membership_leave(role, err);
+	const int code = role == JOIN_GATEWAY ? membership_unlist_gateway(run->site.name, &run->warning)
+	                                      : membership_leave(role, &run->warning);
+	if (code != 0)
+		error_prefix(&run->warning,
+		             "run `anantactl %s remove %s` on a manager: ", role == JOIN_AGENT ? "host" : site_roles[role].name,
+		             run->site.name);
+	return 0;
+}
+
+static int unlist_resolver(struct error *err)
+{
+	struct cli cli = { 0 };
+	struct resolver_addresses own = { 0 };
+	int code = site_cluster_connect_operator(&cli, err);
+	if (code == 0)
+		code = client_query(cli.client, query_all(OBJECT_CLUSTER, 0), &cli.state, err);
+	if (code == 0)
+		own = resolver_setting_find_own(&cli.state.settings);
+	cli_fini(&cli);
+	return own.n > 0 ? site_cluster_call("settings.set", resolver_setting_make_args(&own, '-', false), err) : code;
+}
+
+// The resolver goes before the first role, while the managers still accept this machine.
+static int leave(struct site_run *run, enum join_role role, struct error *err)
+{
+	struct error refusal = { 0 };
+	if (system_is_used(RESOLVER_UNIT_FILE) && unlist_resolver(&refusal) != 0)
+		error_prefix(&refusal, "run `anantactl resolver disable --address ADDRESS` on a manager: ");
+	if (resolver_unit_remove(err) != 0)
+		return err->code;
+	const int code = leave_role(run, role, err);
+	if (run->warning.code == 0)
+		run->warning = refusal;
+	return code;
+}
+
+// ---- cluster recover ----
+
+// The restart is one job of systemd, so the manager runs again even if this command is killed. The note must not
+// outlast a failure, or some later start would take the others for lost.
+static int go_alone(const struct site_run *run, struct error *err)
+{
+	char note[PATH_MAX];
+	struct manager_config config;
+	struct polling polling = polling_begin(50, 250, run->wait_ms);
+	const struct site_role_info *info = &site_roles[JOIN_MANAGER];
+	if (manager_config_read_file(info->config, &config, err) != 0)
+		return err->code;
+	(void)text_format(note, sizeof note, "%s/" MANAGER_ALONE_NOTE, config.data_dir);
+	int code = credentials_write_text(config.data_dir, MANAGER_ALONE_NOTE, "\n", false, err);
+	if (code == 0)
+		code = services_restart(JOIN_MANAGER, err);
+	while (code == 0 && access(note, F_OK) == 0)
+		if (!polling_pause(&polling))
+			code =
+				error_set(err, ERR_TIMEOUT, "the manager does not go on alone; see `journalctl -u %s`", info->program);
+	(void)unlink(note);
+	return code != 0 ? code : membership_refresh_context(err);
+}
+
+int steps_run(struct site_run *run, const struct site_step *step, struct error *err)
+{
+	const enum join_role role = step->roles != 0 ? (enum join_role)__builtin_ctz(step->roles) : JOIN_MANAGER;
+	run->warning = (struct error){ 0 };
+	if (run->request->verb == SITE_RESET && step->kind != STEP_BACKUP && run->site.stage < SITE_LEAVING &&
+	    save(run, SITE_LEAVING, err) != 0)
+		return err->code;
+	switch (step->kind) {
+	case STEP_CLAIM: return claim(run, err);
+	case STEP_ORIGIN: return origin_write(run->site.interface, err);
+	case STEP_DISCARD: return discard_manager(run, err);
+	case STEP_AUTHORITY: return keys_create_authority(run->facts->kept_authority, err);
+	case STEP_ISSUER: return keys_create_issuer(run->facts->kept_authority, err);
+	case STEP_RENEW_AUTHORITY: return keys_renew_authority(run->request->authority, &run->warning, err);
+	case STEP_CERTIFICATE: return issue(run, role, err);
+	case STEP_ENROL: return enrol(run, step->roles, err);
+	case STEP_CONFIG: return write_config(run, role, err);
+	case STEP_BORROW_BIRD: return bird_unit_borrow(role, err);
+	case STEP_ROTATION: return write_rotation(err);
+	case STEP_CONTEXT: return make_operator(run, err);
+	case STEP_START: return start(run, role, err);
+	case STEP_WAIT: return services_wait(&run->site, role, run->wait_ms, err);
+	case STEP_SETTINGS: return make_settings(run, err);
+	case STEP_RESTORE: return restore(run, err);
+	case STEP_POOL: return make_pool(run, err);
+	case STEP_LIST_GATEWAY: return list_gateway(run, err);
+	case STEP_BACKUP: return back_up(run, err);
+	case STEP_DRAIN: drain(run, role); return 0;
+	case STEP_STOP: return stop_role(run, role, err);
+	case STEP_CLEAN_UP: return clean_up(role, err);
+	case STEP_GIVE_BACK_BIRD: return bird_unit_give_back(role, err);
+	case STEP_LEAVE: return leave(run, role, err);
+	case STEP_KEEP_DATA: return keep_data(run, err);
+	case STEP_KEEP_AUTHORITY: return keep(run, WORDS(SITE_AUTHORITY_DIR), err);
+	case STEP_REMOVE: return resolver_unit_remove(err) != 0 ? err->code : remove_files(run, err);
+	case STEP_GO_ALONE: return go_alone(run, err);
+	case STEP_RESTART: return system_run(WORDS("systemctl", "restart", site_roles[role].program), err);
+	}
+	return 0;
+}

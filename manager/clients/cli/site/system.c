@@ -1,0 +1,109 @@
+#include "manager/clients/cli/site/system.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/base/text.h"
+#include "common/io/os/child.h"
+#include "common/io/os/pod.h"
+
+#define LOCK_PATH "/run/ananta-site.lock"
+
+enum { OUTPUT_BYTES = 1 << 20, ASK_MS = 20000, RUN_MS = 620000 }; // a mux may drain for 10 minutes when it stops
+
+int system_run(const char *const *argv, struct error *err)
+{
+	struct child_output out;
+	const int code = child_run(argv, OUTPUT_BYTES, RUN_MS, &out, err);
+	memory_free(out.text);
+	if (code != 0 || out.status == 0)
+		return code;
+	if (out.complaint[0] == '\0')
+		return error_set(err, ERR_IO, "%s has failed with exit code %d", argv[0], out.status);
+	for (char *end; (end = strchr(out.complaint, '\n')) != NULL;)
+		*end = end[1] != '\0' ? ' ' : '\0';
+	return error_set(err, ERR_IO, "%s", out.complaint);
+}
+
+char *system_ask(const char *const *argv)
+{
+	struct child_output out;
+	if (child_run(argv, OUTPUT_BYTES, ASK_MS, &out, NULL) == 0 && out.status == 0)
+		return out.text;
+	memory_free(out.text);
+	return NULL;
+}
+
+bool system_says(const char *const *argv, const char *text)
+{
+	char *said = system_ask(argv);
+	const bool is_said = said != NULL && strstr(said, text) != NULL;
+	memory_free(said);
+	return is_said;
+}
+
+int system_make_dir(const char *path, mode_t mode, struct error *err)
+{
+	char part[PATH_MAX];
+	for (const char *end = path; *end != '\0';) {
+		end = strchrnul(end + 1, '/');
+		(void)text_format(part, sizeof part, "%.*s", (int)(end - path), path);
+		if (mkdir(part, *end == '\0' ? mode : 0755) != 0 && errno != EEXIST)
+			return error_set(err, ERR_IO, "%s: %s", part, strerror(errno));
+	}
+	return 0;
+}
+
+bool system_is_used(const char *path)
+{
+	bool is_used = false;
+	DIR *dir = opendir(path);
+	if (dir == NULL)
+		return errno != ENOENT;
+	for (const struct dirent *e; !is_used && (e = readdir(dir)) != NULL;)
+		is_used = strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "lost+found") != 0;
+	closedir(dir);
+	return is_used;
+}
+
+static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *where)
+{
+	// Other containers hide such a directory behind a mount, which its removal would end.
+	if (type == FTW_DP && where->level == 0 && pod_is_of_site())
+		return 0;
+	return remove(path) == 0 || (errno == EBUSY && where->level == 0) ? 0 : -1;
+}
+
+int system_remove(const char *path, struct error *err)
+{
+	if (nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT)
+		return 0;
+	return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+}
+
+int system_remove_all(const char *const *paths, struct error *err)
+{
+	for (; *paths != NULL; paths++)
+		if (system_remove(*paths, err) != 0)
+			return err->code;
+	return 0;
+}
+
+int system_lock(struct error *err)
+{
+	const int fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return error_set(err, ERR_IO, LOCK_PATH ": %s", strerror(errno));
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+		return 0;
+	close(fd);
+	return error_set(err, ERR_CONFLICT, "another `anantactl` is changing this machine; wait until it has finished");
+}

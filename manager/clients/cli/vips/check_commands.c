@@ -1,0 +1,98 @@
+// anantactl vip check: all that can be known of documents without a cluster.
+#include <time.h>
+
+#include "common/model/schema.h"
+#include "manager/clients/cli/vips/changes/apply_commands.h"
+#include "manager/clients/documents/config_diff.h"
+#include "manager/clients/api/plan/plan.h"
+
+// Only the real cluster has pools and blocks.
+static void leave_out_pools_and_networks(struct change_list *changes)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < changes->n; i++) {
+		struct change c = changes->items[i];
+		const bool has_members = c.key.kind == OBJECT_VIP && c.vip->network[0] != '\0';
+		if (change_is_unplaced(&c) || has_members || c.key.kind == OBJECT_NETWORK) {
+			change_fini(&c);
+			continue;
+		}
+		if (c.key.kind == OBJECT_VIP)
+			c.vip->pool[0] = '\0';
+		changes->items[n++] = c;
+	}
+	changes->n = n;
+}
+
+// The managers' own rules, on a cluster that has nothing else. Groups may name others that only the real one has.
+static int check_together(struct config_set *set, struct error *err)
+{
+	struct store empty;
+	struct store after;
+	struct config_diff diff = { 0 };
+	store_init(&empty);
+	empty.schema = SCHEMA_KNOWN;
+	store_fini(&set->groups);
+	store_init(&set->groups);
+	int code = config_set_check_networks(set, NULL, err);
+	if (code == 0)
+		code = config_diff_make(&empty, set, &(struct config_scope){ 0 }, &diff, err);
+	leave_out_pools_and_networks(&diff.changes);
+	if (code == 0 && diff.changes.n > 0) {
+		code = plan_apply(&empty, &diff.changes, (uint64_t)time(NULL) * 1000, &after, err);
+		if (code == 0)
+			store_fini(&after);
+	}
+	config_diff_fini(&diff);
+	return code;
+}
+
+static void note_fault(const struct error *err, void *faults)
+{
+	json_array_append_new(faults, json_string(err->text));
+}
+
+enum status check_documents(struct cli *cli, const char *operand)
+{
+	const struct options *o = cli->options;
+	const char *paths[OPERANDS_MAX + FILES_MAX];
+	uint32_t n = 0;
+	struct config_set set = { 0 };
+	struct error err = { 0 };
+	for (int i = 2; i < o->n_operands; i++)
+		paths[n++] = o->operands[i];
+	for (uint32_t i = 0; i < o->n_files; i++)
+		paths[n++] = o->files[i];
+	if (n == 0) {
+		cli_complain("vip check: FILE is missing");
+		return STATUS_USAGE;
+	}
+	json_t *faults = json_array();
+	config_files_check(paths, n, &set, note_fault, faults);
+	const uint32_t n_groups = set.groups.groups.n;
+	if (json_array_size(faults) == 0 && check_together(&set, &err) != 0)
+		note_fault(&err, faults);
+	warn_of_documents(&set);
+	for (uint32_t i = 0; i < set.n_vips; i++)
+		if (set.vips[i].lacks_address)
+			cli_complain("warning: %s: vip: is missing, so only a tenant can apply it, with an address of its grant",
+			             set.files[set.vips[i].file]);
+	char networks[NAME_BYTES] = "";
+	const uint32_t n_networks = set.networks.networks.n;
+	if (n_networks > 0)
+		(void)text_format(networks, sizeof networks, ", %u network%s", n_networks, n_networks == 1 ? "" : "s");
+	const bool is_right = json_array_size(faults) == 0;
+	for (size_t i = 0; !o->is_json && i < json_array_size(faults); i++)
+		cli_complain("%s", json_string_value(json_array_get(faults, i)));
+	if (o->is_json)
+		cli_print_json(json_pack("{s:b, s:i, s:i, s:i, s:o*, s:O}", "right", is_right, "files", (int)set.n_files,
+		                         "vips", (int)set.n_vips, "groups", (int)n_groups, "networks",
+		                         n_networks > 0 ? json_integer(n_networks) : NULL, "faults", faults));
+	else if (is_right)
+		printf("no fault in %u file%s: %u VIP%s, %u group%s%s%s\n", set.n_files, set.n_files == 1 ? "" : "s",
+		       set.n_vips, set.n_vips == 1 ? "" : "s", n_groups, n_groups == 1 ? "" : "s", networks,
+		       set.has_settings ? ", the settings" : "");
+	json_decref(faults);
+	config_set_fini(&set);
+	return is_right ? STATUS_DONE : STATUS_USAGE;
+}

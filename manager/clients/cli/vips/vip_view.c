@@ -1,0 +1,301 @@
+#include "manager/clients/cli/vips/vip_view.h"
+
+#include <string.h>
+
+#include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/table.h"
+#include "manager/clients/cli/addresses/dip_view.h"
+#include "manager/clients/cli/vips/traffic_view.h"
+#include "manager/clients/documents/json_values.h"
+
+static unsigned number(const json_t *object, const char *field)
+{
+	return (unsigned)json_get_number(object, field);
+}
+
+static bool is_word(const json_t *object, const char *field, const char *word)
+{
+	return strcmp(json_get_text(object, field), word) == 0;
+}
+
+// ---- the head ----
+
+static void print_naming(const json_t *status)
+{
+	static const char *const fields[] = { "name", "pool", "owner" };
+	json_t *labels = json_object_get(status, "labels");
+	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+		if (json_given(status, fields[i]) != NULL)
+			printf("%-8s %s\n", fields[i], json_get_text(status, fields[i]));
+	for (void *at = json_object_iter(labels); at != NULL; at = json_object_iter_next(labels, at))
+		printf("label    %s=%s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
+}
+
+static void print_policies(const json_t *document, const json_t *segment)
+{
+	const json_t *endpoints = json_object_get(document, "endpoints");
+	if (is_word(document, "when_all_down", "refuse"))
+		puts("down     new connections are refused when all DIPs of an endpoint are unhealthy");
+	if (is_word(document, "when_all_down", "withdraw"))
+		puts("down     muxes withdraw the VIP when the DIPs of all endpoints are down");
+	for (size_t i = 0; i < json_array_size(endpoints); i++)
+		if (json_get_flag(json_array_get(endpoints, i), "as_is"))
+			printf("as_is    endpoint %s delivers with the VIP as the destination\n",
+			       json_get_text(json_array_get(endpoints, i), "name"));
+	if (is_word(document, "serve", "holder"))
+		puts("serve    holder: only the server that holds the address gets new connections");
+	if (segment != NULL)
+		printf("announce segment: %s\n", json_get_text(segment, "text"));
+	else if (is_word(document, "announce", "bgp") || is_word(document, "announce", "segment"))
+		printf("announce %s\n", json_get_text(document, "announce"));
+}
+
+static void print_announcers(const json_t *status)
+{
+	const json_t *muxes = json_object_get(status, "routed_by");
+	const json_t *gap = json_object_get(status, "announce_gap");
+	if (muxes != NULL) {
+		printf("announce bgp: from%s", json_array_size(muxes) == 0 ? " no mux" : "");
+		for (size_t i = 0; i < json_array_size(muxes); i++)
+			printf("%s %s", i > 0 ? "," : "", json_string_value(json_array_get(muxes, i)));
+		putchar('\n');
+	}
+	if (gap != NULL)
+		printf("warning  %s%s\n",
+		       json_get_flag(gap, "announced") ? "" : "no mux announces it: ", json_get_text(gap, "text"));
+}
+
+static void print_servers(const json_t *status)
+{
+	const json_t *document = json_object_get(status, "document");
+	const json_t *servers = json_object_get(status, "servers");
+	if (json_get_text(document, "sync_group")[0] != '\0')
+		printf("group    %s\n", json_get_text(document, "sync_group"));
+	if (json_get_text(document, "prefer")[0] != '\0')
+		printf("prefer   %s\n", json_get_text(document, "prefer"));
+	if (is_word(document, "on_failover", "close"))
+		puts("failover connections to a backend that becomes unhealthy or a standby are closed");
+	if (is_word(document, "self_source", "vip"))
+		puts("self     a server that calls itself sees the VIP as the client");
+	for (size_t i = 0; i < json_array_size(servers); i++) {
+		const json_t *server = json_array_get(servers, i);
+		printf("%-8s %s%s%s\n", json_get_text(server, "role"), json_get_text(server, "name"),
+		       json_given(server, "blocker") != NULL ? ": " : "", json_get_text(server, "blocker"));
+	}
+	if (json_given(status, "servers_limit") != NULL)
+		printf("limit    no single, lasting active server: %s\n", json_get_text(status, "servers_limit"));
+}
+
+static void print_away(const json_t *marks)
+{
+	for (size_t i = 0; i < json_array_size(marks); i++) {
+		const json_t *m = json_array_get(marks, i);
+		printf("away     %s since %s%s%s: %s\n", json_get_text(m, "what"), json_get_text(m, "since"),
+		       json_given(m, "until") != NULL ? ", until " : "", json_get_text(m, "until"),
+		       member_names_in_field(m, "cause"));
+	}
+}
+
+static void print_vm(const json_t *document, const json_t *vm)
+{
+	const json_t *config = json_object_get(document, "vm");
+	const size_t n_access =
+		json_array_size(json_object_get(config, "allow")) + json_array_size(json_object_get(config, "deny"));
+	printf("vm       %s", member_name_of_field(vm, "dip"));
+	if (json_given(vm, "host") != NULL)
+		printf(" (%s on %s)", json_get_text(vm, "name"), json_get_text(vm, "host"));
+	printf(", %s%s%s\n", json_get_flag(config, "as_is") ? "as it is" : "translated",
+	       json_get_flag(config, "dhcp") ? ", by DHCP" : "",
+	       json_get_flag(config, "direct") ? ", announced by its host" : "");
+	if (number(config, "prefix_length") != 0)
+		printf("prefix   %s/%u\n", json_get_text(document, "vip"), number(config, "prefix_length"));
+	if (n_access > 0)
+		printf("access   %zu prefixes in \"allow\" and \"deny\"\n", n_access);
+	if (json_given(vm, "trouble") != NULL)
+		printf("down     %s\n", member_names_in_field(vm, "trouble"));
+}
+
+// ---- endpoints ----
+
+static void add_dip(struct table *t, json_t *endpoint, json_t *dip)
+{
+	json_t *row = json_copy(dip);
+	json_object_set(row, "of", endpoint);
+	if (dip_view_is_server(row))
+		json_object_del(row, "vm");
+	if (json_given(dip, "port") == NULL)
+		json_object_set(row, "port", json_object_get(endpoint, "ports"));
+	if (number(dip, "start_percent") < 100)
+		json_object_set_new(row, "weight",
+		                    json_sprintf("%u*%u%%", number(dip, "weight"), number(dip, "start_percent")));
+	table_add_row(t, row);
+	json_decref(row);
+}
+
+static bool lists_a_server(const json_t *endpoints)
+{
+	for (size_t i = 0; i < json_array_size(endpoints); i++) {
+		const json_t *dips = json_object_get(json_array_get(endpoints, i), "dips");
+		for (size_t k = 0; k < json_array_size(dips); k++)
+			if (dip_view_is_server(json_array_get(dips, k)))
+				return true;
+	}
+	return false;
+}
+
+#define DIP_TITLES(vm)                                                                          \
+	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @DIP <DIP-PORT=port <WEIGHT HOST " vm \
+	" DRAINED=drained_since ~HEALTH=health_text"
+
+static void print_dips(const json_t *endpoints)
+{
+	struct table *t = table_create(lists_a_server(endpoints) ? DIP_TITLES("?VM") : DIP_TITLES("VM"));
+	for (size_t i = 0; i < json_array_size(endpoints); i++) {
+		const json_t *dips = json_object_get(json_array_get(endpoints, i), "dips");
+		for (size_t k = 0; k < json_array_size(dips); k++)
+			add_dip(t, json_array_get(endpoints, i), json_array_get(dips, k));
+	}
+	putchar('\n');
+	table_print(t, stdout);
+	table_destroy(t);
+}
+
+// This part of each endpoint that has it, with the endpoint's name.
+static json_t *collect(const json_t *endpoints, const char *part)
+{
+	json_t *rows = json_array();
+	for (size_t i = 0; i < json_array_size(endpoints); i++) {
+		const json_t *e = json_array_get(endpoints, i);
+		if (json_given(e, part) == NULL)
+			continue;
+		json_t *row = json_copy(json_object_get(e, part));
+		json_object_set(row, "endpoint", json_object_get(e, "name"));
+		json_array_append_new(rows, row);
+	}
+	return rows;
+}
+
+static void print_paragraph(const char *titles, json_t *rows)
+{
+	if (json_array_size(rows) > 0) {
+		putchar('\n');
+		table_print_rows(titles, json_incref(rows));
+	}
+	json_decref(rows);
+}
+
+static const char *describe_fate(const json_t *verdict)
+{
+	if (is_word(verdict, "new_connections", "refused"))
+		return "refusing new connections";
+	if (is_word(verdict, "new_connections", "sent to all"))
+		return "sending to all";
+	return is_word(verdict, "new_connections", "unanswered") ? "new connections get no answer"
+	                                                         : "sending to the same DIPs as before";
+}
+
+static void print_down(const json_t *endpoints, const json_t *status)
+{
+	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
+		const json_t *e = json_array_get(endpoints, i);
+		const json_t *v = json_object_get(e, "verdict");
+		if (json_given(v, "new_connections") == NULL)
+			continue;
+		printf("%sendpoint %s: all down (%u of %u unhealthy, %u on hosts that are gone, %u drained",
+		       n++ == 0 ? "\n" : "", json_get_text(e, "name"), number(v, "unhealthy"), number(e, "n_dips"),
+		       number(v, "host_gone"), number(v, "drained"));
+		if (number(v, "detached") + number(v, "port_closed") > 0)
+			printf(", %u detached, %u with their port closed", number(v, "detached"), number(v, "port_closed"));
+		printf("): %s\n", describe_fate(v));
+	}
+	if (json_get_flag(json_object_get(status, "health"), "withdrawn") && json_given(status, "route") == NULL)
+		puts("\nthe VIP is withdrawn: no mux announces it until a DIP is back");
+}
+
+static void print_generations(const json_t *endpoints)
+{
+	json_t *rows = collect(endpoints, "generations");
+	bool has_by_client = false;
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		has_by_client |= number(json_array_get(rows, i), "by_client") > 0;
+	print_paragraph(has_by_client ? "ENDPOINT <GENERATIONS=count <BY-CLIENT SINCE <DIPS <EARLIER OLDEST-GOES"
+	                              : "ENDPOINT <GENERATIONS=count SINCE <DIPS <EARLIER OLDEST-GOES",
+	                json_incref(rows));
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *row = json_array_get(rows, i);
+		if (number(row, "merged") > 0)
+			printf("%s: older generations are merged; agents search %u DIPs for their connections\n",
+			       json_get_text(row, "endpoint"), number(row, "merged"));
+	}
+	json_decref(rows);
+}
+
+// ---- the whole ----
+
+static void print_snat(const json_t *policy, const json_t *snat)
+{
+	putchar('\n');
+	if (json_get_flag(policy, "as_is"))
+		puts("as_is    snat translates only the connections that its DIPs open from the VIP");
+	printf("snat     range_size %u, first_port %u, prealloc_ports %u, max_ports_per_dip %u, idle_s %u\n",
+	       number(policy, "range_size"), number(policy, "first_port"), number(snat, "prealloc_ports"),
+	       number(policy, "max_ports_per_dip"), number(policy, "idle_s"));
+	print_paragraph("@SNAT-DIP=dip HOST VM", json_incref(json_object_get(snat, "dips")));
+}
+
+static void print_advice(const json_t *status)
+{
+	const char *away = json_get_text(json_object_get(status, "health"), "away");
+	const json_t *advice = json_object_get(status, "advice");
+	const json_t *route = json_object_get(status, "route");
+	if (away[0] != '\0')
+		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, member_name_of_field(status, "vip"));
+	if (route != NULL)
+		printf("\n%s%s\n", is_word(route, "what", "covered") ? "the VIP is withdrawn, but " : "",
+		       json_get_text(route, "text"));
+	if (advice != NULL)
+		puts("\nno packets yet: no mux has forwarded one for this VIP");
+	for (size_t i = 0; i < json_array_size(advice); i++)
+		printf("  %s\n", member_names_in(json_string_value(json_array_get(advice, i))));
+}
+
+void vip_view_print(const json_t *status)
+{
+	const json_t *document = json_object_get(status, "document");
+	const json_t *endpoints = json_object_get(status, "endpoints");
+	printf("vip      %s\ntenant   %s\ndrain_s  %u\n", member_name_of_field(status, "vip"),
+	       json_get_text(status, "tenant"), number(document, "drain_s"));
+	print_naming(status);
+	const json_t *health = json_object_get(status, "health");
+	if (json_given(health, "observed") != NULL)
+		printf("live     %s: %s\n", json_get_text(status, "state"), member_names_in_field(health, "observed"));
+	print_policies(document, json_object_get(status, "segment"));
+	print_announcers(status);
+	print_servers(status);
+	print_away(json_object_get(status, "away"));
+	if (json_is_false(json_object_get(document, "fastpath")))
+		puts("fastpath off");
+	if (json_get_flag(document, "reserved"))
+		puts("reserved yes: the tenant keeps the address while nothing uses it");
+	if (json_given(status, "vm") != NULL)
+		print_vm(document, json_object_get(status, "vm"));
+	if (json_array_size(endpoints) > 0) {
+		print_dips(endpoints);
+		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN", collect(endpoints, "probe"));
+		print_down(endpoints, status);
+		print_generations(endpoints);
+	}
+	if (json_given(status, "snat") != NULL)
+		print_snat(json_object_get(document, "snat"), json_object_get(status, "snat"));
+	traffic_view_print(status);
+	print_advice(status);
+}
+
+void vip_view_print_move(const json_t *result)
+{
+	const char *vip = member_name_of_field(result, "vip");
+	if (is_word(result, "result", "moved"))
+		printf("vip %s moved from %s to %s\n", vip, json_get_text(result, "from"), json_get_text(result, "to"));
+	else
+		printf("vip %s is already active on %s\n", vip, json_get_text(result, "to"));
+}

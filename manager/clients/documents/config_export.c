@@ -1,0 +1,190 @@
+// The configuration as `anantactl export` writes it (config_files.h).
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/io/os/new_file.h"
+#include "manager/clients/documents/config_files.h"
+#include "manager/clients/documents/document_dir.h"
+#include "manager/clients/documents/group_json.h"
+#include "manager/clients/documents/network_json.h"
+#include "manager/clients/documents/settings_json.h"
+#include "manager/clients/documents/vip_network.h"
+
+static bool is_of(const struct vip_config *vip, const char *tenant)
+{
+	return tenant == NULL || strcmp(vip->tenant, tenant) == 0;
+}
+
+// Their documents, by the names of their files. No name has an "@".
+static json_t *make_groups(const struct store *state, const char *tenant)
+{
+	char name[GROUP_TEXT_BYTES + 16];
+	json_t *groups = json_object();
+	for (uint32_t i = 0; i < state->groups.n; i++) {
+		const struct security_group *g = store_group(state, i);
+		(void)text_format(name, sizeof name, "group-%s@%s.json", g->name, g->tenant);
+		if (tenant == NULL || strcmp(g->tenant, tenant) == 0)
+			json_object_set_new(groups, name, group_json_make(g));
+	}
+	return groups;
+}
+
+static json_t *make_networks(const struct store *state, const char *tenant)
+{
+	char name[NETWORK_TEXT_BYTES + 16];
+	json_t *networks = json_object();
+	for (uint32_t i = 0; i < state->networks.n; i++) {
+		const struct network *n = store_at(&state->networks, i);
+		(void)text_format(name, sizeof name, "network-%s@%s.json", n->name, n->tenant);
+		if (tenant == NULL || strcmp(n->tenant, tenant) == 0)
+			json_object_set_new(networks, name, network_json_make(n));
+	}
+	return networks;
+}
+
+static json_t *make_vip(const struct store *state, const struct vip_config *vip)
+{
+	return vip_network_make_document(vip_network_lookup(state, vip), vip);
+}
+
+// Takes the documents by their files. An empty list is omitted, so that `apply --prune` leaves its kind alone.
+static void put_list(json_t *document, const char *key, json_t *files)
+{
+	if (json_object_size(files) > 0)
+		json_object_set_new(document, key, json_array());
+	for (void *at = json_object_iter(files); at != NULL; at = json_object_iter_next(files, at))
+		json_array_append(json_object_get(document, key), json_object_iter_value(at));
+	json_decref(files);
+}
+
+json_t *config_set_make(const struct store *state, const char *tenant)
+{
+	json_t *document = json_object();
+	json_t *vips = json_array();
+	if (state->has_settings && tenant == NULL)
+		json_object_set_new(document, "settings", settings_json_make(&state->settings));
+	for (uint32_t i = 0; i < state->vips.n; i++)
+		if (is_of(store_vip(state, i), tenant))
+			json_array_append_new(vips, make_vip(state, store_vip(state, i)));
+	json_object_set_new(document, "vips", vips);
+	put_list(document, "groups", make_groups(state, tenant));
+	put_list(document, "networks", make_networks(state, tenant));
+	return document;
+}
+
+// ---- into a directory ----
+//
+// All files are written under hidden names, and renamed only when all are on the disk. While they are renamed, the directory holds a
+// file that makes `apply --prune` refuse it.
+
+#define FILE_NAME_BYTES 256
+
+struct export
+{
+	const char *dir;
+	int dir_fd;
+	json_t *names; // an object: of all files that it has begun to write
+	struct error *err;
+};
+
+static const char *hide(const char *name, char buf[FILE_NAME_BYTES])
+{
+	(void)text_format(buf, FILE_NAME_BYTES, ".%s.new", name);
+	return buf;
+}
+
+static int fail(const struct export *e, const char *name)
+{
+	return error_set(e->err, ERR_IO, "%.200s/%.80s: cannot be written: %s", e->dir, name, strerror(errno));
+}
+
+// Takes the document.
+static int write_hidden(const struct export *e, const char *name, json_t *document)
+{
+	char hidden[FILE_NAME_BYTES];
+	char path[PATH_MAX];
+	errno = ENAMETOOLONG;
+	const bool is_named = json_object_set_new(e->names, name, json_true()) == 0 &&
+	                      text_format(path, sizeof path, "%s/%s", e->dir, hide(name, hidden));
+	const int fd = is_named ? new_file_create(path, 0666) : -1;
+	FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
+	bool ok = file != NULL && json_dumpf(document, file, JSON_INDENT(2) | JSON_PRESERVE_ORDER) == 0;
+	if (fd >= 0)
+		ok = (file != NULL ? fclose(file) : close(fd)) == 0 && ok;
+	json_decref(document);
+	return ok ? 0 : fail(e, name);
+}
+
+static int write_all_hidden(const struct export *e, const struct store *state, const char *tenant)
+{
+	char text[MEMBER_TEXT_BYTES];
+	char name[FILE_NAME_BYTES];
+	int code = 0;
+	json_t *files = make_groups(state, tenant);
+	json_object_update_new(files, make_networks(state, tenant));
+	for (void *at = json_object_iter(files); code == 0 && at != NULL; at = json_object_iter_next(files, at))
+		code = write_hidden(e, json_object_iter_key(at), json_incref(json_object_iter_value(at)));
+	json_decref(files);
+	if (code == 0 && state->has_settings && tenant == NULL)
+		code = write_hidden(e, "settings.json", json_pack("{s:o}", "settings", settings_json_make(&state->settings)));
+	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
+		const struct vip_config *vip = store_vip(state, i);
+		const struct network *n = vip_network_lookup(state, vip);
+		(void)text_format(name, sizeof name, "vip-%s.json",
+		                  n != NULL ? network_format_dip(n, &vip->vip, true, text) : ip_addr_format(&vip->vip, text));
+		code = is_of(vip, tenant) ? write_hidden(e, name, make_vip(state, vip)) : 0;
+	}
+	return code;
+}
+
+static int check_other(const struct document_dir_entry *entry, const void *user, struct error *err)
+{
+	const struct export *e = user;
+	if (!entry->is_read || json_object_get(e->names, entry->name) != NULL)
+		return 0;
+	return error_set(err, ERR_CONFLICT,
+	                 "%.200s: holds %.80s, which is not part of this export, and `apply -f` would read it; remove it, "
+	                 "or choose another directory",
+	                 e->dir, entry->name);
+}
+
+static int rename_all(const struct export *e)
+{
+	char hidden[FILE_NAME_BYTES];
+	const int fd = openat(e->dir_fd, DOCUMENT_DIR_INCOMPLETE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+	if (fd < 0 || close(fd) != 0 || syncfs(e->dir_fd) != 0)
+		return fail(e, DOCUMENT_DIR_INCOMPLETE);
+	for (void *at = json_object_iter(e->names); at != NULL; at = json_object_iter_next(e->names, at))
+		if (renameat(e->dir_fd, hide(json_object_iter_key(at), hidden), e->dir_fd, json_object_iter_key(at)) != 0)
+			return fail(e, json_object_iter_key(at));
+	return fsync(e->dir_fd) == 0 && unlinkat(e->dir_fd, DOCUMENT_DIR_INCOMPLETE, 0) == 0
+	           ? 0
+	           : fail(e, DOCUMENT_DIR_INCOMPLETE);
+}
+
+int config_files_write(const struct store *state, const char *tenant, const char *dir, uint32_t *ret_n_files,
+                       struct error *err)
+{
+	char hidden[FILE_NAME_BYTES];
+	const bool is_new = mkdir(dir, 0777) == 0;
+	const int dir_fd = is_new || errno == EEXIST ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	if (dir_fd < 0)
+		return error_set(err, ERR_IO, "%.200s: %s", dir, strerror(errno));
+	const struct export e = { dir, dir_fd, json_object(), err };
+	int code = write_all_hidden(&e, state, tenant);
+	if (code == 0)
+		code = document_dir_visit(dir, check_other, &e, err);
+	if (code == 0)
+		code = rename_all(&e);
+	for (void *at = json_object_iter(e.names); code != 0 && at != NULL; at = json_object_iter_next(e.names, at))
+		(void)unlinkat(dir_fd, hide(json_object_iter_key(at), hidden), 0);
+	if (code != 0 && is_new)
+		(void)rmdir(dir);
+	*ret_n_files = (uint32_t)json_object_size(e.names);
+	json_decref(e.names);
+	close(dir_fd);
+	return code;
+}

@@ -1,0 +1,74 @@
+#include "manager/clients/documents/document.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/os/input_file.h"
+#include "common/io/json/json_reader.h"
+#include "manager/clients/documents/yaml_tree.h"
+
+static bool ends_with(const char *name, const char *suffix)
+{
+	const char *dot = strrchr(name, '.');
+	return dot != NULL && strcmp(dot, suffix) == 0;
+}
+
+bool document_has_yaml_suffix(const char *name)
+{
+	return ends_with(name, ".yaml") || ends_with(name, ".yml");
+}
+
+bool document_has_suffix(const char *name)
+{
+	return ends_with(name, ".json") || document_has_yaml_suffix(name);
+}
+
+// A "/" is a comment that somebody has put before JSON.
+static bool is_yaml(const char *text, size_t n, const char *name)
+{
+	size_t i = 0;
+	while (i < n && (text[i] == ' ' || text[i] == '\t' || text[i] == '\r' || text[i] == '\n'))
+		i++;
+	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == NULL);
+}
+
+int document_split(const char *text, size_t n, const char *name, document_part_fn take, void *user, struct error *err)
+{
+	return is_yaml(text, n, name) ? yaml_tree_parse(text, n, true, take, user, err)
+	                              : json_text_split(text, n, take, user, err);
+}
+
+struct whole {
+	document_fn take;
+	void *user;
+};
+
+static int take_whole(const struct document_part *part, void *user, struct error *err)
+{
+	const struct whole *w = user;
+	return w->take(part->root, w->user, err);
+}
+
+int document_parse(const char *text, size_t n, const char *name, document_fn take, void *user, struct error *err)
+{
+	if (is_yaml(text, n, name))
+		return yaml_tree_parse(text, n, false, take_whole, &(struct whole){ take, user }, err);
+	json_t *root = NULL;
+	int code = json_read_text(text, n, &root, err);
+	if (code == 0)
+		code = take(root, user, err);
+	json_decref(root);
+	return code;
+}
+
+int document_read_file(const char *path, size_t max_bytes, document_fn take, void *user, struct error *err)
+{
+	char *text;
+	size_t n;
+	int code = input_file_read_text(path, max_bytes, &text, &n, err);
+	if (code != 0)
+		return code;
+	code = document_parse(text, n, path, take, user, err);
+	memory_free(text);
+	return code == 0 ? 0 : error_prefix(err, "%.200s: ", input_file_name(path));
+}

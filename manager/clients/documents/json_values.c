@@ -1,0 +1,46 @@
+#include "manager/clients/documents/json_values.h"
+
+#include "common/io/os/utc.h"
+
+json_t *json_from_addr(const struct ip_addr *addr)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	return json_string(ip_addr_format(addr, text));
+}
+
+json_t *json_from_time(uint64_t ms)
+{
+	char text[UTC_TEXT_BYTES];
+	return ms == 0 ? json_null() : json_string(utc_format(ms, text));
+}
+
+json_t *json_from_counters(const struct counter *counters, uint32_t n)
+{
+	char text[COUNTER_TEXT_BYTES];
+	json_t *object = json_object();
+	for (uint32_t i = 0; i < n; i++)
+		json_object_set_new(object, counter_format(&counters[i], text), json_integer((json_int_t)counters[i].value));
+	return object;
+}
+
+const char *json_get_text(const json_t *object, const char *field)
+{
+	const char *text = json_string_value(json_object_get(object, field));
+	return text != NULL ? text : "";
+}
+
+uint64_t json_get_number(const json_t *object, const char *field)
+{
+	return (uint64_t)json_integer_value(json_object_get(object, field));
+}
+
+bool json_get_flag(const json_t *object, const char *field)
+{
+	return json_is_true(json_object_get(object, field));
+}
+
+struct ip_addr json_get_addr(const json_t *object, const char *field)
+{
+	struct ip_addr addr;
+	return ip_addr_parse(json_get_text(object, field), &addr, NULL) == 0 ? addr : (struct ip_addr){ 0 };
+}

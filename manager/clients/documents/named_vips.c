@@ -1,0 +1,125 @@
+#include "manager/clients/documents/named_vips.h"
+
+#include <string.h>
+
+#include "common/model/objects/compatibility.h"
+#include "manager/core/pools/pool_rules.h"
+#include "manager/core/state/addr_list.h"
+
+struct names {
+	struct store store;
+	struct pool_index index;
+};
+
+static int no_memory(struct error *err)
+{
+	return error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
+static void names_fini(struct names *names)
+{
+	pool_index_fini(&names->index);
+	store_fini(&names->store);
+}
+
+// Leaders up to 0.2.0 answer each query with everything.
+static int fetch(struct client *c, struct ip_addr *ids, uint32_t n, struct names *names, struct error *err)
+{
+	const int code = client_query(
+		c, (struct query){ .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = n, .addrs = ids }, &names->store, err);
+	if (code == 0 && client_has_everything(c))
+		return error_set(err, ERR_VERSION,
+		                 "name, pool, owner, labels: the leader does not know them; upgrade all managers first");
+	for (uint32_t i = 0; i < names->store.vips.n; i++)
+		if (pool_index_link(&names->index, OBJECT_VIP, store_vip(&names->store, i), 1) != 0)
+			return no_memory(err);
+	return code;
+}
+
+static void look_up(const struct names *names, const struct vip_config *vip, struct ip_addr *ret_addr)
+{
+	const struct vip_config *present = vip_is_unplaced(vip) ? pool_index_lookup_vip(&names->index, vip) : NULL;
+	*ret_addr = present != NULL ? present->vip : vip->vip;
+}
+
+int named_vips_find(struct client *c, const struct vip_config *vip, struct ip_addr *ret_addr, struct error *err)
+{
+	struct names names = { 0 };
+	struct ip_addr id = vip_name_id(vip->tenant, vip->name);
+	const int code = vip_has_naming(vip) ? fetch(c, &id, 1, &names, err) : 0;
+	if (code == 0)
+		look_up(&names, vip, ret_addr);
+	names_fini(&names);
+	return code;
+}
+
+int named_vips_resolve(struct client *c, struct config_set *set, struct change_list *changes, struct error *err)
+{
+	struct names names = { 0 };
+	struct addr_list ids = { 0 };
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++) {
+		struct vip_config *vip = set->vips[i].config;
+		const struct ip_addr id = vip_name_id(vip->tenant, vip->name);
+		if (set->vips[i].asks_pool)
+			vip_unplace(vip, ip_addr_is_v4(&vip->vip));
+		const bool is_asked =
+			set->vips[i].asks_pool || (ids.n == 0 && vip_has_naming(vip)); // that one tests the leader
+		if (is_asked && addr_list_append(&ids, &id) != 0)
+			code = no_memory(err);
+	}
+	if (code == 0 && ids.n > 0)
+		code = fetch(c, ids.items, ids.n, &names, err);
+	for (uint32_t i = 0; i < set->n_vips; i++)
+		look_up(&names, set->vips[i].config, &set->vips[i].config->vip);
+	for (uint32_t i = 0; changes != NULL && i < changes->n; i++)
+		if (change_is_unplaced(&changes->items[i]))
+			look_up(&names, changes->items[i].vip, &changes->items[i].key.addr);
+	if (code == 0 && ids.n > 0)
+		code = config_set_sort(set, err);
+	addr_list_fini(&ids);
+	names_fini(&names);
+	return code;
+}
+
+void named_vips_keep_pool(const struct store *state, struct vip_config *vip, json_t *warnings)
+{
+	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
+	if (old == NULL || old->pool[0] == '\0' || vip->pool[0] != '\0' || vip_name_compare(old, vip) != 0)
+		return;
+	if (compatibility_keeps_0_3_0(state)) // the plan warns that it leaves the pool
+		return;
+	memcpy(vip->pool, old->pool, sizeof vip->pool);
+	json_array_append_new(warnings, json_sprintf("%s: pool: is omitted, but the VIP stays in pool \"%s\"; to take it "
+	                                             "out, use --take-over (take_over over HTTP)",
+	                                             vip->name, vip->pool));
+}
+
+// The plan's copy of the state machine has put a name that returns where its rest is.
+static bool takes_free_addr(const struct store *state, const struct change *c, uint64_t now_ms)
+{
+	const struct pool_rest *rest = store_lookup_rest(state, &c->key.addr);
+	return c->key.kind == OBJECT_VIP && !c->is_delete && c->vip->pool[0] != '\0' &&
+	       store_lookup_vip(state, &c->key.addr) == NULL && (rest == NULL || rest->until_ms <= now_ms);
+}
+
+int named_vips_check_room(const struct store *state, const struct change_list *changes, uint64_t now_ms,
+                          struct error *err)
+{
+	uint32_t n_taken[LIMIT_POOLS][2] = { { 0 } };
+	for (uint32_t i = 0; i < changes->n; i++) {
+		const struct change *c = &changes->items[i];
+		if (!takes_free_addr(state, c, now_ms))
+			continue;
+		const struct object_key key = object_key_of_name(OBJECT_POOL, c->vip->pool);
+		const struct pool *pool = store_lookup(state, &key);
+		const uint32_t pool_idx = store_seek(&state->pools, &key);
+		const bool is_v4 = ip_addr_is_v4(&c->key.addr);
+		if (pool == NULL || pool_idx >= LIMIT_POOLS)
+			continue;
+		const struct pool_usage *u = &pool->usage[!is_v4];
+		if (++n_taken[pool_idx][!is_v4] > u->n_free)
+			return pool_rules_refuse_full(pool, is_v4, u->next_free_ms > now_ms ? u->next_free_ms - now_ms : 0, err);
+	}
+	return 0;
+}

@@ -1,0 +1,145 @@
+#include "manager/clients/documents/vip_network.h"
+
+#include "common/model/limits.h"
+#include "manager/clients/documents/json_values.h"
+#include "manager/clients/documents/vip_json.h"
+
+const struct network *vip_network_lookup(const struct store *networks, const struct vip_config *vip)
+{
+	if (vip->network[0] == '\0')
+		return NULL;
+	const struct ip_addr id = network_id(vip->tenant, vip->network);
+	return store_lookup_network(networks, &id);
+}
+
+// ---- to DIPs ----
+
+static int map_to_dip(const struct network *n, struct ip_addr *addr, struct error *err)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct ip_addr address = *addr;
+	const int subnet = network_find_subnet(n, &address);
+	const char *problem = "it lies in none of the subnets";
+	if (subnet >= 0)
+		problem = subnet_address_problem(&n->subnets[subnet], &address);
+	if (problem == NULL && network_to_dip(n, &address, addr))
+		return 0;
+	return error_set(err, ERR_INVALID, "%s cannot be used in network %s: %s", ip_addr_format(&address, text), n->name,
+	                 problem != NULL ? problem : "its subnet has no block");
+}
+
+// A prefix in "snat.dips" brings the subnet's reserved addresses with it, each together with its neighbour.
+static bool is_reserved_part_of_prefix(const struct network *n, const struct vip_config *vip, uint32_t i)
+{
+	struct ip_addr neighbour = vip->snat_dips[i];
+	const int subnet = network_find_subnet(n, &neighbour);
+	if (subnet < 0 || subnet_address_problem(&n->subnets[subnet], &neighbour) == NULL)
+		return false;
+	neighbour.bytes[15] ^= 1;
+	const uint32_t k = neighbour.bytes[15] % 2 == 1 ? i + 1 : i - 1;
+	return k < vip->n_snat_dips && ip_addr_equal(&vip->snat_dips[k], &neighbour);
+}
+
+static int map_snat_list(const struct network *n, struct vip_config *vip, struct error *err)
+{
+	bool is_omitted[LIMIT_SNAT_DIPS_PER_VIP];
+	uint32_t n_kept = 0;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		is_omitted[i] = is_reserved_part_of_prefix(n, vip, i);
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++) {
+		const bool is_last_chance = n_kept == 0 && i + 1 == vip->n_snat_dips; // the list must not become empty
+		if (is_omitted[i] && !is_last_chance)
+			continue;
+		vip->snat_dips[n_kept] = vip->snat_dips[i];
+		if (map_to_dip(n, &vip->snat_dips[n_kept++], err) != 0)
+			return error_prefix(err, "snat.dips: ");
+	}
+	vip->n_snat_dips = n_kept;
+	return 0;
+}
+
+int vip_network_to_dips(const struct network *n, struct vip_config *vip, struct error *err)
+{
+	if (vip->network[0] == '\0')
+		return 0;
+	if (n == NULL)
+		return error_set(err, ERR_NOT_FOUND, "in: tenant %s has no network \"%s\"; see `anantactl network list`",
+		                 vip->tenant, vip->network);
+	if (vip->is_private && !vip_is_unplaced(vip) && map_to_dip(n, &vip->vip, err) != 0)
+		return error_prefix(err, "private: ");
+	for (struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		for (uint32_t i = 0; i < e->n_dips; i++)
+			if (map_to_dip(n, &e->dips[i].dip, err) != 0)
+				return error_prefix(err, "endpoints: the dips of \"%s\": ", e->name);
+	if (vip_config_has_vm(vip) && map_to_dip(n, &vip->vm.dip, err) != 0)
+		return error_prefix(err, "vm.dip: ");
+	const int code = map_snat_list(n, vip, err);
+	return code != 0 ? code : vip_config_validate(vip, err); // it sorts the lists again
+}
+
+int vip_network_check(const struct network *n, const struct vip_config *vip, struct error *err)
+{
+	struct network identity = n != NULL ? *n : (struct network){ 0 };
+	identity.n_blocks = identity.n_subnets;
+	memcpy(identity.blocks, identity.subnets, sizeof identity.blocks);
+	struct vip_config *copy = vip_config_clone(vip);
+	if (copy == NULL)
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	const int code = vip_network_to_dips(n != NULL ? &identity : NULL, copy, err);
+	vip_config_destroy(copy);
+	return code;
+}
+
+// ---- to a document ----
+
+static json_t *make_address(const struct network *n, const struct ip_addr *dip)
+{
+	struct ip_addr address;
+	return json_from_addr(network_to_address(n, dip, &address) ? &address : dip);
+}
+
+// The number of DIPs from the i-th on that are all the usable addresses of a block; 0: they are not.
+static uint32_t count_whole_block(const struct ip_prefix *block, const struct vip_config *vip, uint32_t i)
+{
+	if (!ip_addr_is_v4(&block->addr))
+		return 0;
+	const uint32_t n_usable = (1u << (32 - block->bits)) - 3;
+	const bool is_whole =
+		n_usable <= vip->n_snat_dips - i && ip_prefix_contains(block, &vip->snat_dips[i + n_usable - 1]);
+	return is_whole ? n_usable : 0;
+}
+
+static json_t *make_snat_list(const struct network *n, const struct vip_config *vip)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < vip->n_snat_dips;) {
+		const int block = network_find_block(n, &vip->snat_dips[i]);
+		const uint32_t n_whole = block >= 0 ? count_whole_block(&n->blocks[block], vip, i) : 0;
+		if (n_whole > 0)
+			json_array_append_new(list, json_string(ip_prefix_format(&n->subnets[block], text)));
+		else
+			json_array_append_new(list, make_address(n, &vip->snat_dips[i]));
+		i += n_whole > 0 ? n_whole : 1;
+	}
+	return list;
+}
+
+json_t *vip_network_make_document(const struct network *n, const struct vip_config *vip)
+{
+	json_t *document = vip_json_make(vip);
+	if (n == NULL)
+		return document;
+	if (vip->is_private && !vip_is_unplaced(vip))
+		json_object_set_new(document, "private", make_address(n, &vip->vip));
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const json_t *dips = json_object_get(json_array_get(json_object_get(document, "endpoints"), i), "dips");
+		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
+			json_object_set_new(json_array_get(dips, k), "dip", make_address(n, &vip->endpoints[i].dips[k].dip));
+	}
+	if (vip_config_has_vm(vip))
+		json_object_set_new(json_object_get(document, "vm"), "dip", make_address(n, &vip->vm.dip));
+	if (vip->n_snat_dips > 0)
+		json_object_set_new(json_object_get(document, "snat"), "dips", make_snat_list(n, vip));
+	return document;
+}

@@ -1,0 +1,202 @@
+#include "manager/clients/documents/yaml_source.h"
+
+#include <string.h>
+
+#include "common/io/json/json_text.h"
+
+// Between brackets libyaml takes no plain value that begins or ends with a colon, as ::/0 and 2001:db8:: do. It gets a noncharacter of Unicode in the
+// place of such a colon, so columns stay as they are.
+#define MASK "\xef\xb7\x90"
+#define MASK_BYTES (sizeof MASK - 1)
+#define BOM "\xef\xbb\xbf"
+#define BOM_BYTES (sizeof BOM - 1)
+#define EVENT_BYTES_MAX (4u << 20)
+#define EXCERPT_BYTES 60
+#define DIRECTIVES_MAX 16
+#define DIRECTIVE_BYTES 256
+
+static bool is_masked(const struct yaml_source *in, size_t i)
+{
+	const char *c = in->text + i;
+	if (i == 0 || i + 1 == in->n || c[0] != ':' || c[-1] == '\0' || c[1] == '\0')
+		return false;
+	return (c[1] == ':' && strchr(" \t\n[{,", c[-1]) != NULL) || (c[-1] == ':' && strchr(",]}", c[1]) != NULL);
+}
+
+static void unmask(char *text)
+{
+	for (const char *from = text; *from != '\0'; from++, text++) {
+		if (strncmp(from, MASK, MASK_BYTES) == 0) {
+			*text = ':';
+			from += MASK_BYTES - 1;
+		} else {
+			*text = *from;
+		}
+	}
+	*text = '\0';
+}
+
+static bool has_at(const char *text, size_t n, size_t i, const char *word)
+{
+	return n - i >= strlen(word) && memcmp(text + i, word, strlen(word)) == 0;
+}
+
+static bool begins_line(const struct yaml_source *s, size_t i, const char *word)
+{
+	return (i == 0 || s->text[i - 1] == '\n' || s->text[i - 1] == '\r') && has_at(s->text, s->n, i, word);
+}
+
+// libyaml compares each %TAG directive with all before it, and copies its prefix into each tag. Returns false past a limit.
+static bool count_directive(struct yaml_source *s, size_t i)
+{
+	const unsigned char before = i > 0 ? (unsigned char)s->text[i - 1] : '\n';
+	const bool may_begin_line = before == '\n' || before == '\r' || before > '~'; // a byte order mark, or U+2028
+	if (!may_begin_line || !has_at(s->text, s->n, i, "%TAG"))
+		return true;
+	size_t n = 0;
+	while (n <= DIRECTIVE_BYTES && i + n < s->n && s->text[i + n] != '\n' && s->text[i + n] != '\r')
+		n++;
+	s->n_directives += n <= DIRECTIVE_BYTES ? 1 : DIRECTIVES_MAX + 1;
+	return s->n_directives <= DIRECTIVES_MAX;
+}
+
+// libyaml asks for kilobytes at a time.
+static int read_input(void *data, unsigned char *buffer, size_t room, size_t *ret_n)
+{
+	struct yaml_source *s = data;
+	unsigned char *end = buffer;
+	size_t i = s->at;
+	while (i < s->n && (size_t)(end - buffer) + MASK_BYTES <= room) {
+		const char c = s->text[i];
+		if (c == '%' && !count_directive(s, i))
+			break;
+		if (s->n_directives > 0 && begins_line(s, i, "---"))
+			s->n_directives = 0;
+		if (c == BOM[0] && begins_line(s, i, BOM)) {
+			i += BOM_BYTES;
+		} else if (c == ':' && is_masked(s, i)) {
+			end = mempcpy(end, MASK, MASK_BYTES);
+			i++;
+		} else {
+			*end++ = (unsigned char)s->text[i++];
+		}
+	}
+	s->at = i;
+	*ret_n = (size_t)(end - buffer);
+	return s->n_directives <= DIRECTIVES_MAX && i - s->event_at <= EVENT_BYTES_MAX &&
+	       i - s->document_at <= DOCUMENT_BYTES_MAX;
+}
+
+int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct error *err)
+{
+	*s = (struct yaml_source){ .text = text, .n = n };
+	if (!yaml_parser_initialize(&s->parser))
+		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	yaml_parser_set_input(&s->parser, read_input, s);
+	yaml_parser_set_encoding(&s->parser, YAML_UTF8_ENCODING);
+	return 0;
+}
+
+void yaml_source_fini(struct yaml_source *s)
+{
+	yaml_parser_delete(&s->parser);
+}
+
+void yaml_source_end_document(struct yaml_source *s, yaml_mark_t mark)
+{
+	s->document_at = s->at;
+	s->document_mark = mark;
+}
+
+// libyaml decodes ahead of its parser, and knows only the offset in the bytes that it got.
+static int explain_bytes(const struct yaml_source *s, struct error *err)
+{
+	if (s->at - s->event_at > EVENT_BYTES_MAX)
+		return error_set(err, ERR_LIMIT, "line %zu: a value or comment is longer than 4 MiB", s->parser.mark.line + 1);
+	if (s->at - s->document_at > DOCUMENT_BYTES_MAX)
+		return error_set(err, ERR_LIMIT, "line %zu, column %zu: " DOCUMENT_TOO_MANY_BYTES, s->document_mark.line + 1,
+		                 s->document_mark.column + 1);
+	if (s->n_directives > DIRECTIVES_MAX) {
+		error_set(err, ERR_LIMIT, "a document has at most %d %%TAG directives of %d bytes each", DIRECTIVES_MAX,
+		          DIRECTIVE_BYTES);
+		return json_text_locate(s->text, s->at + 1, err);
+	}
+	size_t i = 0;
+	for (size_t n_given = 0, n_dropped = 0; i + 1 < s->n && n_given < s->parser.problem_offset + n_dropped; i++) {
+		n_given += is_masked(s, i) ? MASK_BYTES : 1;
+		n_dropped += begins_line(s, i, BOM) ? BOM_BYTES : 0;
+	}
+	error_set(err, ERR_INVALID, "%s, got the byte \\x%02x; save the file as UTF-8 text", s->parser.problem,
+	          (unsigned char)s->text[i]);
+	return json_text_locate(s->text, i + 1, err);
+}
+
+static int explain_syntax(const struct yaml_source *s, struct error *err)
+{
+	const char *problem = s->parser.problem;
+	const yaml_mark_t mark = s->parser.problem_mark;
+	size_t start = 0;
+	for (size_t line = 0; start < s->n && line < mark.line; start++)
+		line += s->text[start] == '\n';
+	if (mark.column > EXCERPT_BYTES && mark.column <= s->n - start)
+		start += mark.column - EXCERPT_BYTES / 2;
+	const char *near = s->text + start;
+	size_t n = 0;
+	while (n < EXCERPT_BYTES && start + n < s->n && near[n] != '\n' && near[n] != '\r')
+		n++;
+	const char *hint = "";
+	if (strstr(problem, "mapping values are not allowed") != NULL)
+		hint = " (check the indentation; a value that ends with a colon needs quotes)";
+	else if (strstr(problem, "expected ','") != NULL && memmem(s->text, s->n, ":: ", 3) != NULL)
+		hint = " (a value that ends with a colon needs quotes)";
+	else if (strstr(problem, "cannot start any token") != NULL && memchr(near, '\t', n) != NULL)
+		hint = " (YAML is indented by spaces, not tabs)";
+	return error_set(err, ERR_INVALID, "line %zu, column %zu: %s%s%s%.*s%s", mark.line + 1, mark.column + 1, problem,
+	                 hint, n > 0 ? " near '" : "", (int)n, n > 0 ? near : "", n > 0 ? "'" : "");
+}
+
+int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, struct error *err)
+{
+	s->event_at = s->at;
+	if (!yaml_parser_parse(&s->parser, ret_event)) {
+		if (s->parser.error == YAML_MEMORY_ERROR)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		return s->parser.error == YAML_READER_ERROR ? explain_bytes(s, err) : explain_syntax(s, err);
+	}
+	char *text = ret_event->type == YAML_SCALAR_EVENT ? (char *)ret_event->data.scalar.value : NULL;
+	if (text != NULL && strchr(text, MASK[0]) != NULL && strlen(text) == ret_event->data.scalar.length) {
+		unmask(text);
+		ret_event->data.scalar.length = strlen(text);
+	}
+	return 0;
+}
+
+// A break directly before a visible one hides nothing. A lone carriage return is visible in a file that has no line feeds.
+int yaml_source_check_breaks(const char *text, size_t n, struct error *err)
+{
+	static const struct {
+		const char *bytes;
+		const char *name;
+	} breaks[] = {
+		{ "\xc2\x85", "U+0085" }, { "\xe2\x80\xa8", "U+2028" }, { "\xe2\x80\xa9", "U+2029" }, { "\r", "U+000D" }
+	};
+	const size_t n_breaks = sizeof breaks / sizeof *breaks - (memchr(text, '\n', n) == NULL);
+	for (size_t k = 0; k < n_breaks; k++) {
+		const char *bytes = breaks[k].bytes;
+		const size_t last = strlen(bytes) - 1;
+		const char *first = memchr(text, bytes[last], n);
+		for (size_t i = first != NULL ? (size_t)(first - text) : n; i + 1 < n; i++) {
+			if (text[i] != bytes[last] || text[i + 1] == '\n' || text[i + 1] == '\r' || i < last ||
+			    !has_at(text, n, i - last, bytes))
+				continue;
+			size_t start = i;
+			while (start > 0 && text[start - 1] != '\n' && text[start - 1] != '\r')
+				start--;
+			if (bytes[0] == '\r' && memchr(text + start, '#', i - start) == NULL)
+				continue;
+			error_set(err, ERR_INVALID, "invisible line break %s; remove it, or start a new line", breaks[k].name);
+			return json_text_locate(text, i + 1, err);
+		}
+	}
+	return 0;
+}

@@ -1,0 +1,12 @@
+// Decides whose request it is, and provides the tokens of people who come through sign-on (request/sign_on.h).
+#pragma once
+
+#include "manager/clients/gateway/context.h"
+
+// Sets x->token, and x->sign_on if a proxy names the person. The order is: a token in Authorization, sign-on, a cookie.
+// False: 401 or 403.
+bool persons_identify(struct exchange *x, const struct sender *sender, struct problem *p);
+
+// On a worker. Has the managers verify the proxy's token, and create the person's token unless it exists.
+bool persons_provide_token(struct api_call *api, const struct sign_on_claim *claim, const struct ip_addr *client,
+                           struct problem *p);

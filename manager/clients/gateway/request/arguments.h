@@ -1,0 +1,27 @@
+// Gathers the arguments of an operation from the parts of an HTTP request. operation_check then judges their values.
+//
+// Each function adds to `args`, or returns false with a problem. Pure. Fuzz target: tests/fuzz/gateway_request.
+#pragma once
+
+#include "manager/clients/gateway/request/reply.h"
+#include "manager/clients/http/syntax.h"
+
+// The path must fit the row.
+bool arguments_read_path(const struct operation *op, struct span path, json_t *args, struct problem *p);
+bool arguments_read_query(const struct operation *op, struct span query, json_t *args, struct problem *p);
+
+// If-Match with `*` or several tags adds nothing and sets *ret_needs_etag: it has to be held against the object's current ETag.
+bool arguments_read_conditions(const struct operation *op, const char *if_match, const char *if_none_match,
+                               json_t *args, bool *ret_needs_etag, struct problem *p);
+
+// A part of an object must not be taken for the whole (RFC 9110, section 14.5).
+bool arguments_check_range(const char *content_range, uint64_t n_body_bytes, struct problem *p);
+
+// A body without Content-Type counts as JSON.
+bool arguments_read_format(const char *content_type, const char *content_encoding, bool *ret_is_yaml,
+                           struct problem *p);
+bool arguments_read_body(const struct operation *op, const struct http_body *body, bool is_yaml, json_t *args,
+                         struct problem *p);
+
+// The first argument that has this place, or NULL.
+const struct argument *arguments_find(const struct operation *op, enum argument_place place);

@@ -1,0 +1,54 @@
+// Answers that callers share, and the rule for how long.
+//
+// An answer is current for a second, or for 40 times the processor time that it took, up to 30 s. The gateway's time stands in for the
+// leader's, as both follow the amount of data. A dear answer serves for as long again while the next one is made. No answer is older
+// than its reader allows. When many different answers are in demand, all are current for longer: for 200 times their total time, up to 5 s.
+// Full: the least recently used entries go. Pure.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "manager/clients/gateway/request/reply.h"
+
+#define ANSWER_CACHE_BYTES (64u << 20)
+#define ANSWER_CACHE_OF_TENANTS_BYTES (8u << 20)
+#define ANSWER_CURRENT_MIN_MS 1000
+#define ANSWER_CROWDED_MS 5000
+#define ANSWER_CURRENT_MAX_MS 30000
+
+struct cached_answer {
+	const char *key; // first
+	TAILQ_ENTRY(cached_answer) link;
+	struct reply reply; // its status is 0 while there is none
+	uint64_t made_ms; // when its computation began
+	uint64_t cpu_us;
+	uint64_t used_ms;
+	void *refresh; // the user's. The entry stays while it is set
+};
+
+struct answer_cache {
+	void *tree;
+	TAILQ_HEAD(cached_answers, cached_answer) by_use;
+	size_t n_bytes;
+	size_t limit_bytes;
+	uint64_t least_current_ms;
+};
+
+enum answer_state { ANSWER_CURRENT, ANSWER_AGING, ANSWER_USELESS }; // one that is aging serves, but is to be refreshed
+
+void answer_cache_init(struct answer_cache *c, size_t limit_bytes);
+
+// Adds an empty entry if there is none. NULL: memory is short.
+struct cached_answer *answer_cache_get(struct answer_cache *c, const char *key, uint64_t now_ms);
+
+// Shares the reply. A failure only empties the entry.
+void answer_cache_put(struct answer_cache *c, struct cached_answer *a, const struct reply *reply, uint64_t made_ms,
+                      uint64_t cpu_us);
+
+// Removes what is beyond the bound or too old for any reader. UINT64_MAX empties the cache.
+void answer_cache_trim(struct answer_cache *c, uint64_t now_ms);
+
+void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms); // a few times a second
+
+enum answer_state answer_judge(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
+                               uint64_t now_ms);

@@ -1,0 +1,67 @@
+#include "manager/clients/gateway/work/leader_watch.h"
+
+#include "common/io/os/log.h"
+#include "common/io/os/program.h"
+
+enum { EVERY_MS = 1000, ANSWER_MS = 3000 };
+
+static void on_reply(struct message *reply, const struct error *err, void *user)
+{
+	static const struct error no_leader = { .code = ERR_UNAVAILABLE, .text = "the managers have no leader" };
+	struct leader_watch *w = user;
+	const bool has_leader = err == NULL && reply->type == MESSAGE_CLUSTER_REPLY && reply->cluster.leader_id != 0;
+	const bool is_news = has_leader != w->has_leader || w->why.code == 0;
+	w->is_asking = false;
+	if (w->link == NULL)
+		return;
+	w->has_leader = has_leader;
+	w->why = err != NULL ? *err : no_leader;
+	if (has_leader)
+		w->seen_ms = uv_now(w->loop);
+	if (!is_news)
+		return;
+	if (has_leader)
+		log_info("leader-found", "leader=%llu", (unsigned long long)reply->cluster.leader_id);
+	else
+		log_warn("leader-lost", "text=\"%s\"", w->why.text);
+	program_tell_status("%s", has_leader ? "serving" : w->why.text);
+}
+
+void leader_watch_on_tick(struct leader_watch *w)
+{
+	if (w->is_asking || (w->has_leader && uv_now(w->loop) - w->asked_ms < EVERY_MS))
+		return;
+	w->asked_ms = uv_now(w->loop);
+	w->is_asking = true;
+	if (manager_link_request(w->link, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, ANSWER_MS, on_reply, w) !=
+	    0)
+		w->is_asking = false;
+}
+
+int leader_watch_start(struct leader_watch *w, uv_loop_t *loop, const struct workers_link *to, struct error *err)
+{
+	const char *managers[REPLICAS_MAX];
+	struct manager_link *link = NULL;
+	struct manager_link_config config = { .managers = managers, .n_managers = to->managers.n };
+	for (uint32_t i = 0; i < config.n_managers; i++)
+		managers[i] = to->managers.items[i];
+	int code = credentials_load(to->tls_dir, &config.credentials, err);
+	if (code == 0)
+		code = manager_link_create(loop, &config, &link, err);
+	credentials_unref(config.credentials);
+	if (code != 0)
+		return code;
+	leader_watch_stop(w);
+	w->loop = loop;
+	w->link = link;
+	w->seen_ms = uv_now(loop);
+	leader_watch_on_tick(w);
+	return 0;
+}
+
+void leader_watch_stop(struct leader_watch *w)
+{
+	struct manager_link *link = w->link;
+	w->link = NULL; // on_reply ignores the request that now fails
+	manager_link_destroy(link);
+}

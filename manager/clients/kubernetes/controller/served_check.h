@@ -1,0 +1,24 @@
+// Finds out whether VIPs work. It waits up to a second for all connected muxes and agents to have them, and then asks the muxes whether
+// one announces them. An answer covers the tenant's next ANNOUNCE_HELD_MAX VIPs, from the asked one on.
+#pragma once
+
+#include "common/model/objects/announce_gap.h"
+#include "manager/clients/kubernetes/controller/context.h"
+
+struct served_check {
+	struct kube_context *context;
+	struct kube_check *check; // NULL: none is running. Its VIPs are sorted by address
+	uint32_t asked_idx;
+	bool is_possible[KUBE_CHECK_VIPS]; // in the present answer, a mux that announces has not ruled the VIP out
+	bool is_disputed[KUBE_CHECK_VIPS]; // another machine answers for it
+	bool has_gaps; // a mux in service is part of the present answer
+	struct announce_gaps gaps[KUBE_CHECK_VIPS]; // of all those together
+	struct mono_time acked;
+	struct mono_time resume; // when to ask again; 0: a request is running
+};
+
+// Returns when it wants the next step; UINT64_MAX: it wakes the controller itself.
+struct mono_time served_check_step(struct served_check *c);
+
+// Takes one mux's answer. A VIP is served only if a mux names it as announced.
+void served_check_on_mux(struct served_check *c, const struct node_status *mux);

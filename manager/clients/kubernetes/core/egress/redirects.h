@@ -1,0 +1,25 @@
+// Decides which of the node's TCP ports lead to another one. Up to 0.5.0 the chart listened on 8443 and 179. It now
+// leaves them to other programs, but scripts and routers still connect there.
+#pragma once
+
+#include "common/model/routes/takeover.h"
+#include "manager/clients/kubernetes/core/egress/facts.h"
+
+enum { EGRESS_REDIRECTS_MAX = 16 };
+
+struct egress_redirect {
+	struct ip_addr addr; // all 0 in the configuration
+	uint32_t port;
+	uint32_t target;
+};
+
+struct egress_redirects {
+	uint32_t n;
+	struct egress_redirect items[EGRESS_REDIRECTS_MAX];
+};
+
+// A redirect applies at each address of the Node where its target has a listener, and its port has none.
+struct egress_redirects egress_redirects_choose(const struct egress_facts *f, const struct egress_redirects *configured,
+                                                const struct listeners *listeners);
+
+bool egress_redirects_equal(const struct egress_redirects *a, const struct egress_redirects *b);

@@ -1,0 +1,84 @@
+#include "manager/clients/kubernetes/egress/intake.h"
+
+#include "common/io/os/utc.h"
+#include "manager/clients/kubernetes/decode/decode.h"
+#include "manager/clients/kubernetes/decode/reader.h"
+
+static int put_service(struct egress_facts *f, const json_t *object, const struct egress_plan *in_force,
+                       struct error *err)
+{
+	struct kube_service *service;
+	int code = kube_service_decode(object, &service, err);
+	if (code != 0)
+		return code;
+	bool is_in_force = false;
+	for (uint32_t i = 0; i < service->n_ingress; i++)
+		is_in_force |= egress_plan_has_source(in_force, &service->ingress[i].addr);
+	code = egress_facts_put_service(f, service, is_in_force);
+	kube_service_destroy(service);
+	return code;
+}
+
+static int put_slice(struct egress_facts *f, const json_t *object, struct error *err)
+{
+	struct kube_slice *slice = NULL;
+	int code = kube_slice_decode(object, &slice, err);
+	if (code == 0)
+		code = egress_facts_put_slice(f, slice);
+	kube_slice_destroy(slice);
+	return code;
+}
+
+static int put_node(struct egress_facts *f, const json_t *object, struct error *err)
+{
+	struct kube_node *node = NULL;
+	int code = kube_node_decode(object, &node, err);
+	if (code == 0)
+		code = egress_facts_put_node(f, node);
+	kube_node_destroy(node);
+	return code;
+}
+
+// A pod that has finished keeps its addresses in its status, although another pod may have them by now.
+static int put_pod(struct egress_facts *f, const json_t *object, struct error *err)
+{
+	struct kube_reader r = { 0 };
+	struct egress_pod pod = { 0 };
+	const int code = kube_meta_decode(object, &pod.meta, err);
+	if (code != 0)
+		return code;
+	const json_t *spec = kube_read(&r, object, "spec", JSON_OBJECT);
+	const json_t *status = kube_read(&r, object, "status", JSON_OBJECT);
+	const json_t *addrs = kube_read(&r, status, "podIPs", JSON_ARRAY);
+	const bool owns_addrs = !kube_read_flag(&r, spec, "hostNetwork", false) &&
+	                        !kube_read_is(&r, status, "phase", "Succeeded") &&
+	                        !kube_read_is(&r, status, "phase", "Failed");
+	for (size_t i = 0; owns_addrs && i < KUBE_FAMILIES; i++)
+		if (ip_addr_parse(kube_read_text(&r, json_array_get(addrs, i), "ip"), &pod.addrs[pod.n_addrs], NULL) == 0)
+			pod.n_addrs++;
+	if (utc_parse(kube_read_text(&r, json_object_get(object, "metadata"), "creationTimestamp"), &pod.created_ms,
+	              NULL) != 0)
+		pod.created_ms = 0;
+	if (r.err.code != ERR_OK)
+		return error_set(err, r.err.code, "Pod \"%s\": %s", pod.meta.name, r.err.text);
+	return egress_facts_put_pod(f, &pod);
+}
+
+int egress_intake_put(struct egress_facts *f, enum egress_kind kind, const json_t *object,
+                      const struct egress_plan *in_force, struct error *err)
+{
+	if (kind == EGRESS_SERVICES)
+		return put_service(f, object, in_force, err);
+	if (kind == EGRESS_SLICES)
+		return put_slice(f, object, err);
+	return kind == EGRESS_NODES ? put_node(f, object, err) : put_pod(f, object, err);
+}
+
+int egress_intake_remove(struct egress_facts *f, enum egress_kind kind, const json_t *object, struct error *err)
+{
+	struct kube_meta meta;
+	const int code = kube_meta_decode(object, &meta, err);
+	if (code == 0)
+		egress_facts_remove(f, kind, &meta);
+	return code;
+}

@@ -1,0 +1,205 @@
+#include "manager/clients/kubernetes/egress/table.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "common/io/os/child.h"
+#include "common/io/os/log.h"
+#include "manager/clients/kubernetes/egress/netfilter.h"
+
+enum { NFT_TIMEOUT_MS = 30000, LISTING_BYTES_MAX = 16 << 20 };
+
+// The sets are anonymous. Nobody can change those, so a hash of the rules covers them.
+static void print_family(FILE *to, const struct egress_plan *plan, enum kube_family family)
+{
+	const char *ip = family == KUBE_IPV4 ? "ip" : "ip6";
+	char text[IP_PREFIX_TEXT_BYTES];
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < plan->n_exempt; i++) {
+		if (kube_family_of(&plan->exempt[i].addr) != family)
+			continue;
+		if (n++ == 0)
+			fprintf(to, "%s daddr {\n", ip);
+		fprintf(to, "%s,\n", ip_prefix_format(&plan->exempt[i], text));
+	}
+	fputs(n > 0 ? "} return\n" : "", to);
+	n = 0;
+	for (uint32_t i = 0; i < plan->n_rules; i++) {
+		if (kube_family_of(&plan->rules[i].pod) != family)
+			continue;
+		if (n++ == 0)
+			fprintf(to, "snat %s to %s saddr map {\n", ip, ip);
+		fprintf(to, "%s : ", ip_addr_format(&plan->rules[i].pod, text));
+		fprintf(to, "%s,\n", ip_addr_format(&plan->rules[i].source, text));
+	}
+	fputs(n > 0 ? "}\n" : "", to);
+}
+
+// `family`: of the Services' addresses, or KUBE_FAMILIES for node ports.
+static void print_closed(FILE *to, const struct egress_plan *plan, unsigned family)
+{
+	static const char *const keys[] = { "ip daddr . udp dport", "ip6 daddr . udp dport", "udp dport" };
+	char text[IP_ADDR_TEXT_BYTES];
+	uint32_t n = 0;
+	for (const struct egress_closed_port *c = plan->closed; c < plan->closed + plan->n_closed; c++) {
+		if ((ip_addr_is_unspecified(&c->addr) ? KUBE_FAMILIES : kube_family_of(&c->addr)) != family)
+			continue;
+		if (n++ == 0)
+			fprintf(to, "ct state new ct status & dnat == 0 %s {\n", keys[family]);
+		if (family != KUBE_FAMILIES)
+			fprintf(to, "%s . ", ip_addr_format(&c->addr, text));
+		fprintf(to, "%u,\n", c->port);
+	}
+	fputs(n > 0 ? "} reject\n" : "", to);
+}
+
+// These chains come after kube-proxy's translation and before its filters. So even an outdated rule refuses nothing that it sends to a pod.
+static void print_refusals(FILE *to, const struct egress_plan *plan)
+{
+	fputs("table inet " EGRESS_TABLE " {\nchain input {\ntype filter hook input priority -120\n", to);
+	print_closed(to, plan, KUBE_FAMILIES);
+	fputs("}\nchain forward {\ntype filter hook forward priority -120\n", to);
+	print_closed(to, plan, KUBE_IPV4);
+	print_closed(to, plan, KUBE_IPV6);
+	fputs("}\n}\n", to);
+}
+
+// Host ports and Services are translated at priority -100, so they win.
+static void print_redirects(FILE *to, const struct egress_redirects *redirects, const char *hook)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	char target[IP_ENDPOINT_TEXT_BYTES];
+	fprintf(to, "table inet " EGRESS_TABLE " {\nchain %s {\ntype nat hook %s priority -50\n", hook, hook);
+	for (const struct egress_redirect *r = redirects->items; r < redirects->items + redirects->n; r++) {
+		const char *ip = ip_addr_is_v4(&r->addr) ? "ip" : "ip6";
+		fprintf(to, "%s daddr %s tcp dport %u dnat %s to %s\n", ip, ip_addr_format(&r->addr, text), r->port, ip,
+		        ip_endpoint_format(&r->addr, (uint16_t)r->target, target));
+	}
+	fputs("}\n}\n", to);
+}
+
+// Network plugins and kube-proxy masquerade at priority 100, and the first translation wins. A connection whose destination was
+// translated goes to a Service.
+static void print_script(FILE *to, const struct egress_plan *plan)
+{
+	fprintf(to, "add table inet %s\ndelete table inet %s\n", EGRESS_TABLE, EGRESS_TABLE);
+	if (plan->n_closed > 0)
+		print_refusals(to, plan);
+	if (plan->redirects.n > 0) {
+		print_redirects(to, &plan->redirects, "prerouting");
+		print_redirects(to, &plan->redirects, "output");
+	}
+	if (plan->n_rules == 0)
+		return;
+	fputs("table inet " EGRESS_TABLE " {\n"
+	      "chain postrouting {\n"
+	      "type nat hook postrouting priority 90\n"
+	      "ct status dnat return\n"
+	      "meta l4proto != { 1, 6, 17, 58 } return\n" // ICMP, TCP, UDP and ICMPv6. Names would need /etc/protocols
+	      "ip daddr 224.0.0.0/3 return\n"
+	      "ip6 daddr { fe80::/10, ff00::/8 } return\n",
+	      to);
+	print_family(to, plan, KUBE_IPV4);
+	print_family(to, plan, KUBE_IPV6);
+	fputs("}\n}\n", to);
+}
+
+// The caller frees out->text in any case.
+static int run_nft(const char *option, const char *operand, size_t max_bytes, struct child_output *out,
+                   struct error *err)
+{
+	const int code = child_run((const char *[]){ "nft", option, operand, NULL }, max_bytes, NFT_TIMEOUT_MS, out, err);
+	if (code != 0)
+		return error_prefix(err, "nftables: ");
+	if (out->status != 0)
+		return error_set(err, ERR_IO, "nft failed: %.*s", (int)strcspn(out->complaint, "\n"), out->complaint);
+	return 0;
+}
+
+static int load(const struct egress_plan *plan, struct error *err)
+{
+	const int fd = memfd_create(EGRESS_TABLE, 0); // nft inherits it
+	FILE *script = fd >= 0 ? fdopen(fd, "w") : NULL;
+	struct child_output out = { 0 };
+	char path[32];
+	(void)text_format(path, sizeof path, "/proc/self/fd/%d", fd);
+	if (script != NULL)
+		print_script(script, plan);
+	const int code = script != NULL && fflush(script) == 0 && !ferror(script)
+	                     ? run_nft("--file", path, ERROR_TEXT_BYTES, &out, err)
+	                     : error_set(err, ERR_IO, "cannot write the rules: %s", strerror(errno));
+	if (script != NULL)
+		fclose(script);
+	else if (fd >= 0)
+		close(fd);
+	memory_free(out.text);
+	return code;
+}
+
+// Finds each "POD : SOURCE" in nft's listing.
+static int read_rules(char *listing, struct egress_plan *plan, struct error *err)
+{
+	const char *before[2] = { "", "" };
+	uint32_t capacity = 0;
+	for (const char *word; (word = strsep(&listing, " ,\t\n")) != NULL; before[0] = before[1], before[1] = word) {
+		struct egress_rule rule;
+		if (strcmp(before[1], ":") != 0 || ip_addr_parse(before[0], &rule.pod, NULL) != 0 ||
+		    ip_addr_parse(word, &rule.source, NULL) != 0)
+			continue;
+		struct egress_rule *rules = memory_grow(plan->rules, plan->n_rules, &capacity, sizeof *rules);
+		if (rules == NULL)
+			return error_set(err, ERR_NO_MEMORY, "out of memory");
+		plan->rules = rules;
+		rules[plan->n_rules++] = rule;
+	}
+	return 0;
+}
+
+int egress_table_init(struct egress_table *t, struct error *err)
+{
+	struct child_output out = { 0 };
+	*t = (struct egress_table){ 0 };
+	int code = netfilter_hash_table(&t->hash, err);
+	if (code == 0)
+		code =
+			run_nft(t->hash != 0 ? "list table inet " EGRESS_TABLE : "--version", NULL, LISTING_BYTES_MAX, &out, err);
+	if (code == 0)
+		code = read_rules(out.text, &t->plan, err);
+	if (code != 0)
+		egress_table_fini(t);
+	memory_free(out.text);
+	return code;
+}
+
+void egress_table_fini(struct egress_table *t)
+{
+	egress_plan_fini(&t->plan);
+}
+
+int egress_table_write(struct egress_table *t, struct egress_plan *plan, struct error *err)
+{
+	int code = load(plan, err);
+	if (code == 0)
+		code = netfilter_hash_table(&t->hash, err);
+	if (code != 0)
+		return code;
+	struct error problem;
+	if (netfilter_forget_flows(&t->plan, plan, &problem) != 0)
+		log_warn("egress-flows-kept", "text=\"%s\"", problem.text);
+	egress_plan_fini(&t->plan);
+	t->plan = *plan;
+	t->is_written = true;
+	*plan = (struct egress_plan){ 0 };
+	return 0;
+}
+
+// The last condition catches a flush between a write and its hash.
+bool egress_table_is_intact(const struct egress_table *t)
+{
+	uint64_t hash = 0;
+	return t->is_written && netfilter_hash_table(&hash, NULL) == 0 && hash == t->hash &&
+	       (hash != 0) == (t->plan.n_rules + t->plan.n_closed + t->plan.redirects.n > 0);
+}

@@ -1,0 +1,25 @@
+// One JOIN_REQUEST to the leader. It tries each manager once, and follows one redirect from each.
+// manager_link cannot carry it: a newcomer gets one request for each connection, and the caller must know when it is refused.
+#pragma once
+
+#include "common/io/rpc/conn.h"
+#include "manager/clients/kubernetes/secret/secret.h"
+
+struct kube_inquiry {
+	uv_loop_t *loop;
+	struct credentials *credentials; // borrowed, as the request's texts are
+	struct kube_managers managers;
+	struct join_request request;
+	// `reply` is NULL after a failure. ERR_DENIED: a manager refuses the certificate or the token, or is of another authority.
+	void (*on_end)(const struct join_reply *reply, const struct error *err, void *user);
+	void *user;
+	// Its own, and 0 at the start:
+	struct conn *conn;
+	uint32_t n_tried;
+	bool is_redirected;
+	char target[ENDPOINT_TEXT_BYTES];
+	struct error failure;
+};
+
+void kube_inquiry_begin(struct kube_inquiry *q); // on_end may come from within
+void kube_inquiry_cancel(struct kube_inquiry *q); // no callback follows

@@ -1,0 +1,1 @@
+ananta_library(kube_site SOURCES announce.c commands.c files.c guest.c keys.c leader.c leases.c links.c mux_drains.c observe.c recovery.c site.c spare.c values.c DEPENDS kube_api kube_decode kube_secret kube_site_core manager_api manager_rpc)

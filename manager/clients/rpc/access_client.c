@@ -1,0 +1,109 @@
+#include "manager/clients/rpc/access_client.h"
+
+#include <string.h>
+
+#include "common/tls/token_text.h"
+
+void access_reply_fini(struct access_reply *reply)
+{
+	message_fini(&(struct message){ .type = MESSAGE_ACCESS_REPLY, .access_reply = *reply });
+	*reply = (struct access_reply){ 0 };
+}
+
+static int request(struct client *c, const struct access_request *r, struct message *ret_answer, struct error *err)
+{
+	return client_request(c, &(struct message){ .type = MESSAGE_ACCESS_REQUEST, .access_request = *r },
+	                      access_request_writes(r) ? MESSAGE_COMMAND_REPLY : MESSAGE_ACCESS_REPLY, ret_answer, err);
+}
+
+int access_client_ask(struct client *c, const struct access_request *r, struct access_reply *ret_reply,
+                      struct error *err)
+{
+	struct message answer;
+	const int code = request(c, r, &answer, err);
+	if (code == 0)
+		*ret_reply = answer.access_reply;
+	return code;
+}
+
+int access_client_change(struct client *c, const struct access_request *r, uint64_t *ret_version, struct error *err)
+{
+	struct message answer;
+	const int code = request(c, r, &answer, err);
+	if (code != 0)
+		return code;
+	*ret_version = r->is_dry_run ? answer.state_version : answer.version;
+	message_fini(&answer);
+	return 0;
+}
+
+static int ask_for_one(struct client *c, const struct access_request *r, struct access_reply *ret_reply,
+                       struct error *err)
+{
+	const int code = access_client_ask(c, r, ret_reply, err);
+	if (code != 0 || (ret_reply->n_tokens == 1 && (r->id[0] == '\0' || strcmp(ret_reply->tokens->id, r->id) == 0)))
+		return code;
+	access_reply_fini(ret_reply);
+	error_set(err, ERR_NOT_FOUND, "there is no access token %s", r->id);
+	return ERR_NOT_FOUND;
+}
+
+int access_client_get(struct client *c, const char *id, struct access_reply *ret_reply, struct error *err)
+{
+	struct access_request r = { .step = id != NULL ? ACCESS_LIST : ACCESS_SHOW, .limit = 1 };
+	(void)text_copy(r.id, sizeof r.id, id != NULL ? id : "");
+	return ask_for_one(c, &r, ret_reply, err);
+}
+
+// The read barrier of this request also tells the followers that the token is committed, before its holder asks them.
+static int get_new(struct client *c, const char *secret, struct access_reply *ret_reply, struct error *err)
+{
+	char id[ACCESS_ID_BYTES];
+	const int code = access_client_get(c, access_secret_id(secret, id), ret_reply, err);
+	if (code == ERR_NOT_FOUND)
+		error_set(err, ERR_NOT_FOUND, "the new token %s has expired or been revoked already", id);
+	return code;
+}
+
+int access_client_create(struct client *c, struct access_request *r, struct access_reply *ret_reply, struct error *err)
+{
+	uint64_t version;
+	if (access_secret_draw(r->secret, err) != 0)
+		return ERR_IO;
+	if (r->is_dry_run)
+		return ask_for_one(c, r, ret_reply, err);
+	const int code = access_client_change(c, r, &version, err);
+	return code != 0 ? code : get_new(c, r->secret, ret_reply, err);
+}
+
+int access_client_rotate(struct client *c, struct access_request *r, struct access_reply *ret_reply, struct error *err)
+{
+	const struct bearer caller = client_config_of(c)->bearer;
+	uint64_t version;
+	if (access_secret_draw(r->secret, err) != 0)
+		return ERR_IO;
+	memcpy(r->secret + strlen(ACCESS_SECRET_PREFIX), r->id, ACCESS_ID_BYTES - 1);
+	if (r->is_dry_run)
+		return ask_for_one(c, r, ret_reply, err);
+	int code = access_client_change(c, r, &version, err);
+	if (code == 0 && caller.secret[0] != '\0') // the caller's own secret may have ended just now
+		code = client_act_for(c, r->secret, &caller.client, err);
+	return code != 0 ? code : access_client_get(c, r->id, ret_reply, err);
+}
+
+int access_client_sign_in(struct client *c, const char *token, char ret_secret[ACCESS_SECRET_BYTES],
+                          struct access_reply *ret_reply, struct error *err)
+{
+	const struct ip_addr from = client_config_of(c)->bearer.client;
+	struct access_request r = { .step = ACCESS_SIGN_IN };
+	uint64_t version;
+	int code = client_act_for(c, token, &from, err);
+	if (code == 0)
+		code = access_secret_draw(r.secret, err);
+	if (code == 0)
+		code = access_client_change(c, &r, &version, err);
+	if (code == 0)
+		code = client_act_for(c, r.secret, &from, err);
+	memcpy(ret_secret, r.secret, sizeof r.secret);
+	return code != 0 ? code : get_new(c, r.secret, ret_reply, err);
+}

@@ -1,0 +1,381 @@
+#include "manager/clients/rpc/live_view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/sorted.h"
+#include "common/base/text.h"
+#include "common/io/os/utc.h"
+#include "common/model/node_state.h"
+#include "common/model/objects/health.h"
+#include "common/model/released_texts.h"
+#include "manager/core/joining/dormant.h"
+#include "manager/core/state/vip_health.h"
+
+enum dip_state { DIP_HEALTHY, DIP_UNKNOWN, DIP_FAILING, DIP_LOST, DIP_STATES };
+
+struct dip_verdict {
+	enum dip_state state;
+	const char *cause;
+};
+
+// ---- rows ----
+
+static int compare_rows(const void *a, const void *b)
+{
+	const struct live_row *x = a;
+	const struct live_row *y = b;
+	int order = ip_addr_compare(&x->dip, &y->dip);
+	if (order == 0)
+		order = ip_addr_compare(&x->vip, &y->vip);
+	if (order == 0)
+		order = x->protocol - y->protocol;
+	return order != 0 ? order : x->port - y->port;
+}
+
+void live_view_sort(struct live_view *v)
+{
+	for (uint32_t i = 0; i < v->n; i++)
+		if (v->nodes[i].live.n > 0)
+			qsort(v->nodes[i].live.rows, v->nodes[i].live.n, sizeof(struct live_row), compare_rows);
+}
+
+static const struct live_row *lookup_row(const struct node_status *node, struct live_row key)
+{
+	return node != NULL ? sorted_lookup(&key, node->live.rows, node->live.n, sizeof key, compare_rows) : NULL;
+}
+
+static struct live_row backend_key(const struct vip_config *vip, const struct endpoint *e, uint32_t i)
+{
+	return (struct live_row){ .vip = vip->vip, .dip = e->dips[i].dip, .port = e->port, .protocol = e->protocol };
+}
+
+// ---- hosts and DIPs ----
+
+// NULL: it has not reported.
+static const struct node_status *lookup_agent(const struct live_view *v, const char *host)
+{
+	for (uint32_t i = 0; i < v->n; i++)
+		if (v->nodes[i].role == ROLE_AGENT && v->nodes[i].live.is_known && strcmp(v->nodes[i].name, host) == 0)
+			return &v->nodes[i];
+	return NULL;
+}
+
+// A tenant does not see the paths, but it sees the rows of its own DIPs.
+static bool has_lost_host(const struct node_status *mux, const struct store *store, const char *host)
+{
+	for (uint32_t i = 0; i < mux->n_paths; i++) {
+		const struct host_path *path = &mux->paths[i];
+		if (strcmp(path->host, host) == 0 && path->ip4 != PATH_REACHED && path->ip6 != PATH_REACHED)
+			return path->ip4 == PATH_SILENT || path->ip6 == PATH_SILENT;
+	}
+	for (uint32_t i = 0; i < mux->live.n; i++) {
+		const struct dip_info *dip = mux->live.rows[i].is_lost ? store_lookup_dip(store, &mux->live.rows[i].dip) : NULL;
+		if (dip != NULL && strcmp(dip->host, host) == 0)
+			return true;
+	}
+	return false;
+}
+
+// Its agent has not reported, and none of the muxes that have can reach it.
+static bool is_host_lost(const struct live_view *v, const struct store *store, const char *host)
+{
+	bool is_lost = false;
+	if (lookup_agent(v, host) != NULL)
+		return false;
+	for (uint32_t i = 0; i < v->n; i++) {
+		if (v->nodes[i].role != ROLE_MUX || !v->nodes[i].live.is_known)
+			continue;
+		if (!has_lost_host(&v->nodes[i], store, host))
+			return false;
+		is_lost = true;
+	}
+	return is_lost;
+}
+
+// Only the agent of the DIP's own host can call it healthy. `at_mux` is a mux's row, or only the key of one.
+static struct dip_verdict evaluate_dip(const struct live_view *v, const struct store *store,
+                                       const struct live_row *at_mux, bool is_probed)
+{
+	const struct dip_info *dip = store_lookup_member(store, &at_mux->vip, &at_mux->dip);
+	if (dip == NULL)
+		return (struct dip_verdict){ DIP_LOST, "it is detached" };
+	const struct node_status *agent = lookup_agent(v, dip->host);
+	const struct live_row *port = lookup_row(agent, (struct live_row){ .dip = dip->dip });
+	const struct live_row *probe = lookup_row(agent, *at_mux);
+	if (port != NULL && port->is_failing)
+		return (struct dip_verdict){ DIP_FAILING, port->cause };
+	if (probe != NULL && probe->is_failing)
+		return (struct dip_verdict){ DIP_FAILING, probe->cause };
+	if ((at_mux->is_lost && at_mux->is_used) || is_host_lost(v, store, dip->host))
+		return (struct dip_verdict){ DIP_LOST, "its host does not answer" };
+	if (at_mux->is_failing)
+		return (struct dip_verdict){ DIP_FAILING, "its agent has told the mux that it fails" };
+	if (agent == NULL)
+		return (struct dip_verdict){ DIP_UNKNOWN, "its agent does not report" };
+	if (port == NULL || (is_probed && probe == NULL))
+		return (struct dip_verdict){ DIP_UNKNOWN, "its agent has no result" };
+	return (struct dip_verdict){ DIP_HEALTHY, "" };
+}
+
+// ---- VIPs ----
+
+static bool attracts(const struct node_status *mux, const struct vip_config *vip)
+{
+	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
+	return mux->role == ROLE_MUX && row != NULL && row->is_used && !row->is_lost;
+}
+
+static bool is_cut_off(const struct node_status *mux, const struct vip_config *vip)
+{
+	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
+	return row != NULL && row->is_lost;
+}
+
+static struct live_verdict verdict_of_mux(enum live_grade grade, const struct node_status *mux, const char *action,
+                                          const char *details)
+{
+	struct live_verdict verdict = { .grade = grade };
+	(void)text_format(verdict.cause, sizeof verdict.cause, "mux %s %s%s", mux->name, action, details);
+	return verdict;
+}
+
+struct live_verdict live_view_address(const struct live_view *v, const struct store *store,
+                                      const struct vip_config *vip)
+{
+	if (vip->vm.is_direct)
+		return (struct live_verdict){ .grade = LIVE_SERVED, .cause = "its VM's host announces it" };
+	for (uint32_t i = 0; i < v->n; i++)
+		if (attracts(&v->nodes[i], vip))
+			return verdict_of_mux(LIVE_SERVED, &v->nodes[i], "announces it", "");
+	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) != NULL)
+		return (struct live_verdict){ .grade = LIVE_DOWN, .cause = "it is withdrawn (black-holed)" };
+	struct live_verdict verdict = { .grade = LIVE_DOWN, .cause = "no mux that can be reached announces it" };
+	for (uint32_t i = 0; i < v->n; i++) {
+		const struct node_status *mux = &v->nodes[i];
+		const size_t used = strlen(verdict.cause);
+		if (mux->role != ROLE_MUX)
+			continue;
+		if (is_cut_off(mux, vip))
+			return verdict_of_mux(LIVE_UNKNOWN, mux, "has no contact with its network, and another may serve it", "");
+		if (!mux->live.is_known && !is_host_lost(v, store, mux->name))
+			return verdict_of_mux(LIVE_UNKNOWN, mux, "does not report, and no other mux is seen to announce it", "");
+		if (node_state_parse(mux->state) != NODE_ANNOUNCING)
+			(void)text_format(verdict.cause + used, sizeof verdict.cause - used, "; mux %s is %s", mux->name,
+			                  mux->state);
+	}
+	return verdict;
+}
+
+static void append_dip(char *buf, size_t size, const struct ip_addr *dip, const char *cause)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	const size_t used = strlen(buf);
+	(void)text_format(buf + used, size - used, "; %s: %s", ip_addr_format(dip, addr), cause);
+}
+
+// The DIPs of an endpoint at one mux.
+struct dip_counts {
+	uint32_t n_used[DIP_STATES];
+	uint32_t n_healthy;
+	uint32_t n_faulty; // a declared standby is neither
+	bool is_refused;
+	char faults[256];
+};
+
+// False: the mux's report lacks the endpoint.
+static bool count_dips(const struct live_view *v, const struct store *store, const struct node_status *mux,
+                       const struct vip_config *vip, const struct endpoint *e, struct dip_counts *counts)
+{
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct live_row *row = lookup_row(mux, backend_key(vip, e, i));
+		if (row == NULL)
+			return false;
+		const struct dip_verdict dip = evaluate_dip(v, store, row, e->probe.type != PROBE_NONE);
+		counts->is_refused |= row->is_refused;
+		counts->n_used[dip.state] += row->is_used;
+		if (!row->is_used && store_lookup_drain(store, &row->dip, &vip->vip) != NULL)
+			continue;
+		counts->n_healthy += dip.state == DIP_HEALTHY;
+		const bool is_standby =
+			vip_health_expects_standbys(vip) && !row->is_used && released_probe_was_declined(dip.cause);
+		counts->n_faulty += dip.state != DIP_HEALTHY && !is_standby;
+		if (dip.state != DIP_HEALTHY)
+			append_dip(counts->faults, sizeof counts->faults, &row->dip, dip.cause);
+	}
+	return true;
+}
+
+static struct live_verdict evaluate_counts(const struct node_status *mux, const struct dip_counts *c)
+{
+	if (c->is_refused)
+		return verdict_of_mux(LIVE_DOWN, mux, "refuses new connections", c->faults);
+	if (c->n_used[DIP_HEALTHY] > 0)
+		return verdict_of_mux(c->n_faulty == 0 ? LIVE_SERVED : LIVE_REDUCED, mux, "serves it", c->faults);
+	if (c->n_used[DIP_UNKNOWN] > 0)
+		return verdict_of_mux(LIVE_UNKNOWN, mux, "sends new connections to DIPs of unknown health", c->faults);
+	return verdict_of_mux(LIVE_DOWN, mux, "sends new connections to no healthy DIP", c->faults);
+}
+
+// A VIP may be withdrawn because of its DIPs.
+static void append_failing_dips(const struct live_view *v, const struct store *store, const struct vip_config *vip,
+                                const struct endpoint *e, struct live_verdict *verdict)
+{
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		const struct live_row key = backend_key(vip, e, i);
+		const struct dip_verdict dip = evaluate_dip(v, store, &key, e->probe.type != PROBE_NONE);
+		if (dip.state == DIP_FAILING)
+			append_dip(verdict->cause, sizeof verdict->cause, &key.dip, dip.cause);
+	}
+}
+
+// If several muxes attract the VIP, each has some of its clients, so the worst one decides.
+struct live_verdict live_view_endpoint(const struct live_view *v, const struct store *store,
+                                       const struct vip_config *vip, const struct endpoint *e)
+{
+	struct live_verdict worst = live_view_address(v, store, vip);
+	if (worst.grade != LIVE_SERVED) {
+		append_failing_dips(v, store, vip, e, &worst);
+		return worst;
+	}
+	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++) {
+		struct dip_counts counts = { .is_refused = e->n_dips == 0 };
+		if (!attracts(mux, vip))
+			continue;
+		struct live_verdict verdict = verdict_of_mux(LIVE_UNKNOWN, mux, "has not reported on this endpoint", "");
+		if (count_dips(v, store, mux, vip, e, &counts))
+			verdict = evaluate_counts(mux, &counts);
+		verdict.is_refused = counts.is_refused;
+		verdict.n_healthy = counts.n_healthy;
+		if (verdict.grade <= worst.grade)
+			worst = verdict;
+	}
+	return worst;
+}
+
+struct live_verdict live_view_vm(const struct live_view *v, const struct store *store, const struct vip_config *vip)
+{
+	struct live_verdict verdict = live_view_address(v, store, vip);
+	if (verdict.grade != LIVE_SERVED || !vip_config_has_vm(vip))
+		return verdict;
+	const struct live_row key = { .vip = vip->vip, .dip = vip->vm.dip };
+	const struct dip_verdict dip = evaluate_dip(v, store, &key, false);
+	verdict.n_healthy = dip.state == DIP_HEALTHY;
+	if (dip.state == DIP_HEALTHY)
+		return verdict;
+	verdict.grade = dip.state == DIP_UNKNOWN ? LIVE_UNKNOWN : LIVE_DOWN;
+	append_dip(verdict.cause, sizeof verdict.cause, &key.dip, dip.cause);
+	return verdict;
+}
+
+// Only a leader can make an event of a move.
+static void append_last_move(const struct live_view *v, const struct vip_config *vip, struct live_verdict *verdict)
+{
+	char time[UTC_TEXT_BYTES];
+	const struct vip_move *last = NULL;
+	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++) {
+		for (uint32_t i = 0; mux->role == ROLE_MUX && i < mux->announce.n_moves; i++) {
+			const struct vip_move *move = &mux->announce.moves[i];
+			if (ip_addr_equal(&move->vip, &vip->vip) && (last == NULL || move->time_ms >= last->time_ms))
+				last = move;
+		}
+	}
+	const size_t used = strlen(verdict->cause);
+	if (last != NULL)
+		(void)text_format(verdict->cause + used, sizeof verdict->cause - used, "; it moved from %s to %s at %s: %s",
+		                  last->from, last->to, utc_format(last->time_ms, time), last->cause);
+}
+
+struct live_verdict live_view_vip(const struct live_view *v, const struct store *store, const struct vip_config *vip)
+{
+	struct live_verdict worst = live_view_vm(v, store, vip);
+	uint32_t n_healthy = worst.n_healthy;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct live_verdict verdict = live_view_endpoint(v, store, vip, &vip->endpoints[i]);
+		n_healthy += verdict.n_healthy;
+		if (verdict.grade <= worst.grade)
+			worst = verdict;
+	}
+	worst.n_healthy = n_healthy;
+	append_last_move(v, vip, &worst);
+	return worst;
+}
+
+// ---- marks ----
+
+static int put_mark(struct store *store, struct object_key key, const char *cause)
+{
+	struct change put = { .key = key, .mark = { .silence = key.kind == OBJECT_HOST_GONE ? HOST_SILENT : 0 } };
+	(void)text_copy(put.mark.cause, sizeof put.mark.cause, cause);
+	return store_apply(store, &put);
+}
+
+// A host that is retired, or has yet to join, is not expected to report.
+static int delete_marks(struct store *store, enum object_kind kind)
+{
+	const struct paged_array *marks = store_objects(store, kind);
+	int code = 0;
+	for (uint32_t i = marks->n; code == 0 && i-- > 0;) {
+		const struct store_mark *mark = store_mark_at(marks, i);
+		if (kind != OBJECT_HOST_GONE || !(mark_is_dormant(&mark->info) || store_mark_is_awaited(mark)))
+			code = store_apply(store, &(struct change){ .key = mark->key, .is_delete = true });
+	}
+	return code;
+}
+
+static int mark_host(const struct live_view *v, const struct node_status *agent, struct store *store)
+{
+	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, agent->name);
+	if (is_host_lost(v, store, agent->name) && store_lookup_mark(store, &gone) == NULL)
+		return put_mark(store, gone, "no mux reaches it");
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < agent->live.n; i++) {
+		const struct live_row *row = &agent->live.rows[i];
+		const struct dip_info *dip = store_lookup_dip(store, &row->dip);
+		const struct probe_result result = {
+			.dip = row->dip, .vip = row->vip, .protocol = row->protocol, .port = row->port
+		};
+		if (row->is_failing && dip != NULL && strcmp(dip->host, agent->name) == 0)
+			code = put_mark(store, probe_result_key(&result), row->cause);
+	}
+	return code;
+}
+
+static int mark_unknown(struct store *store, const struct ip_addr *dip)
+{
+	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
+	(void)text_copy(key.name, sizeof key.name, LIVE_UNKNOWN_MARK);
+	return put_mark(store, key, "");
+}
+
+static int mark_unprobed_dips(const struct live_view *v, const struct vip_config *vip, struct store *store)
+{
+	int code = 0;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
+		const struct endpoint *e = &vip->endpoints[i];
+		for (uint32_t k = 0; code == 0 && e->probe.type != PROBE_NONE && k < e->n_dips; k++) {
+			const struct live_row key = backend_key(vip, e, k);
+			if (evaluate_dip(v, store, &key, true).state == DIP_UNKNOWN)
+				code = mark_unknown(store, &key.dip);
+		}
+	}
+	return code;
+}
+
+int live_view_replace_marks(const struct live_view *v, struct store *store)
+{
+	int code = delete_marks(store, OBJECT_UNHEALTHY);
+	if (code == 0)
+		code = delete_marks(store, OBJECT_HOST_GONE);
+	for (uint32_t i = 0; code == 0 && i < v->n; i++)
+		if (v->nodes[i].role == ROLE_AGENT)
+			code = mark_host(v, &v->nodes[i], store);
+	for (uint32_t i = 0; code == 0 && i < store->dips.n; i++) {
+		const struct dip_info *dip = store_dip(store, i);
+		if (lookup_row(lookup_agent(v, dip->host), (struct live_row){ .dip = dip->dip }) == NULL)
+			code = mark_unknown(store, &dip->dip);
+	}
+	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++)
+		code = mark_unprobed_dips(v, store_vip(store, i), store);
+	return code;
+}

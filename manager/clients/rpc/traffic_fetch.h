@@ -1,0 +1,31 @@
+// Fetches the leader's findings about traffic, and the hosts' rows. Each function must follow a query, whose answer says whether the leader
+// knows them. With a leader of 0.2.0 they find nothing.
+#pragma once
+
+#include "manager/clients/rpc/client.h"
+
+// Replaces *all, whose items are for memory_free, by the findings of one VIP, or of all with NULL.
+NODISCARD int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct traffic_findings *all,
+                                     struct error *err);
+
+// At least those of these VIPs. After some thousands it stops and sets all->has_more; the last VIP may then lack some.
+NODISCARD int traffic_fetch_findings_in(struct client *c, const struct addr_range *vips, struct traffic_findings *all,
+                                        struct error *err);
+
+// Rows are not kept, since a cluster may have millions.
+struct traffic_reader {
+	struct traffic_ask ask; // its page is ignored
+	bool wants_snat_refusals; // as TRAFFIC_LIMITED of the rows of SNAT. It takes the hosts' full status
+	void (*on_row)(const struct traffic_row *row, const char *host, void *user); // once for each host and key
+	// Gets each host once, with the `arrivals` of the first VIP of `ask`. NULL is fine.
+	void (*on_host)(const struct node_status *host, void *user);
+	void *user;
+	uint32_t n_silent; // a result: hosts that did not answer, or are of 0.2.0
+};
+
+// Asks the hosts of the store's DIPs, or all hosts with NULL.
+NODISCARD int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_reader *r, struct error *err);
+
+// For a caller that has asked the nodes for the first page itself: reads that one, and fetches the others.
+NODISCARD int traffic_fetch_rest(struct client *c, const struct node_list *nodes, struct traffic_reader *r,
+                                 struct error *err);

@@ -1,0 +1,65 @@
+// Which hosts muxes reach (common/model/objects/host_path.h): asks them, and gives their reports to the watch of hosts.
+//
+// Muxes of version 0.1.0 do not know the question and would close their connection: they are not asked, and report nothing.
+#include "manager/io/health/path_service.h"
+
+#include "common/model/schema.h"
+#include "manager/io/peers/event_service.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/health/health_service.h"
+
+static void ask(struct node *node, const struct path_list *hosts)
+{
+	struct message m = { .type = MESSAGE_PATH_ASK, .paths = *hosts };
+	if (node->role != ROLE_MUX || node->schema < SCHEMA_ATTACHED)
+		return;
+	node->server->health->n_path_asks += node_send(node, &m) == 0;
+}
+
+static void on_subscribe(struct node *node)
+{
+	ask(node, &(struct path_list){ 0 });
+}
+
+static void on_unsubscribe(struct node *node, const char *why)
+{
+	if (node->role != ROLE_MUX)
+		return;
+	host_watch_forget_mux(&node->server->health->hosts, node->name, server_now());
+	node->server->has_updates = true;
+}
+
+void path_service_on_report(struct node *node, const struct path_list *paths, bool is_whole)
+{
+	struct server *s = node->server;
+	const struct mux_paths report = { node->name, paths, is_whole, &s->machine.state.store };
+	struct event_list events = { 0 };
+	struct error err = { 0 };
+	s->health->n_path_reports++;
+	s->has_updates = true;
+	int code = host_watch_on_paths(&s->health->hosts, &report, server_now(), &events);
+	for (uint32_t i = 0; i < events.n; i++)
+		event_service_add(s, &events.items[i]);
+	event_list_fini(&events);
+	if (code == 0)
+		return;
+	error_set(&err, ERR_NO_MEMORY, "out of memory");
+	node_close(node, &err);
+}
+
+void path_service_step(struct server *s)
+{
+	struct path_list hosts = { 0 };
+	int code = host_watch_take_ask(&s->health->hosts, &s->machine.state.store.settings, &hosts);
+	// Sending may close a peer and so take it out of the roster.
+	for (uint32_t i = s->roster->n_muxes; code == 0 && hosts.n > 0 && i > 0; i--)
+		if (i <= s->roster->n_muxes)
+			ask(s->roster->items[i - 1], &hosts);
+	path_list_fini(&hosts);
+}
+
+const struct service path_service_hooks = {
+	.node_up = on_subscribe,
+	.node_down = on_unsubscribe,
+};

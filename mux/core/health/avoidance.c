@@ -1,0 +1,370 @@
+#include "mux/core/health/avoidance.h"
+
+#include <string.h>
+
+#include "common/model/history.h"
+#include "common/model/vip.h"
+
+struct avoided_host {
+	char name[NAME_BYTES];
+	uint8_t reach[PATH_FAMILIES][REACH_KINDS];
+	uint64_t lost_us[PATH_FAMILIES][REACH_KINDS]; // when it was last found lost
+	uint64_t awaited_us[PATH_FAMILIES]; // when it was last found not to have answered yet
+};
+
+void avoidance_init(struct avoidance *a)
+{
+	*a = (struct avoidance){ .avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
+		                                  .reports = KEYED_ARRAY(struct backend_report, key),
+		                                  .holder_vips = KEYED_ARRAY(struct holder_vip, vip) },
+		                     .hosts = KEYED_ARRAY(struct avoided_host, name),
+		                     .due_vips = KEYED_ARRAY(struct ip_addr, bytes),
+		                     .reports_expire_us = UINT64_MAX };
+}
+
+void avoidance_fini(struct avoidance *a)
+{
+	keyed_array_fini(&a->avoided.dips);
+	keyed_array_fini(&a->avoided.reports);
+	keyed_array_fini(&a->hosts);
+	keyed_array_fini(&a->avoided.holder_vips);
+	keyed_array_fini(&a->due_vips);
+}
+
+// ---- reports ----
+
+static bool is_backend(const struct store *store, const struct backend_key *key)
+{
+	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
+	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, (uint8_t)key->protocol, key->port) : NULL;
+	if (e == NULL)
+		return false;
+	const struct vip_history *history = store_lookup_history(store, &key->vip);
+	return endpoint_lookup_dip(e, &key->dip) != NULL || (history != NULL && vip_history_has_dip(history, &key->dip));
+}
+
+// If memory is short, the report is lost, and the host repeats it.
+void avoidance_on_report(struct avoidance *a, const struct store *store, const struct path_note *report,
+                         struct mono_time now)
+{
+	const enum backend_fact fact = report->backend.kind == PIN_FAILING ? BACKEND_FAILS : BACKEND_STANDS_IN;
+	struct backend_key key = { .port = report->backend.port, .protocol = report->backend.protocol };
+	memcpy(key.vip.bytes, report->addr.bytes, sizeof key.vip.bytes);
+	memcpy(key.dip.bytes, report->next.bytes, sizeof key.dip.bytes);
+	struct backend_report *r = keyed_array_lookup(&a->avoided.reports, &key);
+	if (r == NULL || r->until_us[fact] == 0) {
+		if (!is_backend(store, &key) || keyed_array_put(&a->due_vips, &key.vip) == NULL)
+			return;
+		r = keyed_array_put(&a->avoided.reports, &key);
+		if (r != NULL && fact == BACKEND_FAILS)
+			r->has_failed = store_lookup_vip(store, &key.vip)->when_all_down != ALL_DOWN_SEND;
+	}
+	if (r == NULL)
+		return;
+	r->until_us[fact] = now.us + (fact == BACKEND_FAILS ? AVOIDANCE_FAILS_US : AVOIDANCE_STANDS_IN_US);
+	if (r->until_us[fact] < a->reports_expire_us)
+		a->reports_expire_us = r->until_us[fact];
+}
+
+static void expire_reports(struct avoidance *a, struct mono_time now)
+{
+	a->reports_expire_us = UINT64_MAX;
+	for (uint32_t i = a->avoided.reports.n; i-- > 0;) {
+		struct backend_report *r = keyed_array_at(&a->avoided.reports, i);
+		const struct backend_key key = r->key;
+		for (uint64_t *until = r->until_us; until < r->until_us + BACKEND_FACTS; until++) {
+			if (*until != 0 && *until <= now.us && keyed_array_put(&a->due_vips, &key.vip) != NULL)
+				*until = 0;
+			if (*until != 0 && *until < a->reports_expire_us)
+				a->reports_expire_us = *until;
+		}
+		const bool is_kept = r->has_failed && a->avoided.is_on_its_own;
+		if (!is_kept && r->until_us[BACKEND_FAILS] == 0 && r->until_us[BACKEND_STANDS_IN] == 0)
+			keyed_array_remove(&a->avoided.reports, &key);
+	}
+	if (a->avoided.reports.n == 0)
+		keyed_array_fini(&a->avoided.reports);
+}
+
+uint32_t avoidance_count_reports(const struct avoidance *a, enum backend_fact fact)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < a->avoided.reports.n; i++)
+		n += ((const struct backend_report *)keyed_array_at(&a->avoided.reports, i))->until_us[fact] != 0;
+	return n;
+}
+
+// ---- hosts ----
+
+// A host that is lost stays so, whether a leader comes or goes.
+static void note_loss(struct avoidance *a, const char *name, uint32_t family, uint64_t for_us,
+                      const uint64_t waits_us[REACH_KINDS], struct mono_time now)
+{
+	struct avoided_host *h = keyed_array_lookup(&a->hosts, name);
+	if (h == NULL && for_us >= waits_us[REACH_FOR_TCP] && a->hosts.n < AVOIDANCE_HOSTS_MAX)
+		h = keyed_array_put(&a->hosts, name);
+	for (uint32_t kind = 0; h != NULL && kind < REACH_KINDS; kind++)
+		if (for_us >= waits_us[kind] || h->reach[family][kind] != REACH_WHOLE)
+			h->lost_us[family][kind] = now.us;
+}
+
+static void note_losses(struct avoidance *a, struct path_probes *paths, uint64_t gone_us, struct mono_time now)
+{
+	const uint64_t waits_us[] = { [REACH_FOR_TCP] = gone_us / 3,
+		                          [REACH_FOR_OTHERS] = gone_us + (a->avoided.has_leader ? AVOIDANCE_RESTART_US : 0),
+		                          [REACH_FOR_RESETS] = AVOIDANCE_GIVE_UP_US };
+	paths->has_lost = false;
+	for (uint32_t i = 0; i < paths->hosts.n; i++) {
+		const struct probed_host *h = keyed_array_at(&paths->hosts, i);
+		for (uint32_t family = 0; family < PATH_FAMILIES; family++) {
+			const struct path *x = &h->paths[family];
+			if (x->n_missed < PATH_PROBES_MISSED)
+				continue;
+			paths->has_lost = true;
+			note_loss(a, h->name, family, now.us - x->missed_since_us, waits_us, now);
+		}
+	}
+}
+
+// A mux can take its VIPs over before the usual wait has ended, and its own server's agent may not even have started.
+static void note_awaited(struct avoidance *a, const struct store *store, const struct path_probes *paths,
+                         struct mono_time now)
+{
+	for (uint32_t i = 0; i < paths->hosts.n * PATH_FAMILIES; i++) {
+		const struct probed_host *probed = keyed_array_at(&paths->hosts, i / PATH_FAMILIES);
+		const struct path *x = &probed->paths[i % PATH_FAMILIES];
+		const bool is_late = x->n_missed > 0 || (x->awaits && x->sent_us < now.us);
+		if (x->answered_us != 0 || !is_late || store_lookup_mux(store, probed->name) == NULL)
+			continue;
+		struct avoided_host *h = keyed_array_put(&a->hosts, probed->name);
+		if (h != NULL)
+			h->awaited_us[i % PATH_FAMILIES] = now.us;
+	}
+}
+
+static enum reach reach_at(uint64_t lost_us, struct mono_time now)
+{
+	if (lost_us == now.us)
+		return REACH_LOST;
+	return lost_us != 0 && now.us - lost_us < AVOIDANCE_RETURN_US ? REACH_RETURNING : REACH_WHOLE;
+}
+
+static void update_hosts(struct avoidance *a, struct mono_time now)
+{
+	for (uint32_t i = a->hosts.n; i-- > 0;) {
+		struct avoided_host *h = keyed_array_at(&a->hosts, i);
+		bool is_whole = true;
+		for (uint32_t k = 0; k < PATH_FAMILIES * REACH_KINDS; k++) {
+			uint8_t *reach = &h->reach[k / REACH_KINDS][k % REACH_KINDS];
+			const bool is_awaited = k % REACH_KINDS == REACH_FOR_TCP && h->awaited_us[k / REACH_KINDS] == now.us;
+			const enum reach next =
+				is_awaited ? REACH_LOST : reach_at(h->lost_us[k / REACH_KINDS][k % REACH_KINDS], now);
+			a->is_stale |= *reach != next;
+			*reach = (uint8_t)next;
+			is_whole &= next == REACH_WHOLE;
+		}
+		const struct avoided_host copy = *h;
+		if (is_whole)
+			keyed_array_remove(&a->hosts, copy.name);
+	}
+}
+
+static void expire_holder_vips(struct avoidance *a, struct mono_time now)
+{
+	for (uint32_t i = a->avoided.holder_vips.n; i-- > 0;) {
+		struct holder_vip *held = keyed_array_at(&a->avoided.holder_vips, i);
+		const struct ip_addr vip = held->vip;
+		if (!held->is_spread)
+			continue;
+		if (held->until_us == 0)
+			held->until_us = now.us + AVOIDANCE_STANDS_IN_US;
+		if (held->until_us <= now.us && keyed_array_put(&a->due_vips, &vip) != NULL)
+			keyed_array_remove(&a->avoided.holder_vips, &vip);
+	}
+}
+
+// A leader that has just returned still has the state from before its loss, so the mux does not follow it at once.
+static void follow_leader(struct avoidance *a, bool has_leader, struct mono_time now)
+{
+	const bool has_facts = a->hosts.n + a->avoided.reports.n > 0;
+	if (has_leader != a->avoided.has_leader || a->leader_changed_us == 0) {
+		a->is_stale |= has_facts;
+		a->avoided.has_leader = has_leader;
+		a->leader_changed_us = now.us;
+	}
+	if (a->avoided.is_on_its_own == !has_leader || now.us - a->leader_changed_us < AVOIDANCE_ALONE_US)
+		return;
+	a->avoided.is_on_its_own = !has_leader;
+	a->has_new_mode = true;
+	a->is_stale |= has_facts;
+	a->reports_expire_us = now.us;
+}
+
+// The mux counts from the loss of the leader, since its own clock may differ from the managers'.
+const struct object_key *avoidance_find_expired_mark(const struct avoidance *a, const struct store *store,
+                                                     struct mono_time now)
+{
+	const struct paged_array *kinds[] = { &store->blackholed_vips, &store->diverted_vips };
+	const uint64_t alone_ms = (now.us - a->leader_changed_us) / 1000;
+	for (size_t k = 0; !a->avoided.has_leader && k < sizeof kinds / sizeof(const struct paged_array *); k++) {
+		for (uint32_t i = 0; i < kinds[k]->n; i++) {
+			const struct store_mark *mark = store_mark_at(kinds[k], i);
+			if (mark->info.until_ms != 0 && mark->info.since_ms + alone_ms >= mark->info.until_ms)
+				return &mark->key;
+		}
+	}
+	return NULL;
+}
+
+bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
+                    struct mono_time now)
+{
+	follow_leader(a, has_leader, now);
+	if (paths->has_lost && store->settings.host_gone_ms > 0)
+		note_losses(a, paths, store->settings.host_gone_ms * 1000ULL, now);
+	if (paths->hosts.n <= PATH_PROBES_FEW_HOSTS && store->settings.host_gone_ms > 0)
+		note_awaited(a, store, paths, now);
+	update_hosts(a, now);
+	expire_holder_vips(a, now);
+	if (now.us >= a->reports_expire_us)
+		expire_reports(a, now);
+	return a->is_stale || a->has_new_mode || a->due_vips.n > 0;
+}
+
+// ---- their DIPs ----
+
+// Over the family of its tunnel; NULL: its host is not avoided, or it is attached nowhere.
+static const uint8_t *reach_of(const struct avoidance *a, const struct dip_info *dip)
+{
+	char name[NAME_BYTES] = "";
+	if (dip == NULL)
+		return NULL;
+	(void)text_copy(name, sizeof name, dip->host);
+	const struct avoided_host *h = keyed_array_lookup(&a->hosts, name);
+	const struct ip_addr *way = ip_addr_is_unspecified(&dip->via) ? &dip->dip : &dip->via;
+	const uint8_t *reach = h != NULL ? h->reach[ip_addr_is_v4(way) ? PATH_IP4 : PATH_IP6] : NULL;
+	return reach != NULL && reach[REACH_FOR_TCP] != REACH_WHOLE ? reach : NULL;
+}
+
+// If memory is short, a VIP's table follows a move of its DIP only with the next change of the VIP.
+static void follow_holder_vips(struct avoidance *a, const struct store *store, const struct tables_change *change)
+{
+	for (uint32_t i = 0; i < (change->is_all ? store->vips.n : change->n_vips); i++) {
+		const struct vip_config *vip = change->is_all ? store_vip(store, i) : store_lookup_vip(store, &change->vips[i]);
+		if (vip != NULL && vip->stays_at_holder)
+			(void)keyed_array_put(&a->avoided.holder_vips, &vip->vip);
+	}
+	for (uint32_t i = 0; i < a->avoided.holder_vips.n; i++) {
+		struct holder_vip *held = keyed_array_at(&a->avoided.holder_vips, i);
+		const struct vip_config *vip = store_lookup_vip(store, &held->vip);
+		held->is_spread = vip == NULL || !vip->stays_at_holder;
+		if (!held->is_spread)
+			held->until_us = 0;
+		if (change->has_hosts || change->dips.n > 0)
+			(void)keyed_array_put(&a->due_vips, &held->vip);
+	}
+}
+
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active)
+{
+	const bool is_new = held->is_active != is_active || (held->is_held != is_held && a->avoided.is_on_its_own);
+	if (is_new && keyed_array_put(&a->due_vips, &held->vip) == NULL)
+		return;
+	held->is_held = is_held;
+	held->is_active = is_active;
+}
+
+void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off)
+{
+	a->is_stale |= a->avoided.is_cut_off != is_cut_off && a->hosts.n > 0;
+	a->avoided.is_cut_off = is_cut_off;
+}
+
+void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change)
+{
+	const struct table_dip *dips = change->dips.items;
+	follow_holder_vips(a, store, change);
+	a->is_stale |= a->hosts.n > 0 && change->is_all;
+	for (uint32_t i = 0; a->hosts.n > 0 && i < change->dips.n; i++)
+		a->is_stale |= keyed_array_lookup(&a->avoided.dips, &dips[i].dip) != NULL ||
+		               reach_of(a, store_lookup_dip(store, &dips[i].dip)) != NULL;
+}
+
+static int list_dips(const struct avoidance *a, const struct store *store, struct keyed_array *dips)
+{
+	for (uint32_t i = 0; a->hosts.n > 0 && i < store->dips.n; i++) {
+		const uint8_t *reach = reach_of(a, store_dip(store, i));
+		if (reach == NULL)
+			continue;
+		struct avoided_dip *dip = keyed_array_put(dips, &store_dip(store, i)->dip);
+		if (dip == NULL)
+			return ERR_NO_MEMORY;
+		memcpy(dip->reach, reach, sizeof dip->reach);
+	}
+	return 0;
+}
+
+static bool has_any_of(const struct store *store, const struct vip_config *vip, const struct keyed_array *dips)
+{
+	const struct vip_history *history = store_lookup_history(store, &vip->vip);
+	struct history_walk w = { 0 };
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
+			if (keyed_array_lookup(dips, &vip->endpoints[i].dips[k].dip) != NULL)
+				return true;
+	for (const struct ip_addr *dip; history != NULL && (dip = vip_history_next_dip(history, &w)) != NULL;)
+		if (keyed_array_lookup(dips, dip) != NULL)
+			return true;
+	return false;
+}
+
+static int add_users(const struct store *store, const struct keyed_array *dips, struct tables_change *change)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && dips->n > 0 && i < store->vips.n; i++)
+		if (has_any_of(store, store_vip(store, i), dips))
+			code = tables_change_note_vip(change, &store_vip(store, i)->vip);
+	return code;
+}
+
+// Tables that come out the same are not built again, so this names more VIPs than it must.
+static int renew_dips(struct avoidance *a, const struct store *store, struct tables_change *change)
+{
+	const struct backend_report *reports = a->avoided.reports.items;
+	int code = add_users(store, &a->avoided.dips, change);
+	keyed_array_fini(&a->avoided.dips);
+	if (code == 0)
+		code = list_dips(a, store, &a->avoided.dips);
+	if (code == 0)
+		code = add_users(store, &a->avoided.dips, change);
+	for (uint32_t i = 0; code == 0 && i < a->avoided.reports.n; i++)
+		code = tables_change_note_vip(change, &reports[i].key.vip);
+	a->is_stale = code != 0;
+	return code;
+}
+
+// These may change with `is_on_its_own`, even if nothing is avoided or reported.
+static int add_vips_with_rules(const struct store *store, struct tables_change *change)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++) {
+		const struct vip_config *vip = store_vip(store, i);
+		if (vip->when_all_down != ALL_DOWN_SEND || vip->stays_at_holder)
+			code = tables_change_note_vip(change, &vip->vip);
+	}
+	return code;
+}
+
+int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change)
+{
+	int code = a->is_stale ? renew_dips(a, store, change) : 0;
+	if (code == 0 && a->has_new_mode)
+		code = add_vips_with_rules(store, change);
+	a->has_new_mode = false;
+	change->announces = true; // any of them may be withdrawn now
+	for (uint32_t i = 0; code == 0 && i < a->due_vips.n; i++)
+		code = tables_change_note_vip(change, keyed_array_at(&a->due_vips, i));
+	keyed_array_fini(&a->due_vips);
+	tables_change_end(change);
+	return code;
+}

@@ -1,0 +1,651 @@
+#include "mux/core/health/path_probes.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/model/limits.h"
+#include "common/model/objects/machine.h"
+
+// What a probe is like, from what asks most of the path to what asks least.
+enum kind { KIND_FULL, KIND_SMALL, KIND_HOST, KINDS };
+
+#define COOKIE_KIND_SHIFT 24 // above the number of the path; the i-th copy of a train has the kind KINDS + i
+#define FIRST_SOURCE_KIND (KINDS + PATH_TRAIN_MAX) // likewise for the copy from the i-th source
+#define PER_STEP             \
+	(PATH_PROBES_PER_S / 2 / \
+	 (1000000u / PATH_PROBES_STEP_US)) // usual probes of those that are often due, and as many others
+#define IDLE_PER_STEP 10
+#define COPIES_PER_HOST 1280u // of one train of each mux
+#define MUXES_PER_FAST_STEP 8 // each so many muxes add a step between fast trains
+#define LATE_US 2000000u // an answer that takes longer says nothing
+
+_Static_assert(LIMIT_HOSTS *PATH_FAMILIES < 1u << COOKIE_KIND_SHIFT, "the number of a path fits into a cookie");
+
+static uint32_t step_of(struct mono_time now)
+{
+	return (uint32_t)(now.us / PATH_PROBES_STEP_US);
+}
+
+void path_probes_init(struct path_probes *p, bool has_ip4, bool has_ip6, struct mono_time now)
+{
+	*p = (struct path_probes){ .has_family = { has_ip4, has_ip6 },
+		                       .hosts = KEYED_ARRAY(struct probed_host, name),
+		                       .step = step_of(now) };
+	token_bucket_init(&p->usual, PATH_PROBES_PER_S, PATH_PROBES_PER_S / 5, now);
+	token_bucket_init(&p->urgent, PATH_PROBES_URGENT_PER_S, PATH_PROBES_URGENT_PER_S / 5, now);
+}
+
+void path_probes_fini(struct path_probes *p)
+{
+	keyed_array_fini(&p->hosts);
+	memory_free(p->due);
+	*p = (struct path_probes){ 0 };
+}
+
+static bool is_none(const struct pin_addr *a)
+{
+	return (load64(a->bytes) | load64(a->bytes + 8)) == 0;
+}
+
+static void report(struct path_probes *p, struct probed_host *h)
+{
+	p->n_due += !h->is_due;
+	h->is_due = true;
+}
+
+// ---- which hosts there are ----
+
+static struct probed_host *host_at(const struct path_probes *p, uint32_t i)
+{
+	return (struct probed_host *)p->hosts.items + i;
+}
+
+static struct probed_host *lookup_host(const struct path_probes *p, const char *name)
+{
+	char key[NAME_BYTES] = "";
+	(void)text_copy(key, sizeof key, name);
+	return keyed_array_lookup(&p->hosts, key);
+}
+
+const struct probed_host *path_probes_lookup(const struct path_probes *p, const char *host)
+{
+	return lookup_host(p, host);
+}
+
+// Of both of its paths.
+static uint32_t *due_of(const struct path_probes *p, const struct probed_host *h)
+{
+	return &p->due[(h - host_at(p, 0)) * PATH_FAMILIES];
+}
+
+static struct pin_addr address_of(const struct path_probes *p, const struct node_info *node, uint32_t family,
+                                  bool skips_spare_ip6)
+{
+	const struct ip_addr *both[] = { &node->addr, &node->addr6 };
+	if (family == PATH_IP6 && skips_spare_ip6 && node->is_shared && ip_addr_is_v4(&node->addr))
+		return (struct pin_addr){ { 0 } };
+	for (uint32_t i = 0; node->answers_probes && p->has_family[family] && i < 2; i++)
+		if (!ip_addr_is_unspecified(both[i]) && ip_addr_is_v4(both[i]) == (family == PATH_IP4))
+			return pin_addr_from_ip6(both[i]->bytes); // IPv4 as IPv4-mapped, in both
+	return (struct pin_addr){ { 0 } };
+}
+
+// New paths are looked at one after the other.
+static int follow(struct path_probes *p, const struct node_info *node, uint32_t *n_new)
+{
+	char key[NAME_BYTES] = "";
+	const uint32_t n_before = p->hosts.n;
+	uint32_t *due = memory_grow(p->due, n_before, &p->due_capacity, PATH_FAMILIES * sizeof *due);
+	if (due == NULL)
+		return ERR_NO_MEMORY;
+	p->due = due;
+	(void)text_copy(key, sizeof key, node->name);
+	struct probed_host *h = keyed_array_put(&p->hosts, key);
+	if (h == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
+		const struct pin_addr addr = address_of(p, node, i, p->skips_spare_ip6);
+		if (p->hosts.n == n_before && pin_addr_equal(&addr, &h->paths[i].host))
+			continue;
+		if (h->paths[i].state != PATH_UNKNOWN)
+			report(p, h);
+		p->n_often -= h->paths[i].is_often;
+		p->has_loss_changed |= h->paths[i].loss.is_lossy;
+		h->paths[i] = (struct path){ .host = addr };
+		due_of(p, h)[i] = is_none(&addr) ? PATH_NEVER : p->step + (*n_new)++ / PER_STEP;
+	}
+	return 0;
+}
+
+// The last host takes its number. An answer that is on its way to that one is ignored, and must not count as a loss.
+static void forget(struct path_probes *p, const struct probed_host *h)
+{
+	struct probed_host *last = host_at(p, p->hosts.n - 1);
+	p->n_due -= h->is_due;
+	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
+		p->n_often -= h->paths[i].is_often;
+		due_of(p, h)[i] = due_of(p, last)[i];
+		last->paths[i].awaits = false;
+		last->paths[i].n_copies = 0;
+		p->has_loss_changed |= h->paths[i].loss.is_lossy;
+	}
+	keyed_array_remove(&p->hosts, h->name);
+	if (p->cursor >= p->hosts.n * PATH_FAMILIES)
+		p->cursor = 0;
+}
+
+static bool is_ip6_spare(const struct path_probes *p, const struct store *store)
+{
+	return p->has_family[PATH_IP4] && !store_has_ip6_vip(store);
+}
+
+int path_probes_update(struct path_probes *p, const struct store *store)
+{
+	uint32_t n_new = 0;
+	int code = 0;
+	p->n_muxes = store->muxes.n;
+	p->skips_spare_ip6 = is_ip6_spare(p, store);
+	for (uint32_t i = p->hosts.n; i-- > 0;)
+		if (store_lookup_host(store, host_at(p, i)->name) == NULL)
+			forget(p, host_at(p, i));
+	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
+		code = follow(p, store_host(store, i), &n_new);
+	return code;
+}
+
+bool path_probes_is_affected(const struct path_probes *p, const struct store *store, const struct tables_change *change)
+{
+	return change->is_all || change->hosts.n > 0 || p->skips_spare_ip6 != is_ip6_spare(p, store);
+}
+
+int path_probes_change(struct path_probes *p, const struct store *store, const struct tables_change *change)
+{
+	const struct changed_host *hosts = change->hosts.items;
+	uint32_t n_new = 0;
+	int code = 0;
+	p->n_muxes = store->muxes.n;
+	if (change->is_all || p->skips_spare_ip6 != is_ip6_spare(p, store))
+		return path_probes_update(p, store);
+	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
+		const struct node_info *node = store_lookup_host(store, hosts[i].name);
+		const struct probed_host *h = lookup_host(p, hosts[i].name);
+		if (node != NULL)
+			code = follow(p, node, &n_new);
+		else if (h != NULL)
+			forget(p, h);
+	}
+	return code;
+}
+
+// ---- states ----
+
+// is_clear: the leader need not wait any more.
+static void set_state(struct path_probes *p, struct probed_host *h, struct path *x, enum path_state state,
+                      bool is_clear)
+{
+	if (state != PATH_REACHED) {
+		p->has_loss_changed |= x->loss.is_lossy;
+		x->loss = (struct path_loss){ 0 };
+		x->n_copies = 0;
+	}
+	const bool is_often = x->is_used || state > PATH_REACHED || x->loss.is_lossy;
+	if (state != x->state || (is_clear && x->is_asked))
+		report(p, h);
+	p->n_often += (uint32_t)is_often - x->is_often;
+	x->is_often = is_often;
+	x->is_asked = x->is_asked && !is_clear;
+	x->state = (uint8_t)state;
+}
+
+// Says what the counts come to; with an answer at the latest the path is one that works.
+static void settle(struct path_probes *p, struct probed_host *h, struct path *x, bool is_answered)
+{
+	const bool is_silent = x->n_lost == PATH_PROBES_DECISIVE;
+	enum path_state state = x->state;
+	if (is_silent)
+		state = PATH_SILENT;
+	else if (is_answered)
+		state = x->n_dip_lost == PATH_PROBES_DECISIVE    ? PATH_HOST_ONLY
+		        : x->n_full_lost == PATH_PROBES_DECISIVE ? PATH_SMALL_ONLY
+		                                                 : PATH_REACHED;
+	set_state(p, h, x, state, is_answered || is_silent);
+}
+
+static void count_up(uint8_t *n)
+{
+	*n = (uint8_t)(*n + (*n < PATH_PROBES_DECISIVE));
+}
+
+// Is it open what the losses mean? Where it is known that packets of full size, or to DIPs, do not arrive, as many losses in a row mean nothing new.
+static bool is_open(const struct path *x)
+{
+	const uint8_t n_usual = x->state == PATH_HOST_ONLY ? 2 : x->state == PATH_SMALL_ONLY;
+	const bool is_partly_lost = (x->n_full_lost > 0 && x->n_full_lost < PATH_PROBES_DECISIVE) ||
+	                            (x->n_dip_lost > 0 && x->n_dip_lost < PATH_PROBES_DECISIVE);
+	return x->is_asked || (x->n_lost > n_usual && x->n_lost < PATH_PROBES_DECISIVE) ||
+	       (x->n_lost < PATH_PROBES_DECISIVE && is_partly_lost);
+}
+
+static uint32_t at_least(uint32_t a, uint32_t b)
+{
+	return a > b ? a : b;
+}
+
+// So that each step has its share of the probes. Of idle paths a few in a step are nothing: where there are few, each has its turn sooner, and the
+// first connection to a host is not what finds out that it cannot be reached.
+static uint32_t steps_to_next(const struct path_probes *p, const struct path *x)
+{
+	const uint32_t longest = PATH_PROBES_IDLE_US / PATH_PROBES_STEP_US;
+	const bool is_small = p->hosts.n <= PATH_PROBES_FEW_HOSTS && p->n_muxes <= PATH_PROBES_FEW_MUXES;
+	const uint32_t shortest = PATH_PROBES_USED_US / PATH_PROBES_STEP_US / (is_small ? 2 : 1);
+	if (is_open(x))
+		return 1;
+	if (x->is_often)
+		return at_least(shortest, p->n_often / PER_STEP);
+	const uint32_t n_steps = at_least(shortest, p->hosts.n * PATH_FAMILIES / IDLE_PER_STEP);
+	return n_steps < longest ? n_steps : longest;
+}
+
+// When a path is looked at again that has just been sent a probe. An answer to a usual one may take longer than a step, one of many need not.
+static uint32_t steps_to_loss(const struct path_probes *p, const struct path *x, bool is_urgent)
+{
+	if (x->state == PATH_SILENT && !is_urgent)
+		return steps_to_next(p, x);
+	return is_urgent ? 1 : 3;
+}
+
+// ---- trains ----
+
+static uint32_t at_most(uint32_t a, uint32_t b)
+{
+	return a < b ? a : b;
+}
+
+// Takes or frees a fast slot, as the verdict needs it. A path whose time is over waits for one usual turn, in which others may take the slot.
+static bool keep_fast(struct path_probes *p, struct path *x)
+{
+	const bool is_wanted = path_loss_is_open(&x->loss);
+	for (uint8_t i = 0; is_wanted && x->fast_until == 0 && i < PATH_FAST_SLOTS; i++)
+		if (p->fast_until[i] <= p->step) {
+			p->fast_until[i] = x->fast_until = p->step + PATH_FAST_STEPS;
+			x->fast_slot = i;
+		}
+	const bool has_slot = x->fast_until > p->step;
+	if (has_slot && is_wanted)
+		return true;
+	if (has_slot)
+		p->fast_until[x->fast_slot] = 0;
+	x->fast_until = 0;
+	return false;
+}
+
+// After all answers of a step, since copies may overtake each other. Returns the steps to the next probe.
+static uint32_t count_train(struct path_probes *p, struct probed_host *h, struct path *x)
+{
+	const bool was_lossy = x->loss.is_lossy;
+	const uint32_t n_lost = (uint32_t)__builtin_popcount(x->copies_missing);
+	path_loss_add_train(&x->loss, x->n_copies, n_lost);
+	x->n_copies = 0;
+	p->counters.copies_lost += n_lost;
+	p->has_loss_changed |= x->loss.is_lossy != was_lossy;
+	settle(p, h, x, false);
+	const uint32_t n_usual = steps_to_next(p, x);
+	return keep_fast(p, x) ? at_most(p->n_muxes / MUXES_PER_FAST_STEP, n_usual) : n_usual;
+}
+
+// Copies go where the probe goes, and before it: an agent infers lost routes from what it has answered last. They are small unless the
+// path is suspect, and then of full size, since bit errors hit long frames most.
+uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                           uint32_t max)
+{
+	const uint32_t number = probe->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
+	struct path *x = &host_at(p, number / PATH_FAMILIES)->paths[number % PATH_FAMILIES];
+	if (!probe->is_full || x->state != PATH_REACHED || x->is_asked || x->n_lost > 0 || x->n_full_lost > 2)
+		return 0;
+	const uint32_t n_per_s = at_most(p->n_often, PATH_PROBES_PER_S / 2) +
+	                         at_least(IDLE_PER_STEP * (1000000u / PATH_PROBES_STEP_US),
+	                                  p->hosts.n * PATH_FAMILIES / (PATH_PROBES_IDLE_US / 1000000));
+	uint32_t n = x->fast_until > p->step ? PATH_TRAIN_MAX : at_most(PATH_TRAIN_MAX / 2, PATH_COPIES_PER_S / n_per_s);
+	n = at_most(at_most(n, max), COPIES_PER_HOST / at_least(p->n_muxes, 1));
+	for (uint32_t i = 0; i < n; i++) {
+		ret_copies[i] = *probe;
+		ret_copies[i].cookie = number | (KINDS + i) << COOKIE_KIND_SHIFT;
+		ret_copies[i].is_full = x->loss.score > 0;
+	}
+	x->n_copies = (uint8_t)n;
+	x->copies_missing = (uint16_t)((1u << n) - 1);
+	p->counters.copies_sent += n;
+	return n;
+}
+
+// A copy that the mux could not send is not missing either.
+static void take_copy(struct path *x, const struct path_note *answer, uint32_t i)
+{
+	if (i < x->n_copies && answer->stamp_us == x->sent_us &&
+	    (is_none(&answer->addr) || pin_addr_equal(&answer->addr, &x->host)))
+		x->copies_missing &= (uint16_t) ~(1u << i);
+}
+
+uint32_t path_probes_lossy_family(const struct probed_host *h)
+{
+	uint32_t family = 0;
+	while (family < PATH_FAMILIES && !h->paths[family].loss.is_lossy)
+		family++;
+	return family;
+}
+
+// ---- source tests ----
+
+void path_probes_test_sources(struct path_probes *p, bool is_on)
+{
+	if (p->tests_sources == is_on)
+		return;
+	p->tests_sources = is_on;
+	p->have_sources_changed = true;
+	for (uint32_t i = 0; i < p->hosts.n * PATH_FAMILIES; i++)
+		host_at(p, i / PATH_FAMILIES)->paths[i % PATH_FAMILIES].sources = (struct source_test){ 0 };
+}
+
+uint32_t path_probes_source_round(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                                  uint32_t max)
+{
+	const uint32_t number = probe->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
+	struct path *x = &host_at(p, number / PATH_FAMILIES)->paths[number % PATH_FAMILIES];
+	if (!p->tests_sources || max < ENCAP_SOURCES_MAX)
+		return 0;
+	if (x->state == PATH_UNKNOWN || x->state == PATH_SILENT)
+		return 0;
+	const uint32_t sources = source_test_begin_round(&x->sources, p->step);
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < ENCAP_SOURCES_MAX; i++)
+		if ((sources >> i & 1) != 0)
+			ret_copies[n++] = (struct path_note){ .addr = probe->addr,
+				                                  .stamp_us = probe->stamp_us,
+				                                  .cookie = number | (FIRST_SOURCE_KIND + i) << COOKIE_KIND_SHIFT,
+				                                  .source = (uint8_t)(i + 1) };
+	return n;
+}
+
+// After all answers of a step, as for a train. It changes *due, the step of the path's next probe.
+static void count_sources(struct path_probes *p, struct path *x, bool had_train, uint32_t *due)
+{
+	const uint8_t verdict = x->sources.verdict;
+	if (x->answered_us != x->sent_us) {
+		x->sources.sent = 0;
+		return;
+	}
+	source_test_end_round(&x->sources, p->step);
+	p->have_sources_changed |= x->sources.verdict != verdict;
+	if (source_test_is_urgent(&x->sources))
+		*due = p->step;
+	else if (!had_train && !is_open(x))
+		*due = p->step + steps_to_next(p, x);
+}
+
+static enum source_verdict verdict_of_host(const struct path_probes *p, const struct node_info *node,
+                                           bool skips_spare_ip6)
+{
+	if (node->awaits_agent || node->is_revoked) // it gets no packets
+		return SOURCES_PASSED;
+	const struct probed_host *h = lookup_host(p, node->name);
+	if (h == NULL || !node->answers_probes)
+		return SOURCES_UNTESTED;
+	enum source_verdict verdict = SOURCES_PASSED;
+	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
+		const struct pin_addr addr = address_of(p, node, i, skips_spare_ip6);
+		const struct path *x = &h->paths[i];
+		if (is_none(&addr))
+			continue;
+		if (!pin_addr_equal(&addr, &x->host) || x->sources.verdict == SOURCES_UNTESTED)
+			verdict = SOURCES_UNTESTED;
+		else if (x->sources.verdict == SOURCES_FILTERED)
+			return SOURCES_FILTERED;
+	}
+	return verdict;
+}
+
+struct source_summary path_probes_sum_sources(const struct path_probes *p, const struct store *store)
+{
+	const bool skips_spare_ip6 = is_ip6_spare(p, store);
+	struct source_summary sum = { .verdict = SOURCES_PASSED };
+	for (uint32_t i = 0; i < store->hosts.n; i++) {
+		const struct node_info *node = store_host(store, i);
+		const enum source_verdict verdict = verdict_of_host(p, node, skips_spare_ip6);
+		sum.n_filtered += verdict == SOURCES_FILTERED;
+		if (verdict == SOURCES_PASSED || verdict == sum.verdict || sum.verdict == SOURCES_FILTERED)
+			continue;
+		sum.verdict = verdict;
+		(void)text_copy(sum.host, sizeof sum.host, node->name);
+	}
+	return sum;
+}
+
+// ---- probes ----
+
+static struct path_note probe_of(const struct path *x, uint32_t number)
+{
+	const bool is_to_host = x->kind == KIND_HOST || is_none(&x->next);
+	return (struct path_note){ .addr = is_to_host ? x->host : x->next,
+		                       .stamp_us = x->sent_us,
+		                       .cookie = number | (uint32_t)x->kind << COOKIE_KIND_SHIFT,
+		                       .is_full = x->kind == KIND_FULL,
+		                       .asks_pins = x->answered_us == 0 || x->n_missed >= PATH_PROBES_MISSED };
+}
+
+static void note_loss(struct path_probes *p, struct probed_host *h, struct path *x)
+{
+	p->counters.lost++;
+	x->n_copies = 0;
+	count_up(&x->n_lost);
+	x->missed_since_us = x->n_missed == 0 ? x->sent_us : x->missed_since_us;
+	count_up(&x->n_missed);
+	p->has_lost |= x->n_missed >= PATH_PROBES_MISSED;
+	x->kind = (uint8_t)((x->kind + 1) % KINDS);
+	x->awaits = false;
+	settle(p, h, x, false);
+}
+
+uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max)
+{
+	const uint32_t n_paths = p->hosts.n * PATH_FAMILIES;
+	const uint32_t step = p->step = step_of(now);
+	bool has_room = true; // for those that are not urgent
+	uint32_t n = 0;
+	for (uint32_t i = 0, at = p->cursor; i < n_paths; i++, at = at + 1 < n_paths ? at + 1 : 0) {
+		if (__builtin_expect(p->due[at] > step, 1))
+			continue;
+		struct probed_host *h = host_at(p, at / PATH_FAMILIES);
+		struct path *x = &h->paths[at % PATH_FAMILIES];
+		if (x->awaits)
+			note_loss(p, h, x);
+		const bool has_train = x->n_copies > 0;
+		if (has_train)
+			p->due[at] = step + count_train(p, h, x);
+		if (x->sources.sent != 0)
+			count_sources(p, x, has_train, &p->due[at]);
+		if (p->due[at] > step)
+			continue;
+		const bool is_urgent = is_open(x);
+		if (n == max || (!is_urgent && !has_room) || !token_bucket_take(is_urgent ? &p->urgent : &p->usual, now)) {
+			if (!is_urgent && has_room)
+				p->cursor = at; // the next step goes on with it
+			has_room = has_room && is_urgent;
+			continue;
+		}
+		x->sent_us = now.us;
+		x->awaits = true;
+		ret_probes[n++] = probe_of(x, at);
+		p->due[at] = step + steps_to_loss(p, x, is_urgent);
+	}
+	p->counters.sent += n;
+	return n;
+}
+
+// Where hosts have keys of their own, the mux cannot sign a probe for a DIP that has left. The host then names
+// another one. If the mux cannot send to the host either, it knows nothing of the path.
+static void note_not_sent(struct path_probes *p, struct probed_host *h, uint32_t family, struct mono_time now)
+{
+	struct path *x = &h->paths[family];
+	x->awaits = false;
+	x->n_copies = 0;
+	if (!is_none(&x->next)) {
+		x->next = (struct pin_addr){ { 0 } };
+		x->kind = KIND_HOST;
+		due_of(p, h)[family] = step_of(now);
+		return;
+	}
+	x->n_lost = x->n_missed = 0;
+	set_state(p, h, x, PATH_UNKNOWN, true);
+	due_of(p, h)[family] = step_of(now) + PATH_PROBES_USED_US / PATH_PROBES_STEP_US;
+}
+
+void path_probes_on_answer(struct path_probes *p, const struct path_note *answer, struct mono_time now)
+{
+	const uint32_t number = answer->cookie & ((1u << COOKIE_KIND_SHIFT) - 1);
+	const uint32_t kind = answer->cookie >> COOKIE_KIND_SHIFT;
+	if (number >= p->hosts.n * PATH_FAMILIES)
+		return;
+	struct probed_host *h = host_at(p, number / PATH_FAMILIES);
+	struct path *x = &h->paths[number % PATH_FAMILIES];
+	if (kind >= FIRST_SOURCE_KIND) {
+		if (answer->stamp_us == x->sent_us && pin_addr_equal(&answer->addr, &x->host))
+			source_test_on_answer(&x->sources, kind - FIRST_SOURCE_KIND);
+		return;
+	}
+	if (kind >= KINDS) {
+		take_copy(x, answer, kind - KINDS);
+		return;
+	}
+	if (is_none(&answer->addr) && answer->stamp_us == x->sent_us) {
+		note_not_sent(p, h, number % PATH_FAMILIES, now);
+		return;
+	}
+	if (!pin_addr_equal(&answer->addr, &x->host) || answer->stamp_us > x->sent_us ||
+	    answer->stamp_us <= x->answered_us || answer->stamp_us + LATE_US < now.us)
+		return;
+	p->counters.answered++;
+	x->is_used = answer->load != x->load;
+	x->load = answer->load;
+	x->next = answer->next;
+	x->answered_us = answer->stamp_us;
+	x->awaits = x->awaits && answer->stamp_us != x->sent_us;
+	x->n_lost = 0;
+	if (kind != KIND_HOST)
+		x->n_dip_lost = 0;
+	for (uint32_t i = 0; kind == KIND_HOST && i < KIND_HOST; i++) // one of each kind before it
+		count_up(&x->n_dip_lost);
+	if (kind == KIND_SMALL)
+		count_up(&x->n_full_lost);
+	else if (kind == KIND_FULL)
+		x->n_full_lost = 0;
+	if (is_none(&x->next))
+		x->n_dip_lost = 0;
+	if (x->n_dip_lost == 0)
+		x->n_missed = 0;
+	if (kind == KIND_SMALL)
+		path_loss_suspect(&x->loss);
+	x->kind = KIND_FULL;
+	settle(p, h, x, true);
+	const bool has_copies = x->n_copies > 0 || x->sources.sent != 0;
+	p->due[number] = step_of(now) + (is_open(x) || (has_copies && !x->awaits) ? 0 : steps_to_next(p, x));
+}
+
+void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now)
+{
+	struct probed_host *h = lookup_host(p, host);
+	if (h == NULL)
+		return;
+	bool is_asked = false;
+	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
+		struct path *x = &h->paths[i];
+		if (is_none(&x->host))
+			continue;
+		is_asked = true;
+		if (x->is_asked)
+			continue; // it is being found out
+		x->is_asked = true;
+		x->n_copies = 0;
+		x->awaits = false;
+		x->n_lost = 0;
+		due_of(p, h)[i] = step_of(now);
+	}
+	if (!is_asked)
+		report(p, h); // that nothing can be said
+}
+
+// ---- reports ----
+
+static struct host_path path_of(const struct probed_host *h)
+{
+	struct host_path path = { .ip4 = (enum path_state)h->paths[PATH_IP4].state,
+		                      .ip6 = (enum path_state)h->paths[PATH_IP6].state };
+	memcpy(path.host, h->name, sizeof path.host);
+	return path;
+}
+
+void path_probes_report_all(struct path_probes *p)
+{
+	for (uint32_t i = 0; i < p->hosts.n; i++)
+		if ((host_at(p, i)->paths[PATH_IP4].state | host_at(p, i)->paths[PATH_IP6].state) != PATH_UNKNOWN)
+			report(p, host_at(p, i));
+}
+
+bool path_probes_next_report(struct path_probes *p, struct host_path *ret_path)
+{
+	for (uint32_t i = 0; p->n_due > 0 && i < p->hosts.n; i++) {
+		p->report_cursor = p->report_cursor + 1 < p->hosts.n ? p->report_cursor + 1 : 0;
+		struct probed_host *h = host_at(p, p->report_cursor);
+		if (!h->is_due || h->paths[PATH_IP4].is_asked || h->paths[PATH_IP6].is_asked)
+			continue;
+		h->is_due = false;
+		p->n_due--;
+		*ret_path = path_of(h);
+		return true;
+	}
+	return false;
+}
+
+// How bad a state is.
+static uint32_t rank_of(enum path_state state)
+{
+	static const uint8_t ranks[PATH_STATES] = {
+		[PATH_UNKNOWN] = 0, [PATH_REACHED] = 1, [PATH_SMALL_ONLY] = 2, [PATH_HOST_ONLY] = 3, [PATH_SILENT] = 4
+	};
+	return ranks[state];
+}
+
+static enum path_state worse_of(const struct host_path *path)
+{
+	return rank_of(path->ip4) > rank_of(path->ip6) ? path->ip4 : path->ip6;
+}
+
+// Of equals the first by name.
+static bool is_listed_before(const struct host_path *a, const struct host_path *b)
+{
+	const uint32_t rank = rank_of(worse_of(a));
+	const uint32_t other = rank_of(worse_of(b));
+	return rank != other ? rank > other : strcmp(a->host, b->host) < 0;
+}
+
+uint32_t path_probes_list(const struct path_probes *p, uint32_t ret_n_in[PATH_STATES], struct host_path *ret_worst,
+                          uint32_t max)
+{
+	uint32_t n = 0;
+	memset(ret_n_in, 0, PATH_STATES * sizeof *ret_n_in);
+	for (uint32_t i = 0; i < p->hosts.n; i++) {
+		const struct host_path path = path_of(host_at(p, i));
+		const enum path_state state = worse_of(&path);
+		ret_n_in[state]++;
+		if (rank_of(state) <= rank_of(PATH_REACHED))
+			continue;
+		uint32_t at = n < max ? n++ : max;
+		while (at > 0 && is_listed_before(&path, &ret_worst[at - 1])) {
+			if (at < max)
+				ret_worst[at] = ret_worst[at - 1];
+			at--;
+		}
+		if (at < max)
+			ret_worst[at] = path;
+	}
+	return n;
+}

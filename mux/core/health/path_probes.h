@@ -1,0 +1,170 @@
+// Does what tenants send reach the hosts? When to probe the path to which host, and what follows from answers and from their absence.
+//
+// A host has a path for each address family that it and the mux have. A probe is of full size and goes to one of the host's DIPs, which its
+// answer to the one before named. When it is lost, smaller ones tell what is wrong, until one of full size is answered again:
+//
+//   full size to a DIP --lost--> small to the DIP --lost--> small to the host itself --lost--> full size to a DIP ...
+//                                     '- answered 10 times                '- answered 5 times
+//                                     PATH_SMALL_ONLY                     PATH_HOST_ONLY         10 lost in a row: PATH_SILENT
+//
+// Ten in a row: of paths that lose 5 % of the packets each way, one in 10^10 series of probes goes like that.
+//
+//   each PATH_PROBES_USED_US     a path on which the host got tenants' packets since the last probe (its answers say so), or that does not work
+//   each PATH_PROBES_IDLE_US     the others; where there are few, after PATH_PROBES_USED_US at the earliest
+//   each PATH_PROBES_STEP_US     after a loss, until it is clear what it means; and when the leader asks about the host, which
+//                               is decided after some 1.1 s at most
+//
+// With at most PATH_PROBES_FEW_HOSTS and PATH_PROBES_FEW_MUXES, the first two times are halved.
+// Where so many paths are used or broken that these would be half of PATH_PROBES_PER_S, the first time is longer: 20,000 take 40 s.
+//
+// On a path that works, a train of copies goes before each probe and measures the loss (path_loss.h). While the verdict is in doubt the
+// path gets a fast slot: a longer train in each step, for PATH_FAST_STEPS at most. Trains shrink with the number of paths, and with that
+// of muxes, since an agent answers 5,000 probes a second.
+//
+// Memory: some 300 bytes for each host. Pure: `now` comes in; the caller steps every PATH_PROBES_STEP_US. Threads: the control thread.
+#pragma once
+
+#include "common/base/error.h"
+#include "common/base/token_bucket.h"
+#include "common/model/objects/host_path.h"
+#include "common/model/objects/store.h"
+#include "mux/core/health/path_loss.h"
+#include "mux/core/health/path_notes.h"
+#include "mux/core/health/source_test.h"
+#include "mux/core/tables/tables_change.h"
+
+#define PATH_PROBES_STEP_US 100000u
+#define PATH_PROBES_USED_US 1000000u
+#define PATH_PROBES_IDLE_US 45000000u // so that each host is seen within a minute
+#define PATH_PROBES_PER_S 1000u // one half for each of the first two kinds
+#define PATH_PROBES_URGENT_PER_S 5000u
+#define PATH_PROBES_DECISIVE 10 // probes in a row
+#define PATH_PROBES_MISSED 5 // in a row, before the mux avoids the host (avoidance.h)
+#define PATH_PROBES_FEW_HOSTS 16 // so many are probed twice as often, since each has a large share of the connections
+#define PATH_PROBES_FEW_MUXES 64 // with more, the doubled probes would come close to an agent's limit for answers
+#define PATH_TRAIN_MAX 16u // copies
+#define PATH_COPIES_PER_S 2000u // of all paths without a fast slot
+#define PATH_FAST_SLOTS 16
+#define PATH_FAST_STEPS 100
+
+struct path {
+	struct pin_addr host; // its own address; all 0: there is no such path
+	struct pin_addr next; // where the next probe goes: a DIP, or its via; all 0: none is known
+	uint64_t sent_us; // stamp of the last probe; 0: there was none
+	uint64_t answered_us; // likewise, that was answered
+	uint64_t missed_since_us; // likewise, the first of n_missed
+	uint32_t load;
+	struct path_loss loss;
+	struct source_test sources;
+	uint32_t fast_until; // the step in which its fast slot ends
+	uint16_t copies_missing; // of the last probe's train, a bit each
+	uint8_t n_copies; // of that train; 0: there is none, or it was counted
+	uint8_t fast_slot;
+	uint8_t kind; // of the next probe
+	uint8_t n_lost; // in a row, up to PATH_PROBES_DECISIVE as the next two
+	uint8_t n_full_lost; // of full size, in a row, while small ones were answered
+	uint8_t n_dip_lost; // to DIPs, in a row, while the host itself answered
+	uint8_t n_missed; // lost since a probe last went the whole way of tenants' packets, up to PATH_PROBES_DECISIVE
+	uint8_t state; // enum path_state
+	bool awaits; // the last probe's answer
+	bool is_used;
+	bool is_often; // probed: it is used, or known to be broken or lossy
+	bool is_asked; // the leader waits for an outcome
+};
+
+#define PATH_NEVER UINT32_MAX
+
+struct probed_host {
+	char name[NAME_BYTES];
+	struct path paths[PATH_FAMILIES];
+	bool is_due; // to be reported
+};
+
+struct path_probes_counters {
+	uint64_t sent;
+	uint64_t answered;
+	uint64_t lost;
+	uint64_t copies_sent;
+	uint64_t copies_lost; // of trains that count
+};
+
+struct path_probes {
+	bool has_family[PATH_FAMILIES]; // whether the mux has an address of it
+	bool skips_spare_ip6; // servers that have both families are probed only over IPv4
+	struct keyed_array hosts; // struct probed_host
+	uint32_t due_capacity; // in hosts
+	uint32_t *due; // of path i of host k, at k * PATH_FAMILIES + i: the step in which it is looked at; PATH_NEVER
+	uint32_t cursor; // the path whose turn it is
+	uint32_t n_due; // hosts to be reported
+	uint32_t report_cursor; // the one that was looked at last for that
+	uint32_t step; // the last one
+	uint32_t n_often; // paths that are often probed
+	uint32_t n_muxes; // of the cluster
+	uint32_t fast_until[PATH_FAST_SLOTS]; // each is free from this step on
+	bool has_loss_changed; // some path's verdict; the caller clears it
+	bool tests_sources; // see path_probes_test_sources
+	bool have_sources_changed; // the verdict of some source test; the caller clears it
+	bool has_lost; // some path may have PATH_PROBES_MISSED; likewise
+	struct token_bucket usual;
+	struct token_bucket urgent;
+	struct path_probes_counters counters;
+};
+
+void path_probes_init(struct path_probes *p, bool has_ip4, bool has_ip6, struct mono_time now);
+void path_probes_fini(struct path_probes *p);
+
+// Follows the hosts of the store; what is known of those that stay is kept. ERR_NO_MEMORY: some hosts are missing.
+NODISCARD int path_probes_update(struct path_probes *p, const struct store *store);
+
+// The same for the hosts of one change.
+NODISCARD int path_probes_change(struct path_probes *p, const struct store *store, const struct tables_change *change);
+
+// The probes that are due, up to `max`; returns how many. Stamps are of `now`, which rises from step to step.
+uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max);
+
+// The train of a probe of this step, to be sent just before it: up to `max` copies. Returns how many.
+uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                           uint32_t max);
+
+// Begins or ends the tests of the mux's link-local sources (source_test.h). Either forgets all verdicts.
+void path_probes_test_sources(struct path_probes *p, bool is_on);
+
+// As path_probes_train, for the copies of a source test. There are at most ENCAP_SOURCES_MAX.
+uint32_t path_probes_source_round(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
+                                  uint32_t max);
+
+struct source_summary {
+	enum source_verdict verdict; // the worst one
+	char host[NAME_BYTES]; // the first one with that verdict, unless all have passed
+	uint32_t n_filtered; // hosts
+};
+
+// Sums up the tests for the store's hosts. The store may be ahead of the probes, and its new paths are untested.
+struct source_summary path_probes_sum_sources(const struct path_probes *p, const struct store *store);
+
+// Can this change of the store add or remove a path?
+bool path_probes_is_affected(const struct path_probes *p, const struct store *store,
+                             const struct tables_change *change);
+
+// The family in which the path to a host is lossy; PATH_FAMILIES: in none.
+uint32_t path_probes_lossy_family(const struct probed_host *h);
+
+const struct probed_host *path_probes_lookup(const struct path_probes *p, const char *host);
+
+// An answer, which is signed by a host. One that answers nothing (late, repeated, of another host) is ignored. One without an address says
+// that the mux itself could not send the probe: the path is unknown then.
+void path_probes_on_answer(struct path_probes *p, const struct path_note *answer, struct mono_time now);
+
+// The leader wants to know, whatever is known already. Of a host that the mux has not heard of yet it is told nothing.
+void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now);
+
+// Everything that is known is to be reported.
+void path_probes_report_all(struct path_probes *p);
+
+// The next host whose state has changed, or was asked for and is clear now. False: there is none.
+bool path_probes_next_report(struct path_probes *p, struct host_path *ret_path);
+
+// How many hosts have a path in which state, by the worse of both families (a host without a state: PATH_UNKNOWN), and up to `max` of those
+// that are not reached, the worst first. Returns how many.
+uint32_t path_probes_list(const struct path_probes *p, uint32_t ret_n_in[PATH_STATES], struct host_path *ret_worst,
+                          uint32_t max);

@@ -1,0 +1,317 @@
+#include "mux/io/health/path_prober.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/io/os/log.h"
+#include "common/io/os/periodic.h"
+#include "common/model/conditions/conditions.h"
+#include "common/model/schema.h"
+#include "mux/core/health/role_notices.h"
+#include "mux/core/path/host_probe.h"
+#include "mux/io/updater.h"
+
+#define PROBES_PER_STEP (PATH_PROBES_URGENT_PER_S / 5)
+#define LOSSY_HOSTS_NAMED 8 // leaves room for the mux's other troubles
+
+_Static_assert(PROBES_PER_STEP + VIP_PROBES_PER_STEP <= PATH_NOTES_MAX, "the ring has room for them");
+
+struct path_prober {
+	struct path_prober_parts parts;
+	struct path_probes paths;
+	uv_timer_t timer;
+	bool reports; // the leader has asked
+	bool is_whole; // the next report
+	struct vip_probes vips;
+	struct role_notices roles;
+};
+
+static struct mono_time now_of_clock(void)
+{
+	return mono_from_us(uv_hrtime() / 1000);
+}
+
+// ---- reports ----
+
+static void log_report(const struct path_list *list)
+{
+	uint32_t n_bad = 0;
+	const struct host_path *first = NULL;
+	for (uint32_t i = 0; i < list->n; i++) {
+		const struct host_path *path = &list->items[i];
+		if (path->ip4 <= PATH_REACHED && path->ip6 <= PATH_REACHED)
+			continue;
+		first = first != NULL ? first : path;
+		n_bad++;
+	}
+	if (first != NULL)
+		log_warn("hosts-not-reached", "n=%u first=%s ip4=%s ip6=%s", n_bad, first->host, path_state_name(first->ip4),
+		         path_state_name(first->ip6));
+}
+
+static uint32_t full_bytes(const struct path_prober *p, const struct host_path *path)
+{
+	if (path->ip4 <= PATH_REACHED && path->ip6 <= PATH_REACHED)
+		return 0;
+	return host_probe_full_bytes(p->parts.mtu, host_path_is_about_ip6(path));
+}
+
+// What is due, in as many messages as it takes.
+static void report(struct path_prober *p)
+{
+	struct message m = { .type = MESSAGE_PATH_REPORT };
+	struct host_path path;
+	bool has_more = path_probes_next_report(&p->paths, &path);
+	while (has_more || p->is_whole) {
+		int code = 0;
+		for (m.paths.n = 0; has_more && code == 0 && m.paths.n < PATHS_PER_REPORT;
+		     has_more = path_probes_next_report(&p->paths, &path)) {
+			path.full_bytes = full_bytes(p, &path);
+			code = path_list_append(&m.paths, &path);
+		}
+		log_report(&m.paths);
+		m.is_whole = p->is_whole;
+		if (p->reports)
+			p->parts.tell(&m, p->parts.user);
+		p->is_whole = false;
+		if (code != 0) { // what is lost with it comes with the next whole one
+			log_warn("hosts-not-reported", "text=\"out of memory\"");
+			break;
+		}
+	}
+	message_fini(&m);
+}
+
+// Hosts that are named stay so while they are lossy. Further ones take the places that become free.
+static void tell_loss(struct path_prober *p)
+{
+	struct node_troubles *troubles = p->parts.troubles;
+	const struct probed_host *hosts = p->paths.hosts.items;
+	uint32_t n = 0;
+	for (uint32_t i = troubles->list.n; i-- > 0;) {
+		const struct trouble t = troubles->list.items[i];
+		if (!trouble_is(&t, TROUBLE_PATH_LOSSY))
+			continue;
+		const struct probed_host *h = path_probes_lookup(&p->paths, t.object);
+		if (h != NULL && path_probes_lossy_family(h) != PATH_FAMILIES)
+			n++;
+		else
+			node_trouble_end(troubles, TROUBLE_PATH_LOSSY, t.object);
+	}
+	for (uint32_t i = 0; i < p->paths.hosts.n && n < LOSSY_HOSTS_NAMED; i++) {
+		const uint32_t family = path_probes_lossy_family(&hosts[i]);
+		if (family == PATH_FAMILIES ||
+		    trouble_lookup(troubles->list.items, troubles->list.n, TROUBLE_PATH_LOSSY, hosts[i].name) != NULL)
+			continue;
+		const struct path_loss *loss = &hosts[i].paths[family].loss;
+		const char *more = n + 1 == LOSSY_HOSTS_NAMED ? " (further such hosts may not be listed)" : "";
+		node_trouble_begin(troubles, TROUBLE_PATH_LOSSY, hosts[i].name,
+		                   "%u of %u probes over IPv%d were lost; check the links on the way for errors and overload%s",
+		                   loss->n_lost, loss->n_sent, family == PATH_IP4 ? 4 : 6, more);
+		n++;
+	}
+	p->paths.has_loss_changed = troubles->list.n == TROUBLES_MAX; // one may have found no room
+}
+
+// ---- role notices ----
+
+static enum vip_presence find_presence(const struct vip_config *vip, const void *user)
+{
+	const struct path_prober *p = user;
+	const struct updater *u = p->parts.updater;
+	const struct announcement *announcement = p->parts.announcement;
+	if (!store_is_on_segment(&u->store, vip)) {
+		if (node_state_has_routes(announcement_state(announcement)))
+			return PRESENCE_SHARED;
+		return announcement->is_marked ? PRESENCE_CEDED : PRESENCE_AWAY;
+	}
+	const struct segment *segment = &segment_speaker_segments(u->parts.speaker)[!ip_addr_is_v4(&vip->vip)];
+	if (segment_holds(segment, &vip->vip))
+		return segment_is_active(segment, &vip->vip) ? PRESENCE_SETTLED : PRESENCE_INTERIM;
+	return segment_is_passive(segment, &vip->vip) ? PRESENCE_CEDED : PRESENCE_AWAY;
+}
+
+static struct role_source role_source_of(const struct path_prober *p)
+{
+	const struct updater *u = p->parts.updater;
+	return (struct role_source){ &u->store, u->tables.live, &u->avoidance.avoided, find_presence, p };
+}
+
+// A notice that finds the ring full is repeated like a lost one.
+static uint32_t send_notices(struct path_prober *p, struct mono_time now)
+{
+	struct path_note notes[ROLE_NOTICES_PER_STEP];
+	if (p->parts.updater == NULL)
+		return 0;
+	const struct role_source from = role_source_of(p);
+	const uint32_t n = role_notices_step(&p->roles, &from, now, notes);
+	for (uint32_t i = 0; i < n; i++)
+		(void)path_notes_put(&p->parts.workers->path_probes, &notes[i]);
+	return n;
+}
+
+static void follow_roles(struct path_prober *p, const struct tables_change *change)
+{
+	if (p->parts.updater == NULL)
+		return;
+	const struct role_source from = role_source_of(p);
+	if (role_notices_follow(&p->roles, &from, change) != 0)
+		log_warn("roles-not-sent", "text=\"out of memory\"");
+}
+
+// ---- probes ----
+
+// A ring that is full: the worker hangs, and all is lost.
+static void send_probes(struct path_prober *p, const struct path_note *probes, uint32_t n)
+{
+	struct path_notes *ring = &p->parts.workers->path_probes;
+	uint32_t room = PROBES_PER_STEP - n;
+	for (uint32_t i = 0; i < n; i++) {
+		struct path_note copies[ENCAP_SOURCES_MAX + PATH_TRAIN_MAX];
+		uint32_t n_copies = path_probes_source_round(&p->paths, &probes[i], copies, room);
+		n_copies += path_probes_train(&p->paths, &probes[i], copies + n_copies, room - n_copies);
+		room -= n_copies;
+		for (uint32_t k = 0; k < n_copies; k++)
+			(void)path_notes_put(ring, &copies[k]);
+		(void)path_notes_put(ring, &probes[i]);
+	}
+}
+
+// A mux of 0.5.0 would pass the ping of a floating IP on to the VM, so the pings wait for the end of an upgrade.
+static uint32_t send_pings(struct path_prober *p, struct mono_time now)
+{
+	struct path_note pings[VIP_PROBES_PER_STEP];
+	if (p->parts.routed_node == NULL || manager_link_schema(*p->parts.link) < SCHEMA_NAMES)
+		return 0;
+	const bool is_in_service = announcement_state(p->parts.announcement) == NODE_ANNOUNCING;
+	const uint32_t n = vip_probes_step(&p->vips, is_in_service, now, pings);
+	for (uint32_t i = 0; i < n; i++)
+		(void)path_notes_put(&p->parts.workers->path_probes, &pings[i]);
+	return n;
+}
+
+static void take_answers(struct path_prober *p, struct mono_time now)
+{
+	struct path_note answer;
+	while (path_notes_take(&p->parts.workers->path_answers, &answer)) {
+		if ((answer.cookie & PATH_COOKIE_OF_VIP) != 0)
+			vip_probes_on_reply(&p->vips, &answer);
+		else
+			path_probes_on_answer(&p->paths, &answer, now);
+	}
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct path_prober *p = timer->data;
+	struct workers *w = p->parts.workers;
+	const struct mono_time now = now_of_clock();
+	struct path_note notes[PROBES_PER_STEP];
+	periodic_schedule(timer, on_timer, PATH_PROBES_STEP_US / 1000);
+	take_answers(p, now);
+	const uint32_t n = path_probes_step(&p->paths, now, notes, PROBES_PER_STEP);
+	send_probes(p, notes, n);
+	const uint32_t n_pings = send_pings(p, now);
+	const uint32_t n_notices = send_notices(p, now);
+	if (n + n_pings + n_notices > 0 && w->n > 0)
+		dpdk_poller_wake(&w->loops[0]->poller);
+	report(p);
+	if (p->paths.has_loss_changed)
+		tell_loss(p);
+	if (p->parts.on_step != NULL)
+		p->parts.on_step(&p->paths, now, p->parts.user);
+}
+
+// ---- what the managers say ----
+
+void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change)
+{
+	if (p->paths.hosts.n == 0) // the first answers, and the pins that come with them, precede the first announcement
+		uv_timer_start(&p->timer, on_timer, 0, 0);
+	if (path_probes_change(&p->paths, store, change) != 0)
+		log_warn("hosts-not-probed", "text=\"out of memory for %u hosts\"", store->hosts.n);
+	follow_roles(p, change);
+}
+
+void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts)
+{
+	if (!p->reports) {
+		p->reports = p->is_whole = true;
+		path_probes_report_all(&p->paths);
+	}
+	for (uint32_t i = 0; i < hosts->n; i++)
+		path_probes_ask(&p->paths, hosts->items[i].host, now_of_clock());
+}
+
+void path_prober_on_link_up(struct path_prober *p)
+{
+	p->is_whole = p->reports;
+	if (p->reports)
+		path_probes_report_all(&p->paths);
+}
+
+void path_prober_on_link_down(struct path_prober *p)
+{
+	p->reports = p->is_whole = false;
+}
+
+struct path_probes *path_prober_paths(struct path_prober *p)
+{
+	return &p->paths;
+}
+
+struct vip_probes *path_prober_vips(struct path_prober *p)
+{
+	return &p->vips;
+}
+
+// ---- life ----
+
+static uint64_t count_client_packets(uint32_t slot, const void *counts)
+{
+	const struct vip_sums s = vip_counts_sum(counts, slot);
+	return s.endpoints.packets + s.snat.packets + s.refused.denied + s.refused.over_limits + s.refused.over_share;
+}
+
+static struct vip_probes_config configure_pings(const struct node_config *node, const struct workers *w)
+{
+	struct vip_probes_config c = { .count_packets = count_client_packets, .user = &w->vips };
+	for (int i = 0; i < 2; i++) {
+		const struct ip_prefix *address = node_config_address(node, i == 1);
+		if (address != NULL)
+			c.subnets[i] = (struct optional_prefix){ .prefix = *address, .is_set = true };
+	}
+	return c;
+}
+
+int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, struct path_prober **ret_prober)
+{
+	struct path_prober *p = memory_array(1, sizeof *p);
+	if (p == NULL)
+		return ERR_NO_MEMORY;
+	p->parts = *parts;
+	role_notices_init(&p->roles);
+	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
+	if (parts->routed_node != NULL)
+		p->vips.config = configure_pings(parts->routed_node, parts->workers);
+	p->vips.config.are_pings_allowed = parts->are_pings_allowed;
+	uv_timer_init(loop, &p->timer);
+	p->timer.data = p;
+	periodic_schedule(&p->timer, on_timer, PATH_PROBES_STEP_US / 1000);
+	*ret_prober = p;
+	return 0;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	struct path_prober *p = handle->data;
+	path_probes_fini(&p->paths);
+	role_notices_fini(&p->roles);
+	memory_free(p);
+}
+
+void path_prober_destroy(struct path_prober *p)
+{
+	if (p != NULL)
+		uv_close((uv_handle_t *)&p->timer, on_closed);
+}

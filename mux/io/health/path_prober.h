@@ -1,0 +1,55 @@
+// Has the paths to the hosts probed (mux/core/health/path_probes.h), and tells the leader, if it wants to be told, what came of it.
+//
+//   timer, each PATH_PROBES_STEP_US: answers --> path_probes --> probes --> the first worker
+//                                                  '--> PATH_REPORT --> leader
+//
+// The pings to VIPs (mux/core/routes/vip_probes.h) and the role notices use the same timer and rings.
+// Threads: the control thread.
+#pragma once
+
+#include <uv.h>
+
+#include "common/io/node/node_config.h"
+#include "common/io/node/node_troubles.h"
+#include "common/wire/message.h"
+#include "mux/core/health/path_probes.h"
+#include "mux/core/routes/announcement.h"
+#include "mux/core/routes/vip_probes.h"
+#include "mux/dpdk/workers.h"
+
+struct path_prober;
+struct updater;
+
+struct path_prober_parts { // borrowed; they outlive the prober
+	struct workers *workers;
+	const struct updater *updater; // NULL: no role notices are sent
+	struct node_troubles *troubles;
+	bool has_ip4; // whether the mux has an address of each family; neither: nothing is probed
+	bool has_ip6;
+	uint32_t mtu; // of the uplink
+	const struct node_config *routed_node; // the mux's configuration if it pings its VIPs, else NULL
+	bool are_pings_allowed; // see vip_probes_config
+	const struct announcement *announcement;
+	struct manager_link *const *link;
+	void (*tell)(const struct message *m, void *user); // the leader
+	void (*on_step)(struct path_probes *paths, struct mono_time now, void *user); // NULL: nobody follows them
+	void *user;
+};
+
+NODISCARD int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts,
+                                 struct path_prober **ret_prober); // ERR_NO_MEMORY
+void path_prober_destroy(struct path_prober *p); // NULL is fine
+
+// The live tables have this change now.
+void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change);
+
+// A PATH_ASK came, after which reports are welcome; the connection is gone, and they are not.
+void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts);
+void path_prober_on_link_down(struct path_prober *p);
+
+// What the core knows.
+struct path_probes *path_prober_paths(struct path_prober *p);
+struct vip_probes *path_prober_vips(struct path_prober *p);
+
+// The leader asks before it sends the first update, and reports reach it only from now on.
+void path_prober_on_link_up(struct path_prober *p);

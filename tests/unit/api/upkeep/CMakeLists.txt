@@ -1,1 +1,0 @@
-ananta_test(gateway-upkeep VIRTUAL SOURCES test_upkeep.c DEPENDS gateway test_cluster test_ctl)

@@ -1,6 +1,0 @@
-#include "tests/unit/cache/builds.h"
-
-int builds_run_suite(const char *name, const TTest *const *tests, size_t n)
-{
-	return suite_run(name, tests, n);
-}

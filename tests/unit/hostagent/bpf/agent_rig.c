@@ -1,0 +1,61 @@
+#include "tests/unit/hostagent/bpf/agent_rig.h"
+
+#include "common/base/check.h"
+#include "common/io/os/clock.h"
+
+void agent_rig_start(struct rig *r, struct agent_fixture *f)
+{
+	rig_put(r, STEERING_MUXES, MUX);
+	rig_put(r, STEERING_MUXES, fixture_ip6(MUX));
+	rig_put(r, STEERING_VIPS, VIP);
+	rig_put(r, STEERING_VIPS, fixture_ip6(VIP));
+	CHECK(agent_cache_create(&f->agent, &r->steering.cache));
+	r->cache = f->agent.cache;
+	agent_rig_sweep(r, f);
+}
+
+void agent_rig_stop(struct rig *r, struct agent_fixture *f)
+{
+	flow_cache_destroy(r->cache);
+	f->agent.cache = NULL;
+}
+
+void agent_rig_set_clock(struct rig *r, const struct agent_fixture *f)
+{
+	const uint64_t now_ns = r->filters != NULL ? r->machine.now_ns : clock_us(CLOCK_BOOTTIME) * 1000;
+	r->steering.cache.board->boottime_offset_ns = f->agent.now.us * 1000 - now_ns;
+}
+
+void agent_rig_sweep(struct rig *r, struct agent_fixture *f)
+{
+	news_catch_up(&f->agent);
+	rig_advance(r, CACHE_SWEEP_US);
+	agent_cache_update(&f->agent);
+}
+
+bool agent_rig_process(struct agent_fixture *f, struct test_frame *frame, bool is_reply)
+{
+	const uint16_t machine = f->config->machine_port;
+	memcpy(test_data(frame), is_reply ? &FIXTURE_GATEWAY_MAC : &f->agent.settings.uplink_mac, MAC_BYTES);
+	if (is_reply)
+		memcpy(test_data(frame) + MAC_BYTES, &f->config->ports[machine].mac, MAC_BYTES);
+	const struct agent_packet p = is_reply ? fixture_outbound(f, machine, frame) : fixture_inbound(f, frame);
+	const bool is_delivered = p.verdict == AGENT_TO_VM && p.port == machine;
+	if (is_delivered && f->agent.cache != NULL)
+		services_on_delivered(&f->agent, &p);
+	frame->offset = (uint32_t)(p.frame - frame->buf);
+	frame->len = p.len;
+	return is_reply ? p.verdict == AGENT_TO_UPLINK : is_delivered;
+}
+
+bool agent_rig_receive(struct rig *r, struct agent_fixture *f, struct test_frame *frame, bool is_reply)
+{
+	r->action = is_reply ? CACHE_REPLY : CACHE_UNWRAP;
+	news_on_frame(&f->agent, test_data(frame), frame->len, r->action);
+	flow_cache_on_sent(r->cache);
+	if (!agent_rig_process(f, frame, is_reply))
+		return false;
+	if (!is_reply)
+		rig_deliver(r, *frame);
+	return true;
+}

@@ -1,0 +1,216 @@
+// An agent's real filters against its scalar path: the golden tables, the fuzz corpus, tunnels and large frames.
+//
+// Most of the tables are about VMs, whose flows are never cached. So each DIP takes its turn as the machine, for the
+// trial only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
+#include "tests/support/suite.h"
+
+#include <stdio.h>
+
+#include "common/packet/ethernet.h"
+#include "hostagent/core/path/cache/agent_cache.h"
+#include "tests/golden/table.h"
+#include "tests/unit/common/bpf/builds.h"
+#include "tests/unit/common/bpf/memory.h"
+#include "tests/unit/common/bpf/rig.h"
+#include "tests/unit/hostagent/fixture.h"
+
+#define MUX "10.0.0.31"
+
+enum { N_PORTS = 3 };
+
+static const char *const dips[N_PORTS] = { "10.1.1.11", "10.1.1.12", "10.0.0.21" };
+static struct rig rigs[N_PORTS];
+static struct rig_totals totals;
+
+struct way {
+	struct agent_fixture *f;
+	uint16_t port;
+	bool is_reply;
+};
+
+static void load(void)
+{
+	const struct ip_addr muxes[] = { test_addr(MUX), test_addr(fixture_ip6(MUX)) };
+	for (int i = 0; i < N_PORTS; i++) {
+		rig_load(&rigs[i], NATIVE_AGENT, dips[i], fixture_ip6(dips[i]));
+		for (int k = 0; k < 2; k++)
+			ck_assert(steering_put(&rigs[i].steering, STEERING_MUXES, &muxes[k], 128));
+	}
+}
+
+static void unload(void)
+{
+	for (int i = 0; i < N_PORTS; i++)
+		rig_unload(&rigs[i]);
+}
+
+static bool scalar(struct test_frame *frame, void *user)
+{
+	const struct way *w = user;
+	if (w->is_reply)
+		eth_put(test_data(frame), &FIXTURE_GATEWAY_MAC, &w->f->config->ports[w->port].mac, test_is_ip6(frame));
+	else
+		memcpy(test_data(frame), &w->f->agent.settings.uplink_mac, MAC_BYTES);
+	const struct agent_packet p = w->is_reply ? fixture_outbound(w->f, w->port, frame) : fixture_inbound(w->f, frame);
+	frame->offset = (uint32_t)(p.frame - frame->buf);
+	frame->len = p.len;
+	return w->is_reply ? p.verdict == AGENT_TO_UPLINK : p.verdict == AGENT_TO_VM && p.port == w->port;
+}
+
+static struct rig *warm_as_machine(struct way w, struct test_frame frame)
+{
+	struct agent *a = &w.f->agent;
+	struct rig *r = &rigs[w.port];
+	const struct agent_settings settings = a->settings;
+	const uint16_t machine_port = w.f->config->machine_port;
+	rig_clear(r);
+	ck_assert(agent_cache_create(a, &r->steering.cache));
+	r->cache = a->cache;
+	r->action = w.is_reply ? CACHE_REPLY : CACHE_UNWRAP;
+	w.f->config->machine_port = w.port;
+	a->settings.address = test_ip4(dips[w.port]);
+	memcpy(a->settings.address6, test_ip6(fixture_ip6(dips[w.port])), IP6_ADDR_BYTES);
+	rig_warm(r, frame);
+	const struct cache_entry *of_port = test_cache_entry(&r->steering.cache, CACHE_SERVE);
+	if (of_port != NULL)
+		flow_cache_close(r->cache, &of_port->key);
+	a->settings = settings;
+	w.f->config->machine_port = machine_port;
+	a->cache = NULL;
+	return r;
+}
+
+static void offer(struct way w, struct test_frame frame)
+{
+	struct rig *r = warm_as_machine(w, frame);
+	rig_compare(r, &frame, scalar, &w, &totals);
+	rig_run_everywhere(r, &frame);
+	flow_cache_destroy(r->cache);
+}
+
+static void offer_inbound(struct agent_fixture *f, struct test_frame frame)
+{
+	for (uint16_t port = 0; port < (uint16_t)N_PORTS; port++)
+		offer((struct way){ f, port, false }, frame);
+}
+
+static void finish(const char *what, unsigned least_flows)
+{
+	printf("%s: %u flows, %u frames carried, %u left to the agent\n", what, totals.n_flows, totals.n_carried,
+	       totals.n_left);
+	ck_assert_uint_ge(totals.n_flows, least_flows);
+	unload();
+}
+
+// The world begins with its fixture.
+static const char *send_and_offer(void *world, const char *port, struct test_frame *frame, struct test_frame *ret_out)
+{
+	const struct test_frame copy = *frame;
+	const char *came = golden_world.send(world, port, frame, ret_out);
+	if (strcmp(port, "uplink") == 0)
+		offer_inbound(world, copy);
+	else
+		offer((struct way){ world, (uint16_t)(port[2] - '0'), true }, copy);
+	return came;
+}
+
+START_TEST(the_filters_agree_with_the_agent_on_the_golden_tables)
+{
+	struct golden_world world = golden_world;
+	world.send = send_and_offer;
+	load();
+	ck_assert_uint_eq(golden_run_all(TESTS_DIR "/golden/agent*.golden", &world).n_failed, 0);
+	finish("golden tables", 200);
+}
+
+// The format is that of tests/fuzz/hostagent/frames.h.
+static void offer_input(const uint8_t *data, size_t n, bool is_reply)
+{
+	static struct agent_fixture f;
+	struct way w = { &f, 0, is_reply };
+	fixture_init(&f, 64);
+	fixture_add_ip6(&f);
+	fixture_add_snat(&f, NULL);
+	fixture_add_snat6(&f, NULL);
+	fixture_lease(&f, "203.0.113.20", dips[0], 1024, 8, 1);
+	fixture_lease(&f, fixture_ip6("203.0.113.20"), fixture_ip6(dips[0]), 1024, 8, 1);
+	f.agent.port_is_open[0] = f.agent.port_is_open[1] = true;
+	for (size_t at = 0; at + 2 + ETH_BYTES <= n;) {
+		struct test_frame frame = { .offset = TEST_HEADROOM, .len = be16_to(load16(data + at)) & 2047 };
+		at += 2;
+		frame.len = frame.len <= n - at ? frame.len : (uint32_t)(n - at);
+		memcpy(test_data(&frame), data + at, frame.len);
+		at += frame.len;
+		struct test_frame copy = frame;
+		(void)scalar(&copy, &w);
+		if (frame.len == 0) // most frames of the corpus are empty, and the rig passes no such frame to a filter
+			continue;
+		if (is_reply)
+			offer(w, frame);
+		else
+			offer_inbound(&f, frame);
+	}
+	fixture_fini(&f);
+}
+
+static void offer_inbound_input(const uint8_t *data, size_t n)
+{
+	offer_input(data, n, false);
+}
+
+static void offer_outbound_input(const uint8_t *data, size_t n)
+{
+	offer_input(data, n, true);
+}
+
+START_TEST(the_filters_agree_with_the_agent_on_the_fuzz_corpus)
+{
+	load();
+	rig_read_corpus("agent-inbound", offer_inbound_input);
+	rig_read_corpus("agent-outbound", offer_outbound_input);
+	finish("fuzz corpus", 50);
+}
+
+static struct test_frame request(const char *mux)
+{
+	const struct test_tuple t = { .src = "198.51.100.7", .dst = "203.0.113.10", .src_port = 40000, .dst_port = 53 };
+	const struct test_frame inner = test_udp(&t, NULL, 20);
+	return fixture_encapsulate(mux, dips[0], &inner);
+}
+
+static struct test_frame reply(uint32_t n_payload)
+{
+	const struct test_tuple t = vm_tuple(dips[0], 5353, "198.51.100.7", 40000);
+	return test_udp(&t, NULL, n_payload);
+}
+
+START_TEST(only_a_mux_may_tunnel_and_a_large_frame_counts_as_its_packets)
+{
+	static struct agent_fixture f;
+	const struct ip_addr mux = test_addr(MUX);
+	struct test_frame first[2] = { request(MUX), reply(10) };
+	load();
+	fixture_init(&f, 16);
+	f.agent.port_is_open[0] = true;
+	f.agent.uplink_mtu = 500;
+	ck_assert(scalar(&first[0], &(struct way){ &f, 0, false }) && scalar(&first[1], &(struct way){ &f, 0, true }));
+	struct rig *r = warm_as_machine((struct way){ &f, 0, false }, request(MUX));
+	ck_assert(rig_carries(r, request(MUX), 0) && !rig_carries(r, request("10.0.0.22"), 0));
+	ck_assert(steering_put(&r->steering, STEERING_MUXES, &mux, 0) && !rig_carries(r, request(MUX), 0));
+	flow_cache_destroy(r->cache);
+	r = warm_as_machine((struct way){ &f, 0, true }, reply(10));
+	ck_assert(!rig_carries(r, reply(473), 0) && !rig_carries(r, reply(1000), 473) && rig_carries(r, reply(1000), 472));
+	const struct cache_entry *e = test_cache_entry(&r->steering.cache, CACHE_REPLY);
+	ck_assert(e->counts.packets == 3 && e->counts.bytes == 1000 + 3 * 28);
+	flow_cache_destroy(r->cache);
+	fixture_fini(&f);
+	unload();
+}
+
+int main(void)
+{
+	const TTest *const tests[] = { the_filters_agree_with_the_agent_on_the_golden_tables,
+		                           the_filters_agree_with_the_agent_on_the_fuzz_corpus,
+		                           only_a_mux_may_tunnel_and_a_large_frame_counts_as_its_packets };
+	return builds_run_suite("cache-agent-filters", tests, sizeof tests / sizeof *tests);
+}

@@ -1,0 +1,166 @@
+// The flows that the filters open by themselves.
+#include "tests/unit/common/bpf/builds.h"
+#include "tests/unit/hostagent/bpf/twin_agents.h"
+
+enum { N_CLIENTS = 40 };
+
+static unsigned pick(unsigned *seed, unsigned n)
+{
+	return (unsigned)rand_r(seed) % n;
+}
+
+START_TEST(short_connections_questions_and_floods_never_reach_the_worker)
+{
+	begin();
+	warm_both_ports();
+	for (uint16_t port = 1000; port < 1100; port++) {
+		run_whole((struct talk){ 1, port, IP_PROTO_TCP, { port, 7 }, "SsADdAfFa" });
+		run_whole((struct talk){ 1, port, IP_PROTO_TCP, { port + 9000u, 70 }, "SsADdFfA" }); // the same port again
+		run_whole((struct talk){ 2, port, IP_PROTO_TCP, .script = "Ss" });
+		run_whole((struct talk){ 3, port, IP_PROTO_UDP, .script = "Dd" });
+	}
+	news_catch_up(&cached.agent);
+	ck_assert(totals.n_left == 0 && cached.agent.counters.cache_opened == 400);
+	end();
+}
+
+START_TEST(a_deny_stops_a_flow_that_the_worker_has_not_heard_of_yet)
+{
+	struct talk t = { 1, 1000, IP_PROTO_TCP, .script = "SsAD" };
+	begin();
+	warm_both_ports();
+	ck_assert(step(&t) && step(&t) && step(&t) && totals.n_left == 0);
+	deny("198.51.100.1");
+	ck_assert(!rig_carries(&rig, make(&t, false, TCP_ACK, 10), 0));
+	t.port++;
+	ck_assert(!rig_carries(&rig, make(&t, false, TCP_SYN, 0), 0));
+	rig.action = CACHE_REPLY;
+	t.port--;
+	ck_assert(!rig_carries(&rig, make(&t, true, TCP_ACK, 10), 0));
+	pass_second();
+	pass_second();
+	ck_assert_uint_eq(cached.agent.flows.n_flows, 2 * CACHE_HOT_PACKETS);
+	end();
+}
+
+START_TEST(a_datagram_that_an_earlier_owner_may_know_opens_no_flow)
+{
+	begin();
+	warm_both_ports();
+	for (int i = 0; i < 2; i++) {
+		fixture_change(i == 0 ? &plain : &cached, fixture_cluster());
+		const char *const owners[] = { addr("10.1.2.11"), addr(MACHINE), NULL };
+		fixture_change(i == 0 ? &plain : &cached, fixture_history(addr(VIP), IP_PROTO_UDP, 53, owners));
+	}
+	flow_cache_review(rig.cache);
+	ck_assert(!step(&(struct talk){ 1, 1000, IP_PROTO_UDP, .script = "D" }));
+	end();
+}
+
+static struct talk random_talk(unsigned *seed, uint32_t client)
+{
+	static const char *const of_tcp[] = { "SsADdAfFa", "SsADdFfA", "SsAR", "SsADr",
+		                                  "Sr",        "Ss",       "S",    "SsADdDdDdDdDdDdDdDdDdDdDdDdFfA" };
+	static const char *const of_udp[] = { "Dd", "D", "DDd", "DdDdDdDdDdDdDdDdDdDdDdDd" };
+	const bool is_tcp = pick(seed, 3) > 0;
+	struct talk t = { client,
+		              (uint16_t)(1000 + pick(seed, 20)),
+		              is_tcp ? IP_PROTO_TCP : IP_PROTO_UDP,
+		              { (uint32_t)rand_r(seed), (uint32_t)rand_r(seed) },
+		              is_tcp ? of_tcp[pick(seed, 8)] : of_udp[pick(seed, 4)] };
+	// After a client's RST, a worker counts the next SYN only if it is accepted. The filters can ask for the socket.
+	t.port += strchr(t.script, 'R') != NULL ? 100 : 0;
+	return t;
+}
+
+START_TEST(random_conversations_end_alike_whenever_the_worker_reads_the_news)
+{
+	unsigned seed = test_seed();
+	struct talk talks[N_CLIENTS] = { 0 };
+	begin();
+	deny("198.51.100.3");
+	for (int i = 1; i <= 30000; i++) {
+		struct talk *t = &talks[pick(&seed, N_CLIENTS)];
+		if (t->script == NULL || *t->script == '\0')
+			*t = random_talk(&seed, (uint32_t)(t - talks) + 1);
+		if (!step(t))
+			t->script = NULL;
+		else if (strcmp(t->script, "sAR") == 0) // see random_talk
+			ck_assert(step(t));
+		if (pick(&seed, 50) == 0)
+			news_catch_up(&cached.agent);
+		if (pick(&seed, 2000) == 0)
+			flow_cache_review(rig.cache);
+		if (i % 1000 == 0) {
+			assert_alike();
+			pass_second();
+		}
+	}
+	ck_assert_uint_gt(totals.n_carried, totals.n_left);
+	end();
+}
+
+static bool scalar(struct test_frame *frame, void *user)
+{
+	return agent_rig_process(&plain, frame, false);
+}
+
+START_TEST(the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would)
+{
+	begin();
+	deny("198.51.100.3");
+	warm_both_ports();
+	rig.action = CACHE_UNWRAP;
+	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
+		struct talk t = { .client = 1, .port = 1000, .protocol = is_tcp ? IP_PROTO_TCP : IP_PROTO_UDP };
+		const struct test_frame first = make(&t, false, TCP_SYN, 0);
+		rig_compare(&rig, &first, scalar, NULL, &totals);
+	}
+	ck_assert(totals.n_flows == 2 && totals.n_carried > 100 && totals.n_left > 100);
+	end();
+}
+
+START_TEST(a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine)
+{
+	begin();
+	warm_both_ports();
+	for (int is_dst = 0; is_ip6 && is_dst < 2; is_dst++) {
+		struct test_frame f = make(&(struct talk){ 1, 1000, .protocol = IP_PROTO_TCP }, false, TCP_SYN, 0);
+		struct ip6_header *outer = (struct ip6_header *)(test_data(&f) + ETH_BYTES);
+		memcpy(is_dst ? outer->dst : outer->src, test_addr(is_dst ? MACHINE : MUX).bytes, IP6_ADDR_BYTES);
+		ck_assert(!send_to_both(f, false));
+	}
+	end();
+}
+
+// The worker still has the first flow, so another VIP's flow to the same backend port needs another client port.
+START_TEST(only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly)
+{
+	begin();
+	warm_both_ports();
+	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
+		struct talk t = { .client = 1, .port = 1000, .protocol = is_tcp ? IP_PROTO_TCP : IP_PROTO_UDP };
+		struct test_frame translated = make(&t, false, TCP_SYN, 0);
+		rig.action = CACHE_UNWRAP;
+		ck_assert(rig_run(&rig, &translated, 0));
+		ck_assert(!rig_run(&rig, &translated, 0) && rig.verdict == TC_ACT_UNSPEC);
+		ck_assert(!rig_carries(&rig, make(&t, false, TCP_SYN, 0), 0) && rig.verdict == TC_ACT_REDIRECT);
+		rig.action = CACHE_REPLY;
+		ck_assert(!rig_carries(&rig, make(&t, true, TCP_SYN | TCP_ACK, 0), 0) && rig.verdict == TC_ACT_UNSPEC);
+	}
+	end_without_comparing();
+}
+
+int main(void)
+{
+	const TTest *const tests[] = { short_connections_questions_and_floods_never_reach_the_worker,
+		                           a_deny_stops_a_flow_that_the_worker_has_not_heard_of_yet,
+		                           a_datagram_that_an_earlier_owner_may_know_opens_no_flow,
+		                           random_conversations_end_alike_whenever_the_worker_reads_the_news,
+		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
+		                           only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly,
+		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };
+	const int status = builds_run_suite("first packets, IPv4", tests, sizeof tests / sizeof *tests);
+	is_ip6 = true;
+	return builds_run_suite("first packets, IPv6", tests, sizeof tests / sizeof *tests) | status;
+}

@@ -1,5 +1,0 @@
-ananta_test(kubernetes-access PURE SOURCES test_access.c DEPENDS kube_api)
-ananta_test(kubernetes-election PURE SOURCES test_election.c DEPENDS kube_watch)
-ananta_test(kubernetes-splitter PURE SOURCES test_splitter.c DEPENDS kube_watch)
-ananta_test(kubernetes-client VIRTUAL SOURCES test_client.c stage.c DEPENDS kube_api)
-ananta_test(kubernetes-mirror VIRTUAL SOURCES test_mirror.c stage.c DEPENDS kube_api)

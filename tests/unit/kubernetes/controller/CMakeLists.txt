@@ -1,1 +1,0 @@
-ananta_test(kubernetes-controller PURE SOURCES test_controller.c DEPENDS kube_controller)

@@ -1,1 +1,0 @@
-ananta_test(kubernetes-egress PURE SOURCES test_egress.c DEPENDS kube_egress_core)

@@ -1,7 +1,0 @@
-ananta_test(kubernetes-option-rows PURE SOURCES test_option_rows.c scene.c DEPENDS kube_decode kube_mapping)
-target_compile_definitions(test-kubernetes-option-rows PRIVATE REPOSITORY="${PROJECT_SOURCE_DIR}")
-ananta_test(kubernetes-options PURE SOURCES test_options.c scene.c DEPENDS kube_decode kube_mapping)
-ananta_test(kubernetes-decode PURE SOURCES test_decode.c scene.c DEPENDS kube_decode kube_mapping)
-ananta_test(kubernetes-mapping PURE SOURCES test_mapping.c scene.c DEPENDS kube_decode kube_mapping)
-ananta_test(kubernetes-backends PURE SOURCES test_backends.c scene.c DEPENDS kube_decode kube_mapping)
-ananta_test(kubernetes-selectors PURE SOURCES test_selectors.c scene.c DEPENDS kube_decode kube_mapping)

@@ -1,1 +1,0 @@
-ananta_test(kubernetes-metallb PURE SOURCES test_metallb.c DEPENDS manager_cli)

@@ -1,0 +1,63 @@
+// The kernel's share of the packets, from the nodes' counts to the line that an operator reads.
+#include "tests/support/suite.h"
+
+#include <stdlib.h>
+
+#include "common/bpf/cache/punt.h"
+#include "manager/clients/api/facts/kernel_share.h"
+#include "manager/clients/cli/shell/kernel_view.h"
+
+static void assert_line(json_t *share, const char *nodes, const char *wanted)
+{
+	char *text;
+	size_t n_bytes;
+	FILE *out = open_memstream(&text, &n_bytes);
+	kernel_view_print(out, share, nodes);
+	fclose(out);
+	ck_assert_str_eq(text, wanted);
+	free(text);
+	json_decref(share);
+}
+
+static void add_node(struct kernel_share *s, struct punt_counts punts)
+{
+	kernel_share_add(s, &(struct node_status){ .arrivals = { .counts_punts = true, .punts = punts } });
+}
+
+START_TEST(a_node_that_counts_no_punts_changes_no_share)
+{
+	struct kernel_share s = { 0 };
+	kernel_share_add(&s, &(struct node_status){ .arrivals = { .is_known = true, .n_packets = 5000 } });
+	ck_assert_ptr_null(kernel_share_make(&s));
+	add_node(&s, (struct punt_counts){ 0 });
+	assert_line(kernel_share_make(&s), "muxes", "");
+	add_node(&s, (struct punt_counts){ { [PUNT_NONE] = 97, [PUNT_RATE_LIMIT] = 3 } });
+	assert_line(kernel_share_make(&s), "muxes",
+	            "kernel   carried 97 % of the packets at 2 of 3 muxes; the rest: rate_limit 3 %\n");
+}
+
+START_TEST(the_most_frequent_reasons_come_first_even_those_of_a_later_version)
+{
+	struct kernel_share s = { 0 };
+	add_node(&s, (struct punt_counts){ { [PUNT_ORDER] = 1, [PUNT_PIN] = 2, [PUNT_OF_FILTERS_MAX] = 400 } });
+	add_node(&s, (struct punt_counts){ { [PUNT_VM] = 297, [PUNT_END] = 300 } });
+	assert_line(kernel_share_make(&s), "hosts",
+	            "kernel   carried 0 % of the packets at the hosts; "
+	            "the rest: unknown 70 %, vm 30 %, pin <1 %, and 1 more\n");
+}
+
+START_TEST(a_nodes_share_leaves_its_own_messages_out)
+{
+	struct counter counters[] = { { "cached_packets", 50, "" }, { "cache_denied", 900, "" },
+		                          { "cache_limited", 49, "" },  { "punts", 900, "control" },
+		                          { "punts", 900, "neighbor" }, { "punts", 1, "order" } };
+	struct node_status node = { .counters = counters, .n_counters = 1 }; // as of 0.5.0
+	ck_assert_ptr_null(kernel_share_make_of_node(&node));
+	node.n_counters = sizeof counters / sizeof *counters;
+	assert_line(kernel_share_make_of_node(&node), NULL,
+	            "kernel   carried >99 % of the packets; the rest: order <1 %\n");
+}
+
+SUITE_MAIN("kernel share", a_node_that_counts_no_punts_changes_no_share,
+           the_most_frequent_reasons_come_first_even_those_of_a_later_version,
+           a_nodes_share_leaves_its_own_messages_out)

@@ -1,0 +1,373 @@
+// Every command takes every spelling of a VIP, VM, group or network, and a spelling never changes its meaning.
+#include <stdlib.h>
+
+#include "common/base/text.h"
+#include "manager/clients/cli/shell/dispatch.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_pki.h"
+#include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
+#include "tests/unit/manager/objects.h"
+
+#define LINE_BYTES 512
+#define SPELLINGS_MAX 8
+
+// A document on standard input, written with ` for ".
+#define APPLY(text) "echo '" text "' | tr '`' '\"' | ctl apply -f -"
+#define ENDPOINT(dip) "`endpoints`:[{`name`:`web`,`protocol`:`tcp`,`port`:80,`dips`:[{`dip`:`" dip "`,`port`:80}]}]"
+#define RESERVE(name, tenant, address) "ctl vip reserve " name " --tenant " tenant " --address " address
+
+static struct cluster cluster;
+
+static void begin(void)
+{
+	uint64_t version;
+	struct error err = { 0 };
+	cluster_begin(&cluster, 1);
+	(void)cluster_leader(&cluster);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	struct change_list host = changes_of("host host1 10.0.0.21");
+	host.items[0].node.routes_follow = true;
+	ck_assert_msg(client_command(cluster.client, &host, &version, &err) == 0, "%s", err.text);
+	change_list_fini(&host);
+	CHECK_RUN("ctl settings set networks.prefixes=198.18.0.0/15,fd00:a::/40 && "
+	          "ctl network create prod@shop --subnet 172.20.0.0/24 && "
+	          "ctl vm start web1 host1 --dip 10.1.1.11 --interface vm1 --tenant shop && "
+	          "ctl vm start db1 host1 --network prod --interface vm2",
+	          0, "172.20.0.2");
+	CHECK_RUN(APPLY("{`group`:`ssh`,`tenant`:`shop`,`rules`:[]}"), 0, "");
+	CHECK_RUN(APPLY("{`name`:`web`,`tenant`:`shop`,`vip`:`203.0.113.10`," ENDPOINT("10.1.1.11") "}"), 0, "");
+	CHECK_RUN(APPLY("{`name`:`db`,`tenant`:`shop`,`in`:`prod`,`private`:`172.20.0.9`," ENDPOINT("172.20.0.2") "}"), 0,
+	          "");
+}
+
+static void end(void)
+{
+	cluster_end(&cluster);
+}
+
+// ---- generated from the rows ----
+
+enum kind { NO_KIND, VIP, DIP, VM, NEW_VM, GROUP, NETWORK, N_KINDS };
+
+// The first world is the fabric, and the second a private network. All spellings of a row mean the same.
+static const char *const worlds[2][N_KINDS][SPELLINGS_MAX] = {
+	{ [VIP] = { "203.0.113.10", "web", "web@shop", "shop/web" },
+	  [DIP] = { "10.1.1.11", "web1", "web1@shop", "shop/web1" },
+	  [VM] = { "web1", "10.1.1.11", "web1@shop", "shop/web1" },
+	  [NEW_VM] = { "web1 --tenant shop", "web1@shop", "shop/web1" },
+	  [GROUP] = { "shop/ssh", "ssh@shop", "ssh" } },
+	{ [VIP] = { "172.20.0.9%prod@shop", "172.20.0.9%prod", "shop/db" },
+	  [DIP] = { "172.20.0.2%prod@shop", "db1", "db1%prod", "db1%shop/prod" },
+	  [VM] = { "db1", "172.20.0.2%prod", "db1%prod@shop", "shop/db1" },
+	  [NEW_VM] = { "db1", "db1%prod", "db1%prod@shop", "shop/db1" },
+	  [NETWORK] = { "prod@shop", "shop/prod", "prod" } },
+};
+
+// A row shows in several ways that it names an object, so one that has the wrong type is tried as well.
+static enum kind kind_of(const struct parameter *p)
+{
+	const char *word = p->placeholder != NULL ? p->placeholder : p->name;
+	if (parameter_may_name_vip(p) || strcmp(p->name, "--vip") == 0 || strncmp(word, "VIP", 3) == 0)
+		return VIP;
+	if (p->type == VALUE_CLIENT || p->completion == OFFER_DIP || strcmp(p->name, "--dip") == 0)
+		return DIP;
+	if (strncmp(word, "VM,", 3) == 0 || strncmp(word, "SERVER[", 7) == 0 || strncmp(word, "SERVER,", 7) == 0)
+		return DIP;
+	if (strcmp(word, "VM") == 0)
+		return p->type == VALUE_NEW_VM ? NEW_VM : VM;
+	if (p->type == VALUE_GROUP || p->type == VALUE_OWN_GROUP)
+		return GROUP;
+	return p->type == VALUE_NETWORK || strcmp(p->name, "--network") == 0 ? NETWORK : NO_KIND;
+}
+
+// What a command needs beside its names, in each world. A second one that is NULL repeats the first.
+static const struct {
+	const char *command;
+	const char *words[2];
+} extras[] = {
+	{ "vip create", { "--port 80 --address 203.0.113.99 --to web1", "--port 80 --address 203.0.113.99 --to db1" } },
+	{ "vip set", { "--serve all" } },
+	{ "vip policy", { "--on-overload police" } },
+	{ "vip rollback", { "--to 1" } },
+	{ "group rollback", { "--to 1" } },
+	{ "dip set", { "--egress-pps 5000" } },
+	{ "vm start", { "--interface vm1 --dip 10.1.1.11", "--interface vm2 --network prod" } },
+	{ "host attach", { "--interface vm1 --dip 10.1.1.11", "--interface vm2 --network prod" } },
+	{ "vm move", { "--interface vm9" } },
+	{ "snat whohad", { "--at 1700000000" } },
+	{ "capture", { "--seconds 1" } },
+};
+
+static void append(char line[LINE_BYTES], const char *first, const char *second)
+{
+	const size_t n = strlen(line);
+	ck_assert(text_format(line + n, LINE_BYTES - n, " %s%s", first, second));
+}
+
+// A shared address belongs to no VM, so it has no name.
+static bool is_shared_address(const struct parameter *p)
+{
+	return p->type == VALUE_ADDRESS && strcmp(p->name, "DIP") == 0;
+}
+
+static const char *usual_value(const struct parameter *p, int world)
+{
+	if (is_shared_address(p))
+		return world == 0 ? "10.1.1.100" : "172.20.0.100%prod";
+	return kind_of(p) != NO_KIND ? worlds[world][kind_of(p)][0] : "host1";
+}
+
+static const char *find_extras(const char *name, int world)
+{
+	for (size_t i = 0; i < sizeof extras / sizeof *extras; i++)
+		if (strcmp(extras[i].command, name) == 0)
+			return extras[i].words[extras[i].words[world] != NULL ? world : 0];
+	return "";
+}
+
+// The parameter on trial is the shell's variable X.
+static void make_line(const struct command *c, const struct parameter *tried, int world, char line[LINE_BYTES])
+{
+	char name[COMMAND_NAME_BYTES];
+	(void)text_format(line, LINE_BYTES, "ctl -o json %s", command_name(c, name));
+	EACH_PARAMETER (p, c->operands)
+		if (p == tried || p->presence == REQUIRED)
+			append(line, p == tried ? "$X" : usual_value(p, world), strstr(p->name, ":PORT") != NULL ? ":80" : "");
+	append(line, find_extras(name, world), command_option(c, "--dry-run") != NULL ? " --dry-run" : "");
+	EACH_PARAMETER (p, c->options) {
+		char *earlier = p == tried ? strstr(line, p->name) : NULL;
+		if (earlier != NULL) // the extras give it, with a value
+			memset(earlier, ' ', strlen(p->name) + 1 + strcspn(earlier + strlen(p->name) + 1, " "));
+		if (p != tried && (p->presence != REQUIRED || kind_of(p) == NO_KIND))
+			continue;
+		append(line, p->name, "");
+		append(line, p == tried ? "$X" : usual_value(p, world), "");
+	}
+}
+
+// Returns false if the first spelling does not make a valid command line in this world.
+static bool try_spellings(const struct command *c, const struct parameter *p, int world)
+{
+	char line[LINE_BYTES];
+	const char *const *spellings = worlds[world][kind_of(p)];
+	if (spellings[0] == NULL)
+		return false;
+	make_line(c, p, world, line);
+	setenv("X", spellings[0], 1);
+	if (c->effect == CHANGES && command_option(c, "--dry-run") == NULL)
+		(void)ctl_run(line); // from now on it changes nothing
+	const int code = ctl_run(line);
+	if (code == STATUS_USAGE)
+		return false;
+	char *first = strdup(ctl_output);
+	for (const char *const *other = spellings + 1; *other != NULL; other++) {
+		setenv("X", *other, 1);
+		ck_assert_msg(ctl_run(line) == code && strcmp(ctl_output, first) == 0, "X=%s %s: %.900s, but X=%s: %.900s",
+		              *other, line, ctl_output, spellings[0], first);
+	}
+	free(first);
+	return true;
+}
+
+static uint32_t try_parameters(const struct command *c, const struct parameter *list, enum kind kind)
+{
+	char name[COMMAND_NAME_BYTES];
+	uint32_t n = 0;
+	EACH_PARAMETER (p, list) {
+		if (kind_of(p) != kind || is_shared_address(p))
+			continue;
+		const bool is_tried_in_network = try_spellings(c, p, 1);
+		const bool is_tried_in_fabric = try_spellings(c, p, 0);
+		ck_assert_msg(is_tried_in_fabric || is_tried_in_network, "%s, %s: add a row to `extras`: %s",
+		              command_name(c, name), p->name, ctl_output);
+		n++;
+	}
+	return n;
+}
+
+// Returns the number of operands and options that it has tried.
+static uint32_t try_kind(enum kind kind)
+{
+	uint32_t n = 0;
+	EACH_COMMAND (c, dispatch_table)
+		if (strcmp(c->noun, "check") != 0) // it would open a connection to the VIP
+			n += try_parameters(c, c->operands, kind) + try_parameters(c, c->options, kind);
+	return n;
+}
+
+START_TEST(every_command_takes_every_spelling_of_a_vip)
+{
+	begin();
+	ck_assert_uint_ge(try_kind(VIP), 20);
+	end();
+}
+END_TEST
+
+START_TEST(every_command_takes_every_spelling_of_a_backend)
+{
+	begin();
+	ck_assert_uint_ge(try_kind(DIP), 15);
+	end();
+}
+END_TEST
+
+START_TEST(every_command_takes_every_spelling_of_a_vm_group_or_network)
+{
+	begin();
+	for (uint32_t kind = VM; kind < N_KINDS; kind++)
+		ck_assert_uint_ge(try_kind(kind), 2);
+	end();
+}
+END_TEST
+
+// ---- VIPs ----
+
+START_TEST(a_clean_up_that_runs_twice_deletes_one_vip)
+{
+	begin();
+	CHECK_RUN(RESERVE("shop/web", "staging", "203.0.113.12"), 0, "with the slash", "write web@shop");
+	CHECK_RUN("ctl vip delete shop/web", 0, "203.0.113.12 deleted", "write web@shop");
+	CHECK_RUN("ctl vip delete shop/web", 2, "was the name of 203.0.113.12", "write web@shop");
+	CHECK_RUN(RESERVE("next", "bank", "203.0.113.12") "; ctl vip delete shop/web", 2, "until recently");
+	CHECK_RUN("ctl vip list", 0, "203.0.113.10", "203.0.113.12");
+	end();
+}
+END_TEST
+
+START_TEST(a_name_that_another_tenant_had_does_not_concern_a_tenant)
+{
+	char path[96];
+	begin();
+	CHECK_RUN(RESERVE("shop/web", "staging", "203.0.113.12") " && ctl vip delete shop/web", 0, "deleted");
+	CHECK_RUN("ctl grant set tenant/shop --verbs read", 0, "");
+	(void)text_format(path, sizeof path, "%s/shop", cluster.dir);
+	test_pki_write(path, "tenant/shop");
+	setenv("SHOP", path, 1);
+	CHECK_RUN("ctl --tls $SHOP vip show shop/web", 0, "203.0.113.10");
+	end();
+}
+END_TEST
+
+START_TEST(a_vip_that_is_renamed_to_the_second_meaning_is_still_found)
+{
+	begin();
+	CHECK_RUN(RESERVE("shop/api", "shop", "203.0.113.12"), 0, "created");
+	CHECK_RUN(APPLY("{`name`:`api`,`tenant`:`shop`,`vip`:`203.0.113.12`,`reserved`:true}") " --take-over", 0, "");
+	CHECK_RUN("ctl vip show shop/api -o json", 0, "\"name\": \"api\"");
+	end();
+}
+END_TEST
+
+START_TEST(a_reservation_reads_a_tenant_only_where_it_would_otherwise_have_none)
+{
+	begin();
+	CHECK_RUN("ctl pool create default 203.0.113.64/26 --tenants '*'", 0, "");
+	CHECK_RUN("ctl vip reserve shop/vpn && ctl vip show vpn@shop", 0, "as the VIP \"vpn\" of tenant shop");
+	CHECK_RUN("ctl vip reserve vpn@shop", 0, "unchanged");
+	CHECK_RUN("ctl vip reserve vpn@shop --tenant bank", 2, "--tenant: differs");
+	CHECK_RUN("ctl vip reserve team/vpn && ctl vip show team/vpn@default", 0, "created");
+	CHECK_RUN("ctl vip reserve shop/mail --tenant default", 0, "created", "write mail@shop");
+	CHECK_RUN("ctl vip reserve shop/mail", 0, "unchanged");
+	CHECK_RUN("ctl settings set compatibility.release=0.4.0", 0, "");
+	CHECK_RUN("ctl vip reserve shop/old && ctl vip show shop/old@default", 0, "write old@shop");
+	end();
+}
+END_TEST
+
+START_TEST(a_floating_prefix_is_found_as_it_was_given)
+{
+	begin();
+	CHECK_RUN("ctl vm start six host1 --dip fd00:1::11 --interface vm6", 0, "attached");
+	CHECK_RUN("ctl vip give 2001:db8:7::/64 six --as-is", 0, "given");
+	CHECK_RUN("ctl vip delete 2001:db8:7::/48", 2, "no VIP is the prefix");
+	CHECK_RUN("ctl vip delete 2001:db8:7::/64", 0, "deleted");
+	end();
+}
+END_TEST
+
+// ---- VMs ----
+
+START_TEST(a_name_of_several_addresses_needs_something_that_tells_them_apart)
+{
+	begin();
+	CHECK_RUN("ctl vm start bank/web1 host1 --dip 10.1.1.12 --interface vm3", 0, "attached");
+	CHECK_RUN("ctl dip drain web1", 2, "10.1.1.11 of tenant shop, 10.1.1.12 of tenant bank");
+	CHECK_RUN("ctl dip drain web1 --vip web", 1, "10.1.1.11 is the last DIP");
+	CHECK_RUN("ctl vm stop shop/web1 host1 --dip 10.1.1.12", 2, "is not an address of");
+	CHECK_RUN("ctl vm stop bank/web1 host1", 0, "10.1.1.12 stopped");
+	CHECK_RUN("ctl host detach host1 --dip web1", 2, "2 DIPs"); // a second run would delete the stopped one
+	CHECK_RUN("ctl vm start shop/web1 host1 --dip fd00:1::11 --interface vm1", 0, "attached");
+	CHECK_RUN("ctl dip set shop/web1 --groups ssh", 2, "10.1.1.11", "fd00:1::11");
+	CHECK_RUN("ctl vm stop shop/web1 host1", 2, "10.1.1.11", "fd00:1::11");
+	end();
+}
+END_TEST
+
+START_TEST(a_refusal_says_why_a_name_does_not_count)
+{
+	begin();
+	CHECK_RUN(RESERVE("vpn", "bank", "203.0.113.12") "; ctl vip give vpn web1", 2, "of tenant shop", "of tenant bank");
+	CHECK_RUN("ctl vip add-backend db web1", 2, "not in network prod");
+	CHECK_RUN("ctl dip show bank/db1", 2, "172.20.0.2%prod of tenant shop");
+	CHECK_RUN("ctl dip show web9", 2, "DIP: no VM or server is called \"web9\"");
+	CHECK_RUN("ctl dip set web1 --groups bank/ssh", 2, "bank/ssh is not a group of the DIP's tenant");
+	CHECK_RUN("ctl dip set web1 --groups shop/none", 1, "there is no group shop/none");
+	CHECK_RUN("ctl vm start shop/web1 host1 --dip 10.1.1.11 --interface vm1 --tenant bank", 2, "name says \"shop\"");
+	CHECK_RUN(APPLY("{`group`:`ssh`,`tenant`:`bank`,`rules`:[]}") "; ctl group delete ssh", 2, "2 tenants");
+	end();
+}
+END_TEST
+
+START_TEST(a_deployment_uses_one_word_for_a_backend_in_all_steps)
+{
+	begin();
+	CHECK_RUN("ctl vm start shop/web2 host1 --dip 10.1.1.12 --interface vm3", 0, "attached");
+	CHECK_RUN("ctl vip add-backend web http://web2:8080 && ctl vip show web -o json", 0, "8080");
+	CHECK_RUN("ctl dip drain web2:8080", 0, "10.1.1.12 drained", "the port is ignored");
+	CHECK_RUN("ctl vm stop web2 host1 && ctl vip remove-backend web web2:8080", 0, "backend removed");
+	CHECK_RUN("ctl dip drain 172.20.0.2 --vip db", 1, "172.20.0.2%prod is the last DIP");
+	CHECK_RUN("ctl vm stop db1 host1 --dry-run -o json", 4, "172.20.0.2");
+	CHECK_RUN("ctl explain web2 web1:22", 1, "10.1.1.11:22 is not a VIP", "10.1.1.12 sends");
+	end();
+}
+END_TEST
+
+START_TEST(a_backend_can_be_drained_before_any_agent_has_connected)
+{
+	begin();
+	CHECK_RUN("ctl host set new --address 10.0.0.22 && for i in 2 3; do "
+	          "ctl vm start shop/web$i new --dip 10.1.2.$i --interface vm$i && ctl vip add-backend web web$i; done && "
+	          "ctl vip remove-backend web web1 && ctl vip show web",
+	          0, "never connected");
+	CHECK_RUN("ctl dip drain web2", 0, "10.1.2.2 drained");
+	CHECK_RUN("ctl dip drain web3", 1, "is the last DIP");
+	end();
+}
+END_TEST
+
+START_TEST(a_document_may_repeat_its_own_tenant_in_a_name)
+{
+	begin();
+	CHECK_RUN(APPLY("{`name`:`db`,`tenant`:`shop`,`in`:`prod@shop`,`private`:`172.20.0.9`," ENDPOINT(
+				  "172.20.0.2") "}") " --dry-run",
+	          0, "");
+	CHECK_RUN(APPLY("{`name`:`db`,`tenant`:`shop`,`in`:`prod@bank`,`private`:`172.20.0.9`," ENDPOINT("172.20.0.2") "}"),
+	          1, "tenant shop has no network");
+	CHECK_RUN(APPLY("{`group`:`a`,`tenant`:`shop`,`rules`:[{`direction`:`in`,`group`:`shop/ssh`}]}") " && ctl group "
+	                                                                                                 "show a -o json",
+	          0, "\"group\": \"ssh\"");
+	CHECK_RUN(APPLY("{`group`:`a`,`tenant`:`bank`,`rules`:[{`direction`:`in`,`group`:`shop/ssh`}]}"), 2, "group: ");
+	end();
+}
+END_TEST
+
+SUITE_MAIN("names", every_command_takes_every_spelling_of_a_vip, every_command_takes_every_spelling_of_a_backend,
+           every_command_takes_every_spelling_of_a_vm_group_or_network, a_clean_up_that_runs_twice_deletes_one_vip,
+           a_name_that_another_tenant_had_does_not_concern_a_tenant,
+           a_vip_that_is_renamed_to_the_second_meaning_is_still_found,
+           a_reservation_reads_a_tenant_only_where_it_would_otherwise_have_none,
+           a_floating_prefix_is_found_as_it_was_given,
+           a_name_of_several_addresses_needs_something_that_tells_them_apart, a_refusal_says_why_a_name_does_not_count,
+           a_deployment_uses_one_word_for_a_backend_in_all_steps,
+           a_backend_can_be_drained_before_any_agent_has_connected, a_document_may_repeat_its_own_tenant_in_a_name)

@@ -1,0 +1,179 @@
+// Muxes whose backends fail and return, and VIPs that stay at their holder.
+#include "tests/support/suite.h"
+
+#include "mux/core/segment/ranking.h"
+#include "tests/unit/mux/core/segment/lan.h"
+
+enum { TENURE_MS = (RANKING_TENURE_S + 2) * 1000, N_EXACT = 2 * PENALTIES_LISTED_MAX };
+
+static void set_service(struct lan *l, uint32_t mux, uint32_t vip, struct vip_service service)
+{
+	claims_set_service(&l->muxes[mux].segment->claims, vip, service);
+	l->muxes[mux].due = l->now;
+}
+
+static uint32_t holder_after(struct lan *l, uint32_t ms)
+{
+	lan_run(l, ms);
+	ck_assert(lan_is_settled(l));
+	return (uint32_t)l->cache[0];
+}
+
+START_TEST(each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit)
+{
+	unsigned seed = test_seed();
+	for (uint32_t n_vips = N_EXACT; n_vips <= 2 * N_EXACT; n_vips += N_EXACT) {
+		struct lan *l = lan_create(seed % 2, 3, n_vips, seed);
+		for (int round = 0; round < 8; round++) {
+			uint32_t able[2 * N_EXACT]; // a bit for each mux
+			for (uint32_t vip = 0; vip < n_vips; vip++) {
+				able[vip] = round == 0 ? vip % 8 : (uint32_t)rand_r(&seed) % 8;
+				for (uint32_t m = 0; m < 3; m++)
+					set_service(l, m, vip,
+					            (struct vip_service){ .shortfall = (able[vip] >> m & 1) != 0 ? SHORTFALL_NONE
+					                                                                         : SHORTFALL_TOTAL });
+			}
+			(void)holder_after(l, 2000);
+			for (uint32_t vip = 0; n_vips == N_EXACT && vip < n_vips; vip++)
+				ck_assert(able[vip] == 0 || (lan_holders(l, vip) & able[vip]) != 0);
+		}
+		lan_destroy(l);
+	}
+}
+
+// `servers` has a bit for each mux whose server has a backend.
+static void place_backends(struct lan *l, uint32_t vip, uint32_t servers)
+{
+	struct vip_service service = { .stays_at_holder = true, .absent_servers = UINT32_MAX };
+	for (uint32_t m = 0; m < l->n_muxes; m++)
+		if ((servers >> m & 1) != 0)
+			service.absent_servers &= ~l->muxes[m].segment->election.server_bits;
+	for (uint32_t m = 0; m < l->n_muxes; m++) {
+		service.shortfall = (servers >> m & 1) != 0 ? SHORTFALL_NONE : SHORTFALL_TOTAL;
+		set_service(l, m, vip, service);
+	}
+}
+
+START_TEST(hundreds_of_holders_follow_their_backends_and_then_stay)
+{
+	enum { N = 500 };
+	unsigned seed = test_seed();
+	struct lan *l = lan_create(seed % 2, 3, N, seed);
+	uint32_t servers[N];
+	for (int round = 0; round < 2; round++) {
+		for (uint32_t vip = 0; vip < N; vip++) {
+			servers[vip] = 1 + (uint32_t)rand_r(&seed) % 7;
+			place_backends(l, vip, servers[vip]);
+		}
+		for (uint32_t m = 0; m < 3; m++)
+			lan_commit(l, m);
+		(void)holder_after(l, 5500);
+		for (uint32_t vip = 0; vip < N; vip++)
+			ck_assert_msg((lan_holders(l, vip) & servers[vip]) != 0, "VIP %u in round %d", vip, round);
+	}
+	int8_t before[N];
+	memcpy(before, l->cache, sizeof before);
+	(void)holder_after(l, 2 * TENURE_MS);
+	ck_assert_mem_eq(before, l->cache, sizeof before);
+	l->muxes[2].is_0_5_0 = true;
+	lan_start(l, 2);
+	lan_run(l, 1000);
+	ck_assert(!l->muxes[0].segment->election.penalties.omits_absent);
+	lan_destroy(l);
+}
+
+START_TEST(beside_an_older_mux_all_rank_as_it_does)
+{
+	struct lan *l = lan_create(true, 3, 60, 1);
+	l->muxes[2].is_old = true;
+	lan_start(l, 2);
+	for (uint32_t vip = 0; vip < l->n_vips; vip += 2)
+		set_service(l, 0, vip, (struct vip_service){ .shortfall = SHORTFALL_TOTAL });
+	(void)holder_after(l, 3000);
+	l->muxes[2].is_up = false;
+	(void)holder_after(l, 2000);
+	for (uint32_t vip = 0; vip < l->n_vips; vip += 2)
+		ck_assert_uint_eq(lan_holders(l, vip), 2);
+	lan_destroy(l);
+}
+
+// ---- tenure, which decides for VIPs without a role ----
+
+static const struct vip_service serving = { .stays_at_holder = true };
+
+static void restart_after(struct lan *l, uint32_t mux, uint32_t ms)
+{
+	l->muxes[mux].is_up = false;
+	ck_assert_uint_ne(holder_after(l, ms), mux);
+	lan_start(l, mux);
+	set_service(l, mux, 0, serving);
+}
+
+static struct lan *create_site(uint32_t n_muxes)
+{
+	struct lan *l = lan_create(false, n_muxes, 1, 1);
+	const uint32_t holder = holder_after(l, 2000);
+	for (uint32_t m = 0; m < n_muxes; m++)
+		set_service(l, m, 0, serving);
+	ck_assert_uint_eq(holder_after(l, TENURE_MS), holder);
+	return l;
+}
+
+START_TEST(a_vip_returns_after_a_restart_but_not_after_a_loss)
+{
+	for (uint32_t n = 2; n <= 3; n++) {
+		struct lan *l = create_site(n);
+		const uint32_t favourite = holder_after(l, 0);
+		restart_after(l, favourite, TENURE_MS);
+		const uint32_t successor = holder_after(l, 4000);
+		ck_assert_uint_ne(successor, favourite);
+		for (uint32_t i = 0; i < 2 * n; i++) { // as in two upgrades
+			restart_after(l, i % n, 10000);
+			ck_assert_uint_eq(holder_after(l, 4000), successor);
+		}
+		lan_destroy(l);
+	}
+}
+
+START_TEST(a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
+{
+	for (int is_agent = 0; is_agent < 2; is_agent++) {
+		struct lan *l = create_site(2);
+		const uint32_t first = holder_after(l, 0);
+		set_service(l, 1 - first, 0,
+		            (struct vip_service){ .shortfall = SHORTFALL_TOTAL,
+		                                  .stays_at_holder = true,
+		                                  .awaits_agent = is_agent }); // the standby restarts first
+		set_service(l, 1 - first, 0, serving);
+		set_service(
+			l, first, 0,
+			(struct vip_service){ .shortfall = SHORTFALL_TOTAL, .stays_at_holder = true, .awaits_agent = is_agent });
+		ck_assert_uint_ne(holder_after(l, 50), first);
+		lan_run(l, 3000);
+		set_service(l, first, 0, serving);
+		for (int second = 0; second < 3 * RANKING_TENURE_S; second++)
+			ck_assert_int_eq(holder_after(l, 1000) == first, is_agent);
+		lan_destroy(l);
+	}
+}
+
+// Two muxes that learn of one change in different order may both take the VIP for a moment.
+START_TEST(the_holder_corrects_a_late_announcement_of_another_mux)
+{
+	struct lan *l = create_site(2);
+	const uint32_t holder = holder_after(l, 500); // between two steps of the tenures
+	struct lan_mux *other = &l->muxes[1 - holder];
+	other->segment->claims.items[0].hold = HOLD_FULL;
+	other->segment->claims.items[0].announce_at = other->segment->claims.due = other->due = l->now;
+	lan_run(l, 2);
+	ck_assert_int_eq(l->cache[0], 1 - holder);
+	other->segment->claims.items[0].hold = HOLD_NONE;
+	ck_assert_uint_eq(holder_after(l, 2 * CLAIM_PAUSE_US / 1000), holder);
+	lan_destroy(l);
+}
+
+SUITE_MAIN("ranking", hundreds_of_holders_follow_their_backends_and_then_stay,
+           the_holder_corrects_a_late_announcement_of_another_mux,
+           each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit,
+           beside_an_older_mux_all_rank_as_it_does, a_vip_returns_after_a_restart_but_not_after_a_loss,
+           a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
